@@ -1,4 +1,5 @@
-/* quorate-sim: runs the production node in simulated worlds, one per seed, and judges them. */
+/* The main program of quorate-sim. For each seed it runs a cluster of production nodes in a
+ * simulated world, and checks the run. */
 #include "base/os/log.h"
 #include "sim/build_commit.h"
 #include "sim/run/arguments.h"
@@ -12,9 +13,10 @@
 #define ERROR_SIZE      512
 #define SHRINK_LIMIT_MS 120000
 
-/* Read by jemalloc. Each start of a node and each seed allocates what the one before has freed, so
- * pages are kept and are huge: returning and faulting them in again took a sixth of a run. Those
- * that stay free for 30 s are returned, or a worker would keep the memory of its largest seed. */
+/* jemalloc reads this setting. Each node start and each seed allocates what the previous one freed,
+ * so pages are kept, and are huge pages: returning them and faulting them in again costs a sixth of
+ * a run. Pages that stay free for 30 s are returned, or a worker would keep the memory of its
+ * largest seed. */
 const char *malloc_conf = "dirty_decay_ms:30000,muzzy_decay_ms:0,oversize_threshold:0,thp:always";
 
 struct replay {
@@ -23,7 +25,7 @@ struct replay {
     bool misfits;
 };
 
-/* The options of the command line replace those of the line. */
+/* Runs one line of a seeds file. Options from the command line override the line's options. */
 static void run_line(void *context, const struct seeds_line *line)
 {
     struct replay *replay = context;
@@ -53,7 +55,8 @@ static bool run_file(const struct arguments *arguments, struct campaign_result *
     return !replay.misfits;
 }
 
-/* Puts the options of a smaller run in place of the given ones. */
+/* Shrinks the first seed's failing run, and replaces the given options with those of the smaller
+ * run. */
 static void shrink_first(struct arguments *arguments)
 {
     struct campaign_options *campaign = &arguments->campaign;

@@ -16,7 +16,8 @@
  * position, and the bytes that were in flight. */
 #define RESUME_US    (2 * SECOND)
 #define RESUME_BYTES (UINT64_C(1) << 20)
-/* Entries that are not applied yet cannot be dropped: the largest value, and the other writes. */
+/* Allowance for unapplied entries, which the log cannot drop: the largest value plus other
+ * writes. */
 #define UNAPPLIED_BYTES (VALUE_SIZE_DEFAULT + (UINT64_C(1) << 20))
 
 static bool is_on(const struct world *world, enum catch_up_check check)
@@ -80,14 +81,15 @@ static struct vector newest_writes(const struct world *world)
         const bool has_copy = host_copy(&world->hosts[id], world->catch_up.group, &status);
         for (size_t i = 0; has_copy && i < status.applied.count; i++) {
             const struct dot last = {status.last_writes[i], status.applied.entries[i].origin};
-            (void)vector_raise(&writes, last); /* It has room for all simulated nodes. */
+            (void)vector_raise(&writes, last); /* The vector fits all simulated nodes. */
         }
     }
     return writes;
 }
 
-/* At level `one` no link limits the writers, so they can queue more than a request timeout's worth
- * before any report could tell of it. */
+/* Whether a load at level `one` has just begun. At that level no link slows the writers, so they
+ * can queue more than a request timeout's worth of writes before any status report could show
+ * it. */
 static bool is_load_beginning(const struct world *world)
 {
     const struct cluster_keyspace *bulk =
@@ -96,8 +98,9 @@ static bool is_load_beginning(const struct world *world)
            world->now_us < world->catch_up.audit.load_began_us + NOTICE_US;
 }
 
-/* A claim is judged in hindsight. A replica that still lacks what was committed then, a request
- * timeout later, could not have acknowledged a write. */
+/* Checks claims of fault tolerance in hindsight. If, a request timeout after a claim, a replica
+ * still lacks what was committed at the time of the claim, that replica could not have acknowledged
+ * a write. */
 static void check_claims(struct world *world, const struct cluster_shard *shard)
 {
     struct spare_claim *claim = &world->catch_up.audit.claim;
@@ -139,7 +142,8 @@ static void check_log_memory(struct world *world, const struct host *host)
     }
 }
 
-/* All wall clocks are right in these runs. */
+/* Checks that leaderless time keeps up with true time. All wall clocks are correct in catch-up
+ * runs. */
 static void check_clock(struct world *world, const struct host *host)
 {
     if (host->node == NULL || !leaderless_clock_is_set(host->node->leaderless) ||
@@ -249,7 +253,7 @@ void catch_up_audit_refill(struct world *world, bool is_done)
     const uint64_t starts = 1 + refill->interruption_count;
     const uint64_t written = world->catch_up.bulk.sent_bytes - refill->written_before;
     const uint64_t bytes_max = refill->missing_bytes * 13 / 10 + written + starts * RESUME_BYTES;
-    /* Two thirds of the capacity are spare, so the writes of an outage take half its length. */
+    /* Writes use a third of the capacity, so an outage's backlog takes half its length to send. */
     const uint64_t spare_rate = catch_up_capacity(&world->options) * 2 / 3;
     const uint64_t ideal_us = refill->missing_bytes * SECOND / spare_rate + refill->outage_us / 2;
     const uint64_t limit_us = ideal_us * 3 / 2 + refill->outage_us + starts * RESUME_US;

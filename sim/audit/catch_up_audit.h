@@ -1,4 +1,6 @@
-/* The checks of a run with lasting limits (sim/fault/catch_up.h), made while clients write. */
+/* Checks a catch-up run while its clients write. In such a run (sim/fault/catch_up.h) links and
+ * disks have permanent rate limits, and a replica, the "receiver", is refilled with data that it
+ * lacks. */
 #ifndef Q_SIM_AUDIT_CATCH_UP_AUDIT_H
 #define Q_SIM_AUDIT_CATCH_UP_AUDIT_H
 
@@ -10,22 +12,24 @@
 
 struct world;
 
-/* The bits of the option catch_up_skips, which lets a run go on to its next violation. */
+/* Bits of the option catch_up_skips. A set bit disables a check, so that a run continues to its
+ * next violation. */
 enum catch_up_check {
-    CHECK_CATCHES_UP = 1,    /* A refill takes at most 1.5 times what the spare capacity allows. */
-    CHECK_REFILL_BYTES = 2,  /* It costs at most 1.3 times what was missing, plus the writes. */
-    CHECK_LOAD_ELECTION = 4, /* Terms change only right after a fault or a handover. */
+    CHECK_CATCHES_UP = 1, /* A refill takes at most 1.5 times what the spare capacity allows. */
+    /* A refill sends at most 1.3 times the missing bytes, plus new writes. */
+    CHECK_REFILL_BYTES = 2,
+    CHECK_LOAD_ELECTION = 4, /* Terms change only right after a fault or a leadership transfer. */
     CHECK_MAY_FAIL = 8,      /* Replicas that count towards "may fail" can acknowledge writes. */
-    CHECK_LOAD_ERROR = 16,   /* Writers get errors only right after a fault or a handover. */
+    CHECK_LOAD_ERROR = 16,   /* Writes fail only right after a fault or a leadership transfer. */
     CHECK_LOAD_CLOCK = 32    /* Queues on the links do not hold leaderless time back. */
 };
 
-/* A node's statement that `spare` nodes may fail, when the shard had committed `index`. */
+/* A node's report that `spare` more nodes may fail, made when the shard had committed `index`. */
 struct spare_claim {
     node_id by; /* NODE_NONE = no claim is open. */
     int spare;
     raft_index index;
-    struct vector writes; /* Instead, of a leaderless shard. */
+    struct vector writes; /* Replaces `index` for a leaderless shard. */
     uint64_t at_us;
 };
 
@@ -44,7 +48,7 @@ struct refill_account {
 struct catch_up_audit {
     uint64_t excused_until_us;
     uint64_t load_began_us;
-    raft_term terms[SIM_GROUPS_MAX];           /* The newest that had a leader. */
+    raft_term terms[SIM_GROUPS_MAX];           /* By group: the newest term that had a leader. */
     raft_index commits[CATCH_UP_RECENT_STEPS]; /* A ring of the shard's commit index by step. */
     uint64_t step_count;
     struct spare_claim claim;
@@ -53,15 +57,18 @@ struct catch_up_audit {
 
 /* Checks terms, clocks, log memory and claims of fault tolerance. */
 void catch_up_audit_step(struct world *world);
-/* A fault or handover begins now, and keeps the receiver away for `outage_us`. */
+/* Records that a fault or leadership transfer begins, which keeps the receiver away for
+ * `outage_us`. */
 void catch_up_audit_disturb(struct world *world, uint64_t outage_us);
-/* A request has failed; `asked` is NODE_NONE if the node is unknown. */
+/* Reports a failed request unless a recent fault excuses it. `asked` is the node that got the
+ * request, or NODE_NONE if unknown. */
 void catch_up_audit_error(struct world *world, node_id asked, struct bytes text);
 /* Whether the node has applied all but the last half second of the writers' shard. */
 bool catch_up_audit_is_current(const struct world *world, node_id id);
 
 void catch_up_audit_begin_refill(struct world *world, uint64_t missing_bytes);
-/* The bytes sent to the receiver since then, in percent of those that it was missing. */
+/* Returns the bytes sent to the receiver since the refill began, as a percentage of the bytes that
+ * it lacked. */
 uint64_t catch_up_audit_percent(const struct world *world);
 /* Checks the time and the bytes that the refill has taken so far. */
 void catch_up_audit_refill(struct world *world, bool is_done);

@@ -19,7 +19,7 @@ static size_t place_of(struct bytes key)
     struct reader r = reader_of(key);
     uint32_t group = 0;
     for (size_t i = 0; i < sizeof group; i++) {
-        group = group << 8 | read_u8(&r); /* Big endian: groups stand in order. */
+        group = group << 8 | read_u8(&r); /* Big endian, so that keys sort by group. */
     }
     return r.failed || group >= SIM_GROUPS_MAX ? SIM_GROUPS_MAX : group;
 }
@@ -62,8 +62,8 @@ static int by_bytes(const void *left, const void *right)
     return bytes_compare(*(const struct bytes *)left, *(const struct bytes *)right);
 }
 
-/* What the keys touched contribute now, each once, is added (`sign` 1) or taken away. They are
- * sorted. */
+/* Adds (`sign` 1) or subtracts (`sign` -1) the current contribution of each distinct touched key.
+ * The keys must be sorted. */
 static void add_sum(struct digest *digest,
                     struct engine *engine,
                     const struct touched *touched,

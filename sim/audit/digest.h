@@ -1,8 +1,8 @@
-/* A hash of everything of a group in an engine that is kept up to date with each write.
+/* An incrementally maintained hash of each group's rows in a storage engine.
  *
- * The sum over all pairs of a hash of the pair: independent of the order, so a write costs what it
- * changes, where node_state_hash walks over everything. Good enough to compare nodes after every
- * turn; against accidents, not against an adversary.
+ * The digest is the sum of the hashes of all key-value pairs. A sum is independent of order, so a
+ * write costs only what it changes, whereas node_state_hash reads everything. This is cheap enough
+ * to compare nodes after every turn. It detects accidents, not an adversary.
  */
 #ifndef Q_SIM_AUDIT_DIGEST_H
 #define Q_SIM_AUDIT_DIGEST_H
@@ -10,18 +10,19 @@
 #include "sim/world/limits.h"
 #include "store/engine.h"
 
-/* By group, which the first four bytes of a key name; the last one is of all other keys. */
+/* `of` is indexed by group, which a key's first four bytes name. Its last element covers all other
+ * keys. */
 struct digest {
     uint64_t of[SIM_GROUPS_MAX + 1];
-    uint64_t size; /* Of all keys and values. */
+    uint64_t size; /* Total bytes of all keys and values. */
 };
 
-/* Of what the engine holds now. O(n). */
+/* Computes the digest of the engine's current contents. O(n). */
 void digest_of(struct engine *engine, struct digest *out);
-/* What the keys [from, to) contribute. */
+/* Returns the sum of the hashes of the pairs with keys in [from, to). */
 uint64_t digest_of_range(struct engine *engine, struct bytes from, struct bytes to);
-/* Writes the batch to the engine and brings `digest` up to date, unless the write fails. Returns
- * what the engine does. */
+/* Writes the batch to the engine and, if the write succeeds, updates `digest`. Returns the engine's
+ * result. */
 int digest_write(struct digest *digest,
                  struct engine *engine,
                  const struct engine_operation *operations,

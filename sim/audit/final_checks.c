@@ -1,4 +1,6 @@
-/* The end of a run: did the cluster come together, and did it tell its clients the truth. */
+/* The checks at the end of a run: the cluster has converged, and the replies to its clients were
+ * correct. "The core" is the majority of nodes that are healthy at the end; the others may stay
+ * broken. */
 #include "core/hlc/hlc.h"
 #include "db/machine/keys.h"
 #include "node/groups/groups.h"
@@ -9,11 +11,11 @@
 #include "sim/workload/admin/leader_moves.h"
 #include "sim/world/world.h"
 
-#define STEPS_MAX           500000 /* Of the search per key: about half a second. */
+#define STEPS_MAX           500000 /* Linearizability search steps per key: about 0.5 s. */
 #define EXPIRED_PATIENCE_MS 2000
 
-/* It leads in that term, and is there to do so. It may be outside the core: one whose links flap
- * or that hardly gets to run may lead for as long as nobody misses it. */
+/* Whether the host is running and leads the group in `term`. The leader may be outside the core: a
+ * node with flapping links or little CPU time may lead for as long as no follower times out. */
 static bool leads(const struct host *host, group_id group, raft_term term)
 {
     const bool is_here = !host_is_paused(host) || host->starved_until_us > host->world->now_us;
@@ -49,7 +51,7 @@ bool final_group_has_converged(struct world *world, group_id group)
     return leads(&world->hosts[leader], group, term);
 }
 
-/* The newest one there is. */
+/* Whether every node of the core has the newest cluster map. */
 static bool all_have_the_map(const struct world *world)
 {
     for (node_id id = 1; id <= world->options.node_count; id++) {
@@ -83,8 +85,9 @@ static bool none_in_core(const struct world *world, const struct cluster_members
     return true;
 }
 
-/* Its replicas are where the map wants them, and nowhere else; but nobody can move anything to or
- * from a node that stays broken. */
+/* Whether the shard's replicas are exactly on the nodes that the map targets. Also true if a
+ * replica or target is outside the core, since nothing can move to or from a node that stays
+ * broken. */
 static bool is_placed(const struct world *world, const struct cluster_shard *shard)
 {
     if (!all_in_core(world, &shard->replicas) || !all_in_core(world, &shard->target)) {
@@ -120,14 +123,15 @@ uint64_t final_times_apart_us(const struct world *world)
     return last_ms > first_ms ? (last_ms - first_ms) * MILLISECOND : 0;
 }
 
-/* One of them wrote by a clock that was an hour ahead, before it had the time of the others: what
- * it wrote is taken in an hour, and no run is that long (seed 4260357). */
+/* Whether a leaderless replica wrote with a clock that was an hour ahead, before it learned the
+ * other nodes' time. Its peers accept those writes only an hour later, and no run is that long
+ * (seed 4260357). */
 static bool waits_for_an_hour(const struct world *world)
 {
     return final_times_apart_us(world) > (uint64_t)1800 * SECOND;
 }
 
-/* Who joins is a member by now, and who is to leave has left. */
+/* Whether every node of the core is a full member: no join or removal is under way. */
 static bool all_have_come_and_gone(const struct world *world)
 {
     const struct cluster_map *map = world->maps.map;
@@ -150,7 +154,7 @@ bool final_is_placed(const struct world *world)
     }
     for (size_t i = 0; i < map->keyspace_count; i++) {
         if (map->keyspaces[i].next_count > 0) {
-            return false; /* Keys are still handed over. */
+            return false; /* A slot migration is under way. */
         }
     }
     const bool waits = waits_for_an_hour(world);
@@ -200,7 +204,7 @@ static bool all_copies_agree(const struct world *world)
 bool final_has_converged(struct world *world)
 {
     if (corruption_is_anywhere(world) && budget_is_in_core(world, world->silent.node)) {
-        return false; /* It has to be found. */
+        return false; /* The corruption must be detected first. */
     }
     if (!all_have_the_map(world) || !final_is_placed(world) || !all_copies_agree(world)) {
         return false;
@@ -221,7 +225,7 @@ static void check_states(struct world *world)
             const group_id group = node_group_at(host->node->groups, i);
             const uint64_t hash = node_state_hash(host->node->groups, group);
             if (corruption_is_on(world, host, group)) {
-                continue; /* Outside the core, where nobody need find it. */
+                continue; /* The node is outside the core, so its corruption may go undetected. */
             }
             if (hash != 0 || budget_is_in_core(world, id)) {
                 check_state_hash(&world->oracles[group], id, host_raft(host, group)->applied_index,
@@ -268,8 +272,8 @@ static void check_local_reads(struct world *world)
     }
 }
 
-/* Nodes of the core have what their leader has, and what was due a while ago is gone there. One
- * that stays broken may still lead, and have its clock set right long after the others (seed
+/* Checks that nodes of the core have removed the keys that expired a while ago by their leader's
+ * clock. Skips leaders outside the core, whose clock may be corrected long after the others (seed
  * 6321244). */
 static void check_expired_keys(struct world *world, group_id group, struct violation *violation)
 {

@@ -4,18 +4,20 @@
 #include "sim/world/world.h"
 
 #define MEGABYTE UINT64_C(1000000)
-/* Cluster maps, each of two megabytes: of the node, the one before, of group 0's state, one being
- * merged, encoded. The checkers have as many. */
+/* Allowance for five cluster maps of 2 MB each: the node's current and previous map, group 0's
+ * state, one being merged and one encoded. The checkers hold as many. */
 #define MAPS_MB 10
-/* A batch of the log begins at a multiple of this, and may hold a single entry (formats/wal). */
+/* A batch of the write-ahead log begins at a multiple of this size, and may hold a single entry
+ * (docs/formats/wal.md). */
 #define BATCH_ALIGN 512
 /* A model client's value at its largest, and a copy of it. */
 #define MODEL_VALUES_SIZE UINT64_C(100000)
-/* In limits for one command: a list and its copy, each of twice that size, of three rounds. */
+/* Size of the large-command lists, in multiples of `command_memory`: a list and its copy, each up
+ * to twice that limit, for three rounds. */
 #define LARGE_LISTS 12
 
-/* Bytes of the entries that may be waiting: what all clients have under way or gave up, and what
- * comes while a flush of the engine is looked at every 100 ms. */
+/* Returns the bytes of log entries that may be pending: all requests that clients have in flight or
+ * have given up on, plus those that arrive during an engine flush, which is polled every 100 ms. */
 static uint64_t waiting(const struct sim_options *options,
                         const struct footprint_load *load,
                         uint64_t batch)
@@ -30,7 +32,8 @@ static uint64_t waiting(const struct sim_options *options,
     return (asked > held ? asked : held) + meanwhile * batch;
 }
 
-/* Of a machine's disk and state: what it had before it was damaged, and an old copy for later. */
+/* Returns how many extra copies of a machine's disk and state the fault injector may keep: one from
+ * before damage, and an old one to restore later. */
 static uint64_t copies(const struct sim_options *options)
 {
     static const enum fault_class DAMAGE[] = {FAULT_ROT,        FAULT_LOST, FAULT_MISDIRECT,
@@ -49,43 +52,45 @@ void footprint_of(const struct sim_options *options,
                   struct footprint *out)
 {
     const uint64_t entry = load->filler_size / 8 + options->value_padding_max + 64; /* Mean. */
-    /* What a snapshot holds: fillers, registers, and elements that only become more. */
+    /* The contents of a snapshot: filler keys, registers, and collections that only grow. */
     const uint64_t data = options->data_size + (uint64_t)load->filler_size * load->filler_keys +
                           (uint64_t)options->keys_per_class * 4 * options->value_padding_max +
                           load->operations * 24 + options->model_client_count * MODEL_VALUES_SIZE +
                           LARGE_LISTS * options->command_memory;
-    /* Of all groups together. */
+    /* The log that is kept for all groups together. */
     const uint64_t keep = options->log_keep_bytes << (options->log_keep_differs ? 4 : 0);
     const uint64_t batch = (entry / BATCH_ALIGN + 1) * BATCH_ALIGN;
-    /* In a reshard data go through the logs of the shards that take them, and back in the next one.
-     */
+    /* A reshard sends data through the logs of the receiving shards, and the next reshard sends it
+     * back. */
     const uint64_t moved = options->steward_every_us > 0 ? 16 * data : 0;
-    /* Logs of leaderless shards are let go of by themselves. */
+    /* The logs of leaderless shards are trimmed independently, which takes another segment. */
     const uint64_t segments = options->rover_count > 0 ? 4 : 3;
-    const uint64_t log = moved + 3 * keep + segments * options->wal_segment_size +
-                         waiting(options, load, batch) + load->filler_size + load->operations * 16 +
-                         2 * load->terms * BATCH_ALIGN; /* Two batches: the term, and the vote. */
+    const uint64_t log =
+        moved + 3 * keep + segments * options->wal_segment_size + waiting(options, load, batch) +
+        load->filler_size + load->operations * 16 +
+        2 * load->terms * BATCH_ALIGN; /* One batch for the term, one for the vote. */
     out->disk_max = 2 * log + 2 * data;
     if (options->disk_size > 0) {
         out->disk_max = options->disk_size; /* The log may use the space that is free. */
     }
-    /* The steward reshards to as many as 8 shards (seed 92000403). */
+    /* The admin client reshards to as many as 8 shards (seed 92000403). */
     const uint64_t shards =
         (uint64_t)options->shard_count + (options->steward_every_us > 0 ? 8 : 0);
     const uint64_t files = out->disk_max + (options->disk_size > 0 ? 0 : load->log_retained);
-    /* A file is there twice, as cached and as durable; data also in states not flushed yet. */
+    /* Each file is held twice, as cached and as durable. Data is also held in unflushed engine
+     * states. */
     const uint64_t machine = (2 + MAPS_MB + shards) * MEGABYTE + 3 * files + 6 * data + 3 * log +
                              copies(options) * (2 * files + 2 * data);
-    /* Each client keeps its buffer, which may be twice as large as what it needed, and its session
-     * another one. */
+    /* Each client keeps a buffer of up to twice its largest request, and its session keeps
+     * another. */
     const uint64_t clients = (uint64_t)options->client_count * 3 * load->request_size_max;
-    /* The judge of leaderless keyspaces, and what nodes read messages about them into. */
+    /* The checker of leaderless keyspaces, and the nodes' buffers for leaderless messages. */
     const uint64_t causal_clients =
         options->rover_count > 0 ? (5 + 2 * (uint64_t)options->node_count) * MEGABYTE : 0;
     out->heap_max =
         (10 + MAPS_MB) * MEGABYTE + options->node_count * machine + clients + causal_clients;
     if (options->archiver_every_us > 0) {
-        /* Its log, a restore with a machine's state, and room for the arguments of an entry. */
+        /* The archive's log, one machine's state for a restore, and the arguments of one entry. */
         out->heap_max +=
             4 * ARCHIVE_LOG_SIZE_MAX + machine + REQUEST_ARGS_MAX * sizeof(struct bytes);
     }
@@ -103,7 +108,8 @@ static raft_term newest_term(const struct oracle *oracle)
 
 void footprint_of_world(const struct world *world, struct footprint *out)
 {
-    /* Partitions by enumeration write for as long as they last. */
+    /* Runs of enumerated partitions write for their whole duration, so they may exceed the planned
+     * count. */
     const uint32_t planned = world->options.operation_count;
     struct footprint_load load = {
         .operations = world->operations_done > planned ? world->operations_done : planned,

@@ -1,10 +1,11 @@
-/* How much disk and memory a run may need: what follows from its options and what it has written.
+/* Upper bounds on the disk and heap that a run may use, computed from its options and from what it
+ * has written.
  *
  * DESIGN
  *
- * The sum over all that is to be kept, with each part at its limit, is about twice what 1,000 seeds
- * have needed, so a part that grows without an end stands out: a log that was not cut off any more
- * (seed 408) needed seven times as much. Caps of single queues are in check/bounds.c.
+ * Each bound is the sum of all that must be kept, with each part at its limit. That is about twice
+ * what 1,000 seeds needed, so unbounded growth stands out: a log that was never truncated (seed
+ * 408) needed seven times as much. The limits of individual queues are checked in check/bounds.c.
  */
 #ifndef Q_SIM_AUDIT_FOOTPRINT_H
 #define Q_SIM_AUDIT_FOOTPRINT_H
@@ -17,14 +18,15 @@ struct footprint_load {
     uint64_t operations;
     uint32_t filler_size;
     uint32_t filler_keys;
-    uint64_t request_size_max; /* Of what one client sent in one go. */
-    /* The most that a leader's log held uncommitted. Clients that gave up ask again, and what they
-     * asked for first stays in the log until it is committed: only the leader's own limit, which
-     * check/bounds watches, ends that (seed 714153: 6 % loss, an entry a message, 50 s). */
+    uint64_t request_size_max; /* The most bytes that one client sent at once. */
+    /* The most uncommitted entries and bytes that a leader's log has held. A client that times out
+     * retries, and its first attempt stays in the log until committed, so only the leader's own
+     * limit (see check/bounds.c) bounds these (seed 714153: 6 % loss, one entry per message, 50
+     * s). */
     uint64_t uncommitted_count;
     uint64_t uncommitted_bytes;
-    /* Of all groups, the newest one. A node that holds something uncommitted keeps
-     * what comes behind it, and each term is a record (seed 4200484: 17 groups, 120 terms). */
+    /* The sum of all groups' newest terms. Each term is a log record, and a node with an
+     * uncommitted entry keeps all later records (seed 4200484: 17 groups, 120 terms). */
     uint64_t terms;
     /* Bytes of the largest log that a node has retained for lagging replicas. Simulated files
      * are on the heap. retained_log.h checks this size. */
@@ -33,7 +35,7 @@ struct footprint_load {
 
 struct footprint {
     uint64_t disk_max; /* Bytes of one machine's files, without its retained log. */
-    uint64_t heap_max; /* Of the whole simulation: machines, network, histories. */
+    uint64_t heap_max; /* Heap bytes of the whole simulation: machines, network, histories. */
 };
 
 struct world;
@@ -42,12 +44,12 @@ void footprint_of_world(const struct world *world, struct footprint *out);
 void footprint_of(const struct sim_options *options,
                   const struct footprint_load *load,
                   struct footprint *out);
-/* [13] Reports when a machine's files are larger than they may be. */
+/* Reports a violation if a machine's files exceed `disk_max`. */
 void footprint_check_disk(struct violation *violation,
                           const struct footprint *footprint,
                           node_id node,
                           uint64_t used);
-/* [13] Likewise of the heap's peak. */
+/* Reports a violation if the heap's peak exceeds `heap_max`. */
 void footprint_check_heap(struct violation *violation,
                           const struct footprint *footprint,
                           uint64_t peak);

@@ -43,8 +43,8 @@ static void reset_link(void *context, node_id to)
     }
 }
 
-/* Its questions keep silent peers talking, which would hide a fault of the protocols that must do
- * without them. So half of the random runs go without. */
+/* The link watcher's probes make silent peers send messages, which could hide bugs in protocols
+ * that must work without that traffic. So half of the random runs do not watch links. */
 void health_watch(struct host *host)
 {
     const struct sim_options *options = &host->world->options;

@@ -1,6 +1,5 @@
-/* What simulated nodes report of each other (node/control/health/reachability.h), and whether it is
- * true.
- */
+/* Checks that the nodes' reports of which peers are up (node/control/health/reachability.h) match
+ * the simulated links. */
 #ifndef Q_SIM_AUDIT_HEALTH_H
 #define Q_SIM_AUDIT_HEALTH_H
 
@@ -8,11 +7,11 @@ struct host;
 struct link_map;
 struct world;
 
-/* Has the node that was just started watch its links, as the server does. */
+/* Makes a newly started node watch its links, as the server does. */
 void health_watch(struct host *host);
-/* All nodes have run, with these links, for long enough to know. No node may count two members as
- * up that are not linked both ways. Where every two nodes have a connection in some direction, all
- * must count the same ones, and some. */
+/* Checks each node's set of up nodes. Call it after the nodes have run with `links` long enough to
+ * notice them. No node may count two members as up unless they are linked both ways. If every pair
+ * of nodes is linked in some direction, all nodes must report the same, nonempty set. */
 void health_check(struct world *world, const struct link_map *links);
 
 #endif

@@ -5,7 +5,8 @@
 
 #include <malloc.h>
 
-/* What the linker makes of base/os/heap: the real functions, and those called in their place. */
+/* The linker's --wrap names for base/os/heap: __real_* are the originals, and __wrap_* are called
+ * in their place. */
 void *__real_heap_alloc(size_t size);
 void *__real_heap_alloc_raw(size_t size);
 void *__real_heap_realloc(void *memory, size_t size);
@@ -15,8 +16,8 @@ void *__wrap_heap_alloc_raw(size_t size);
 void *__wrap_heap_realloc(void *memory, size_t size);
 void __wrap_heap_free(void *memory);
 
-/* The process has one heap, so this is what may be counted in one place. Threads (the server's
- * tests have some) keep counts of their own, which nobody asks for. */
+/* The counters are global because the process has one heap. Other threads, which the server's tests
+ * have, keep separate counts that are never read. */
 static _Thread_local size_t live;
 static _Thread_local size_t peak;
 
@@ -29,7 +30,7 @@ static void *counted(void *memory)
 
 static void uncount(void *memory)
 {
-    live -= memory == NULL ? 0 : malloc_usable_size(memory); /* LeakSanitizer's dies of NULL. */
+    live -= memory == NULL ? 0 : malloc_usable_size(memory); /* LeakSanitizer crashes on NULL. */
 }
 
 void *__wrap_heap_alloc(size_t size)

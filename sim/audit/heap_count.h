@@ -1,20 +1,20 @@
-/* Counts what is live on the heap of a simulated run: how much at most, and what is left at its
- * end.
+/* Counts the live heap bytes of a simulated run, to check their peak and to find leaks.
  *
- * The linker puts the counting functions before base/os/heap in everything that links the
- * simulator (--wrap); the server's binary knows nothing of them. Sizes are those of the allocator,
- * so they differ a little between builds: nothing that a run's hash depends on may use them.
+ * In every program that links the simulator, the linker (--wrap) routes calls of base/os/heap
+ * through the counting functions; the server binary does not contain them. Sizes are the
+ * allocator's and differ slightly between builds, so nothing that affects a run's hash may use
+ * them.
  */
 #ifndef Q_SIM_AUDIT_HEAP_COUNT_H
 #define Q_SIM_AUDIT_HEAP_COUNT_H
 
 #include <stddef.h>
 
-/* Bytes that are allocated now. Not for threads. */
+/* Returns the bytes currently allocated. Each thread has its own count. */
 size_t heap_count_live(void);
-/* The most there have been since heap_count_begin. */
+/* Returns the highest count of live bytes since heap_count_begin. */
 size_t heap_count_peak(void);
-/* The peak is counted from here. */
+/* Resets the peak to the current count. */
 void heap_count_begin(void);
 
 #endif

@@ -24,7 +24,7 @@ static struct bytes key_text(uint32_t key, char out[KEY_TEXT_SIZE])
     return bytes_of(out, (size_t)snprintf(out, KEY_TEXT_SIZE, "k%u", key));
 }
 
-/* The whole copy of a running node; NULL when there is none. */
+/* Returns a running node's replica of the group if it has its full state, or else NULL. */
 static struct leaderless_replica *copy_at(const struct world *world, node_id id, group_id group)
 {
     const struct host *host = &world->hosts[id];
@@ -75,7 +75,7 @@ static bool holds_hint(struct node *node, node_id target, const struct audited_w
     return false;
 }
 
-/* False when there is nothing more to check of it. */
+/* Checks one write. Returns false when the write needs no further checks. */
 static bool audit(struct world *world, struct audited_write *write)
 {
     const struct cluster_shard *shard = cluster_map_shard(world->maps.map, write->group);
@@ -125,7 +125,8 @@ void hint_audit_ask(struct causal_client *causal_client)
     audit_all(world);
 }
 
-/* The origin made a plain write under the present replicas, and the coordinator had room. */
+/* Whether the write must be hinted: it was forwarded, its origin stored it as a plain value under
+ * the current replica set, and the coordinator has dropped no hints. */
 static bool is_promised(const struct causal_client *causal_client,
                         const struct cluster_shard *shard,
                         struct dot dot)

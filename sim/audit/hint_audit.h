@@ -1,8 +1,9 @@
-/* The checker `hints`: the promise of hinted handoff, for the rovers' plain keys.
+/* The checker `hints`: verifies hinted handoff for the causal clients' plain (non-CRDT) keys.
  *
- * From the moment when a coordinator acknowledges a write that it forwarded, each replica of the
- * shard has had that write, or the coordinator holds a hint for it. This must hold across restarts
- * of both. It ends when the shard's replicas change, or a disk that is involved is damaged.
+ * Once a coordinator acknowledges a write that it forwarded, each replica of the shard must have
+ * received that write, or the coordinator must hold a hint for that replica. This must hold across
+ * restarts of both. The obligation ends when the shard's replicas change, or when an involved disk
+ * is damaged.
  */
 #ifndef Q_SIM_AUDIT_HINT_AUDIT_H
 #define Q_SIM_AUDIT_HINT_AUDIT_H
@@ -19,10 +20,10 @@ struct causal_client;
 struct audited_write {
     node_id coordinator;
     group_id group;
-    uint64_t changed; /* Of the shard. */
+    uint64_t changed; /* The shard's `changed` map version at the time of the write. */
     uint32_t key;
     struct dot dot;
-    uint32_t lacking; /* Bits by node: replicas that were not yet seen to have it. */
+    uint32_t lacking; /* One bit per node: replicas not yet seen to have the write. */
 };
 
 struct hint_audit {
@@ -30,14 +31,15 @@ struct hint_audit {
     struct audited_write writes[HINT_AUDIT_WRITES_MAX];
 };
 
-/* Of one rover: the version of each node's map when it sent its request. */
+/* The version of each node's cluster map at the time when one causal client sent its request. */
 struct hint_audit_maps {
     uint64_t versions[SIM_NODES_MAX + 1];
 };
 
-/* The rover sends a request. Checks all audited writes. */
+/* Called when the client sends a request. Records the map versions, and checks all audited
+ * writes. */
 void hint_audit_ask(struct causal_client *causal_client);
-/* Its write to a leaderless key was acknowledged with that version. */
+/* Called when the client's write to a leaderless key was acknowledged with version `dot`. */
 void hint_audit_written(struct causal_client *causal_client, struct dot dot);
 
 #endif

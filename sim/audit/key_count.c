@@ -9,7 +9,7 @@
 
 #define SCAN_COUNT 16
 
-/* What the engine of a node holds of a group, which must be the one that owns it. */
+/* Adds the keys that a node's engine holds for a group, and checks that the group owns them. */
 static void count_group(struct host *host, group_id group, struct key_audit_keys *keys)
 {
     const struct engine_ops *ops = host->engine->ops;
@@ -32,7 +32,7 @@ static void count_group(struct host *host, group_id group, struct key_audit_keys
         value_header_read(&r, &header);
         if (header.expires_ms != 0 &&
             header.expires_ms <= node_shard_ms(host->node->groups, group)) {
-            continue; /* Gone, though its bytes are not yet. */
+            continue; /* Expired, but not yet purged. */
         }
         keys->fading += header.expires_ms != 0;
         keys->count += header.expires_ms == 0;
@@ -47,7 +47,8 @@ static void count_group(struct host *host, group_id group, struct key_audit_keys
     ops->iterator_free(iterator);
 }
 
-/* The keyspaces of the model clients and of the swapper are not counted. */
+/* Whether the group is in a keyspace that is not counted: the model clients' or the SWAPDB
+ * client's. */
 static bool is_of_database(const struct world *world, group_id group)
 {
     const struct cluster_map *map = world->maps.map;
@@ -57,7 +58,7 @@ static bool is_of_database(const struct world *world, group_id group)
                            number == SWAP_DB_DATABASE + 1);
 }
 
-/* Of each group by the node of the core that has applied most of it. */
+/* Counts each group on the healthy node that has applied the most of its entries. */
 static void count_all(struct world *world, struct key_audit_keys *out)
 {
     *out = (struct key_audit_keys){0};
@@ -84,7 +85,8 @@ static void begin_count(struct world *world)
     count_all(world, &world->tally.keys);
 }
 
-/* True when nobody has written since it began; else it begins anew. */
+/* Whether the keys are unchanged since the count began. If they have changed, restarts the
+ * count. */
 static bool is_steady(struct world *world)
 {
     struct key_audit_keys now;
@@ -130,7 +132,8 @@ static void check_count(struct world *world, const char *command, uint64_t count
     const struct key_audit *tally = &world->tally;
     const struct key_audit_keys *keys = &tally->keys;
     const bool is_many = count >= keys->count && count <= keys->count + keys->fading;
-    /* Which of those that fade are gone by now is not asked. */
+    /* Hashes are compared only if no key has an expiry, since such keys may vanish during the
+     * scan. */
     const bool is_same = tally->next != KEY_AUDIT_SCAN || keys->fading > 0 || keys->hash == hash;
     if (!is_many || !is_same) {
         violation_report(&world->violation, "tally",
@@ -140,7 +143,7 @@ static void check_count(struct world *world, const char *command, uint64_t count
     }
 }
 
-/* A cursor and keys, joined by ','. */
+/* Parses a SCAN reply: a cursor and keys, joined by ','. */
 static void take_keys(struct key_audit *tally, struct bytes joined)
 {
     size_t from = 0;

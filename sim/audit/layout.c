@@ -1,6 +1,6 @@
-/* The end of a run: once its background work is done, a shard stores no row that nothing refers to,
- * lacks no page, has no key in the old layout, has counted its keys, and has a row in its expiry
- * index for each time of a key. */
+/* Checks a shard's rows at the end of a run, after finishing its background work. The shard must
+ * have no unreferenced row, no missing page and no key in the old layout. Its key count must be
+ * right, and its expiry index must have a row for each expiry time of a key. */
 #include "sim/audit/layout.h"
 
 #include "base/check.h"
@@ -13,11 +13,11 @@
 
 struct census {
     uint64_t rows[SPACE_END];
-    uint64_t pages; /* That keys refer to. */
+    uint64_t pages; /* Pages that keys refer to. */
     uint64_t old_keys;
     uint64_t expiring_keys;
-    uint64_t expiring_hashes; /* Whose fields expire. */
-    bool has_untimed_fields;  /* The trees of a hash and its header disagree on that. */
+    uint64_t expiring_hashes; /* Hashes with expiring fields. */
+    bool has_untimed_fields;  /* A hash's header and trees disagree on whether fields expire. */
     bool is_broken;
 };
 
@@ -94,7 +94,8 @@ static struct census take_census(struct machine *machine)
 
 void layout_audit(struct host *host, struct machine *machine)
 {
-    /* While keys move, parts of them may be missing, and none is converted. */
+    /* During a slot migration, parts of keys may be missing, and no key is converted to the new
+     * layout. */
     if (!machine_has_trees(machine) || !migration_is_settled(&machine->ownership)) {
         return;
     }

@@ -1,11 +1,13 @@
-/* Progress under fire: what the world tells the checker of it (check/progress). */
+/* Samples the state of nodes, links and groups during the fault phase, for the progress checker
+ * (check/progress.h). */
 #include "sim/world/world.h"
 
-/* More loss than this is no ordinary network: nothing is owed. */
+/* Above this rate of message loss, no progress is required. */
 #define LOSS_PPM_MAX 50000
 
-/* From the last disturbance until there is a leader, in election timeouts; the enumerated
- * partitions, where nothing else goes wrong, allow 10. A clock may be a tenth too slow. */
+/* SETTLE_TIMEOUTS is the time allowed from the last disturbance until there is a leader, in
+ * election timeouts; runs of enumerated partitions also allow 10. CLOCK_TENTHS allows for a clock
+ * that runs 10 % slow. */
 #define SETTLE_TIMEOUTS 10
 #define ANSWER_TIMEOUTS 3
 #define CLOCK_TENTHS    11
@@ -33,7 +35,7 @@ static uint64_t node_state(const struct host *host)
     if (load.is_installing) {
         return 0;
     }
-    /* A leader that is asked to hand over may stop for a while. */
+    /* A resign fault counts as a disturbance: a leader that transfers leadership may pause. */
     return 1 + host->incarnation + (world->faults_by_class[FAULT_RESIGN] << 32);
 }
 
@@ -50,7 +52,7 @@ static uint64_t link_state(const struct world *world, node_id from, node_id to)
 void watch_asked(struct world *world, node_id id, const struct operation *operation)
 {
     const struct host *host = &world->hosts[id];
-    /* A request id may be refused or answered without a new entry. */
+    /* A write with a request id may be refused or answered without a new log entry. */
     if (!operation_writes(operation) || operation->request_id[0] != '\0') {
         return;
     }
@@ -63,7 +65,8 @@ void watch_asked(struct world *world, node_id id, const struct operation *operat
     }
 }
 
-/* Some replica may need other voters to go on than those of the newest committed configuration. */
+/* Whether a membership change is under way, so that some replica may need other voters than those
+ * of the newest committed configuration. */
 static bool is_changing(const struct oracle *oracle)
 {
     bool found = raft_configuration_is_joint(&oracle->configuration);

@@ -6,7 +6,7 @@
 #include "sim/world/world.h"
 
 #define KEYSPACE_NAME   "single"
-#define PROBE_BEFORE_US (3 * SECOND) /* The end of the cut. */
+#define PROBE_BEFORE_US (3 * SECOND) /* Probes start this long before the partition ends. */
 
 static void on_created(struct map_change *change)
 {

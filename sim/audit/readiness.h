@@ -1,13 +1,14 @@
-/* Readiness probes during an enumerated partition, judged against the links that are up.
+/* Checks the nodes' readiness probes during an enumerated partition against the links that are up.
  *
- * Before the cut a keyspace is created with one replica on each node, so that most patterns put
- * some shard out of reach. Near the end of the cut every node is probed
- * (node/control/health/probe.h). A node serves a shard if it is linked both ways with its leader.
- * The probe must fail if a neighbour serves a shard that the node does not, or if the node serves
- * neither every shard nor the cluster map. Otherwise it must pass.
+ * Before the partition, a keyspace is created with one single-replica shard per node, so that most
+ * partitions put some shard out of reach. Near the end of the partition every node is probed
+ * (node/control/health/probe.h). A node serves a shard if it is linked both ways with the shard's
+ * leader. The probe must fail if a neighbour serves a shard that the node does not, or if the node
+ * serves neither every shard nor the cluster map. Otherwise the probe must pass.
  *
- * A relay can serve a shard in place of a link, and so hide a probe that passes wrongly. In the
- * runs whose first leader is node 1, relayed messages are therefore lost from the probes on.
+ * A node can also reach a leader through a relaying node, which could hide a probe that passes
+ * wrongly. So in runs whose first leader is node 1, relayed messages are dropped once the probes
+ * start.
  */
 #ifndef Q_SIM_AUDIT_READINESS_H
 #define Q_SIM_AUDIT_READINESS_H
@@ -29,13 +30,13 @@ struct readiness_audit {
     enum probe_result results[SIM_NODES_MAX + 1];
 };
 
-/* Before the cut. True once every node knows the keyspace. */
+/* Creates the keyspace, before the partition. Returns true once every node knows it. */
 bool readiness_audit_prepare(struct world *world);
-/* During the cut. */
+/* Called during the partition. Starts the probes near its end. */
 void readiness_audit_step(struct world *world);
-/* True when the message that arrives now is to be lost. */
+/* Whether the arriving message must be dropped. */
 bool readiness_audit_drops(const struct world *world, struct bytes body);
-/* At its end. */
+/* Checks the probes' results at the end of the partition. */
 void readiness_audit_check(struct world *world, const struct link_map *links);
 
 #endif

@@ -6,11 +6,13 @@
 #include "sim/fault/budget.h"
 #include "sim/world/world.h"
 
-/* An interrupted catch-up keeps its log for so long. */
+/* How long the log is kept for an interrupted catch-up. */
 #define INTERRUPTION_MAX_US (600 * SECOND)
-/* The log after a snapshot is kept for 3 s past its end, or 10 s if that notice is lost. */
+/* The log that follows a snapshot is kept for 3 s after the transfer ends, or for 10 s if the
+ * notice of its end is lost. */
 #define AFTER_SNAPSHOT_US (10 * SECOND)
-/* Trimming is periodic, and the files go with a later job of the log. */
+/* A node may exceed its limit for this many samples: trimming is periodic, and a later log job
+ * deletes the files. */
 #define EXCESS_SAMPLES_MAX 6
 
 static bool has_heard(const struct host *host, node_id from)
@@ -21,7 +23,8 @@ static bool has_heard(const struct host *host, node_id from)
            world->now_us < at_us + SECOND + world->options.election_max_ms * MILLISECOND;
 }
 
-/* The nodes that need more than this node's logs in memory, as far as it knows. */
+/* Returns a bit for each peer that, as far as this node knows, needs entries older than its
+ * in-memory logs. */
 static uint32_t find_lagging(const struct host *host)
 {
     const struct groups *groups = host->node->groups;
@@ -39,7 +42,8 @@ static uint32_t find_lagging(const struct host *host)
     return lagging & ~node_bit(host->id);
 }
 
-/* `lagging` has find_lagging of each node. */
+/* Returns whether node `id` counts as catching up. `lagging` holds the result of find_lagging for
+ * each node. */
 static bool update_refill(struct world *world, node_id id, const uint32_t *lagging)
 {
     struct retained_log *log = &world->hosts[id].retained_log;

@@ -1,9 +1,9 @@
-/* The end of a run: what each node has on its own disk must be enough to have its state again.
+/* Checks at the end of a run that each node can rebuild its state from its own disk.
  *
- * Every machine that is well loses power once more and its node is started, alone. The entries
- * between the state it finds (a persisted prefix of the batches it wrote) and what it had applied
- * are in its log; applying them must give the state that it had, and the same state and replies in
- * one batch as in a batch each. The run is over: nobody goes on with these nodes.
+ * Every healthy machine loses power, and its node is restarted without peers. Its engine then holds
+ * a prefix of the batches that it wrote, and its log must hold the remaining applied entries.
+ * Applying those entries must give the earlier state, with the same state and replies in one batch
+ * as in one batch per entry. The nodes are not used afterwards.
  */
 #include "base/check.h"
 #include "base/err.h"
@@ -13,7 +13,7 @@
 #include "sim/audit/layout.h"
 #include "sim/world/world.h"
 
-/* A group of a node before it lost power; its hash is 0 when there is nothing to compare. */
+/* A group's state on a node before the power loss. `hash` is 0 if there is nothing to compare. */
 struct before {
     raft_index applied;
     uint64_t hash;

@@ -4,11 +4,13 @@
 #include "sim/fault/budget.h"
 #include "sim/world/world.h"
 
-/* Between the steps that stay, which add up to a minute or two, and one of an hour. */
+/* This threshold lies between the permanent clock steps, which add up to a minute or two, and a
+ * jump of an hour. */
 #define FAR_AHEAD_MS ((uint64_t)30 * 60 * 1000)
-/* At the end: what a rewind tolerates, and drift since the last sample. */
+/* The error allowed at the end of a run: the tolerance for rewinding a shard's time, plus drift
+ * since the last sample. */
 #define OFF_MAX_MS 3000
-/* For following a correction. */
+/* Time allowed for shards to follow a corrected clock. */
 #define FOLLOW_US (3 * SECOND)
 
 void timekeeping_set_ahead(struct world *world, node_id id)
@@ -25,7 +27,8 @@ void timekeeping_check(struct host *host)
     struct node_clock_status clock;
     node_clock_status(host->node, &clock);
     if (clock.sample_count > 0) {
-        /* It is carried on by a monotonic clock that drifts, so no wall clock may ever show it. */
+        /* Report cluster time separately: it advances by a drifting monotonic clock, so it may
+         * differ from every wall clock. */
         expiring_read_clock(&world->expiring, right_ms, clock.now_ms);
     }
     world->timekeeping.may_be_ahead |=
@@ -60,12 +63,13 @@ static void check_leaders(struct host *host, uint64_t now_ms)
     }
 }
 
-/* The host is a process of its own, and its wall clock shows that time. */
+/* Whether the host counts as a process (it is not an additional cell of one), and its wall clock
+ * agrees with `now_ms`. */
 static bool votes_for(const struct host *host, uint64_t now_ms)
 {
     const struct cluster_map *map = node_map(host->node->ctx);
     const struct cluster_node *member = cluster_map_node(map, node_self(host->node->ctx));
-    struct prng jitter = host->world->prng; /* A copy: judging must not change the run. */
+    struct prng jitter = host->world->prng; /* A copy: a check must not change the run. */
     const uint64_t wall_ms = sim_clock_wall_ms(&host->clock, &jitter, host->world->now_us);
     return member != NULL && member->first_cell == 0 && wall_ms <= now_ms + CLOCK_TOLERANCE_MS &&
            now_ms <= wall_ms + CLOCK_TOLERANCE_MS;

@@ -23,7 +23,8 @@ void archive_check_deinit(struct archive_check *check)
     check->has_begun = false;
 }
 
-/* The last entries of a removed shard may be those that its next leader would have committed. */
+/* Checks that an archived entry is the committed one. A removed shard's archive may end with
+ * uncommitted entries that its next leader would have committed. */
 static void check_entry(struct world *world,
                         group_id group,
                         raft_index index,
@@ -110,7 +111,8 @@ void archive_check_asked(struct archive_check *check)
     buf_append(&check->commits, bytes_of(&commits, sizeof commits));
 }
 
-/* Of the first request at that time or later. Returns its offset. */
+/* Finds the commit indexes recorded for the first request at or after `at_ms`. Returns their offset
+ * in `commits`. */
 static size_t find_commits(const struct archive_check *check,
                            uint64_t at_ms,
                            struct commits *out_commits)

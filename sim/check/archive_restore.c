@@ -1,6 +1,6 @@
-/* Restores the simulated archive to several times. Each time, the export must have the crossers'
- * accounts once each, and they must add up to 0. The whole log must give the replicas' rows
- * and checksums. */
+/* Restores the simulated archive to several points in time. Each export must contain every account
+ * of the cross-shard clients once, and the balances must add up to 0. Replaying the whole log must
+ * give the replicas' rows and checksums. */
 #include "base/backup/record.h"
 #include "base/check.h"
 #include "base/err.h"
@@ -20,12 +20,12 @@ struct logged {
 };
 
 struct accounts {
-    struct buf bytes; /* Of the shard that is being exported. */
+    struct buf bytes; /* Unparsed export data of the current shard. */
     struct record_reader reader;
     int64_t sum;
     uint32_t exported_counts[CROSS_SHARD_ACCOUNTS];
-    bool
-        has_row[CROSS_SHARD_ACCOUNTS]; /* In some restored shard. No workload deletes an account. */
+    bool has_row[CROSS_SHARD_ACCOUNTS]; /* Some restored shard has the account; none is ever
+                                           deleted. */
 };
 
 static bool take_logged(struct bytes *log, struct logged *out_logged)
@@ -53,7 +53,8 @@ static bool names_account(struct bytes payload)
     return false;
 }
 
-/* The time of a step of some transfer, where a cut could tear it. */
+/* Returns the time of a random log entry of some transfer, where a restore could split the
+ * transfer. */
 static uint64_t draw_time(const struct archive_check *check, uint64_t least_ms, struct prng *prng)
 {
     uint64_t drawn_ms = least_ms;
@@ -166,7 +167,8 @@ static int compare_checksum(void *context, const struct replay_stop *stop)
     return err;
 }
 
-/* Silent damage may be in the base, or in the only replica. */
+/* Makes the replay verify each archived checksum. Skipped after silent corruption, which may be in
+ * the base backup or in the only replica. */
 static int expect_checksums(const struct archive_check *check, struct replay *replay)
 {
     const size_t count = buf_size(&check->checksums) / sizeof(struct log_checksum);
@@ -240,7 +242,7 @@ void archive_check_restores(const struct archive_check *check,
 {
     struct prng prng;
     prng_init(&prng, check->world->options.seed);
-    (void)base->rows->ops->flush(base->rows, true); /* In memory, it cannot fail. */
+    (void)base->rows->ops->flush(base->rows, true); /* An in-memory flush cannot fail. */
     for (int i = 0; i < RESTORE_COUNT; i++) {
         restore(check, base, draw_time(check, base->time_ms, &prng), false);
     }

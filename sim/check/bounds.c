@@ -1,8 +1,10 @@
+/* Checks that a node's queues and buffers stay within their limits. A "gated" message is one that
+ * waits for a log sync. */
 #include "db/machine/machine.h"
 #include "front/session/session.h"
 #include "sim/check/checks.h"
 
-#define GATED_SIZE_MAX 256 /* They carry no entries. */
+#define GATED_SIZE_MAX 256 /* Gated messages carry no entries. */
 
 static void report_excess(
     struct oracle *oracle, node_id node, const char *what, uint64_t value, uint64_t max)
@@ -13,7 +15,7 @@ static void report_excess(
     }
 }
 
-/* An entry that is larger than a message may be goes alone. */
+/* An entry larger than the message size limit is sent in a message of its own. */
 #define LONE_ENTRY_MAX VALUE_SIZE_DEFAULT
 
 void check_bounds(struct oracle *oracle, const struct mirror *mirror, const struct raft *raft)
@@ -32,7 +34,7 @@ void check_bounds(struct oracle *oracle, const struct mirror *mirror, const stru
         report_excess(oracle, mirror->id, "bytes in flight", progress->inflight_bytes,
                       raft->config.window.bytes_max + raft->config.append_bytes_max +
                           LONE_ENTRY_MAX);
-        /* An empty window holds no bytes, or the leak will stall replication one day. */
+        /* An empty window must count no bytes; a leak would eventually stall replication. */
         if (progress->inflight_count == 0) {
             report_excess(oracle, mirror->id, "bytes in an empty window", progress->inflight_bytes,
                           0);

@@ -1,3 +1,4 @@
+/* Checks that all nodes report the same cluster id. `known` holds the first id reported, or 0. */
 #include "sim/check/checks.h"
 
 void check_cluster(struct violation *violation, uint64_t *known, node_id node, uint64_t id)

@@ -14,16 +14,16 @@
 struct seen {
     uint64_t at_ms;
     uint64_t reachable_at_ms;
-    uint64_t asked_at_ms;        /* By the newest grant that it has received. */
-    struct raft_hard_state hard; /* Durable, as is the next. */
+    uint64_t asked_at_ms;        /* Request time in the newest drop permission received. */
+    struct raft_hard_state hard; /* Durable, as is `last_index`. */
     raft_index last_index;
     bool has_data;
-    bool is_dropped; /* Its successor has not started yet. */
+    bool is_dropped; /* Dropped, and its replacement has not started yet. */
 };
 
 struct group_history {
     raft_index committed;
-    raft_index committed_at[HISTORY_MS]; /* A ring, by time. */
+    raft_index committed_at[HISTORY_MS]; /* A ring, indexed by millisecond. */
     struct raft_configuration members;   /* As of `committed`. */
     struct seen replicas[SIM_NODES_MAX + 1];
 };
@@ -32,7 +32,7 @@ struct drops {
     const struct testnet *testnet;
     struct violation *violation;
     uint64_t count;
-    node_id affected; /* In this step. */
+    node_id affected; /* The node that was demoted or dropped a replica in this step. */
     struct group_history groups[GROUPS_MAX];
 };
 
@@ -153,7 +153,7 @@ static void before_message(void *context, node_id from, node_id to, struct bytes
     if (r.failed || header.type != PEER_DROP || message.index == 0) {
         return;
     }
-    /* A grant that arrives just after the drop says nothing about it. */
+    /* Ignore a permission that arrives after the replica was dropped. */
     if (groups_replica(testnet_node(drops->testnet, to)->groups, message.group) != NULL) {
         drops->groups[message.group].replicas[to].asked_at_ms = message.asked_at_ms;
     }

@@ -1,11 +1,14 @@
-/* Checks each replica that a node in a ward drops for space (control/lifecycle/replica_drop.h).
+/* Checks that a testnet node drops a replica to free disk space only when that is safe
+ * (node/control/lifecycle/replica_drop.h).
  *
- * It watches the logs and hard states of all nodes, and none of the protocol's own bookkeeping.
- * Nodes must have the ids of their places, and no shard may move. At each drop:
- *   - a committed configuration has made the replica a learner, and all others are voters;
- *   - its node is not in the middle of dropping another replica;
- *   - a majority of the replication factor has been current since the request, which is recent;
- *   - the next replica has the same term and vote, and honours the end of the old log.
+ * The checker watches the logs and hard states of all nodes, not the protocol's own bookkeeping.
+ * Each node's id must equal its position in the testnet, and no shard may move. At each drop:
+ * - a committed configuration has made the replica a learner, and all other replicas are voters;
+ * - the node is not in the middle of dropping another replica;
+ * - a majority of the replication factor has been up to date since the node asked to drop, and that
+ *   request is recent;
+ * - the replacement replica has the same term and vote, and honours the end of the old log.
+ *
  * A leaderless replica is never dropped.
  */
 #ifndef Q_SIM_CHECK_DROPS_H
@@ -16,11 +19,11 @@
 
 struct drops;
 
-/* Both are borrowed, and it takes the ward's hooks. The caller owns the result. */
+/* Borrows both arguments, and replaces the testnet's hooks. The caller owns the result. */
 struct drops *drops_new(struct testnet *testnet, struct violation *violation);
 void drops_free(struct drops *drops);
-/* After each step of the ward. Returns the node that was demoted or has dropped a replica in it, or
- * NODE_NONE. */
+/* Call after each step of the testnet. Returns the node that was demoted or dropped a replica in
+ * that step, or NODE_NONE. */
 node_id drops_observe(struct drops *drops);
 uint64_t drops_count(const struct drops *drops);
 

@@ -1,3 +1,5 @@
+/* Checks request ids: a repeated request gets its first reply, and a different command that reuses
+ * an id gets an error. */
 #include "sim/check/checks.h"
 
 void check_repeat(struct violation *violation,

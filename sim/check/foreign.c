@@ -1,3 +1,4 @@
+/* Checks that a frame from another cluster leaves a node's Raft state unchanged. */
 #include "sim/check/checks.h"
 
 void check_foreign(struct oracle *oracle,
@@ -5,8 +6,8 @@ void check_foreign(struct oracle *oracle,
                    const struct raft *before,
                    const struct raft *after)
 {
-    /* Byte by byte, as `before` was copied: even a clock that counts the sender as heard would be
-     * an effect. */
+    /* Compare byte by byte, as `before` was copied: even a timer that records the sender as heard
+     * would be an effect. */
     if (after == NULL ||
         !bytes_equal(bytes_of(before, sizeof *before), bytes_of(after, sizeof *after))) {
         oracle_report(oracle, "foreign",

@@ -1,3 +1,5 @@
+/* Checks that each new process of a node has a higher incarnation number than all of its earlier
+ * processes. */
 #include "sim/check/checks.h"
 
 void check_incarnation(struct violation *violation, node_id node, uint64_t earlier, uint64_t now)

@@ -1,6 +1,8 @@
+/* Checks that local reads are stale at worst: each result must once have been the key's value.
+ * `closing` is the result of the key's final read. */
 #include "sim/check/checks.h"
 
-/* True when `seen` is `closing` as of an earlier time: cut at the end of an element. */
+/* Whether `seen` is an earlier value of `closing`: a prefix that ends at the end of an element. */
 static bool is_earlier(struct bytes seen, struct bytes closing)
 {
     if (seen.size == 0 || bytes_equal(seen, closing)) {

@@ -2,10 +2,10 @@
 
 #include "db/cross_shard/lock_table.h"
 
-/* However long the attempt waits. */
+/* The limit for one attempt, however long it waits. */
 #define WASTED_ROUNDS_MAX 24
 
-/* True if the owner has found a key or upgraded a lock. */
+/* Returns true if the owner wants more keys or stronger locks than before. */
 static bool note_demand(struct attempt_rounds *seen, const struct lock_owner *owner)
 {
     uint32_t demand = 0;

@@ -10,7 +10,9 @@
 
 #include <string.h>
 
-#define MAP_VERSIONS_MAX ((uint64_t)1 << 16) /* A run beyond is a runaway. */
+#define MAP_VERSIONS_MAX                                                                           \
+    ((uint64_t)1 << 16) /* A run beyond this limit is reported as a runaway.                       \
+                         */
 
 void map_book_init(struct map_book *book, struct violation *violation)
 {
@@ -60,7 +62,8 @@ static uint64_t hash_of(const struct cluster_map *map)
     return hash != 0 ? hash : 1;
 }
 
-/* The map that group 0 has made is the one that somebody lived by already, if anybody did. */
+/* Records the book's map as committed. If a node has already used this version, its map must be
+ * identical. */
 static void note_committed(struct map_book *book)
 {
     struct map_version *version = version_of(book, book->map->version);
@@ -114,8 +117,8 @@ static const struct map_entry *find_pending(const struct map_book *book,
     return NULL;
 }
 
-/* The entry after `applied` that the log has compacted; NULL when it was never seen. By log
- * matching, the terms that lead back from the log's start identify it. */
+/* Returns the entry after `applied`, which the log has compacted, or NULL if it was never seen. By
+ * log matching, following the previous terms back from the log's start identifies that entry. */
 static const struct map_entry *next_compacted(const struct map_book *book,
                                               const struct raft_log *log)
 {
@@ -153,13 +156,13 @@ static void update_pending(struct map_book *book, const struct raft_log *log)
     for (raft_index i = log->last_index; i > log->start_index && i > book->applied; i--) {
         const struct raft_entry *entry = raft_log_at(log, i);
         if (find_pending(book, i, entry->term) != NULL) {
-            return; /* And so are those before it. */
+            return; /* All earlier entries are pending too. */
         }
         book->pending =
             heap_realloc(book->pending, (book->pending_count + 1) * sizeof *book->pending);
         struct map_entry *added = &book->pending[book->pending_count++];
         *added = (struct map_entry){.index = i, .term = entry->term, .kind = entry->kind};
-        (void)raft_log_term(log, i - 1, &added->previous_term); /* It is within the log. */
+        (void)raft_log_term(log, i - 1, &added->previous_term); /* i - 1 is within the log. */
         buf_append(&added->payload, entry->payload);
     }
 }
@@ -220,7 +223,8 @@ void check_maps_committed(const struct map_book *book)
 {
     for (uint64_t i = 1; i < book->version_capacity; i++) {
         const struct map_version *version = &book->versions[i];
-        /* The first one is lived by before it is in any log: all make the same of the genesis. */
+        /* Version 1 is exempt: every founding node derives the same first map before it is in any
+         * log. */
         if (version->hash != 0 && !version->is_committed && i > 1) {
             violation_report(book->violation, "map",
                              "node %u had map version %llu, which group 0 has never made",

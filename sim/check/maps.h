@@ -1,8 +1,9 @@
-/* The cluster map of each node: one that group 0 has committed, and never an older one than before.
+/* Checks that each node's cluster map is one that group 0 committed, and that its version never
+ * decreases.
  *
- * The book follows group 0's log by itself: it applies each committed entry to a map of its own and
- * keeps, by version, a hash of what that is encoded. Nodes are compared with it, and with each
- * other, whenever their map has another version than at the last look.
+ * A `map_book` follows group 0's log independently of the nodes: it applies each committed entry to
+ * its own map, and records a hash of each version's encoding. Whenever a node's map version
+ * changes, the map is compared with the book and with the other nodes' maps.
  */
 #ifndef Q_SIM_CHECK_MAPS_H
 #define Q_SIM_CHECK_MAPS_H
@@ -14,10 +15,10 @@
 
 /* What is known of one version. */
 struct map_version {
-    uint64_t hash; /* Of its encoding; 0 = nobody has it yet. */
+    uint64_t hash; /* Hash of the encoded map; 0 = not seen yet. */
     bool is_committed;
-    node_id node;         /* Whose map it was first ... */
-    uint64_t owners_hash; /* ... and whose keys are where by it. */
+    node_id node;         /* The first node that had this version. */
+    uint64_t owners_hash; /* Hash of which shards own some sample keys. */
     bool has_owners;
 };
 
@@ -33,33 +34,36 @@ struct map_entry {
 struct map_book {
     struct violation *violation; /* Borrowed. */
     /* Owned. */
-    struct cluster_map *map; /* As committed; version 0 before there is one. */
+    struct cluster_map *map; /* The committed map; version 0 until there is one. */
     struct cluster_map *scratch;
     struct bytes *args;
     struct map_version *versions; /* By version. */
     size_t version_capacity;
-    /* Every replica may commit and compact an entry in a turn that ends with its death. */
+    /* Copies of unapplied entries. They are needed because a replica may commit and compact an
+     * entry in a turn that ends with its crash. */
     struct map_entry *pending;
     size_t pending_count;
-    raft_index applied; /* Entries of group 0 that are in `map`. */
+    raft_index applied; /* The last entry of group 0 that was applied to `map`. */
 };
 
 void map_book_init(struct map_book *book, struct violation *violation);
 void map_book_deinit(struct map_book *book);
-/* After a turn of a node with a replica of group 0: takes in what is newly committed. `alone` is
- * the node's map when it is the only voter, else NULL: it may have committed and dropped entries
- * of its log in a turn that ended with its death, which nobody else can show. */
+/* Applies newly committed entries. Call after a turn of a node that has a replica of group 0.
+ * `alone` is the node's map if the node is the only voter, else NULL: a sole voter may have
+ * committed and compacted entries in a turn that ended with its crash, and no other node has
+ * them. */
 void map_book_follow(struct map_book *book,
                      const struct raft *raft,
                      const struct cluster_map *alone);
-/* The node's map after a turn. `owners_hash`: of who owns some keys, the same for all nodes.
- * `least`: the version it must not fall below; raised. */
+/* Checks a node's map after a turn. `owners_hash` is a hash of the owners of some sample keys, and
+ * must be equal on all nodes. `*least` is the lowest version allowed, and is raised to the map's
+ * version. */
 void check_map(struct map_book *book,
                node_id node,
                const struct cluster_map *map,
                uint64_t owners_hash,
                uint64_t *least);
-/* At the end: no node had a version that group 0 has never committed. */
+/* Call at the end of a run: checks that no node had a version that group 0 never committed. */
 void check_maps_committed(const struct map_book *book);
 
 #endif

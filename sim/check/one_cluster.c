@@ -7,7 +7,7 @@
 #include "node/control/membership/split_brain.h"
 
 #define CHECKER "one_cluster"
-/* Claims are repeated every second. */
+/* Time for a node to notice a claim. Claims are repeated every second. */
 #define NOTICE_MS 3000
 
 static int health_of(const struct node *node)
@@ -43,7 +43,7 @@ static bool is_oldest(const struct one_cluster *checker, const struct seen_clust
     return true;
 }
 
-/* ---- fencing ---- */
+/* ---- nodes that have left their cluster ---- */
 
 static void check_fence(struct one_cluster *checker,
                         const struct node *node,

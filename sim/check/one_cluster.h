@@ -1,17 +1,16 @@
-/* Checks a ward for split brain and for fencing that does not last (docs/internals/boot.md,
- * docs/internals/recover.md).
+/* Checks a testnet for split brain, and that a node which was told that it has left its cluster (is
+ * "fenced") stays stopped (docs/internals/boot.md, docs/internals/recover.md).
  *
- * A node "claims" another when its map has a member at that node's address, with another data
- * directory, and the two can talk. Clusters are ordered by when the checker first saw them; one
- * that a recovery made comes before all others. Violations:
+ * A node "claims" another node when its map has a member with a different data directory at that
+ * node's address, and the two can communicate. Clusters are ordered by when the checker first saw
+ * them; a cluster made by disaster recovery counts as the oldest. These are violations:
+ * - a node founds a cluster although it has been claimed ever since it started;
+ * - a member that an older cluster has claimed for three seconds accepts writes, or one of the two
+ *   nodes does not report the other cluster;
+ * - the oldest cluster refuses writes;
+ * - a data directory runs as a member of a cluster after being told that it has left.
  *
- *   - a node founds a cluster although it was claimed ever since it started;
- *   - a member that an older cluster has claimed for three seconds takes writes, or one of the two
- *     does not report the other cluster;
- *   - the oldest cluster refuses writes;
- *   - a data directory runs as a member of a cluster that it was told it has left.
- *
- * The ward's founding_wait_ms must be above its redial_ms.
+ * The testnet's founding_wait_ms must exceed its redial_ms.
  */
 #ifndef Q_SIM_CHECK_ONE_CLUSTER_H
 #define Q_SIM_CHECK_ONE_CLUSTER_H
@@ -25,7 +24,7 @@
 struct seen_cluster {
     uint64_t id;
     bool is_recovered;
-    bool is_resolved; /* The operator has told it which cluster to keep. */
+    bool is_resolved; /* The operator has told this cluster which one to keep. */
 };
 
 /* A process, as of the last step. */
@@ -34,8 +33,8 @@ struct seen_process {
     uint64_t incarnation;
     uint64_t started_at_ms;
     uint64_t cluster_id;
-    uint64_t member_since_ms; /* When it got that cluster; 0 = before it started. */
-    uint64_t claimed_since_ms[SIM_NODES_MAX + 1]; /* By the claimant's place; 0 = it is not. */
+    uint64_t member_since_ms; /* When it joined `cluster_id`; 0 = before it started. */
+    uint64_t claimed_since_ms[SIM_NODES_MAX + 1]; /* By claimant's position; 0 = not claimed. */
 };
 
 struct fenced_directory {
@@ -43,7 +42,7 @@ struct fenced_directory {
     uint64_t nonce;
 };
 
-/* Begins zeroed. */
+/* The checker's state. Initialize it to zero. */
 struct one_cluster {
     struct seen_cluster clusters[ONE_CLUSTER_SEEN_MAX];
     size_t cluster_count;
@@ -56,7 +55,7 @@ struct one_cluster {
 void one_cluster_check(struct one_cluster *checker,
                        const struct testnet *testnet,
                        struct violation *violation);
-/* The operator has called node_keep_cluster at a node of that cluster. */
+/* Records that the operator has called node_keep_cluster at a node of that cluster. */
 void one_cluster_resolved(struct one_cluster *checker, uint64_t cluster_id);
 
 #endif

@@ -139,7 +139,7 @@ uint64_t chain_hash(uint64_t previous, const struct raft_entry *entry)
     return hash_bytes_seeded(entry->payload, hash_bytes(bytes_of(fields, sizeof fields)));
 }
 
-/* Last index up to which the node's log is still what the mirror holds. */
+/* Returns the last index up to which the node's log still equals the mirror's. */
 static raft_index common_index(const struct mirror *mirror, const struct raft_log *log)
 {
     raft_index at = mirror->last_index < log->last_index ? mirror->last_index : log->last_index;
@@ -268,7 +268,7 @@ void mirror_left(struct mirror *mirror)
     mirror->is_job_after_return = false;
 }
 
-/* It has begun with nothing but what it had promised. */
+/* Forgets the durable log of a replica that has restarted empty, with only its term and vote. */
 static void reset_mirror(struct mirror *mirror)
 {
     mirror->durable_last = 0;

@@ -24,7 +24,7 @@ static unsigned size_of(uint32_t set)
     return size;
 }
 
-/* Notes which nodes and links are not as they were. */
+/* Records which nodes and links are unhealthy or have changed, and which groups have committed. */
 static void note_disturbances(struct progress *p, const struct progress_sample *look)
 {
     for (node_id a = 1; a <= look->node_count; a++) {
@@ -45,7 +45,7 @@ static void note_disturbances(struct progress *p, const struct progress_sample *
     }
 }
 
-/* Since when nothing has disturbed the set. */
+/* Returns the time of the last disturbance of the set's nodes or of the links between them. */
 static uint64_t calm_since(const struct progress *p, uint32_t set)
 {
     uint64_t since_us = 0;
@@ -59,7 +59,7 @@ static uint64_t calm_since(const struct progress *p, uint32_t set)
     return since_us;
 }
 
-/* A quorum of a group, since when nothing has happened to it, and where its failure is told. */
+/* A quorum of a group, the time of its last disturbance, and where to report a violation. */
 struct subject {
     group_id group;
     uint32_t set;
@@ -145,7 +145,7 @@ void progress_sample(struct progress *progress,
         const uint32_t voters =
             look->groups[group].voters & ((UINT32_C(1) << look->node_count) - 1);
         const unsigned majority = size_of(look->groups[group].voters) / 2 + 1;
-        /* Each quorum that is no larger than it must be, in ascending order. */
+        /* Visit each minimal quorum, in ascending order. */
         for (uint32_t set = -voters & voters; set != 0; set = (set - voters) & voters) {
             if (size_of(set) == majority) {
                 const struct subject subject = {.group = group,

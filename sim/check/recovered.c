@@ -1,7 +1,9 @@
+/* Checks that a restarted node has the term, vote and log entries that it had synced. `mirror` is
+ * the simulator's record of what was durable. */
 #include "sim/check/checks.h"
 
-/* The log behind an installed snapshot is void when it contradicts the snapshot's last entry: it is
- * an uncommitted branch. Whether the snapshot is right is for other checkers to say. */
+/* Whether an installed snapshot has voided the durable log. A log that contradicts the snapshot's
+ * last entry is an uncommitted branch. Other checkers verify the snapshot itself. */
 static bool was_voided(const struct mirror *mirror, const struct raft *raft)
 {
     const struct link_hash held = oracle_durable_at(mirror, raft->log.start_index);
@@ -22,7 +24,8 @@ void check_recovered(struct oracle *oracle, const struct mirror *mirror, const s
                       "node %u had synced its vote of term %llu for %u and came back with %u",
                       mirror->id, (unsigned long long)hard->term, mirror->durable_vote, hard->vote);
     }
-    /* A batch that was on its way may be there in part, and void what it replaces. */
+    /* A batch that was being written may have partly survived, and voided the entries that it
+     * replaces. */
     const bool replaces = mirror->job_from <= mirror->job_last;
     const raft_index last = replaces && mirror->job_from <= mirror->durable_last
                                 ? mirror->job_from - 1

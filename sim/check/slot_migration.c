@@ -1,9 +1,11 @@
+/* Checks that a log entry which receives migrated keys is stamped later than the time of the source
+ * shard, so that the keys' versions keep growing. */
 #include "base/err.h"
 #include "base/os/pages.h"
 #include "db/machine/machine.h"
 #include "sim/check/checks.h"
 
-/* The time of the giving shard; 0 for an entry that takes no keys over. */
+/* Returns the source shard's time in an entry that receives migrated keys; 0 for other entries. */
 static hlc_time giver_time(const struct raft_entry *entry)
 {
     if (entry->kind != RAFT_ENTRY_COMMAND || entry->payload.size == 0 ||

@@ -1,3 +1,5 @@
+/* Checks key expiry: a leader proposes a tick (an entry that only advances the shard's time) only
+ * if some key expires, and overdue keys are removed. */
 #include "db/request.h"
 #include "sim/check/checks.h"
 

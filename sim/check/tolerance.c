@@ -5,7 +5,8 @@
 #include "node/router/map_change.h"
 
 #define CHECKER "tolerance"
-/* From the planner's last question to a node until its proposal is committed, without faults. */
+/* The longest time, without faults, from the planner's last query of a node until its proposal is
+ * committed. */
 #define DECISION_MS 800
 
 void tolerance_init(struct tolerance *tolerance, struct violation *violation)
@@ -31,7 +32,7 @@ void tolerance_note_leader(struct tolerance *tolerance, raft_term term, uint64_t
         tolerance->term = term;
         tolerance->term_at_ms = now_ms;
     }
-    /* An earlier leader repeats its proposals for so long. */
+    /* An earlier leader may repeat its proposals for MAP_CHANGE_MS_MAX. */
     if (term != 0 && now_ms > tolerance->term_at_ms + MAP_CHANGE_MS_MAX) {
         tolerance->steady_at_ms = now_ms;
     }
@@ -71,7 +72,7 @@ struct step {
     const struct cluster_shard *shard;
     const struct cluster_members *from;
     const struct cluster_members *old_target;
-    uint64_t since_ms; /* It was decided after this. */
+    uint64_t since_ms; /* The target was decided after this time. */
     bool is_on_all;
 };
 
@@ -128,7 +129,7 @@ static void check_shard(const struct tolerance *tolerance,
         return;
     }
     const struct cluster_keyspace *keyspace = cluster_map_keyspace(after, shard->keyspace);
-    /* A successor's target is in force at once. */
+    /* In a keyspace that succeeds another one, a target takes effect at once. */
     const bool is_successor = keyspace != NULL && keyspace->succeeds != KEYSPACE_NONE;
     const uint64_t steady_ms = tolerance->steady_at_ms;
     const struct step step = {.shard = shard,
@@ -149,7 +150,7 @@ void tolerance_check(struct tolerance *tolerance,
     note_asked(tolerance, before, now_ms);
     note_asked(tolerance, after, now_ms);
     if (cluster_epoch_of(before->version) != cluster_epoch_of(after->version)) {
-        return; /* A rebuilt map begins with the survivors. */
+        return; /* A map rebuilt by disaster recovery starts with the survivors. */
     }
     check_shard(tolerance, before, after, &after->root);
     for (size_t i = 0; i < after->shard_count; i++) {

@@ -1,4 +1,4 @@
-/* The first broken promise of a run: which checker saw it, and what it saw. */
+/* Records the first invariant violation of a run: the checker that found it, and the reason. */
 #ifndef Q_SIM_CHECK_VIOLATION_H
 #define Q_SIM_CHECK_VIOLATION_H
 
@@ -7,12 +7,12 @@
 
 struct violation {
     bool found;
-    uint64_t at_us; /* The run's clock; set by the run, copied by violation_report. */
+    uint64_t at_us; /* Simulated time, which the run keeps current. */
     char checker[32];
     char reason[1200];
 };
 
-/* Keeps the first report only: what follows it is mostly its consequence. */
+/* Keeps only the first report, since later ones are mostly its consequences. */
 void violation_report(struct violation *violation, const char *checker, const char *format, ...)
     __attribute__((format(printf, 3, 4)));
 

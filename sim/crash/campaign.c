@@ -1,4 +1,5 @@
-/* The workloads as processes: who runs what, the table, the last line. */
+/* Runs each crash-state workload in a child process, and prints a table of the results and a
+ * summary line. */
 #include "base/check.h"
 #include "base/os/heap.h"
 #include "sim/check/violation.h"
@@ -13,7 +14,7 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-/* One workload's, in memory shared with its process. */
+/* One workload's position and result, in memory shared with its process. */
 struct share {
     struct crash_place place;
     struct crash_result result;
@@ -46,7 +47,7 @@ static void start_workload(struct campaign *campaign, size_t workload)
     campaign->pids[workload] = pid;
 }
 
-/* Waits for one of them to end; one that died of a state is a violation of its own. */
+/* Waits for one child process to end. A process that died counts as a violation. */
 static void wait_for_one(struct campaign *campaign)
 {
     int status = 0;
@@ -72,7 +73,6 @@ static void wait_for_one(struct campaign *campaign)
     }
 }
 
-/* Whether another workload may be started. */
 static bool may_start_workload(const struct campaign *campaign)
 {
     bool is_clean = true;

@@ -10,7 +10,7 @@
 #include <inttypes.h>
 #include <stdio.h>
 
-#define VIOLATIONS_MAX 5 /* Of one workload; the rest would be more of the same. */
+#define VIOLATIONS_MAX 5 /* Per workload; further ones would be similar. */
 
 /* A set of hashes: open addressing, 0 marks a free slot. */
 struct seen {
@@ -26,8 +26,8 @@ struct enumeration {
     struct crash_result *result;
     struct rig_options rig;
     const struct crash_run *run;
-    struct seen states; /* Machines. */
-    struct seen tried;  /* Machines with what was promised. */
+    struct seen states; /* Hashes of disk states. */
+    struct seen tried;  /* Hashes of disk states together with the node's promises. */
 };
 
 /* ---- sets ---- */
@@ -55,7 +55,7 @@ static void grow(struct seen *seen)
     seen->capacity = capacity;
 }
 
-/* True when it was not there yet. */
+/* Returns true if the hash was not in the set yet. */
 static bool seen_add(struct seen *seen, uint64_t hash)
 {
     hash += hash == 0;
@@ -80,7 +80,7 @@ static uint64_t mix(uint64_t a, uint64_t b)
     return hash_bytes(bytes_of(both, sizeof both));
 }
 
-/* ---- telling ---- */
+/* ---- reporting ---- */
 
 void crash_print_violation(const struct crash_workload *workload,
                            const struct crash_options *options,
@@ -98,7 +98,8 @@ void crash_print_violation(const struct crash_workload *workload,
         options->again);
 }
 
-/* What was done and what became of it. */
+/* Prints the operations before a cut and the fate of each, when one cut is replayed with
+ * --verbose. */
 static void trace_cut(const struct enumeration *e,
                       const struct crash_points *cuts,
                       const struct tape_cut *cut)
@@ -144,7 +145,7 @@ static bool is_over(const struct enumeration *e)
 
 /* ---- one crash ---- */
 
-/* What is promised, as far as it matters to a trial. */
+/* Returns a hash of the node's promises at point `at`, as far as they matter to a trial. */
 static uint64_t hash_promise(const struct ledger *ledger, size_t at)
 {
     const struct ledger_mark *mark = ledger_mark_at(ledger, at);
@@ -161,7 +162,7 @@ static uint64_t hash_promise(const struct ledger *ledger, size_t at)
                              hash);
 }
 
-/* Makes the state after a cut. False when it was tried before. */
+/* Builds the disk state after a cut. Returns false if that state was tried before. */
 static bool make_state(struct enumeration *e,
                        const struct crash_points *cuts,
                        const struct tape_cut *cut,
@@ -183,8 +184,8 @@ static bool make_state(struct enumeration *e,
     return true;
 }
 
-/* Tries the state after a cut of what `before` did, at the present place: its start. False when it
- * was tried before; then there is nothing to finish. */
+/* Starts a trial on the state that a cut leaves of the run `before`. Returns false if that state
+ * was tried before; then there is no trial to finish. */
 static bool try_cut(struct enumeration *e,
                     const struct crash_points *cuts,
                     const struct tape_cut *cut,
@@ -210,8 +211,9 @@ static bool try_cut(struct enumeration *e,
     return true;
 }
 
-/* The rest of it: it works on, and recovers once more. After crashes of its start were tried,
- * because what it promises from now on is not owed to them. */
+/* Finishes a trial: the node works on, is crashed and recovers once more. Call it only after the
+ * crashes of the trial's startup were tried, because those must not be held to the promises that
+ * the node makes from here on. */
 static void finish(struct enumeration *e, struct trial *trial)
 {
     const size_t level = e->place->depth - 1;
@@ -227,7 +229,7 @@ static void finish(struct enumeration *e, struct trial *trial)
 
 /* ---- levels ---- */
 
-/* Crashes of the recovery of a trial, a sample of each point; `number` tells it from others. */
+/* Prepares a sample of the crashes at each point of a trial's startup. */
 static void sample_recovery(struct crash_points *cuts, const struct trial *trial, uint64_t seed)
 {
     crash_points_init(cuts, crash_machine_tape(trial->machine), trial->first, trial->end, seed);
@@ -280,12 +282,12 @@ static bool is_tried_again(const struct enumeration *e)
                                   e->result->recoveries[0] / 2 % options->again == 0);
 }
 
-/* Which states of the first level are tried when not all are to be: as many as the limit says, from
- * the first operation to the last, and those of each point at least once. */
+/* Selects first-level states when there is a limit: about `limit` of them, spread from the first
+ * operation to the last, and at least one at each point. */
 struct spread {
     uint64_t limit; /* 0 = all. */
     uint64_t total;
-    size_t at; /* The point of the last one. */
+    size_t at; /* The point of the last cut. */
 };
 
 static void spread_init(struct spread *spread,

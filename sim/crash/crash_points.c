@@ -9,9 +9,9 @@ static const struct tape_op *op_of(const struct crash_points *cuts, size_t place
     return &cuts->cursor.tape->ops[cuts->cursor.pending[place]];
 }
 
-/* ---- what there is to choose from ---- */
+/* ---- counting the cuts of a point ---- */
 
-/* Are both operations on names of one directory? */
+/* Whether both operations change names in the same directory. */
 static bool share_directory(const struct crash_points *cuts, size_t a, size_t b)
 {
     const struct tape_op *one = op_of(cuts, a);
@@ -26,8 +26,8 @@ static bool share_directory(const struct crash_points *cuts, size_t a, size_t b)
     return tape_is_in_directory(other->path, directory);
 }
 
-/* How many outstanding operations there are on names of the directory of `place`, when it is the
- * first of them; else 0. */
+/* If the operation at `place` is the first outstanding name operation of its directory, returns how
+ * many that directory has; else 0. */
 static size_t names_from(const struct crash_points *cuts, size_t place)
 {
     size_t count = 0;
@@ -42,7 +42,8 @@ static size_t names_from(const struct crash_points *cuts, size_t place)
     return count;
 }
 
-/* Ways in which the operation at `place` can go that are not counted elsewhere. */
+/* Returns the number of outcomes of the operation at `place`. The first name operation of a
+ * directory counts for all of them. */
 static uint64_t ways_of(const struct crash_points *cuts, size_t place)
 {
     return tape_op_is_data(op_of(cuts, place)) ? 2 : names_from(cuts, place) + 1;
@@ -86,7 +87,8 @@ static void count_combinations(struct crash_points *cuts)
     }
 }
 
-/* Of each tear and each set of sectors there are two: all else kept, all other data lost. */
+/* Each tear and each set of sectors is tried twice: with all else kept, and with all other data
+ * lost. */
 static void count_tears(struct crash_points *cuts)
 {
     cuts->tears = 0;
@@ -129,7 +131,8 @@ static void set_all(const struct crash_points *cuts, struct tape_cut *cut, enum 
     cut->version = fate == FATE_KEPT ? cuts->cursor.version : cuts->cursor.flushed;
 }
 
-/* Of the operations on the names of one directory that begin at `place`, keeps the first `kept`. */
+/* Keeps the first `kept` name operations of one directory, which begin at `place`, and loses the
+ * rest. */
 static void set_names(const struct crash_points *cuts,
                       struct tape_cut *cut,
                       size_t place,
@@ -161,7 +164,8 @@ static void set_combination(const struct crash_points *cuts, uint64_t number, st
     cut->is_sized = number == 1;
 }
 
-/* Makes names a prefix in each directory again, after fates were set one by one. */
+/* Makes the kept name operations of each directory a prefix again, after fates were set
+ * individually. */
 static void straighten_names(const struct crash_points *cuts, struct tape_cut *cut)
 {
     for (size_t i = 0; i < cuts->cursor.pending_count; i++) {
@@ -192,7 +196,7 @@ static void set_corner(const struct crash_points *cuts, uint64_t number, struct 
 static void set_random(struct crash_points *cuts, struct tape_cut *cut)
 {
     struct prng *prng = &cuts->prng;
-    const uint64_t keep_of_8 = prng_below(prng, 9); /* Many kept and many lost are both common. */
+    const uint64_t keep_of_8 = prng_below(prng, 9); /* Varies the share that is kept. */
     for (size_t i = 0; i < cuts->cursor.pending_count; i++) {
         const size_t names = tape_op_is_data(op_of(cuts, i)) ? 0 : names_from(cuts, i);
         if (tape_op_is_data(op_of(cuts, i))) {
@@ -212,7 +216,8 @@ static void set_random(struct crash_points *cuts, struct tape_cut *cut)
     }
 }
 
-/* Names are kept: a torn write that nobody can find is a lost one. */
+/* Sets the fate of all operations but the torn write. Name operations are always kept: a torn write
+ * in an unreachable file would just be a lost write. */
 static void set_others(const struct crash_points *cuts, bool are_kept, struct tape_cut *cut)
 {
     set_all(cuts, cut, are_kept ? FATE_KEPT : FATE_LOST);

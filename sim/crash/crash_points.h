@@ -1,19 +1,20 @@
-/* Every way in which a machine may crash along a tape: all of them, or a sample.
+/* Enumerates the ways ("cuts") in which a machine may crash along a tape, which is its recorded
+ * sequence of disk operations (tape.h).
  *
- * At each point of the tape, that is before its first operation and after each:
+ * A point of the tape lies before its first operation and after each one. An operation is
+ * outstanding until it is synced. The cuts at each point are:
+ * - The process is killed, and the engine keeps any prefix of its unflushed batches.
+ * - The power fails, and each outstanding operation is kept or lost. All combinations are tried if
+ *   there are at most CRASH_POINTS_COMBINATIONS_MAX. Otherwise CRASH_POINTS_RANDOM random ones are,
+ *   and the corner cases: all, none, all but one, only one.
+ * - The newest outstanding write is torn: at each byte if it is at most a sector long, else at each
+ *   sector boundary and at CRASH_POINTS_TEARS random bytes. Each tear is tried once with everything
+ *   else kept, and once with all other data lost.
+ * - If the newest write has several sectors, any subset of them is kept: every subset if there are
+ *   at most CRASH_POINTS_SECTORS_MAX sectors, else CRASH_POINTS_SECTOR_SETS random ones.
  *
- *   - the process is killed, with each prefix of the engine's batches;
- *   - the power fails, with every combination of fates kept or lost when there are at most
- *     CRASH_POINTS_COMBINATIONS_MAX of them (12 outstanding operations never make more), else with
- *     CRASH_POINTS_RANDOM drawn ones and the corners: all, none, all but one, only one;
- *   - the newest outstanding write is torn: at each byte when it has at most a sector, else at each
- *     sector boundary and CRASH_POINTS_TEARS random bytes; all else being kept, and all other data
- * lost;
- *   - of a newest write of several sectors any set of sectors is kept: every set when it has at
- *     most CRASH_POINTS_SECTORS_MAX, else CRASH_POINTS_SECTOR_SETS drawn ones.
- *
- * A sample takes of each point one kill, all, none, and CRASH_POINTS_SAMPLE drawn ones, torn or
- * not.
+ * In sampling mode, each point gets one kill, a power failure that keeps all, one that keeps
+ * nothing, and CRASH_POINTS_SAMPLE random ones, torn or not.
  */
 #ifndef Q_SIM_CRASH_CRASH_POINTS_H
 #define Q_SIM_CRASH_CRASH_POINTS_H
@@ -21,7 +22,7 @@
 #include "base/prng.h"
 #include "sim/crash/tape.h"
 
-#define CRASH_POINTS_COMBINATIONS_MAX 8192 /* 2^12, with sizes and without. */
+#define CRASH_POINTS_COMBINATIONS_MAX 8192 /* 2^12, with and without extended file sizes. */
 #define CRASH_POINTS_RANDOM           256
 #define CRASH_POINTS_TEARS            64
 #define CRASH_POINTS_SECTORS_MAX      6
@@ -33,7 +34,7 @@ struct crash_points {
     struct prng prng;
     bool is_sample;
     size_t end; /* Last point. */
-    /* Of the point the cursor is at. */
+    /* The remaining fields describe the cursor's current point. */
     bool is_counted;
     size_t newest;  /* Place of the newest outstanding write in cursor.pending; SIZE_MAX = none. */
     bool has_sizes; /* Some outstanding write makes its file longer. */
@@ -45,13 +46,14 @@ struct crash_points {
     uint64_t next; /* Number of the next cut of this point. */
 };
 
-/* The points [first, end] of a tape, which is borrowed and must not change meanwhile. */
+/* Enumerates the points [first, end] of a tape. The tape is borrowed and must not change
+ * meanwhile. */
 void crash_points_init(
     struct crash_points *cuts, const struct tape *tape, size_t first, size_t end, uint64_t seed);
-/* Only a sample of each point, from now on. */
+/* Switches to sampling mode. */
 void crash_points_sample(struct crash_points *cuts);
 void crash_points_deinit(struct crash_points *cuts);
-/* The next cut, at point cuts->cursor.at; false at the end. */
+/* Produces the next cut, which is at point cuts->cursor.at. Returns false at the end. */
 bool crash_points_next(struct crash_points *cuts, struct tape_cut *out_cut);
 
 #endif

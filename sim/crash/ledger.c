@@ -37,7 +37,7 @@ static void copy_version(struct ledger_version *out, const struct ledger_version
     }
 }
 
-/* The entries up to `last` of raft's log. */
+/* Copies the entries of the Raft log, up to `last`, into the version. */
 static void set_log(struct ledger_version *version, const struct raft *raft, raft_index last)
 {
     const struct raft_log *log = &raft->log;
@@ -80,8 +80,8 @@ static raft_term term_at(const struct ledger_version *version, raft_index index)
     return version->terms[index - version->start_index - 1];
 }
 
-/* A state installed from a snapshot that the version's log does not lead to: the node must have
- * discarded that log and begun anew behind the state. */
+/* Whether the node has installed a snapshot that the version's log does not lead to. The node must
+ * then have discarded that log, and begun an empty one after the snapshot. */
 static bool has_discarded(const struct ledger_version *version, const struct raft *raft)
 {
     const struct raft_log *log = &raft->log;
@@ -90,7 +90,7 @@ static bool has_discarded(const struct ledger_version *version, const struct raf
            term_at(version, raft->applied_index) != log->start_term;
 }
 
-/* What an earlier replica promised binds until the log reaches as far. */
+/* A retired replica's promised log position must be remembered until the new log reaches as far. */
 static bool keeps_promise(const struct ledger_version *version, const struct raft *raft)
 {
     const raft_term last_term = raft_log_last_term(&raft->log);
@@ -116,7 +116,7 @@ static bool fits(const struct ledger_version *version, const struct raft *raft)
            (same_log(version, raft) || has_discarded(version, raft));
 }
 
-/* ---- life ---- */
+/* ---- lifecycle ---- */
 
 static void add_mark(struct ledger *ledger, struct ledger_mark mark)
 {
@@ -169,7 +169,7 @@ static raft_index larger(raft_index a, raft_index b)
     return a > b ? a : b;
 }
 
-/* What is left of a replica that was retired, with the version before. */
+/* Sets `version` to what remains when a replica whose last version was `before` is retired. */
 static void set_retired(struct ledger_version *version, const struct ledger_version *before)
 {
     const raft_index last = before->start_index + before->count;
@@ -205,7 +205,7 @@ void ledger_confirmed(struct ledger *ledger, size_t at)
     }
 }
 
-/* The mark that holds from `at` on, to be changed. */
+/* Returns the mark that holds from `at` on, for modification. */
 static struct ledger_mark *mark_for(struct ledger *ledger, size_t at)
 {
     struct ledger_mark mark = ledger->marks[ledger->mark_count - 1];
@@ -217,7 +217,7 @@ static struct ledger_mark *mark_for(struct ledger *ledger, size_t at)
     return &ledger->marks[ledger->mark_count - 1];
 }
 
-/* Does a version hold what the message says about this node? */
+/* Whether the version contains what the message claims about this node. */
 static bool holds(const struct ledger_version *version,
                   const struct raft *raft,
                   const struct raft_message *message)
@@ -232,14 +232,14 @@ static bool holds(const struct ledger_version *version,
     if (version->hard.term > message->term || message->index <= raft->log.start_index) {
         return true;
     }
-    /* A message that waited for its save may speak of entries that raft has replaced since. */
+    /* A message that waited for its sync may refer to entries that Raft has replaced since. */
     const raft_term term = term_at(version, message->index);
     raft_term now = 0;
     return term != 0 && (raft->hard.term > message->term ||
                          (raft_log_term(&raft->log, message->index, &now) && now == term));
 }
 
-/* False when it is no message that promises anything. */
+/* Decodes a message. Returns false if it promises nothing. */
 static bool read_promise(struct bytes body, struct raft_message *out_message)
 {
     if (raft_message_decode(body, out_message, NULL, 0) != Q_OK) {
@@ -248,7 +248,7 @@ static bool read_promise(struct bytes body, struct raft_message *out_message)
     switch (out_message->kind) {
     case RAFT_MSG_VOTE: return true;
     case RAFT_MSG_VOTE_REPLY: return !out_message->reject;
-    /* An answer with index 0 only tells our term to somebody behind it. */
+    /* A reply with index 0 only tells the node's term to a sender with an older term. */
     case RAFT_MSG_APPEND_REPLY: return !out_message->reject && out_message->index > 0;
     case RAFT_MSG_PRE_VOTE:
     case RAFT_MSG_PRE_VOTE_REPLY:
@@ -266,12 +266,14 @@ void ledger_sent(struct ledger *ledger, const struct raft *raft, struct bytes bo
     if (!read_promise(body, &message)) {
         return;
     }
-    /* The oldest of the newest versions that all hold it; one not begun yet when none does. */
+    /* Find the oldest version from which on all versions contain the promise. If none does, this is
+     * a version not yet begun. */
     size_t version = ledger->version_count;
     while (version > 0 && holds(&ledger->versions[version - 1], raft, &message)) {
         version--;
     }
-    /* What lies before the log is vouched for by the state: it may have come with a snapshot. */
+    /* Entries before the log's start must be in the applied state; they may have come with a
+     * snapshot. */
     if (message.kind == RAFT_MSG_APPEND_REPLY && message.index <= raft->log.start_index &&
         message.index > ledger->marks[ledger->mark_count - 1].state_index) {
         mark_for(ledger, at)->state_index = message.index;
@@ -310,7 +312,7 @@ void ledger_peer_has_map(struct ledger *ledger, node_id peer, size_t at)
     }
 }
 
-/* ---- judging ---- */
+/* ---- checks ---- */
 
 const struct ledger_mark *ledger_mark_at(const struct ledger *ledger, size_t at)
 {

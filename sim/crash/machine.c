@@ -9,14 +9,14 @@
 
 struct file {
     size_t inode;
-    char path[TAPE_PATH_SIZE]; /* It was opened by; for people. */
+    char path[TAPE_PATH_SIZE]; /* The path at open, for traces. */
 };
 
 struct recording_engine {
     struct wrapped_engine wrapped; /* Owns a memory engine. */
     struct crash_machine *machine;
     uint32_t unflushed;
-    uint32_t flush_after; /* Looks at the persisted state until a flush is done; 0 = none is due. */
+    uint32_t flush_after; /* Reads of the persisted state until a flush completes; 0 = none due. */
 };
 
 struct crash_machine {
@@ -24,7 +24,7 @@ struct crash_machine {
     struct recording_engine engine;
     struct tape tape;
     struct tape_names seen;
-    struct tape_inode *cached; /* Owned. By inode: as reads see them. */
+    struct tape_inode *cached; /* Owned. By inode: the contents that reads see. */
     size_t cached_count;
     uint64_t open_count;
     uint32_t flush_every;
@@ -206,7 +206,7 @@ static int files_list(void *context,
     if (directory[0] != '\0' && tape_names_find(&machine->seen, directory) == NULL) {
         return Q_ENOTFOUND;
     }
-    /* The visitor may change the directory: it walks over a sorted copy. */
+    /* The visitor may change the directory, so iterate over a sorted copy. */
     char paths[TAPE_NAMES_MAX][TAPE_PATH_SIZE];
     size_t count = 0;
     for (size_t i = 0; i < machine->seen.count; i++) {
@@ -275,7 +275,7 @@ static int engine_write(struct engine *engine,
     return Q_OK;
 }
 
-/* The machine closes it. */
+/* Does nothing: crash_machine_free closes the inner engine. */
 static void engine_close(struct engine *engine)
 {
     (void)engine;
@@ -293,7 +293,7 @@ static void init_engine(struct crash_machine *machine)
     wrapped->ops.close = engine_close;
 }
 
-/* ---- life ---- */
+/* ---- lifecycle ---- */
 
 static void init_cache(struct crash_machine *machine)
 {
@@ -305,7 +305,7 @@ static void init_cache(struct crash_machine *machine)
         const struct tape_op whole = {.kind = TAPE_WRITE, .data = from->data, .size = from->size};
         tape_inode_apply(&machine->cached[number], &whole);
     }
-    /* What is outstanding since before the process was killed is in the page cache. */
+    /* Operations that were unsynced when the process was killed are still in the page cache. */
     for (size_t i = 0; i < machine->tape.op_count; i++) {
         const struct tape_op *op = &machine->tape.ops[i];
         if (tape_op_is_data(op)) {

@@ -1,8 +1,9 @@
-/* A machine that records what it does: struct files and struct engine over a tape.
+/* A machine for crash tests: a struct files and a struct engine that record their operations on a
+ * tape (tape.h).
  *
- * Reads see everything written so far, as a page cache would show it; what is on the platter is the
- * tape's business. Nothing fails here but a sync that is told to, because of what it leaves behind:
- * faults that return errors are the simulator's (sim/world/storage/disk).
+ * Reads see everything written so far, as with a page cache; the tape tracks what is durable. The
+ * only failure here is a sync that is told to fail, because that changes what a crash leaves. Other
+ * I/O errors are injected by sim/world/storage/disk.h.
  */
 #ifndef Q_SIM_CRASH_MACHINE_H
 #define Q_SIM_CRASH_MACHINE_H
@@ -12,25 +13,25 @@
 
 struct crash_machine;
 
-/* Boots a machine on a tape, which it takes over and goes on recording. `flush_every`: the engine
- * flushes by itself after so many batches, as RocksDB does when a memtable is full; 0 = never. A
- * flush that is not waited for takes until the persisted state was looked at twice. The caller owns
- * it: crash_machine_free, when every file and engine object is closed. */
+/* Boots a machine on a tape, which the machine takes over and keeps recording on. The engine
+ * flushes by itself after `flush_every` batches, as RocksDB does when a memtable is full; 0 =
+ * never. A flush that is not waited for completes at the second read of the persisted state. The
+ * caller frees the machine with crash_machine_free, after closing every file and engine object. */
 struct crash_machine *crash_machine_new(struct tape *tape, uint32_t flush_every);
 void crash_machine_free(struct crash_machine *machine);
 
-/* The next sync of a file fails with Q_EIO, and what it was to make durable is lost. */
+/* Makes the next sync of a file fail with Q_EIO, and lose what it was to make durable. */
 void crash_machine_fail_sync(struct crash_machine *machine);
-/* The process has been killed: the engine loses what it has not flushed. Call after every engine
- * object was given back. */
+/* Simulates a kill of the process: the engine loses what it has not flushed. Call after every
+ * engine object was released. */
 void crash_machine_kill(struct crash_machine *machine);
 
-/* What a process on it uses. Borrowed for the machine's life. */
+/* These return the interfaces that a node uses. Borrowed for the machine's lifetime. */
 struct files *crash_machine_files(struct crash_machine *machine);
 struct engine *crash_machine_engine(struct crash_machine *machine);
-/* Everything so far. Borrowed. */
+/* Returns the tape, borrowed. */
 const struct tape *crash_machine_tape(const struct crash_machine *machine);
-/* Operations recorded so far. */
+/* Returns the number of operations recorded so far. */
 size_t crash_machine_at(const struct crash_machine *machine);
 uint64_t crash_machine_open_count(const struct crash_machine *machine);
 

@@ -29,7 +29,7 @@ static const struct raft *raft_of(const struct rig *rig, size_t group)
                : node_raft(rig->node->groups, CRASH_GROUP + (group_id)group);
 }
 
-/* NULL, too, while the node has no replica of the group. */
+/* Like raft_of, but also NULL while the node has no replica of the group. */
 static const struct raft *raft_here(const struct rig *rig, size_t group)
 {
     const struct raft *raft = raft_of(rig, group);
@@ -98,7 +98,7 @@ static struct buf *env_peer_begin(void *context, node_id to)
     return &rig->outgoing;
 }
 
-/* What it says of each group. */
+/* Records the promises in the outgoing Raft messages in each group's ledger. */
 static void note_sent(struct rig *rig)
 {
     struct reader r = reader_of(buf_bytes(&rig->outgoing));
@@ -131,7 +131,7 @@ static void env_peer_end(void *context, node_id to)
     post_message(rig, RIG_SELF, to, buf_bytes(&rig->outgoing));
 }
 
-/* Nothing waits here; what counts is the order that the node chooses for it. */
+/* Messages are not buffered here, so there is nothing to flush. */
 static void env_flush(void *context)
 {
     (void)context;
@@ -224,7 +224,8 @@ void rig_send_message(struct rig *rig, node_id from, enum peer_message_type type
     buf_deinit(&body);
 }
 
-/* A follower's log check, without the log: it holds everything up to `held`. */
+/* Answers an append as a follower would. The peer keeps no entries, only its log's end in
+ * `held`. */
 static struct raft_message answer_append(struct rig_held *held,
                                          const struct raft_message *message,
                                          const struct raft_entry *entries)
@@ -293,7 +294,7 @@ static void peer_hears_chunk(struct rig *rig, node_id self, struct reader *r)
         held->index = chunk.index;
         held->term = chunk.index_term;
     }
-    /* To this incarnation of the node only. */
+    /* The acknowledgement is addressed to this incarnation of the node only. */
     const struct peer_header header = {.type = PEER_SNAPSHOT_ACK,
                                        .from_incarnation = rig->peers[self].incarnation,
                                        .to_incarnation = rig->identity.incarnation};
@@ -305,7 +306,8 @@ static void peer_hears_chunk(struct rig *rig, node_id self, struct reader *r)
     post_message(rig, self, RIG_SELF, bytes_of(body, sizeof body));
 }
 
-/* As the production node does: a sound crash state must never be taken for an old copy. */
+/* Answers the node's rollback check as a production peer does. A valid crash state must never be
+ * mistaken for an old copy of the disk. */
 static void peer_testifies(struct rig *rig, node_id self, uint64_t asker)
 {
     const struct peer_header header = {.type = PEER_RESUME_ANSWER,
@@ -347,7 +349,7 @@ static void peer_remembers(struct rig_held *held, uint64_t incarnation, struct b
     heap_free(entries);
 }
 
-/* Answers are of the group that was spoken of. */
+/* Handles each Raft message of a frame, with the message's group as the current one. */
 static void peer_hears_parts(struct rig *rig,
                              node_id self,
                              const struct peer_header *header,
@@ -397,7 +399,7 @@ static void set_address(char out[NODE_ADDRESS_SIZE_MAX], node_id id)
     (void)snprintf(out, NODE_ADDRESS_SIZE_MAX, "10.0.0.%u:7482", id);
 }
 
-/* What a peer's own disk would hold. */
+/* Initializes a peer's boot state, as if its disk held `map` (which may be NULL). */
 static void boot_peer(struct rig *rig, node_id id, const struct cluster_genesis *map)
 {
     struct boot_config config = {.run = rig->options.seed * 100 + id,
@@ -425,9 +427,10 @@ void rig_peer_knows(struct rig *rig, node_id peer, const struct cluster_genesis 
     note_map(rig, peer);
 }
 
-/* ---- watching ---- */
+/* ---- checks ---- */
 
-/* The node has committed more than was known: it leads, or a leader told it. */
+/* Appends to the group's chain the entries that the node has newly committed, as leader or
+ * follower. */
 static void follow_commits(struct rig *rig, struct rig_group *group, const struct raft *raft)
 {
     while (crash_chain_last(group->chain) < raft->commit_index) {
@@ -523,7 +526,7 @@ void rig_confirm(struct rig *rig)
     }
 }
 
-/* What the log thread does; the node has a turn between write and sync. */
+/* Does the log thread's work. The node gets a turn between the write and the sync. */
 static void do_job(struct rig *rig)
 {
     rig->log_wanted = false;
@@ -642,7 +645,7 @@ void rig_submit_set(struct rig *rig, const char *key, struct bytes value)
     router_submit(rig->node->router, &one->request);
 }
 
-/* ---- life ---- */
+/* ---- lifecycle ---- */
 
 void rig_init(struct rig *rig, const struct rig_options *options, struct crash_machine *machine)
 {

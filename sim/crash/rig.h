@@ -1,10 +1,11 @@
-/* A test rig: one production node on a machine that records, and peers that only act a part.
+/* A rig for crash tests: one production node on a machine that records its disk operations
+ * (machine.h), with mock peers.
  *
- * The node is number 1 of `node_count`. Its peers boot by the production state machine of
- * core/cluster/boot; of Raft they know no more than to grant votes and acknowledge appends, and
- * whatever a script makes them say. Time moves by hand, and nothing is random: the same script
- * gives the same tape. A log job is written and synced within rig_run_until_idle, with a turn of
- * the node in between, as the log thread works beside the node.
+ * The node is number 1 of `node_count`. Its peers boot with the production state machine of
+ * core/cluster/boot. In Raft they only grant votes, acknowledge appends, and send what the test's
+ * script tells them to. Time advances only on request and nothing is random, so the same script
+ * gives the same tape of disk operations. rig_run_until_idle writes and syncs each log batch with a
+ * turn of the node in between, since the real log thread runs concurrently with the node.
  */
 #ifndef Q_SIM_CRASH_RIG_H
 #define Q_SIM_CRASH_RIG_H
@@ -24,23 +25,22 @@
 struct rig_peer {
     struct boot boot;
     uint64_t incarnation;
-    bool is_mute; /* Hears nothing, says only what a script makes it say. */
+    bool is_mute; /* The peer receives nothing, and sends only what the script tells it to. */
 };
 
-/* What a peer has of a group. */
+/* A peer's state in one group. */
 struct rig_held {
-    raft_index index; /* Its log, as far as it acknowledged it. */
+    raft_index index; /* The last entry that the peer acknowledged. */
     raft_term term;
-    struct high_water_tracker witness; /* Of the node. */
+    struct high_water_tracker witness; /* What the peer has seen the node promise. */
 };
 
 /* One of the node's groups. */
 struct rig_group {
     struct ledger ledger;
-    struct crash_chain
-        *chain; /* Borrowed; grows with what the node commits. NULL = not looked at. */
+    struct crash_chain *chain; /* Borrowed; grows as the node commits. NULL = not checked. */
     raft_index applied_seen;
-    raft_index acked; /* By the node to a scripted leader, last. */
+    raft_index acked; /* The last index that the node acknowledged to a scripted leader. */
     struct rig_held held[RIG_NODES_MAX + 1];
 };
 
@@ -68,71 +68,74 @@ struct rig {
     struct node *node; /* Owned. NULL = down. */
     struct identity identity;
     struct rig_group groups[CRASH_GROUPS_MAX];
-    size_t current; /* The one that scripts speak of. */
+    size_t current; /* The index of the group that script calls refer to. */
     struct rig_peer peers[RIG_NODES_MAX + 1];
     struct list mail;
-    struct list held_mail; /* Comes while the next log job is being written. */
-    bool holds_mail;       /* What scripts make peers say from now on is held like that. */
-    bool expects_failure;  /* The node may stop itself: a sync fails. */
+    struct list held_mail; /* Messages delivered while the next log batch is being written. */
+    bool holds_mail;       /* New messages to the node go to `held_mail`. */
+    bool expects_failure;  /* A sync will fail, so the node may stop itself. */
     struct buf outgoing;
     bool is_stopping;
     bool log_wanted;
     bool log_is_busy;
     struct rig_request requests[RIG_REQUESTS_MAX];
     size_t request_count;
-    struct snapshot_ack last_ack; /* Of a snapshot chunk. */
+    struct snapshot_ack last_ack; /* The node's last acknowledgement of a snapshot chunk. */
     struct violation violation;
 };
 
-/* Down, on this machine, with an empty ledger; peers have no map. End with rig_deinit. */
+/* Initializes a rig whose node is down, with empty ledgers, and with peers that have no map. End
+ * with rig_deinit. */
 void rig_init(struct rig *rig, const struct rig_options *options, struct crash_machine *machine);
 void rig_deinit(struct rig *rig);
 /* Gives a peer the map of its cluster. */
 void rig_peer_knows(struct rig *rig, node_id peer, const struct cluster_genesis *map);
 
-/* Starts the node on what its machine holds. False, and a violation, when it refuses. */
+/* Starts the node on what its machine holds. If the node refuses, reports a violation and returns
+ * false. */
 bool rig_start(struct rig *rig);
-/* Ends the process without any farewell. Every file must be closed then. */
+/* Ends the node abruptly, without sending anything. Checks that every file is closed. */
 void rig_stop(struct rig *rig);
-/* As rig_stop, and the engine gets to flush, as a clean end lets RocksDB do; then starts again. */
+/* Calls rig_stop, flushes the engine as RocksDB does at a clean shutdown, and starts the node
+ * again. */
 bool rig_restart(struct rig *rig);
-/* As rig_stop, but the engine loses what it has not flushed; then starts again. */
+/* Calls rig_stop, drops what the engine has not flushed, and starts the node again. */
 bool rig_kill(struct rig *rig);
 
-/* Everything that its ledgers know to have been begun is durable. */
+/* Records in the ledgers that every log write begun so far is durable. */
 void rig_confirm(struct rig *rig);
 
-/* Lets everything happen that can happen now. */
+/* Runs turns, messages and log writes until nothing is left to do, without advancing time. */
 void rig_run_until_idle(struct rig *rig);
-/* Time passes in steps of at most 10 ms; settles at each. */
+/* Advances time in steps of at most 10 ms, and runs until idle at each step. */
 void rig_advance(struct rig *rig, uint64_t ms);
 /* Advances until the node knows its cluster, at most 20 s. */
 void rig_boot(struct rig *rig);
 /* Advances until the node leads all groups and has committed in its terms, at most 20 s. */
 void rig_elect(struct rig *rig);
 
-/* Raft of the current group; NULL while the node is down or knows no cluster. */
+/* Returns the Raft state of the current group; NULL while the node is down or knows no cluster. */
 const struct raft *rig_raft(const struct rig *rig);
 struct rig_group *rig_group(struct rig *rig);
-/* Its number. */
+/* Returns the id of the current group. */
 group_id rig_group_id(const struct rig *rig);
 /* The map that peers have agreed on; NULL while none has it. Borrowed. */
 const struct cluster_genesis *rig_map(const struct rig *rig);
-/* Operations on the tape so far. */
+/* Returns the number of operations on the tape so far. */
 size_t rig_at(const struct rig *rig);
 
-/* A peer says this of the current group to the node; delivered by rig_run_until_idle.
- * `message->from` is the peer. */
+/* Queues a Raft message of the current group from the peer `message->from` to the node.
+ * rig_run_until_idle delivers it. */
 void rig_send(struct rig *rig,
               const struct raft_message *message,
               const struct raft_entry *entries);
-/* Likewise any message; `rest` follows its header. */
+/* Queues a peer message of any type for the node. `rest` follows the message's header. */
 void rig_send_message(struct rig *rig,
                       node_id from,
                       enum peer_message_type type,
                       struct bytes rest);
 
-/* A client's write, on its way after rig_run_until_idle: SET key value, both texts. */
+/* Submits a client's SET of `key` to `value`. rig_run_until_idle processes it. */
 void rig_submit_set(struct rig *rig, const char *key, struct bytes value);
 
 #endif

@@ -7,7 +7,6 @@
 
 #include <stdio.h>
 
-/* From now on the script speaks of that group. */
 void script_turn_to(struct crash_run *run, size_t group)
 {
     run->rig.current = group;
@@ -41,7 +40,6 @@ void script_request(struct crash_run *run, raft_term term, const struct request 
     script_send(run, term, run->script->entry_count - 1, 0);
 }
 
-/* Adds an entry to the leader's log: a write to one of a few keys, or a no-op when `size` is 0. */
 void script_entry(struct crash_run *run, raft_term term, size_t size)
 {
     Q_CHECK(size <= VALUE_MAX);
@@ -57,7 +55,8 @@ void script_entry(struct crash_run *run, raft_term term, size_t size)
     (void)snprintf(key, sizeof key, "%c%zu", "asl"[run->script->entry_count % 3],
                    run -> script -> entry_count % 2);
     const struct bytes args[] = {bytes_of_text(key), bytes_of(value, size)};
-    /* Most are not idempotent: applying one twice must show. Some are protected by an id. */
+    /* Most operations are not idempotent, so that applying one twice shows. Some have a request
+     * id. */
     static const enum op OPS[] = {OP_APPEND, OP_SET, OP_RPUSH};
     struct request request = {
         .op = OPS[run->script->entry_count % 3], .args = args, .arg_count = 2};
@@ -76,7 +75,6 @@ size_t script_small_size(struct crash_run *run)
     return (size_t)prng_between(&run->prng, 8, 60);
 }
 
-/* Forgets the entries of the leader's log after `index`. */
 void script_cut(struct crash_run *run, raft_index index)
 {
     while (run->script->entry_count > index) {
@@ -90,7 +88,6 @@ raft_term script_term_of(const struct crash_run *run, raft_index index)
     return index == 0 ? 0 : run->script->entries[index - 1].term;
 }
 
-/* The leader says that entries up to `commit` are committed. */
 void script_commit(struct crash_run *run, raft_index commit)
 {
     while (crash_chain_last(&run->script->chain) < commit) {
@@ -100,7 +97,6 @@ void script_commit(struct crash_run *run, raft_index commit)
     ledger_committed(&rig_group(&run->rig)->ledger, commit, rig_at(&run->rig));
 }
 
-/* Sends the entries after `prev` up to `last`, without letting anything happen yet. */
 void script_post(struct crash_run *run,
                  node_id leader,
                  raft_term term,
@@ -120,14 +116,12 @@ void script_post(struct crash_run *run,
     rig_send(&run->rig, &message, &run->script->entries[prev]);
 }
 
-/* Sends everything the leader has after `prev`; all but the last `open` entries are committed. */
 void script_send(struct crash_run *run, raft_term term, raft_index prev, raft_index open)
 {
     script_post(run, LEADER, term, prev, run->script->entry_count, run->script->entry_count - open);
     rig_run_until_idle(&run->rig);
 }
 
-/* `count` entries, each sent and committed on its own, small. */
 void script_many(struct crash_run *run, raft_term term, size_t count)
 {
     for (size_t i = 0; i < count; i++) {
@@ -136,7 +130,6 @@ void script_many(struct crash_run *run, raft_term term, size_t count)
     }
 }
 
-/* A node of a booted cluster that follows the leader of term 1. */
 void script_follow_from_boot(struct crash_run *run)
 {
     if (!rig_start(&run->rig)) {
@@ -155,7 +148,6 @@ void script_heartbeat(struct crash_run *run, node_id leader, raft_term term)
     rig_run_until_idle(&run->rig);
 }
 
-/* The workload has not done what it is for: crashes of it would show nothing. */
 void script_expect(struct crash_run *run, bool is_true, const char *what)
 {
     if (!is_true) {
@@ -163,7 +155,6 @@ void script_expect(struct crash_run *run, bool is_true, const char *what)
     }
 }
 
-/* The node's log begins after entry `index`: a snapshot or a compaction has taken the rest. */
 void script_expect_start(struct crash_run *run, raft_index index)
 {
     const struct raft *raft = rig_raft(&run->rig);

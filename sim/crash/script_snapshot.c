@@ -4,7 +4,8 @@
 #include "base/hash.h"
 #include "node/raft/snapshot/message.h"
 
-/* The state after entry `index` as a leader sends it: records of the group, its number cut off. */
+/* Serializes the state after entry `index` as a leader sends it: the group's rows, without the
+ * group prefix of their keys. */
 static void stream_state(const struct crash_run *run, raft_index index, struct buf *out)
 {
     struct engine *state = crash_chain_at(&run->script->chain, index)->state;
@@ -21,7 +22,7 @@ static void stream_state(const struct crash_run *run, raft_index index, struct b
     state->ops->iterator_free(iterator);
 }
 
-/* Where the record ends that byte `wanted` of a stream lies in: parts hold whole records. */
+/* Returns the end of the record that contains byte `wanted`, since parts hold whole records. */
 static size_t record_end(struct bytes all, size_t wanted)
 {
     struct reader r = reader_of(all);

@@ -1,4 +1,5 @@
-/* Snapshots from the scripted leader. */
+/* Sends Raft snapshots from the scripted leader of the crash-state workloads to the node under
+ * test. */
 #ifndef Q_SIM_CRASH_SCRIPT_SNAPSHOT_H
 #define Q_SIM_CRASH_SCRIPT_SNAPSHOT_H
 
@@ -9,15 +10,15 @@ struct scripted_snapshot {
     raft_term term;
     uint64_t id;
     raft_index index;
-    uint32_t parts;         /* It is sent in so many ... */
-    uint32_t parts_sent;    /* ... of which the first so many are. */
-    uint32_t parts_skipped; /* The node must have these already. */
+    uint32_t parts;         /* The number of parts in the snapshot. */
+    uint32_t parts_sent;    /* Only this many of the first parts are sent. */
+    uint32_t parts_skipped; /* Leading parts left out; the node must have them already. */
     bool
         is_compressed; /* The protocol of cluster version 4. Every second chunk ends a part file. */
 };
 
-/* Sends (a part of) a snapshot of the leader's state as of `index`, part by part. A heartbeat comes
- * first: nothing is received in a term that is not durable here yet. */
+/* Sends all or some parts of a snapshot of the leader's state at `index`. A heartbeat goes first,
+ * because the node accepts no snapshot in a term that is not yet durable there. */
 void script_send_snapshot(struct crash_run *run, const struct scripted_snapshot *stream);
 
 #endif

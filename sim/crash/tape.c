@@ -155,7 +155,7 @@ static void drop_orphans(struct tape_names *names)
         }
         if (slash != NULL && tape_names_find(names, parent) == NULL) {
             names->items[i] = names->items[--names->count];
-            i = 0; /* It may have been a directory itself. */
+            i = 0; /* Restart: the dropped name may be a directory itself. */
         } else {
             i++;
         }
@@ -283,7 +283,8 @@ static void forget_all(struct tape_cursor *cursor, size_t op)
     forget(cursor, (struct tape_part){.op = op, .to = cursor->tape->ops[op].size});
 }
 
-/* Where forgotten bytes were written over, durably now, reads see what is on the platter. */
+/* Removes the range of a newly durable write from the data lost by failed syncs, since reads now
+ * see the durable bytes there. */
 static void restore_overwritten(struct tape_cursor *cursor, const struct tape_op *write)
 {
     struct tape_part parts[TAPE_PENDING_MAX];
@@ -312,7 +313,7 @@ static void restore_overwritten(struct tape_cursor *cursor, const struct tape_op
     }
 }
 
-/* Does `op`, a sync, concern this outstanding operation? */
+/* Whether the sync `op` covers the outstanding operation. */
 static bool is_synced_by(const struct tape_op *outstanding, const struct tape_op *op)
 {
     if (op->kind == TAPE_SYNC_DIRECTORY) {
@@ -410,9 +411,8 @@ static void apply_operation(struct tape_image *image,
     }
 }
 
-/* Everything that is outstanding or forgotten goes on, in its order. The process is gone, and with
- * it the files it had open under no name; but an outstanding removal may bring a name back, so
- * inodes stay. */
+/* Copies all outstanding and forgotten operations to the new tape, in order. Inodes without a name
+ * are kept, because losing an outstanding removal may bring a name back. */
 static void cut_by_kill(const struct tape_cursor *cursor, struct tape *out_tape)
 {
     size_t forgotten = 0;
@@ -487,7 +487,8 @@ static uint64_t hash_inode(const struct tape_inode *inode)
                         inode->is_directory);
 }
 
-/* What is outstanding, and the inodes by number because it speaks of them. */
+/* Hashes the outstanding operations, and the inodes with their numbers, to which the operations
+ * refer. */
 static uint64_t hash_outstanding(const struct tape *tape)
 {
     uint64_t hash = 2;
@@ -506,7 +507,7 @@ static uint64_t hash_outstanding(const struct tape *tape)
 
 uint64_t tape_hash(const struct tape *tape)
 {
-    /* A sum: the order of names means nothing. */
+    /* A sum, because the order of names is irrelevant. */
     uint64_t names = 0;
     for (size_t i = 0; i < tape->image.names.count; i++) {
         const struct tape_name *name = &tape->image.names.items[i];

@@ -1,23 +1,24 @@
-/* What a machine did to its disk, in order, and what a crash at any point of it may leave.
+/* A tape records a machine's disk operations in order, and computes what a crash at any point may
+ * leave.
  *
  * DESIGN
  *
  * A tape is a durable image plus the operations done on it since: writes, truncations, syncs,
- * operations on names, batches and flushes of the storage engine. Nothing is judged while it is
- * recorded; a cursor that walks along the tape knows at each point what is on the platter and what
- * is outstanding. A *cut* then decides the fate of each outstanding operation and gives the tape of
- * a machine on which a process may start again (ALICE, OSDI'14; the crash tests of SQLite):
+ * operations on file names, and batches and flushes of the storage engine. Nothing is checked while
+ * recording. A cursor that walks along the tape knows at each point what is durable and what is
+ * outstanding (not yet synced). A *cut* decides the fate of each outstanding operation, and gives
+ * the tape of a machine on which a process may start again (ALICE, OSDI'14; the crash tests of
+ * SQLite):
+ * - A write or truncation whose file was not synced since is kept, lost or torn.
+ * - A prefix of the outstanding name operations of each directory is kept, since journaling file
+ *   systems keep their order. Everything below a lost directory is lost with it.
+ * - A prefix of the engine's batches since its last flush is kept.
+ * - If only the process was killed, only the engine loses data. Nothing becomes durable either:
+ *   outstanding operations stay outstanding on the new tape.
+ * - What a failed sync was to make durable is lost for good, though reads see it until the machine
+ *   loses power (fsync failures, ATC'20).
  *
- *   - a write or truncation whose file was not synced since is kept, lost or torn;
- *   - of the outstanding operations on the names of one directory a prefix is kept (journaling file
- *     systems keep their order), and what lies below a directory that was lost is lost with it;
- *   - of the engine's batches since its last flush a prefix is kept;
- *   - when the process was killed and the machine lives on, only the engine loses something, but
- *     nothing has become durable: it stays outstanding on the new tape;
- *   - what a failed sync was to make durable is lost, whatever comes, though reads see it until the
- *     machine loses power (fsync failures, ATC'20).
- *
- * That fsync of a file makes its name durable is not relied on: POSIX does not say so.
+ * An fsync of a file does not make its name durable here, because POSIX does not promise that.
  */
 #ifndef Q_SIM_CRASH_TAPE_H
 #define Q_SIM_CRASH_TAPE_H
@@ -52,7 +53,7 @@ struct tape_op {
     size_t size;
     char path[TAPE_PATH_SIZE];
     char to[TAPE_PATH_SIZE]; /* RENAME. */
-    bool is_forgotten;       /* WRITE: only reads still see it, as after a failed sync. */
+    bool is_forgotten; /* WRITE: visible to reads but never durable, as after a failed sync. */
 };
 
 struct tape_inode {
@@ -71,7 +72,8 @@ struct tape_names {
     size_t count;
 };
 
-/* What is on the platter. Inodes keep their numbers; those without a name may be empty. */
+/* The durable contents of the disk. Inodes keep their numbers; those without a name may be
+ * empty. */
 struct tape_image {
     struct tape_inode *inodes; /* Owned. */
     size_t inode_count;
@@ -83,7 +85,8 @@ struct tape {
     struct tape_op *ops; /* Owned. */
     size_t op_count;
     size_t op_capacity;
-    /* What the engine held at first and after each of its batches. Owned; all of it persisted. */
+    /* The engine's contents at the start and after each of its batches. Owned, and fully
+     * persisted. */
     struct engine **versions;
     uint64_t *version_hashes; /* 0 = not computed yet. */
     size_t version_count;
@@ -94,9 +97,9 @@ void tape_init(struct tape *tape);
 void tape_deinit(struct tape *tape);
 /* Adds an operation, taking over its data. */
 void tape_add(struct tape *tape, struct tape_op op);
-/* Adds a batch after which the engine holds what `engine` holds now. */
+/* Records an engine batch, together with a copy of the current contents of `engine`. */
 void tape_add_engine_write(struct tape *tape, const struct engine *engine);
-/* One line for people. */
+/* Describes the operation in one line. */
 void tape_op_text(const struct tape_op *op, char *out, size_t size);
 
 struct tape_name *tape_names_find(struct tape_names *names, const char *path);
@@ -109,7 +112,7 @@ bool tape_is_in_directory(const char *path, const char *directory);
 bool tape_op_is_data(const struct tape_op *op);
 bool tape_op_is_name(const struct tape_op *op);
 
-/* ---- walking along ---- */
+/* ---- the cursor ---- */
 
 /* A part of a write. */
 struct tape_part {
@@ -124,16 +127,18 @@ struct tape_cursor {
     struct tape_image durable;
     size_t pending[TAPE_PENDING_MAX]; /* Outstanding data and name operations, in order. */
     size_t pending_count;
-    struct tape_part forgotten[TAPE_PENDING_MAX]; /* Lost by failed syncs, by operation. */
+    /* Data lost by failed syncs, sorted by operation. */
+    struct tape_part forgotten[TAPE_PENDING_MAX];
     size_t forgotten_count;
-    size_t version; /* Of the engine: newest written ... */
-    size_t flushed; /* ... and what is persisted for certain. */
+    size_t version; /* The engine's newest version. */
+    size_t flushed; /* The engine's newest version that is certainly persisted. */
 };
 
-/* Before the first operation. The tape is borrowed, and must not change meanwhile. */
+/* Places the cursor before the first operation. The tape is borrowed, and must not change
+ * meanwhile. */
 void tape_cursor_init(struct tape_cursor *cursor, const struct tape *tape);
 void tape_cursor_deinit(struct tape_cursor *cursor);
-/* One operation further. Only when cursor->at < op_count. */
+/* Advances by one operation. Requires cursor->at < op_count. */
 void tape_cursor_advance(struct tape_cursor *cursor);
 
 /* ---- cutting ---- */
@@ -141,20 +146,20 @@ void tape_cursor_advance(struct tape_cursor *cursor);
 enum tape_fate { FATE_LOST, FATE_KEPT, FATE_TORN, FATE_SECTORS };
 
 struct tape_cut {
-    bool is_kill;   /* Only the process died: fates are not looked at. */
-    bool is_sized;  /* Files are as long as lost writes would have made them: zeros there. */
-    size_t version; /* Of the engine: flushed <= version <= newest. */
+    bool is_kill;   /* Only the process died, so `fates` is ignored. */
+    bool is_sized;  /* Lost writes still extend their files, with zeros. */
+    size_t version; /* The engine version that survives: flushed <= version <= newest. */
     uint8_t fates[TAPE_PENDING_MAX]; /* By place in cursor->pending. */
-    size_t tear_size;                /* FATE_TORN: so many bytes of it are kept. */
+    size_t tear_size;                /* FATE_TORN: the number of bytes kept. */
     uint64_t sectors;                /* FATE_SECTORS: bit i = sector i of the write is kept. */
 };
 
-/* The machine after the crash, for tape_deinit. */
+/* Builds the tape of the machine after the crash. The caller frees it with tape_deinit. */
 void tape_cut(const struct tape_cursor *cursor, const struct tape_cut *cut, struct tape *out_tape);
-/* Of a tape that was just cut. Equal for equal machines: names, contents, engine, and what is
- * outstanding. */
+/* Returns a hash of a tape that tape_cut has just built. It covers names, contents, the engine and
+ * outstanding operations. */
 uint64_t tape_hash(const struct tape *tape);
-/* Of everything an engine holds; not 0. */
+/* Returns a hash of everything that an engine holds, never 0. */
 uint64_t tape_hash_engine(struct engine *engine);
 
 #endif

@@ -6,13 +6,13 @@
 
 #include <inttypes.h>
 
-#define FLUSH_EVERY 3 /* Batches; as in the workloads. */
+#define FLUSH_EVERY 3 /* Engine batches between flushes, as in the workloads. */
 #define LEADER      ((node_id)2)
 #define HLC_STEP    (UINT64_C(1) << HLC_COUNTER_BITS)
 
-/* ---- judging a start ---- */
+/* ---- checking a start ---- */
 
-/* The current group of the node that has just started. */
+/* Checks the applied state of the current group on a node that has just started. */
 static void check_state(struct trial *trial, raft_index persisted)
 {
     const struct trial_crash *crash = &trial->crash;
@@ -50,7 +50,7 @@ static void check_state(struct trial *trial, raft_index persisted)
     }
 }
 
-/* The applied index that the engine holds of a group before the node starts. */
+/* Returns the group's applied index in the engine, before the node starts. */
 static raft_index read_persisted(struct crash_machine *machine, group_id group)
 {
     struct machine state;
@@ -68,7 +68,8 @@ static void take_violation(struct trial *trial)
     }
 }
 
-/* The current group holds what it had promised, and that is what it goes on from. */
+/* Checks that the current group holds what it had promised, and begins its new ledger from
+ * there. */
 static void check_group(struct trial *trial, raft_index persisted)
 {
     struct rig *rig = &trial->rig;
@@ -96,7 +97,7 @@ void trial_init(struct trial *trial,
     rig_init(rig, options, trial->machine);
     rig->starts = starts;
     rig->now_ms = 100000;
-    /* Of its peers, and so the same for all groups. */
+    /* Identity and peers are the same in all groups' ledgers, so use the first. */
     const struct ledger *ledger = &crash->before->groups[0].ledger;
     const uint32_t with_map = ledger_mark_at(ledger, crash->at)->peers_with_map;
     for (node_id id = 2; id <= options->node_count; id++) {
@@ -132,7 +133,7 @@ void trial_deinit(struct trial *trial)
     crash_machine_free(trial->machine);
 }
 
-/* ---- working on ---- */
+/* ---- continuing to work ---- */
 
 static void append_noop(struct crash_chain *chain, raft_term term)
 {
@@ -156,7 +157,8 @@ static void append_set(struct crash_chain *chain, raft_term term, const char *va
     crash_chain_append(chain, &entry);
 }
 
-/* A new leader, elected by the others, holds what is committed and commits something new. */
+/* A new leader, elected by the peers, sends the committed entries and commits new ones. The node
+ * must apply and acknowledge them. */
 static void follow_new_leader(struct trial *trial, struct crash_chain *chain)
 {
     const struct trial_crash *crash = &trial->crash;
@@ -225,7 +227,8 @@ static void serve_alone(struct trial *trial, struct crash_chain *chain)
     }
 }
 
-/* After the second crash: everything is there, and is applied once it is known to be committed. */
+/* Checks, after the second crash, that the node has all entries and applies them once it knows that
+ * they are committed. */
 static void catch_up(struct trial *again, struct crash_chain *chain, raft_term term)
 {
     struct rig *rig = &again->rig;
@@ -250,7 +253,7 @@ static void catch_up(struct trial *again, struct crash_chain *chain, raft_term t
     take_violation(again);
 }
 
-/* The machine after a crash at the end of the tape that takes all it can. */
+/* Builds the machine after a crash at the end of the tape that loses as much as possible. */
 static void cut_at_end(const struct crash_machine *machine, bool is_kill, struct tape *out_tape)
 {
     const struct tape *tape = crash_machine_tape(machine);

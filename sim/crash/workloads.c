@@ -92,7 +92,7 @@ static void run_vote(struct crash_run *run)
     script_follow_from_boot(run);
     script_many(run, 1, 2);
     script_begin(run);
-    /* The leader falls silent for as long as votes are not refused. */
+    /* The leader stays silent until the node no longer refuses votes. */
     run->rig.now_ms += 299;
     for (raft_term term = 2; term < 8; term++) {
         run->rig.now_ms += 1;
@@ -122,8 +122,8 @@ static void run_term_bump(struct crash_run *run)
     script_expect_term(run, 9);
 }
 
-/* Leaders of later terms replace the uncommitted tail again and again, with longer and shorter
- * ones; some come while the one before is still being written. */
+/* Leaders of later terms repeatedly replace the uncommitted tail of the log with longer and shorter
+ * ones. Some replacements arrive while the previous one is still being written. */
 static void run_truncate(struct crash_run *run)
 {
     script_follow_from_boot(run);
@@ -150,7 +150,7 @@ static void run_truncate(struct crash_run *run)
     script_expect_end(run, run->script->entry_count);
 }
 
-/* Votes and entries that arrive while a log job is being written: they wait for the next one. */
+/* Votes and entries arrive while a log batch is being written, and wait for the next batch. */
 static void run_in_flight(struct crash_run *run)
 {
     script_follow_from_boot(run);
@@ -178,8 +178,8 @@ static void run_in_flight(struct crash_run *run)
     script_expect_term(run, 8);
 }
 
-/* The disk fails a sync: the node stops, and the next process finds in the page cache what will
- * never be on the platter unless it is written again. */
+/* A sync fails, and the node stops. The next process finds data in the page cache that will never
+ * be durable unless it is written again. */
 static void run_failed_sync(struct crash_run *run)
 {
     script_follow_from_boot(run);
@@ -223,12 +223,13 @@ static void run_compaction(struct crash_run *run)
     for (size_t i = 0; i < 14; i++) {
         script_entry(run, 1, 200 + (size_t)prng_below(&run->prng, 200));
         script_send(run, 1, run->script->entry_count - 1, 0);
-        run->rig.now_ms += 101; /* The node looks at its log's size ten times a second. */
+        run->rig.now_ms += 101; /* The node checks its log's size every 100 ms. */
     }
     script_expect_start(run, 10);
 }
 
-/* Nothing is kept that is persistent: whole segments go as soon as they are full. */
+/* No log is kept for entries that the engine has persisted: segments are released as soon as they
+ * are full. */
 static void run_compaction_of_all(struct crash_run *run)
 {
     script_follow_from_boot(run);
@@ -243,14 +244,14 @@ static void run_compaction_of_all(struct crash_run *run)
 
 /* ---- snapshots ---- */
 
-/* Sends all of it and lets it be installed, which takes some turns. */
+/* Sends the whole snapshot and lets the node install it, which takes some turns. */
 static void install(struct crash_run *run, const struct scripted_snapshot *stream)
 {
     script_send_snapshot(run, stream);
     rig_advance(&run->rig, 50);
 }
 
-/* The leader's log goes on without this node. */
+/* Commits entries in the leader's log without sending them to the node. */
 static void commit_without_node(struct crash_run *run, raft_term term, size_t count)
 {
     for (size_t i = 0; i < count; i++) {
@@ -277,8 +278,8 @@ static void run_snapshot(struct crash_run *run)
     script_expect_end(run, run->script->entry_count);
 }
 
-/* A compressed stream is replaced by another. The node is killed in the middle of that one, and is
- * sent only the rest. */
+/* One compressed snapshot is replaced by another. The node is killed in the middle of the second,
+ * and is then sent only the rest. */
 static void run_snapshot_resumed(struct crash_run *run)
 {
     script_follow_from_boot(run);
@@ -304,8 +305,8 @@ static void run_snapshot_resumed(struct crash_run *run)
     script_expect_end(run, run->script->entry_count);
 }
 
-/* It replaces a log whose tail conflicts with it; and one comes that ends within a log which goes
- * on after it. */
+/* A snapshot replaces a log whose tail conflicts with it. A second snapshot then ends in the middle
+ * of the node's log. */
 static void run_snapshot_over_log(struct crash_run *run)
 {
     script_follow_from_boot(run);
@@ -341,7 +342,7 @@ static void run_snapshot_over_log(struct crash_run *run)
     script_expect_end(run, run->script->entry_count);
 }
 
-/* A stream that breaks off, one from a new leader, and another shortly after. */
+/* One snapshot breaks off, a second comes from a new leader, and a third follows shortly after. */
 static void run_snapshot_again(struct crash_run *run)
 {
     script_follow_from_boot(run);
@@ -368,7 +369,7 @@ static void run_snapshot_again(struct crash_run *run)
     stream.id = 8;
     stream.index = run->script->entry_count;
     script_send_snapshot(run, &stream);
-    /* While it is being installed the log stands still, whatever is sent. */
+    /* While the snapshot is being installed, the log does not change, whatever is sent. */
     script_entry(run, 2, script_small_size(run));
     script_post(run, RIVAL, 2, stream.index, run->script->entry_count, stream.index);
     script_post(run, RIVAL, 2, stream.index - 3, stream.index - 1, stream.index - 1);
@@ -404,7 +405,7 @@ static void submit_writes(struct crash_run *run, size_t count, size_t size)
     rig_run_until_idle(&run->rig);
 }
 
-/* Its own candidacies: some are not answered. */
+/* The node campaigns repeatedly, and some of its campaigns get no answer. */
 static void run_election(struct crash_run *run)
 {
     if (!rig_start(&run->rig)) {
@@ -418,8 +419,7 @@ static void run_election(struct crash_run *run)
         for (node_id peer = 2; peer <= RIG_NODES_MAX; peer++) {
             run->rig.peers[peer].is_mute = true;
         }
-        submit_writes(run, 2,
-                      script_small_size(run)); /* Is not committed while it leads this time. */
+        submit_writes(run, 2, script_small_size(run)); /* Not committed in this term. */
         rig_advance(&run->rig, 2000);
         for (node_id peer = 2; peer <= RIG_NODES_MAX; peer++) {
             run->rig.peers[peer].is_mute = false;
@@ -504,8 +504,8 @@ static void run_groups(struct crash_run *run)
     script_expect_end(run, run->script->entry_count);
 }
 
-/* One group is quiet while the other fills segments: what it has in old ones must not keep them for
- * ever, and its STATE moves along to the head of each new one. */
+/* One group is idle while the other fills segments. The idle group's records must not keep old
+ * segments for ever, and its STATE record is copied to the head of each new segment. */
 static void run_groups_lagging(struct crash_run *run)
 {
     follow_both_from_boot(run);
@@ -514,7 +514,7 @@ static void run_groups_lagging(struct crash_run *run)
     script_begin(run);
     for (size_t i = 0; i < 14; i++) {
         script_turn_to(run, 1);
-        script_heartbeat(run, LEADER, 3); /* Or it would stand for election. */
+        script_heartbeat(run, LEADER, 3); /* Prevents an election. */
         script_turn_to(run, 0);
         script_entry(run, 1, 200 + (size_t)prng_below(&run->prng, 200));
         script_send(run, 1, run->script->entry_count - 1, 0);
@@ -558,9 +558,9 @@ static void run_groups_snapshot(struct crash_run *run)
     script_expect_end(run, run->script->entry_count);
 }
 
-/* ---- replicas that go and come ---- */
+/* ---- replicas that are retired and recreated ---- */
 
-/* The replica of the group that is spoken of goes, once nobody has spoken to it for a while. */
+/* Retires the node's replica of the current group, while the peers are silent. */
 static void retire(struct crash_run *run)
 {
     struct node *node = run->rig.node;
@@ -569,7 +569,7 @@ static void retire(struct crash_run *run)
         run->rig.peers[peer].is_mute = true;
     }
     groups_retire(node->control, groups_replica(node->groups, group));
-    rig_advance(&run->rig, 1500); /* And its rows are gone for good. */
+    rig_advance(&run->rig, 1500); /* Waits until its rows are durably deleted. */
     for (node_id peer = 2; peer <= RIG_NODES_MAX; peer++) {
         run->rig.peers[peer].is_mute = false;
     }
@@ -584,8 +584,9 @@ static void restart_replica(struct crash_run *run)
                   "the replica has not come back, or is bound by nothing");
 }
 
-/* One of two groups is retired, with a log that does not begin at 1 any more: its state may not go
- * before the log says so. It comes back, catches up, and goes again while it is behind. */
+/* One of two groups is retired after its log was compacted: its state must not be deleted before
+ * the log records the retirement. The replica returns, catches up, and is retired again while it
+ * lags. */
 static void run_groups_retire(struct crash_run *run)
 {
     follow_both_from_boot(run);
@@ -625,7 +626,8 @@ static void run_groups_retire(struct crash_run *run)
 
 /* ---- the storage layout ---- */
 
-/* A list of 0.1.0 is converted in two steps with a write between them, and then deleted. */
+/* A list in the layout of release 0.1.0 is converted in two steps with a write between them, and is
+ * then deleted. */
 static void run_conversion(struct crash_run *run)
 {
     static const uint8_t element[32];

@@ -15,14 +15,15 @@ struct crash_script {
     size_t entry_count;
 };
 
-/* A workload under way, and what is known when it has ended. */
+/* The state of a running workload, which remains available after it has ended. */
 struct crash_run {
     struct crash_machine *machine;
     struct rig rig;
     struct crash_script scripts[CRASH_GROUPS_MAX];
-    struct crash_script *script; /* Of the group that is spoken of. */
-    size_t first;                /* Crashes are enumerated from this point of the tape on. */
-    struct prng prng;            /* Sizes of values. */
+    struct crash_script *script; /* The script of the currently selected group. */
+    /* Crashes are enumerated from this point of the machine's tape of disk operations on. */
+    size_t first;
+    struct prng prng; /* Draws the sizes of values. */
 };
 
 struct crash_workload {
@@ -38,9 +39,10 @@ struct crash_workload {
 extern const struct crash_workload CRASH_WORKLOADS[];
 extern const size_t CRASH_WORKLOAD_COUNT;
 
-/* NULL when there is none of that name. */
+/* Returns NULL if no workload has that name. */
 const struct crash_workload *crash_workload_find(const char *name);
-/* Runs it to its end; look at run->rig.violation. End with crash_workload_deinit. */
+/* Runs the workload to its end; check run->rig.violation afterwards. End with
+ * crash_workload_deinit. */
 void crash_workload_init(struct crash_run *run,
                          const struct crash_workload *workload,
                          uint64_t seed);

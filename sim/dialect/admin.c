@@ -29,7 +29,8 @@ static bool is_reachable(const struct testbed *bed, node_id via, node_id place)
            ((present & both) == both && (present & ~both & ~bed->round.removed) != 0);
 }
 
-/* `argument` is the host that a removal has just named. */
+/* Allows the loss of a removed host's data if the coordinator cannot reach that host. `argument` is
+ * the host that a removal has just named. */
 static void watch_named(struct testbed *bed, void *argument)
 {
     const node_id place = (node_id)((struct testbed_host *)argument - bed->hosts);
@@ -49,7 +50,7 @@ static node_id pick_coordinator(struct testbed *bed)
     return testbed_pick(bed, hosts);
 }
 
-/* True if the command was done or refused. A violation if `is_last` and it was neither. */
+/* Returns true if the command was done or refused. Otherwise, if `is_last`, reports a violation. */
 static bool send_command(struct testbed *bed,
                          node_id via,
                          const struct admin_call *call,
@@ -132,7 +133,8 @@ void admin_finish(struct testbed *bed, struct admin_call *call)
     while (call->method != NULL && !is_last && !testbed_has_failed(bed)) {
         testbed_sleep(bed, ALIVE_BEFORE_MS);
         is_last = testbed_now(bed) >= until_ms;
-        /* A removed node may have exited since the first try. The error says to start one there. */
+        /* The node to be added may have been removed and exited since the first try. The error
+         * message tells the operator to start one there. */
         hosts_install(bed, call->adds, 0);
         const node_id via = pick_coordinator(bed);
         if (via != NODE_NONE && send_command(bed, via, call, is_last)) {

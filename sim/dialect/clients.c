@@ -5,11 +5,13 @@
 
 #include <inttypes.h>
 
-/* The other keys are only written while they are absent, so that no write hides their loss. */
+/* Keys below HOT_KEYS get random writes. The other keys are written only while they are absent, so
+ * that no write hides their loss. */
 #define HOT_KEYS 10
 /* Leaves room in the history for the closing reads. */
 #define WORK_OPS_MAX (ORDER_OPS_MAX - ROUND_KEYS - DIALECT_CLIENTS)
-/* For the way to the node and back, and the 25 ms between two looks of a round at the time. */
+/* Allows for the trip to the node and back, and for up to 25 ms until the node notices its
+ * deadline. */
 #define DEADLINE_SLACK_MS 60
 #define FAULT_MARGIN_MS   50
 #define RETRY_MS          500
@@ -37,8 +39,8 @@ static uint32_t parse_values(struct testbed *bed, const struct key_call *call)
     return count > 0 ? values[count - 1] : ORDER_ABSENT;
 }
 
-/* A read or put that depends on nothing must succeed while one of its replicas is down or paused.
- */
+/* Whether the call had to succeed: a read or put without causal dependencies must, while only one
+ * node is down or paused. */
 static bool must_succeed(const struct testbed *bed, const struct key_call *call, uint64_t began_ms)
 {
     const uint32_t failed = bed->round.impaired & bed->members;
@@ -84,7 +86,8 @@ static enum history_outcome send_call(struct testbed *bed,
                          driver_method(call->verb), call->key, call->place);
     }
     if (call->is_metadata_refused) {
-        /* After a node has gone on alone, nodes that are added later refuse older metadata. */
+        /* After a node has been forced into a single-node cluster, nodes added later refuse older
+         * metadata. */
         if (!bed->has_gone_alone) {
             violation_report(&bed->violation, "protocol", "host %u refuses valid causal metadata",
                              call->place);
@@ -132,7 +135,8 @@ static node_id pick_host(struct testbed *bed)
     return is_useful ? place : testbed_pick(bed, hosts_installed(bed));
 }
 
-/* Several requests for one key follow each other closely, each at another host. */
+/* Sends bursts of requests for one key, each to a random host, until the round's disturbances
+ * end. */
 static void run_client(struct testbed *bed, void *argument)
 {
     static const enum order_verb VERBS[] = {ORDER_GET, ORDER_GET, ORDER_PUT, ORDER_PUT,
@@ -147,7 +151,8 @@ static void run_client(struct testbed *bed, void *argument)
              left > 0 && bed->order.count < WORK_OPS_MAX; left--) {
             const enum order_verb verb =
                 VERBS[prng_below(&bed->prng, key < HOT_KEYS ? sizeof VERBS / sizeof VERBS[0] : 1)];
-            (void)dialect_client_send(bed, client, verb, key, pick_host(bed)); /* It may fail. */
+            /* Failure is allowed. */
+            (void)dialect_client_send(bed, client, verb, key, pick_host(bed));
         }
     } while (bed->round.disturbances > 0 && !testbed_has_failed(bed));
     client->all->running--;

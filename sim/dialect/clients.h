@@ -1,4 +1,5 @@
-/* The clients of a dialect run. They record their requests in bed->order. */
+/* The simulated clients of a dialect run. They record their requests in bed->order, the history of
+ * the current round. */
 #ifndef Q_SIM_DIALECT_CLIENTS_H
 #define Q_SIM_DIALECT_CLIENTS_H
 
@@ -9,7 +10,7 @@
 struct dialect_client {
     struct dialect_clients *all;
     uint32_t session;
-    struct buf metadata; /* Kept across rounds, and so across view changes and reshards. */
+    struct buf metadata; /* Causal metadata; kept across rounds, view changes and reshards. */
 };
 
 struct dialect_clients {
@@ -18,7 +19,7 @@ struct dialect_clients {
     uint32_t last_value;
 };
 
-/* Sends one request to that host, and records it in the round's history. */
+/* Sends one request to the host at `place`, and records it in the round's history. */
 enum history_outcome dialect_client_send(struct testbed *bed,
                                          struct dialect_client *client,
                                          enum order_verb verb,

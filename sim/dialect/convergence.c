@@ -11,7 +11,7 @@
 /* The planner may begin its next step within this time. */
 #define STABLE_MS 600
 
-/* Each of these functions returns what is not at rest, or NULL. */
+/* Each examine_* function returns a description of what has not converged, or NULL. */
 
 static const char *examine_host(const struct testbed *bed,
                                 const struct cluster_map *map,

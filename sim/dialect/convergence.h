@@ -1,11 +1,11 @@
-/* Waits until the cluster of a dialect run is at rest. */
+/* Waits until the cluster of a dialect run has converged. */
 #ifndef Q_SIM_DIALECT_CONVERGENCE_H
 #define Q_SIM_DIALECT_CONVERGENCE_H
 
 #include "sim/dialect/testbed.h"
 
-/* Blocks until all members have one map in which nothing moves, and leaderless replicas are equal.
- * Then it sets bed->members. It is a violation if that takes too long. */
+/* Blocks until all members have the same cluster map, no shard is moving, and leaderless replicas
+ * are equal. Then sets bed->members. Reports a violation if that takes too long. */
 void convergence_await(struct testbed *bed);
 
 #endif

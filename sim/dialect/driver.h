@@ -1,5 +1,6 @@
-/* What a dialect run needs to know about one interface: how its nodes are started, how its clients
- * and its operator speak, and what it promises. Functions that send requests run in a task. */
+/* A driver tells a dialect run what it needs to know about one interface: how its nodes are
+ * started, how its clients and its operator send requests, and what it guarantees. Functions that
+ * send requests run in a task, a fiber that blocks in simulated time. */
 #ifndef Q_SIM_DIALECT_DRIVER_H
 #define Q_SIM_DIALECT_DRIVER_H
 
@@ -15,11 +16,12 @@ struct key_call {
     enum order_verb verb;
     uint32_t key;
     uint32_t value;
-    enum order_session session; /* ORDER_FIRST_CLIENT for any client's own. */
+    /* ORDER_FIRST_CLIENT stands for the sending client's own session. */
+    enum order_session session;
     node_id place;
     struct buf *metadata; /* The client's causal metadata, which the driver sends and updates. */
-    /* Out. */
-    struct buf found; /* Of a read: text that contains the values; empty if the key is absent. */
+    /* Results. */
+    struct buf found; /* For a read: text with the values; empty if the key is absent. */
     bool is_metadata_refused;
 };
 
@@ -28,11 +30,12 @@ struct admin_call {
     const char *method; /* NULL = there is nothing to do. */
     char path[64];
     char body[96];
-    node_id adds;    /* The host that it adds, ... */
-    node_id removes; /* ... or removes; NODE_NONE = none. */
-    /* The two commands of `sharded` that may evict; 0 = another one. */
+    node_id adds;    /* The host that the request adds, or NODE_NONE. */
+    node_id removes; /* The host that the request removes, or NODE_NONE. */
+    /* Arguments of the two `sharded` commands that may evict nodes, reshard and add-member; 0 for
+     * other commands. */
     uint32_t shard_count;
-    uint32_t grows_shard; /* From 1. */
+    uint32_t grows_shard; /* The shard that gets a member, from 1. */
 };
 
 struct dialect_driver {
@@ -43,22 +46,22 @@ struct dialect_driver {
     bool has_delete;
     bool has_list;
     bool
-        needs_majority; /* It keeps data in Raft groups, which must not lose a majority of disks. */
+        needs_majority; /* The data is in Raft groups, which must keep a majority of their disks. */
     uint32_t deadline_ms; /* A running node answers a request on a key within this time. */
-    /* Draws `founder_count` and `layout`. */
+    /* Draws the testbed's `founder_count` and `layout`. */
     void (*draw_layout)(struct testbed *bed);
     /* Adds what the host's command line says to the profile's settings. */
     void (*configure)(const struct testbed *bed, node_id place, struct node_options *options);
-    /* The name of the key's keyspace. It may replace `stored`, which has the key's name. NULL =
-     * that of `http`. */
+    /* Returns the name of the key's keyspace. `stored` holds the key's name, and may be replaced
+     * with its stored form. If NULL, the keyspace is that of `http`. */
     const char *(*locate)(uint32_t key, struct buf *stored);
-    /* Draws the guarantee that a request for the key asks for. NULL = causal consistency, except
-     * for one request in `sessionless_one_in`. */
+    /* Draws the session, and so the guarantee, of a request for the key. If NULL, requests are
+     * causally consistent, except for one in `sessionless_one_in`. */
     enum order_session (*draw_session)(struct testbed *bed, uint32_t key);
     uint32_t sessionless_one_in;
     enum history_outcome (*send)(struct testbed *bed, struct key_call *call);
-    /* The rest may be NULL. */
-    /* Replaces hosts_found. */
+    /* The remaining functions may be NULL. */
+    /* Starts the cluster, in place of hosts_found. */
     void (*start)(struct testbed *bed);
     void (*stop)(struct testbed *bed);
     /* Draws a command for a cluster with this map, and installs the host that it adds. */

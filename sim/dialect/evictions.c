@@ -2,14 +2,14 @@
 
 #include "sim/dialect/hosts.h"
 
-/* The hosts of the leaderless shards. */
+/* The hosts of each leaderless shard. `unseated` are the members without a shard. */
 struct layout {
     uint32_t shards[TESTBED_HOSTS];
     uint32_t shard_count;
     uint32_t unseated;
 };
 
-/* False if a change is under way. Any silent node can block that. */
+/* Returns false if a move or reshard is under way, which any silent node can block. */
 static bool read_layout(const struct cluster_map *map, struct layout *out_layout)
 {
     *out_layout = (struct layout){.unseated = hosts_in_map(map)};
@@ -29,7 +29,7 @@ static bool read_layout(const struct cluster_map *map, struct layout *out_layout
     return true;
 }
 
-/* Whether the shard cannot do its part in the command while it has the silent hosts. */
+/* Whether the `silent` hosts prevent shard `index` from doing its part in the command. */
 static bool is_blocked(const struct layout *layout,
                        const struct admin_call *call,
                        uint32_t index,
@@ -75,7 +75,7 @@ static uint32_t find_evictable(const struct testbed_round *round)
     /* To a node that has a fault itself, any other can seem silent. */
     const uint32_t suspects = (round->evictors & round->faulty) != 0 ? UINT32_MAX : round->faulty;
     if (round->evictors != 0 && round->wiped != 0) {
-        return suspects; /* The replacement of a wiped node is a move that they can block. */
+        return suspects; /* Silent hosts can block the move that replaces a wiped node. */
     }
     uint32_t hosts = 0;
     for (uint32_t silent = 0; silent < TESTBED_HOST_SETS; silent++) {

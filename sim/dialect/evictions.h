@@ -1,7 +1,8 @@
-/* Checks that a node is removed only if a client names it, or it is silent and blocks a command.
+/* Checks that a node is removed only if a client names it, or if it is silent and blocks a command.
  *
- * The checker does not know which hosts the asked node took for silent. It accepts an eviction if
- * any subset of the hosts with faults would justify it, by the rules in docs/reference/dialects.md.
+ * The checker does not know which hosts the coordinating node considered silent. It accepts an
+ * eviction if any subset of the hosts with faults would justify it, by the rules in
+ * docs/reference/dialects.md.
  */
 #ifndef Q_SIM_DIALECT_EVICTIONS_H
 #define Q_SIM_DIALECT_EVICTIONS_H

@@ -111,7 +111,7 @@ static void stop_node(struct testbed *bed, node_id place)
     bed->hosts[place].is_ending = false;
 }
 
-/* Gives a removed node an empty disk. False: its profile leaves it stopped. */
+/* Gives a removed node an empty disk. Returns false if its profile leaves it stopped. */
 static bool start_over(struct testbed *bed, node_id place)
 {
     struct testbed_host *host = &bed->hosts[place];

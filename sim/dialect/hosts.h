@@ -1,4 +1,5 @@
-/* The processes of a dialect run: what `quorate serve` does around a node and its front end. */
+/* Simulates the processes of a dialect run: what `quorate serve` does around a node and its front
+ * end. A host is identified by its `place`, its position in the testnet. */
 #ifndef Q_SIM_DIALECT_HOSTS_H
 #define Q_SIM_DIALECT_HOSTS_H
 
@@ -7,19 +8,21 @@
 /* The options that the host's process starts with. tests/unit/sim/dialect/hosts_test.c compares
  * them with the server's. */
 void hosts_configure(const struct testbed *bed, node_id place, struct node_options *out_options);
-/* Installs and starts the first nodes. */
+/* Installs and starts the founding nodes. */
 void hosts_found(struct testbed *bed);
 /* Installs and starts a host, unless it is installed or is NODE_NONE. Its command line names the
  * hosts in `listed`; without any, it waits for an invitation. */
 void hosts_install(struct testbed *bed, node_id place, uint32_t listed);
-/* Picks a host that is not in the map, and installs it. NODE_NONE = there is none. */
+/* Picks a host that is not in the map, installs it and returns it. Returns NODE_NONE if there is
+ * none. */
 node_id hosts_pick_spare(struct testbed *bed, const struct cluster_map *map, bool lists_members);
 /* Starts the process, unless it runs or is not installed. */
 void hosts_start(struct testbed *bed, node_id place);
 /* Kills the process, if it runs. */
 void hosts_crash(struct testbed *bed, node_id place, bool loses_power);
 
-/* NULL if the host is down, or is in no cluster. Borrowed until the task blocks. */
+/* Returns the host's cluster map; NULL if the host is down or in no cluster. Borrowed until the
+ * task blocks. */
 const struct cluster_map *hosts_map(const struct testbed *bed, node_id place);
 node_id hosts_place_of(const struct cluster_node *member);
 uint32_t hosts_in_map(const struct cluster_map *map);
@@ -27,10 +30,10 @@ uint32_t hosts_of_members(const struct cluster_map *map, const struct cluster_me
 /* The members that are in the target of no leaderless shard. */
 uint32_t hosts_without_shard(const struct cluster_map *map);
 uint32_t hosts_installed(const struct testbed *bed);
-/* Those that run and have a cluster map. */
+/* Returns the hosts that run and have a cluster map. */
 uint32_t hosts_in_cluster(const struct testbed *bed);
 
-/* The hook `after_turn` of the ward; `context` is the testbed. */
+/* The testnet's `after_turn` hook. `context` is the testbed. */
 uint64_t hosts_after_turn(void *context, node_id place);
 /* Ends or restarts the processes whose last turn asked for it. */
 void hosts_step(struct testbed *bed);

@@ -28,7 +28,8 @@ static int recover(const struct recover_disk *disk, char error[ERROR_SIZE])
     return err;
 }
 
-/* A node in a jar does not apply its leaderless logs, so an ordinary one takes its place. */
+/* An offline node does not apply its leaderless logs, so this starts an ordinary node in its
+ * environment. */
 static int start_offline(struct offline_node *jar,
                          const struct recover_disk *disk,
                          char error[ERROR_SIZE])

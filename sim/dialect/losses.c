@@ -119,7 +119,7 @@ void losses_forfeit(struct testbed *bed, node_id place)
     losses->forfeited |= node;
     for (node_id viewer = 1; viewer <= TESTBED_HOSTS; viewer++) {
         const struct losses_view *view = &losses->views[viewer];
-        /* A replica that is leaving may have handed its keys over to this one already. */
+        /* A replica that is leaving may already have moved its keys to the forfeited one. */
         const uint64_t gone = losses->forfeited | view->leaving;
         for (size_t key = 0; key < ROUND_KEYS; key++) {
             if (was_last(node, view->replicas[key], gone) ||

@@ -1,10 +1,9 @@
 /* Decides which leaderless writes the faults of a round were allowed to destroy.
  *
  * A replica is *forfeited* when its disk is wiped, or when a client removes it while it cannot
- * answer. A key may be lost whole only if that happens to its last replica. The round's writes to
- * a key may be lost if one of its replicas was wiped, or was removed during a fault and has set its
- * data aside, where kept_data.h looks for them. A removed node that deletes its data excuses
- * nothing.
+ * answer. A key may be lost entirely only if its last replica is forfeited. The round's writes to a
+ * key may be lost if one of its replicas was wiped, or was removed during a fault and set its data
+ * aside; kept_data.h looks for them there. A removed node that deletes its data excuses no loss.
  */
 #ifndef Q_SIM_DIALECT_LOSSES_H
 #define Q_SIM_DIALECT_LOSSES_H
@@ -17,7 +16,8 @@ struct buf;
 struct node_context;
 struct testbed;
 
-/* Where one host's newest map has the keys. Sets of nodes have a bit for each node id. */
+/* The placement of the keys according to one host's newest map. Sets of nodes have a bit for each
+ * node id. */
 struct losses_view {
     uint64_t cluster_id;
     uint64_t version;
@@ -29,13 +29,14 @@ struct losses_view {
 
 /* Zeroed at the start of each round. */
 struct losses {
-    struct losses_view views[SIM_NODES_MAX + 1]; /* By place. */
-    uint64_t forfeited;                          /* Nodes. */
-    uint32_t lost_hosts;                         /* That may have taken writes with them. */
+    struct losses_view views[SIM_NODES_MAX + 1]; /* By host. */
+    uint64_t forfeited;                          /* The set of forfeited nodes. */
+    uint32_t lost_hosts;                         /* Hosts whose data was wiped or set aside. */
     uint32_t holders[ROUND_KEYS];                /* Hosts that any map gave the key to. */
 };
 
-/* NULL unless the key is in a leaderless keyspace that exists. `stored` gets its name there. */
+/* Returns the key's shard, or NULL unless the key is in an existing leaderless keyspace. `stored`
+ * receives the key's stored name. */
 const struct cluster_shard *losses_find_shard(const struct testbed *bed,
                                               const struct node_context *ctx,
                                               uint32_t key,
@@ -43,7 +44,7 @@ const struct cluster_shard *losses_find_shard(const struct testbed *bed,
 /* Call it after each turn of a host that has a map. */
 void losses_note_map(struct testbed *bed, node_id place);
 void losses_forfeit(struct testbed *bed, node_id place);
-/* The host's data was wiped or set aside. */
+/* Records that the host's data was wiped or set aside. */
 void losses_note_lost_disk(struct testbed *bed, node_id place);
 /* Completes bed->order.losses at the end of the round. */
 void losses_conclude(struct testbed *bed);

@@ -8,7 +8,7 @@
 #include <inttypes.h>
 
 #define BEGIN_WITHIN_MS 2500
-/* TCP holds unacknowledged bytes for so long, and then breaks the connection
+/* TCP retries unacknowledged bytes for this long, and then breaks the connection
  * (net/peer/peer_link.h). */
 #define TCP_TIMEOUT_MS 3000
 /* Longer than any run. */
@@ -41,8 +41,9 @@ static void impair(struct testbed *bed, uint32_t hosts, uint64_t length_ms, bool
     }
 }
 
-/* The fault budget. The manual allows a majority of one list to found a second cluster on empty
- * disks, and promises nothing if a Raft group loses a majority, or the cluster all its disks. */
+/* Whether the fault budget allows wiping the host. The manual allows a majority of one member list
+ * to found a second cluster on empty disks, and promises nothing if a Raft group loses a majority,
+ * or the cluster loses all its disks. */
 static bool may_wipe(const struct testbed *bed, node_id place)
 {
     const struct testbed_round *round = &bed->round;

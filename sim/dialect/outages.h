@@ -4,11 +4,11 @@
 
 #include "sim/dialect/testbed.h"
 
-/* Draws the faults of a round, which begin within its first seconds. */
+/* Draws the faults of a round. They begin within the round's first seconds. */
 void outages_draw(struct testbed *bed);
-/* Draws one more, which hits that host very soon. */
+/* Draws one more fault, which hits the given host very soon. */
 void outages_aim(struct testbed *bed, node_id place);
-/* These two begin at once, and block the running task until they end. */
+/* The next two faults begin at once, and block the running task until they end. */
 /* Holds the messages between that host and the `others`. */
 void outages_hold(struct testbed *bed, node_id place, uint32_t others, uint64_t length_ms);
 void outages_kill(struct testbed *bed, node_id place, uint64_t length_ms);

@@ -14,7 +14,7 @@
 
 static void on_output(void *context, struct session *session)
 {
-    (void)context; /* sockets_step looks at every session. */
+    (void)context; /* sockets_step polls every session. */
     (void)session;
 }
 

@@ -18,12 +18,12 @@
 
 struct write_fault {
     struct testbed *bed;
-    struct testnet_hooks hooks; /* The testbed's own. */
+    struct testnet_hooks hooks; /* The testbed's original hooks. */
     struct dialect_client *rival;
     uint32_t key;
     node_id forwarder;
     node_id replica; /* NODE_NONE until the write arrives. */
-    bool isolates;   /* Otherwise only the link to the forwarder fails. */
+    bool isolates;   /* Cut all of the replica's links, not only that to the forwarder. */
     uint64_t killed_ms;
 };
 
@@ -43,7 +43,7 @@ static void overwrite_and_kill(struct testbed *bed, void *argument)
     testbed_sleep(bed, prng_below(&bed->prng, 60));
     if (prng_chance(&bed->prng, 1, 2)) {
         const enum order_verb verb = prng_chance(&bed->prng, 1, 2) ? ORDER_PUT : ORDER_DELETE;
-        /* The history judges both outcomes. */
+        /* The history checks both outcomes. */
         (void)dialect_client_send(bed, fault->rival, ORDER_GET, fault->key, fault->replica);
         (void)dialect_client_send(bed, fault->rival, verb, fault->key, fault->replica);
     }
@@ -117,7 +117,8 @@ void write_fault_run(struct testbed *bed, struct dialect_clients *clients)
     struct dialect_client *client = &clients->each[0];
     const enum order_verb first = prng_chance(&bed->prng, 1, 2) ? ORDER_PUT : ORDER_DELETE;
     const enum order_verb verb = prng_chance(&bed->prng, 2, 3) ? ORDER_PUT : ORDER_DELETE;
-    (void)dialect_client_send(bed, client, first, fault.key, fault.forwarder); /* It may fail. */
+    /* Failure is allowed. */
+    (void)dialect_client_send(bed, client, first, fault.key, fault.forwarder);
     testbed_sleep(bed, SETTLE_MS);
 
     bed->testnet.hooks = (struct testnet_hooks){&fault, after_turn, before_message};

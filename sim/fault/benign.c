@@ -5,7 +5,7 @@
 #define FORMING_US   (3 * SECOND)
 #define RECOVERY_US  (3 * SECOND)
 #define ISOLATION_US (7 * SECOND)
-/* Within this time a node has to dial a connection again that carries nothing. */
+/* Within this time, a node must redial a connection that carries nothing. */
 #define STUCK_US (10 * SECOND)
 /* An orderly stop may drain for 5 s. */
 #define RESTART_US (6 * SECOND)
@@ -77,7 +77,7 @@ static void begin(struct world *world, enum benign_fault fault, struct prng *prn
     case BENIGN_CUT: cut_link(world, from, to, prng); return;
     case BENIGN_RESTART:
         if (world->hosts[from].node == NULL) {
-            return; /* It has not joined yet, or was removed. */
+            return; /* The node has not joined yet, or was removed. */
         }
         faults_stop(&world->hosts[from], SECOND / 5);
         benign_keep_calm(world, RESTART_US);
@@ -103,7 +103,8 @@ void benign_step(struct world *world, struct prng *prng)
     if (world->benign.stuck_from != NODE_NONE) {
         check_stuck(world);
     }
-    /* Seldom enough that the canaries which start a fault of their own get their turn. */
+    /* Faults are rare enough that canary clients which start their own fault also find the cluster
+     * calm. */
     if (benign_is_calm(world) && prng_chance(prng, 1, 100)) {
         const bool has_all = world->options.benign == BENIGN_LINKS;
         begin(world, has_all ? (enum benign_fault)prng_below(prng, BENIGN_FAULTS) : BENIGN_BREAK,

@@ -32,8 +32,8 @@ static bool keeps_majority(const struct cluster_members *members, uint32_t lost)
     return left > members->count / 2u;
 }
 
-/* True when the group can decide without these: by the configuration that is committed, by those
- * that replicas have in their logs already, and by where it is on its way to. */
+/* Whether the group keeps a quorum without the `lost` nodes: in its committed configuration, in
+ * newer configurations in the replicas' logs, and in its target. */
 static bool group_may_lose(const struct world *world, group_id group, uint32_t lost)
 {
     const struct oracle *oracle = &world->oracles[group];
@@ -49,7 +49,7 @@ static bool group_may_lose(const struct world *world, group_id group, uint32_t l
     return may;
 }
 
-/* True when a majority of the nodes is left without these, and a quorum of each group. */
+/* Whether a majority of the nodes, and a quorum of each group, remain without the `lost` nodes. */
 static bool may_lose(const struct world *world, uint32_t lost)
 {
     const size_t count = present_count(world);
@@ -78,8 +78,8 @@ bool budget_is_sound(const struct world *world)
     return !found;
 }
 
-/* Nothing of group 0 is in doubt, and nothing that is wanted is left to be done: nobody would be
- * moved to a machine that is about to be lost, as if by an operator who cannot see it coming. */
+/* Whether group 0 has no uncommitted entry and the planner has nothing left to do. Otherwise
+ * replicas could be moved to a machine that is about to be lost, beyond the budget. */
 static bool is_settled(const struct world *world)
 {
     const struct cluster_map *map = world->maps.map;
@@ -111,7 +111,8 @@ static bool is_settled(const struct world *world)
     return is_settled;
 }
 
-/* Others cannot count on a replica whose state was wrong before it has another one. */
+/* Whether one of the host's replicas is quarantined. Its peers cannot count on it until its state
+ * is replaced. */
 static bool is_quarantined_anywhere(const struct world *world, const struct host *host)
 {
     for (group_id group = CLUSTER_GROUP_ROOT; group < world->group_end; group++) {
@@ -130,8 +131,9 @@ bool budget_may_damage(const struct world *world, const struct host *host)
         const struct host *other = &world->hosts[id];
         lost |= other->is_damaged || is_quarantined_anywhere(world, other) ? node_bit(id) : 0;
     }
-    /* What a machine that joined owes with an empty disk is to join anew: that is not judged. And
-     * who has founded the cluster alone would found another one with it. */
+    /* Only founding nodes are damaged: a node that joined later must join anew after losing its
+     * disk, which is not checked. A sole founder is exempt too, because on an empty disk it would
+     * found another cluster. */
     const bool is_founder =
         world->founder_count == 0 || (host->id <= world->founder_count && world->founder_count > 1);
     return is_founder && !host->is_absent && !corruption_is_in_copy(world) &&

@@ -1,22 +1,22 @@
-/* Which faults may meet: the rule by which a run stays one that a correct cluster must survive.
+/* The fault budget: decides which faults may coincide, so that a correct cluster must survive every
+ * run.
  *
  * DESIGN
  *
- * A fault that passes takes nothing that was promised: any number of processes, links and clocks
- * may be hit by such at the same time, all machines may lose power at once, and the cluster has to
- * come back when they end. A fault that damages takes or changes what a disk had promised to keep,
- * and nothing brings that back but the other machines. So it may hit a minority at most, counted
- * over the whole run until the machine is known to be whole again: what is committed was durable on
- * a majority, hence a good copy of it is left. What a damaged machine owes instead is to notice: it
- * may refuse to start, or start over; it may never serve, acknowledge or spread what is wrong.
+ * A transient fault destroys nothing that was promised. Any number of processes, links and clocks
+ * may have such faults at once, all machines may lose power together, and the cluster must come
+ * back when the faults end. A damaging fault removes or changes what a disk had promised to keep,
+ * and only other machines can restore that. So it may hit at most a minority, and a machine counts
+ * as damaged until it is known to be whole again: whatever is committed was durable on a majority,
+ * so a good copy remains. A damaged machine must notice the damage. It may refuse to start, or
+ * start over, but must never serve, acknowledge or spread wrong data.
  *
- * A minority is one of the nodes, and in each group so few of its voters that a quorum is left.
+ * A minority here is a minority of the nodes that also leaves every group a quorum of voters. With
+ * one or two nodes there is none, so nothing is damaged.
  *
- * With one or two nodes there is no minority to spare: nothing is damaged there.
- *
- * The same count says what may stay broken for ever, once the faults of a run end: everything but a
- * core, which is a majority of the nodes, none of them damaged, all connected with each other. The
- * core owes convergence, answers and a leader that stays, whatever the rest does.
+ * The same rule limits what may stay broken for ever after the faults of a run end. The rest is the
+ * "core": a majority of the nodes, none of them damaged, all connected to each other. The core must
+ * converge, answer clients and keep a stable leader, whatever the other nodes do.
  */
 #ifndef Q_SIM_FAULT_BUDGET_H
 #define Q_SIM_FAULT_BUDGET_H
@@ -30,22 +30,24 @@ struct host;
 struct prng;
 struct world;
 
-/* True when what this machine has on its disk may be damaged now; it may be one that is damaged
- * already. Whoever does so calls budget_damaged. */
+/* Whether this machine's disk may be damaged now. The machine may be damaged already. A caller that
+ * damages it must call budget_damaged. */
 bool budget_may_damage(const struct world *world, const struct host *host);
-/* True when no machine is damaged, about to be, or broken for ever. */
+/* Whether no machine is damaged, about to be damaged, or broken for ever. */
 bool budget_is_sound(const struct world *world);
-/* Its disk is not what it was. Until budget_repaired it counts as lost to the cluster. */
+/* Records that the machine's disk is damaged. The machine counts as lost until budget_repaired. */
 void budget_damaged(struct host *host);
-/* It holds everything again that a machine like it must, as judged by the fault that damaged it. */
+/* Records that the machine holds everything again that it must. The fault that damaged it decides
+ * when. */
 void budget_repaired(struct host *host);
 size_t budget_damaged_count(const struct world *world);
-/* True when this node may stay broken for ever, besides those that do so already. */
+/* Whether this node may stay broken for ever, in addition to those that already do. */
 bool budget_may_stay_broken(const struct world *world, const struct host *host);
-/* True for each node that has to be well after the faults: not those that stay broken, nor those
- * that have rightly refused to start. */
+/* Whether the node must be healthy after the faults. Excludes absent nodes, those that stay broken,
+ * and those that rightly refused to start. */
 bool budget_is_in_core(const struct world *world, node_id id);
-/* A running node for a client to connect to, after the faults one of the core; or NODE_NONE. */
+/* Returns a running node for a client to connect to, or NODE_NONE. After the faults, the node is in
+ * the core. */
 node_id budget_choose_host(const struct world *world, struct prng *prng);
 
 #endif

@@ -103,7 +103,8 @@ static node_id find_leader(const struct world *world)
     return NODE_NONE;
 }
 
-/* The position of a replica that is neither the leader nor the receiver, and stays. */
+/* Returns the position in the shard's target of a replica that is neither the leader nor the
+ * receiver. */
 static size_t find_follower(const struct world *world)
 {
     const struct cluster_members *target = &shard_of(world)->target;
@@ -224,7 +225,8 @@ static void interrupt(struct world *world)
     }
 }
 
-/* Replicas apply the same entries, so their flushes and compactions block all logs together. */
+/* Stalls all disks at once. Real replicas apply the same entries, so their flushes and compactions
+ * block all logs together. */
 static void stall_disks(struct world *world)
 {
     struct catch_up *run = &world->catch_up;
@@ -357,7 +359,7 @@ static void set_large(struct world *world)
     run->next_step_us = world->now_us + STEP_GAP_US;
 }
 
-/* No stage needs to move the data more than a few times. */
+/* Reports a stage that takes too long. No stage needs to move the data more than a few times. */
 static void check_stage_ends(struct world *world)
 {
     const struct catch_up *run = &world->catch_up;

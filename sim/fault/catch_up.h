@@ -1,8 +1,10 @@
-/* Runs in which links, disks and memory are limited throughout, and writes never stop.
+/* Catch-up runs: simulations in which links, disks and memory are limited throughout, and writes
+ * never stop.
  *
- * Clients load far more data than the log keeps in memory, as fast as they can. Then they write at
- * a third of the capacity, while a replica catches up, a shard is split, or large values are set.
- * The fire phase ends only when that is done. sim/audit/catch_up_audit.h has the checks.
+ * Clients first load far more data than the log keeps in memory, as fast as they can. Then they
+ * write at a third of the capacity, while a replica (the "receiver") catches up, a shard is split,
+ * or large values are set. The run's fault phase (PHASE_FIRE) ends only when that is done.
+ * sim/audit/catch_up_audit.h has the checks.
  */
 #ifndef Q_SIM_FAULT_CATCH_UP_H
 #define Q_SIM_FAULT_CATCH_UP_H
@@ -22,10 +24,11 @@ enum catch_up_mode {
     CATCH_UP_RESHARD  /* The shard is split in two. */
 };
 
-/* The bits of the option interruptions, in the order in which they hit a refill. */
+/* The bits of the option `interruptions`, in the order in which they hit the receiver's
+ * catch-up. */
 enum catch_up_interruption {
     INTERRUPT_CUT = 1,     /* The receiver is isolated for over 10 s. */
-    INTERRUPT_LEADER = 2,  /* The leader hands over. */
+    INTERRUPT_LEADER = 2,  /* The leader transfers its leadership. */
     INTERRUPT_RESTART = 4, /* The receiver is killed and restarted. */
     INTERRUPT_ALL = 7
 };
@@ -47,26 +50,27 @@ struct catch_up {
     struct prng prng;
     enum catch_up_stage stage;
     uint64_t stage_began_us;
-    uint64_t stage_began_bytes; /* The value of bulk.sent_bytes then. */
+    uint64_t stage_began_bytes; /* The value of bulk.sent_bytes at that time. */
     group_id group;             /* The shard that the writers use. */
     node_id receiver;           /* The node that has to catch up. */
-    uint32_t interruptions;     /* Those that are still to come. */
+    uint32_t interruptions;     /* The interruptions still to come. */
     uint32_t step_count;        /* Interruptions or large values so far. */
-    uint64_t next_step_us;      /* The earliest time for the next of them. */
+    uint64_t next_step_us;      /* The earliest time of the next interruption or large value. */
     uint64_t next_stall_us;     /* The earliest time at which all disks stall again. */
     struct map_change change;
 };
 
-/* Whether a campaign makes this seed such a run. */
+/* Whether a campaign makes this seed a catch-up run. */
 bool catch_up_is_drawn(uint64_t seed);
-/* Draws such a run from plain options. With CATCH_UP_OFF, the mode is drawn too. */
+/* Draws the options of a catch-up run into `out`, which holds the defaults. If `mode` is
+ * CATCH_UP_OFF, the mode is drawn too. */
 void catch_up_draw(struct sim_options *out, enum catch_up_mode mode);
-/* Why the options of such a run contradict each other; NULL if they do not. */
+/* Returns why the options of a catch-up run contradict each other, or NULL if they do not. */
 const char *catch_up_misfit(const struct sim_options *options);
-/* The bytes a second that a replica's link and disk can both take. */
+/* Returns the bytes per second that both a replica's link and its disk can take. */
 uint64_t catch_up_capacity(const struct sim_options *options);
 void catch_up_init(struct world *world);
-/* Advances the run. Called every 50 ms of the fire phase, whose end it sets. */
+/* Advances the run. Called every 50 ms during PHASE_FIRE, and decides when that phase ends. */
 void catch_up_step(struct world *world);
 
 #endif

@@ -1,4 +1,4 @@
-/* Faults of clocks: wall clocks jump, stand still and waver, monotonic ones change their rate. */
+/* Clock faults: wall clocks jump, stop and jitter, and monotonic clocks change their rate. */
 #include "sim/fault/kinds.h"
 #include "sim/world/draw.h"
 
@@ -13,12 +13,12 @@ static void set_wrong(struct host *host, int64_t wrong_ms)
     }
 }
 
-/* All follow one time server, which is wrong for a while. A brief step goes forward, and ends while
- * the keys that it has expired are still being purged. */
+/* Steps all wall clocks, as if their common time server were wrong for a while. A brief step goes
+ * forward, and ends while the keys that it has expired are still being purged. */
 static void step_all(struct world *world, bool is_brief)
 {
     if (!world_has_version_2(world) && world->options.rover_count > 0) {
-        return; /* Leaderless time follows such a step, and its end, only from version 2 on. */
+        return; /* Leaderless time follows such steps only from cluster version 2 on. */
     }
     struct prng *prng = &world->prng;
     const int64_t size_ms = (int64_t)draw_log_uniform(prng, 2000, HOUR_MS);
@@ -34,7 +34,8 @@ static void step_all(struct world *world, bool is_brief)
     }
 }
 
-/* Most steps are small and stay; one of an hour, as after a wrong time zone, is put right. */
+/* Most steps are small and permanent. A step of an hour, as from a wrong time zone, is corrected
+ * later. */
 void fault_clock(struct world *world)
 {
     struct host *host = fault_pick_host(world);
@@ -82,7 +83,7 @@ void fault_clock_freeze_end(struct world *world, uint64_t node)
     world_trace(world, "the wall clock of node %u goes again", (node_id)node);
 }
 
-/* Readings go back and forth, one after the other. */
+/* Makes successive readings of a wall clock jump back and forth. */
 void fault_clock_jitter(struct world *world)
 {
     struct host *host = fault_pick_host(world);

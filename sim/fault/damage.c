@@ -10,10 +10,10 @@
 #include <stdio.h>
 
 #define CHECKED_AFTER_US (2 * SECOND)
-#define PATIENCE         5   /* Times 200 ms until whatever is wrong with the others is ended. */
-#define PUT_OFF_MAX      100 /* Times 200 ms; then the fault does not happen. */
-#define STOPS_MAX        3   /* A node that stops as an old copy is started again until then. */
-#define ENGINE_PARTS     8   /* One of so many parts of the keys cannot be read. */
+#define PATIENCE         5 /* After this many waits of 200 ms, the other nodes' faults are ended. */
+#define PUT_OFF_MAX      100 /* After this many waits, the fault is abandoned. */
+#define STOPS_MAX        3   /* Starts of a node that stops itself as an old copy. */
+#define ENGINE_PARTS     8   /* One of this many parts of the keys becomes unreadable. */
 #define PATHS_MAX        64
 #define PATH_SIZE        128
 #define BACK_MAX         4
@@ -22,7 +22,7 @@ static const char *const KINDS[] = {
     "nothing", "rot",      "a lost write",  "a misdirected write", "missing files",
     "bad db",  "a backup", "an empty disk", "another node's disk"};
 
-/* ---- disks that are kept ---- */
+/* ---- kept copies of disks ---- */
 
 static void drop(struct disk **disk, struct engine **engine)
 {
@@ -54,7 +54,7 @@ void damage_undo(struct host *host)
     damage->own_engine = NULL;
     mark_repaired(host);
     host->map_least = 0;
-    host->said_incarnation = 0; /* Of the wrong disk. */
+    host->said_incarnation = 0; /* That number came from the damaged disk. */
 }
 
 static struct heard_promise durable_promise(const struct host *host, group_id group)
@@ -109,7 +109,8 @@ void damage_begin(struct host *host, enum damage_kind kind)
     host_crash(host, true, prng_between(&world->prng, 10, 2000) * MILLISECOND);
 }
 
-/* It has rightly refused. What must not be refused is its own disk. */
+/* Condemns a machine that has rightly refused to run, and usually schedules the return of its own
+ * disk, which it must accept. */
 static void schedule_replacement(struct host *host)
 {
     struct damage *damage = &host->damage;
@@ -206,7 +207,7 @@ static void abandon_disk(struct host *host)
 {
     struct damage *damage = &host->damage;
     if (damage->next == DAMAGE_NONE) {
-        schedule_replacement(host); /* It has stopped itself; nobody starts it any more. */
+        schedule_replacement(host); /* The node has stopped itself, and is not restarted. */
         return;
     }
     damage->next = DAMAGE_NONE;
@@ -254,7 +255,7 @@ static void visit_path(void *context, const char *path)
     }
 }
 
-/* Any file; mostly one of the log. NULL when there is none. */
+/* Returns a random file, mostly one of the log, or NULL if there is none. */
 static const char *pick_path(struct host *host, struct paths *paths)
 {
     struct prng *prng = &host->damage.prng;
@@ -285,7 +286,8 @@ static void corrupt_files(struct host *host, const char *path)
             sim_engine_free(host->engine);
             host->engine = damage->old_engine;
             damage->old_engine = NULL;
-            drop(&damage->old_disk, &damage->old_engine); /* Half a copy is none. */
+            /* The copied disk is useless without its engine. */
+            drop(&damage->old_disk, &damage->old_engine);
         } else {
             sim_engine_wipe(host->engine);
         }
@@ -295,7 +297,7 @@ static void corrupt_files(struct host *host, const char *path)
     }
 }
 
-/* Changes the disk in its place; the machine's own is a copy then. */
+/* Damages the disk in place. The caller has kept an undamaged copy. */
 static bool corrupt_disk(struct host *host, enum damage_kind kind)
 {
     struct damage *damage = &host->damage;
@@ -324,7 +326,7 @@ static bool corrupt_disk(struct host *host, enum damage_kind kind)
     return false;
 }
 
-/* Gives the machine another disk; its own is kept. */
+/* Gives the machine another disk, and keeps its own. */
 static bool replace(struct host *host, enum damage_kind kind)
 {
     struct damage *damage = &host->damage;
@@ -343,7 +345,7 @@ static bool replace(struct host *host, enum damage_kind kind)
     } else {
         const struct host *other = &world->hosts[damage->other];
         if (other->is_damaged || other->damage.done != DAMAGE_NONE) {
-            return false; /* Whose disk that is now is another question. */
+            return false; /* The other machine may not have its own disk now. */
         }
         disk = disk_copy(other->disk);
         engine = sim_engine_copy(other->engine);
@@ -393,7 +395,7 @@ void damage_before_start(struct host *host)
     world_trace(host->world, "node %u comes back with %s", host->id, KINDS[kind]);
 }
 
-/* ---- what becomes of it ---- */
+/* ---- checking the outcome ---- */
 
 static bool names_a_file(const char *error)
 {
@@ -441,7 +443,7 @@ bool damage_start_failed(struct host *host, int err, const char *error)
     return false;
 }
 
-/* True when the process lacks something of what its disk had promised to the group. */
+/* Whether the process lacks something that its disk had promised to the group. */
 static bool has_forgotten_of(const struct host *host, group_id group)
 {
     struct violation violation = {0};
@@ -454,7 +456,7 @@ static bool has_forgotten_of(const struct host *host, group_id group)
     return violation.found || (raft == NULL && mirror->durable_term > 0 && !mirror->may_be_retired);
 }
 
-/* To any group; notes to which. */
+/* Whether the process lacks something promised to any group. Records those groups in `forgot`. */
 static bool has_forgotten(struct host *host)
 {
     bool any = false;
@@ -465,7 +467,7 @@ static bool has_forgotten(struct host *host)
     return any;
 }
 
-/* True when that process is up and has heard a promise to the group that is not there any more. */
+/* Whether `witness` is up, and has heard a promise to the group that `host` no longer holds. */
 static bool is_witness(const struct host *witness, const struct host *host, group_id group)
 {
     const struct raft *raft = host_raft(host, group);
@@ -475,8 +477,8 @@ static bool is_witness(const struct host *witness, const struct host *host, grou
             (raft->hard.term == heard->term && raft->log.last_index < heard->index));
 }
 
-/* True when there is a witness for each group to which something was forgotten: one that nobody can
- * tell of it goes on there. */
+/* Whether each group with a forgotten promise has a witness. In a group without one, the node would
+ * continue undetected. */
 static bool is_witnessed(const struct host *host)
 {
     const struct world *world = host->world;
@@ -492,9 +494,9 @@ static bool is_witnessed(const struct host *host)
     return true;
 }
 
-/* True when a copy holds, of a group that it has not forgotten, what had not become durable when
- * its own disk was cut off: taken while a write was under way, and that write lost since. The
- * oracle must not learn of it. */
+/* Whether the copied disk holds, in a group without forgotten promises, something that never became
+ * durable on the machine's own disk: the copy was taken during a write that was later lost. The
+ * oracle must not learn of such data. */
 static bool holds_what_was_lost(const struct host *host)
 {
     for (size_t i = 0; i < host_group_count(host); i++) {
@@ -512,8 +514,8 @@ static bool holds_what_was_lost(const struct host *host)
     return false;
 }
 
-/* True when it had retired a replica: what that has left behind is looked at only when the group
- * comes back, and whether it is there cannot be seen from outside. */
+/* Whether the node has ever retired a replica. The record of that is read only when the group
+ * returns, so its loss cannot be seen from outside. */
 static bool may_have_forgotten(const struct host *host)
 {
     bool found = false;
@@ -523,8 +525,8 @@ static bool may_have_forgotten(const struct host *host)
     return found && !host->damage.has_taken_part;
 }
 
-/* Less of a leaderless shard's log than it had. Others notice when they have what is missing; when
- * nobody has, nobody can. */
+/* Whether a leaderless replica has less of its log than before. Peers notice that only if they have
+ * what is missing. */
 static bool has_forgotten_copy(const struct host *host)
 {
     for (size_t i = 0; i < node_leaderless_count(host->node->leaderless); i++) {
@@ -576,7 +578,7 @@ bool damage_started(struct host *host)
     return true;
 }
 
-/* One of the other nodes that it was started with is there: no others would be asked. */
+/* Whether another founding node is healthy. The node asks no others about its membership. */
 static bool can_be_told(const struct host *host)
 {
     const struct world *world = host->world;
@@ -600,7 +602,7 @@ static void check_nonmember(struct host *host)
         return;
     }
     if (!budget_is_in_core(host->world, host->id)) {
-        return; /* Broken for ever meanwhile: perhaps nobody can tell it. */
+        return; /* The node is broken for good, so perhaps no peer can reach it. */
     }
     struct node_status status;
     node_status(host->node, &status);
@@ -609,7 +611,7 @@ static void check_nonmember(struct host *host)
                          "node %u has an empty disk and does not say what to do: \"%.200s\"",
                          host->id, status.waiting_for);
     }
-    schedule_replacement(host); /* It stays up, and out. */
+    schedule_replacement(host); /* The node stays up, outside the cluster. */
 }
 
 void damage_observe(struct host *host)
@@ -619,7 +621,7 @@ void damage_observe(struct host *host)
         return;
     }
     const bool is_late = host->world->now_us >= damage->check_due_us;
-    /* Others remember that start: the disk as it was before is an old copy from now on. */
+    /* Peers remember an active start, so the kept disk is an old copy from then on. */
     damage->has_taken_part |= host->node != NULL && node_is_active(host->node->groups);
     switch (damage->watch) {
     case WATCH_NONMEMBER: check_nonmember(host); return;
@@ -696,7 +698,7 @@ bool damage_stopped(struct host *host, int err, const char *error)
                          "node %u does not say what to do: \"%s\"", host->id, error);
     }
     damage->put_off = 0;
-    /* What others have of it since is on this disk alone. */
+    /* If the node has taken part, only the damaged disk has its promises since then. */
     if (++damage->stops >= STOPS_MAX || damage->has_taken_part) {
         schedule_replacement(host);
     }

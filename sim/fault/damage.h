@@ -1,28 +1,26 @@
-/* Damage: a machine starts on a disk that is not what it was promised to be.
+/* Injects disk damage, and checks how a node behaves when it starts on a damaged disk.
  *
  * DESIGN
  *
- * All such faults strike between two processes, while the machine is off: what a disk did wrong
- * earlier (a write that never reached the platter, or the wrong place of it) shows at the next
- * start at the earliest, for until then the page cache hides it. So a fault crashes its machine and
- * says what the start will find; the disk is changed just before the start, and kept as it was.
+ * All such faults strike while the machine is off. What a disk did wrong earlier (a lost or
+ * misplaced write) shows at the next start at the earliest, because until then the page cache hides
+ * it. So a fault crashes its machine and records what the next start will find. The disk is changed
+ * just before that start, and the undamaged disk is kept. The allowed outcomes are:
+ * - The start fails and names a file. The machine stays down.
+ * - The node starts with everything that it had promised. No harm was done.
+ * - The node has forgotten a promise that a running process (a "witness") has heard. At each start
+ *   it must stay silent and stop itself within 2 s.
+ * - The node has forgotten a promise, but no witness is left. That is undetectable, so the
+ *   undamaged disk is put back, and the fault does not count.
+ * - On another node's disk, the start must fail and say so. The machine then gets its own disk
+ *   back.
+ * - On an empty disk, the node must run, report the problem, and take no part in the cluster.
  *
- * What is owed then:
+ * A machine that has rightly refused to run is "condemned". It usually gets its own disk back after
+ * a while, as the operator is told to do, and must then be accepted again. Some never do.
  *
- *   the start fails and names a file                       fine: the machine stays down for ever
- *   it starts, and all it had promised is there            fine: no harm done
- *   it starts, something is forgotten that another process
- *     that is up has heard (a witness)                     it is silent and stops itself within 2
- * s, at each start the same, but no witness is left                       nobody could know: the
- * undamaged disk is put back, and the fault did not happen another node's disk the start fails and
- * says so; then it gets its own back an empty disk                                          it
- * runs, says so, and takes no part
- *
- * A machine that has rightly refused mostly gets its own disk back after a while, as the operator
- * is told to do, and must be welcome again. Some never do.
- *
- * So that the witnesses are there when they are asked, the machine starts only once the others are
- * up and the network between them is whole, and no fault begins until it is judged.
+ * So that the witnesses can be asked, the machine starts only once the other nodes are up and
+ * connected, and no fault begins until the outcome has been checked.
  */
 #ifndef Q_SIM_FAULT_DAMAGE_H
 #define Q_SIM_FAULT_DAMAGE_H
@@ -42,23 +40,23 @@ struct world;
 enum damage_kind {
     DAMAGE_NONE,
     DAMAGE_ROT,       /* A bit of a file has flipped. */
-    DAMAGE_LOST,      /* A synced write never reached the platter. */
-    DAMAGE_MISDIRECT, /* It reached another place. */
-    DAMAGE_FILES,     /* A file or directory is gone, or shorter; or the state is an old one. */
+    DAMAGE_LOST,      /* A synced write never reached the disk. */
+    DAMAGE_MISDIRECT, /* A synced write reached the wrong place. */
+    DAMAGE_FILES,     /* A file or directory is missing or short, or the engine's state is old. */
     DAMAGE_ENGINE,    /* Reads of a part of the state fail their checksum. */
-    DAMAGE_BACKUP,    /* All of it is as it was some time ago. */
-    DAMAGE_WIPE,      /* Nothing is there. */
-    DAMAGE_SWAP,      /* It is a copy of another machine's disk. */
+    DAMAGE_BACKUP,    /* The whole disk is an old copy. */
+    DAMAGE_WIPE,      /* The disk is empty. */
+    DAMAGE_SWAP,      /* The disk is a copy of another machine's. */
     DAMAGE_KINDS
 };
 
 enum damage_watch {
     WATCH_NOTHING,
-    WATCH_STALE,    /* It has forgotten what a witness knows. */
-    WATCH_NONMEMBER /* Its directory is new: it may take no part. */
+    WATCH_STALE,    /* The node has forgotten what a witness knows. */
+    WATCH_NONMEMBER /* The node's directory is new, so it must take no part. */
 };
 
-/* The largest promise of one node that another's present process has heard. */
+/* The highest promise of one node that another node's current process has heard. */
 struct heard_promise {
     raft_term term;
     raft_index index;
@@ -67,64 +65,66 @@ struct heard_promise {
 struct damage {
     enum damage_kind next; /* What the next start finds. */
     enum damage_kind done; /* What a start has found. */
-    struct prng prng;      /* Of the fault: the rest of the run draws nothing of it. */
-    node_id other;         /* SWAP: whose. */
-    uint32_t put_off;      /* How often the start waited for the others. */
+    struct prng prng;      /* Used only by this fault, not by the rest of the run. */
+    node_id other;         /* DAMAGE_SWAP: the owner of the other disk. */
+    uint32_t put_off;      /* How often the start was postponed for the other nodes. */
     enum damage_watch watch;
-    uint64_t check_due_us;       /* WATCH_*: by then it has stopped, or says what is wrong. */
-    uint32_t stops;              /* How often it has stopped itself as an old copy. */
-    bool forgot[SIM_GROUPS_MAX]; /* STALE: of these groups; the others may take part. */
-    bool has_taken_part;         /* Its own disk is behind by now: it cannot have that back. */
+    uint64_t check_due_us; /* Deadline for the watched node to stop, or to report the problem. */
+    uint32_t stops;        /* How often the node has stopped itself as an old copy. */
+    bool forgot[SIM_GROUPS_MAX]; /* WATCH_STALE: groups with forgotten promises. */
+    /* The node has been active on the damaged disk, so its kept disk is outdated. */
+    bool has_taken_part;
     /* Owned. */
-    struct disk *old_disk; /* BACKUP, FILES: taken earlier ... */
+    struct disk *old_disk; /* BACKUP, FILES: a copy taken earlier. */
     struct engine *old_engine;
-    struct heard_promise old_promises[SIM_GROUPS_MAX]; /* ... when the node was there. */
-    struct disk *own_disk;                             /* What it should have been. */
+    /* The node's promises at the time of the copy. */
+    struct heard_promise old_promises[SIM_GROUPS_MAX];
+    struct disk *own_disk; /* The undamaged disk. */
     struct engine *own_engine;
 };
 
-/* ---- sim/fault/disk_damage.c begins it ---- */
+/* ---- called by the faults in disk_damage.c ---- */
 
-/* The machine is to come back with this. It must be up. */
+/* Crashes the machine, so that its next start finds this damage. The machine must be up. */
 void damage_begin(struct host *host, enum damage_kind kind);
-/* Keeps a copy of disk and state, for BACKUP and FILES. */
+/* Keeps a copy of the disk and the engine, for DAMAGE_BACKUP and DAMAGE_FILES. */
 void damage_take_copy(struct host *host);
-/* True when the node has promised something since. */
+/* Whether the node has promised something since the copy was taken. */
 bool damage_copy_is_old(const struct host *host);
-/* The operator comes and puts the right disk back, if the machine was found to have a wrong one. */
+/* Puts the undamaged disk back, as an operator would, if the machine is condemned. */
 void damage_repair(struct host *host);
-/* What has been condemned and runs all the same is taken away. */
+/* Stops all condemned machines that are still running. */
 void damage_clear_away(struct world *world);
-/* True while a machine is being judged: no fault begins. */
+/* Whether a damaged machine is being checked, so that no fault may begin. */
 bool damage_needs_calm(const struct world *world);
 
-/* ---- sim/world/host/host.c asks at its turns ---- */
+/* ---- called by sim/world/host ---- */
 
-/* False: the others are not ready yet; try again. */
+/* Returns false if the other nodes are not ready yet; the caller tries again later. */
 bool damage_may_start(struct host *host);
-/* The machine has power, and no process yet. */
+/* Applies pending damage. Call when the machine has power, but no process yet. */
 void damage_before_start(struct host *host);
 
-/* True when the start has rightly failed; what is to become of the machine is settled, too. Judge
- * the failure as any other otherwise. */
+/* Returns true if the damage justifies the failed start, and then decides what becomes of the
+ * machine. Otherwise the caller checks the failure like any other. */
 bool damage_start_failed(struct host *host, int err, const char *error);
-/* The process is up and has said nothing yet. False: it is to be taken down, and the damage undone.
- */
+/* Call when the process is up and has sent nothing yet. If it returns false, the caller must stop
+ * the process and undo the damage. */
 bool damage_started(struct host *host);
-/* The machine, with no process on it, gets back the disk that it should have had. */
+/* Gives the machine its undamaged disk back. No process may be running on it. */
 void damage_undo(struct host *host);
-/* After a turn. */
+/* Call after each turn. */
 void damage_observe(struct host *host);
-/* A message of Raft about that group leaves. */
+/* Call when the node sends a Raft message of that group. */
 void damage_sends_raft(struct host *host, group_id group);
-/* A message of Raft about that group has arrived and counts. */
+/* Call when the node has accepted a Raft message of that group from `from`. */
 void damage_heard(struct host *host,
                   group_id group,
                   node_id from,
                   const struct raft_message *message);
-/* The process stops itself. True when its disk had it coming. */
+/* Call when the process stops itself. Returns true if this module has accounted for the stop. */
 bool damage_stopped(struct host *host, int err, const char *error);
-/* True when the ordinary checks cannot be asked of its replica of that group. */
+/* Whether the replica has forgotten promises, so that the ordinary checkers do not apply to it. */
 bool damage_is_checked_here(const struct host *host, group_id group);
 void damage_deinit(struct host *host);
 

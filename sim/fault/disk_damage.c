@@ -1,5 +1,5 @@
-/* Faults that take from a disk what it had promised to keep; sim/fault/damage says what they owe.
- */
+/* Starts the faults that remove or change what a disk had promised to keep. damage.h applies the
+ * damage and checks the node's reaction. */
 #include "sim/fault/budget.h"
 #include "sim/fault/kinds.h"
 #include "sim/world/draw.h"
@@ -11,8 +11,8 @@ static bool may_damage(const struct world *world, const struct host *host, enum 
            host->damage.done == DAMAGE_NONE && host->crashes_left == 0;
 }
 
-/* A machine that may be damaged so now and knows its cluster: the one drawn, or the next that is;
- * NULL when none is. */
+/* Returns a booted machine that may get this damage now: the one drawn, or the next suitable one.
+ * NULL if there is none. */
 static struct host *pick(struct world *world, enum damage_kind kind)
 {
     const node_id count = world->options.node_count;
@@ -67,7 +67,7 @@ void fault_wipe(struct world *world)
     begin(world, DAMAGE_WIPE);
 }
 
-/* A copy now; it comes back some time later. */
+/* Copies a machine's disk now, and restores that copy some time later. */
 void fault_backup(struct world *world)
 {
     struct host *host = pick(world, DAMAGE_BACKUP);
@@ -84,7 +84,8 @@ void fault_backup_end(struct world *world, uint64_t node)
     if (world->phase != PHASE_FIRE || host->damage.old_disk == NULL) {
         return;
     }
-    /* It begins only now: not while somebody else is judged. */
+    /* The damage begins only now, so wait until the copy is outdated and no other damaged machine
+     * is being checked. */
     if (!damage_copy_is_old(host) || !host_has_booted(host) || damage_needs_calm(world)) {
         fault_ends_after(world, FAULT_BACKUP, SECOND, host->id);
         return;
@@ -103,7 +104,7 @@ static bool may_swap(const struct host *host)
            host->damage.done == DAMAGE_NONE;
 }
 
-/* Two machines get each other's disk, or one a copy of the other's. */
+/* Two machines get each other's disk, or one gets a copy of the other's. */
 void fault_swap(struct world *world)
 {
     const node_id count = world->options.node_count;

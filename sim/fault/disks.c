@@ -1,4 +1,4 @@
-/* Faults of disks. */
+/* Disk faults: slow, failing, full and hanging disks. */
 #include "sim/fault/kinds.h"
 
 void fault_disk_slow(struct world *world)
@@ -37,7 +37,8 @@ void fault_disk_full_end(struct world *world, uint64_t node)
     disk_faults(world->hosts[node].disk)->full = false;
 }
 
-/* A sync that does not come back: for a minute or two, or until the machine is power-cycled. */
+/* Makes syncs hang for up to two minutes. In a third of the cases the hang ends with a power
+ * cycle. */
 void fault_disk_hung(struct world *world)
 {
     struct host *host = fault_pick_host(world);
@@ -57,7 +58,7 @@ void fault_disk_hung_end(struct world *world, uint64_t node)
 {
     struct host *host = &world->hosts[node];
     if (host->hung_until_us == 0 || host->hung_until_us > world->now_us + 1) {
-        return; /* It has lost power since, and perhaps hangs anew. */
+        return; /* The machine has lost power since, and may have a newer hang. */
     }
     host->hung_until_us = 0;
     if (host->is_hung_till_power) {
@@ -65,7 +66,7 @@ void fault_disk_hung_end(struct world *world, uint64_t node)
     }
 }
 
-/* The process dies, and the next one cannot read what is there. */
+/* The process dies, and reads fail for the next process. */
 void fault_disk_read(struct world *world)
 {
     struct host *host = fault_pick_host(world);

@@ -1,17 +1,17 @@
-/* What goes wrong and when: each class that is on comes again and again at its own mean interval.
- */
+/* Schedules the faults of a run, and heals them at its end. Each enabled class of fault recurs at
+ * its own mean interval. */
 #include "base/hash.h"
 #include "sim/fault/kinds.h"
 #include "sim/world/draw.h"
 
 struct fault_kind {
     void (*begin)(struct world *world);
-    void (*end)(struct world *world, uint64_t what); /* NULL when it ends by itself. */
+    void (*end)(struct world *world, uint64_t what); /* NULL if no end event is needed. */
 };
 
 static const struct fault_kind KINDS[FAULT_CLASSES] = {
     [FAULT_PARTITION] = {fault_partition, fault_partition_end},
-    [FAULT_ONE_WAY] = {fault_one_way, NULL}, /* These end as a partition. */
+    [FAULT_ONE_WAY] = {fault_one_way, NULL}, /* These end through FAULT_PARTITION. */
     [FAULT_BRIDGE] = {fault_bridge, NULL},
     [FAULT_LINK] = {fault_link, NULL},
     [FAULT_FLAP] = {fault_flap, NULL},
@@ -54,9 +54,9 @@ static const struct fault_kind KINDS[FAULT_CLASSES] = {
     [FAULT_SILENT] = {fault_silent, fault_silent_end},
 };
 
-/* Each fault has a source of randomness of its own, so that it comes at the same time and hits the
- * same thing whatever else happens in the run. The shrinker lives of that: it can leave one fault
- * out and keep the others. */
+/* Each fault has its own random source, so that it comes at the same time and hits the same target
+ * whatever else happens in the run. This lets the shrinker leave out one fault and keep the
+ * others. */
 static struct prng source_of(const struct world *world, enum fault_class class, uint64_t number)
 {
     struct prng prng;
@@ -65,7 +65,7 @@ static struct prng source_of(const struct world *world, enum fault_class class, 
     return prng;
 }
 
-/* When the next one of the class comes. */
+/* Schedules the next fault of the class. */
 static void schedule(struct world *world, enum fault_class class)
 {
     const uint64_t mean = world->options.fault_interval_us[class];
@@ -86,7 +86,7 @@ void faults_init(struct world *world)
     }
 }
 
-/* ---- for the classes ---- */
+/* ---- helpers for the fault classes ---- */
 
 void fault_found_nothing(struct world *world)
 {
@@ -160,8 +160,8 @@ void faults_end(struct world *world, const struct event *event)
     KINDS[event->a].end(world, event->b);
 }
 
-/* What is in flight of the faults that have ended is not to disturb for long: connections with a
- * backlog of more than a second break, as do those that are half open. */
+/* Breaks connections that are half open or have a backlog of more than a second, so that faults
+ * which have ended do not linger. */
 static void heal_connections(struct world *world)
 {
     const struct network *network = &world->network;
@@ -175,7 +175,8 @@ static void heal_connections(struct world *world)
     }
 }
 
-/* What is under way with it ends now: it is to run, and its clocks to go. */
+/* Ends all transient faults of a host: its process runs or restarts, and its disk and clocks
+ * work. */
 static void heal_host(struct host *host)
 {
     struct world *world = host->world;
@@ -184,7 +185,7 @@ static void heal_host(struct host *host)
     host->reads = READ_WORKS;
     if (host->hung_until_us > world->now_us) {
         host->hung_until_us = 0;
-        host_crash(host, true, 0); /* What hangs at the end is power-cycled. */
+        host_crash(host, true, 0); /* A machine whose disk still hangs is power-cycled. */
     }
     host->starved_until_us = 0;
     host->crashes_left = 0;

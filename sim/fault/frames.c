@@ -1,13 +1,13 @@
-/* Faults of connections and frames: half open, broken in the middle, misaddressed, too narrow. */
+/* Faults of connections and frames: half-open connections, truncated or misaddressed frames, and
+ * limited bandwidth. */
 #include "sim/fault/kinds.h"
 #include "sim/world/draw.h"
 
-/* A node that stops hearing acknowledgements gives a connection up after so long
- * (net/peer/peer_link).
- */
+/* A node that gets no acknowledgements gives a connection up after this time
+ * (net/peer/peer_link.h). */
 #define UNACKNOWLEDGED_US (3 * SECOND)
 
-/* Two different nodes; false when there are none. */
+/* Draws two nodes. Returns false if they are the same node. */
 static bool pick_link(struct world *world, node_id *out_from, node_id *out_to)
 {
     const node_id count = world->options.node_count;
@@ -16,7 +16,8 @@ static bool pick_link(struct world *world, node_id *out_from, node_id *out_to)
     return *out_from != *out_to;
 }
 
-/* A link and its present connection as one number, and back. */
+/* Packs a link and its current connection into one number. unpack returns false if that connection
+ * is gone. */
 static uint64_t pack(const struct world *world, node_id from, node_id to)
 {
     return world->network.links[from][to].epoch << 8 | (uint64_t)from << 4 | to;
@@ -103,7 +104,7 @@ static void cap(struct world *world, node_id a, node_id b, uint64_t rate, uint64
                 (unsigned long long)rate, (unsigned long long)queue_max);
 }
 
-/* All links of a node, or one of them, both ways. */
+/* Throttles all links of a node, or one of them, in both directions. */
 void fault_bandwidth(struct world *world)
 {
     node_id a = NODE_NONE;
@@ -113,7 +114,7 @@ void fault_bandwidth(struct world *world)
     }
     const bool all = prng_chance(&world->prng, 1, 2);
     const uint64_t rate = draw_log_uniform(&world->prng, 4000, 4000000);
-    /* Mostly less than the server's, which is 64 MiB, so that it does get full. */
+    /* The queue is mostly smaller than the server's 64 MiB, so that it does fill up. */
     const uint64_t queue_max = draw_log_uniform(&world->prng, 4096, UINT64_C(64) << 20);
     const uint64_t takes_us = draw_log_uniform(&world->prng, SECOND / 5, 20 * SECOND);
     for (node_id b = 1; b <= world->options.node_count; b++) {

@@ -1,23 +1,25 @@
-/* How each class of fault begins and ends. Only sim/fault/faults.c calls these.
+/* Declares the functions that begin and end each class of fault, and their helpers. faults.c
+ * schedules them.
  *
- * A class picks what it hits by itself; it may find nothing to hit and do nothing. */
+ * Each fault picks its own target. It may find none, and then does nothing.
+ */
 #ifndef Q_SIM_FAULT_KINDS_H
 #define Q_SIM_FAULT_KINDS_H
 
 #include "sim/world/world.h"
 
-/* Nothing is broken this time: it does not count as having happened. */
+/* Records that the current fault found no target, so that it does not count as having happened. */
 void fault_found_nothing(struct world *world);
-/* Any node; in a third of the cases one that leads, where faults hurt most. */
+/* Returns a random node. In a third of the cases it prefers a leader, where faults hurt most. */
 node_id fault_pick_node(struct world *world);
-/* A machine whose process is up and not paused, or NULL when the one drawn is not. */
+/* Draws a machine. Returns NULL unless its process is up and not paused. */
 struct host *fault_pick_host(struct world *world);
-/* EVENT_FAULT_END of this class comes with `what` after so long. */
+/* Schedules this class's end function, with the argument `what`, after `takes_us`. */
 void fault_ends_after(struct world *world,
                       enum fault_class class,
                       uint64_t takes_us,
                       uint64_t what);
-/* How long a fault lasts: most are short, some up to 20 s. */
+/* Draws how long a fault lasts: mostly short, at most 20 s. */
 uint64_t fault_draw_length(struct world *world);
 
 /* links.c: */
@@ -29,11 +31,12 @@ void fault_link(struct world *world);
 void fault_flap(struct world *world);
 void fault_clog(struct world *world);
 void fault_reset(struct world *world);
-/* A partition that blocks nothing yet; NULL when there are too many. Fill in what it blocks and
- * whether it resets, then let it begin. FOREVER is a time too. */
+/* Returns a partition that blocks nothing yet, or NULL if there are too many. Fill in what it
+ * blocks and whether it resets connections, then call faults_partition_begin. `takes_us` may be
+ * FOREVER. */
 struct partition *faults_partition_new(struct world *world);
 void faults_partition_begin(struct world *world, struct partition *partition, uint64_t takes_us);
-/* As faults_partition_begin, up and down with a period that is drawn. */
+/* Like faults_partition_begin, but the links go up and down with a random period. */
 void faults_flap(struct world *world, struct partition *partition, uint64_t takes_us);
 
 /* frames.c: */
@@ -58,13 +61,14 @@ void fault_resign(struct world *world);
 /* restarts.c: */
 void fault_stop(struct world *world);
 void fault_stop_end(struct world *world, uint64_t what);
-/* The process is told to stop, and is down for so long then. */
+/* Stops the process gracefully, and keeps it down for `down_us`. */
 void faults_stop(struct host *host, uint64_t down_us);
 void fault_rolling(struct world *world);
 void fault_rolling_end(struct world *world, uint64_t what);
 void fault_crash_loop(struct world *world);
 void fault_crash_loop_end(struct world *world, uint64_t what);
-/* It dies now and so many times again soon after each start; CRASHES_FOREVER is a number too. */
+/* Crashes the process now, and `times` more times soon after each start. `times` may be
+ * CRASHES_FOREVER. */
 void faults_loop_crashes(struct host *host, uint32_t times);
 
 /* stale_messages.c: */
@@ -73,7 +77,8 @@ void fault_stale_leader_pause(struct world *world, uint64_t what);
 void fault_redeliver(struct world *world);
 void fault_redeliver_end(struct world *world, uint64_t what);
 
-/* permanent.c: what stays broken when the rest is healed, if the run is one of those. */
+/* permanent.c: with the option `permanent`, breaks a minority for good after the other faults have
+ * healed. */
 void faults_stay(struct world *world);
 
 /* clocks.c: */

@@ -59,7 +59,7 @@ void faults_reconnect(struct world *world, const struct event *event)
     const node_id to = (node_id)event->b;
     if (world->hosts[from].node == NULL || world->hosts[to].node == NULL ||
         network_is_connected(&world->network, from, to)) {
-        return; /* The start of the one that is down will try again. */
+        return; /* If a node is down, its start will dial again. */
     }
     if (!network_is_open(&world->network, from, to)) {
         dial_later(world, from, to);
@@ -82,8 +82,7 @@ static void trace_partition(const struct world *world, const struct partition *p
     }
 }
 
-/* Blocks what the partition says, or takes that back; connections it cuts stand silently or are
- * reset. */
+/* Cuts or restores the partition's links. Cut connections either stall silently or are reset. */
 static void set_open(struct world *world, struct partition *partition, bool is_open)
 {
     if (partition->is_open == is_open) {
@@ -156,7 +155,7 @@ void fault_partition_end(struct world *world, uint64_t number)
     schedule_partition_check(world, partition);
 }
 
-/* One that lasts for a while, with nothing blocked yet; NULL when there are too many. */
+/* Returns a new partition with nothing blocked yet, or NULL if none is possible. */
 static struct partition *new_partition(struct world *world)
 {
     struct partition *partition =
@@ -175,7 +174,8 @@ static void begin_partition(struct world *world, struct partition *partition)
                            draw_log_uniform(&world->prng, 20 * MILLISECOND, 20 * SECOND));
 }
 
-/* Mostly one node alone: that is what most failures of the field needed. */
+/* Draws one side of a partition. It is mostly a single node, which sufficed for most partition
+ * failures reported in the field. */
 static void draw_group(struct world *world, bool inside[SIM_NODES_MAX + 1])
 {
     const node_id count = world->options.node_count;
@@ -212,7 +212,8 @@ void fault_one_way(struct world *world)
     bool inside[SIM_NODES_MAX + 1] = {false};
     draw_group(world, inside);
     const bool hears = prng_chance(&world->prng, 1, 2);
-    partition->resets = false; /* Or nothing would come back before both ways are open. */
+    /* A reset connection would carry nothing until both directions are open. */
+    partition->resets = false;
     for (node_id a = 1; a <= world->options.node_count; a++) {
         for (node_id b = 1; b <= world->options.node_count; b++) {
             partition->blocks[a][b] = inside[a] == hears && inside[b] == !hears;
@@ -221,7 +222,7 @@ void fault_one_way(struct world *world)
     begin_partition(world, partition);
 }
 
-/* Puts the nodes into a random order, from 0. */
+/* Fills `order`, from index 0, with the nodes in random order. */
 static void shuffle(struct world *world, node_id order[SIM_NODES_MAX])
 {
     for (node_id i = 0; i < world->options.node_count; i++) {
@@ -231,7 +232,8 @@ static void shuffle(struct world *world, node_id order[SIM_NODES_MAX])
     }
 }
 
-/* Two groups that only the first node in the order connects, or a chain, or a ring. */
+/* Whether positions i and j stay linked. The forms are two groups that only the first node
+ * connects, a chain, and a ring. */
 static bool is_bridged(enum bridge_form form, node_id count, node_id i, node_id j)
 {
     const node_id low = i < j ? i : j;
@@ -335,7 +337,7 @@ void fault_reset(struct world *world)
 {
     const node_id count = world->options.node_count;
     const node_id a = (node_id)prng_between(&world->prng, 1, count);
-    /* Any of the others. */
+    /* Draw a node other than `a`. */
     const node_id b =
         count < 2 ? a : (node_id)((a + prng_below(&world->prng, count - 1)) % count + 1);
     if (a != b) {

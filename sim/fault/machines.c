@@ -1,11 +1,11 @@
-/* Faults of processes and machines: they die, stand still, or hardly get to run. */
+/* Faults of processes and machines: they crash, pause, or get almost no CPU time. */
 #include "sim/fault/kinds.h"
 #include "sim/world/draw.h"
 #include "sim/world/host/process.h"
 
 #define PAUSE_MAX_US (60 * SECOND)
 
-/* ---- death ---- */
+/* ---- crashes ---- */
 
 void fault_kill(struct world *world)
 {
@@ -40,7 +40,7 @@ void fault_kill_all(struct world *world)
     crash_all(world, false);
 }
 
-/* ---- standing still ---- */
+/* ---- pauses ---- */
 
 static uint64_t draw_pause(struct world *world)
 {
@@ -68,8 +68,9 @@ static bool holds_lease(const struct host *host)
     return false;
 }
 
-/* Leases assume that no clock stops. This is the worst that they allow: a holder stands still until
- * it may be replaced, with the slowest clock there may be, and all others have the fastest. */
+/* Leases assume that no clock stops, so this is the worst case that they allow: a lease holder with
+ * the slowest permitted clock pauses until it may be replaced, while all other nodes have the
+ * fastest clock. */
 static void suspend_lease_holder(struct world *world)
 {
     struct host *holder = fault_pick_host(world);
@@ -131,7 +132,7 @@ void fault_starved_end(struct world *world, uint64_t node)
     }
 }
 
-/* The first leader at or after the machine drawn: there may be two for a while. */
+/* Asks a leader to resign: the first one found from a random machine on. */
 void fault_resign(struct world *world)
 {
     const node_id count = world->options.node_count;

@@ -1,10 +1,10 @@
-/* A majority of the disks is gone for ever, at some moment of a run: is the rest made a cluster
- * again that has what the plan promises?
+/* Checks disaster recovery: after a majority of the disks is lost for good, the survivors must form
+ * a cluster that has what the recovery plan promises.
  *
- * The run itself is over when this is judged, and was fine; a part of it is run once more, up to
- * that moment, so that nothing that happens here changes any other run. Then all machines stop as
- * they are, most of their disks are lost, and the rest goes through node/control/disaster/recover,
- * now and then with a power failure in the middle.
+ * The check runs after a run has ended without a violation. It repeats that run up to a random
+ * moment, so that the original run is unaffected. Then all machines crash, most of their disks are
+ * lost, and the rest go through node/control/disaster/recover.h, sometimes with a power failure in
+ * the middle.
  */
 #include "base/check.h"
 #include "base/err.h"
@@ -19,20 +19,21 @@
 #include <stdio.h>
 
 #define ONE_SEED_IN  4
-#define TRIALS       6 /* Sets of survivors of the same end. */
+#define TRIALS       6 /* Sets of survivors tried for one crash. */
 #define RECOVERS_MS  60000
-#define INTERRUPTED  4 /* One in so many applications. */
+#define INTERRUPTED  4 /* The power fails in one of this many plan applications. */
 #define MOMENT_FIRST (5 * SECOND)
 
-/* What is left of a run: copies, so that others may be left at the next trial. */
+/* The survivors of one trial. Their disks are copies, so that the next trial can choose other
+ * survivors. */
 struct rest {
-    struct world *world; /* Borrowed: the run up to the moment. */
+    struct world *world; /* Borrowed: the run up to the crash. */
     struct violation *violation;
     struct prng prng;
-    struct disk *disks[SIM_NODES_MAX + 1]; /* Owned, as are the engines. By place; NULL = lost. */
+    struct disk *disks[SIM_NODES_MAX + 1]; /* Owned, as are the engines. By host; NULL = lost. */
     struct engine *engines[SIM_NODES_MAX + 1];
     struct recover_survey surveys[SIM_NODES_MAX];
-    node_id places[SIM_NODES_MAX]; /* Of the surveys, before they were sorted. */
+    node_id places[SIM_NODES_MAX]; /* The surveyed hosts, in the order surveyed. */
     size_t count;
     struct recover_plan plan;
     struct testnet testnet;
@@ -98,14 +99,14 @@ static void survey_disk(struct rest *rest, node_id id)
     sim_engine_free(disk.engine);
 }
 
-/* Some of them, mostly fewer than half. */
+/* Chooses and surveys the survivors, mostly fewer than half of the nodes. */
 static void choose_survivors(struct rest *rest)
 {
     const node_id count = rest->world->options.node_count;
     const uint64_t wanted = prng_between(&rest->prng, 1, (count + 1) / 2);
     node_id id = (node_id)prng_between(&rest->prng, 1, count);
     for (node_id i = 0; i < count && rest->count < wanted; i++) {
-        /* Nobody would take the disk of one that has left. */
+        /* An operator would not use the disk of a node that has left the cluster. */
         if (is_sound(&rest->world->hosts[id]) &&
             cluster_map_node(rest->world->maps.map, id) != NULL) {
             survey_disk(rest, id);
@@ -114,9 +115,10 @@ static void choose_survivors(struct rest *rest)
     }
 }
 
-/* ---- the new one ---- */
+/* ---- the new cluster ---- */
 
-/* The power fails somewhere in it, unless it comes to its end before. */
+/* Applies the plan with a power failure at a random disk operation, unless the plan finishes
+ * first. */
 static void interrupt(struct rest *rest, node_id id)
 {
     struct disk *platter = rest->disks[id];
@@ -178,9 +180,9 @@ static const struct raft *raft_of(const struct rest *rest, node_id place, group_
     return NULL;
 }
 
-/* ---- what it must have ---- */
+/* ---- checks ---- */
 
-/* A reshard that was under way has come to its end since, and the shard has gone with it. */
+/* Whether the shard is gone because a reshard that was under way has finished since. */
 static bool has_gone(const struct rest *rest, group_id group)
 {
     for (size_t i = 0; i < rest->count; i++) {
@@ -192,7 +194,8 @@ static bool has_gone(const struct rest *rest, group_id group)
     return true;
 }
 
-/* Entries that were committed are there, and no other was ever in nobody's log. */
+/* Checks that the entries which the plan calls safe are there, and that every entry was once in
+ * some node's log. */
 static void check_log(const struct rest *rest, const struct recover_group *group, node_id place)
 {
     struct oracle *oracle = &rest->world->oracles[group->group];
@@ -248,7 +251,7 @@ static void check_logs(const struct rest *rest)
     }
 }
 
-/* A cluster map that was committed by a majority of which enough is left is not lost. */
+/* If the plan says that group 0 survives whole, checks that no committed cluster map is lost. */
 static void check_recovered_map(const struct rest *rest)
 {
     const struct cluster_map *committed = rest->world->maps.map;
@@ -265,8 +268,8 @@ static bool is_leaderless(const struct rest *rest, group_id group)
     return shard != NULL && cluster_shard_is_leaderless(rest->plan.old_map, shard);
 }
 
-/* All copies of a leaderless shard are whole and equal, and each node that the map names has one.
- */
+/* Whether every replica that the map names for a leaderless shard is complete, and all are
+ * equal. */
 static bool copies_agree(const struct rest *rest, group_id group)
 {
     uint64_t hash = 0;
@@ -287,7 +290,7 @@ static bool copies_agree(const struct rest *rest, group_id group)
     return has_any;
 }
 
-/* All its replicas have a leader and the same state. */
+/* Whether the group's replicas have the same state and, for a Raft group, a leader. */
 static bool has_settled(const struct rest *rest, group_id group)
 {
     const struct raft *leader = NULL;
@@ -335,8 +338,9 @@ static void report_unsettled(const struct rest *rest, group_id group)
     buf_deinit(&text);
 }
 
-/* How far the leaderless time of one survivor is ahead of another's. It stands still until the
- * others have caught up, and they take its writes only then (seed 94004806). */
+/* Returns how far the leaderless time of one survivor is ahead of another's. The leading time
+ * stands still until the others have caught up, and they accept that node's writes only then (seed
+ * 94004806). */
 static uint64_t times_apart_ms(const struct rest *rest)
 {
     uint64_t first_ms = UINT64_MAX;
@@ -389,8 +393,9 @@ static void run_until_settled(struct rest *rest)
     }
 }
 
-/* The entry that lets a node go may be in a survivor's log before any replica has applied it. Then
- * the refusal of that node's directory is right, though the checkers' map still has the node. */
+/* The entry that removes a node may be in a survivor's log before any replica has applied it.
+ * Recovery then rightly refuses that node's directory, although the checkers' map still has the
+ * node. */
 static bool is_refused_as_leaving(const struct rest *rest, const char *error)
 {
     for (size_t i = 0; i < rest->count; i++) {
@@ -431,7 +436,7 @@ static void recover(struct rest *rest)
     recover_plan_deinit(&rest->plan);
 }
 
-/* Some machines are left, others than at the last trial. */
+/* Runs one trial with a random set of survivors. */
 static void try_once(struct world *world, struct violation *violation, uint64_t seed)
 {
     struct rest *rest = heap_alloc(sizeof *rest);
@@ -465,7 +470,7 @@ void majority_loss_check(struct world *world)
         return;
     }
     struct sim_options options = world->options;
-    options.node_count = world->founder_count; /* world_new adds those who join. */
+    options.node_count = world->founder_count; /* world_new adds the nodes that join later. */
     options.verbose = false;
     struct world *again = world_new(&options);
     world_run_until(again, moment_us);

@@ -1,7 +1,5 @@
-/* What stays broken for ever: when the faults of a run end, in half of the runs a minority of the
- * nodes never comes back, each in its own way. The rest is the core (sim/fault/budget), healed and
- * whole.
- */
+/* Permanent faults: in half of the runs, a minority of the nodes stays broken when the other faults
+ * end, each node in its own way. The remaining nodes, the "core" (budget.h), are healed. */
 #include "base/hash.h"
 #include "sim/fault/budget.h"
 #include "sim/fault/kinds.h"
@@ -48,7 +46,7 @@ static void cut(struct host *host, bool out, bool in, bool flaps)
     }
 }
 
-/* Of the groups that the node votes in, the one with the fewest voters. */
+/* Returns the smallest number of voters among the groups in which the node votes. */
 static node_id fewest_voters(const struct host *host)
 {
     const struct world *world = host->world;
@@ -62,8 +60,8 @@ static node_id fewest_voters(const struct host *host)
     return fewest;
 }
 
-/* Any links, but so few that go both ways that it cannot lead: such a leader would be lawful, and
- * those of the core that it does not reach would never hear of it. */
+/* Cuts random links, leaving so few two-way links that the node cannot lead. Such a leader would be
+ * legitimate, but healthy nodes that it cannot reach would never hear of it. */
 static void cut_links(struct host *host, node_id outside_count)
 {
     struct world *world = host->world;
@@ -76,7 +74,7 @@ static void cut_links(struct host *host, node_id outside_count)
             continue;
         }
         const uint64_t both_cut = 3;
-        uint64_t ways = prng_below(&world->prng, 4); /* Bit 0: its words are lost; 1: the peer's. */
+        uint64_t ways = prng_below(&world->prng, 4); /* Bit 0 cuts outbound, bit 1 inbound. */
         if (ways == 0 && contacts_left == 0) {
             ways = prng_between(&world->prng, 1, both_cut);
         } else if (ways == 0) {
@@ -116,7 +114,7 @@ static const char *text_of(enum forever how)
     return TEXTS[how];
 }
 
-/* Chooses who stays broken; returns how many. */
+/* Chooses the nodes that stay broken, and returns how many. */
 static node_id choose(struct world *world)
 {
     const node_id count = world->options.node_count;
@@ -132,7 +130,8 @@ static node_id choose(struct world *world)
     return chosen;
 }
 
-/* Until each node has met all others once there is no cluster that could do without one. */
+/* Whether each node has met all others once. Until then the cluster cannot do without any of
+ * them. */
 static bool has_formed(const struct world *world)
 {
     for (node_id id = 1; id <= world->options.node_count; id++) {
@@ -155,7 +154,7 @@ void faults_stay(struct world *world)
         stay_broken(&world->hosts[origin], FOREVER_CUT_OFF, 1);
         return;
     }
-    /* As each fault, from a source of its own. */
+    /* Like every fault, use a separate random source. */
     const struct prng others = world->prng;
     prng_init(&world->prng, hash_bytes_seeded(bytes_of_text("permanent"), world->options.seed));
     const node_id chosen = choose(world);

@@ -2,18 +2,18 @@
 #include "sim/fault/kinds.h"
 #include "sim/world/draw.h"
 
-#define DRAIN_US        (5 * SECOND) /* Half of it to resign, as server/lifecycle.c does. */
+#define DRAIN_US        (5 * SECOND) /* Half of it is for resigning, as in server/lifecycle.c. */
 #define LOOK_US         (10 * MILLISECOND)
 #define STAY_HEARTBEATS 3
 #define ROLLING_WAIT_US (20 * SECOND) /* An operator waits no longer for a node to come back. */
 
-/* A process as one number. */
+/* Packs a host and its current incarnation into one number. */
 static uint64_t pack(const struct host *host)
 {
     return host->incarnation << 4 | host->id;
 }
 
-/* NULL when that process is gone. */
+/* Returns the host, or NULL if that process is gone. */
 static struct host *unpack(struct world *world, uint64_t what)
 {
     struct host *host = &world->hosts[what & 15];
@@ -88,7 +88,7 @@ void fault_stop(struct world *world)
     }
 }
 
-/* ---- one after the other ---- */
+/* ---- rolling restarts ---- */
 
 void fault_rolling(struct world *world)
 {
@@ -100,7 +100,7 @@ void fault_rolling(struct world *world)
     }
 }
 
-/* Whoever was restarted last is up and knows a leader of each group. */
+/* Whether the node that was restarted last is up and knows a leader of each group. */
 static bool last_is_back(const struct world *world)
 {
     const struct rolling *rolling = &world->rolling;

@@ -33,7 +33,8 @@ void rolling_upgrade_step(struct world *world)
     if (!world->options.upgrades || !is_founded || rolling_upgrade->is_finalizing) {
         return;
     }
-    /* Slowly and with rollbacks at first; then straight on, so that most runs finalize. */
+    /* At first, upgrade slowly and with rollbacks. Later, upgrade at every step, so that most runs
+     * finalize. */
     const bool is_early = world->now_us < world->options.duration_us / 4;
     if (is_early && prng_chance(&world->prng, 3, 5)) {
         return;
@@ -81,11 +82,12 @@ bool rolling_upgrade_draw_finalize(struct host *host, struct cluster_command *ou
     }
     check_members(world, host);
     rolling_upgrade->is_finalizing = true;
-    /* Machines that are no members yet, or were rolled back a moment ago, would be refused. */
+    /* Upgrade the remaining machines (not yet members, or just rolled back), which the finalized
+     * cluster would refuse. */
     for (node_id id = 1; id <= world->options.node_count; id++) {
         if (!rolling_upgrade->is_upgraded[id]) {
             install(world, id, true);
         }
     }
-    return host->node != NULL; /* It may have shared a process with one of them. */
+    return host->node != NULL; /* The host may have shared a process with an upgraded machine. */
 }

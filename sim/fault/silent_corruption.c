@@ -16,7 +16,7 @@
 #include <inttypes.h>
 
 #define HURRY_US (UINT64_C(4) * SECOND)
-/* Of the value header: type and flags; then the version. */
+/* Offset of the version in a value header, after the type and flags. */
 #define VERSION_AT 2
 
 void corruption_deinit(struct silent_corruption *silent)
@@ -53,7 +53,7 @@ static bool may_strike(const struct world *world, const struct host *host)
            host->damage.old_disk == NULL && host->crashes_left == 0;
 }
 
-/* The group is the beginning of a row's key. */
+/* Returns the group of a row, which is the first four bytes of its key. */
 static group_id group_of(struct bytes row)
 {
     struct reader r = reader_of(row);
@@ -65,7 +65,7 @@ static group_id group_of(struct bytes row)
     return group;
 }
 
-/* Its other replicas can tell that it is wrong. */
+/* Whether the shard's other replicas can outvote this host's replica. */
 static bool has_majority_without(const struct host *host, group_id group)
 {
     const struct cluster_shard *shard = cluster_map_shard(host->world->maps.map, group);
@@ -73,11 +73,12 @@ static bool has_majority_without(const struct host *host, group_id group)
            !cluster_shard_is_moving(shard);
 }
 
-/* Transactions and pipeliners compare the versions of keys in braces, SET IFVERSION those of
- * registers ("r0"), rovers those of theirs ("rover6"), crossers those of accounts ("xa0"), and MOVE
- * that of its source ("moved1"). A conditional write that leaves an expiring register ("t0") as it
- * is stores that version with its request id. A wrong version there changes what an entry does on
- * one replica, and with it the replies that clients check. spreading_damage.h injects that. */
+/* Whether some workload compares this key's version. Transactions and pipeliners do for keys in
+ * braces, SET IFVERSION for registers ("r0"), causal clients for their keys ("rover6"), cross-shard
+ * clients for accounts ("xa0"), and MOVE for its source ("moved1"). A conditional write that leaves
+ * an expiring register ("t0") unchanged stores that version with its request id. A wrong version in
+ * these keys would change what an entry does on one replica, and so the replies that clients check.
+ * scenario/spreading_damage.h injects that case. */
 static bool has_versions_compared(struct bytes key)
 {
     return key.data[0] == '{' || key.data[0] == 'r' || key.data[0] == 't' ||
@@ -100,7 +101,8 @@ static bool is_for_it(const struct host *host, struct bytes row, bool of_copy)
     return host_raft(host, group) != NULL && !node_is_quarantined(host->node->groups, group);
 }
 
-/* Copies the `which`-th row there is for it; with `which` 0 only counts them. */
+/* Copies the `which`-th row that may be corrupted into `out`. If `which` is 0, only counts such
+ * rows. */
 static uint64_t find_row(const struct host *host,
                          bool of_copy,
                          uint64_t which,
@@ -122,7 +124,7 @@ static uint64_t find_row(const struct host *host,
     return count;
 }
 
-/* One bit of the version, which nobody looks at. */
+/* Flips one bit of the row's version, which no client reads. */
 static void corrupt_replica(struct world *world, struct corruption_row *row)
 {
     const struct bytes right = buf_bytes(&row->right);
@@ -138,21 +140,22 @@ static void corrupt_copy(struct world *world, struct corruption_row *row, group_
     const struct bytes right = buf_bytes(&row->right);
     struct storage_key deleted;
     Q_CHECK(right.size > 0);
-    /* Parts of a value that merges may come to others, which nobody would know again. */
+    /* A CRDT value is only ever removed: wrong parts of it could merge into other replicas, where
+     * they could not be recognized. */
     const bool merges = value_is_merged(right.data[0]);
     switch (merges ? 2 : prng_below(&world->prng, 3)) {
     case 0: /* Another value. */
         buf_append(&row->wrong, bytes_of(right.data, right.size - 1));
         buf_append_uint(&row->wrong, right.data[right.size - 1] ^ 1U, 1);
         return;
-    case 1: /* One that was deleted, and forgotten. */
+    case 1: /* A key that was deleted and whose tombstone is gone. */
         storage_key_of(&deleted, group, bytes_of_text("deleted"));
         buf_append(&row->wrong, right);
         buf_clear(&row->right);
         buf_clear(&row->key);
         buf_append(&row->key, storage_key_bytes(&deleted));
         return;
-    default: /* None any more. Whoever is given this copy's state lacks it as well. */
+    default: /* The row is lost, also for any replica that is given this one's state. */
         for (node_id id = 1; id <= world->options.node_count; id++) {
             world->hosts[id].copy_was_wrong = true;
         }
@@ -224,8 +227,8 @@ static struct value_header header_of(struct bytes row, struct dot *out_dot)
     return header;
 }
 
-/* The copy counts the lost version as received and still holds an older one: it has taken the state
- * of the copy that lost it. */
+/* Whether this replica counts the lost version as received but still holds an older one, because it
+ * has taken over the state of the corrupt replica. */
 static bool has_inherited_loss(const struct host *host, const struct corruption_row *row)
 {
     const struct bytes key = buf_bytes(&row->key);
@@ -237,7 +240,8 @@ static bool has_inherited_loss(const struct host *host, const struct corruption_
     }
     struct dot lost;
     struct dot held;
-    /* A copy keeps a count of its merged values, which a row of the other kind would falsify. */
+    /* A replica keeps a count of its CRDT values, which restoring a row of the other kind would
+     * falsify. */
     const bool is_same_kind = value_is_merged(header_of(buf_bytes(&row->right), &lost).type) ==
                               value_is_merged(header_of(value.bytes, &held).type);
     engine_value_release(host->engine, &value);
@@ -249,7 +253,7 @@ static void end_corruption(struct world *world, const char *how)
     struct host *host = &world->hosts[world->silent.node];
     world_trace(world, "node %u: the value that had changed %s", host->id, how);
     world->silent.node = NODE_NONE;
-    (void)host->engine->ops->flush(host->engine, true); /* No power failure brings it back. */
+    (void)host->engine->ops->flush(host->engine, true); /* A power loss must not revive it. */
     budget_repaired(host);
 }
 
@@ -276,7 +280,7 @@ void corruption_observe(struct host *host)
                 has_inherited_loss(host, row)) {
                 put_right(host, row);
             }
-            continue; /* What is there tells nothing: it may be a part of a value. */
+            continue; /* A lost row's return proves nothing: it may be only part of a value. */
         }
         if (is_its_own && !is_wrong) {
             end_corruption(world, "is right again");
@@ -320,8 +324,8 @@ static bool overwrite_from(struct world *world, struct leaderless_replica *sourc
     return exists;
 }
 
-/* A lagging replica may merge its old parts with the rest of a lost value, so that no majority
- * agrees. Only after a replica has reported that is the key overwritten, as an operator would. */
+/* A lagging replica may merge its old parts with the rest of a lost CRDT value, so that no majority
+ * agrees. Once a replica has reported that, this overwrites the key, as an operator would. */
 static void overwrite_if_reported(struct world *world)
 {
     for (node_id id = 1; id <= world->options.node_count; id++) {
@@ -361,9 +365,9 @@ void corruption_check_copies(struct host *host)
     }
 }
 
-/* What a client that asks the fenced replica itself for the row is told. */
+/* A local read of the corrupt key, sent to the quarantined replica, and its result. */
 struct probe {
-    struct node_request request; /* First. */
+    struct node_request request; /* Must be first. */
     bool is_answered;
     bool is_refused;
 };
@@ -445,7 +449,7 @@ void corruption_speed_up_repair(struct world *world)
     if (world_is_leaderless(world, silent->group)) {
         struct host *host = &world->hosts[silent->node];
         overwrite_if_reported(world);
-        if (host->node != NULL && !host_is_paused(host)) { /* Copies are compared after a start. */
+        if (host->node != NULL && !host_is_paused(host)) { /* A start compares replicas. */
             host_crash(host, false, MILLISECOND);
         }
         return;

@@ -1,20 +1,21 @@
-/* A stored value that changes without anybody noticing, and what a cluster owes then.
+/* Injects silent corruption, a stored value that changes without any error, and checks that the
+ * cluster finds and repairs it.
  *
- * One row of one machine's state is changed past its checksum, twice a run at most, where replicas
- * compare checksums. The row is of a key, and what changes is its version, which no client of the
- * simulator looks at: nobody is told anything wrong, and nothing else comes to differ because of
- * it. The machine counts as damaged (sim/fault/budget) until the row is as it was or has been
- * written anew. It must be found: a run does not converge before. Only that machine may ever be
- * fenced, and a fenced replica answers no local read.
+ * In runs where replicas compare checksums, one row of one machine's state is changed below the
+ * engine's own checksum, at most twice per run. In a Raft shard the change is to a key's version,
+ * which no simulated client reads, so no reply is wrong and nothing else diverges. The machine
+ * counts as damaged (budget.h) until the row is restored or rewritten. The corruption must be
+ * found: the run does not converge before that. Only that machine may ever be quarantined, and a
+ * quarantined replica answers no local read.
  *
- * Leaderless copies lose a version, have another value, or have one again that was deleted, in keys
- * that no client reads. They have to set that right, or report that no majority agrees; and a copy
- * that was never wrong may never find anything to be set right.
+ * A leaderless replica (a "copy") loses a version, gets another value, or regains a deleted one, in
+ * a key that no client reads. The replicas must repair that, or report that no majority agrees. A
+ * copy that was never wrong must never find anything to repair.
  *
- * A leader that is not found yet may spread the row in a snapshot. What a majority has nobody can
- * find wrong; so the row is put right then, wherever it comes from a snapshot, and the fault has
- * not happened. Likewise a lost version is put back into a copy that has missed it by taking the
- * state of the damaged one: with two wrong copies no majority may agree.
+ * A corrupt leader may spread the row in a snapshot before it is found. No check can find what a
+ * majority has, so the simulator then restores the row wherever a snapshot brought it, and the
+ * fault does not count. It also restores a lost version in a copy that has taken over the corrupt
+ * copy's state, because with two wrong copies no majority may agree.
  */
 #ifndef Q_SIM_FAULT_SILENT_CORRUPTION_H
 #define Q_SIM_FAULT_SILENT_CORRUPTION_H
@@ -30,44 +31,47 @@ struct replica;
 
 /* Keys of leaderless keyspaces that no client reads begin with this. */
 #define CORRUPTION_UNREAD_KEYS 'x'
-/* One more on the same replica and its node would stop, as it should. */
+/* A third corruption of the same replica would rightly stop its node. */
 #define CORRUPTION_MAX 2
 
-/* What has changed; an empty value is none. Owned. */
+/* A corrupted row, with its correct and its wrong value. An empty value means that the row is
+ * absent. The buffers are owned. */
 struct corruption_row {
-    struct buf key; /* Of the storage engine. */
+    struct buf key; /* The row's key in the storage engine. */
     struct buf right;
     struct buf wrong;
 };
 
 struct silent_corruption {
     struct corruption_row rows[CORRUPTION_MAX];
-    size_t row_count; /* The last one is that of `node`. */
-    node_id node;     /* NODE_NONE = it is over, or has not begun. */
+    size_t row_count; /* The last row is the one on `node`. */
+    node_id node;     /* The corrupt node; NODE_NONE = none at present. */
     group_id group;
-    uint64_t asked_at_us; /* When a leader was asked last to hand over. */
+    uint64_t asked_at_us; /* When corruption_speed_up_repair last acted. */
 };
 
 void corruption_deinit(struct silent_corruption *silent);
-/* The fault; a machine whose replica is fenced may lose power soon after. */
+/* fault_silent corrupts a row. fault_silent_end cuts the power of a machine soon after its replica
+ * was quarantined. */
 void fault_silent(struct world *world);
 void fault_silent_end(struct world *world, uint64_t node);
-/* True while the state of that replica is not what it should be, and may be so. */
+/* Whether that replica currently has an injected corruption. */
 bool corruption_is_on(const struct world *world, const struct host *host, group_id group);
 bool corruption_is_anywhere(const struct world *world);
-/* In a replica of a leaderless keyspace. Those are compared only while all are there, so that none
- * may be lost meanwhile. */
+/* Whether a leaderless replica is corrupt. Leaderless replicas are compared only while all are
+ * present, so none may be lost meanwhile. */
 bool corruption_is_in_copy(const struct world *world);
-/* After a turn, before the state is looked at. */
+/* Call after a turn, before the node's state is checked. */
 void corruption_observe(struct host *host);
-/* Now and then: is what a copy had lost there again? */
+/* Call periodically. Ends the corruption if a leaderless replica has regained its lost row. */
 void corruption_compare(struct world *world);
-/* A copy has found something to be set right: rightly so? */
+/* Checks that a node finds leaderless keys to repair only if its replicas were ever wrong. */
 void corruption_check_copies(struct host *host);
-/* A replica is fenced: rightly so? */
+/* Checks that a quarantined replica was once wrong, and that it answers no local read. */
 void corruption_check_quarantine(struct host *host, const struct replica *replica);
-/* Without writes nobody compares. When nothing has been found for a while leaders hand over, and
- * the new ones begin a round. */
+/* Provokes a comparison of replicas, which does not happen without writes. If the corruption has
+ * not been found for a while, Raft leaders resign so that new ones begin a checksum round, or the
+ * corrupt leaderless node restarts. */
 void corruption_speed_up_repair(struct world *world);
 
 #endif

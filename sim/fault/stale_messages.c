@@ -1,5 +1,5 @@
 /* Faults that deliver messages late: replies to a leader that has been deposed since, and forwarded
- * requests to a process that has restarted since. Random delays seldom line these up. */
+ * requests to a process that has restarted since. Random delays seldom produce these cases. */
 #include "node/links/peer_message.h"
 #include "sim/fault/kinds.h"
 #include "sim/world/host/process.h"
@@ -25,7 +25,7 @@ static bool leads_a_shard(const struct host *host)
     return false;
 }
 
-/* The first running host that fits, from one that is drawn; NULL when there is none. */
+/* Returns the first running host that fits, searching from a random one; NULL if there is none. */
 static struct host *find_host(struct world *world, bool (*fits)(const struct host *host))
 {
     const node_id count = world->options.node_count;
@@ -40,9 +40,9 @@ static struct host *find_host(struct world *world, bool (*fits)(const struct hos
     return NULL;
 }
 
-/* Everything sent to a leader is held back. It sends heartbeats for a little longer, is suspended
- * until the others have replaced it, and takes reads again before the old replies arrive. It runs
- * for less than an election timeout in all, so CheckQuorum does not depose it. */
+/* Holds back everything sent to a leader. The leader sends heartbeats for a little longer, is
+ * suspended until its peers have replaced it, and takes reads again before the old replies arrive.
+ * It runs for less than an election timeout in all, so CheckQuorum does not depose it. */
 void fault_stale_leader(struct world *world)
 {
     const struct host *host = find_host(world, leads_a_shard);
@@ -140,7 +140,8 @@ static void redeliver(struct host *host, const struct kept_forward *kept)
     }
 }
 
-/* Waits a while for the process to lead again: only then would it execute a request of Raft. */
+/* Waits a while for the restarted process to lead again, since only a leader would execute a Raft
+ * request, and then redelivers the frames. */
 void fault_redeliver_end(struct world *world, uint64_t what)
 {
     struct host *host = &world->hosts[what & 0xff];

@@ -9,7 +9,7 @@
 #include "sim/fault/budget.h"
 #include "sim/world/world.h"
 
-/* Places among the shard's replicas. Change feeds follow the first. */
+/* Positions among the shard's replicas. Change feeds follow the first. */
 enum { HOLDER, ORIGIN, OTHER };
 
 struct search {
@@ -18,8 +18,8 @@ struct search {
     bool has_found;
 };
 
-/* The first leaderless shard. NULL until so many thirds of the
- * time with faults have passed, and after that time. */
+/* Returns the first leaderless shard. Returns NULL until `thirds` thirds of the fault phase have
+ * passed, and after that phase. */
 static const struct cluster_shard *find_shard(const struct world *world, uint64_t thirds)
 {
     if (!world->options.strands || world->phase != PHASE_FIRE ||
@@ -35,7 +35,7 @@ static const struct cluster_shard *find_shard(const struct world *world, uint64_
     return NULL;
 }
 
-/* Whether a PEER_LEADERLESS may carry writes of a stream, or the page of a transfer. */
+/* Whether a PEER_LEADERLESS message may carry streamed writes or a page of a state transfer. */
 static bool may_advance_vector(struct reader *r)
 {
     (void)read_u64(r); /* The sender's time. */
@@ -88,7 +88,7 @@ void stranded_writes_step(struct world *world)
     }
 }
 
-/* NULL if the node with that index among the shard's replicas is down. */
+/* Returns the shard's replica at that position, or NULL if its node is down. */
 static struct leaderless_replica *replica_at(const struct search *search, size_t index)
 {
     const struct host *host = &search->world->hosts[search->shard->replicas.nodes[index]];

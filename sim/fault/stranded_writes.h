@@ -1,9 +1,10 @@
-/* With the option `strands`, a leaderless origin fails for good while only some other replicas have
- * one of its writes, and none from its stream. A failure at a random time seldom meets such a
- * write.
+/* Strands a leaderless write (option `strands`): its origin replica fails for good while only some
+ * other replicas have the write, and none got it from the origin's replication stream. A failure at
+ * a random time seldom meets such a write.
  *
- * First, the origin's stream is lost for a while. One peer still gets its repairs, and the others
- * get neither those nor hints. The faults then end as soon as a write would be stranded.
+ * First, the origin's stream is dropped for a while. One peer still gets the origin's repair
+ * messages, and the others get neither those nor hints. The fault phase then ends as soon as a
+ * write would be stranded.
  */
 #ifndef Q_SIM_FAULT_STRANDED_WRITES_H
 #define Q_SIM_FAULT_STRANDED_WRITES_H
@@ -13,11 +14,12 @@
 
 struct world;
 
-/* Whether that frame is lost. */
+/* Whether that frame must be dropped. */
 bool stranded_writes_drops(const struct world *world, node_id from, node_id to, struct bytes body);
-/* Restarts the nodes that hold hints now and then, and ends the faults when the time has come. */
+/* Now and then restarts the nodes that hold hints, and ends the fault phase once a write would be
+ * stranded. */
 void stranded_writes_step(struct world *world);
-/* The origin, if it is to fail now; otherwise NODE_NONE. */
+/* Returns the origin if it is to fail now, or else NODE_NONE. */
 node_id stranded_writes_victim(const struct world *world);
 
 #endif

@@ -1,5 +1,5 @@
-/* The operator's commands, sent as the HTTP front sends them, and `recover` as the server runs it.
- */
+/* Carries out the simulated operator's commands: cluster changes as the HTTP front end sends them,
+ * and `recover` as the server runs it. */
 #include "base/err.h"
 #include "core/cluster/change/member_command.h"
 #include "front/dead_nodes.h"
@@ -23,7 +23,7 @@ static void on_invited(struct node_invitation *invitation)
     ((struct session *)invitation->owner)->is_answered = true;
 }
 
-/* A node that is stopped answers what waits in it. */
+/* Waits for the command's answer. Stopping the node also answers its pending commands. */
 static void await_answer(struct session *session, node_id via)
 {
     testnet_touch(&session->fleet.testnet, via);
@@ -167,7 +167,7 @@ static void apply(struct session *session,
         close_disk(fleet, survivors->places[i]);
     }
     fleet_adopt(fleet, plan->map);
-    /* sim/fault/majority_loss.c judges what a recovery keeps. */
+    /* sim/fault/majority_loss.c checks what a disaster recovery keeps. */
     for (size_t i = 0; i < session->key_count; i++) {
         session->keys[i].may_be_lost = true;
     }
@@ -201,7 +201,7 @@ void command_recover(struct session *session, node_id abandoned)
         (void)snprintf(text, sizeof text, "node %u is that of a node that has left",
                        fleet->machines[survivors.places[i]].number);
         if (strstr(error, text) != NULL) {
-            (void)failures_lose_disk(session, survivors.places[i]); /* Left out next time. */
+            (void)failures_lose_disk(session, survivors.places[i]); /* Leave it out next time. */
         }
         recover_survey_deinit(&survivors.surveys[i]);
     }

@@ -33,7 +33,8 @@ bool failures_lose_disk(struct session *session, node_id place)
     return has_other;
 }
 
-/* Short, or around the time after which a node counts as dead, or until the failures end. */
+/* Draws when a failure is repaired: soon, around the time after which a node counts as dead, or
+ * only when all failures end. */
 static uint64_t draw_repair_time(struct fleet *fleet)
 {
     static const uint64_t LONGEST_MS[] = {500, 4000, 15000, 1000000};
@@ -64,7 +65,7 @@ void failures_strike(struct session *session)
         if (!failures_lose_disk(session, place)) {
             return;
         }
-        break; /* It restarts empty. */
+        break; /* The machine restarts empty. */
     default: (void)failures_lose_disk(session, place); return;
     }
     session->mend_at_ms[place] = draw_repair_time(fleet);

@@ -14,10 +14,10 @@
 
 #define FOUNDERS_MAX 5
 #define REDIAL_MS    100
-/* Between two looks at who answers and who leads the cluster map. */
+/* Interval for sampling which nodes answer and which leads group 0. */
 #define SAMPLE_MS 10
 
-/* ---- words ---- */
+/* ---- tracing ---- */
 
 void fleet_trace(const struct fleet *fleet, const char *format, ...)
 {
@@ -216,7 +216,8 @@ void fleet_start(struct fleet *fleet, node_id place)
         handle_exit(fleet, place, err, error);
         return;
     }
-    /* As the server does. Nodes that share no group hear of each other only through this list. */
+    /* Advertise as the server does. Nodes that share no group hear from each other only through
+     * these messages. */
     const struct client_address none = {0};
     node_advertise(testnet_node(&fleet->testnet, place)->control, &none, 0);
 }
@@ -251,7 +252,8 @@ void fleet_adopt(struct fleet *fleet, const struct cluster_map *map)
 
 /* ---- steps ---- */
 
-/* Tells the checker who answers, and in which term the cluster map commits without delay. */
+/* Tells the tolerance checker which nodes answer, and the term in which group 0 has a leader with a
+ * majority. */
 static void sample(struct fleet *fleet)
 {
     const struct cluster_map *map = fleet->map;
@@ -262,7 +264,7 @@ static void sample(struct fleet *fleet)
         const struct testnet_place *place = &fleet->testnet.places[fleet_place_of(fleet, number)];
         const bool is_reachable = place->node != NULL && !place->is_isolated;
         const bool takes_part = is_reachable && node_is_active(place->node->groups);
-        /* A newcomer has its number before its disk has. */
+        /* A joining node is in the map before its disk records its number. */
         const bool may_answer = is_reachable || map->nodes[i].state == CLUSTER_NODE_JOINING;
         tolerance_note_node(&fleet->tolerance, number, may_answer, takes_part,
                             fleet->testnet.now_ms);

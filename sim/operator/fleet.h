@@ -1,9 +1,10 @@
 /* The machines that the simulated operator runs, and the cluster as seen from outside.
  *
- * A machine is a place of a ward with a disk and the command line that it was first started with.
- * Node numbers are not places: a machine gets a new number with each empty disk. Every step checks
- * invariants 1 and 4 (sim/check/one_cluster.h) and 2 (sim/check/tolerance.h), and that no node
- * stops without a reason.
+ * A machine is a `place` (position) in a testnet, with a disk and the command line that it was
+ * first started with. Node numbers are not places: a machine gets a new number with each empty
+ * disk. Every step checks that there is only one cluster and that abandoned nodes stay stopped
+ * (sim/check/one_cluster.h), that no change lowers fault tolerance (sim/check/tolerance.h), and
+ * that no node stops without a reason.
  */
 #ifndef Q_SIM_OPERATOR_FLEET_H
 #define Q_SIM_OPERATOR_FLEET_H
@@ -24,9 +25,9 @@ enum machine_command {
 
 struct fleet_machine {
     enum machine_command command;
-    node_id contact; /* A place. */
+    node_id contact; /* The place of the machine to join through. */
     struct testnet_storage storage;
-    /* What its disk says; 0 and NODE_NONE until it belongs to a cluster. */
+    /* The identity on its disk; 0 and NODE_NONE until it belongs to a cluster. */
     uint64_t cluster_id;
     node_id number;
     uint64_t started_at_ms;
@@ -37,11 +38,11 @@ struct fleet {
     struct prng prng;
     bool is_verbose;
     size_t founder_count;
-    struct node_options options; /* Of all machines, without addresses. */
-    /* Owned. The newest that any node has had of the cluster that is meant: the first one, or the
+    struct node_options options; /* Shared by all machines; without addresses. */
+    /* Owned. The newest map that any node has had of the intended cluster: the first one, or the
      * one that `recover` made. Version 0 before the founding. */
     struct cluster_map *map;
-    uint64_t map_changes; /* How often it has changed. */
+    uint64_t map_changes; /* How often `map` has changed. */
     struct tolerance tolerance;
     struct one_cluster one_cluster;
     struct fleet_machine machines[SIM_NODES_MAX + 1]; /* By place, from 1. */
@@ -50,14 +51,14 @@ struct fleet {
 
 /* Draws the founders and their profile, and starts them. */
 void fleet_init(struct fleet *fleet, uint64_t seed, bool is_verbose, struct violation *violation);
-/* The same in two steps. Between them the caller sets `founder_count` and `options`. */
+/* fleet_init in two steps. Between them the caller sets `founder_count` and `options`. */
 void fleet_prepare(struct fleet *fleet,
                    uint64_t seed,
                    bool is_verbose,
                    struct violation *violation);
 void fleet_found(struct fleet *fleet);
 void fleet_deinit(struct fleet *fleet);
-/* One millisecond. */
+/* Advances the simulation by one millisecond, and runs the checks. */
 void fleet_step(struct fleet *fleet);
 /* Prints a line with the simulated time, if the run is verbose. */
 void fleet_trace(const struct fleet *fleet, const char *format, ...)
@@ -65,23 +66,23 @@ void fleet_trace(const struct fleet *fleet, const char *format, ...)
 /* Appends the map's nodes and groups in words. */
 void fleet_describe(const struct fleet *fleet, struct buf *out);
 
-/* Starts the machine with its original command, on an empty disk if it has none. Nothing happens
- * when it runs. */
+/* Starts the machine with its original command, on an empty disk if it has none. Does nothing if
+ * the machine is running. */
 void fleet_start(struct fleet *fleet, node_id place);
-/* The machine loses power. */
+/* Cuts the machine's power. */
 void fleet_stop(struct fleet *fleet, node_id place);
-/* It also loses its disk. */
+/* Cuts the machine's power, and discards its disk. */
 void fleet_wipe(struct fleet *fleet, node_id place);
-/* The cluster that `recover` has made is the one that is meant from now on. */
+/* Makes the cluster that `recover` has made the intended one. */
 void fleet_adopt(struct fleet *fleet, const struct cluster_map *map);
 
-/* The machine's disk is that of a member. */
+/* Whether the machine's disk is that of a member. */
 bool fleet_is_member(const struct fleet *fleet, node_id place);
-/* The place whose disk is that member's; NODE_NONE when the disk is lost. */
+/* Returns the place that has that member's disk, or NODE_NONE if the disk is lost. */
 node_id fleet_place_of(const struct fleet *fleet, node_id number);
-/* The place at the member's address, whatever is there now. */
+/* Returns the place at the member's address, whichever disk is there now. */
 node_id fleet_address_of(const struct fleet *fleet, const struct cluster_node *member);
-/* The member runs and is not isolated. */
+/* Whether the member runs and is not isolated. */
 bool fleet_is_reachable(const struct fleet *fleet, node_id number);
 /* A random place with a reachable member; NODE_NONE when there is none. */
 node_id fleet_draw_reachable(struct fleet *fleet);

@@ -51,7 +51,7 @@ bool keyspace_draw_drop(struct prng *prng,
         &map->keyspaces[prng_between(prng, 1, map->keyspace_count - 1)];
     *out_command = (struct cluster_command){
         .kind = CLUSTER_COMMAND_DROP, .made_for = keyspace->changed, .keyspace = *keyspace};
-    return keyspace->number == CLUSTER_NUMBER_NONE; /* Clients remember what the others hold. */
+    return keyspace->number == CLUSTER_NUMBER_NONE; /* Clients use numbered keyspaces. */
 }
 
 void keyspace_draw_reshard(struct prng *prng,

@@ -1,8 +1,7 @@
-/* Random commands about keyspaces, as an operator would issue them by the map of some node.
+/* Draws random keyspace commands, as an operator would issue them based on some node's cluster map.
  *
- * The operator's runs (operator.h) and the steward of whole runs
- * (sim/workload/admin/admin_client.h) both draw from here. A command may be one that the map
- * refuses.
+ * Both the operator's runs (operator.h) and the admin client of ordinary runs
+ * (sim/workload/admin/admin_client.h) use these. The cluster may refuse a drawn command.
  */
 #ifndef Q_SIM_OPERATOR_KEYSPACE_COMMANDS_H
 #define Q_SIM_OPERATOR_KEYSPACE_COMMANDS_H
@@ -10,7 +9,7 @@
 #include "base/prng.h"
 #include "core/cluster/change/change.h"
 
-/* `keyspace create`, without a number. */
+/* Draws `keyspace create`, without a database number. */
 void keyspace_draw_create(struct prng *prng,
                           const struct cluster_map *map,
                           enum cluster_engine engine,
@@ -20,11 +19,13 @@ void keyspace_draw_create(struct prng *prng,
 void keyspace_draw_alter(struct prng *prng,
                          const struct cluster_map *map,
                          struct cluster_command *out_command);
-/* `keyspace drop`. False when there is none to drop, or the drawn one has a number. */
+/* Draws `keyspace drop`. Returns false if there is no keyspace to drop, or the drawn one has a
+ * database number. */
 bool keyspace_draw_drop(struct prng *prng,
                         const struct cluster_map *map,
                         struct cluster_command *out_command);
-/* `reshard` to at most `shards_max` shards. The present number stands for `reshard --cancel`. */
+/* Draws `reshard` to at most `shards_max` shards. The current shard count stands for `reshard
+ * --cancel`. */
 void keyspace_draw_reshard(struct prng *prng,
                            const struct cluster_keyspace *keyspace,
                            uint16_t shards_max,

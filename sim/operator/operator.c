@@ -7,12 +7,12 @@
 #include "sim/operator/session.h"
 
 #define ROUNDS        3
-#define COMMANDS_MAX  4 /* In a round. */
+#define COMMANDS_MAX  4 /* Per round. */
 #define MEMBERS_MAX   7
 #define KEYSPACES_MAX 4
 #define SHARDS_MOST   4
 #define SETTLE_MS     6000
-#define CHURN_ONE_IN  8 /* Runs. */
+#define CHURN_ONE_IN  8 /* One run in this many ends with churn(). */
 
 void session_wait(struct session *session, uint64_t ms)
 {
@@ -25,7 +25,7 @@ void session_wait(struct session *session, uint64_t ms)
     }
 }
 
-/* As a command without --no-wait, which the operator interrupts at last. */
+/* Waits as a command without --no-wait does, until the operator interrupts it after `most_ms`. */
 static void wait_until_whole(struct session *session, uint64_t most_ms)
 {
     const uint64_t until_ms = session->fleet.testnet.now_ms + most_ms;
@@ -37,7 +37,8 @@ static void wait_until_whole(struct session *session, uint64_t most_ms)
 
 /* ---- commands about members ---- */
 
-/* Often the newest member or one that is down, which an operator has most reason to look at. */
+/* Draws a member: often the newest or one that is down, which an operator is most likely to act
+ * on. */
 static const struct cluster_node *draw_member(struct fleet *fleet)
 {
     const struct cluster_map *map = fleet->map;
@@ -71,7 +72,8 @@ static void replace(struct session *session)
     }
 }
 
-/* From cluster version 3 on, this is never refused for a member that still has its disk. */
+/* Returns the node to the normal state. From cluster version 3 on, that must not be refused for a
+ * member that still has its disk. */
 static void undo_for(struct session *session, node_id number)
 {
     const struct cluster_map *map = session->fleet.map;
@@ -110,7 +112,8 @@ static void restart_empty(struct session *session)
     }
 }
 
-/* Only members that joined later can tell the founders that their cluster exists. */
+/* Restarts all founders on empty disks. Only members that joined later can tell them that their
+ * cluster exists. */
 static void restart_founders_empty(struct session *session)
 {
     struct fleet *fleet = &session->fleet;
@@ -190,7 +193,7 @@ static const struct cluster_shard *find_churn_shard(const struct cluster_map *ma
     return map->root.replicas.count >= 3 ? found : NULL;
 }
 
-/* Every group is at rest without that node. */
+/* Whether no group is moving or still has a replica on node `old`. */
 static bool is_replaced(const struct cluster_map *map, node_id old)
 {
     bool is = true;
@@ -210,8 +213,9 @@ static bool await_replacement(struct session *session, node_id old)
     return is_replaced(map, old) && !session_is_over(session);
 }
 
-/* Replaces more replicas of a leaderless shard than a version vector has entries. Each loses its
- * disk as soon as the one before is replaced, so the stable time cannot advance. */
+/* Replaces more replicas of a leaderless shard than a version vector has entries. Each replica
+ * loses its disk as soon as the previous one is replaced, so the shard's stable time cannot
+ * advance. */
 static void churn(struct session *session)
 {
     struct fleet *fleet = &session->fleet;
@@ -279,7 +283,8 @@ static void play_command(struct session *session)
     }
 }
 
-/* Without failures: more nodes, a leaderless keyspace, and mostly three replicas in `default`. */
+/* Grows the cluster without failures: adds nodes and a leaderless keyspace, and usually gives
+ * `default` three replicas. */
 static bool grow(struct session *session)
 {
     struct fleet *fleet = &session->fleet;

@@ -2,11 +2,13 @@
  *
  * A cluster of one to five founders, with the options of a drawn profile, grows and gets keyspaces
  * of both engines. Then come rounds of commands: add, replace, drain, undo, remove, create, alter,
- * drop, reshard, recover, and restarts on an empty disk. Most do not wait for the one before, some
- * follow a failure at once, and up to two more failures hit each. After each round the failures end
- * and the operator repairs the cluster. A few runs end with dozens of replacements in a row.
+ * drop, reshard, recover, and restarts on an empty disk. Most commands do not wait for the previous
+ * one, some follow a failure at once, and up to two more failures hit each. After each round the
+ * failures end and the operator repairs the cluster. A few runs end with dozens of replacements in
+ * a row.
  *
- * It runs in a ward, because a whole run (sim/world/world.h) ties node numbers to machines.
+ * The operator uses a testnet (sim/world/testnet.h), because an ordinary run (sim/world/world.h)
+ * ties node numbers to machines.
  */
 #ifndef Q_SIM_OPERATOR_OPERATOR_H
 #define Q_SIM_OPERATOR_OPERATOR_H

@@ -12,7 +12,7 @@ static void on_reply(struct node_request *request, struct bytes reply)
     struct probe_key *key = request->owner;
     struct reader r = reader_of(reply);
     struct reply_item item = {.kind = REPLY_ERROR};
-    (void)reply_read(&r, &item); /* What is malformed counts as an error. */
+    (void)reply_read(&r, &item); /* A malformed reply counts as an error. */
     key->is_waiting = false;
     key->is_answered = item.kind != REPLY_ERROR;
     key->is_found = item.kind == REPLY_BULK;

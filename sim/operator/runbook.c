@@ -1,8 +1,10 @@
-/* Checker `repair`: every change ends (docs/internals/cluster.md, invariant 3).
+/* The checker `repair`: every membership change can be completed (docs/internals/cluster.md,
+ * invariant 3).
  *
  * Once the failures have ended, the operator does what docs/guide/members.md says: replaces or
- * removes the members whose disks are lost, and adds nodes if there are too few. It runs `recover`
- * only if a group has really lost the majority of its disks. The cluster must become whole.
+ * removes the members whose disks are lost, and adds nodes if there are too few. The operator runs
+ * `recover` only if a group has really lost the majority of its disks. The cluster must become
+ * whole: all members live, and all groups fully replicated.
  */
 #include "base/err.h"
 #include "compat/common/node/map_rebuild.h"
@@ -10,12 +12,12 @@
 #include "sim/operator/session.h"
 
 #define CHECKER "repair"
-/* For all of it: several rounds of waiting until a node counts as dead. */
+/* Limit for the whole repair: several waits until a node counts as dead. */
 #define PATIENCE_MS 150000
 #define LOOK_MS     250
-/* The operator acts when the map has not changed for so long. */
+/* The operator acts when the map has not changed for this long. */
 #define IDLE_MS 1500
-/* An empty machine gets so long to rejoin by itself, and a profile to rebuild its map. */
+/* Time allowed for an empty machine to rejoin by itself, and for a profile to rebuild its map. */
 #define SELF_REPAIR_MS 8000
 
 /* ---- the goal ---- */
@@ -75,7 +77,8 @@ static bool is_further(const struct raft *a, const struct raft *b)
     return a_term != b_term ? a_term > b_term : a->log.last_index > b->log.last_index;
 }
 
-/* It has no leader, and the survivors are no quorum by the map or by the best surviving log. */
+/* Whether the group has no leader, and its survivors are no quorum by the map or by the most
+ * advanced surviving log. */
 static bool has_lost_raft_quorum(const struct fleet *fleet, const struct cluster_shard *shard)
 {
     const struct raft *best = NULL;
@@ -117,7 +120,8 @@ static bool has_lost_group(const struct fleet *fleet)
 
 /* ---- the steps ---- */
 
-/* Machines that have left, were abandoned or have not got in are cleared. False: one may still. */
+/* Wipes machines that have left, were abandoned or have failed to join. Returns false if one may
+ * still join. */
 static bool clear_strays(struct fleet *fleet)
 {
     bool is_clear = true;
@@ -178,7 +182,7 @@ static bool lacks_nodes(const struct cluster_map *map)
     return cluster_map_normal_count(map) < needed;
 }
 
-/* A drained node is used again before another machine is. */
+/* Adds a node, preferring to undo a drain over using another machine. */
 static void add_node(struct session *session)
 {
     struct fleet *fleet = &session->fleet;
@@ -212,7 +216,8 @@ static bool is_rebuilding(const struct fleet *fleet)
     return false;
 }
 
-/* What the log of a waiting rebuild asks for: the absent members run, with or without data. */
+/* Starts the absent members, with or without data, as the log message of a waiting map rebuild
+ * asks. */
 static bool start_absent(struct fleet *fleet)
 {
     bool has_started = false;

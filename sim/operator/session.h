@@ -1,4 +1,5 @@
-/* One run of the simulated operator: what its parts share. */
+/* The state and functions that the parts of the simulated operator share during one run. A `place`
+ * is a machine's position in the testnet. */
 #ifndef Q_SIM_OPERATOR_SESSION_H
 #define Q_SIM_OPERATOR_SESSION_H
 
@@ -11,8 +12,8 @@
 
 struct failure {
     bool is_pending;
-    uint64_t after_changes; /* It comes when the map has changed so often, ... */
-    uint64_t latest_ms;     /* ... or at this time. */
+    uint64_t after_changes; /* The failure strikes when fleet.map_changes reaches this. */
+    uint64_t latest_ms;     /* Otherwise it strikes at this time. */
 };
 
 /* ---- probe_keys.c: a light client load ---- */
@@ -33,12 +34,12 @@ struct session {
     struct fleet fleet;
     struct failure failures[FAILURES_MAX];
     uint64_t failure_count;
-    uint64_t mend_at_ms[SIM_NODES_MAX + 1]; /* By place: it restarts or is reconnected; 0 = no. */
-    node_id newest_place;                   /* Of the machine that was set up last. */
+    uint64_t mend_at_ms[SIM_NODES_MAX + 1]; /* By place: when it is repaired; 0 = never. */
+    node_id newest_place;                   /* The machine that was set up last. */
     struct probe_key keys[PROBE_KEYS_MAX];
     size_t key_count;
-    uint64_t keys_checked_at; /* fleet.map_changes then. */
-    bool is_answered;         /* The command under way. */
+    uint64_t keys_checked_at; /* fleet.map_changes at the last probe_keys_excuse. */
+    bool is_answered;         /* The current command has its answer. */
     struct map_change change;
     struct node_invitation invitation;
 };
@@ -53,23 +54,24 @@ void session_wait(struct session *session, uint64_t ms);
 
 /* Draws up to FAILURES_MAX failures for the next command. */
 void failures_plan(struct session *session);
-/* One failure, now. */
+/* Injects one failure now. */
 void failures_strike(struct session *session);
 /* Carries out the failures and restarts that are due. */
 void failures_step(struct session *session);
-/* No more failures: every machine that has a disk runs and is connected. */
+/* Ends all failures: afterwards every machine that has a disk runs and is connected. */
 void failures_end(struct session *session);
-/* The machine's disk is lost, unless it is the last one of a member. True when it is. */
+/* Discards the machine's disk, unless no other member would have one. Returns whether the disk was
+ * discarded. */
 bool failures_lose_disk(struct session *session, node_id place);
 
 /* Starts a write to each keyspace. */
 void probe_keys_write(struct session *session);
-/* Notes which keys the lost disks may have taken along. Called after each loss and map change. */
+/* Marks the keys that may have been lost with disks. Called after each disk loss and map change. */
 void probe_keys_excuse(struct session *session);
-/* Reads all keys back from a whole cluster. */
+/* Reads all keys back from a repaired cluster. */
 void probe_keys_verify(struct session *session);
 
-/* ---- commands.c: each returns when it is answered, true if it was done ---- */
+/* ---- commands.c: each waits for its answer, and returns true on success ---- */
 
 /* Sends a command that was made for the map of the node at `via`. */
 bool command_send(struct session *session, node_id via, struct cluster_command *command);
@@ -79,15 +81,17 @@ bool command_set_state(struct session *session, node_id number, enum cluster_nod
 bool command_invite(struct session *session, node_id place, node_id old);
 /* Sets up an empty machine with `--join`. Does not wait. */
 void command_join(struct session *session, node_id place);
-/* `recover` on the disks of the members, without that of the place `abandoned` (or NODE_NONE). */
+/* Runs `recover` on the members' disks, except for that of the place `abandoned` (which may be
+ * NODE_NONE). */
 void command_recover(struct session *session, node_id abandoned);
 
-/* ---- runbook.c: invariant 3 ---- */
+/* ---- runbook.c: repairs by the documented commands ---- */
 
-/* Every group is at rest with as many live replicas as asked for, and every member is live. */
+/* Whether the cluster is whole: every member is live, and every group has the requested number of
+ * replicas and is not moving. */
 bool runbook_is_whole(const struct session *session);
-/* Ends the failures, and repairs the cluster by the documented commands until it is whole. False
- * when no member has its disk any more, or the run has failed. */
+/* Ends the failures, and repairs the cluster with the documented commands until it is whole.
+ * Returns false if no member has its disk any more, or the run has failed. */
 bool runbook_repair(struct session *session);
 
 #endif

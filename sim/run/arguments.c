@@ -192,7 +192,7 @@ static bool parse_valued(const struct parser *parser, const char *name, const ch
     return refuse(parser, name, "is no argument");
 }
 
-/* ---- arguments without one ---- */
+/* ---- arguments without a value ---- */
 
 static bool parse_flag(const struct parser *parser, const char *name)
 {
@@ -225,9 +225,9 @@ static bool parse_flag(const struct parser *parser, const char *name)
     return true;
 }
 
-/* ---- all together ---- */
+/* ---- combinations of arguments ---- */
 
-/* Patterns and leaders as seeds. */
+/* Converts --pattern and --leader into a range of seeds. */
 static bool choose_partitions(const struct parser *parser)
 {
     struct arguments *out = parser->out;
@@ -253,7 +253,8 @@ static bool choose_partitions(const struct parser *parser)
     return true;
 }
 
-/* Crash states have nothing to do with seeds of worlds but the seed, the jobs and some flags. */
+/* Sets up --crash-states, which shares only the seed, the jobs and some flags with ordinary
+ * runs. */
 static bool choose_crashes(const struct parser *parser)
 {
     struct arguments *out = parser->out;
@@ -272,7 +273,7 @@ static bool choose_crashes(const struct parser *parser)
     return true;
 }
 
-/* One in which a write is acknowledged that can be dropped: not every seed has such. */
+/* A seed with an acknowledged write that the self-test can drop. Not every seed has one. */
 #define SELFTEST_SEED 2
 
 static bool check_together(const struct parser *parser)

@@ -18,8 +18,8 @@
 
 struct child {
     pid_t pid;
-    int results; /* We read. */
-    int errors;  /* What it writes to stderr: a file without a name. */
+    int results; /* The pipe from which the parent reads the result. */
+    int errors;  /* An anonymous file that receives the child's stderr. */
 };
 
 static bool write_all(int fd, const void *data, size_t size)
@@ -66,7 +66,7 @@ static void start(const struct sim_options *options, struct child *child)
     child->results = pipe_fds[0];
 }
 
-/* Reads until all is there, the other end is closed, or the time has come. */
+/* Reads until `size` bytes have come, the other end is closed, or the deadline has passed. */
 static size_t read_until(int fd, void *data, size_t size, uint64_t deadline_ms, bool *out_late)
 {
     uint8_t *at = data;
@@ -98,12 +98,12 @@ static size_t read_until(int fd, void *data, size_t size, uint64_t deadline_ms, 
 
 static void reap(const struct child *child)
 {
-    (void)kill(child->pid, SIGKILL); /* It has said all it had to say. */
+    (void)kill(child->pid, SIGKILL); /* No more output is needed. */
     while (waitpid(child->pid, NULL, 0) < 0 && errno == EINTR) {
     }
 }
 
-/* The rest of the line behind the first `mark`. */
+/* Copies the rest of the line after the first `mark`. */
 static bool find_behind(const char *text, const char *mark, char out[ATTEMPT_PLACE_SIZE])
 {
     const char *found = strstr(text, mark);
@@ -116,7 +116,7 @@ static bool find_behind(const char *text, const char *mark, char out[ATTEMPT_PLA
     return true;
 }
 
-/* What the process died of, as it said itself. */
+/* Extracts the cause of the child's death from its stderr. */
 static void find_place(int errors, char out[ATTEMPT_PLACE_SIZE])
 {
     char text[ERRORS_SIZE_MAX];

@@ -13,14 +13,14 @@
 #include <unistd.h>
 
 #define JOBS_MAX 64
-#define FITS_MAX 100000 /* Seeds looked at beforehand: about a second. */
+#define FITS_MAX 100000 /* Seeds that campaign_fits checks: about a second. */
 
-/* A worker: a process that is told seeds over one pipe and answers over another. */
+/* A worker process, which reads seeds from one pipe and writes results to another. */
 struct worker {
-    uint64_t seed; /* The one it runs. */
+    uint64_t seed; /* The seed that the worker is running. */
     pid_t pid;
-    int seeds;   /* We write. */
-    int results; /* We read. */
+    int seeds;   /* The parent's end for writing seeds. */
+    int results; /* The parent's end for reading results. */
     bool is_busy;
 };
 
@@ -73,7 +73,7 @@ bool campaign_fits(const struct campaign_options *options,
                    const char **out_error)
 {
     if (option_changes_are_empty(&options->changes)) {
-        return true; /* What is drawn fits. */
+        return true; /* Drawn options are always consistent. */
     }
     for (uint64_t i = 0; i < options->seed_count && i < FITS_MAX; i++) {
         struct sim_options world = {0};
@@ -94,7 +94,7 @@ void campaign_run_seed(const struct campaign_options *options,
     const char *error = NULL;
     Q_CHECK(option_changes_resolve(&options->changes, seed, &world, &error));
     seed_run(&world, out);
-    if (out->violation.found && !world.verbose) { /* Shown to a human: it had better be true. */
+    if (out->violation.found && !world.verbose) { /* Check that the failure repeats. */
         struct world_result again;
         seed_run(&world, &again);
         out->hash_again = again.hash;
@@ -131,7 +131,7 @@ static _Noreturn void work(const struct campaign_options *options, int seeds, in
     _exit(0);
 }
 
-/* `all`: the child must not hold the others' pipes open. */
+/* Forks `worker`. The child closes the pipes of the other workers in `all`. */
 static void start_worker(const struct campaign_options *options,
                          struct worker *all,
                          struct worker *worker)
@@ -168,7 +168,7 @@ static void stop_worker(struct worker *worker)
     }
 }
 
-/* The worker has died of the seed: that is a violation, and a new worker takes its place. */
+/* Reports the seed that killed a worker as a violation, and starts a new worker. */
 static void replace_dead_worker(const struct campaign_options *options,
                                 struct worker *all,
                                 struct worker *worker,

@@ -1,7 +1,8 @@
-/* What a campaign has reached: marks of the production code and classes of faults, by seed.
+/* Counts what a campaign has reached, by seed: reachability marks in the production code, and
+ * classes of faults.
  *
- * A campaign that is clean because it no longer gets anywhere is worth nothing. So what was reached
- * is counted, and `--require-marks` makes a gap a failure like any other.
+ * A campaign that passes because it reaches nothing is worthless. So `--require-marks` makes a gap
+ * in coverage a failure.
  */
 #ifndef Q_SIM_RUN_COVERAGE_H
 #define Q_SIM_RUN_COVERAGE_H
@@ -10,34 +11,34 @@
 #include "sim/run/feature_pairs.h"
 #include "sim/run/options.h"
 
-/* Of the seeds of a campaign each class of fault must happen in so many, in percent. A disk is
- * damaged once a run, so those that do that take each other's place; silent changes come alone, in
- * one seed of ten. */
+/* Each class of fault must happen in this percentage of a campaign's seeds. The share is lower for
+ * disk damage, because each kind happens at most once per run and the kinds displace each other,
+ * and for silent corruption, which is enabled in only one seed of ten. */
 #define COVERAGE_FAULT_PERCENT  20
 #define COVERAGE_DAMAGE_PERCENT 15
 #define COVERAGE_SILENT_PERCENT 4
 
-/* Of one seed. */
+/* The coverage of one seed. */
 struct seed_coverage {
     bool marks[MARK_COUNT];
-    uint32_t faults[FAULT_CLASSES]; /* How often it happened and found something to break. */
+    uint32_t faults[FAULT_CLASSES]; /* How often each class found a target. */
     struct feature_pairs pairs;
 };
 
-/* Of many. */
+/* The coverage of many seeds. */
 struct coverage {
     uint64_t seeds;
-    uint64_t mark_seeds[MARK_COUNT]; /* How many of them reached it. */
+    uint64_t mark_seeds[MARK_COUNT]; /* How many seeds reached each mark. */
     uint64_t fault_seeds[FAULT_CLASSES];
     uint64_t faults[FAULT_CLASSES];
     struct pair_counts pairs;
 };
 
 void coverage_add(struct coverage *coverage, const struct seed_coverage *seed);
-/* One line for each mark, class and pair of features: in how many seeds. */
+/* Prints, for each mark, fault class and pair of features, how many seeds reached it. */
 void coverage_print(const struct coverage *coverage);
-/* Prints a violation of checker `marks` that names every mark not reached and every class that
- * happened in too few seeds. True when there is none. */
+/* Prints a violation of the checker `marks` that names every unreached mark and every fault class
+ * that happened in too few seeds. Returns true if there is nothing to report. */
 bool coverage_check(const struct coverage *coverage);
 
 #endif

@@ -5,14 +5,14 @@
 #include <string.h>
 
 struct search {
-    uint32_t *items; /* The caller's. */
-    uint32_t *rest;  /* Owned: what is tried. */
+    uint32_t *items; /* Borrowed from the caller. */
+    uint32_t *rest;  /* Owned: the subset being tried. */
     size_t count;
     ddmin_fn still_fails;
     void *context;
 };
 
-/* Leaves the `size` items from `at` out, if it fails without them. */
+/* Removes the `size` items at `at` if the failure occurs without them. */
 static bool drop(struct search *search, size_t at, size_t size)
 {
     const size_t behind = search->count - at - size;
@@ -27,7 +27,7 @@ static bool drop(struct search *search, size_t at, size_t size)
     return true;
 }
 
-/* Tries to leave out each piece of that size once. True when one went. */
+/* Tries once to remove each piece of that size. Returns true if any was removed. */
 static bool sweep(struct search *search, size_t size)
 {
     bool dropped = false;
@@ -58,7 +58,7 @@ size_t ddmin(uint32_t *items, size_t count, ddmin_fn still_fails, void *context)
         (void)sweep(&search, size);
     }
     while (search.count > 0 && sweep(&search, 1)) {
-        /* What was needed for something that went may go now. */
+        /* Repeat: removing one item may make another unnecessary. */
     }
     heap_free(search.rest);
     return search.count;

@@ -85,13 +85,13 @@ void features_draw_commands(struct sim_options *out, uint64_t seed)
     out->publisher_count =
         prng_chance(&prng, 1, 4) ? (uint32_t)prng_between(&prng, 1, PUBLISHERS_MAX) : 0;
     out->key_channel = out->publisher_count > 0 && seed % 2 == 1;
-    /* Values are most at risk where they move. */
+    /* Values are most at risk where shards move. */
     const uint64_t of_4 = out->steward_every_us > 0 ? 2 : 1;
     if (prng_chance(&prng, of_4, 4)) {
         out->model_client_count = (uint32_t)prng_between(&prng, 1, MODEL_CLIENTS_MAX);
         out->database = prng_chance(&prng, of_4, 4) ? (uint32_t)prng_between(&prng, 1, 15) : 0;
         if (out->replication == 1 || out->replication == 2) {
-            out->database = 0; /* Its keyspace might be placed on a machine that is lost already. */
+            out->database = 0; /* Its keyspace might be placed on a lost machine. */
         }
     }
 }

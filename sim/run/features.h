@@ -7,7 +7,7 @@
 
 #include "sim/run/options.h"
 
-/* Faults at clients, idle connections and tellers. */
+/* Client-side faults, idle connections and bank clients. */
 void features_draw_clients(struct sim_options *out, uint64_t seed);
 /* Clients of a leaderless keyspace. */
 void features_draw_causal(struct sim_options *out, uint64_t seed);
@@ -15,7 +15,7 @@ void features_draw_causal(struct sim_options *out, uint64_t seed);
 void features_draw_functions_and_mover(struct sim_options *out, uint64_t seed);
 /* Needs the numbers of nodes and replicas, and `steward_every_us`. */
 void features_draw_pipeliners(struct sim_options *out, uint64_t seed);
-/* What cluster version 2 has added to the Redis commands. Sets `database`. */
+/* Workloads for the Redis commands of cluster version 2. Sets `database`. */
 void features_draw_commands(struct sim_options *out, uint64_t seed);
 /* Transactions across shards. Needs `shard_count` and `steward_every_us`. */
 void features_draw_cross_shard(struct sim_options *out, uint64_t seed);
@@ -23,15 +23,17 @@ void features_draw_cross_shard(struct sim_options *out, uint64_t seed);
 void features_draw_backup(struct sim_options *out, uint64_t seed);
 /* A client that watches keys. Some nodes remember few changes. */
 void features_draw_watch(struct sim_options *out, uint64_t seed);
-/* In most runs, idle groups go quiet sooner or later. */
+/* In most runs, idle groups quiesce after a drawn time. */
 void features_draw_quiet(struct sim_options *out, uint64_t seed);
-/* As the server runs, with a table so small that it flushes and evicts all the time. */
+/* The server's performance features, such as batching and a write-back cache so small that it
+ * flushes and evicts all the time. */
 void features_draw_hot_path(struct sim_options *out, uint64_t seed);
-/* A memory budget so small that recovery compacts the log while it reads it. */
+/* A log memory budget so small that startup compacts the log while reading it. */
 void features_draw_budget(struct sim_options *out, uint64_t seed);
-/* Unequal limits for one command. The lowest has room for the copies of a filler. */
+/* Unequal memory limits for one command. The lowest limit has room for the copies of a large filler
+ * value. */
 void features_draw_command_memory(struct sim_options *out, uint64_t seed);
-/* Leases, mostly longer than an election: only then does a new leader have to wait. */
+/* Read leases, mostly longer than an election, since only then does a new leader have to wait. */
 void features_draw_leases(struct sim_options *out, uint64_t seed);
 
 #endif

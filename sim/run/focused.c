@@ -6,8 +6,8 @@
 #include "sim/world/draw.h"
 #include "sim/world/world.h"
 
-/* Once a shard has one value that merges, its strings are written as such values too. Hints and
- * the code for plain versions then go unused. */
+/* Most such runs write only strings. Once a shard has one CRDT value, its strings are written as
+ * CRDTs too, and then hints and the code for plain versions go unused. */
 static void draw_causal_clients(struct sim_options *out, struct prng *prng, uint32_t count)
 {
     out->rover_count = count;
@@ -33,8 +33,8 @@ static void draw_repairs(struct sim_options *out, struct prng *prng)
     out->network.loss_ppm = (uint32_t)draw_log_uniform(prng, 1000, 50000);
 }
 
-/* The same with nodes that forward, and keep hints. Two databases are on different nodes then, so
- * that a fault can refuse the second step of a MOVE alone. */
+/* Like draw_repairs, with nodes that forward writes and keep hints. Two databases are then on
+ * different nodes, so that a fault can make only the second step of a MOVE fail. */
 static void draw_forwarding(struct sim_options *out, struct prng *prng)
 {
     draw_repairs(out, prng);
@@ -60,8 +60,8 @@ static void draw_anti_entropy(struct sim_options *out, struct prng *prng)
     out->fault_interval_us[FAULT_SILENT] = SECOND;
 }
 
-/* Writes of several keys that are repeated while shards split and merge. They can be done in part
- * only before cluster version 3, so some of these runs begin at version 2. */
+/* Multi-key writes that are repeated while shards split and merge. Such writes can take partial
+ * effect only before cluster version 3, so some of these runs begin at version 2. */
 static void make_churning(struct sim_options *out, bool upgrades)
 {
     out->upgrades = upgrades;
@@ -155,7 +155,7 @@ bool focused_draw(struct sim_options *out)
 {
     struct prng prng;
     prng_init(&prng, hash_bytes_seeded(bytes_of_text("focused"), out->seed));
-    /* catch_up.c has no scenario for these remainders. */
+    /* catch_up_is_drawn uses none of these remainders. */
     switch (out->seed % 48) {
     case 19: make_churning(out, false); break;
     case 43: make_churning(out, true); break;

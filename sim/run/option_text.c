@@ -10,7 +10,7 @@
 
 #define BLANKS             " \t"
 #define WORD_SIZE_MAX      128
-#define SIZES_SHOWN        4 /* The first rows are what a reader asks for first. */
+#define SIZES_SHOWN        4 /* The first rows, the run's size, are always printed. */
 #define FAULT_INTERVAL_MAX UINT64_C(3600000000)
 
 static const struct option TABLE[OPTION_COUNT] = {
@@ -93,8 +93,8 @@ static bool read_number(struct bytes text, uint64_t min, uint64_t max, uint64_t 
     return true;
 }
 
-/* What stands before the first `end` of `text`, which moves behind it; all of it when there is
- * none. */
+/* Returns what precedes the first `end` in `text`, and advances `text` past that `end`. Without
+ * one, takes all of `text`. */
 static struct bytes cut_at(struct bytes *text, char end)
 {
     const uint8_t *found = text->size == 0 ? NULL : memchr(text->data, end, text->size);
@@ -115,7 +115,7 @@ static enum fault_class find_class(struct bytes name)
     return FAULT_CLASSES;
 }
 
-/* kill:2 or power:1-3 */
+/* Parses an item such as kill:2 or power:1-3. */
 static bool read_fault(struct bytes item, struct fault_set *set)
 {
     const enum fault_class class = find_class(cut_at(&item, ':'));
@@ -280,7 +280,7 @@ bool option_changes_resolve(const struct option_changes *changes,
 {
     const uint32_t nodes = option_changes_partition_nodes(changes);
     const uint64_t catch_up = changes->values[option_find("catch_up")];
-    /* Given options may add faults, under which the checks of such a run do not hold. */
+    /* Given options may add faults, under which the checks of a catch-up run do not hold. */
     const bool draws_catch_up = catch_up_is_drawn(seed) && option_changes_are_empty(changes);
     if (changes->is_plain || changes->values[option_find("dialect")] != 0) {
         sim_options_plain(out, seed);
@@ -315,7 +315,7 @@ static void print_pair(struct buf *out, const char *name, uint64_t value)
     buf_append_format(out, "%s%s=%" PRIu64, buf_size(out) > 0 ? " " : "", name, value);
 }
 
-/* One class of a set, as ranges. */
+/* Prints the set's faults of one class, as ranges. */
 static void print_class(const struct fault_set *set,
                         enum fault_class class,
                         bool *is_first,

@@ -20,7 +20,7 @@ bool fault_is_damage(enum fault_class class)
     return class >= FAULT_ROT && class <= FAULT_SWAP;
 }
 
-/* ---- plain ---- */
+/* ---- plain (simplest) values ---- */
 
 void sim_options_plain(struct sim_options *out, uint64_t seed)
 {
@@ -39,7 +39,7 @@ void sim_options_plain(struct sim_options *out, uint64_t seed)
     };
 }
 
-/* ---- what goes together ---- */
+/* ---- consistency of options ---- */
 
 static bool partition_fits(const struct sim_options *options)
 {

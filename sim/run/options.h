@@ -1,7 +1,9 @@
-/* What one seed's run looks like: every number of it drawn from the seed (swarm testing).
+/* The options of a simulated run, all of which are drawn from its seed (swarm testing).
  *
- * Each fault class is on in about half the seeds and has a rate of its own, so that some runs meet
- * one fault in isolation and others all of them at once.
+ * Each fault class is on in about half of the seeds and has its own rate, so that some runs meet
+ * one fault in isolation and others all of them at once. Option names call the admin client
+ * "steward", bank clients "tellers", causal clients "rovers", cross-shard clients "crossers", the
+ * backup client "copier", the watch client "onlooker" and tracking clients "cachers".
  */
 #ifndef Q_SIM_RUN_OPTIONS_H
 #define Q_SIM_RUN_OPTIONS_H
@@ -26,10 +28,10 @@
 #define IDLE_MAX            20
 #define FAULTS_NAMED_MAX    1024 /* Faults of one class that can be left out by number. */
 
-/* Type, field, name, smallest, largest and plain value, and what it is if the name does not say. A
- * new row is a new option: declared, printed, parsed and shrunk; sim_options_draw draws it. The
- * plain value is the simplest one: what the shrinker tries, and what the field has when nothing is
- * drawn (draw=0). */
+/* The columns are type, field, name, minimum, maximum, plain value and description. A new row
+ * declares an option that is printed, parsed and shrunk; sim_options_draw must draw it. The plain
+ * value is the simplest one: the shrinker tries it, and it is the default when nothing is drawn
+ * (draw=0). */
 #define OPTION_MAP(X)                                                                              \
     X(uint32_t, node_count, "nodes", 1, SIM_NODES_MAX, 1, "")                                      \
     X(uint32_t, shard_count, "shards", 1, SIM_SHARDS_MAX, 1, "groups of keys")                     \
@@ -181,7 +183,7 @@
     X(node_id, partition_leader, "partition_leader", 0, 5, 0, "who leads when links are cut")      \
     X(bool, partition_resets, "partition_resets", 0, 1, 0, "connections break, not silently")
 
-/* Of the network between nodes; columns as above. */
+/* Options of the network between nodes, with the columns of OPTION_MAP. */
 #define NETWORK_OPTION_MAP(X)                                                                      \
     X(uint64_t, delay_min_us, "delay_min_us", 0, 10000000, 100, "")                                \
     X(uint64_t, delay_mean_us, "delay_mean_us", 0, 10000000, 500,                                  \
@@ -195,50 +197,50 @@
     X(uint32_t, flip_ppm, "flip_ppm", 0, 1000000, 0, "frames with one flipped bit")                \
     X(bool, reorder, "reorder", 0, 1, 0, "else a link delivers in order, as TCP does")
 
-/* A new row is a new class: its mean interval is the option <name>_every_us. */
+/* Each row is a class of fault, whose mean interval is the option <name>_every_us. */
 #define FAULT_MAP(X)                                                                               \
-    X(PARTITION, "partition")   /* Full: a group of nodes cut off from the rest. */                \
-    X(LINK, "link")             /* One-way, or one pair of nodes. */                               \
-    X(ONE_WAY, "one_way")       /* A group hears the rest and is not heard, or the reverse. */     \
-    X(BRIDGE, "bridge")         /* Groups that one node connects, chains and rings. */             \
-    X(FLAP, "flap")             /* Links go up and down and up. */                                 \
-    X(HALF_OPEN, "half_open")   /* A connection is gone and one end does not know. */              \
-    X(CUT, "cut")               /* A connection breaks in the middle of a frame. */                \
-    X(FOREIGN, "foreign")       /* A frame of another cluster, for another node, from nobody. */   \
-    X(BANDWIDTH, "bandwidth")   /* Links carry few bytes a second for a while. */                  \
-    X(CLOG, "clog")             /* All links of a node hold everything back for a while. */        \
-    X(RESET, "reset")           /* A connection between two nodes breaks and comes back. */        \
-    X(KILL, "kill")             /* A process dies; the page cache stays. */                        \
-    X(POWER, "power")           /* A machine loses power, and with it what was not synced. */      \
-    X(POWER_ALL, "power_all")   /* All machines at once. */                                        \
-    X(KILL_ALL, "kill_all")     /* All processes at once; their machines keep power. */            \
-    X(CRASH_LOOP, "crash_loop") /* A process dies soon after each start, or in it. */              \
-    X(STOP, "stop")             /* A process is stopped in good order. */                          \
-    X(ROLLING, "rolling")       /* All of them, one after the other. */                            \
-    X(PAUSE, "pause")           /* A process stands still and goes on. */                          \
-    X(SUSPEND, "suspend")       /* A machine stands still, its monotonic clock too. */             \
-    X(STARVED, "starved")       /* A process hardly gets to run. */                                \
-    X(DISK_SLOW, "disk_slow")   /* The syncs of a machine take long for a while. */                \
-    X(DISK_ERROR, "disk_error") /* A write or sync fails. */                                       \
-    X(DISK_FULL, "disk_full")   /* No space for a while. */                                        \
-    X(CLOCK, "clock")           /* A wall clock jumps, up to an hour. */                           \
+    X(PARTITION, "partition")       /* A group of nodes is cut off from the rest. */               \
+    X(LINK, "link")                 /* Single links are cut, one way or both. */                   \
+    X(ONE_WAY, "one_way")           /* A group hears the rest and is not heard, or the reverse. */ \
+    X(BRIDGE, "bridge")             /* Groups that one node connects, chains and rings. */         \
+    X(FLAP, "flap")                 /* Links go up and down repeatedly. */                         \
+    X(HALF_OPEN, "half_open")       /* A connection is gone and one end does not know. */          \
+    X(CUT, "cut")                   /* A connection breaks in the middle of a frame. */            \
+    X(FOREIGN, "foreign")           /* A frame has the wrong cluster, receiver or sender. */       \
+    X(BANDWIDTH, "bandwidth")       /* Links carry few bytes a second for a while. */              \
+    X(CLOG, "clog")                 /* All links of a node hold everything back for a while. */    \
+    X(RESET, "reset")               /* A connection between two nodes breaks and comes back. */    \
+    X(KILL, "kill")                 /* A process dies; the page cache stays. */                    \
+    X(POWER, "power")               /* A machine loses power, and with it what was not synced. */  \
+    X(POWER_ALL, "power_all")       /* All machines lose power at once. */                         \
+    X(KILL_ALL, "kill_all")         /* All processes die at once; machines keep power. */          \
+    X(CRASH_LOOP, "crash_loop")     /* A process dies during or soon after each start. */          \
+    X(STOP, "stop")                 /* A process is stopped gracefully. */                         \
+    X(ROLLING, "rolling")           /* All processes restart, one after the other. */              \
+    X(PAUSE, "pause")               /* A process is paused and resumed. */                         \
+    X(SUSPEND, "suspend")           /* A machine is paused, with its monotonic clock. */           \
+    X(STARVED, "starved")           /* A process gets almost no CPU time. */                       \
+    X(DISK_SLOW, "disk_slow")       /* The syncs of a machine take long for a while. */            \
+    X(DISK_ERROR, "disk_error")     /* A write or sync fails. */                                   \
+    X(DISK_FULL, "disk_full")       /* No space for a while. */                                    \
+    X(CLOCK, "clock")               /* A wall clock jumps, up to an hour. */                       \
     X(CLOCK_FREEZE, "clock_freeze") /* A wall clock stands still. */                               \
     X(CLOCK_JITTER, "clock_jitter") /* Readings of a wall clock go back and forth. */              \
     X(CLOCK_DRIFT, "clock_drift")   /* A monotonic clock changes its rate. */                      \
-    X(RESIGN, "resign")             /* A leader is asked to hand over. */                          \
+    X(RESIGN, "resign")             /* A leader is asked to transfer its leadership. */            \
     X(STALE_LEADER, "stale_leader") /* Replies reach a leader after it was deposed. */             \
     X(REDELIVER, "redeliver")       /* Forwarded requests arrive again after a restart. */         \
-    X(DISK_HUNG, "disk_hung")       /* A sync does not come back for a minute or two, or ever. */  \
+    X(DISK_HUNG, "disk_hung")       /* A sync hangs for up to two minutes. */                      \
     X(DISK_READ, "disk_read")       /* Reads fail at a start. */                                   \
     X(ROT, "rot")                   /* A bit of a file flips while its machine is off. */          \
-    X(LOST, "lost")                 /* A synced write never reached the platter. */                \
-    X(MISDIRECT, "misdirect")       /* It reached another place. */                                \
+    X(LOST, "lost")                 /* A synced write never reached the disk. */                   \
+    X(MISDIRECT, "misdirect")       /* A synced write reached the wrong place. */                  \
     X(FILES, "files")               /* A file or directory is gone, short, or old. */              \
     X(ENGINE_ROT, "engine_rot")     /* A part of the state fails its checksum when it is read. */  \
     X(WIPE, "wipe")                 /* A machine comes back with an empty disk. */                 \
-    X(BACKUP, "backup")             /* It comes back as it was some time ago. */                   \
-    X(SWAP, "swap")                 /* It comes back with another machine's disk. */               \
-    X(SILENT, "silent")             /* A stored value changes, and nothing shows it. */
+    X(BACKUP, "backup")             /* A machine comes back with an old copy of its disk. */       \
+    X(SWAP, "swap")                 /* A machine comes back with another's disk. */                \
+    X(SILENT, "silent")             /* A stored value changes without any error. */
 
 enum fault_class {
 #define X(name, text) FAULT_##name,
@@ -255,7 +257,7 @@ struct network_options {
 
 /* Which faults of a run happen: the n-th of a class (from 1) is bit n - 1 of its row. */
 struct fault_set {
-    bool is_limited; /* False: all of them. */
+    bool is_limited; /* If false, all faults happen. */
     uint64_t bits[FAULT_CLASSES][FAULTS_NAMED_MAX / 64];
 };
 
@@ -270,23 +272,23 @@ struct sim_options {
     uint64_t fault_interval_us[FAULT_CLASSES]; /* Mean; 0 = off. */
     struct fault_set only_faults;
     bool verbose;         /* Changes nothing in the run. */
-    bool skips_scenarios; /* Those after the main run, which depend on nothing but the seed. */
+    bool skips_scenarios; /* Skips the scenarios that follow the main run. */
 };
 
 const char *fault_name(enum fault_class class);
-/* It takes something from a disk: of a minority at a time, and once a run each. */
+/* Whether the class damages a disk. Each such class strikes at most once per run. */
 bool fault_is_damage(enum fault_class class);
-/* Everything plain: a calm run of one node. Keeps `verbose`. */
+/* Sets all options to their plain values: a calm run of one node. Keeps `verbose`. */
 void sim_options_plain(struct sim_options *out, uint64_t seed);
 /* Draws everything from `seed`. Keeps `verbose`. */
 void sim_options_draw(struct sim_options *out, uint64_t seed);
-/* True when a run can have these options together; else *out_error says why not. Values within
- * the bounds of their rows may still contradict each other. */
+/* Whether the options are consistent; if not, *out_error says why. Values within the bounds of
+ * their rows may still contradict each other. */
 bool sim_options_fit(const struct sim_options *options, const char **out_error);
 
 /* True when the n-th fault of that class, from 1, is to happen. */
 bool fault_set_has(const struct fault_set *set, enum fault_class class, uint64_t number);
-/* Limits the set, if it was not, to what is added; number <= FAULTS_NAMED_MAX. */
+/* Adds a fault, and limits the set to the added faults. Requires number <= FAULTS_NAMED_MAX. */
 void fault_set_add(struct fault_set *set, enum fault_class class, uint64_t number);
 
 #endif

@@ -10,8 +10,8 @@
 #define PATTERNS_OF_3       64
 #define PATTERNS_OF_5       1024          /* Undirected; the forms of FORMS follow. */
 #define HOLD_US             (60 * SECOND) /* How long a pattern stays. */
-#define SETUP_US            (60 * SECOND) /* Until then the wanted leader must lead. */
-#define STEADY_US           SECOND        /* It leads this long before the cut. */
+#define SETUP_US            (60 * SECOND) /* Deadline for the chosen node to lead. */
+#define STEADY_US           SECOND        /* The chosen node leads this long before the cut. */
 #define OPERATIONS_A_SECOND 10
 #define TIMEOUTS_TO_WRITE   10
 #define LEADER_CHANGES_MAX  1
@@ -19,8 +19,8 @@
 
 /* ---- patterns ---- */
 
-/* One-way links on 5 nodes are too many to enumerate: these stand for them. row[a-1][b-1] is '1'
- * when node b hears node a. */
+/* Patterns of one-way links on 5 nodes are too many to enumerate, so these are a sample.
+ * row[a-1][b-1] is '1' if node b hears node a. */
 static const struct form {
     const char *name;
     char row[5][6];
@@ -98,7 +98,7 @@ void partitions_links(uint32_t nodes, uint32_t pattern, struct link_map *out)
     Q_CHECK(UINT32_C(1) << bit == (is_directed ? PATTERNS_OF_3 : PATTERNS_OF_5));
 }
 
-/* How many nodes of the set there are; 0 when two of them are not connected both ways. */
+/* Returns the size of the set, or 0 if two of its nodes are not connected both ways. */
 static uint32_t size_when_connected(uint32_t nodes, const struct link_map *links, uint32_t set)
 {
     uint32_t size = 0;
@@ -147,7 +147,7 @@ void partitions_options(struct sim_options *out, uint64_t seed)
     out->node_count = nodes;
     out->client_count = nodes;
     out->operation_count = (uint32_t)(OPERATIONS_A_SECOND * SETUP_US / SECOND);
-    out->duration_us = SETUP_US; /* Put off by the time of the cut when that begins. */
+    out->duration_us = SETUP_US; /* Extended when the cut begins. */
     out->keys_per_class = 4;
     out->partition_nodes = nodes;
     out->partition_pattern = (uint32_t)(number / nodes);
@@ -158,7 +158,7 @@ void partitions_options(struct sim_options *out, uint64_t seed)
 
 /* ---- before the cut ---- */
 
-/* Nodes do not crash in these runs, so what was last seen of each is how it is. */
+/* Nodes do not crash in these runs, so their mirrors are current. */
 static raft_term newest_term(const struct world *world)
 {
     raft_term newest = 0;
@@ -211,7 +211,7 @@ static void cut(struct world *world)
         }
     }
     world->fault_count++;
-    world->operations_left = UINT32_MAX; /* Clients go on for as long as it stays. */
+    world->operations_left = UINT32_MAX; /* Clients write throughout the cut. */
     world->phase_until_us = world->now_us + HOLD_US;
     watch->cut_at_us = world->now_us;
     watch->last_write_us = world->now_us;
@@ -248,7 +248,7 @@ static void make_leader(struct world *world)
 
 /* ---- during the cut ---- */
 
-/* Terms after `since` in which somebody led. */
+/* Counts the terms after `since` that had a leader. */
 static uint64_t count_leaders(struct world *world, raft_term since)
 {
     uint64_t count = 0;

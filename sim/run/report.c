@@ -43,7 +43,7 @@ void report_line(const struct sim_options *options, struct buf *out)
     buf_deinit(&pairs);
 }
 
-/* Words over several lines, each indented. */
+/* Appends the words, wrapped over indented lines. */
 static void append_wrapped(struct buf *out, struct bytes words)
 {
     size_t column = 0;
@@ -89,7 +89,8 @@ void report_violation(const struct origin *origin,
     const struct violation *violation = &result->violation;
     struct sim_options options = {0};
     const char *error = NULL;
-    (void)option_changes_resolve(changes, result->seed, &options, &error); /* It did fit. */
+    /* It succeeded before. */
+    (void)option_changes_resolve(changes, result->seed, &options, &error);
     buf_append_format(out, "VIOLATION seed=%" PRIu64 " checker=%s at=%.3fs\n  %s\n", result->seed,
                       violation->checker, (double)violation->at_us / 1e6, violation->reason);
     buf_append_format(out, "  commit: %s\n", origin->commit);

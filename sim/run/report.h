@@ -1,4 +1,4 @@
-/* What is told about a seed that failed: the violation, the options, how to run it again. */
+/* Formats the report of a failed seed: the violation, the options, and how to run it again. */
 #ifndef Q_SIM_RUN_REPORT_H
 #define Q_SIM_RUN_REPORT_H
 
@@ -7,8 +7,8 @@
 
 /* What a run depends on besides its seed. All borrowed. */
 struct origin {
-    const char *program; /* As it was called. */
-    const char *commit;  /* Of its sources; "unknown" outside of git. */
+    const char *program; /* The name by which the program was called. */
+    const char *commit;  /* The sources' commit; "unknown" outside of git. */
     const char *plant;   /* The planted bug that is on; NULL = none. */
 };
 
@@ -17,9 +17,9 @@ void report_replay(const struct origin *origin,
                    const struct option_changes *changes,
                    uint64_t seed,
                    struct buf *out);
-/* The line of tests/seeds.txt that keeps this run, without a newline. */
+/* Appends the line for tests/seeds.txt that replays this run, without a newline. */
 void report_line(const struct sim_options *options, struct buf *out);
-/* The whole report of a violation; its first line is for scripts too. */
+/* Appends the whole report of a violation. Scripts parse its first line. */
 void report_violation(const struct origin *origin,
                       const struct option_changes *changes,
                       const struct world_result *result,

@@ -23,8 +23,9 @@
 /* A scenario builds a cluster of its own, for its share of the seeds. */
 struct scenario {
     uint64_t one_seed_in;
-    uint64_t salt; /* Gives each scenario other seeds. */
-    /* One of these is set. The count of rare events is for the scenario's own test. */
+    uint64_t salt; /* Makes each scenario choose different seeds. */
+    /* Exactly one of these two is set. The count of rare events is used by the scenario's unit
+     * test. */
     void (*run)(uint64_t seed, struct violation *violation);
     uint64_t (*run_and_count)(uint64_t seed, struct violation *violation);
 };

@@ -1,5 +1,5 @@
-/* What runs for one seed: a whole run (sim/world/world.h) and, for shares of the seeds, the
- * scenarios of sim/fault and a run of the operator (sim/operator/operator.h) after it. */
+/* Runs everything for one seed: the main run (sim/world/world.h) and then, for some seeds, the
+ * scenarios of sim/scenario and a run of the operator (sim/operator/operator.h). */
 #ifndef Q_SIM_RUN_SEED_H
 #define Q_SIM_RUN_SEED_H
 

@@ -31,7 +31,7 @@ static bool parse_content(char *content, struct seeds_line *out, char *out_error
     out->has_seed = true;
     content += size;
     content += strspn(content, BLANKS);
-    if (strncmp(content, NODES, sizeof NODES - 1) == 0) { /* What it was before there was `=`. */
+    if (strncmp(content, NODES, sizeof NODES - 1) == 0) { /* The older spelling of nodes=. */
         content += sizeof NODES - 1 - strlen("nodes=");
         memcpy(content, "nodes=", strlen("nodes="));
     }

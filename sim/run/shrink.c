@@ -12,16 +12,17 @@
 #include <string.h>
 
 #define LIMIT_MIN_MS     2000
-#define LIMIT_FACTOR     4 /* A smaller run may take so many times as long as the first. */
+#define LIMIT_FACTOR     4 /* A smaller run may take this many times as long as the first. */
 #define FINE_ENOUGH      16
 #define COMMON_PPM       100000
 #define VARIATIONS_FIRST 2
-#define VARIATIONS_LAST  64 /* When these bring nothing more, it is small enough. */
+#define VARIATIONS_LAST  64 /* Shrinking ends when this many variations gain nothing. */
 
-/* What is cut by number and not made plain at once. */
+/* Options that are reduced by binary search, instead of being reset to their plain value at
+ * once. */
 static const char *const SIZES[] = {"nodes", "clients",  "operations",   "duration_us",
                                     "keys",  "pipeline", "value_padding"};
-/* What must stay: without it there is no failure, or it is another one. */
+/* Options that are never reset, because the failure would vanish or be another one. */
 static const char *const KEPT[] = {"variation", "selftest", "partition_nodes", "partition_pattern",
                                    "partition_leader"};
 
@@ -29,10 +30,10 @@ struct shrinker {
     const struct shrink_limits *limits;
     struct sim_options best;
     struct attempt first; /* How the given run ended. */
-    struct attempt now;   /* How the smallest one so far ends. */
+    struct attempt now;   /* How the smallest run so far ends. */
     uint64_t started_ms;
     uint64_t attempt_limit_ms;
-    uint32_t variations; /* Of each smaller run to try. */
+    uint32_t variations; /* Variations to try of each smaller run. */
     uint64_t attempts;
     bool progressed;
 };
@@ -62,7 +63,7 @@ static void print_progress(const struct shrinker *shrinker, const char *step)
 
 /* ---- one step ---- */
 
-/* How long a run may take so that the whole keeps its limit. */
+/* Returns how long an attempt may take within the overall time limit. */
 static uint64_t limit_ms(const struct shrinker *shrinker)
 {
     const uint64_t gone_ms = elapsed_ms(shrinker);
@@ -71,7 +72,7 @@ static uint64_t limit_ms(const struct shrinker *shrinker)
     return left_ms < shrinker->attempt_limit_ms ? left_ms : shrinker->attempt_limit_ms;
 }
 
-/* The numbers of faults that cannot happen say nothing. */
+/* Clears the selected fault numbers of classes that are switched off. */
 static void forget_unused(struct sim_options *options)
 {
     for (size_t i = 0; i < FAULT_CLASSES; i++) {
@@ -81,7 +82,7 @@ static void forget_unused(struct sim_options *options)
     }
 }
 
-/* Takes these options when they, or a variation of them, fail in the same way. */
+/* Adopts these options if they, or a variation of them, fail in the same way. */
 static bool try(struct shrinker *shrinker, struct sim_options *options)
 {
     const char *error = NULL;
@@ -124,7 +125,8 @@ static bool is_among(size_t number, const char *const *names, size_t count)
 
 /* ---- the end of the run ---- */
 
-/* Fewer operations in as much less time: the run is the same as long as it lasts. */
+/* Tries fewer operations in proportionally less time, so that the run is unchanged up to its
+ * earlier end. */
 static bool try_shorter(struct shrinker *shrinker, uint32_t operations)
 {
     struct sim_options options = shrinker->best;
@@ -160,7 +162,7 @@ static void cut_end(struct shrinker *shrinker)
     print_progress(shrinker, "the end cut off");
 }
 
-/* ---- what is on ---- */
+/* ---- switching options off ---- */
 
 static bool fails_with(void *context, const uint32_t *kept, size_t count)
 {
@@ -179,7 +181,7 @@ static bool fails_with(void *context, const uint32_t *kept, size_t count)
     return try(shrinker, &options);
 }
 
-/* Faults, network and clocks off, timing plain: whatever is not needed. */
+/* Resets to its plain value every option that the failure does not need. */
 static void make_plain(struct shrinker *shrinker)
 {
     uint32_t numbers[OPTION_COUNT];
@@ -195,7 +197,7 @@ static void make_plain(struct shrinker *shrinker)
     print_progress(shrinker, "plain what may be");
 }
 
-/* ---- how much of it ---- */
+/* ---- reducing sizes ---- */
 
 static bool try_size(struct shrinker *shrinker, size_t number, uint64_t value)
 {
@@ -222,7 +224,8 @@ static void cut_size(struct shrinker *shrinker, size_t number)
     }
 }
 
-/* What is still on and rare had better be common: then the failure comes soon in short runs too. */
+/* Raises the rates that are still enabled but low, so that the failure also comes early in short
+ * runs. */
 static void make_common(struct shrinker *shrinker)
 {
     for (size_t i = 0; i < OPTION_COUNT; i++) {
@@ -272,7 +275,7 @@ static void cut_faults(struct shrinker *shrinker)
     uint32_t *faults = heap_alloc_raw((size_t)FAULT_CLASSES * FAULTS_NAMED_MAX * sizeof *faults);
     size_t count = 0;
     for (uint32_t i = 0; i < FAULT_CLASSES; i++) {
-        /* A process that died has not said how many there were. */
+        /* A process that died has not reported its fault counts. */
         const bool is_known = now->has_ended || shrinker->best.fault_interval_us[i] == 0;
         uint64_t last = is_known ? now->faults_by_class[i] : FAULTS_NAMED_MAX;
         last = last < FAULTS_NAMED_MAX ? last : FAULTS_NAMED_MAX;
@@ -287,7 +290,7 @@ static void cut_faults(struct shrinker *shrinker)
     print_progress(shrinker, "only the faults needed");
 }
 
-/* ---- all of it ---- */
+/* ---- the main loop ---- */
 
 static void print_numbers(const char *what, uint64_t before, uint64_t after)
 {
@@ -309,7 +312,7 @@ static void print_result(const struct shrinker *shrinker, const struct sim_optio
         print_numbers("faults", before->faults, after->faults);
         print_numbers("events", before->events, after->events);
         print_numbers("time in ms", before->simulated_us / 1000, after->simulated_us / 1000);
-    } else { /* The dead cannot count; these are upper limits. */
+    } else { /* A dead process has no counts; these are upper limits. */
         print_numbers("operations", given->operation_count, best->operation_count);
         print_numbers("time in ms", given->duration_us / 1000, best->duration_us / 1000);
     }
@@ -325,7 +328,8 @@ static bool reproduce_failure(struct shrinker *shrinker)
     if (!shrinker->first.result.violation.found) {
         return false;
     }
-    /* Unless the failure is theirs, the scenarios would only slow down every try that passes. */
+    /* Try without the scenarios. Unless the failure is in one of them, they only slow down every
+     * passing attempt. */
     struct sim_options main_run = shrinker->best;
     main_run.skips_scenarios = true;
     (void)try(shrinker, &main_run);

@@ -1,4 +1,5 @@
-/* sim_options_draw: the cluster, the network, the faults and the load of a seed. */
+/* Implements sim_options_draw: draws the cluster, the network, the faults and the load of a
+ * seed. */
 #include "base/hash.h"
 #include "db/machine/machine.h"
 #include "sim/run/features.h"
@@ -12,7 +13,7 @@ static void draw_network(struct network_options *out, struct prng *prng)
 {
     out->delay_min_us = draw_log_uniform(prng, 20, 2000);
     out->delay_mean_us = draw_log_uniform(prng, 50, 10000);
-    if (prng_chance(prng, 1, 4)) { /* Far apart: much is always in flight. */
+    if (prng_chance(prng, 1, 4)) { /* Distant nodes: many frames are always in flight. */
         out->delay_min_us = prng_between(prng, 10000, 60000);
     }
     out->reorder = prng_chance(prng, 1, 2);
@@ -41,22 +42,24 @@ static void switch_faults_off(struct sim_options *out)
     }
 }
 
-/* From a source of its own: nothing else of a run is drawn otherwise because of it. */
+/* Uses its own generator, so that it does not change the other draws. */
 static void draw_checksums(struct sim_options *out, uint64_t seed)
 {
     struct prng prng;
     prng_init(&prng, hash_bytes_seeded(bytes_of_text("checksums"), seed));
     if (prng_chance(&prng, 1, 2)) {
-        /* After the last write a group compares all that it holds once more, entry by entry, and
-         * only then nothing changes any more: some seconds, of the 30 there are. */
+        /* After the last write, a group checksums all its data once more, one log entry per step,
+         * before it can converge. The minimum step keeps that to a few of the 30 s allowed. */
         const uint64_t step_min = 200 + (uint64_t)out->operation_count * 2 +
                                   (uint64_t)out->filler_size * WORKLOAD_FILLER_KEYS / 16;
         out->checksum_every_ms = (uint32_t)draw_log_uniform(&prng, 20, 600);
         out->checksum_step = (uint32_t)draw_log_uniform(&prng, step_min, step_min * 500);
     }
-    /* One in five, in two draws: the first is the one that kept seeds were found with. */
+    /* One run in five. There are two draws because the seeds in tests/seeds.txt depend on the
+     * first. */
     if (out->checksum_every_ms > 0 && (prng_chance(&prng, 1, 6) || prng_chance(&prng, 1, 25))) {
-        /* A value that changes silently needs a majority of sound machines: they are spared. */
+        /* Silent corruption needs a majority of undamaged machines, so disk damage is switched
+         * off. */
         for (size_t i = FAULT_ROT; i <= FAULT_SWAP; i++) {
             out->fault_interval_us[i] = 0;
         }
@@ -68,26 +71,26 @@ static void draw_faults(struct sim_options *out, uint64_t seed, struct prng *prn
 {
     out->permanent = (hash_bytes_seeded(bytes_of_text("permanent"), seed) & 1) != 0;
     for (size_t i = 0; i < FAULT_CLASSES; i++) {
-        /* Each from a source of its own, so that a new class changes no other. */
+        /* Each class has its own generator, so that a new class changes no other. */
         struct prng own;
         prng_init(&own, hash_bytes_seeded(bytes_of_text(fault_name((enum fault_class)i)), seed));
-        /* These often find nothing: no leader, or no disk that may be damaged. */
+        /* These classes often find no target: no leader, or no disk that may be damaged. */
         const bool is_seldom =
             i == FAULT_RESIGN || i == FAULT_SILENT || fault_is_damage((enum fault_class)i);
-        /* These need a leader, or requests that were forwarded. */
+        /* These classes need a leader, or requests that were forwarded. */
         const bool is_staged = i == FAULT_STALE_LEADER || i == FAULT_REDELIVER;
         const uint64_t max_us = (is_seldom ? 5 : is_staged ? 30 : 120) * SECOND;
         const uint64_t of_6 = fault_is_damage((enum fault_class)i) ? 6 : is_staged ? 4 : 3;
         out->fault_interval_us[i] =
             prng_chance(&own, of_6, 6) ? draw_log_uniform(&own, SECOND, max_us) : 0;
     }
-    if (prng_chance(prng, 1, 16)) { /* A calm run now and then: the checkers must be quiet. */
+    if (prng_chance(prng, 1, 16)) { /* An occasional run without faults tests for false alarms. */
         switch_faults_off(out);
     }
 }
 
-/* Small batches stop a node half way where it otherwise never stops; slow flushes leave an
- * installed snapshot in doubt; old request ids are forgotten during the run. */
+/* Small batches make a node stop halfway through work that it otherwise does at once. Slow flushes
+ * leave an installed snapshot not yet durable. Old request ids are forgotten during the run. */
 static void draw_limits(struct sim_options *out, struct prng *prng)
 {
     out->log_retain_min = out->seed % 3 == 0 ? 32 * out->wal_segment_size : 0;
@@ -102,8 +105,8 @@ static void draw_limits(struct sim_options *out, struct prng *prng)
     }
     out->log_keep_differs = prng_chance(prng, 1, 3);
     if (prng_chance(prng, 1, 3)) {
-        /* One small message a round trip would not bring a log back within the bound of liveness.
-         */
+        /* With one small message per round trip, a log would not catch up within the liveness
+         * limit. */
         const bool is_small = out->append_size_max > 0 && out->append_size_max < 512;
         out->inflight_max = (uint32_t)prng_between(prng, is_small ? 4 : 1, 16);
     }
@@ -148,7 +151,7 @@ static void make_hot(struct sim_options *out, struct prng *prng)
         out->log_keep_bytes = 1048576;
         out->fault_interval_us[FAULT_PARTITION] = prng_between(prng, 2000, 6000) * SECOND / 1000;
         break;
-    case 1: /* One election after another under load: logs that part and meet again. */
+    case 1: /* Repeated elections under load: logs diverge and converge again. */
         out->node_count = 5;
         out->fault_interval_us[FAULT_PARTITION] = prng_between(prng, 300, 1500) * SECOND / 1000;
         out->fault_interval_us[FAULT_RESIGN] = prng_between(prng, 300, 1500) * SECOND / 1000;
@@ -164,7 +167,7 @@ static void make_lagging(struct sim_options *out, struct prng *prng)
     static const enum fault_class CLASSES[] = {FAULT_PARTITION, FAULT_KILL, FAULT_POWER,
                                                FAULT_RESIGN, FAULT_DISK_FULL};
     if (prng_chance(prng, 3, 4)) {
-        switch_faults_off(out); /* Too many at once, and nobody gets anywhere. */
+        switch_faults_off(out); /* With too many faults at once, nothing makes progress. */
     }
     out->node_count = prng_chance(prng, 1, 2) ? 3 : 5;
     out->log_keep_bytes = 1024;
@@ -180,7 +183,7 @@ static void make_lagging(struct sim_options *out, struct prng *prng)
     }
 }
 
-/* From a source of its own, so that runs with one shard stay what they were. */
+/* Uses its own generator, so that it does not change runs with one shard. */
 static void draw_shards(struct sim_options *out, uint64_t seed)
 {
     static const uint32_t SHARDS[] = {1, 1, 1, 1, 1, 1, 2, 2, 2, 2, 3, 3, 3, 4, 4, SIM_SHARDS_MAX};
@@ -190,18 +193,19 @@ static void draw_shards(struct sim_options *out, uint64_t seed)
     const bool has_many = prng_chance(&prng, out->shard_count > 1 ? 3 : 1, 4);
     out->many_percent = has_many ? (uint32_t)draw_log_uniform(&prng, 2, 30) : 0;
     while (out->keys_per_class * (WORKLOAD_CLASSES - 1) < out->shard_count) {
-        out->keys_per_class++; /* Each has at least one key. */
+        out->keys_per_class++; /* At least one key per shard. */
     }
     if (out->shard_count > 1 && out->parked_max < 2 * out->shard_count) {
-        out->parked_max = 2 * out->shard_count; /* A DBSIZE asks each of them. */
+        out->parked_max = 2 * out->shard_count; /* DBSIZE sends a request to each shard. */
     }
-    /* A snapshot is installed by a flush, and a node that was away needs one of each group, one
-     * after the other: else they alone would take longer than the bound of liveness. */
+    /* Installing a snapshot takes a flush, and a node that was away installs one snapshot per
+     * group, in sequence. Limit the flush time so that they fit within the liveness limit. */
     const uint32_t polls_max = 1600 / out->shard_count;
     if (out->shard_count > 1 && out->engine_flush_polls > polls_max) {
         out->engine_flush_polls = polls_max;
     }
-    /* A DBSIZE asks many shards in waves, each of four journeys: it must be able to end in time. */
+    /* DBSIZE queries many shards in waves of four network trips each, and must be able to finish in
+     * time. */
     const struct network_options *network = &out->network;
     const uint64_t wave_ms = 4 * (network->delay_min_us + network->delay_mean_us) / 1000;
     if (out->shard_count > 8 && out->request_timeout_ms < 5 * wave_ms) {
@@ -209,7 +213,8 @@ static void draw_shards(struct sim_options *out, uint64_t seed)
     }
 }
 
-/* More nodes than a group has replicas, so that requests come to nodes that have none. */
+/* Often gives the cluster more nodes than a group has replicas, so that requests reach nodes
+ * without a replica. */
 static void draw_replication(struct sim_options *out, uint64_t seed)
 {
     struct prng prng;
@@ -246,8 +251,8 @@ static bool favour_rare_damage(struct sim_options *out)
 }
 
 /* A disk is damaged only where a majority of every shard remains, and while nothing moves. One seed
- * in eight meets these conditions, so that disk damage has the share that coverage.h requires.
- * So do those of favour_rare_damage. Returns whether this is such a seed. */
+ * in eight is made to meet these conditions, so that disk damage has the share that coverage.h
+ * requires, and so are the seeds of favour_rare_damage. Returns whether this is such a seed. */
 static bool allow_disk_damage(struct sim_options *out)
 {
     if (out->fault_interval_us[FAULT_ROT] == 0 ||
@@ -259,7 +264,7 @@ static bool allow_disk_damage(struct sim_options *out)
     return true;
 }
 
-/* Who is where changes, too. */
+/* Draws the admin client, which changes members and placement during the run. */
 static void draw_admin_client(struct sim_options *out, uint64_t seed)
 {
     struct prng prng;
@@ -285,8 +290,8 @@ static void draw_admin_client(struct sim_options *out, uint64_t seed)
     }
 }
 
-/* Keys whose time comes while hardly anybody writes, clocks that are wrong, leaders that change:
- * what is gone for one reader and not for the next. */
+/* Keys expire while few clients write, clocks are wrong and leaders change. This exposes keys that
+ * are gone for one reader and back for the next. */
 static void make_fading(struct sim_options *out, struct prng *prng)
 {
     static const enum fault_class CLASSES[] = {FAULT_CLOCK,  FAULT_CLOCK_JITTER, FAULT_CLOCK_FREEZE,
@@ -308,7 +313,7 @@ static void make_fading(struct sim_options *out, struct prng *prng)
     }
 }
 
-/* From a source of its own, too. */
+/* Uses its own generator, so that it does not change the other draws. */
 static void draw_expiring(struct sim_options *out, uint64_t seed, bool may_fade)
 {
     struct prng prng;
@@ -319,7 +324,7 @@ static void draw_expiring(struct sim_options *out, uint64_t seed, bool may_fade)
     out->ttl_max_ms = (uint32_t)draw_log_uniform(&prng, 200, 30000);
     out->purge_max = prng_chance(&prng, 1, 2) ? (uint32_t)prng_between(&prng, 1, 2) : 0;
     if (out->purge_max > 0 && out->filler_size == 0) {
-        out->filler_size = 16; /* For the number of keys that expire. */
+        out->filler_size = 16; /* Fillers add more keys that expire. */
     }
     if (may_fade && prng_chance(&prng, 1, 4)) {
         make_fading(out, &prng);
@@ -412,9 +417,9 @@ void sim_options_draw(struct sim_options *out, uint64_t seed)
     features_draw_command_memory(out, seed);
     add_missing_faults(out);
     make_room_for_feeds(out);
-    /* Of hundreds of appends that overtake each other nearly all are refused, and each refusal
-     * brings as many again (seed 6300676). Connections keep the order; who has none, has few under
-     * way. */
+    /* With reordering, nearly all of hundreds of appends in flight are refused, and each refusal
+     * causes as many again (seed 6300676). Real connections keep the order, so a reordering network
+     * gets a small window. */
     if (out->network.reorder && out->inflight_max == 0) {
         out->inflight_max = 32;
     }

@@ -11,7 +11,7 @@
 #include <stdarg.h>
 #include <stdio.h>
 
-/* ---- what messages say ---- */
+/* ---- describing messages ---- */
 
 static const char *raft_name(enum raft_message_kind kind)
 {
@@ -322,9 +322,9 @@ void trace_message(const struct world *world,
     buf_deinit(&text);
 }
 
-/* ---- what lasts ---- */
+/* ---- lasting conditions ---- */
 
-/* When all links from the node deliver again; 0 when one of them does now. */
+/* Returns when the first link from the node delivers again; 0 if one delivers now. */
 static uint64_t clogged_until(const struct world *world, node_id id)
 {
     uint64_t until_us = UINT64_MAX;
@@ -363,7 +363,8 @@ void trace_ends(struct world *world)
     }
 }
 
-/* Something that lasts until a time: its beginning, and its end when that came early. */
+/* Prints the start of a condition that lasts until a given time, and its end if that comes
+ * early. */
 static void print_span(const struct world *world,
                        uint64_t *said_us,
                        uint64_t until_us,
@@ -382,7 +383,7 @@ static void print_span(const struct world *world,
     *said_us = until_us;
 }
 
-/* Something that is on or off. */
+/* Prints a change of a condition that is on or off. */
 static void print_flag(const struct world *world,
                        bool *said,
                        bool is_on,
@@ -413,7 +414,7 @@ static void print_host(const struct world *world, const struct host *host, struc
 {
     const uint64_t now_us = world->now_us;
     const uint64_t slow_until_us = host->slow_until_us > now_us ? host->slow_until_us : 0;
-    /* One that is starved stands still all the time; that is said once. */
+    /* A starved node pauses constantly, which its fault has already traced once. */
     const bool pauses = host_is_paused(host) && host->starved_until_us <= now_us;
     print_span(world, &said->paused_until_us, pauses ? host->paused_until_us : 0, host->id,
                "stands still", PAUSE_ENDS);

@@ -1,4 +1,4 @@
-/* What leaderless replicas say, in words. */
+/* Describes the messages and the state of leaderless replicas for the trace. */
 #include "base/err.h"
 #include "core/leaderless/message.h"
 #include "node/leaderless/inspect/replica_status.h"
@@ -8,10 +8,10 @@
 
 #include <inttypes.h>
 
-/* More of a stretch, or of a page, is not looked at. */
+/* The most records that are decoded from one range of writes or page of state. */
 #define RECORDS_MAX 16384
 
-/* As milliseconds and a counter, short enough to compare by eye. */
+/* Prints a hybrid time as milliseconds and a counter, short enough to compare by eye. */
 static void print_time(struct buf *out, hlc_time time)
 {
     buf_append_format(out, "%" PRIu64 ".%u", (time >> HLC_COUNTER_BITS) % 1000000000,
@@ -132,7 +132,7 @@ static void print_message(const struct leaderless_message *m,
 void trace_copies(struct reader *r, struct buf *out)
 {
     static struct origin_operation operations[RECORDS_MAX];
-    (void)read_u64(r); /* What time it is there. */
+    (void)read_u64(r); /* Skip the sender's time. */
     for (size_t i = 0; reader_left(r) > 0 && !r->failed; i++) {
         const size_t size = read_u32(r);
         const group_id group = read_u32(r);

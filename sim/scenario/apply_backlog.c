@@ -16,7 +16,8 @@
 #define WRITERS     16
 #define KEY_SUFFIX  "costly"
 #define PATIENCE_MS 30000
-/* A third of a node's time goes to applying, so an absence leaves a third of it as backlog. */
+/* Applying takes a third of a node's time, so an absence leaves a backlog of a third of its
+ * length. */
 #define LOAD_DIVISOR   3
 #define ABSENCE_MS     8000
 #define BACKLOG_MS_MAX 200
@@ -44,10 +45,10 @@ struct scenario {
     struct writer_slot writers[WRITERS];
     struct testnet testnet;
     uint64_t cost_ms;
-    raft_index applied_max; /* Of any replica so far. */
+    raft_index applied_max; /* The highest applied index of any replica so far. */
     node_id preferred;      /* The shard's preferred leader. */
-    node_id gateway;        /* It takes the writes, and at first has no replica. */
-    node_id returned;       /* It was away, and is being judged; NODE_NONE = none. */
+    node_id gateway;        /* The node that takes the writes; at first it has no replica. */
+    node_id returned;       /* The node under test, which was away; or NODE_NONE. */
     bool is_loaded;
 };
 
@@ -109,7 +110,7 @@ static const struct cluster_shard *shard_at(const struct scenario *scenario, nod
     return cluster_map_shard(node_map(testnet_node(&scenario->testnet, id)->ctx), GROUP);
 }
 
-/* NODE_NONE during an election. */
+/* Returns NODE_NONE during an election. */
 static node_id find_leader(const struct scenario *scenario)
 {
     for (node_id id = 1; id <= NODES; id++) {
@@ -186,7 +187,7 @@ static void run_for(struct scenario *scenario, uint64_t ms)
     }
 }
 
-/* False after any violation. */
+/* Steps until `holds` is true. Returns false after any violation. */
 static bool await_condition(struct scenario *scenario,
                             bool (*holds)(const struct scenario *scenario),
                             const char *failure)
@@ -283,11 +284,11 @@ static void restart_leader(struct scenario *scenario)
 {
     resign(scenario);
     (void)await_condition(scenario, another_leads, "the stopping leader still leads");
-    run_for(scenario, 200); /* As in the server, it still answers what was forwarded to it. */
+    run_for(scenario, 200); /* As in the server, the old leader still answers forwarded requests. */
     if (!leave_behind(scenario, scenario->preferred, true)) {
         return;
     }
-    scenario->is_loaded = prng_chance(&scenario->prng, 1, 2); /* An idle group may go quiet. */
+    scenario->is_loaded = prng_chance(&scenario->prng, 1, 2); /* An idle group may quiesce. */
     run_for(scenario, 300);
     check_shown_lag(scenario);
     (void)await_condition(scenario, is_current, "the restarted replica is not current");

@@ -1,11 +1,10 @@
-/* A scenario of its own, run after some seeds: entries are small but take milliseconds to apply, so
- * a replica that was away has the log seconds before it has the state. The checker `ready` demands:
- *
+/* A scenario, run after some seeds, in which entries are small but take milliseconds to apply, so
+ * that a replica that was away has the log seconds before it has the state. The checker `ready`
+ * requires:
  * - Such a replica does not lead, count as current or replace a voter, and its lag is shown.
- * - It does all that once it has caught up.
- * - A leader that stops, or whose disk hangs, hands over to the other follower.
- * - No write fails.
- */
+ * - It does all of that once it has caught up.
+ * - A leader that stops, or whose disk hangs, transfers leadership to the other follower.
+ * - No write fails. */
 #ifndef Q_SIM_SCENARIO_APPLY_BACKLOG_H
 #define Q_SIM_SCENARIO_APPLY_BACKLOG_H
 

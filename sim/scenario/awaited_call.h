@@ -1,4 +1,5 @@
-/* A request whose scenario steps the ward until it is answered, and needs only the reply's kind. */
+/* A request for which a scenario steps its testnet until the reply comes, and needs only the
+ * reply's kind. */
 #ifndef Q_SIM_SCENARIO_AWAITED_CALL_H
 #define Q_SIM_SCENARIO_AWAITED_CALL_H
 
@@ -11,7 +12,7 @@ struct awaited_call {
     enum reply_kind kind;
 };
 
-/* The request's `done`; its `owner` is the call. */
+/* Use this as the request's `done` callback, with the awaited_call as the request's `owner`. */
 void awaited_call_answered(struct node_request *request, struct bytes reply);
 
 #endif

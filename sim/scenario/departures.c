@@ -21,12 +21,12 @@ struct scenario {
     struct prng prng;
     struct testnet_storage storages[NODES + 1];
     struct testnet testnet;
-    node_id leaver;  /* The replica that leaves. Its place is also its first id. */
+    node_id leaver; /* The replica that leaves. Its position in the testnet is also its first id. */
     node_id witness; /* Another replica, which always runs. */
     struct token token;
     struct node_request request;
     bool is_answered;
-    enum reply_kind kind; /* Of the last answer. */
+    enum reply_kind kind; /* The kind of the last reply. */
 };
 
 /* ---- the cluster ---- */
@@ -49,7 +49,7 @@ static void run_for(struct scenario *scenario, uint64_t ms)
     }
 }
 
-/* False after a violation. */
+/* Steps until `holds` is true. Returns false after a violation. */
 static bool run_until(struct scenario *scenario,
                       bool (*holds)(const struct scenario *scenario),
                       const char *what)
@@ -107,7 +107,7 @@ static bool is_at_rest(const struct scenario *scenario)
     return true;
 }
 
-/* Some node knows that the leaver is no longer a holder of the shard. */
+/* Whether some node knows that the leaver no longer holds the shard. */
 static bool is_dropped(const struct scenario *scenario)
 {
     for (node_id place = 1; place <= NODES; place++) {
@@ -130,7 +130,8 @@ static void take_change(struct map_change *change)
     ((struct scenario *)change->owner)->is_answered = true;
 }
 
-/* False when it was not made, as when the planner has changed the same thing meanwhile. */
+/* Returns false if the change was not made, as when the planner has changed the same item
+ * meanwhile. */
 static bool change_map(struct scenario *scenario, const struct cluster_command *command)
 {
     struct node *node = testnet_node(&scenario->testnet, scenario->witness);
@@ -189,7 +190,7 @@ static enum reply_kind run_request(struct scenario *scenario,
     return scenario->kind;
 }
 
-/* ---- the two stories ---- */
+/* ---- the two cases ---- */
 
 static void remove_leaver(struct scenario *scenario)
 {
@@ -264,7 +265,7 @@ static void miss_the_drop(struct scenario *scenario)
 
 /* ---- a run ---- */
 
-/* False after a violation. */
+/* Creates the keyspace and writes the key. Returns false after a violation. */
 static bool prepare(struct scenario *scenario)
 {
     scenario->witness = 1;
@@ -284,7 +285,7 @@ static bool prepare(struct scenario *scenario)
     command.keyspace.shard_count = (uint16_t)prng_between(&scenario->prng, 1, 3);
     const int err = cluster_name_set(&command.keyspace.name, bytes_of_text(KEYSPACE));
     Q_CHECK(err == Q_OK);
-    (void)change_map(scenario, &command); /* Without the keyspace nothing comes to rest. */
+    (void)change_map(scenario, &command); /* A failure shows in the wait below. */
     run_for(scenario, IDLE_MS);
     if (!run_until(scenario, is_at_rest, "there is no keyspace")) {
         return false;

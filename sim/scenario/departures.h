@@ -1,6 +1,6 @@
-/* A scenario of its own, run after some seeds: a replica leaves a leaderless shard of an otherwise
+/* A scenario, run after some seeds, in which a replica leaves a leaderless shard of an otherwise
  * idle cluster. The load of an ordinary run hides what goes wrong then. The checker `departures`
- * demands:
+ * requires:
  *
  * - A replica is lost with a write that only it had, and is removed or comes back with an empty
  *   disk. A client whose token names that write is served again, without any other traffic.

@@ -16,7 +16,7 @@
 #define KEYS        6 /* The odd ones are in the leaderless keyspace. */
 #define VALUE_SIZE  3000
 #define PATIENCE_MS 60000
-#define SETTLE_MS   1200 /* Two reports of each node. */
+#define SETTLE_MS   1200 /* Time for two disk reports from each node. */
 
 #define SEGMENT_SIZE ((uint64_t)8 * 1024)
 #define LOG_MIN      (4 * SEGMENT_SIZE)
@@ -26,7 +26,7 @@
 /* A value is the number of its write; 0 = the key is deleted. */
 struct key {
     uint64_t value;
-    bool is_known; /* No write to it has ended in doubt. */
+    bool is_known; /* No write to the key has ended in doubt. */
 };
 
 struct machine_disk {
@@ -135,7 +135,7 @@ static void on_reply(struct node_request *request, struct bytes reply)
     struct call *call = request->owner;
     struct reader r = reader_of(reply);
     struct reply_item item = {.kind = REPLY_ERROR};
-    (void)reply_read(&r, &item); /* What is malformed counts as an error. */
+    (void)reply_read(&r, &item); /* A malformed reply counts as an error. */
     struct reader value = reader_of(item.bytes);
     call->value = item.kind == REPLY_BULK ? read_u64(&value) : 0;
     call->outcome = item.kind != REPLY_ERROR                  ? OUTCOME_DONE
@@ -149,7 +149,7 @@ static keyspace_id keyspace_of(const struct scenario *scenario, size_t key)
     return key % 2 == 1 ? scenario->leaderless : KEYSPACE_NONE;
 }
 
-/* One attempt at any node; the model follows it. */
+/* Sends one request to a random node, and checks or updates the model of the key. */
 static enum outcome try_request(struct scenario *scenario, enum op op, size_t key)
 {
     const uint8_t name = (uint8_t)('a' + key);
@@ -217,7 +217,7 @@ static bool has_room(const struct scenario *scenario, size_t key)
     return 2 * count > replicas->count;
 }
 
-/* ---- the story ---- */
+/* ---- the scenario's steps ---- */
 
 static void ignore(struct map_change *change)
 {
@@ -252,7 +252,7 @@ static void create_leaderless(struct scenario *scenario)
     scenario->leaderless = made != NULL ? made->id : KEYSPACE_NONE;
 }
 
-/* Whatever happens to these requests, the model must hold. */
+/* Sends random requests during faults. They may fail, but must agree with the model. */
 static void inject_faults(struct scenario *scenario)
 {
     static const uint64_t FREE[] = {FLOOR / 2, RESERVE / 2, 2 * RESERVE, 2 * RESERVE};
@@ -312,7 +312,8 @@ static void send_keepalives(struct scenario *scenario, node_id from)
     }
 }
 
-/* The leader's loop stands still for several election timeouts, and its keepalive thread speaks. */
+/* Stalls the leader's loop for several election timeouts, while its keepalive thread keeps
+ * sending. */
 static void hold_up_leader(struct scenario *scenario)
 {
     node_id leader = 1;

@@ -1,10 +1,11 @@
-/* A scenario of its own, run after some seeds: disks run short of space and get it back, engines
+/* A scenario, run after some seeds, in which disks run short of space and get it back, engines
  * stall, and event loops are held up (node/groups/disk_space.h, node/raft/stall_keepalive.h).
- * Meanwhile messages are lost and nodes lose power while their logs shrink.
+ * Meanwhile messages are lost, and nodes lose power while their logs shrink.
  *
- * In a Raft and in a leaderless keyspace: a write is taken exactly when a majority of its shard has
- * room; reads and deletions always are; no acknowledged write is lost, and no refused one takes
- * effect. A leader that says it is busy keeps its term. In the end all logs are small.
+ * It checks a Raft and a leaderless keyspace. A write must be accepted exactly when a majority of
+ * its shard has room, and reads and deletions always. No acknowledged write may be lost, and no
+ * refused one may take effect. A stalled leader that sends keepalives must keep its term. At the
+ * end all logs must be small.
  */
 #ifndef Q_SIM_SCENARIO_DISK_PRESSURE_H
 #define Q_SIM_SCENARIO_DISK_PRESSURE_H

@@ -28,11 +28,12 @@
 struct scenario {
     struct violation *violation; /* Borrowed. */
     struct prng prng;
-    struct node_options options;     /* Of a founder. */
-    node_id founders;                /* At the first places. */
-    node_id count;                   /* Of the first cluster. */
-    bool auto_joins;                 /* All nodes have the founders' list, and --auto-join. */
-    bool is_gone[SIM_NODES_MAX + 1]; /* Its last process has ended, or not begun, with Q_EGONE. */
+    struct node_options options; /* A founder's options. */
+    node_id founders;            /* Nodes 1 to `founders` found the cluster. */
+    node_id count;               /* The size of the first cluster. */
+    bool auto_joins;             /* All nodes have the founders' list, and --auto-join. */
+    /* The node's last process stopped or failed to start with Q_EGONE. */
+    bool is_gone[SIM_NODES_MAX + 1];
     struct testnet_storage storage[SIM_NODES_MAX + 1];
     struct one_cluster checker;
     struct testnet testnet;
@@ -63,7 +64,7 @@ static void wipe(struct scenario *scenario, node_id id)
     testnet_storage_deinit(&scenario->storage[id]);
 }
 
-/* With the founders' list, or told to join through `contact`. */
+/* Starts the node with the founders' list or, if `contact` is a node, as one that joins. */
 static void start_node(struct scenario *scenario, node_id id, node_id contact)
 {
     struct testnet *testnet = &scenario->testnet;
@@ -98,7 +99,7 @@ static void start_node(struct scenario *scenario, node_id id, node_id contact)
     }
 }
 
-/* With its original options. */
+/* Restarts the node with its original options. */
 static void restart(struct scenario *scenario, node_id id)
 {
     power_off(scenario, id);
@@ -148,7 +149,7 @@ static bool is_gone(const struct scenario *scenario, node_id id)
     return scenario->is_gone[id];
 }
 
-/* It has got back into its cluster, or says that it cannot. */
+/* Whether the node is back in its cluster, or reports that it cannot return. */
 static bool knows_cluster(const struct scenario *scenario, node_id id)
 {
     const struct node *node = node_at(scenario, id);
@@ -234,7 +235,7 @@ static void add_node(struct scenario *scenario, node_id id, node_id contact)
     node_invite_cancel(&invitation);
 }
 
-/* Separates the nodes that joined the first cluster from all others, or ends that. */
+/* Separates the nodes that joined the first cluster from all others, or ends that separation. */
 static void isolate_joiners(struct scenario *scenario, bool by_power, bool is_isolated)
 {
     for (node_id id = scenario->founders + 1; id <= scenario->count; id++) {
@@ -304,7 +305,7 @@ static void expect_read_only(struct scenario *scenario, const node_id *places, s
     }
 }
 
-/* One node may be down while the operator decides. */
+/* The operator chooses which cluster to keep. One node may be down meanwhile. */
 static void resolve(struct scenario *scenario, const node_id *places, size_t count, uint64_t older)
 {
     struct prng *prng = &scenario->prng;
@@ -403,7 +404,7 @@ static void play_recover(struct scenario *scenario)
     const node_id survivor = (node_id)prng_between(prng, 1, scenario->founders);
     const node_id successor =
         scenario->count > 2 && prng_chance(prng, 1, 2) ? survivor % scenario->count + 1 : survivor;
-    run_for(scenario, 200); /* Until all know of the last one that joined. */
+    run_for(scenario, 200); /* Until all nodes know the last joiner. */
     for (node_id id = 1; id <= scenario->count; id++) {
         power_off(scenario, id);
     }
@@ -465,7 +466,7 @@ static void play_recreate(struct scenario *scenario)
     }
 }
 
-/* No second cluster exists, and every founder but `absent` says `advice`. */
+/* Checks that no second cluster exists, and that every founder but `absent` reports `advice`. */
 static void expect_blocked(struct scenario *scenario, node_id absent, const char *advice)
 {
     if (!has_failed(scenario) && scenario->checker.cluster_count > 1) {
@@ -490,10 +491,10 @@ static void play_absent(struct scenario *scenario)
 {
     struct prng *prng = &scenario->prng;
     if (scenario->count == 2) {
-        add_node(scenario, ++scenario->count, 1); /* Else the survivor would take node 1 back. */
+        add_node(scenario, ++scenario->count, 1); /* Else the survivor would readmit node 1. */
     }
     const node_id absent = (node_id)prng_between(prng, 2, scenario->count);
-    run_for(scenario, 1000); /* Until all know of the last one that joined. */
+    run_for(scenario, 1000); /* Until all nodes know the last joiner. */
     for (node_id id = 1; id <= scenario->count; id++) {
         if (id != absent) {
             wipe(scenario, id);
@@ -567,13 +568,13 @@ static void lose_all_but(struct scenario *scenario, node_id survivor)
     for (node_id id = 1; id <= scenario->count; id++) {
         const struct node *node = node_at(scenario, id);
         if (node != NULL && node_cluster_id(node->ctx) != 0) {
-            wipe(scenario, id); /* The survivor had the map's majority, and took it back. */
+            wipe(scenario, id); /* The survivor was group 0's majority, and readmitted it. */
         } else if (node != NULL && prng_chance(prng, 1, 2)) {
             power_off(scenario, id);
         }
     }
     if (survivor <= scenario->founders && !scenario->options.boots_by_majority) {
-        start_stopped(scenario, survivor); /* They must wait for the silent survivor. */
+        start_stopped(scenario, survivor); /* The others must wait for the silent survivor. */
     }
     run_for(scenario, prng_below(prng, 1500));
 }
@@ -601,7 +602,7 @@ static void disturb_joining(struct scenario *scenario, node_id survivor)
 static void play_return(struct scenario *scenario)
 {
     const node_id survivor = (node_id)prng_between(&scenario->prng, 1, scenario->count);
-    run_for(scenario, 1000); /* Until all know of the last one that joined. */
+    run_for(scenario, 1000); /* Until all nodes know the last joiner. */
     lose_all_but(scenario, survivor);
     recover(scenario, survivor);
     restart(scenario, survivor);

@@ -1,19 +1,20 @@
 /* Scenarios in which a cluster could come to exist twice, checked by sim/check/one_cluster.h.
  *
  * A cluster is founded by one to five nodes, with the node options of one of the profiles, and
- * grown by one to three. Then one of these happens:
- *
- *   RESTART  founders restart on empty disks with their original options
- *   MEETING  they do so while the others are down or cut off, and found a second cluster, which may
- *            grow; the two meet, nodes lose power, and the operator keeps one of them
- *   NEVER    likewise, but the founders are forbidden to found a cluster
- *   RECOVER  the cluster is recovered from one node, and the abandoned nodes are started again and
- *            again
- *   RECREATE all nodes are emptied in turn. A leaderless profile ends in one cluster that serves
- *   ABSENT   likewise, but one member is down or cut off with its data. No cluster is founded until
- *            it is emptied too, and then only by a leaderless profile
- *   RETURN   all nodes have --auto-join, and the cluster is recovered from any one. The others
- *            return empty, lose power and messages, and must all join it under new numbers
+ * grown by one to three. Then one of these plots follows:
+ * - RESTART: the founders restart on empty disks with their original options.
+ * - MEETING: the founders restart empty while the other nodes are down or cut off, and found a
+ *   second cluster, which may grow. The two clusters meet, nodes lose power, and the operator keeps
+ *   one cluster.
+ * - NEVER: as MEETING, but the founders are forbidden to found a cluster.
+ * - RECOVER: the cluster is recovered from one node, and the abandoned nodes are started
+ *   repeatedly.
+ * - RECREATE: all nodes are emptied in turn. A leaderless profile must end in one cluster that
+ *   serves.
+ * - ABSENT: as RECREATE, but one member is down or cut off with its data. No cluster is founded
+ *   until that member is emptied too, and then only by a leaderless profile.
+ * - RETURN: all nodes have --auto-join, and the cluster is recovered from any one. The others
+ *   return empty, lose power and messages, and must all join under new numbers.
  */
 #ifndef Q_SIM_SCENARIO_DOUBLE_BOOTSTRAP_H
 #define Q_SIM_SCENARIO_DOUBLE_BOOTSTRAP_H
@@ -44,7 +45,7 @@ void double_bootstrap_run(uint64_t seed,
                           enum double_bootstrap_plot plot,
                           enum double_bootstrap_profile profile,
                           struct violation *violation);
-/* Runs one of them for some seeds. */
+/* For some seeds, draws a plot and a profile and runs them. */
 void double_bootstrap_check(uint64_t seed, struct violation *violation);
 
 #endif

@@ -27,8 +27,8 @@
 
 struct machine_state {
     struct testnet_storage storage;
-    struct testnet_storage old; /* What it had before this round's first wipe. */
-    bool is_wiped;              /* In this round. */
+    struct testnet_storage old; /* The storage from before this round's first wipe. */
+    bool is_wiped;              /* The machine was wiped in this round. */
     uint64_t map_version;       /* As last seen; 0 = none. */
     uint64_t map_hash;
 };
@@ -43,12 +43,13 @@ struct scenario {
     struct violation *violation; /* Borrowed. */
     struct prng prng;
     node_id count;
-    node_id keeper; /* Is not wiped in this round. */
+    node_id keeper; /* A node that is not wiped in this round. */
     uint64_t cluster_id;
     struct machine_state machines[SIM_NODES_MAX + 1];
     struct rebuilt rebuilds[REBUILDS_MAX];
     size_t rebuild_count;
-    bool is_kept[ROUNDS * KEYS_PER_ROUND]; /* Written, and a replica of it has survived since. */
+    /* The key was written, and one of its replicas has survived since. */
+    bool is_kept[ROUNDS * KEYS_PER_ROUND];
     struct map_change change;
     struct testnet testnet;
 };
@@ -82,7 +83,7 @@ static void wipe(struct scenario *scenario, node_id id)
     machine->map_version = 0;
 }
 
-/* Nothing happens when it runs. */
+/* Does nothing if the node is running. */
 static void start_node(struct scenario *scenario, node_id id)
 {
     if (testnet_node(&scenario->testnet, id) == NULL) {
@@ -102,7 +103,8 @@ static uint64_t hash_of(const struct cluster_map *map)
     return hash;
 }
 
-/* The node has gone from `before` to the first map of an epoch. The first to do so has made it. */
+/* Checks a node that has gone from version `before` to the first map of a new epoch. The first node
+ * to do so is the one that rebuilt the map. */
 static void check_rebuilt(struct scenario *scenario, node_id id, uint64_t before)
 {
     const struct machine_state *machine = &scenario->machines[id];
@@ -161,8 +163,8 @@ static void check_node(struct scenario *scenario, node_id id)
     const char *error = "";
     const int health = node_health(node->ctx, &error);
     if (health == Q_EGONE && scenario->machines[id].is_wiped) {
-        /* An old disk, or a new one that only lost nodes had let in: it is told, and starts over.
-         */
+        /* The node has an old disk, or a new one that only lost nodes had admitted. It starts
+         * over. */
         wipe(scenario, id);
         start_node(scenario, id);
     } else if (health != Q_OK) {
@@ -230,7 +232,7 @@ static struct bytes key_of(size_t number, char out[16])
     return bytes_of(out, (size_t)snprintf(out, 16, "key%zu", number));
 }
 
-/* At any node, until it is answered without an error. */
+/* Repeats the request at random nodes until it is answered without an error. */
 static enum reply_kind run_request(struct scenario *scenario,
                                    enum op op,
                                    enum level level,
@@ -262,7 +264,7 @@ static enum reply_kind run_request(struct scenario *scenario,
     return call.kind;
 }
 
-/* The places of the key's replicas, a bit each. */
+/* Returns the machines of the key's replicas, one bit each. */
 static uint32_t holders_of(const struct scenario *scenario, size_t number)
 {
     char text[16];
@@ -304,7 +306,8 @@ static void ignore(struct map_change *change)
     (void)change;
 }
 
-/* The doomed nodes change the map if they can, and nothing that they say reaches a survivor. */
+/* The doomed nodes change the map if they can, while their messages to the survivors are held
+ * back. */
 static void fork_map(struct scenario *scenario, const bool *is_doomed, node_id at)
 {
     for (node_id from = 1; from <= scenario->count; from++) {
@@ -324,7 +327,8 @@ static void fork_map(struct scenario *scenario, const bool *is_doomed, node_id a
     router_change_map_cancel(node->router, &scenario->change);
 }
 
-/* The parked messages reach a survivor just after its promise, and it is not heard for a while. */
+/* Delivers the held-back messages to a survivor just after its promise for the rebuild, and delays
+ * that survivor's own messages for a while. */
 static void deliver_stale_messages(struct scenario *scenario, node_id survivor)
 {
     for (int i = 0;

@@ -37,8 +37,8 @@ struct scenario {
     uint8_t values[KEYS][VALUE_SIZE]; /* A value begins with its key. */
     size_t pending_count;
     const char *stage;
-    uint64_t delay_ms;         /* Of every message. */
-    uint64_t stalled_until_ms; /* Nothing reaches the outsider before. */
+    uint64_t delay_ms;         /* The delay of every message. */
+    uint64_t stalled_until_ms; /* No message reaches the outsider before this time. */
     struct cluster_shard shard;
     node_id outsider; /* The node without a replica. */
     size_t queue_sizes[NODES + 1];
@@ -107,7 +107,7 @@ static void submit(struct scenario *scenario, node_id at, enum op op, size_t key
     testnet_touch(&scenario->testnet, at);
 }
 
-/* Returns while the replies are on their way. */
+/* Starts reads at all nodes but `except`, and returns while the replies are on their way. */
 static void start_reads(struct scenario *scenario, node_id except)
 {
     for (node_id at = 1; at <= NODES; at++) {
@@ -119,7 +119,7 @@ static void start_reads(struct scenario *scenario, node_id except)
     run_for(scenario, prng_between(&scenario->prng, 10, 200));
 }
 
-/* The leader, or else any replica. */
+/* Returns the shard's leader, or else its first replica. */
 static node_id find_leader(const struct scenario *scenario)
 {
     for (node_id id = 1; id <= NODES; id++) {
@@ -206,7 +206,7 @@ static uint64_t count_forwards(const struct scenario *scenario)
 static void read_over_slow_links(struct scenario *scenario)
 {
     scenario->stage = "on a slow link";
-    submit(scenario, scenario->outsider, OP_GET, 0); /* It finds the leader. */
+    submit(scenario, scenario->outsider, OP_GET, 0); /* This read finds the leader. */
     await_answers(scenario);
     const uint64_t before = count_forwards(scenario);
     scenario->delay_ms = prng_between(&scenario->prng, 28, 40);
@@ -226,7 +226,8 @@ static void read_under_loss(struct scenario *scenario)
     scenario->stage = "under message loss";
     start_reads(scenario, NODE_NONE);
     scenario->testnet.loss_percent = (uint32_t)prng_between(&scenario->prng, 1, 3);
-    /* Leaderless forwards are lost only with a connection, so only their pieces are lost here. */
+    /* Forwarded leaderless requests can be lost only with their connection, so for them the loss
+     * lasts only long enough to hit pieces of replies. */
     run_for(scenario, scenario->is_leaderless ? 50 : SETTLE_MS);
     scenario->testnet.loss_percent = 0;
     await_answers(scenario);
@@ -267,8 +268,8 @@ static size_t outsiders_incoming_size(const struct scenario *scenario)
     return size;
 }
 
-/* The reply fits a frame. A compaction holds the outsider's memory, for longer than a request's
- * timeout in some seeds. */
+/* Reads a reply that fits a frame while a compaction holds the outsider's memory, in some seeds for
+ * longer than a request's timeout. */
 static void read_without_memory(struct scenario *scenario)
 {
     struct memory_ledger *ledger = &scenario->testnet.places[scenario->outsider].ledger;

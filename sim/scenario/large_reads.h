@@ -1,5 +1,5 @@
-/* A scenario of its own, run after some seeds: frames are small, and all nodes read values that
- * need many of them, from a shard of either engine. The checker `large_reads` demands:
+/* A scenario, run after some seeds, in which frames are small, and all nodes read values that need
+ * many of them, from a shard of either engine. The checker `large_reads` requires:
  *
  * - Each read gets its own value: on a slow link, under message loss, and, for Raft, when a link
  *   breaks or the leader loses power during the transfer.

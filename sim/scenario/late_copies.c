@@ -14,20 +14,21 @@
 #include "sim/world/clock.h"
 #include "sim/world/testnet_storage.h"
 
-#define CHECKER     "late_copies"
-#define KEYS        8
-#define FILLER_KEY  KEYS /* Not checked: its writes cause heartbeats, and fill the log. */
-#define VALUE_SIZE  500
-#define TTL_MS      5000
-#define COPY_MS     2000 /* What each replica waits longer than the one before to write a copy. */
+#define CHECKER    "late_copies"
+#define KEYS       8
+#define FILLER_KEY KEYS /* Not checked; its writes cause heartbeats and fill the log. */
+#define VALUE_SIZE 500
+#define TTL_MS     5000
+/* Each replica waits this much longer than the previous one to write a copy. */
+#define COPY_MS     2000
 #define PATIENCE_MS 60000
 #define RESERVE     ((uint64_t)4 << 20)
 /* The number that a later SET writes. Each increment of a key adds another bit below it. */
 #define BASE ((int64_t)1 << 40)
 
 struct key {
-    int64_t acknowledged; /* The bits that the value must have, ... */
-    int64_t attempted;    /* ... and those that it may have. */
+    int64_t acknowledged; /* The bits that the value must have. */
+    int64_t attempted;    /* The bits that the value may have. */
     unsigned increment_count;
     bool had_copy;
 };
@@ -35,14 +36,15 @@ struct key {
 struct machine_place {
     struct testnet_storage storage;
     bool is_short;
-    bool ignores[SIM_NODES_MAX + 1]; /* It hears those peers, but takes none of their streams. */
+    /* Peers that it hears, but whose streamed writes it ignores. */
+    bool ignores[SIM_NODES_MAX + 1];
 };
 
 struct scenario {
     struct violation *violation; /* Borrowed. */
     struct prng prng;
     node_id count;
-    node_id copier; /* It misses the later writes, and so writes empty copies. */
+    node_id copier; /* The replica that misses the later writes, and so writes empty copies. */
     keyspace_id keyspace;
     struct key keys[KEYS];
     struct machine_place places[SIM_NODES_MAX + 1];
@@ -140,7 +142,7 @@ static void delay_streams_from_copier(struct scenario *scenario, bool delays)
 
 /* ---- clients ---- */
 
-/* One attempt; an empty `value` is no argument. True if it was acknowledged. */
+/* Sends one attempt; an empty `value` is left out. Returns true if the request was acknowledged. */
 static bool try_request(
     struct scenario *scenario, node_id at, struct request request, size_t key, struct bytes value)
 {
@@ -164,7 +166,7 @@ static bool try_request(
     return call.is_done && call.kind != REPLY_ERROR;
 }
 
-/* For a request that meets no fault. */
+/* Sends a request that meets no fault, and so must succeed. */
 static void require(
     struct scenario *scenario, node_id at, struct request request, size_t key, struct bytes value)
 {
@@ -186,8 +188,8 @@ static bool write_filler(struct scenario *scenario, node_id at, enum level level
     return try_request(scenario, at, set, FILLER_KEY, large_value());
 }
 
-/* A replica refuses an increment while it shows the large value. So each one that is acknowledged
- * follows a deletion, a SET or the expiry, and must stay. */
+/* A replica refuses an increment while it shows the large value. So each acknowledged increment
+ * follows a deletion, a SET or the expiry, and must not be lost. */
 static void increment_some(struct scenario *scenario, node_id at)
 {
     for (size_t i = 0; i < KEYS; i++) {
@@ -277,7 +279,7 @@ static void await_agreement(struct scenario *scenario, size_t key)
     }
 }
 
-/* ---- the story ---- */
+/* ---- the scenario's steps ---- */
 
 static void set_up(struct scenario *scenario)
 {
@@ -338,8 +340,8 @@ static void create_keyspace(struct scenario *scenario)
     }
 }
 
-/* The others receive heartbeats of the copier from after their writes, so that those can become
- * stable as soon as the copier has them. */
+/* Writes keys that the copier misses. The other replicas then receive later heartbeats from the
+ * copier, so that those writes can become stable as soon as the copier has them. */
 static void write_past_copier(struct scenario *scenario)
 {
     const struct request set = {
@@ -350,7 +352,7 @@ static void write_past_copier(struct scenario *scenario)
     run_for(scenario, 200);
     delay_streams_to_copier(scenario, true);
     replace_some(scenario);
-    (void)write_filler(scenario, scenario->copier, LEVEL_ONE); /* Only its effects matter. */
+    (void)write_filler(scenario, scenario->copier, LEVEL_ONE); /* Only its side effects matter. */
     run_for(scenario, 1000);
 }
 
@@ -371,16 +373,16 @@ static void write_copies(struct scenario *scenario)
     run_for(scenario, TTL_MS + (uint64_t)scenario->copier * COPY_MS);
     scenario->places[short_node].is_short = false;
     for (size_t i = 0; i < KEYS && has_no_violation(scenario); i++) {
-        (void)number_at(scenario, scenario->copier, i); /* Notes the copies. */
+        (void)number_at(scenario, scenario->copier, i); /* Sets had_copy. */
     }
     run_for(scenario, 1200);
     for (uint64_t left = prng_below(&scenario->prng, 2) * 12; left > 0; left--) {
-        (void)write_filler(scenario, scenario->copier, LEVEL_ONE); /* May cut the log. */
+        (void)write_filler(scenario, scenario->copier, LEVEL_ONE); /* May truncate the log. */
         run_for(scenario, 200);
     }
 }
 
-/* Reads repair the replicas that lack the copy. They may fail under the faults. */
+/* Reads repair the replicas that lack the empty copy. The reads may fail under the faults. */
 static void read_some(struct scenario *scenario)
 {
     const struct request get = {.op = OP_GET, .level = LEVEL_QUORUM};

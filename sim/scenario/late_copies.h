@@ -1,9 +1,10 @@
-/* A scenario of its own, run after some seeds: leaderless strings expire while a disk is short of
- * space, so that replicas write empty copies of them (node/leaderless/storage/expired_values.h).
+/* A scenario, run after some seeds, in which leaderless strings expire while a disk is short of
+ * space, so that replicas write empty copies of them to free the space
+ * (node/leaderless/storage/expired_values.h).
  *
  * Meanwhile clients delete, set and increment the same keys. One replica misses those writes, and
- * its copies arrive late: after restarts, cuts of its log, and the purging of tombstones. In the
- * end all replicas must hold the same values, with every acknowledged write.
+ * its empty copies arrive late: after restarts, truncations of its log, and the purging of
+ * tombstones. At the end all replicas must hold the same values, with every acknowledged write.
  */
 #ifndef Q_SIM_SCENARIO_LATE_COPIES_H
 #define Q_SIM_SCENARIO_LATE_COPIES_H

@@ -12,10 +12,11 @@
 #define ZONES          3
 #define WRITE_EVERY_MS 200
 #define FORMING_MS     60000
-/* A handover is due within the first time, and one that is not due must not come in the second. */
+/* A due leadership transfer must come within HANDOVER_MS. No other transfer may come within
+ * STAY_MS. */
 #define HANDOVER_MS 12000
 #define STAY_MS     15000
-/* For 30 good samples and the handover. */
+/* Time for 30 good samples of the disk's speed, and the leadership transfer. */
 #define RECOVERY_MS 50000
 
 struct scenario {
@@ -24,7 +25,7 @@ struct scenario {
     struct testnet_storage storages[MOST_NODES + 1];
     struct testnet testnet;
     struct node_request write;
-    uint64_t delay_ms; /* Between two zones. */
+    uint64_t delay_ms; /* The delay between two zones. */
     node_id node_count;
     node_id preferred; /* The shard's replica in the leader zone. */
     node_id writer;    /* The node that the client uses; NODE_NONE = nobody writes yet. */
@@ -86,7 +87,7 @@ static void step_scenario(struct scenario *scenario)
     testnet_step(testnet);
 }
 
-/* NODE_NONE during an election. */
+/* Returns NODE_NONE during an election. */
 static node_id find_leader(const struct scenario *scenario)
 {
     for (node_id id = 1; id <= scenario->node_count; id++) {
@@ -110,7 +111,7 @@ static bool leads_outside_zone(const struct scenario *scenario)
     return !leads_in_zone(scenario) && find_leader(scenario) != NODE_NONE;
 }
 
-/* The map has every node's zone, and the shard a replica in each zone. */
+/* Whether the map has every node's zone, and the shard has a replica in each zone. */
 static bool is_spread(const struct scenario *scenario)
 {
     const struct cluster_map *map = node_map(testnet_node(&scenario->testnet, 1)->ctx);
@@ -165,7 +166,7 @@ static void on_changed(struct map_change *change)
 static void prefer_zone(struct scenario *scenario)
 {
     for (int i = 0; i < HANDOVER_MS; i++) {
-        step_scenario(scenario); /* The planner spreads the map's voters, too. */
+        step_scenario(scenario); /* The planner also spreads group 0's voters. */
     }
     const struct node *node = testnet_node(&scenario->testnet, 1);
     const struct cluster_map *map = node_map(node->ctx);

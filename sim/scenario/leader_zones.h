@@ -1,11 +1,10 @@
-/* A scenario of its own, run after some seeds: a cluster in three zones takes steady writes, and
- * its keyspace prefers one zone. The checker `leader_zones` demands:
- *
- * - The leader moves to that zone, and returns there after a power loss.
- * - It stays when all disks are slow.
- * - It leaves when only its own disk is slow, and returns only once that has recovered.
- * - No write fails because of these handovers.
- */
+/* A scenario, run after some seeds, in which a cluster in three zones takes steady writes, and its
+ * keyspace prefers one zone. The checker `leader_zones` requires:
+ * - The leadership moves to that zone, and returns there after a power loss.
+ * - The leader stays when all disks are slow.
+ * - The leadership leaves when only the leader's disk is slow, and returns only once that disk has
+ *   recovered.
+ * - No write fails because of these leadership transfers. */
 #ifndef Q_SIM_SCENARIO_LEADER_ZONES_H
 #define Q_SIM_SCENARIO_LEADER_ZONES_H
 

@@ -30,7 +30,7 @@ struct call {
     uint8_t value;
 };
 
-/* With the list of everybody's present address. */
+/* Starts the node with the list of all nodes' current addresses. */
 static void start_node(struct scenario *scenario, node_id id)
 {
     struct testnet *testnet = &scenario->testnet;
@@ -86,7 +86,7 @@ static void on_reply(struct node_request *request, struct bytes reply)
     struct call *call = request->owner;
     struct reader r = reader_of(reply);
     struct reply_item item = {.kind = REPLY_ERROR};
-    (void)reply_read(&r, &item); /* What is malformed counts as an error. */
+    (void)reply_read(&r, &item); /* A malformed reply counts as an error. */
     call->is_answered = true;
     call->is_done = item.kind != REPLY_ERROR;
     call->value = item.kind == REPLY_BULK && item.bytes.size == 1 ? item.bytes.data[0] : 0;

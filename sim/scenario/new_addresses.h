@@ -1,4 +1,4 @@
-/* A scenario of its own, run after some seeds: nodes come back at new addresses.
+/* A scenario, run after some seeds, in which nodes come back at new addresses.
  *
  * In each round some nodes, often all, lose power and restart elsewhere with the new list. Nodes
  * that stay keep their old list. Starts are staggered, messages are lost, and a node may lose power

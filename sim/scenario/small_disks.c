@@ -17,7 +17,7 @@
 
 #define CHECKER     "small_disks"
 #define KEYS        150
-#define LONE_KEY    0 /* Leaderless; a node with a small disk takes it while it is cut off. */
+#define LONE_KEY    0 /* Leaderless; written at a small-disk node while that is cut off. */
 #define KEPT_EVERY  7
 #define VALUE_SIZE  2000
 #define PATIENCE_MS 120000
@@ -38,7 +38,7 @@ struct small_disk {
     uint64_t size;
     uint64_t stored; /* The engine's rows, and the deleted ones that are not compacted yet. */
     uint64_t compact_at_ms;
-    uint64_t heals_at_ms; /* It is off or cut off until then; 0 = it is not. */
+    uint64_t heals_at_ms; /* The node is off or cut off until then; 0 = healthy. */
 };
 
 struct scenario {
@@ -46,15 +46,15 @@ struct scenario {
     struct drops *drops;
     struct prng prng;
     node_id count;
-    node_id small_count;     /* The nodes from 1 on. */
-    size_t leaderless_count; /* The keys from 0 on. */
+    node_id small_count;     /* Nodes 1 to small_count have small disks. */
+    size_t leaderless_count; /* Keys below this number are leaderless. */
     keyspace_id leaderless;
     uint32_t idle_after_ms;
     bool has_faults;
-    unsigned outages_left;   /* Each begins at a demotion or a drop. */
-    node_id absent;          /* It is off until the other nodes have returned; may be NODE_NONE. */
-    bool has_ttls;           /* Leaderless keys expire instead of being deleted. */
-    int64_t ttl_ms;          /* Of the leaderless keys that are written now; 0 = none. */
+    unsigned outages_left; /* Each outage begins at a demotion or a drop. */
+    node_id absent;        /* The node that is off until the others have returned, or NODE_NONE. */
+    bool has_ttls;         /* Leaderless keys expire instead of being deleted. */
+    int64_t ttl_ms;        /* For leaderless keys that are written now; 0 = none. */
     uint64_t versions[KEYS]; /* The seed of each key's value; 0 = deleted. */
     struct small_disk disks[SIM_NODES_MAX + 1];
     struct testnet testnet;
@@ -129,7 +129,8 @@ static void heal(struct scenario *scenario, struct small_disk *disk)
     }
 }
 
-/* The last node has the client, and keeps its power. */
+/* Cuts a node's power, isolates it, or delays its messages. The last node has the client, and keeps
+ * its power. */
 static void cut_power(struct scenario *scenario, node_id id)
 {
     struct testnet *testnet = &scenario->testnet;
@@ -147,7 +148,8 @@ static void cut_power(struct scenario *scenario, node_id id)
     }
 }
 
-/* The node misses its first grant, and asks again when another replica has just fallen silent. */
+/* The asking node misses its first permission to drop, and asks again when another replica has just
+ * fallen silent. */
 static void strike_two(struct scenario *scenario, node_id asker)
 {
     const node_id other =
@@ -158,8 +160,9 @@ static void strike_two(struct scenario *scenario, node_id asker)
     scenario->disks[other].heals_at_ms = scenario->testnet.now_ms + 1000;
 }
 
-/* The first outage leaves a learner that cannot catch up. The second ends the first, and takes a
- * current node instead: the shard then needs a voter that may be empty, so the disks get space. */
+/* The first outage leaves a learner that cannot catch up. The second outage ends the first, and
+ * takes an up-to-date node down instead. The shard then needs a voter that may be empty, so the
+ * small disks are enlarged. */
 static void begin_outage(struct scenario *scenario, node_id affected)
 {
     const node_id returning = scenario->absent;
@@ -305,7 +308,7 @@ static bool holds_key(const struct scenario *scenario, const struct node *node, 
     return holds;
 }
 
-/* It is a voter, has all keys as they were acknowledged, and is above its reserve. */
+/* Whether the node needs no more space, and has all keys as they were acknowledged. */
 static bool has_returned(const struct scenario *scenario, node_id id)
 {
     const struct node *node = testnet_node(&scenario->testnet, id);
@@ -317,7 +320,7 @@ static bool has_returned(const struct scenario *scenario, node_id id)
     return has;
 }
 
-/* ---- the story ---- */
+/* ---- the scenario's steps ---- */
 
 static void ignore(struct map_change *change)
 {
@@ -442,7 +445,7 @@ static void set_up(struct scenario *scenario)
     scenario->count = prng_chance(prng, 2, 3) ? 3 : 5;
     scenario->small_count = scenario->count / 2;
     scenario->leaderless_count = LEADERLESS_COUNTS[prng_below(prng, 4)];
-    /* A log that is never cut could refill a dropped replica with all the deleted data. */
+    /* A log that is never truncated could refill a dropped replica with all the deleted data. */
     const bool keeps_log = prng_chance(prng, 1, 2);
     scenario->idle_after_ms = keeps_log ? UINT32_MAX : 1000;
     struct node_options options = testnet_default_options();

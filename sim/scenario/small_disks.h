@@ -1,10 +1,10 @@
-/* A scenario of its own, run after some seeds: a minority of the nodes has disks that are too small
- * for what clients write to a Raft and a leaderless keyspace. Then most keys are deleted or
- * expire.
+/* A scenario, run after some seeds, in which a minority of the nodes has disks that are too small
+ * for what clients write to a Raft and a leaderless keyspace. Then most keys are deleted or expire.
  *
- * No disk may overflow. While the live data does not fit, those nodes wait and say how much space
- * they need. Afterwards they return by themselves, with every acknowledged write. Power cuts,
- * partitions and delays aim at the steps of each drop, which sim/check/drops.h judges.
+ * No disk may overflow. While the live data does not fit, those nodes must wait and report how much
+ * space they need. Afterwards they must return by themselves, with every acknowledged write. To get
+ * space, a node may drop a replica. Power cuts, partitions and delays aim at the steps of each
+ * drop, which sim/check/drops.h checks.
  */
 #ifndef Q_SIM_SCENARIO_SMALL_DISKS_H
 #define Q_SIM_SCENARIO_SMALL_DISKS_H

@@ -18,7 +18,7 @@ struct scenario {
     struct violation *violation; /* Borrowed. */
     struct prng prng;
     node_id count;
-    uint64_t cluster_id; /* The first that any node had. */
+    uint64_t cluster_id; /* The first cluster id that any node had. */
     struct testnet_storage storage[SIM_NODES_MAX + 1];
     struct testnet testnet;
 };
@@ -29,7 +29,7 @@ static void discard(struct scenario *scenario, node_id id)
     testnet_storage_deinit(&scenario->storage[id]);
 }
 
-/* On its disk, or on an empty one when that was discarded. */
+/* Starts the node on its disk, or on an empty one if that was discarded. */
 static void start_node(struct scenario *scenario, node_id id)
 {
     testnet_power_on(&scenario->testnet, id, &scenario->storage[id], &scenario->prng,
@@ -101,7 +101,7 @@ static void expect_number(struct scenario *scenario, node_id id, node_id number)
     }
 }
 
-/* A listed node starts after the founding. It, or another one, loses power meanwhile. */
+/* Starts a listed node after the founding. It, or another node, loses power meanwhile. */
 static void take_seat(struct scenario *scenario, node_id late)
 {
     const node_id victim = (node_id)prng_between(&scenario->prng, 1, scenario->count);

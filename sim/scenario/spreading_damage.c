@@ -41,7 +41,7 @@ struct scenario {
     struct front front;
     struct session *session; /* Owned; NULL until the cluster has formed. */
     size_t script;
-    group_id group; /* Of KEY. */
+    group_id group; /* The group that holds KEY. */
     node_id victim;
     node_id client_node;
     bool was_fenced;

@@ -1,11 +1,12 @@
-/* A scenario of its own, run after some seeds: silent damage that spreads within a Raft replica.
+/* A scenario, run after some seeds, in which silent corruption spreads within a Raft replica.
  *
  * A key's version changes on one replica, which may be the leader. A command that compares or
- * stores that version then has another effect there, and the key is overwritten, so that only the
- * consequences remain. The checker `spreading_damage` demands that this replica, and no other, is
- * fenced, and that all states end up equal.
+ * stores that version then has a different effect there. The key is then overwritten, so that only
+ * the consequences remain. The checker `spreading_damage` requires that this replica, and no other,
+ * is quarantined, and that all states end up equal.
  *
- * Clients may get wrong replies meanwhile, so the main run, which checks them, cannot do this.
+ * Clients may get wrong replies meanwhile, so the main run, which checks replies, cannot inject
+ * this fault.
  */
 #ifndef Q_SIM_SCENARIO_SPREADING_DAMAGE_H
 #define Q_SIM_SCENARIO_SPREADING_DAMAGE_H

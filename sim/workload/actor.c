@@ -12,7 +12,7 @@
 #include <stdio.h>
 
 #define POLL_US (100 * MILLISECOND)
-/* Beyond the request timeout. PUBLISH waits 2 s for a silent node. */
+/* Added to the request timeout, because PUBLISH waits 2 s for a silent node. */
 #define PATIENCE_US      (3 * SECOND)
 #define COMMAND_SIZE_MAX 4096
 #define SHOWN_SIZE_MAX   160
@@ -148,7 +148,7 @@ static uint64_t draw_gap(struct actor *actor)
                                        : 1 + draw_exponential(&actor->prng, actor->gap_mean_us);
     const uint64_t left_us =
         world->phase_until_us > world->now_us ? world->phase_until_us - world->now_us : 0;
-    /* It must not sleep into the closing phase. */
+    /* The actor must not sleep far into the closing phase. */
     return gap_us < left_us ? gap_us : left_us + POLL_US;
 }
 

@@ -1,7 +1,7 @@
-/* Simulated clients that send a batch of commands, wait for its replies, and repeat.
+/* Actors are simulated clients that send a batch of commands, wait for its replies, and repeat.
  *
- * This file chooses nodes, paces the batches and gives up on silent nodes. A role says what is sent
- * and judges the replies. Actors use only nodes that have cluster version 2.
+ * This module chooses nodes, paces the batches and gives up on silent nodes. An actor's role
+ * decides what is sent, and checks the replies. Actors use only nodes that have cluster version 2.
  */
 #ifndef Q_SIM_WORKLOAD_ACTOR_H
 #define Q_SIM_WORKLOAD_ACTOR_H
@@ -10,27 +10,27 @@
 #include "sim/workload/resp_reader.h"
 
 #define ACTORS_MAX 40
-/* In place of a reply's number: a message that was not asked for. */
+/* Passed in place of a reply's number, for a pushed message. */
 #define ACTOR_PUSH UINT32_MAX
 
 struct actor;
 
 struct actor_role {
     const char *name;
-    /* After the faults: whether it has more to send. The closing phase waits for that to end.
-     * NULL = never. */
+    /* Whether the actor has more to send after the faults. The run's closing phase waits until it
+     * has not. NULL = never. */
     bool (*has_work)(const struct actor *actor);
-    /* Fills the next batch by actor_send; it may leave it empty. */
+    /* Fills the next batch with actor_send. The batch may stay empty. */
     void (*fill_batch)(struct actor *actor);
-    /* Reply number `at` of the batch, from 0. */
+    /* Handles reply number `at` of the batch, counted from 0. */
     void (*on_reply)(struct actor *actor, uint32_t at, const struct resp_reply *reply);
     /* The connection was lost before the last reply. May be NULL. */
     void (*on_disconnect)(struct actor *actor);
     /* The node is closing the connection. May be NULL. */
     void (*closed)(struct actor *actor);
     bool takes_pushes;
-    bool stays;         /* It changes its node only when it must. */
-    bool gathers;       /* It mostly connects to the node of the first actor of its role. */
+    bool stays;         /* The actor changes its node only when it must. */
+    bool gathers;       /* The actor mostly connects to the node of its role's first actor. */
     bool wakes_in_step; /* All actors of the role send their batches at the same moments. */
 };
 
@@ -39,14 +39,14 @@ struct actor {
     const struct actor_role *role;
     struct sim_connection connection;
     struct prng prng;
-    uint64_t gap_mean_us; /* Between batches, while there are faults. */
+    uint64_t gap_mean_us; /* Mean time between batches during the faults. */
     uint64_t wake_number;
-    uint64_t sent_us;     /* Of the last batch. */
-    uint32_t place;       /* Among all actors. */
-    uint32_t number;      /* Among those of its role. */
-    uint32_t reply_count; /* Of the last batch. */
+    uint64_t sent_us;     /* When the last batch was sent. */
+    uint32_t place;       /* Index among all actors. */
+    uint32_t number;      /* Index among the actors of its role. */
+    uint32_t reply_count; /* Replies expected to the last batch. */
     uint32_t replies_due;
-    bool is_greeted; /* For the role; false on a new connection. */
+    bool is_greeted; /* For the role's own use; reset on each new connection. */
 };
 
 struct actors {
@@ -55,28 +55,28 @@ struct actors {
     uint32_t count;
 };
 
-/* Adds one that sends about `batches` while there are faults. They are taken from the operations of
- * the other clients, so that a run costs the same. */
+/* Adds an actor that sends about `batches` batches during the faults. That number is subtracted
+ * from the other clients' operations, so that the cost of a run stays the same. */
 void actors_add(struct world *world,
                 const struct actor_role *role,
                 uint32_t number,
                 uint32_t batches);
 void actors_deinit(struct world *world);
 bool actors_are_closed(const struct world *world);
-/* After a turn of that node: takes the replies. */
+/* Collects the replies after a turn of that node. */
 void actors_collect(struct world *world, uint32_t host);
-/* The process on that node is gone. */
+/* Call when the process on that node has ended. */
 void actors_disconnect(struct world *world, uint32_t host);
-/* EVENT_ACTOR. */
+/* Handles EVENT_ACTOR. */
 void actor_wake(struct actor *actor, const struct event *event);
-/* Replaces the time of its next batch. */
+/* Reschedules the actor's next batch. */
 void actor_wake_after(struct actor *actor, uint64_t delay_us);
 
-/* Whether the node that it is connected to has cluster version 3. */
+/* Whether the actor's node has cluster version 3. */
 bool actor_has_version_3(const struct actor *actor);
-/* Adds a command to the batch, as resp_append_words. */
+/* Adds a command to the batch. Its words are separated by single spaces. */
 void actor_send(struct actor *actor, const char *format, ...) __attribute__((format(printf, 2, 3)));
-/* Reports a reply that its command cannot get. */
+/* Reports a reply that is impossible for its command. */
 void actor_report_reply(const struct actor *actor, const struct resp_reply *reply);
 
 #endif

@@ -44,7 +44,7 @@ static void write_batch(struct actor *actor)
         bulk->large_size = 0;
         return;
     }
-    /* Writes that a pause has held up are not made up for. */
+    /* After a pause, make up for at most half a second of writes. */
     if (bulk->due_us + SECOND / 2 < world->now_us) {
         bulk->due_us = world->now_us - SECOND / 2;
     }

@@ -9,7 +9,7 @@
 #define NOTICE_US     (2 * SECOND)
 #define READ_BLOCK_MS 1500
 #define FEED_AFTER_US (SECOND / 2)
-/* The place of XADD in a counter's batch. */
+/* The position of XADD in a counter's batch. */
 #define XADD_AT 3
 
 static bool is_excused(const struct world *world, node_id id)
@@ -18,7 +18,8 @@ static bool is_excused(const struct world *world, node_id id)
     return id == world->benign.excused || member == NULL || member->state == CLUSTER_NODE_REMOVING;
 }
 
-/* True if it is an error; one that the cluster could have avoided is reported. */
+/* Returns whether the reply is an error, and reports an error that the cluster could have
+ * avoided. */
 static bool is_error(const struct actor *actor, const struct resp_reply *reply)
 {
     struct world *world = actor->world;
@@ -88,7 +89,7 @@ static void lose_count(struct actor *actor)
     actor->world->canaries.counters[actor->number].is_in_doubt = true;
 }
 
-/* ---- those that wait ---- */
+/* ---- blocking clients ---- */
 
 static void maybe_isolate(struct actor *actor)
 {

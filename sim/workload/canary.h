@@ -1,13 +1,14 @@
-/* Clients that accept no error which the cluster could have avoided (checker `avoidable`).
+/* Canaries are clients that accept no error which the cluster could have avoided (checker
+ * `avoidable`).
  *
- * They run under the faults of sim/fault/benign.h, and only on a node that such a fault isolates or
- * stops, or that is being removed, may they get an error.
- *
- * - Counters pipeline INCR, with and without a request id, and GET. Every reply is the next number.
+ * They run under the harmless faults of sim/fault/benign.h. They may get an error only on a node
+ * that such a fault isolates or stops, or that is being removed.
+ * - Counters pipeline INCR, with and without a request id, and GET. Every reply must be the
+ *   expected number.
  * - A popper blocks in BLPOP, and a watcher waits in Q.WATCH. On an isolated node both must get an
  *   error instead of silence or "nothing has changed".
  * - A reader blocks in XREAD, and must see an entry that a counter adds and deletes in one
- * pipeline.
+ *   pipeline.
  */
 #ifndef Q_SIM_WORKLOAD_CANARY_H
 #define Q_SIM_WORKLOAD_CANARY_H
@@ -25,19 +26,19 @@ struct world;
 
 struct canary_counter {
     int64_t values[CANARY_KEYS];
-    uint32_t key;        /* Of the batch under way. */
-    uint32_t generation; /* In its keys' names: a write in doubt makes it start over. */
+    uint32_t key;        /* The key of the current batch. */
+    uint32_t generation; /* Part of the key names; raised after a write in doubt. */
     uint32_t last_id;
     bool is_in_doubt;
 };
 
 struct canaries {
     struct canary_counter counters[CANARY_COUNTERS];
-    char position[CANARY_POSITION_SIZE]; /* Of the watcher; empty = it has none. */
-    uint64_t entry_due_us;               /* When a counter is to feed the reader; 0 = never. */
-    uint64_t entry_added_us;             /* When the last XADD was answered. */
+    char position[CANARY_POSITION_SIZE]; /* The watcher's feed position; empty = none. */
+    uint64_t entry_due_us;   /* When a counter is to add the reader's entry; 0 = never. */
+    uint64_t entry_added_us; /* When the last XADD was answered. */
     node_id popper_host;
-    bool ids_may_expire; /* Several clocks have been far off at once, and so may cluster time. */
+    bool ids_may_expire; /* Several clocks have been far off at once, so cluster time may be too. */
 };
 
 void canaries_init(struct world *world);

@@ -1,4 +1,5 @@
-/* A simulated client: speaks RESP bytes to the session of a random node, and believes nothing. */
+/* A simulated client: sends RESP bytes to a session of a random node, and records and checks every
+ * reply. */
 #include "base/check.h"
 #include "base/err.h"
 #include "base/hash.h"
@@ -46,7 +47,7 @@ void client_wake_after(struct client *client, uint64_t delay_us)
                                                        .b = ++client->wake_number});
 }
 
-/* Spreads the operations of the run over its duration. */
+/* Returns a pause that spreads the run's operations over its duration. */
 static uint64_t think_time(struct client *client)
 {
     struct world *world = client->world;
@@ -83,7 +84,8 @@ static void begin_operation(struct client *client, size_t slot_number)
     }
 }
 
-/* Closing reads go one after the other; one that failed is asked again. */
+/* Records a closing read, the final read of a key. These are sent one at a time, and a failed one
+ * is repeated. */
 static void end_closing(struct world *world,
                         const struct operation *operation,
                         const struct answer *answer)
@@ -98,7 +100,8 @@ static void end_closing(struct world *world,
     buf_append(&world->closings[key], answer->result);
 }
 
-/* Of all attempts: when the last did nothing, an earlier one may have. */
+/* Returns the outcome of all attempts together: if the last one failed, an earlier one may still
+ * have taken effect. */
 static enum history_outcome outcome_of_all(const struct operation *operation,
                                            const struct answer *answer)
 {
@@ -106,7 +109,7 @@ static enum history_outcome outcome_of_all(const struct operation *operation,
                                                                        : answer->outcome;
 }
 
-/* `reply` is NULL when there was none that says something of each key. */
+/* Records the result for each key of a multi-key command. `reply` is NULL if there was none. */
 static void end_parts(struct world *world,
                       const struct operation *operation,
                       const struct answer *answer,
@@ -164,8 +167,8 @@ static void keep_local_read(struct world *world,
 
 /* ---- sending ---- */
 
-/* Under fire clients come back to whom they please, or nobody would ask a deposed leader. Later
- * they learn: who does not answer well is left alone for a while. */
+/* After the faults, the client avoids a node that failed it for a while. During the faults it
+ * avoids none, or no client would ever ask a deposed leader. */
 static void avoid(struct client *client, node_id id)
 {
     if (client->world->phase != PHASE_FIRE && id != NODE_NONE) {
@@ -173,7 +176,8 @@ static void avoid(struct client *client, node_id id)
     }
 }
 
-/* The closing reads are for what the core owes: a balancer has found out by then who is sick. */
+/* Closing reads go only to the healthy nodes (the "core"), as a load balancer would have found the
+ * broken ones by then. */
 static bool would_ask(const struct client *client, node_id id)
 {
     const struct world *world = client->world;
@@ -181,11 +185,11 @@ static bool would_ask(const struct client *client, node_id id)
            (world->phase != PHASE_CLOSING || budget_is_in_core(world, id));
 }
 
-/* A node to talk to: any that runs, the server's own balancer would know no better. */
+/* Returns a random running node that the client does not avoid, or NODE_NONE. */
 static node_id choose_host(const struct client *client)
 {
     struct world *world = client->world;
-    if (world->options.partition_nodes > 0) { /* Somebody must be asking on every side. */
+    if (world->options.partition_nodes > 0) { /* Every side needs a client. */
         const node_id id = client->number % world->options.node_count + 1;
         return world->hosts[id].node == NULL ? NODE_NONE : id;
     }
@@ -254,7 +258,7 @@ static void fill_slots(struct client *client)
     }
 }
 
-/* In the end clients wait for as long as a node that is well may take. */
+/* After the faults, clients wait as long as a healthy node may take. */
 static uint64_t patience_us(const struct world *world)
 {
     return world->phase == PHASE_FIRE ? world->options.patience_us
@@ -368,7 +372,8 @@ static void wake_session(void *context, struct session *session)
     client->has_output = true;
 }
 
-/* The first `size` bytes of the request, in two pieces or byte by byte: TCP keeps no boundaries. */
+/* Gives the session the first `size` bytes of the request, in two pieces or byte by byte, since TCP
+ * keeps no boundaries. */
 static void give_input(struct client *client, size_t size)
 {
     struct prng *prng = &client->world->prng;
@@ -383,7 +388,7 @@ static void give_input(struct client *client, size_t size)
     }
 }
 
-/* It will read the answers only after a while, or when it has lost patience never. */
+/* Makes the client read its replies only after a while, or never if it times out first. */
 static void delay_reading(struct client *client)
 {
     struct world *world = client->world;
@@ -437,10 +442,10 @@ void client_request(struct client *client, const struct event *event)
 
 /* ---- answers ---- */
 
-/* Attempts, of which one asks for the outcome of the others. */
+/* Every third attempt is followed by a Q.OUTCOME query instead of a repeat. */
 #define OUTCOME_EVERY 3
 
-/* The operation is over, or goes on with another attempt of the same id. */
+/* Ends the operation, or prepares another attempt with the same request id. */
 static void finish_attempt(struct client *client,
                            struct client_slot *slot,
                            const struct answer *answer,
@@ -464,7 +469,8 @@ static void finish_attempt(struct client *client,
     slot->state = SLOT_FREE;
 }
 
-/* What was asked when the replica was fenced was not to be answered from its state. */
+/* Checks that a local read sent while the replica was quarantined was not answered from its
+ * state. */
 static void check_not_quarantined(const struct client *client,
                                   const struct client_slot *slot,
                                   const struct answer *answer)
@@ -536,7 +542,7 @@ static void handle_reply(struct client *client,
     }
     finish_attempt(client, slot, &answer, reply);
     if (is_first && world->phase == PHASE_FIRE && prng_chance(&world->prng, 1, 3)) {
-        operation->is_repeat = true; /* Asked again: the same answer, and no second effect. */
+        operation->is_repeat = true; /* A repeat must get the same reply, with no second effect. */
         operation->reuses_id = operation->many.kind == MULTI_KEY_NONE &&
                                hash_bytes(bytes_of_text(operation->request_id)) % 4 == 0;
         operation->was_unknown = false;
@@ -545,7 +551,7 @@ static void handle_reply(struct client *client,
     }
 }
 
-/* Whoever does not read, or does not end its request, must not fill the memory of the node. */
+/* A client that does not read, or does not finish its request, must not fill the node's memory. */
 static void check_memory(const struct client *client)
 {
     check_session(&client->world->violation, session_input_size(client->session),
@@ -595,10 +601,10 @@ void client_collect(struct client *client)
     }
     session_resume(client->session);
     if (session_wants_close(client->session)) {
-        client_disconnect(client); /* What was sent behind malformed input has no answer. */
+        client_disconnect(client); /* Requests after malformed input get no reply. */
     }
     if (client->sent_count == 0) {
-        client->connection++; /* The patience of this batch is not that of the next. */
+        client->connection++; /* Invalidates this batch's timeout event. */
         client_wake_after(client, think_time(client));
     }
 }

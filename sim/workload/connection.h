@@ -8,7 +8,7 @@
 
 struct world;
 
-/* Zeroed but for `world`, it is closed. Setting `host` opens it. */
+/* With all fields but `world` zeroed, the connection is closed. Setting `host` opens it. */
 struct sim_connection {
     struct world *world;
     struct session *session;         /* Owned; NULL until the first bytes have arrived. */
@@ -28,9 +28,11 @@ void connection_post(const struct sim_connection *connection,
                      struct prng *prng);
 /* Whether that event is for this connection, and its node still reads. */
 bool connection_takes(const struct sim_connection *connection, const struct event *event);
-/* Moves `size` bytes of `request` to the session; 0 finishes the session. The node needs a turn. */
+/* Moves `size` bytes of `request` to the session; 0 ends the session's input. The node then needs a
+ * turn. */
 void connection_feed(struct sim_connection *connection, size_t size);
-/* That event: gives `request` to the node. If it is empty, the client stops sending. */
+/* Handles the event of connection_post: gives `request` to the node. An empty `request` means that
+ * the client stops sending. */
 void connection_deliver(struct sim_connection *connection, const struct event *event);
 
 #endif

@@ -13,8 +13,8 @@
 #define LONG_VALUE "a-value-that-is-too-long-for-a-hash-which-is-returned-in-a-single-page"
 
 struct edge_case {
-    const char *command; /* Words, one space between them. */
-    const char *errors;  /* Beginnings of its own errors, with | between them; NULL = none. */
+    const char *command; /* Words separated by single spaces. */
+    const char *errors;  /* Prefixes of its allowed errors, separated by |; NULL = none. */
     bool must_fail;
 };
 
@@ -41,7 +41,7 @@ static const struct edge_case EDGE_CASES[] = {
     {"SET o0 word REQID 1", "ERR REQID", true},
     {"GET", "ERR wrong number", true},
     {"COUNT o0", "ERR unknown command", true},
-    /* Those that came later: seeds from before them draw from the others alone. */
+    /* The rest are drawn only with `more`, so that kept seeds without it replay unchanged. */
     {"HSET {o}h a 1 b 2 c 3 d 4", "WRONGTYPE ", false},
     {"HSET {o}h e " LONG_VALUE " a 6", "WRONGTYPE ", false},
     {"HDEL {o}h a c none", "WRONGTYPE ", false},
@@ -66,7 +66,7 @@ static const struct edge_case EDGE_CASES[] = {
 };
 #define EDGE_CASE_COUNT (sizeof EDGE_CASES / sizeof EDGE_CASES[0])
 #define FIRST_ONES      22
-/* It ends the connection. */
+/* A malformed request, which ends the connection. */
 #define MALFORMED UINT8_MAX
 
 static const struct edge_case *edge_case_of(uint8_t edge_case)

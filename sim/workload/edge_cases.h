@@ -1,7 +1,8 @@
-/* Requests that no history holds: what is refused, what is rare, what is too large.
+/* Edge-case requests that no history records: refused, rare or too large commands.
  *
- * They change only keys that begin with 'o', which equal states and not histories are judged by.
- * Some get an answer that must be an error, the others any answer of a good form. */
+ * They change only their own keys (o0, {o}h and so on), which are checked only by comparing the
+ * replicas' states. Some of them must get an error, and the others any well-formed reply.
+ */
 #ifndef Q_SIM_WORKLOAD_EDGE_CASES_H
 #define Q_SIM_WORKLOAD_EDGE_CASES_H
 
@@ -9,11 +10,12 @@
 #include "base/prng.h"
 #include "sim/workload/resp_reader.h"
 
-/* Numbers are from 1; 0 is no oddity. */
+/* Draws the number of an edge case, from 1; 0 stands for none. `more` includes the second part of
+ * the table. */
 uint8_t edge_case_draw(struct prng *prng, bool more);
 /* The command as a client would send it. */
 void edge_case_encode(uint8_t edge_case, struct buf *out);
-/* Whether it may be answered like this. */
+/* Whether the edge case may get this reply. */
 bool edge_case_accepts(uint8_t edge_case, const struct resp_reply *reply);
 /* The command as text, for traces and reports. */
 const char *edge_case_text(uint8_t edge_case);

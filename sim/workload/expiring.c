@@ -8,8 +8,9 @@
 
 #define TTL_MIN_MS 10
 #define CROWD_KEYS 32
-#define CROWD_MS   4000 /* They are due at multiples of this. */
-/* A stamp may be so much beyond all readings: the hybrid clock counts on when the wall stands. */
+#define CROWD_MS   4000 /* The "crowd" keys expire together, at multiples of this. */
+/* A stamp may exceed all readings by this much, because the hybrid clock keeps counting while the
+ * wall clock stands still. */
 #define COUNTED_MS 1
 
 /* ---- when values may vanish ---- */
@@ -52,13 +53,13 @@ void expiring_asked(struct expiring *expiring, const struct operation *operation
         value->ttl_ms = operation->ttl_ms;
     } else if (operation->form == FORM_PXAT) {
         value->at_ms = operation->expires_at_ms;
-    } /* KEEPTTL: what it keeps may be over at any time. */
+    } /* With KEEPTTL, the kept expiry may be due at any time. */
 }
 
 static bool may_have_vanished(const struct expiring *expiring, const struct expiring_value *value)
 {
     if (expiring->behind_ms == INT64_MIN) {
-        return false; /* No clock was read: nothing was written. */
+        return false; /* No clock was read, so nothing was written. */
     }
     int64_t at_ms = (int64_t)(value->at_ms + value->ttl_ms);
     at_ms -= value->is_absolute ? 0 : expiring->behind_ms;
@@ -83,9 +84,10 @@ void expiring_record_expiries(struct expiring *expiring, struct history *history
     expiring->count = kept;
 }
 
-/* ---- what clients ask for ---- */
+/* ---- operations ---- */
 
-/* Nobody judges the answers; the states of the nodes show whether they did the same. */
+/* Draws an operation whose reply is not checked. Comparing the replicas' states shows whether all
+ * did the same. */
 static void draw_unchecked(struct prng *prng, struct operation *out)
 {
     static const enum operation_form LISTS[] = {FORM_PUSH, FORM_PUSH, FORM_EXPIRE, FORM_POP};
@@ -104,7 +106,7 @@ static void draw_unchecked(struct prng *prng, struct operation *out)
     }
     out->form = LISTS[prng_below(prng, 4)];
     if (out->form == FORM_EXPIRE && prng_chance(prng, 1, 3)) {
-        out->ttl_ms = 0; /* It is over. */
+        out->ttl_ms = 0; /* Expires at once. */
     }
     (void)snprintf(out->key, sizeof out->key, "x%u", (unsigned)prng_below(prng, 4));
 }

@@ -55,7 +55,7 @@ enum history_kind multi_key_part_kind(const struct multi_key *many)
     return HISTORY_READ;
 }
 
-/* The element of a joined array; values hold no ','. */
+/* Returns element `number` of an array joined by ','. Values contain no ','. */
 static struct bytes element(struct bytes joined, size_t number)
 {
     size_t from = 0;
@@ -110,12 +110,13 @@ struct multi_key_answer multi_key_answer(const struct multi_key *many,
         break;
     case MULTI_KEY_DEL:
         if (reply->integer > 0 && (uint64_t)reply->integer < many->count) {
-            answer.outcome = HISTORY_UNKNOWN; /* Any of them, and at the latest now. */
+            answer.outcome = HISTORY_UNKNOWN; /* The reply does not say which keys. */
         }
         answer.result = bytes_of_text(reply->integer == 0 ? "0" : "1");
         break;
     case MULTI_KEY_EXISTS:
-        /* That it was there says nothing of its value: a read that failed is none. */
+        /* A nonzero count reveals no value, so record it as a failed read, which the checkers
+         * ignore. */
         answer.outcome = reply->integer == 0 ? HISTORY_OK : HISTORY_FAILED;
         answer.absent = reply->integer == 0;
         break;

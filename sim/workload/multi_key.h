@@ -1,8 +1,9 @@
 /* Commands on several keys at once: MGET, MSET, DEL and EXISTS over keys of any shards.
  *
- * They are not atomic where keys are in different shards, so a history holds one operation for each
- * key, all of the same time: what the answer says of each key is judged as if it had been asked for
- * alone. A part that the answer leaves open (which of three keys a DEL removed) is unknown.
+ * They are not atomic across shards, so the history records one operation for each key, all with
+ * the same times. What the reply says about each key is checked as if that key had been requested
+ * alone. A part that the reply leaves open (which of three keys a DEL removed) has an unknown
+ * outcome.
  */
 #ifndef Q_SIM_WORKLOAD_MULTI_KEY_H
 #define Q_SIM_WORKLOAD_MULTI_KEY_H
@@ -15,7 +16,7 @@
 
 #define MULTI_KEY_KEYS_MAX   8
 #define MULTI_KEY_VALUE_SIZE 24
-/* A letter, a digit, and a hash tag that puts the key into a shard: {ab}. */
+/* Room for a letter, a digit, and a hash tag such as {ab} that selects the key's shard. */
 #define WORKLOAD_KEY_SIZE 8
 
 enum multi_key_kind {
@@ -35,20 +36,20 @@ struct multi_key_part {
 struct multi_key {
     enum multi_key_kind kind;
     size_t count;
-    struct multi_key_part parts[MULTI_KEY_KEYS_MAX]; /* Of different keys. */
+    struct multi_key_part parts[MULTI_KEY_KEYS_MAX]; /* The keys are distinct. */
 };
 
-/* The command, as an array of bulk strings. `request_id` may be "": none. */
+/* Appends the command as an array of bulk strings. An empty `request_id` means none. */
 void multi_key_encode(const struct multi_key *many, const char *request_id, struct buf *out);
-/* Its name, for traces and reports. */
+/* Returns the command's name, for traces and reports. */
 const char *multi_key_name(const struct multi_key *many);
-/* All keys, one space between them. */
+/* Appends all keys, separated by spaces. */
 void multi_key_keys(const struct multi_key *many, struct buf *out);
 bool multi_key_writes(const struct multi_key *many);
-/* What each part is in a history. */
+/* Returns the kind of operation that the history records for each key. */
 enum history_kind multi_key_part_kind(const struct multi_key *many);
 
-/* True when such a reply, which is no error, may come. */
+/* Whether this non-error reply is possible for the command. */
 bool multi_key_accepts(const struct multi_key *many, const struct resp_reply *reply);
 
 /* What a reply means for one of the keys. */
@@ -57,7 +58,8 @@ struct multi_key_answer {
     bool absent;
     struct bytes result; /* Borrowed from the reply, or constant. */
 };
-/* Of a reply that is no error and that multi_key_accepts. */
+/* Interprets a reply for one key. The reply must not be an error, and multi_key_accepts must accept
+ * it. */
 struct multi_key_answer multi_key_answer(const struct multi_key *many,
                                          const struct resp_reply *reply,
                                          size_t part);

@@ -15,7 +15,7 @@ static int read_line(struct bytes in, size_t *at, struct bytes *out_line)
     return Q_EAGAIN;
 }
 
-/* One reply that is not an array; for '*' only its header. */
+/* Reads one reply; of an array, only the header. */
 static int read_one(struct bytes in, size_t *at, struct resp_reply *out)
 {
     if (*at >= in.size) {

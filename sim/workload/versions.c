@@ -16,7 +16,8 @@ void versions_draw(struct workload *workload, struct operation *operation)
     }
 }
 
-/* Value, version and what else WITHMETA returns, joined by commas; neither has one itself. */
+/* The reply is the value, the version and the other fields of WITHMETA, joined by commas. Neither
+ * value nor version contains a comma. */
 bool versions_take(const struct resp_reply *reply, struct answer *out)
 {
     const struct bytes text = reply->text;

@@ -9,13 +9,13 @@
 
 #include <stdio.h>
 
-/* Only to deal keys out; where a key belongs the node says. */
+/* Used only to spread keys over the shards. The node decides where a key really belongs. */
 static uint32_t shard_of(const char *key, uint32_t shards)
 {
     return slot_of_key(bytes_of_text(key)) * shards / SLOT_COUNT;
 }
 
-/* A tag behind the name puts it into that shard. */
+/* Appends a hash tag that puts the key into that shard. */
 static void add_tag(char key[WORKLOAD_KEY_SIZE], uint32_t shard, uint32_t shards)
 {
     const size_t size = strlen(key);
@@ -78,7 +78,7 @@ void workload_deinit(struct workload *workload)
     heap_free(workload->owners);
 }
 
-/* The next number, noted as belonging to that register (255: to none). */
+/* Returns the next unique number, and records the register that it belongs to (255 = none). */
 static uint64_t next_unique(struct workload *workload, uint8_t owner)
 {
     if (workload->unique == workload->owner_capacity) {
@@ -112,7 +112,8 @@ static enum key_class draw_class(struct workload *workload)
     return KEY_REGISTER;
 }
 
-/* A unique value: v<number>. and padding. Never a ',' and never the start of another one. */
+/* Draws a unique value: "v<number>." and padding. It contains no ',' and is no prefix of another
+ * value. */
 static void draw_value(struct workload *workload, struct operation *operation)
 {
     const bool is_register = operation->class == KEY_REGISTER;
@@ -130,7 +131,8 @@ static void draw_value(struct workload *workload, struct operation *operation)
     operation->argument_size = (size_t)size + padding;
 }
 
-/* Fills in what a SET of a register writes and, of SET IFEQ, expects. */
+/* Fills in the value that a SET of a register writes and, for SET IFEQ, the value that it
+ * expects. */
 static void draw_set(struct workload *workload, struct operation *out)
 {
     const uint32_t number = out->key_number + (out->class == KEY_EXPIRING ? WORKLOAD_KEYS_MAX : 0);
@@ -206,7 +208,8 @@ struct place {
     uint32_t number;
 };
 
-/* Keys that a command of that kind may be about, in a drawn order; returns how many. */
+/* Lists the keys that a reading or writing command may use, in random order, and returns their
+ * number. */
 static size_t draw_places(struct workload *workload, bool writes, struct place *out)
 {
     size_t count = 0;
@@ -254,8 +257,8 @@ static void draw_many(struct workload *workload, struct operation *out)
     out->kind = multi_key_part_kind(many);
 }
 
-/* The time in a request id: of a client whose clock is right, or wrong by about as much as the
- * state machine puts up with. */
+/* Draws the time in a request id: correct, or wrong by about as much as the state machine
+ * tolerates. */
 static uint64_t draw_id_time(struct workload *workload, uint64_t wall_ms)
 {
     if (!workload->ids_lag || prng_chance(&workload->prng, 7, 8)) {
@@ -317,8 +320,8 @@ void workload_draw(struct workload *workload,
         draw_other(workload, out);
     }
     const bool reads = out->kind == HISTORY_READ || out->kind == HISTORY_RANGE;
-    /* Increments of unknown outcome are what a linearizability checker takes longest over: most
-     * are asked again until they are known. */
+    /* Increments of unknown outcome are the slowest to check for linearizability, so most get a
+     * request id and are retried until their outcome is known. */
     const uint32_t id_percent = out->kind == HISTORY_INCR ? 95 : workload->id_percent;
     if (reads && out->form != FORM_LOOK) {
         draw_local(workload, out);
@@ -534,7 +537,8 @@ static bool answer_error(struct bytes text, struct answer *out)
     }
     out->outcome = HISTORY_FAILED;
     out->expired = starts_with(text, "REQIDEXPIRED");
-    out->is_never = starts_with(text, "WITHDRAWN"); /* The answer that said so got lost. */
+    /* The Q.OUTCOME reply that withdrew the id was lost. */
+    out->is_never = starts_with(text, "WITHDRAWN");
     for (size_t i = 0; i < sizeof PROMISES / sizeof PROMISES[0]; i++) {
         if (starts_with(text, PROMISES[i])) {
             return true;
@@ -543,7 +547,7 @@ static bool answer_error(struct bytes text, struct answer *out)
     return out->expired || out->is_never;
 }
 
-/* Commands about lists that expire, and about when registers do. */
+/* Interprets replies to the unrecorded commands on expiring lists and on expiry times. */
 static bool unchecked_answer(const struct operation *operation,
                              const struct resp_reply *reply,
                              struct answer *out)
@@ -564,7 +568,7 @@ static bool outcome_answer(const struct resp_reply *reply, struct answer *out)
     const bool is_done = starts_with(reply->text, "done,");
     out->is_never = starts_with(reply->text, "never,");
     out->expired = starts_with(reply->text, "expired,");
-    /* What is done is asked for once more, for its reply. */
+    /* A request that is done stays UNKNOWN here, so that it is repeated to get its reply. */
     out->outcome = out->is_never ? HISTORY_FAILED : HISTORY_UNKNOWN;
     return reply->kind == RESP_ARRAY && (is_done || out->is_never || out->expired);
 }

@@ -1,9 +1,10 @@
-/* What simulated clients ask for, as RESP bytes, and what the answers mean for the history.
+/* Generates the main clients' operations, encodes them as RESP, and interprets the replies for the
+ * history (the record that is checked for linearizability).
  *
- * Five classes of key, told apart by their first letter: registers (r), strings that only grow (a),
- * lists (l), counters (c) and, when ttl_max_ms is not 0, registers that expire (t). Where there are
- * several shards, keys carry hash tags that deal them out to all of them. Every value, token and
- * element ever written is unique, so that a read names the write it saw.
+ * There are five classes of key, told apart by their first letter: registers (r), strings that only
+ * grow (a), lists (l), counters (c) and, if ttl_max_ms is not 0, registers that expire (t). With
+ * several shards, hash tags spread the keys over all of them. Every value, token and element ever
+ * written is unique, so a read identifies the write that it saw.
  */
 #ifndef Q_SIM_WORKLOAD_WORKLOAD_H
 #define Q_SIM_WORKLOAD_WORKLOAD_H
@@ -19,24 +20,24 @@
 #include "sim/workload/resp_reader.h"
 
 #define WORKLOAD_KEYS_MAX    8 /* Per class. */
-#define WORKLOAD_CLASSES     5 /* The last one only in runs in which keys expire. */
+#define WORKLOAD_CLASSES     5 /* The last class exists only in runs in which keys expire. */
 #define WORKLOAD_FILLER_KEYS 16
 #define WORKLOAD_TEXT_SIZE   4096
 
 enum key_class { KEY_REGISTER, KEY_STRING, KEY_LIST, KEY_COUNTER, KEY_EXPIRING };
 
-/* What an operation says about expiry; sim/workload/expiring. */
+/* How an operation uses expiry; see sim/workload/expiring.h. */
 enum operation_form {
     FORM_PLAIN,
-    FORM_PX, /* These three: of SET. */
+    FORM_PX, /* PX, PXAT and KEEP are options of SET. */
     FORM_PXAT,
     FORM_KEEP,
-    FORM_EXPIRE_GT, /* From here on commands of their own, that no history holds. */
+    FORM_EXPIRE_GT, /* From here on: separate commands, not recorded in the history. */
     FORM_PERSIST,
-    FORM_PUSH, /* Of lists that expire (x). */
+    FORM_PUSH, /* PUSH, EXPIRE and POP work on lists that expire (x). */
     FORM_EXPIRE,
     FORM_POP,
-    FORM_CROWD, /* Of keys of which many are due at once (y). */
+    FORM_CROWD, /* CROWD sets and LOOK reads keys that expire together (y). */
     FORM_LOOK
 };
 
@@ -45,34 +46,34 @@ struct operation {
     enum key_class class;
     uint32_t key_number;
     char key[WORKLOAD_KEY_SIZE];
-    bool is_local;             /* LEVEL local: judged apart, not in the history. */
+    bool is_local;             /* LEVEL local: checked separately, not in the history. */
     uint32_t max_stale_ms;     /* MAXSTALE of a local read; 0 = none. */
-    uint8_t edge_case;         /* Not 0: one of sim/workload/edge_cases, not in the history. */
-    struct multi_key many;     /* Kind not 0: a command on several keys instead. */
-    enum key_audit_step tally; /* Not 0: a count of all keys instead. */
+    uint8_t edge_case;         /* If not 0, a command of edge_cases.h, not in the history. */
+    struct multi_key many;     /* If its kind is not 0, a command on several keys. */
+    enum key_audit_step tally; /* If not 0, a step of the final count of all keys. */
     char request_id[64];       /* Empty = none. */
-    bool is_repeat;            /* The operation is over; this only asks for its answer again. */
-    bool reuses_id;    /* The repeat is another command with the same id: it must be refused. */
-    bool is_unchecked; /* An attempt went to a node that adds no fingerprint. */
-    bool is_closing;   /* A read of the last phase. */
+    bool is_repeat;    /* The operation has ended; this attempt only asks for its reply again. */
+    bool reuses_id;    /* The repeat is another command with the same id, and must be refused. */
+    bool is_unchecked; /* An attempt went to a node too old to detect a reused id. */
+    bool is_closing;   /* A final read, in the run's closing phase. */
     enum operation_form form;
     uint32_t ttl_ms;
     uint64_t expires_at_ms; /* FORM_PXAT. */
-    uint32_t filler_size;   /* Not 0: a large SET of a key that only state hashes judge. */
-    bool is_dropped;        /* The selftest: a length is asked for, an append acknowledged. */
+    uint32_t filler_size;   /* If not 0, a large SET of a key that only state hashes check. */
+    bool is_dropped;        /* Self-test: LLEN is sent, but an acknowledged push is recorded. */
     uint32_t attempts;
-    bool asks_version;     /* A read, WITHMETA: sim/workload/versions. */
-    char version[40];      /* Not empty: the condition of a SET is this version of `expected`. */
-    bool asks_outcome;     /* This attempt asks Q.OUTCOME what became of those before. */
+    bool asks_version;     /* A read with WITHMETA; see versions.h. */
+    char version[40];      /* If not empty, the SET is conditional on this version of `expected`. */
+    bool asks_outcome;     /* This attempt asks Q.OUTCOME about the earlier attempts. */
     bool was_unknown;      /* An earlier attempt may have taken effect. */
-    size_t history_number; /* In the history; not for local reads. */
+    size_t history_number; /* The operation's number in the history; not for local reads. */
     size_t argument_size;
     size_t expected_size;
     char argument[WORKLOAD_TEXT_SIZE];
     char expected[WORKLOAD_TEXT_SIZE];
 };
 
-/* What was read last of a register, and the version that it had. */
+/* The value last read from a register, and its version. */
 struct read_version {
     char version[40];
     char value[WORKLOAD_TEXT_SIZE];
@@ -83,7 +84,7 @@ struct workload {
     struct prng prng;
     uint32_t keys_per_class;
     uint32_t padding_max;
-    uint32_t filler_size; /* Of large values; 0 = none. */
+    uint32_t filler_size; /* Size of the large filler values; 0 = none. */
     uint64_t unique;      /* Counts values and request ids. */
     uint8_t *owners;      /* Owned: the register each value was drawn for, 255 = none. */
     size_t owner_capacity;
@@ -93,13 +94,15 @@ struct workload {
     bool odd_more;
     uint32_t many_percent;
     bool ids_lag;
-    uint32_t filler_ttl_ms; /* So that a step of the clocks leaves a backlog to purge; 0 = none. */
-    uint32_t ttl_max_ms;    /* Of keys that expire; 0 = none do. */
-    uint32_t ttl_read_percent; /* Of what is asked of them. */
+    /* Makes fillers expire, so that a clock step leaves a backlog; 0 = none. */
+    uint32_t filler_ttl_ms;
+    uint32_t ttl_max_ms;       /* The longest time to live; 0 = no key expires. */
+    uint32_t ttl_read_percent; /* Share of reads among operations on expiring keys. */
     uint32_t class_count;
     uint32_t class_weight[WORKLOAD_CLASSES];
     char keys[WORKLOAD_CLASSES][WORKLOAD_KEYS_MAX][WORKLOAD_KEY_SIZE];
-    /* A value recently written to each register, for SET IFEQ; those that expire come behind. */
+    /* A value recently written to each register, for SET IFEQ. The second half is for expiring
+     * registers. */
     char recent[2 * WORKLOAD_KEYS_MAX][WORKLOAD_TEXT_SIZE];
     size_t recent_size[2 * WORKLOAD_KEYS_MAX];
     struct read_version versions[WORKLOAD_KEYS_MAX];
@@ -112,7 +115,7 @@ void workload_draw(struct workload *workload,
                    struct operation *out,
                    uint32_t client,
                    uint64_t wall_ms);
-/* The closing read of the key number `key` (< workload_key_count). */
+/* Makes the final read of key number `key`, which must be below workload_key_count. */
 void workload_closing(const struct workload *workload, struct operation *out, uint32_t key);
 uint32_t workload_key_count(const struct workload *workload);
 /* The command, as an array of bulk strings. */
@@ -121,14 +124,14 @@ void operation_encode(const struct operation *operation, struct buf *out);
 struct answer {
     enum history_outcome outcome;
     bool absent;
-    bool is_never;        /* Q.OUTCOME: it has not happened, and never will. */
-    bool expired;         /* REQIDEXPIRED, for some keys at least: this id is of no more use. */
+    bool is_never;        /* Q.OUTCOME says that the operation has not happened, and never will. */
+    bool expired;         /* REQIDEXPIRED for at least some keys, so the id is no longer usable. */
     struct bytes result;  /* Borrowed from the reply or `digits`. */
-    struct bytes version; /* Borrowed from the reply; of a read that asked for it. */
+    struct bytes version; /* Borrowed from the reply to a read that asked for it. */
     uint8_t digits[20];
 };
 
-/* What a reply means. False when no reply of this kind may come for this operation. */
+/* Interprets a reply. Returns false if this operation cannot get such a reply. */
 bool operation_answer(const struct operation *operation,
                       const struct resp_reply *reply,
                       struct answer *out);
@@ -136,9 +139,10 @@ bool operation_answer(const struct operation *operation,
 bool workload_wrote(const struct workload *workload, const char *key, struct bytes value);
 /* The key's number for workload_closing. */
 uint32_t workload_key(const struct workload *workload, const char *key);
-/* False for what no history holds, and for what it holds in parts (sim/workload/multi_key). */
+/* Whether the history records the operation as one entry. False for unrecorded operations, and for
+ * multi-key ones, which are recorded per key. */
 bool operation_is_checked(const struct operation *operation);
-/* True when it may change something that histories judge. */
+/* Whether the operation may change something that the history checks. */
 bool operation_writes(const struct operation *operation);
 /* The command's name, for traces and reports. */
 const char *operation_name(const struct operation *operation);

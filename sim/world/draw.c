@@ -18,7 +18,8 @@ uint64_t draw_exponential(struct prng *prng, uint64_t mean)
     if (mean == 0) {
         return 0;
     }
-    /* -log2(u): its whole part is a count of leading zeros, its fraction is interpolated. */
+    /* Computes -log2(u) for a uniform u in 16.16 fixed point: the integer part is the count of
+     * leading zeros, and the fraction is interpolated. */
     const uint64_t bits = prng_next(prng) | 1;
     const uint64_t zeros = (uint64_t)__builtin_clzll(bits);
     const uint64_t fraction = zeros >= 47 ? 0 : (bits << (zeros + 1)) >> 48;

@@ -6,12 +6,13 @@
 
 /* True with probability ppm / 1,000,000. */
 bool draw_ppm(struct prng *prng, uint32_t ppm);
-/* 0 in half the cases, and otherwise uniform below `bound`. */
+/* Returns 0 in half the cases, and otherwise a uniform value below `bound`. */
 uint64_t draw_below_or_zero(struct prng *prng, uint64_t bound);
 /* Roughly exponential with this mean; 0 for mean 0. At most about 45 times the mean. */
 uint64_t draw_exponential(struct prng *prng, uint64_t mean);
-/* Uniform over the orders of magnitude between low and high, 0 < low <= high: faults that matter
- * have rates of any size, and uniform draws would nearly always give large ones. */
+/* Returns a value whose order of magnitude is uniform between `low` and `high`; 0 < low <= high.
+ * Fault rates of every magnitude matter, and a uniform draw would nearly always give a large
+ * one. */
 uint64_t draw_log_uniform(struct prng *prng, uint64_t low, uint64_t high);
 
 #endif

@@ -17,7 +17,7 @@ void events_deinit(struct events *events)
     *events = (struct events){0};
 }
 
-/* Moves the event at that place to where it belongs among those before it. */
+/* Sifts the event at the given index up to its place in the heap. */
 static void sift_up(struct events *events, size_t at)
 {
     const struct event event = events->heap[at];
@@ -50,7 +50,7 @@ void events_hasten(struct events *events, uint32_t node, uint64_t at_us, uint64_
         struct event *event = &events->heap[i];
         if (event->node == node && event->at_us == at_us) {
             event->at_us = now_us;
-            sift_up(events, i); /* Only what has been looked at moves down. */
+            sift_up(events, i); /* Moves only already visited events down. */
         }
     }
 }

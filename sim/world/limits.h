@@ -1,14 +1,14 @@
-/* How large a simulated cluster may be: less than a real one, so that a run stays quick. */
+/* Size limits of a simulated cluster. They are lower than the real ones, to keep runs fast. */
 #ifndef Q_SIM_WORLD_LIMITS_H
 #define Q_SIM_WORLD_LIMITS_H
 
 #include "base/limits.h"
 
-/* Ids are from 1. Checkers watch every subset of the nodes, which there may not be many of. */
+/* Node ids start at 1. The limit is low because checkers examine every subset of the nodes. */
 #define SIM_NODES_MAX 9
-/* Ids of groups are below it: group 0 is that of the cluster map, the others hold keys. */
+/* Group ids are below this. Group 0 holds the cluster map, and the others hold keys. */
 #define SIM_GROUPS_MAX 32
-/* Of those that a run begins with. */
+/* Most shards that a run starts with. */
 #define SIM_SHARDS_MAX 16
 
 #endif

@@ -31,7 +31,7 @@ static void flip_bit(struct network *network, uint8_t *data, size_t size)
     data[bit / 8] ^= (uint8_t)(1U << (bit % 8));
 }
 
-/* The header of a frame that is not what it should be. */
+/* Returns the frame with the header field falsified that `spoil` selects, if any. */
 static struct frame misaddress(const struct network *network,
                                const struct frame *frame,
                                enum network_corrupt spoil)
@@ -47,8 +47,8 @@ static struct frame misaddress(const struct network *network,
     return wrong;
 }
 
-/* Takes bytes out of a sealed frame; returns how many are left. After a hole what comes next are
- * the starts of further frames. */
+/* Removes bytes from a sealed frame, and returns the new size. A removal in the middle keeps the
+ * size: the end is filled with frame magic, as if further frames followed. */
 static size_t remove_bytes(struct network *network, uint8_t *data, size_t size, bool at_the_end)
 {
     const size_t from = (size_t)prng_below(&network->prng, size);
@@ -75,7 +75,7 @@ static struct network_link *carrier_of(struct network *network, const struct net
     return way->is_returned ? &network->links[way->to][way->from] : link_of(network, way);
 }
 
-/* One copy of the frame on its way. */
+/* Schedules the arrival of one copy of the frame. */
 static void launch(struct network *network,
                    uint64_t at_us,
                    const struct network_way *way,
@@ -106,7 +106,7 @@ static void launch(struct network *network,
                                                 .size = size});
 }
 
-/* Counts down to the frame that is to be spoilt. */
+/* Counts a frame, and returns the corruption to apply to it, if one is due. */
 static enum network_corrupt next_spoil(struct network *network, struct network_link *link)
 {
     if (link->spoil == SPOIL_NONE || link->spoil_after-- > 0) {
@@ -126,7 +126,7 @@ static uint64_t rate_of(const struct network *network, const struct network_link
     return cap > 0 && (lasting == 0 || cap < lasting) ? cap : lasting;
 }
 
-/* Returns when the frame has left the sender's queue. */
+/* Queues a frame, and returns the time at which it will have left the sender's queue. */
 static uint64_t enqueue(struct network_link *link, uint64_t rate, uint64_t now_us, size_t size)
 {
     if (link->queue_ends_us < now_us) {
@@ -139,8 +139,8 @@ static uint64_t enqueue(struct network_link *link, uint64_t rate, uint64_t now_u
     return link->queue_ends_us;
 }
 
-/* As enqueue. Beside data, the control connection gets half of the rate. Arrivals that are already
- * scheduled stay, so later data frames pay for the bandwidth. */
+/* As enqueue, for the control connection, which gets half of the rate while data is queued.
+ * Arrivals that are already scheduled do not change, so later data frames pay for the bandwidth. */
 static uint64_t enqueue_control(struct network_link *link,
                                 uint64_t rate,
                                 uint64_t now_us,
@@ -178,10 +178,11 @@ void network_send(struct network *network, uint64_t now_us, const struct frame *
     network_carry(network, now_us, &way);
 }
 
-/* A frame that is older when it comes is as good as one of the past that comes again. */
+/* A frame delayed by more than this is treated like the replay of an old frame. */
 #define LATE_US 100000
 
-/* Returns when a frame that is due at `at_us` arrives, behind the others on its connection. */
+/* Returns the arrival time of a frame that is due at `at_us`. Unless frames may be reordered, that
+ * is no earlier than the previous frame on its connection. */
 static uint64_t keep_order(struct network *network, const struct network_way *way, uint64_t at_us)
 {
     struct network_link *link = link_of(network, way);
@@ -456,7 +457,7 @@ void network_heal(struct network *network)
             struct network_link *link = &network->links[from][to];
             link->blocks = 0;
             if (link->clogged_until_us > network->replays_until_us) {
-                network->replays_until_us = link->clogged_until_us; /* What it holds comes then. */
+                network->replays_until_us = link->clogged_until_us; /* Held frames arrive then. */
             }
             link->clogged_until_us = 0;
             link->bytes_per_second = 0;

@@ -5,7 +5,8 @@
 #include "sim/fault/budget.h"
 #include "sim/workload/admin/archiver.h"
 
-/* A node installs the snapshots of its groups one after the other, each with a flush. */
+/* Counts the healthy followers that need a snapshot from this host. A node installs its groups'
+ * snapshots one after the other, each with a flush. */
 static uint64_t snapshots_awaited(const struct host *host)
 {
     uint64_t count = 0;
@@ -21,9 +22,10 @@ static uint64_t snapshots_awaited(const struct host *host)
     return count;
 }
 
-/* Changes with each version of the map, each piece of keys that a reshard hands over, each
- * snapshot, each step of the last SCAN, each of the contenders' last requests, each entry that the
- * archiver reads, and each checksum step while a silent change remains (seed 23000945). */
+/* Returns a number that changes with each unit of progress: a map version, a batch of keys that a
+ * slot migration moves, a snapshot, a step of the final SCAN, a final request of a contender, an
+ * entry that the archiver reads, or a checksum step while silent corruption remains (seed
+ * 23000945). */
 static uint64_t work_done(const struct world *world)
 {
     uint64_t made = world->maps.map->version + world->is_closed + world->tally.steps +
@@ -44,12 +46,14 @@ static uint64_t work_done(const struct world *world)
     return made;
 }
 
-/* They tell it once a second when there is little to do. */
+/* Tolerated spread of the nodes' leaderless times. An idle node announces its time only once a
+ * second. */
 #define TIMES_APART_US (3 * SECOND)
 
-/* Replicas move one after the other, and some need a snapshot each; so do keys, and a SCAN asks one
- * shard after the other, over links that may be slow (seeds 4210399, 4222348): while that comes on
- * there is more time, up to a bound. */
+/* Replicas move one after the other, and some need a snapshot each. Keys also move in sequence, and
+ * a SCAN visits one shard after the other, over links that may be slow (seeds 4210399, 4222348).
+ * The phase is extended, up to a bound, while such work progresses or while the nodes' leaderless
+ * times are apart. */
 void phase_extend_for_work(struct world *world)
 {
     const uint64_t made = work_done(world);
@@ -64,7 +68,7 @@ void phase_extend_for_work(struct world *world)
     world->work_done = made;
 }
 
-/* Roughly, the committed entries that the archiver has yet to read. */
+/* Estimates the number of committed entries that the archiver has yet to read. */
 static uint64_t archiver_backlog(const struct world *world)
 {
     uint64_t committed = 0;
@@ -80,9 +84,9 @@ static uint64_t archiver_backlog(const struct world *world)
     return archiver_is_done(world->archiver) || read > committed ? 0 : committed - read;
 }
 
-/* With purge_max, a round trip deletes one or two tiny pages, so large lists take minutes (seed
- * 156). So does a long log that the archiver reads in tiny pages (seed 23000444). The phase is
- * extended only while that backlog shrinks. */
+/* With the option purge_max, a round trip deletes one or two tiny pages, so large lists take
+ * minutes (seed 156). So does a long log that the archiver reads in tiny pages (seed 23000444). The
+ * phase is extended only while that backlog shrinks. */
 bool phase_extend_for_backlog(struct world *world)
 {
     const uint64_t pages = world->options.purge_max > 0 ? final_pages_in_sweep(world) : 0;

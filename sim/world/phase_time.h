@@ -1,4 +1,5 @@
-/* The time that each phase after the faults may take. It grows while finite work makes progress. */
+/* Time limits of the phases that follow the faults. A limit is extended while finite work makes
+ * progress. */
 #ifndef Q_SIM_WORLD_PHASE_TIME_H
 #define Q_SIM_WORLD_PHASE_TIME_H
 
@@ -6,9 +7,10 @@
 
 #define LIVENESS_US (30 * SECOND)
 
-/* Call it at each step of a phase. */
+/* Extends the phase if work has progressed. Must be called at each step of a phase. */
 void phase_extend_for_work(struct world *world);
-/* Call it when the phase's time is up. False: it gets no more. */
+/* Call when the phase's time is up. Extends the phase if a backlog is shrinking, and otherwise
+ * returns false. */
 bool phase_extend_for_backlog(struct world *world);
 
 #endif

@@ -10,14 +10,15 @@
 #include <stdio.h>
 #include <string.h>
 
-/* Beyond these a run is a livelock, and ends in a failed check that campaigns report by seed. */
-#define LIVELOCK_LOG_JOBS 100000  /* Of one node in one millisecond. */
-#define LIVELOCK_LETTERS  1000000 /* Under way. */
+/* A run that exceeds these limits is a livelock. It fails a Q_CHECK, which is reported with the
+ * seed. */
+#define LIVELOCK_LOG_JOBS 100000  /* Per node and millisecond. */
+#define LIVELOCK_LETTERS  1000000 /* Messages in flight. */
 
 struct letter {
     struct list link;
     node_id from;    /* Place. */
-    node_id from_id; /* As in a frame; NODE_NONE = it has no number. */
+    node_id from_id; /* As in a frame header; NODE_NONE = the sender has no id yet. */
     node_id to;      /* Place. */
     node_id to_id;
     uint64_t cluster_id;
@@ -52,7 +53,7 @@ void testnet_list_addresses(struct testnet *testnet)
     }
 }
 
-/* Where that link leads to; NULL when nobody is there. */
+/* Returns the place that the node's link `link_id` leads to, or NULL if no node runs there. */
 static struct testnet_place *find_listener(const struct testnet_place *from, node_id link_id)
 {
     for (size_t i = 0; from->node != NULL && i < node_link_count(from->node->links); i++) {
@@ -68,7 +69,7 @@ static struct testnet_place *find_listener(const struct testnet_place *from, nod
     return NULL;
 }
 
-/* The same, if the link is connected. */
+/* As find_listener, but also NULL if the link is not connected. */
 static struct testnet_place *find_place(const struct testnet_place *from, node_id link_id)
 {
     struct testnet_place *place = find_listener(from, link_id);
@@ -125,7 +126,7 @@ static void peer_end(void *context, node_id to)
     post_message(place, to, buf_bytes(&place->out));
 }
 
-/* Messages are never held back here. */
+/* Does nothing, because the testnet does not buffer outgoing messages. */
 static void flush(void *context)
 {
     (void)context;
@@ -174,7 +175,7 @@ void testnet_deinit(struct testnet *testnet)
 {
     for (node_id id = 1; id <= SIM_NODES_MAX; id++) {
         struct node *node = testnet->places[id].node;
-        testnet->places[id].node = NULL; /* Nothing it says now is heard. */
+        testnet->places[id].node = NULL; /* Drops messages sent during node_free. */
         node_free(node);
         buf_deinit(&testnet->places[id].out);
     }
@@ -186,7 +187,7 @@ void testnet_deinit(struct testnet *testnet)
     }
 }
 
-/* The node is told at its next turn which of its links are up. */
+/* Makes the node learn at its next turn which of its links are up. */
 static void renew_links_of(struct testnet_place *place)
 {
     place->links_version = 0;
@@ -212,7 +213,7 @@ void testnet_stop(struct testnet *testnet, node_id place_id)
 {
     struct testnet_place *place = &testnet->places[place_id];
     struct node *node = place->node;
-    place->node = NULL; /* Nothing it says now is heard. */
+    place->node = NULL; /* Drops messages sent during node_free. */
     node_free(node);
     renew_links(testnet);
 }
@@ -247,7 +248,7 @@ int testnet_start(struct testnet *testnet,
                               .peer_end = peer_end,
                               .log_start = log_start,
                               .flush = flush};
-    options.policy = &DIALECT_POLICY; /* Inert without the options of a profile. */
+    options.policy = &DIALECT_POLICY; /* Has no effect unless a profile's options are set. */
     return node_start(&options, &place->env, &place->node, error, error_size);
 }
 

@@ -1,7 +1,9 @@
-/* A few nodes on disks that are given, with nothing to disturb them but what the caller sets up.
+/* A minimal deterministic cluster for scripted scenarios: a few production nodes on storage that
+ * the caller provides, with no faults except those the caller sets up.
  *
- * Each message takes a millisecond, each log job no time. Nodes are named by their place, the last
- * part of their address 10.0.NETWORK.N.
+ * By default each message takes one millisecond, and each log job (one write and sync of the log)
+ * takes no time. A node is identified by its "place" N, the last part of its address
+ * 10.0.NETWORK.N. The place can differ from the node's id in the cluster.
  */
 #ifndef Q_SIM_WORLD_TESTNET_H
 #define Q_SIM_WORLD_TESTNET_H
@@ -18,75 +20,79 @@ struct testnet;
 struct testnet_place {
     struct testnet *testnet;
     node_id id;
-    uint8_t network;                     /* May be changed while no node runs there. */
-    char address[NODE_ADDRESS_SIZE_MAX]; /* Of the node that runs there. */
+    uint8_t network; /* NETWORK in the address; may change while no node runs here. */
+    char address[NODE_ADDRESS_SIZE_MAX]; /* Address of the running node. */
     struct files *files;                 /* Borrowed. */
     struct engine *engine;               /* Borrowed. */
     struct env env;
-    struct memory_ledger ledger; /* Zeroed at each start: nothing waits until it is opened. */
-    struct node *node;           /* Owned; NULL = none runs there. */
+    struct memory_ledger ledger; /* Zeroed at each start, so it imposes no limit until opened. */
+    struct node *node;           /* Owned; NULL = no node runs here. */
     struct buf out;
     bool has_job;
     uint64_t sync_ms; /* The time that a log job takes; usually 0. */
     uint64_t job_began_ms;
-    uint64_t latency_ms;    /* Added to each message that it sends. */
-    uint64_t wall_ahead_ms; /* The error of its wall clock. */
+    uint64_t latency_ms;    /* Added to the delay of each message that the node sends. */
+    uint64_t wall_ahead_ms; /* How far the node's wall clock is ahead. */
     uint64_t links_version;
-    uint64_t paused_until_ms; /* It accepts connections, but reads and does nothing. */
-    bool is_isolated;    /* Its connections stay open, and all messages to and from it vanish. */
-    uint64_t turn_at_ms; /* With ward.is_event_driven: its next turn. */
-    /* By place: what it sends there arrives no sooner. TESTNET_PARKED: at testnet_release. */
+    uint64_t paused_until_ms; /* Until then the node accepts connections but does nothing. */
+    bool is_isolated;    /* Connections stay open, but all messages to and from the node vanish. */
+    uint64_t turn_at_ms; /* With testnet.is_event_driven: time of the node's next turn. */
+    /* By destination place: messages arrive no sooner than this. TESTNET_PARKED holds them until
+     * testnet_release. */
     uint64_t delayed_until_ms[SIM_NODES_MAX + 1];
-    uint64_t dials_at_ms[SIM_NODES_MAX + 1]; /* By place: when it connects there; 0 = it has. */
-    uint64_t last_dial_ms;                   /* The latest of those times. */
+    uint64_t dials_at_ms[SIM_NODES_MAX + 1]; /* By place: when the node will connect; 0 = done. */
+    uint64_t last_dial_ms;                   /* The latest time in dials_at_ms. */
     bool is_cut[SIM_NODES_MAX + 1];          /* By place; see testnet_cut. */
 };
 
-/* For an owner that runs front ends on the nodes. Either all members are set, or none. */
+/* Callbacks for a caller that runs front ends on the nodes. Either all members are set, or none. */
 struct testnet_hooks {
     void *context;
-    /* Called after each turn of a node. Returns when the owner needs the next one. */
+    /* Called after each event-loop turn of a node. Returns the time at which the caller needs the
+     * next turn. */
     uint64_t (*after_turn)(void *context, node_id place_id);
     /* Called before a node receives a message. `from` and `to` are places. */
     void (*before_message)(void *context, node_id from, node_id to, struct bytes body);
 };
 
 struct testnet {
-    struct node_options options; /* Of all; own addresses and seeds are filled in. */
+    struct node_options options; /* For all nodes; each gets its own address and seed. */
     uint64_t now_ms;
-    uint64_t wall_ms; /* At now_ms 0. */
+    uint64_t wall_ms; /* The wall clock at now_ms 0. */
     struct testnet_place places[SIM_NODES_MAX + 1];
     struct list mail;
-    uint32_t loss_percent; /* Of all messages. */
-    uint32_t redial_ms;    /* Running nodes take up to so long to connect to one that starts. */
-    struct prng prng;      /* For both. */
-    /* As in the server, a node has a turn only after an event or at its deadline, and is told of
-     * refused connections. The caller uses testnet_touch after calling into a node. */
+    uint32_t loss_percent; /* Chance that a message is lost. */
+    uint32_t redial_ms;    /* Longest time that running nodes take to connect to one that starts. */
+    struct prng prng;      /* For message loss and redial times. */
+    /* If set, as in the server, a node runs a turn only after an event or at its deadline, and is
+     * told of refused connections. The caller must then use testnet_touch after calling into a
+     * node. */
     bool is_event_driven;
-    bool has_silent_cuts; /* A connection is refused only where no node runs. */
+    bool has_silent_cuts; /* Cut links do not refuse connections; only places without a node do. */
     uint16_t peer_port;
     struct testnet_hooks hooks;
 };
 
-/* NULL when none runs there. */
+/* Returns NULL if no node runs at that place. */
 static inline struct node *testnet_node(const struct testnet *testnet, node_id place_id)
 {
     return testnet->places[place_id].node;
 }
 
-/* The node there gets a turn in the next step. */
+/* Gives the node a turn in the next step. */
 static inline void testnet_touch(struct testnet *testnet, node_id place_id)
 {
     testnet->places[place_id].turn_at_ms = 0;
 }
 
-/* Timeouts and sizes for a ward; the caller adds what its scenario is about. */
+/* Returns default timeouts and sizes, to which the caller adds the settings of its scenario. */
 struct node_options testnet_default_options(void);
 void testnet_init(struct testnet *testnet,
                   const struct node_options *options,
                   uint64_t begins_at_ms);
 void testnet_deinit(struct testnet *testnet);
-/* Q_OK or what node_start says. The disk and engine are lent until testnet_deinit. */
+/* Starts a node at that place, and returns the result of node_start. `files` and `engine` are
+ * borrowed until testnet_deinit. */
 int testnet_start(struct testnet *testnet,
                   node_id place_id,
                   struct files *files,
@@ -97,19 +103,21 @@ int testnet_start(struct testnet *testnet,
 void testnet_address(const struct testnet *testnet,
                      node_id place_id,
                      char out[NODE_ADDRESS_SIZE_MAX]);
-/* Lists the current addresses of places 1 to `options.address_count` for the nodes that start. */
+/* Fills `options.addresses` with the current addresses of places 1 to `options.address_count`, for
+ * nodes that start later. */
 void testnet_list_addresses(struct testnet *testnet);
-/* Kills the node there, if there is one. */
+/* Kills the node at that place, if there is one. */
 void testnet_stop(struct testnet *testnet, node_id place_id);
-/* What is parked for that place arrives now, also from nodes that have stopped since. */
+/* Releases the messages for that place that TESTNET_PARKED holds, including those from nodes that
+ * have stopped since. */
 void testnet_release(struct testnet *testnet, node_id place_id);
 /* Breaks the connections between two places in both directions, or allows them again. */
 void testnet_cut(struct testnet *testnet, node_id a, node_id b, bool is_cut);
-/* Loses the messages that are under way from one place to another. */
+/* Drops the messages that are in flight from one place to another. */
 void testnet_drop_mail(struct testnet *testnet, node_id from, node_id to);
-/* Lets the node there detect and reset broken links, as it does in the server. */
+/* Lets the node at that place detect and reset broken links, as it does in the server. */
 void testnet_watch_links(struct testnet *testnet, node_id place_id);
-/* One millisecond. */
+/* Advances the time by one millisecond: delivers the messages that are due and runs the nodes. */
 void testnet_step(struct testnet *testnet);
 
 #endif

@@ -1,4 +1,5 @@
-/* The run of one seed: takes events in order, moves through the phases, asks the judges. */
+/* Runs one seed: dispatches the events in order, moves through the phases and calls the
+ * checkers. */
 #include "sim/world/world.h"
 
 #include "base/check.h"
@@ -21,7 +22,7 @@
 
 #define SAMPLE_US  (500 * MILLISECOND)
 #define POLL_US    (50 * MILLISECOND)
-#define EVENTS_MAX UINT64_C(200000000) /* A run beyond is a livelock. */
+#define EVENTS_MAX UINT64_C(200000000) /* A run with more events is a livelock. */
 /* More events than these without an advance of the clock are a livelock. */
 #define EVENTS_AT_ONCE_MAX 1000000
 
@@ -105,7 +106,7 @@ static bool clients_are_idle(const struct world *world)
     return pipeliners_are_idle(world);
 }
 
-/* Every key was read once more. */
+/* Whether all workloads have finished their final reads. */
 static bool is_closed(const struct world *world)
 {
     return world->closing_done == workload_key_count(&world->workload) &&
@@ -136,7 +137,8 @@ static void append_copies(struct buf *out, const struct world *world)
     }
 }
 
-/* Tells of those groups that have not come together, or of all when each of them has. */
+/* Reports that a phase has timed out. The message describes the groups that have not converged, or
+ * all groups if all have. */
 static void report_liveness(struct world *world)
 {
     const bool tells_all = final_has_converged(world);
@@ -175,7 +177,7 @@ static void wake_clients(struct world *world)
     consumers_wake(world);
 }
 
-/* The leader of a group that nodes of the core have agreed on, and the newest term of it. */
+/* Returns the group's leader and its highest term, as the nodes of the core know them. */
 static struct quiet leading_now(const struct world *world, group_id group)
 {
     struct quiet now = {0};
@@ -199,8 +201,8 @@ static void enter_quiet(struct world *world)
     enter_phase(world, PHASE_QUIET, UINT64_C(8) * MILLISECOND * world->options.election_max_ms);
 }
 
-/* True when a machine outside the core has entered a later term and could not tell so far, because
- * it dies soon after each start: when it does tell, the leader has to go once. */
+/* Whether a node outside the core has a higher term on disk than `term`. Such a node may crash soon
+ * after each start; when it finally gets a message out, the leader has to step down once. */
 static bool is_outdated_outside(const struct world *world, group_id group, raft_term term)
 {
     bool found = false;
@@ -211,8 +213,8 @@ static bool is_outdated_outside(const struct world *world, group_id group, raft_
     return found;
 }
 
-/* A leader of the core has no reason to go. One from outside may be missed some day; who comes
- * after it must stay. */
+/* Checks that no leader in the core is replaced without a reason. A leader outside the core may be
+ * replaced; the run then returns to the closing phase, and its successor must stay. */
 static void check_leader_change(struct world *world)
 {
     for (group_id group = CLUSTER_GROUP_ROOT; group < world->group_end; group++) {
@@ -246,7 +248,7 @@ static node_id outside_leader(const struct world *world, group_id group)
     return NODE_NONE;
 }
 
-/* True when nodes from outside the core lead: they are asked to hand over. */
+/* Asks the nodes outside the core that lead a group to resign. Returns whether there were any. */
 static bool ask_to_hand_over(struct world *world)
 {
     bool is_asked[SIM_NODES_MAX + 1] = {false};
@@ -266,7 +268,8 @@ static bool ask_to_hand_over(struct world *world)
     return any;
 }
 
-/* Those outside the core that still lead, and cannot even be heard when they give it away. */
+/* Powers off the nodes outside the core that still lead a group, because their leadership transfer
+ * does not get through. Returns whether there were any. */
 static bool turn_off(struct world *world)
 {
     bool any = false;
@@ -281,9 +284,10 @@ static bool turn_off(struct world *world)
     return any;
 }
 
-/* A leader from outside the core that is too slow to bring everybody together, or whose links flap,
- * leads lawfully: it is heard. An operator would have it hand over, and if that does not help turn
- * it off; each happens once, and the phase begins anew. */
+/* A leader outside the core may be too slow for the group to converge, or have flapping links, and
+ * still legitimately keep its leadership. As an operator would, this asks it to resign, and powers
+ * it off if that does not help. Each step happens once and restarts the phase's time limit. Returns
+ * whether the phase continues. */
 static bool transfer_leadership(struct world *world)
 {
     if (!world->has_handed_over && ask_to_hand_over(world)) {
@@ -297,8 +301,8 @@ static bool transfer_leadership(struct world *world)
     return world->has_handed_over && world->now_us < world->phase_until_us;
 }
 
-/* The one message that says so may be lost on such a node's links (seed 715985): an operator who
- * sees that it still leads after the time a transfer may take repeats what he asked for. */
+/* Repeats the request to resign if such a node still leads after the time that a transfer may take.
+ * The single message that triggers the transfer may be lost on its links (seed 715985). */
 static void hand_over_again(struct world *world)
 {
     const uint64_t transfer_us = 2 * MILLISECOND * world->options.election_max_ms;
@@ -316,7 +320,7 @@ static void step_fire(struct world *world)
     watch_progress(world);
     catch_up_step(world);
     stranded_writes_step(world);
-    /* What stays broken for ever must not begin while a damaged machine hears what it is told. */
+    /* Permanent faults must not begin while a damaged node needs an undisturbed network. */
     if (world->now_us < world->phase_until_us || damage_needs_calm(world)) {
         return;
     }
@@ -332,13 +336,14 @@ static void step_fire(struct world *world)
     wake_clients(world);
 }
 
-/* At the end of the quiet time a leader may have proposed an entry by itself just now (a checksum,
- * while somebody who can be heard takes no part in the round), and a follower of one of many groups
- * may have lost as many heartbeats as make it ask for pre-votes: that passes. */
+/* Extra time to converge at the end of the quiet phase. A leader may just have proposed an entry on
+ * its own (a checksum, while a reachable node takes no part in the round). Or a follower in one of
+ * many groups may have lost enough heartbeats to ask for pre-votes. Both are transient. */
 #define CALM_WITHIN_US (10 * SECOND)
 
-/* A sync that a slow disk began before the faults ended lasts up to 8 s, and a leader that waits
- * for it rightly hands over (seed 94001256). The quiet phase begins after both. */
+/* Whether a core node still has a log sync from the fault phase, or a leadership transfer, in
+ * progress. A slow sync lasts up to 8 s, and a leader that waits for it rightly hands over its
+ * leadership (seed 94001256). The quiet phase begins after both. */
 static bool is_fault_lingering(const struct world *world)
 {
     for (node_id id = 1; id <= world->options.node_count; id++) {
@@ -404,8 +409,8 @@ static void step_phase(struct world *world)
             if (world->now_us > world->network.replays_until_us) {
                 enter_quiet(world);
             } else {
-                /* An old heartbeat may still come, and wake a group. That is waited for, whatever
-                 * else happens once more by then (seed 5202300). */
+                /* A replayed heartbeat may still arrive and wake a quiesced group. Wait for it,
+                 * with a new time limit for whatever starts meanwhile (seed 5202300). */
                 world->phase_until_us = world->now_us + LIVENESS_US;
             }
         } else if (late && !transfer_leadership(world) && !phase_extend_for_backlog(world)) {
@@ -433,7 +438,7 @@ static bool is_for_dead_process(const struct world *world, const struct event *e
     if (event->kind == EVENT_START) {
         return host->node != NULL || event->incarnation != host->incarnation;
     }
-    /* Messages are to the machine, not to one process; the connection's epoch judges them. */
+    /* Messages go to the machine, not to one process: the connection's epoch filters them. */
     return host->node == NULL ||
            (event->kind != EVENT_MESSAGE && event->incarnation != host->incarnation);
 }
@@ -679,7 +684,7 @@ static void check_heap(struct world *world, size_t peak)
     footprint_check_heap(&world->violation, &footprint, peak);
 }
 
-/* Everything the seed allocated must be gone by now. */
+/* Checks that the run has freed everything that it allocated. */
 static void check_leaks(struct world_result *result, size_t live_before)
 {
     if (heap_count_live() != live_before) {
@@ -695,7 +700,7 @@ void world_run(const struct sim_options *options, struct world_result *out_resul
     marks_clear();
     struct world *world = world_new(options);
     world_run_until(world, UINT64_MAX);
-    const size_t heap_peak = heap_count_peak() - live_before; /* Without what judges need. */
+    const size_t heap_peak = heap_count_peak() - live_before; /* Excludes the final checks. */
     check_heap(world, heap_peak);
     final_check_run(world);
     if (world->violation.found) {

@@ -1,15 +1,14 @@
-/* The simulated world of one seed: machines, network, clients, faults, judges.
+/* The simulated world of one seed: machines, network, clients, faults and checkers.
  *
- * DESIGN
- *
- * One thread, one event queue, one source of randomness: the same seed gives the same run, byte for
- * byte, which the step hash shows. The machines run the production node and the production front;
- * only what lies behind struct env, struct files and struct engine is simulated.
- *
- * A run has four phases: faults and load; healing, in which the cluster must converge within a
- * bound, though in half of the runs a minority of the nodes stays broken; closing reads of every
- * key; and a quiet time in which the leader must stay. Then the histories are judged. Safety
- * invariants are checked after every turn of a node.
+ * With one thread, one event queue and seeded generators, a seed always gives the same run, which
+ * `hash` verifies. The machines run the production node and front end; only what lies behind struct
+ * env, struct files and struct engine is simulated. Safety invariants are checked after every
+ * event-loop turn of a node, and the clients' histories at the end. The phases of a run:
+ * - PHASE_FIRE: faults and client load.
+ * - PHASE_CONVERGE: the cluster must converge in bounded time. In half of the runs a minority of
+ *   the nodes stays broken; the healthy nodes are called the "core" (sim/fault/budget.h).
+ * - PHASE_CLOSING: a final read of every key.
+ * - PHASE_QUIET: an idle time in which the leaders must not change.
  */
 #ifndef Q_SIM_WORLD_WORLD_H
 #define Q_SIM_WORLD_WORLD_H
@@ -65,19 +64,19 @@
 
 enum phase { PHASE_FIRE, PHASE_CONVERGE, PHASE_CLOSING, PHASE_QUIET, PHASE_OVER };
 
-/* A restart of all nodes under way. */
+/* A rolling restart of all nodes. */
 struct rolling {
-    node_id next; /* NODE_NONE = there is none. */
+    node_id next; /* NODE_NONE = no restart is in progress. */
     uint64_t since_us;
 };
 
-/* Links that are cut together, once or again and again. */
+/* A network partition: links that are cut together, once or periodically. */
 struct partition {
-    uint64_t number;    /* 0 = free. */
-    uint64_t until_us;  /* FOREVER = it stays when the others are healed. */
-    uint64_t period_us; /* 0 = cut for all the time, else it flaps. */
-    bool is_open;       /* It flaps, and its links are up. */
-    bool resets;        /* Connections break with their link instead of standing silently. */
+    uint64_t number;    /* 0 = unused slot. */
+    uint64_t until_us;  /* FOREVER = stays when other faults are healed. */
+    uint64_t period_us; /* Period of flapping; 0 = cut all the time. */
+    bool is_open;       /* The partition flaps, and its links are currently up. */
+    bool resets;        /* Connections break, instead of silently losing frames. */
     bool blocks[SIM_NODES_MAX + 1][SIM_NODES_MAX + 1];
 };
 
@@ -88,14 +87,14 @@ struct local_read {
     size_t size;
 };
 
-/* The leader of a group that must stay ... */
+/* A group's state at the start of PHASE_QUIET. */
 struct quiet {
-    uint64_t map_version; /* As it was then: moves change leaders. */
+    uint64_t map_version; /* A new map excuses a change of leader. */
     raft_term term;
-    node_id leader; /* ... if it is in the core. */
+    node_id leader; /* Must stay leader if it is in the core. */
 };
 
-/* The most that a leader's log of a group held uncommitted so far. */
+/* The largest uncommitted part of a group's log that any leader has had. */
 struct uncommitted {
     uint64_t count;
     uint64_t bytes;
@@ -108,14 +107,14 @@ struct world {
     struct network network;
     uint64_t now_us;
     enum phase phase;
-    uint64_t cluster_id; /* Of the nodes; 0 = none has told it. */
-    group_id group_end;  /* Ids of the groups are below it. */
+    uint64_t cluster_id; /* 0 = no node has reported one yet. */
+    group_id group_end;  /* All group ids are below this. */
     uint64_t phase_until_us;
     uint64_t faults_ended_us;
     uint64_t backlog_us;                  /* Added to the phases while a backlog shrinks. */
-    uint64_t backlog;                     /* Its size when that was last done. */
-    uint64_t work_done;                   /* At the last step of the phase (phase_time.c). */
-    node_id founder_count;                /* They begin; the others join later, or never. */
+    uint64_t backlog;                     /* The backlog's size at the last extension. */
+    uint64_t work_done;                   /* Progress counter of phase_time.c. */
+    node_id founder_count;                /* Initial nodes; the others may join later. */
     struct host hosts[SIM_NODES_MAX + 1]; /* By id, from 1. */
     struct client clients[CLIENTS_MAX];
     struct bank_client bank_clients[BANK_CLIENTS_MAX];
@@ -123,7 +122,7 @@ struct world {
     struct causal_workload causal_workload;
     struct pipeliner pipeliners[PIPELINERS_MAX];
     struct bank bank;
-    size_t bank_closed; /* Lines whose closing read is done. */
+    size_t bank_closed; /* Bank lines (key sets) whose final read is done. */
     struct workload workload;
     struct consumers consumers;
     struct actors actors;
@@ -143,40 +142,40 @@ struct world {
     struct expiry_hold expiry_hold;
     uint32_t operations_left;
     uint32_t operations_done;
-    size_t request_size_max; /* Of what one client sent in one go so far. */
+    size_t request_size_max; /* Largest batch that a client has sent, in bytes. */
     struct uncommitted uncommitted[SIM_GROUPS_MAX];
     uint64_t log_retained; /* See struct footprint_load. */
-    uint32_t closing_next; /* Key whose closing read comes next. */
+    uint32_t closing_next; /* The key whose final read comes next. */
     uint32_t closing_done;
     struct key_audit tally;
     struct history *history;
     struct timekeeping timekeeping;
     struct expiring expiring;
-    struct buf closings[WORKLOAD_KEYS_MAX * WORKLOAD_CLASSES]; /* Results of closing reads. */
+    struct buf closings[WORKLOAD_KEYS_MAX * WORKLOAD_CLASSES]; /* Results of final reads. */
     struct local_read *local_reads;                            /* Owned. */
     size_t local_read_count;
     struct partition partitions[PARTITIONS_MAX];
     uint64_t partition_count;
     struct rolling rolling;
-    bool has_damage[DAMAGE_KINDS]; /* Each comes once. */
-    bool fault_missed;             /* The present one has found nothing to break. */
+    bool has_damage[DAMAGE_KINDS]; /* Each kind happens at most once. */
+    bool fault_missed;             /* The current fault found nothing to break. */
     bool selftest_done;
-    bool has_handed_over;   /* Leaders from outside the core were asked to, ... */
-    bool has_turned_off;    /* ... and were turned off when that did not help. */
-    bool has_loaded_script; /* A teller's SCRIPT LOAD was acknowledged. */
-    bool is_closed;         /* All workloads have made their closing reads: the tally may begin. */
-    uint64_t calm_until_us; /* No fault begins before: sim/fault/damage. */
+    bool has_handed_over;   /* Leaders outside the core were asked to resign. */
+    bool has_turned_off;    /* Leaders outside the core were then powered off. */
+    bool has_loaded_script; /* A bank client's SCRIPT LOAD was acknowledged. */
+    bool is_closed;         /* All final reads are done, so `tally` may begin. */
+    uint64_t calm_until_us; /* No fault begins before this time (sim/fault/damage.h). */
     struct partition_watch partition_watch;
     struct progress progress;
     struct silent_corruption silent;
-    uint64_t writes_asked[SIM_GROUPS_MAX][SIM_NODES_MAX + 1]; /* By the node asked. */
+    uint64_t writes_asked[SIM_GROUPS_MAX][SIM_NODES_MAX + 1]; /* By group and receiving node. */
     uint64_t fault_count;
-    uint64_t faults_by_class[FAULT_CLASSES]; /* Those left out counted too. */
+    uint64_t faults_by_class[FAULT_CLASSES]; /* Includes faults that were skipped. */
     uint64_t event_count;
     struct seed_coverage coverage;
     struct quiet quiet[SIM_GROUPS_MAX];
-    uint64_t asked_to_hand_over_us;       /* When they were for the last time. */
-    char group_names[SIM_GROUPS_MAX][24]; /* Behind "node 2" in traces; empty where there is one. */
+    uint64_t asked_to_hand_over_us;        /* When leaders were last asked to resign. */
+    char group_names[SIM_GROUPS_MAX][24];  /* Trace suffix; empty for a sole shard. */
     struct oracle oracles[SIM_GROUPS_MAX]; /* By group. */
     struct map_book maps;
     struct admin_client admin;
@@ -189,8 +188,8 @@ struct world {
     struct canaries canaries;
     struct feed_cache cache;
     struct violation violation;
-    uint64_t undecided; /* Keys whose linearizability took too long to judge. */
-    uint64_t hash;      /* Of every step so far. */
+    uint64_t undecided; /* Keys whose linearizability check took too long. */
+    uint64_t hash;      /* Hash of all steps so far. */
     struct trace trace;
 };
 
@@ -200,54 +199,51 @@ struct world_result {
     uint64_t operations;
     uint64_t events;
     uint64_t faults;
-    uint64_t faults_by_class[FAULT_CLASSES]; /* Those left out counted too. */
+    uint64_t faults_by_class[FAULT_CLASSES]; /* Includes faults that were skipped. */
     uint64_t hash;
-    uint64_t hash_again; /* Of a second run of the same; 0 = there was none. */
-    uint64_t undecided;  /* Keys whose linearizability took too long to judge. */
-    uint64_t heap_peak;  /* Bytes; not the same in every build. */
-    bool has_ended;      /* False: the process died of it. */
+    uint64_t hash_again; /* Hash of a second run of the seed; 0 = there was none. */
+    uint64_t undecided;  /* Keys whose linearizability check took too long. */
+    uint64_t heap_peak;  /* In bytes; differs between builds. */
+    bool has_ended;      /* False: the run crashed the simulator's process. */
     struct partition_figures partition;
     struct seed_coverage coverage;
     struct violation violation;
 };
 
-/* The world of a seed at time 0; the caller owns it. */
+/* Creates the world of a seed at time 0. The caller owns the result. */
 struct world *world_new(const struct sim_options *options);
-/* Runs it to that time, to its end or to the first violation. */
+/* Runs the world until `until_us`, its end or the first violation. */
 void world_run_until(struct world *world, uint64_t until_us);
 void world_free(struct world *world);
 /* Runs one seed to its end or to the first violation. */
 void world_run(const struct sim_options *options, struct world_result *out_result);
 
-/* ---- for the parts of the world ---- */
+/* ---- for the simulator's own modules ---- */
 
-/* True when the cluster has that group: the one of the map once somebody has told of it, those of
- * keys from the start. */
+/* Whether that Raft group exists. Group 0 counts once its members are known. */
 bool world_has_group(const struct world *world, group_id group);
-/* Its keyspace is leaderless: no Raft group. */
+/* Whether the group is a shard of a leaderless keyspace, and so has no Raft. */
 bool world_is_leaderless(const struct world *world, group_id group);
-/* The cluster was founded at version 2, or its upgrade is finalized. */
+/* Whether the cluster was founded at version 2 or later, or has finalized that upgrade. */
 bool world_has_version_2(const struct world *world);
-/* A map gives out ids of groups from there on: those below may be met. */
+/* Makes the group ids below `next`, a map's next unused id, known to the checkers. */
 void world_meet_groups(struct world *world, group_id next);
 
-/* Folds a step into the hash. */
+/* Mixes a step into world->hash. */
 void world_note(struct world *world, uint64_t a, uint64_t b);
 
-/* solo_restart.c: */
-/* Starts each node on its own disk alone and compares its state. Nothing may come after it. */
+/* Starts each node alone on its disk and compares its state. Must be the last use of the world. */
 void solo_restart_check(struct world *world);
 
-/* majority_loss.c: */
-/* In some seeds: a part of the run again, after which a majority of the disks is lost for ever. */
+/* In some seeds, reruns a part of the run and then loses a majority of the disks for good. */
 void majority_loss_check(struct world *world);
 
 /* progress_watch.c: */
-/* A look at whether the cluster goes on as it should while there are faults. */
+/* Checks that the cluster makes the progress that it owes during the faults. */
 void watch_progress(struct world *world);
-/* A message and its answer with a save in between, nearly always. */
+/* Returns a time that nearly always covers a message, a log sync and the reply. */
 uint64_t watch_round_trip_us(const struct sim_options *options);
-/* The node has been given the operation. */
+/* Records in `writes_asked` that node `id` has been given the operation. */
 void watch_asked(struct world *world, node_id id, const struct operation *operation);
 
 /* faults.c, fault/links.c: */
@@ -255,45 +251,43 @@ void faults_init(struct world *world);
 void faults_happen(struct world *world, const struct event *event);
 void faults_end(struct world *world, const struct event *event);
 void faults_reconnect(struct world *world, const struct event *event);
-/* Breaks the connections of two nodes and lets them come back. */
+/* Breaks the connections between two nodes, and schedules their reconnection. */
 void faults_reset(struct world *world, node_id a, node_id b);
-/* As faults_reset for the connection of `from` to `to` alone. */
+/* As faults_reset, but only for the connection of `from` to `to`. */
 void faults_break(struct world *world, node_id from, node_id to);
-/* That connection is gone, and `from` notices seconds later. */
+/* Closes the connection of `from` to `to`; `from` notices only seconds later. */
 void faults_half_open(struct world *world, node_id from, node_id to);
-/* restarts.c, for a process that may be in a crash loop: before its start; whether the start
- * failed because it died; after the start. */
+/* Crash loops (restarts.c). These are called before a start, after a failed start (true = an
+ * injected crash caused the failure), and after a successful start. */
 void faults_starting(struct host *host);
 bool faults_died_in_start(struct host *host);
 void faults_started(struct host *host);
-/* damage_repair comes after so long. */
+/* Schedules damage_repair for the host. */
 void faults_repair_later(struct host *host, uint64_t after_us);
-/* Ends all faults that are on, and starts what is down; others will begin. */
+/* Ends all active faults and starts the nodes that are down. New faults will follow. */
 void faults_quell(struct world *world);
-/* Ends all faults for good and starts what is down; only what is outside the core
- * (sim/fault/budget) breaks for ever. */
+/* Ends the faults and starts the nodes that are down. Only nodes outside the core stay broken. */
 void faults_heal(struct world *world);
 
 /* final_checks.c: */
-/* How far the nodes' times for leaderless shards are apart. One that was alone when it started went
- * by its own clock, which may have been ahead, or the others are behind: nobody takes its writes
- * before his own time is there (docs/internals/leaderless.md, clocks; seeds 4240193, 4240736). */
+/* Returns the spread of the nodes' leaderless timestamps. A node that started alone used its own
+ * clock, which may be ahead; the others accept its writes only once their time has caught up
+ * (docs/internals/leaderless.md, clocks; seeds 4240193, 4240736). */
 uint64_t final_times_apart_us(const struct world *world);
-/* True when all nodes of the core are up, agree on a leader of the group and have applied all of
- * its log. */
+/* Whether all core nodes are up, agree on the group's leader and have applied its whole log. */
 bool final_group_has_converged(struct world *world, group_id group);
-/* All copies of the leaderless shard that have to be well are whole, and hold the same. */
+/* Whether the leaderless shard's replicas that must be healthy are complete and equal. */
 bool final_copies_agree(const struct world *world, const struct cluster_shard *shard);
-/* Every shard has come to rest where the map wants it. */
+/* Whether every shard has finished moving to the nodes that the map assigns. */
 bool final_is_placed(const struct world *world);
-/* True when they do so for every group, and each is where it should be. */
+/* Whether every group has converged and is on its assigned nodes. */
 bool final_has_converged(struct world *world);
-/* Expired keys are overdue in a run with `purge_max`, where a shard removes only 10 or 20 keys a
- * second (seed 12004653). */
+/* Whether expired keys are overdue in a run with `purge_max`, where a shard removes only 10 or 20
+ * keys a second (seed 12004653). */
 bool final_has_purge_backlog(struct world *world);
-/* The stored pages of the shards that are still deleting those of removed collections. */
+/* Counts the stored pages of shards that are still deleting pages of removed collections. */
 uint64_t final_pages_in_sweep(const struct world *world);
-/* The end: states equal, histories right. */
+/* Runs the final checks: the replicas' states must be equal and the histories valid. */
 void final_check_run(struct world *world);
 
 #endif

@@ -7,7 +7,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-/* An invocation or a return, while they are being put in order. */
+/* An invocation or a return, for sorting by time. */
 struct moment {
     uint64_t at;
     uint64_t order;
@@ -95,7 +95,8 @@ bool kind_is_read(enum history_kind kind)
     return kind == HISTORY_READ || kind == HISTORY_RANGE;
 }
 
-/* Long contents are cut at the front: what a reader looks for is usually the newest element. */
+/* Selects the last bytes of long contents for display, since the newest element is usually the one
+ * of interest. */
 static int shown(struct bytes bytes, const char **out)
 {
     const size_t size = bytes.size < 48 ? bytes.size : 48;

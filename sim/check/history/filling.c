@@ -1,9 +1,11 @@
-/* Who fills the gaps in a growing key's contents: a subset sum with deadlines.
+/* Decides whether updates of unknown outcome ("spares") can account for the unexplained ranges
+ * ("gaps") of a key whose contents only grow. This is a subset sum problem with deadlines.
  *
- * Spare updates of one size differ only in their start, and deadlines never fall from gap to gap:
- * whoever may fill one gap may fill every later one. So how far a way of filling has come is known
- * by how many of each size it has used, and these counts after each gap are what must not be tried
- * twice. There are few: gaps are small, and most histories leave but a handful of updates unknown.
+ * Spares of one size differ only in their start time, and deadlines never decrease from gap to gap,
+ * so a spare that may fill one gap may fill every later one. A partial solution is therefore
+ * described by how many spares of each size it has used, and the search never revisits the same
+ * counts at the same gap. There are few such states: gaps are small, and most histories have only a
+ * handful of unknown updates.
  */
 #include "base/check.h"
 #include "base/os/heap.h"
@@ -13,7 +15,7 @@
 
 #include <stdlib.h>
 
-#define STEPS_MAX UINT64_C(20000000) /* About a second. */
+#define STEPS_MAX UINT64_C(20000000) /* About a second of search. */
 #define SEED      20170318
 
 /* Spare updates of one size: a range of the sorted array. */
@@ -22,14 +24,14 @@ struct size_class {
     size_t first;
     size_t count;
     size_t used;
-    uint64_t mark[2]; /* Random; times `used` it is a part of the configuration's mark. */
+    uint64_t mark[2]; /* Random; times `used`, it is added to the hash of a search state. */
 };
 
 /* An update put into a gap. */
 struct pick {
     size_t class;
     size_t gap;
-    int64_t left; /* Of the gap, before it. */
+    int64_t left; /* What was left of the gap before this pick. */
 };
 
 struct filler {
@@ -42,9 +44,9 @@ struct filler {
     struct seen seen;
     size_t class_count;
     size_t pick_count;
-    size_t gap;   /* The one being filled, */
-    int64_t left; /* what is left of it, */
-    size_t next;  /* and the first class to be tried; sizes never rise within a gap. */
+    size_t gap;   /* The gap being filled. */
+    int64_t left; /* What is left of that gap. */
+    size_t next;  /* The first class to try; sizes never rise within a gap. */
     size_t furthest;
 };
 
@@ -59,7 +61,7 @@ static int by_size(const void *left, const void *right)
     return a->started < b->started ? -1 : a->started > b->started;
 }
 
-/* How many of the class started before the deadline. */
+/* Returns how many spares of the class started before the deadline. */
 static size_t available(const struct filler *f, const struct size_class *class, uint64_t deadline)
 {
     size_t low = 0;
@@ -90,7 +92,8 @@ static void build_classes(struct filler *f, size_t spare_count)
     }
 }
 
-/* True when the gaps up to each one are no larger than all that may fill them. */
+/* Whether, for each gap, the gaps up to it are in total no larger than the spares that may fill
+ * them. */
 static bool is_enough(const struct filler *f, size_t *out_gap)
 {
     int64_t wanted = 0;
@@ -109,7 +112,7 @@ static bool is_enough(const struct filler *f, size_t *out_gap)
     return true;
 }
 
-/* Begins the gap `gap`. False when it was begun before with the same counts used. */
+/* Starts to fill `gap`. Returns false if the search was there before with the same counts used. */
 static bool begin_gap(struct filler *f, size_t gap)
 {
     f->gap = gap;
@@ -140,7 +143,8 @@ static bool pick(struct filler *f)
     return false;
 }
 
-/* Takes the newest pick back, to try smaller updates in its place. False when there is none. */
+/* Undoes the newest pick, to try smaller updates in its place. Returns false if there is no
+ * pick. */
 static bool undo_pick(struct filler *f)
 {
     if (f->pick_count == 0) {

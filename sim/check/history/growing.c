@@ -1,18 +1,20 @@
-/* Judges keys whose contents only grow: appends, lists and counters with positive steps.
+/* Checks the linearizability of keys whose contents only grow: appends, lists and counters with
+ * positive steps.
  *
- * Why not search: an UNKNOWN operation stays concurrent with everything after it, so a search over
- * orders explodes when a key has hundreds of them. Here the contents name the order instead. Every
- * acknowledged update says where it ended (its result), every read how far it saw, and the longest
- * read names the place of each UNKNOWN update it holds. So each of these deeds has a rung: an
- * update ending at p stands on (p, update), a read of extent p on (p, read), update below read. A
- * linearization must climb the ladder, and deeds on one rung (reads only) may stand in any order.
- * Hence it exists if and only if no deed ended before another one started that stands on a lower
- * rung: a cycle between rung order and real time would need such a pair.
+ * A search over orders would explode, because an UNKNOWN operation stays concurrent with everything
+ * after it, and a key may have hundreds of them. Here the contents reveal the order instead. The
+ * result of an acknowledged update says where it ended, a read says how far it saw, and the longest
+ * read gives the position of each UNKNOWN update that it contains. So each of these operations has
+ * a "rung" on a "ladder": an update that ends at position p is on (p, update), and a read of extent
+ * p is on (p, read), just above. A linearization must follow the rungs upwards; operations on the
+ * same rung (only reads) may be in any order. Hence a linearization exists if and only if no
+ * operation ended before an operation on a lower rung started: any cycle between rung order and
+ * real time needs such a pair.
  *
- * Places that nobody known fills (behind the longest read; anywhere in a counter) must be filled by
- * unseen UNKNOWN updates, each of which must have started before the first end among the deeds on
- * higher rungs. The places between two neighbours on the ladder form a gap with one such deadline;
- * filling.c finds out who can fill which.
+ * Positions that no known update fills (beyond the longest read, or anywhere in a counter) must be
+ * filled by unseen UNKNOWN updates. Each of those must have started before the first end among the
+ * operations on higher rungs. The positions between two neighbouring rungs form a gap with one such
+ * deadline, and filling.c decides whether the gaps can be filled.
  */
 #include "base/check.h"
 #include "base/os/heap.h"
@@ -20,12 +22,12 @@
 
 #include <stdlib.h>
 
-/* Room for two deeds in a verdict's reason. */
+/* Size of one operation's description; two fit in a verdict's reason. */
 #define TEXT_SIZE 400
 
 struct token {
     struct bytes text;
-    size_t op; /* Index in the suit. */
+    size_t op; /* Index in the key's history. */
     bool placed;
 };
 
@@ -34,7 +36,7 @@ static bool is_update(const struct timed_op *op)
     return !kind_is_read(op->of->kind);
 }
 
-/* How much an update adds, in units; 0 when it cannot be told. */
+/* Returns how many units an update adds, or 0 if that is unknown. */
 static int64_t size_of(enum growing_kind kind, const struct timed_op *op)
 {
     int64_t size = 0;
@@ -89,7 +91,7 @@ bool growing_extent(enum growing_kind kind, const struct timed_op *read, int64_t
         return true;
     }
     if (result.size == 0) {
-        return false; /* A key that is there has had an update, and none is empty. */
+        return false; /* An existing key has had an update, and no update is empty. */
     }
     if (kind == GROWING_COUNTER) {
         return bytes_to_int64(result, out_extent) && *out_extent >= 0;
@@ -237,27 +239,27 @@ enum split growing_split(const struct key_history *key_history,
     return answer;
 }
 
-/* The ladder of one key. */
+/* One operation's position in the order of a key's contents. */
 struct rung {
-    int64_t at;   /* Where the contents end after it. */
-    int64_t from; /* Where they ended before an update. */
+    int64_t at;   /* The length of the contents after the operation. */
+    int64_t from; /* The length before an update. */
     bool is_read;
     const struct timed_op *op;
-    uint64_t first_end; /* The first end of it and of those above it. */
+    uint64_t first_end; /* Earliest end stamp on this rung and those above. */
 };
 
 struct ladder {
     const struct key_history *key_history;
     enum growing_kind kind;
-    const struct timed_op *longest; /* The read that saw most; NULL without one and for counters. */
-    int64_t extent;                 /* How much it saw. */
+    const struct timed_op *longest; /* The read that saw most; NULL if none, and for counters. */
+    int64_t extent;                 /* Units that `longest` saw. */
     /* Owned. */
-    bool *placed;         /* Per deed: it has a piece. */
-    struct piece *pieces; /* Of known place. */
+    bool *placed;         /* By operation: it has a piece. */
+    struct piece *pieces; /* Updates whose position is known. */
     struct spare *spares; /* Unseen UNKNOWN updates. */
-    struct rung *rungs;   /* From the top to the foot, once sorted. */
-    struct gap *gaps;     /* From the foot to the top. */
-    size_t *gap_rungs;    /* Of each gap: the rung that tells of it. */
+    struct rung *rungs;   /* From top to bottom, once sorted. */
+    struct gap *gaps;     /* From bottom to top. */
+    size_t *gap_rungs;    /* By gap: the rung just above it. */
     size_t piece_count;
     size_t spare_count;
     size_t rung_count;
@@ -324,7 +326,8 @@ static enum growing_answer place_seen(struct ladder *l)
     return GROWING_OK;
 }
 
-/* Gives a piece to every acknowledged update by its result, and collects the spare ones. */
+/* Gives a piece to every acknowledged update according to its result, and collects the unseen
+ * UNKNOWN updates. */
 static enum growing_answer place_acknowledged(struct ladder *l)
 {
     for (size_t i = 0; i < l->piece_count; i++) {
@@ -361,7 +364,7 @@ static enum growing_answer place_acknowledged(struct ladder *l)
     return GROWING_OK;
 }
 
-/* From the top of the ladder to its foot. */
+/* Sorts from the top of the ladder to the bottom. */
 static int by_rung(const void *left, const void *right)
 {
     const struct rung *a = left;
@@ -390,8 +393,8 @@ static enum growing_answer build(struct ladder *l)
     return GROWING_OK;
 }
 
-/* Climbs from the foot to the top: no two updates in one place, no read within an update, and a
- * gap where nothing known is. */
+/* Walks up the ladder. Checks that no two updates overlap and that no read ends inside an update,
+ * and records a gap wherever no known update is. */
 static enum growing_answer check_sequence(struct ladder *l)
 {
     int64_t at = 0;
@@ -427,7 +430,7 @@ static enum growing_answer fill(struct ladder *l)
                             l->rungs[l->gap_rungs[gap]].op);
 }
 
-/* `rung` started after one above it had ended. */
+/* Reports that `rung` started after an operation above it had ended. */
 static enum growing_answer bad_pair(struct ladder *l, const struct rung *rung)
 {
     char text[TEXT_SIZE];
@@ -444,7 +447,7 @@ static enum growing_answer bad_pair(struct ladder *l, const struct rung *rung)
     return GROWING_BAD;
 }
 
-/* No deed may have ended before another one on a lower rung started. */
+/* Checks that no operation ended before an operation on a lower rung started. */
 static enum growing_answer check_order(struct ladder *l)
 {
     uint64_t deadline = STAMP_NEVER; /* The first end on the rungs above. */

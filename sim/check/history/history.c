@@ -90,8 +90,8 @@ size_t history_count(const struct history *history)
     return history->count;
 }
 
-/* Bytes as one word: '%' and two hex digits stand for anything a word may not hold; no bytes at
- * all are written as "%". */
+/* Writes bytes as one word. '%' and two hex digits stand for any byte that a word may not contain;
+ * an empty string is written as "%". */
 static void write_word(struct buf *out, struct bytes in)
 {
     if (in.size == 0) {

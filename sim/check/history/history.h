@@ -1,10 +1,10 @@
-/* A history of client operations and the judges that read it.
+/* Records a history of client operations, and checks it for consistency.
  *
- * Used by the simulator and by the live tests alike: each client invokes one operation at a time,
- * and each operation ends OK (with what the client saw), FAILED (it promises never to take effect)
- * or UNKNOWN (it may take effect at any later time, or never). Times are any monotonic unit. Two
- * moments with the same time are ordered as they were recorded, so record an invocation before the
- * request leaves and a return after the answer came.
+ * Both the simulator and the tests of real processes use it. Each client invokes one operation at a
+ * time. An operation ends OK (with what the client saw), FAILED (it must never take effect) or
+ * UNKNOWN (it may take effect at any later time, or never). Times are in any monotonic unit. Two
+ * events with the same time are ordered as they were recorded, so record an invocation before the
+ * request leaves, and a return after the reply has come.
  */
 #ifndef Q_SIM_CHECK_HISTORY_HISTORY_H
 #define Q_SIM_CHECK_HISTORY_HISTORY_H
@@ -24,25 +24,26 @@ enum history_kind {
     HISTORY_RANGE,  /* LRANGE 0 -1: result = elements joined by ','. */
     HISTORY_INCR,   /* INCRBY: argument = delta; result = new value. */
     HISTORY_ADD,    /* SET NX: argument; result "1" done or "0" refused. */
-    /* Nobody's request, of unknown outcome for ever: from its invocation on the key may vanish if
-     * its value is `expected`. One for each value that was written with a time to live. */
+    /* Not a client's request, and of unknown outcome for ever: from its invocation on, the key may
+     * vanish if its value is `expected`. Record one for each value that was written with a time to
+     * live. */
     HISTORY_EXPIRY
 };
 #define HISTORY_KINDS 10
 
 enum history_outcome {
-    HISTORY_PENDING, /* Still open when the history ends: judged as UNKNOWN. */
+    HISTORY_PENDING, /* Still open when the history ends; treated as UNKNOWN. */
     HISTORY_OK,
     HISTORY_FAILED,
     HISTORY_UNKNOWN
 };
 
-/* What a client asks for. Values, tokens and elements are unique per key. The tokens of one APPEND
- * key must not be prefixes of each other (end each with a byte that occurs nowhere else in it), and
- * elements hold no ','. Judging is fastest when a key sees either registers (READ, WRITE, CAS,
- * DELETE; with ADD and EXPIRY it takes longer), or APPEND + READ, or PUSH + RANGE, or INCR + READ
- * with positive deltas; anything else is judged too, by a search that many UNKNOWN operations on
- * one key make slow. */
+/* A client's request. Values, tokens and elements are unique per key. The tokens of one APPEND key
+ * must not be prefixes of each other (end each with a byte that occurs nowhere else in it), and
+ * elements hold no ','. Checking is fastest when a key has only register operations (READ, WRITE,
+ * CAS, DELETE; with ADD and EXPIRY it takes longer), or APPEND + READ, or PUSH + RANGE, or INCR +
+ * READ with positive deltas; other mixtures are checked too, by a search that many UNKNOWN
+ * operations on one key make slow. */
 struct history_call {
     uint32_t client;
     enum history_kind kind;
@@ -51,13 +52,13 @@ struct history_call {
     struct bytes expected; /* CAS and EXPIRY only. */
 };
 
-/* The caller owns it: history_free. */
+/* The caller frees the result with history_free. */
 struct history *history_new(void);
 void history_free(struct history *history);
 
 /* Begins an operation; the bytes of `call` are copied. Returns its number. */
 size_t history_invoke(struct history *history, const struct history_call *call, uint64_t now);
-/* Ends it. `absent`: a READ found no key. `result` is copied. */
+/* Ends an operation. `absent` means that a READ found no key. `result` is copied. */
 void history_return(struct history *history,
                     size_t operation,
                     enum history_outcome outcome,
@@ -66,33 +67,37 @@ void history_return(struct history *history,
                     uint64_t now);
 size_t history_count(const struct history *history);
 
-/* One operation a line, so that a history can be saved, read back and looked at. */
+/* Writes the history as text, one operation per line, so that it can be saved, read back and
+ * inspected. */
 void history_write(const struct history *history, struct buf *out);
-/* NULL when malformed. The caller owns the result. */
+/* Parses the output of history_write. Returns NULL if it is malformed. The caller owns the
+ * result. */
 struct history *history_read(struct bytes in);
 
 struct verdict {
     bool ok;
-    size_t undecided;  /* Keys on which the step budget of linearizability ran out so far. */
-    char reason[1024]; /* Why not ok, else which key is undecided. Empty otherwise. */
+    size_t undecided;  /* Keys on which the linearizability search ran out of steps. */
+    char reason[1024]; /* Why it is not ok, or which key is undecided; else empty. */
 };
 
-/* Linearizability, key by key: keys that only grow by their contents (growing.c), registers by
- * zones (zones.h) and, where these leave it open, Wing and Gong's search (search.c). `steps_max`
- * bounds the search per key; 0 = 20 million (about 1 GB at worst). */
+/* Checks linearizability key by key. Keys that only grow are checked by their contents (growing.c).
+ * Registers are checked by zones (zones.h) and, if those do not decide, by Wing and Gong's search
+ * (search.c). `steps_max` limits the search per key; 0 = 20 million (about 1 GB at worst). */
 struct verdict history_check_linearizable(const struct history *history, uint64_t steps_max);
 
-/* Lists and appends: every acknowledged element is in the closing read exactly once, every unknown
- * one at most once, no failed one ever, order agrees with every other read of the key, and lengths
- * returned are the element's place. A closing read is the last successful RANGE (or READ, for
- * APPEND keys) that began after every update of the key had ended (a PENDING one never ends, and
- * is not waited for); a key without one fails. */
+/* Checks lists and appends against a closing read. Every acknowledged element must be in it exactly
+ * once, every unknown element at most once, and no failed element at all. Its order must agree with
+ * every other read of the key, and each returned length must match the element's position. The
+ * closing read is the last successful RANGE (or READ, for APPEND keys) that began after every
+ * update of the key had ended; PENDING updates never end, and are not waited for. A key without a
+ * closing read fails. */
 struct verdict history_check_lists(const struct history *history);
 
 /* No effect of a FAILED operation is ever seen by a read. */
 struct verdict history_check_failures(const struct history *history);
 
-/* The three above, in the order failures, lists, linearizable: the first that is not ok. */
+/* Runs the checks of failures, lists and linearizability in that order, and returns the first
+ * verdict that is not ok. */
 struct verdict history_check_all(const struct history *history);
 
 #endif

@@ -1,5 +1,5 @@
-/* Linearizability of a history: each key by the judge that fits it. A history is linearizable if
- * and only if each of its keys is (Herlihy and Wing 1990, locality). */
+/* Checks the linearizability of a history, using for each key the checker that fits it. A history
+ * is linearizable if and only if each of its keys is (Herlihy and Wing 1990, locality). */
 #include "sim/check/history/checker.h"
 #include "sim/check/history/history.h"
 #include "sim/check/history/zones.h"
@@ -14,7 +14,7 @@ static struct verdict undecided(const struct key_history *key_history)
     return verdict;
 }
 
-/* A key that is a register, or a mixture. */
+/* Checks a key that is a register, or has operations of mixed kinds. */
 static struct verdict check_register(const struct key_history *key_history, uint64_t steps_max)
 {
     struct verdict verdict = verdict_ok();

@@ -1,6 +1,6 @@
-/* The cheap judges: what a closing read must hold, and what nobody may ever see. They catch a lost
- * or doubled element for certain, where a search over registers finds only what happens to be read
- * again before it is overwritten. */
+/* The cheap history checks: a key's closing (final) read must hold all acknowledged elements, and
+ * no read may see a failed write. These always catch a lost or duplicated element, whereas a search
+ * over registers finds only what is read before it is overwritten. */
 #include "base/os/heap.h"
 #include "sim/check/history/checker.h"
 #include "sim/check/history/history.h"
@@ -19,7 +19,7 @@ static struct verdict report_violation(const struct key_history *key_history,
                        op == NULL ? "" : timed_op_text(op, text, sizeof text));
 }
 
-/* NULL when there is none. */
+/* Returns the last successful read that began after all updates had ended, or NULL. */
 static const struct timed_op *closing_read(const struct key_history *key_history)
 {
     uint64_t quiet = 0;
@@ -35,13 +35,13 @@ static const struct timed_op *closing_read(const struct key_history *key_history
     for (size_t i = 0; i < key_history->count; i++) {
         const struct timed_op *op = &key_history->ops[i];
         if (kind_is_read(op->of->kind) && timed_op_is_ok(op) && op->started > quiet) {
-            closing = op; /* Deeds are in order of start: the last one wins. */
+            closing = op; /* Sorted by start, so the last one wins. */
         }
     }
     return closing;
 }
 
-/* `pieces` holds what the closing read saw; the acknowledged updates must all be among it. */
+/* `pieces` holds what the closing read saw, and must include all acknowledged updates. */
 static struct verdict check_closing(const struct key_history *key_history,
                                     const struct timed_op *closing,
                                     const struct piece *pieces,
@@ -120,7 +120,8 @@ struct attempt {
     bool failed;
 };
 
-/* Equal values: those that did not fail come first, so that a search for the value finds them. */
+/* Sorts by value. Among equal values, attempts that did not fail come first, so that a search finds
+ * them. */
 static int by_value(const void *left, const void *right)
 {
     const struct attempt *a = left;
@@ -198,10 +199,10 @@ static struct verdict check_growing_failures(const struct key_history *key_histo
         size_t count = 0;
         if (!kind_is_read(op->of->kind) || !timed_op_is_ok(op) ||
             (op != longest && growing_is_prefix(kind, op->of->result, longest->of->result))) {
-            continue; /* What such a read saw, the longest one saw too. */
+            continue; /* The longest read saw all that this read saw. */
         }
         if (growing_split(key_history, kind, op, pieces, &count, &verdict) != SPLIT_FAILED) {
-            verdict = verdict_ok(); /* Anything else that is wrong is for the other judges. */
+            verdict = verdict_ok(); /* Other checkers report other errors. */
         }
     }
     heap_free(pieces);

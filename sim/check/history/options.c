@@ -1,24 +1,24 @@
-/* What each operation does to a register, and how UNKNOWN operations are brought in only when
- * needed.
+/* Defines what each operation does to a register, and lets the linearizability search (search.c)
+ * include UNKNOWN operations only when they are needed. A "step" is an operation in the search; an
+ * "unsure" step has an unknown outcome.
  *
- * An UNKNOWN operation may take effect at any time after its invocation, or never, so tried like
- * the others it doubles the search each time. But consider a linearization with an effective
- * UNKNOWN operation u in it, and the block of steps from u up to the next change of the value. Only
- * steps that could not have answered as they did without u need it. Moving u to just before the
- * first of these keeps the linearization valid (u has no end that real time could violate, the
- * steps passed over do not need it, and the value after the block is the same); with no such step
- * u can be left out. So it is enough to bring in UNKNOWN operations right before a step that is
- * impossible in the present state:
- * - a step that needs the value v brings in a writer of v; when that is an UNKNOWN CAS from x, it
- *   in turn needs x, and so on: a chain, the only one possible as values are unique;
- * - a step that needs "absent" brings in the EXPIRY of the present value, if there is one: it is of
- *   no use later and takes nothing from anybody. Else an UNKNOWN DELETE, all of which are alike but
- *   for their start, so the earliest is as good as any; or a writer that by itself leads to a value
- *   with an EXPIRY, and that;
- * - an UNKNOWN ADD is a writer that needs "absent";
- * - a step that needs "present", or "anything but e", may bring in any writer or DELETE that fits.
- *   Writers whose value no other operation speaks of are again alike and the earliest stands for
- *   all; the others, and each CAS from e, are options of their own.
+ * An UNKNOWN operation may take effect at any time after its invocation, or never, so trying it
+ * like the others would double the search for each one. But consider a linearization with an
+ * effective UNKNOWN operation u, and the steps from u up to the next change of the value. Only
+ * steps whose result would be impossible without u need it. Moving u to just before the first such
+ * step keeps the linearization valid: u has no end that real time could violate, the steps passed
+ * over do not need it, and the value after those steps is the same. If there is no such step, u can
+ * be left out. So it is enough to include UNKNOWN operations right before a step that is impossible
+ * in the current state:
+ * - A step that needs the value v includes a writer of v. If that writer is an UNKNOWN CAS from x,
+ *   it needs x in turn, and so on. Values are unique, so only one such chain exists.
+ * - A step that needs "absent" includes the EXPIRY of the current value if there is one, since no
+ *   later step could use that EXPIRY. Otherwise it includes the earliest UNKNOWN DELETE (they
+ *   differ only in their start), or a writer whose value has an EXPIRY, followed by that EXPIRY.
+ * - An UNKNOWN ADD is a writer that needs "absent".
+ * - A step that needs "present", or "anything but e", may include any writer or DELETE that fits.
+ *   Writers whose value no other operation mentions are interchangeable, so only the earliest is
+ *   tried. Each other writer, and each CAS from e, is a separate option.
  */
 #include "base/check.h"
 #include "sim/check/history/search.h"
@@ -39,7 +39,8 @@ static bool is_ok_reply(const struct step *step)
     return bytes_equal(step->op->of->result, bytes_of_text("1"));
 }
 
-/* For the kinds of a lazy search. An unsure step needs what makes it effective. */
+/* Returns the state that a register operation needs. An unsure step needs the state in which it
+ * takes effect. */
 static struct need need_of(const struct step *step)
 {
     const bool done = timed_op_is_unsure(step->op) || is_ok_reply(step);
@@ -68,7 +69,7 @@ static bool is_met(struct need need, uint32_t state)
     return false;
 }
 
-/* APPEND, PUSH and INCR: the new contents, and the number they answer with. */
+/* Computes the new contents after APPEND, PUSH or INCR, and the number in their reply. */
 static bool extend(const struct search *search,
                    const struct step *step,
                    uint32_t state,
@@ -220,14 +221,15 @@ static bool is_in_plan(const struct plan *plan, size_t step)
     return false;
 }
 
-/* Of an unsure step: it may be brought in now. */
+/* Whether an unsure step may be included now. */
 static bool is_free(const struct search *search, size_t step, uint64_t deadline)
 {
     const struct step *s = &search->steps[step];
     return !s->done && s->op->started < deadline;
 }
 
-/* The `skip`-th free step that leaves `value`, not VALUE_ABSENT, and is not in the plan yet. */
+/* Returns the `skip`-th available unsure step that writes `value` (not VALUE_ABSENT) and is not yet
+ * in the plan. */
 static size_t find_writer(const struct search *search,
                           uint32_t value,
                           uint64_t deadline,
@@ -256,8 +258,9 @@ static void put_in_order(struct plan *plan, size_t from)
     }
 }
 
-/* Adds to the plan, last step first, what makes `last` possible in `state`; then puts it in order.
- * What needs "absent" and does not find it ends the chain: *out_wants_absent. */
+/* Adds to the plan the chain of steps that makes `last` possible in `state`, last step first, and
+ * then reverses the chain. A step that needs the key to be absent while it is present ends the
+ * chain and sets *out_wants_absent. */
 static bool complete_chain(const struct search *search,
                            size_t last,
                            uint32_t state,
@@ -271,7 +274,7 @@ static bool complete_chain(const struct search *search,
     while (at != NONE) {
         plan->steps[plan->count++] = at;
         const struct need need = need_of(&search->steps[at]);
-        /* An unsure DELETE removes nothing that others need: where nothing is it does no harm. */
+        /* An unsure DELETE needs no chain: on an absent key it has no effect. */
         if (need.kind != NEED_VALUE || is_met(need, state)) {
             break;
         }
@@ -285,7 +288,7 @@ static bool complete_chain(const struct search *search,
     return at != NONE;
 }
 
-/* The `option`-th way from `state`, a value, to none: see above. */
+/* Plans the `option`-th way from the value `state` to an absent key; see the top of the file. */
 static bool plan_absence(const struct search *search,
                          uint32_t state,
                          uint64_t deadline,
@@ -324,8 +327,9 @@ static bool plan_absence(const struct search *search,
     return false;
 }
 
-/* The `option`-th free step that by itself turns `state`, which is unwanted, into something else:
- * the first DELETE, the first writer nobody speaks of, each other writer, each CAS from `state`. */
+/* Returns the `option`-th available unsure step that alone changes `state` into something else. The
+ * candidates are the first DELETE, the first writer whose value no operation mentions, each other
+ * writer, and each CAS from `state`. */
 static size_t find_other(const struct search *search,
                          uint32_t state,
                          uint64_t deadline,
@@ -363,8 +367,8 @@ static void rotate(struct plan *plan, size_t count)
     put_in_order(plan, 0);
 }
 
-/* The chain in the plan wants nothing to be there first: the `*option`-th way to that, put before
- * it. False, with the number of ways taken off *option, when there are fewer. */
+/* The chain in the plan needs an absent key: puts the `*option`-th way to remove the key before the
+ * chain. If there are fewer ways, subtracts their number from *option and returns false. */
 static bool precede_by_absence(const struct search *search,
                                uint32_t state,
                                uint64_t deadline,
@@ -385,7 +389,7 @@ static bool precede_by_absence(const struct search *search,
     return false;
 }
 
-/* The `option`-th way to `value`, which is not VALUE_ABSENT. */
+/* Plans the `option`-th way to reach `value`, which is not VALUE_ABSENT. */
 static bool plan_value(const struct search *search,
                        uint32_t value,
                        uint32_t state,

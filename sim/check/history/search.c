@@ -1,19 +1,19 @@
 /* Wing and Gong's search for a linearization of one key, with Lowe's cache.
  *
- * Invocations and returns of the sure operations form a linked list in order of time. The search
- * takes an operation that is possible now and whose invocation stands before the first return in
- * the list, lifts both of its entries out and goes on from the front; at a return it must undo
- * the last choice. A configuration (set of operations taken, state) that was met before leads
- * nowhere new. The set is known by the xor of a random 128-bit mark per operation (seen.h).
+ * Invocations and returns of the acknowledged ("sure") operations form a linked list in order of
+ * time. The search takes an operation that is possible in the current state and whose invocation
+ * precedes the first return in the list, removes both of its entries, and continues from the front.
+ * When it reaches a return, it must undo the last choice. A configuration (the set of operations
+ * taken, and the state) that was met before is not explored again. The set is identified by the xor
+ * of a random 128-bit mark per operation (seen.h).
  *
- * Values of registers are unique, which prunes most of the tree: a value may not be overwritten
- * while somebody still has to see it and nobody is left to write it again, a step that is possible
- * and changes nothing is taken at once, and no block of zones.h begins before one that has to come
- * earlier.
+ * Values of registers are unique, which prunes most of the tree. A value may not be overwritten
+ * while a remaining operation must see it and none writes it again. A step that is possible and
+ * changes nothing is taken at once. No block of zones.h begins before one that must precede it.
  *
- * UNKNOWN operations are no part of the list on register keys: options.c says when they are brought
- * in. On keys of mixed kinds they stand in it without a return, which is exact but slow when there
- * are many.
+ * On register keys, UNKNOWN ("unsure") operations are not in the list: options.c decides when to
+ * include them. On keys of mixed kinds they are in the list without a return, which is exact, but
+ * slow if there are many.
  *
  * J. Wing, C. Gong: Testing and verifying concurrent objects, 1993. G. Lowe: Testing for
  * linearizability, 2017.
@@ -41,7 +41,8 @@ struct entry {
     size_t previous;
 };
 
-/* A block that is not begun, in the list of these by first_end. Entry 0 is the list's head. */
+/* An element of the list of blocks not yet begun, sorted by first_end. Entry 0 is the list's
+ * head. */
 struct pending {
     const struct block *block;
     size_t next; /* 0 at the end. */
@@ -52,8 +53,8 @@ struct pending {
 struct choice {
     size_t entry;
     size_t option;
-    bool was_free;     /* It changed nothing: no other choice can do better. */
-    size_t brought_in; /* How many unsure steps it took first; on top of the `taken` stack. */
+    bool was_free;     /* The step changed nothing, so no alternative can do better. */
+    size_t brought_in; /* Unsure steps taken before it, which are on top of `taken`. */
     uint32_t state_before;
 };
 
@@ -65,7 +66,7 @@ struct run {
     struct pending *pending;
     size_t *pending_of; /* By block: its place in `pending`. */
     struct choice *choices;
-    size_t *taken; /* Unsure steps brought in, newest last. */
+    size_t *taken; /* Unsure steps included, newest last. */
     size_t *plan;
     size_t entry_count;
     size_t choice_count;
@@ -89,7 +90,8 @@ static bool is_new(struct run *run)
     return seen_add(&run->seen, a, b);
 }
 
-/* Takes the block out of the list, or back into it; in reverse order of taking out. */
+/* Removes the block from the pending list, or puts it back. Blocks must be put back in reverse
+ * order. */
 static void begin_block(struct run *run, size_t block, bool begun)
 {
     const size_t at = run->pending_of[block];
@@ -98,7 +100,7 @@ static void begin_block(struct run *run, size_t block, bool begun)
     run->pending[p->next].previous = begun ? p->previous : at;
 }
 
-/* False when some block that is not begun must come before the step's. */
+/* Returns false if a block that has not begun must precede the step's block. */
 static bool may_begin(const struct run *run, size_t step)
 {
     const size_t block = run->search.steps[step].block;
@@ -221,7 +223,8 @@ static uint64_t first_return(const struct run *run)
     return at == NONE ? STAMP_NEVER : run->entries[at].stamp;
 }
 
-/* Tries the options of the invocation `entry` from `option` on. True when one led somewhere new. */
+/* Tries the options of the invocation `entry` from `option` on. Returns true if one led to a new
+ * configuration. */
 static bool try_entry(struct run *run, size_t entry, size_t option, uint64_t *steps_left)
 {
     struct plan plan = {.steps = run->plan};
@@ -240,7 +243,7 @@ static bool try_entry(struct run *run, size_t entry, size_t option, uint64_t *st
             if (is_new(run)) {
                 return true;
             }
-            (void)undo(run); /* It is the one just made. */
+            (void)undo(run); /* Undoes the choice just made. */
         }
     }
     return false;
@@ -320,7 +323,7 @@ static enum outcome explore(struct run *run, uint64_t steps_left)
     return FOUND;
 }
 
-/* True when the search has a use for the deed: FAILED ones never happened, and reads of unknown
+/* Whether the search needs the operation. FAILED operations never happened, and reads of unknown
  * outcome say nothing. */
 static bool counts(const struct timed_op *op)
 {

@@ -1,4 +1,5 @@
-/* Numbers for byte strings, so that a search compares and hashes a state as one integer. */
+/* Interns byte strings as numbers, so that the linearizability search compares and hashes a state
+ * as one integer. */
 #ifndef Q_SIM_CHECK_HISTORY_VALUES_H
 #define Q_SIM_CHECK_HISTORY_VALUES_H
 
@@ -11,7 +12,7 @@
 struct values {
     /* Owned. */
     struct buf bytes; /* All strings, one after another. */
-    size_t *starts;   /* Of string i at starts[i], its end at starts[i + 1]. */
+    size_t *starts;   /* String i runs from starts[i] to starts[i + 1]. */
     uint32_t *slots;  /* Open addressing; 0 = free, else a number. */
     size_t count;     /* Numbers given so far, VALUE_ABSENT included. */
     size_t capacity;
@@ -20,9 +21,10 @@ struct values {
 
 void values_init(struct values *values);
 void values_deinit(struct values *values);
-/* The same number for the same bytes, never VALUE_ABSENT. `bytes` may be borrowed from `values`. */
+/* Returns the same number for the same bytes, never VALUE_ABSENT. `bytes` may be borrowed from
+ * `values`. */
 uint32_t values_number(struct values *values, struct bytes bytes);
-/* Borrowed until the next values_number. Empty for VALUE_ABSENT. */
+/* Returns the string of a number, borrowed until the next values_number. Empty for VALUE_ABSENT. */
 struct bytes values_text(const struct values *values, uint32_t number);
 
 #endif

@@ -8,15 +8,15 @@
 
 #define TEXT_SIZE 400
 
-/* One value of the register. */
+/* One value of the register, with its writer and readers. */
 struct reign {
     const struct timed_op *writer; /* NULL = nobody wrote it. */
-    uint32_t from;                 /* Of a CAS: the value replaced; else VALUE_ABSENT. */
-    uint32_t next;                 /* The value whose CAS replaced it; VALUE_ABSENT = none. */
-    bool is_needed;                /* It surely was the key's value at some time. */
-    uint64_t first_end;            /* Of those that read it. */
+    uint32_t from;                 /* The value that a CAS writer replaced; else VALUE_ABSENT. */
+    uint32_t next;                 /* The value that replaced this one by CAS; else VALUE_ABSENT. */
+    bool is_needed;                /* The key certainly had this value at some time. */
+    uint64_t first_end;            /* The first end among the value's readers. */
     uint64_t last_start;
-    const struct timed_op *first_reader; /* The one that ended first. */
+    const struct timed_op *first_reader; /* The reader that ended first. */
 };
 
 struct builder {
@@ -25,14 +25,14 @@ struct builder {
     struct verdict *verdict;
     struct values values;
     struct reign *reigns; /* Owned; by value. */
-    uint32_t *needed;     /* Owned: values to be looked at. */
+    uint32_t *needed;     /* Owned: the values with `is_needed`. */
     size_t needed_count;
     size_t *forward; /* Owned: blocks with a forward zone, in order. */
     size_t forward_count;
-    bool has_refused;            /* A SET IFEQ was refused whose value was there at some time. */
-    bool has_delete;             /* A DEL has, or */
-    bool may_have_delete;        /* may have removed something. */
-    const struct timed_op *gone; /* The last to start of those that found no key. */
+    bool has_refused;            /* A refused SET IFEQ expected a value that the key once had. */
+    bool has_delete;             /* A DEL has removed a value. */
+    bool may_have_delete;        /* A DEL may have removed a value. */
+    const struct timed_op *gone; /* The last operation to start that found no key. */
 };
 
 static bool is_done(const struct timed_op *op)
@@ -89,7 +89,8 @@ static void need(struct builder *b, uint32_t value)
     }
 }
 
-/* Numbers all values and notes who writes each. False when this is no register of unique values. */
+/* Numbers all values and records the writer of each. Returns false if the key is not a register
+ * with unique values. */
 static bool find_writers(struct builder *b)
 {
     for (size_t i = 0; i < b->key_history->count; i++) {
@@ -115,7 +116,7 @@ static bool find_writers(struct builder *b)
     return true;
 }
 
-/* A read of `value`, or the CAS that replaced it. */
+/* Records a read of `value`, or the CAS that replaced it. */
 static void note_reader(struct builder *b, uint32_t value, const struct timed_op *op)
 {
     struct reign *reign = &b->reigns[value];
@@ -136,11 +137,11 @@ static void check_absence(struct builder *b, const struct timed_op *op)
         b->has_delete = b->has_delete || timed_op_is_ok(op);
     }
     if (finds_nothing(op)) {
-        b->gone = op; /* Deeds are in order of start. */
+        b->gone = op; /* Operations are sorted by start. */
     }
 }
 
-/* Notes what each sure operation needs. */
+/* Marks the values that acknowledged operations have read or written. */
 static void find_needs(struct builder *b)
 {
     for (size_t i = 0; i < b->key_history->count; i++) {
@@ -169,8 +170,8 @@ static const struct timed_op *find_example(const struct builder *b, uint32_t val
     return reign->next == VALUE_ABSENT ? reign->writer : b->reigns[reign->next].writer;
 }
 
-/* What is needed needs a writer; when that is a CAS it needs the value replaced, which nobody else
- * replaced. */
+/* Checks that each needed value has a writer. If the writer is a CAS, the value that it replaced is
+ * needed too, and no other CAS may have replaced that value. */
 static enum zones_answer follow_needs(struct builder *b)
 {
     for (size_t i = 0; i < b->needed_count; i++) {
@@ -205,8 +206,8 @@ static void widen(struct block *block, uint64_t first_end, const struct timed_op
     }
 }
 
-/* Makes one block of the value that a SET wrote and of those that replaced it one after another.
- * Nobody may have ended before somebody started that comes earlier in the chain. */
+/* Makes one block of the value that a SET wrote and the values that successively replaced it by
+ * CAS. No operation may have ended before the start of one that comes earlier in the chain. */
 static enum zones_answer add_chain(struct builder *b, uint32_t root, size_t *out_links)
 {
     struct block block = {.first_end = STAMP_NEVER, .example = b->reigns[root].writer};
@@ -309,8 +310,8 @@ static enum zones_answer sort_forward(struct builder *b)
     return answer;
 }
 
-/* The block whose values surely reign at some moment before `from` and still at some after `to`;
- * NULL when there is none. */
+/* Returns the block whose values are certainly current from before `from` until after `to`, or
+ * NULL. */
 static const struct block *block_around(const struct builder *b, uint64_t from, uint64_t to)
 {
     size_t low = 0;
@@ -343,7 +344,8 @@ static enum zones_answer check_backward(struct builder *b)
     return ZONES_OPEN;
 }
 
-/* Who found no key must fit in somewhere, and who found another value than the one it named. */
+/* Checks that there is a possible moment for each operation that found no key, and for each refused
+ * SET IFEQ. */
 static enum zones_answer check_others(struct builder *b)
 {
     for (size_t i = 0; i < b->key_history->count; i++) {
@@ -359,7 +361,7 @@ static enum zones_answer check_others(struct builder *b)
         }
         const struct reign *reign = &b->reigns[values_number(&b->values, op->of->expected)];
         if (!reign->is_needed) {
-            continue; /* It may never have been there. */
+            continue; /* The key may never have had that value. */
         }
         b->has_refused = true;
         const uint64_t end =
@@ -379,8 +381,8 @@ static enum zones_answer check_others(struct builder *b)
     return ZONES_OPEN;
 }
 
-/* True when nothing was asked that blocks do not answer. An unknown DEL can be left out unless
- * somebody found no key later. */
+/* Whether the blocks alone decide the key. An unknown DEL can be ignored unless some operation
+ * found no key. */
 static bool is_decided(const struct builder *b)
 {
     return !b->has_refused && !b->has_delete && (b->gone == NULL || !b->may_have_delete);

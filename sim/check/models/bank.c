@@ -28,7 +28,8 @@ static size_t grown(size_t capacity, uint64_t wanted)
     return size;
 }
 
-/* The page of a number that was asked for, so that no reply makes the book grow. */
+/* Returns the record of a number, which must not exceed the changes sent, so that a wrong reply
+ * cannot grow the array. */
 static struct bank_page *page_of(struct bank_line *line, uint64_t number)
 {
     Q_CHECK(number <= line->asked);
@@ -69,7 +70,7 @@ static void end(struct bank *bank, const struct bank_ticket *ticket, enum change
     bank->changes[ticket->change] = (uint8_t)state;
 }
 
-/* False after reporting a number that cannot be. */
+/* Reports a number that exceeds the changes sent, and then returns false. */
 static bool is_possible(struct bank *bank, size_t line, int64_t number)
 {
     if (number >= 0 && (uint64_t)number <= bank->lines[line].asked) {
@@ -139,7 +140,7 @@ void bank_saw(struct bank *bank, const struct bank_ticket *ticket, int64_t numbe
                          "line %zu: a read saw number %lld, and %llu was seen before it began",
                          ticket->line, (long long)number, (unsigned long long)ticket->floor);
     }
-    /* An old state was there as well. */
+    /* A stale read also proves that this number was reached. */
     line->highest = (uint64_t)number > line->highest ? (uint64_t)number : line->highest;
 }
 
@@ -177,7 +178,8 @@ void bank_closing(struct bank *bank, size_t line, int64_t number)
     }
 }
 
-/* One element: its change took this number, if it is known, and was not refused. */
+/* Checks one element of the final list: its change was not refused and, if acknowledged, took this
+ * number. */
 static void close_change(struct bank *bank, size_t line, uint64_t number, uint64_t change)
 {
     const enum change_state state = change > 0 && change < bank->change_count
@@ -194,7 +196,7 @@ static void close_change(struct bank *bank, size_t line, uint64_t number, uint64
                          line, (unsigned long long)change, (unsigned long long)number);
     }
     if (state != CHANGE_NONE) {
-        bank->changes[change] = CHANGE_NONE; /* Met: a second time would be once too often. */
+        bank->changes[change] = CHANGE_NONE; /* Makes a second occurrence a violation. */
     }
 }
 

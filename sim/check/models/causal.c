@@ -50,7 +50,8 @@ static bool is_by_quorum(enum causal_level level)
     return level == CAUSAL_QUORUM || level == CAUSAL_ALL;
 }
 
-/* A deletion that may be newer than `version`: of many the time is never told. */
+/* Whether the key has a deletion that may be newer than `version`. The version of many deletions is
+ * never learned. */
 static bool may_be_deleted(const struct causal *causal, uint32_t key, struct causal_version version)
 {
     for (size_t i = 1; i < causal->write_count; i++) {
@@ -63,7 +64,7 @@ static bool may_be_deleted(const struct causal *causal, uint32_t key, struct cau
     return false;
 }
 
-/* What was found is `wanted` or something newer. */
+/* Whether `found` is `wanted` or newer. */
 static bool suffices(const struct causal *causal,
                      uint32_t key,
                      struct causal_version found,
@@ -88,7 +89,7 @@ uint32_t causal_write(struct causal *causal, const struct causal_ask *ask, bool 
     return (uint32_t)number;
 }
 
-/* Times of raft shards say nothing of any other time. */
+/* The time of a Raft shard cannot be compared with the time of any other key. */
 static bool are_comparable(const struct causal *causal, uint32_t key, uint32_t other)
 {
     return key == other || (key < causal->ordered_from && other < causal->ordered_from);

@@ -15,7 +15,7 @@
 #define DELIVERY_LISTS   2
 
 struct delivery {
-    uint64_t acknowledged_us; /* 0 = it was not. */
+    uint64_t acknowledged_us; /* 0 = not acknowledged. */
     uint32_t list;
     bool is_refused;
     bool is_found;
@@ -24,7 +24,7 @@ struct delivery {
 struct pop_timeout {
     uint64_t began_us;
     uint64_t ended_us;
-    uint32_t list_count; /* It waited for the first so many lists. */
+    uint32_t list_count; /* The pop waited on lists 0 to list_count - 1. */
 };
 
 struct deliveries {
@@ -36,14 +36,15 @@ struct deliveries {
     uint32_t pops_in_doubt;
 };
 
-/* Returns its number. There must be room. */
+/* Records a push to `list`, and returns the job's number. There must be room. */
 uint32_t deliveries_push(struct deliveries *deliveries, uint32_t list);
 void deliveries_acknowledged(struct deliveries *deliveries, uint32_t job, uint64_t now_us);
 void deliveries_refused(struct deliveries *deliveries, uint32_t job);
 void deliveries_timed_out(struct deliveries *deliveries, struct pop_timeout timeout);
-/* A pop, or the last read of a list, that began at `began_us` has returned the job. */
+/* Records that a pop, or the final read of a list, which began at `began_us`, has returned the
+ * job. */
 void deliveries_found(struct deliveries *deliveries, int64_t job, uint64_t began_us);
-/* After the last read of every list. */
+/* Checks for lost jobs. Call after the final read of every list. */
 void deliveries_close(struct deliveries *deliveries);
 
 #endif

@@ -21,7 +21,7 @@ typedef uint32_t list_set;
 struct effect_write {
     list_set lists;
     list_set found_in;
-    uint32_t connection; /* 0 = it was sent again, and so has no place in one connection's order. */
+    uint32_t connection;              /* 0 = resent, so that no connection's order applies. */
     uint32_t live_attempts;           /* Attempts that were not refused. */
     uint32_t positions[EFFECT_LISTS]; /* As acknowledged, from 1; 0 = unknown. */
     bool is_acknowledged;
@@ -41,11 +41,13 @@ struct effects {
 uint32_t effects_send(struct effects *effects, list_set lists, uint32_t connection);
 /* Records another attempt with the same request id. */
 void effects_send_again(struct effects *effects, uint32_t write);
-/* One attempt must have no effect. An attempt with an unknown outcome needs no call. */
+/* Records that one attempt was refused and must have no effect. An attempt with an unknown outcome
+ * needs no call. */
 void effects_refused(struct effects *effects, uint32_t write);
 /* `positions` has an entry for each enum effect_list, 0 for lists that the write does not use. */
 void effects_acknowledged(struct effects *effects, uint32_t write, const uint32_t *positions);
-/* A client has seen the number in a list, stream or message. False: that is a violation. */
+/* Records that a client has seen the number in a list, stream or message. Returns false if that is
+ * a violation. */
 bool effects_observed(struct effects *effects, uint32_t write);
 
 void effects_send_pop(struct effects *effects, uint32_t bucket);

@@ -34,7 +34,7 @@ void erasure_written(struct erasure *erasure, const struct erasure_ask *ask, uin
     erasure->removed_on_many |= is_by_quorum(ask) ? ask->covered : 0;
 }
 
-/* By that client, through nodes that still have their disks. */
+/* Returns the elements that the client has removed through nodes that still have their disks. */
 static uint64_t removed_by(const struct erasure *erasure,
                            uint32_t client,
                            const struct erasure_fate *fate)

@@ -1,8 +1,8 @@
 /* The model of a hash whose fields expire (value_model.h).
  *
  * Lasting fields have no expiry time or one far ahead, and are known exactly. Brief ones expire
- * within a second, so the model only knows which may exist. They have the shard remove fields all
- * the time, which must not disturb the others.
+ * within a second, so the model only knows which may exist. Brief fields make the shard remove
+ * fields all the time, which must not disturb the lasting ones.
  */
 #include "sim/check/models/value_model.h"
 

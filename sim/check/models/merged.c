@@ -5,9 +5,9 @@ static bool is_by_quorum(enum causal_level level)
     return level == CAUSAL_QUORUM || level == CAUSAL_ALL;
 }
 
-/* ---- asking ---- */
+/* ---- requests ---- */
 
-/* A member that was put in and not yet taken out, from a random one on. */
+/* Chooses a member that was added and is not being removed, searching from a random position. */
 static bool choose_member(const struct merged *merged, uint64_t random, uint32_t *out_member)
 {
     for (size_t i = 0; i < merged->member_count; i++) {
@@ -50,7 +50,7 @@ bool merged_asks(struct merged *merged, struct merged_ask *ask, uint64_t random)
     return true;
 }
 
-/* The next of "m7,m12", as the reader joins them; -1 at the end. */
+/* Returns the next number with prefix `letter` in a reply such as "m7,m12", or -1 at the end. */
 static int64_t next_number(struct bytes value, uint8_t letter, size_t *at)
 {
     while (*at < value.size) {
@@ -85,7 +85,7 @@ void merged_replaces(struct merged *merged, struct merged_ask *ask, struct bytes
     }
 }
 
-/* ---- answers ---- */
+/* ---- replies ---- */
 
 static bool has_member(struct bytes value, size_t member)
 {
@@ -108,7 +108,7 @@ static void check_last(const struct merged *merged, struct bytes value, struct v
     size_t at = 0;
     const int64_t last = next_number(value, 'w', &at);
     if (!merged->is_hash || (last >= 0 && !merged->members[last].added.is_done)) {
-        return; /* Nobody was told its stamp. */
+        return; /* That write's version is unknown. */
     }
     at = 0;
     for (int64_t field = next_member(value, &at); field >= 0; field = next_member(value, &at)) {
@@ -120,7 +120,8 @@ static void check_last(const struct merged *merged, struct bytes value, struct v
     }
 }
 
-/* A field is deleted also by a replica that has not got it yet. */
+/* A newer deletion of a hash field takes effect even at a replica that has not received the field
+ * yet. */
 static bool is_newer_than_field(const struct merged *merged, uint32_t member, uint64_t time)
 {
     return merged->is_hash && time > merged->members[member].added.time;
@@ -188,7 +189,7 @@ void merged_answered(struct merged *merged,
     }
 }
 
-/* ---- the end ---- */
+/* ---- final checks ---- */
 
 typedef bool (*survives_fn)(const void *context, uint32_t node);
 

@@ -1,15 +1,17 @@
-/* The judge of values that merge, in leaderless keyspaces: a counter to which ones are added, and a
- * set of members that are put in once each, and taken out at most once. Siblings are such a set:
- * who writes one takes out those that it has read. So are the fields of a hash; who adds "m7" there
- * sets the field "last" to "w7" with it.
+/* The checker `merged`: verifies values that merge (CRDTs) in leaderless keyspaces.
  *
- * Demanded:
- * - a quorum read finds all that a quorum had taken before it was asked for, and is never below
- *   what another one had shown
- * - a bound read (`causal` and above) finds what its client has done, and counts no less than it
- * has seen and added
- * - "last" is of no older write than any other field that is read with it
- * - in the end everything is there that was acknowledged, and nothing that was not asked for
+ * It models a counter that is incremented by one, and a set whose members are added once each and
+ * removed at most once. A key's siblings are modelled as such a set: writing a sibling removes
+ * those that the writer has read. So are the fields of a hash: a write that adds the field "m7"
+ * also sets the field "last" to "w7".
+ *
+ * It requires:
+ * - A quorum read finds everything that a quorum had acknowledged before the read was sent, and
+ *   never counts less than an earlier quorum read.
+ * - A read at level `causal` or above finds what its client has done, and counts no less than that
+ *   client has seen and added.
+ * - "last" is from a write at least as new as that of every other field in the same reply.
+ * - At the end, everything acknowledged is there, and nothing that was never requested.
  */
 #ifndef Q_SIM_CHECK_MODELS_MERGED_H
 #define Q_SIM_CHECK_MODELS_MERGED_H
@@ -20,7 +22,7 @@
 #define MERGED_MEMBERS_MAX 512
 #define MERGED_NODES_MAX   64
 
-/* Siblings that one write replaces. */
+/* The most siblings that one write replaces. */
 #define MERGED_REPLACED_MAX 64
 
 enum merged_op { MERGED_INCR, MERGED_GET, MERGED_SADD, MERGED_SREM, MERGED_SMEMBERS };
@@ -28,55 +30,56 @@ enum merged_op { MERGED_INCR, MERGED_GET, MERGED_SADD, MERGED_SREM, MERGED_SMEMB
 /* An acknowledged change. */
 struct merged_change {
     bool is_done;
-    bool is_on_many; /* ... by a quorum. */
-    uint32_t node;   /* Who took it, ... */
-    uint64_t time;   /* ... and its stamp. */
+    bool is_on_many; /* Acknowledged by a quorum. */
+    uint32_t node;   /* The origin of its version. */
+    uint64_t time;   /* The time of its version. */
 };
 
 struct merged_member {
-    uint32_t client; /* Who has put it in. */
-    bool is_leaving; /* Somebody has asked to take it out. */
+    uint32_t client; /* The client that added the member. */
+    bool is_leaving; /* Its removal has been requested. */
     struct merged_change added;
     struct merged_change removed;
 };
 
-/* Zeroed: nothing was done. */
+/* The checker's state. Initialize it to zero. */
 struct merged {
     bool is_hash;
-    uint32_t asked;                    /* Ones, whatever became of them, ... */
-    uint32_t on_many;                  /* ... those that a quorum has taken, ... */
-    uint32_t taken[MERGED_NODES_MAX];  /* ... and those that one node has. */
-    int64_t shown;                     /* The most that a quorum read has found. */
-    int64_t known[CAUSAL_CLIENTS_MAX]; /* What a client has seen and added. */
+    uint32_t asked;                    /* Increments sent, whatever their outcome. */
+    uint32_t on_many;                  /* Increments acknowledged by a quorum. */
+    uint32_t taken[MERGED_NODES_MAX];  /* Acknowledged increments, by origin node. */
+    int64_t shown;                     /* The highest count that a quorum read has found. */
+    int64_t known[CAUSAL_CLIENTS_MAX]; /* By client: the count that it has seen and added. */
     size_t member_count;
     struct merged_member members[MERGED_MEMBERS_MAX];
 };
 
-/* What is under way of one client. */
+/* One client's request in flight. */
 struct merged_ask {
     enum merged_op op;
     enum causal_level level;
     uint32_t client;
     uint32_t member;       /* SADD, SREM. */
-    size_t replaced_count; /* Siblings: those in the context of a write. */
+    size_t replaced_count; /* Siblings in the causal context of a write. */
     uint32_t replaced[MERGED_REPLACED_MAX];
-    int64_t least;       /* Of a read: what it must count, as of when it was asked for. */
-    size_t member_count; /* ... and the members that there were. */
+    int64_t least;       /* The lowest count that a read may return. */
+    size_t member_count; /* Members that existed when the request was sent. */
     bool is_on_many[MERGED_MEMBERS_MAX];
 };
 
-/* Fills in what a deed is about. False: there is no room for another member, or none to take out.
- */
+/* Call before a request is sent: completes `ask`. Returns false if there is no room for another
+ * member, or no member to remove. */
 bool merged_asks(struct merged *merged, struct merged_ask *ask, uint64_t random);
-/* The write replaces the siblings that an answer has: before merged_asks. */
+/* Records that the write replaces `siblings`, which an earlier reply listed. Call before
+ * merged_asks. */
 void merged_replaces(struct merged *merged, struct merged_ask *ask, struct bytes siblings);
-/* An answer; `version` is that of a change. */
+/* Checks and records a reply. For a write, `version` is the write's version. */
 void merged_answered(struct merged *merged,
                      const struct merged_ask *ask,
                      struct bytes value,
                      struct causal_version version,
                      struct violation *violation);
-/* Quorum reads of the end: GET and SMEMBERS. */
+/* Checks the final quorum reads, GET and SMEMBERS. */
 void merged_close(const struct merged *merged,
                   const struct merged_ask *ask,
                   struct bytes value,

@@ -104,7 +104,7 @@ static bool is_write_to(const struct order *order, uint32_t number, enum order_k
     return write->key == key && (key != ORDER_LEADERLESS || write->connection == order->connection);
 }
 
-/* Why the read must not find that write, wherever it stands; NULL when it may. */
+/* Returns the reason why the read must not find that write at any position, or NULL if it may. */
 static const char *find_conflict(const struct order *order,
                                  const struct order_read *read,
                                  uint32_t number)
@@ -145,7 +145,8 @@ static bool keeps_order(const struct order_write *write)
     return write->is_fenced || write->state == ORDER_ACKNOWLEDGED;
 }
 
-/* No later write of the same connection may stand before it. */
+/* Whether a later write of the same connection was found before this one, although both must keep
+ * their order. */
 static bool is_overtaken(const struct order *order, const bool *is_found, uint32_t number)
 {
     const uint32_t connection = order->writes[number].connection;

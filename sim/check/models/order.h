@@ -3,9 +3,9 @@
  * DESIGN
  *
  * A linearizability checker treats pipelined requests as concurrent and accepts any order of them.
- * This one judges a single client, the only writer of its keys. The client numbers its writes in
- * the order sent, and the number is the value written. Replies arrive in that order too, so when a
- * read is judged, the outcome of every earlier write is known.
+ * This checker examines a single client, the only writer of its keys. The client numbers its writes
+ * in the order sent, and the number is the value written. Replies arrive in that order too, so when
+ * a read is checked, the outcome of every earlier write is known.
  *
  * Raft keys share one hash tag and therefore one shard. Required of them:
  * - a list or string holds the numbers of one connection in ascending order, and a register holds
@@ -42,7 +42,7 @@ enum order_state {
     ORDER_REFUSED,
     ORDER_IN_DOUBT,
     ORDER_SUPERSEDED, /* In doubt, and a later write of its connection was acknowledged. */
-    ORDER_MISSED      /* Superseded, and a read after that did not find it: it must never appear. */
+    ORDER_MISSED      /* Superseded and then not found by a read, so it must never appear. */
 };
 
 struct order_write {
@@ -50,19 +50,19 @@ struct order_write {
     enum order_state state;
     uint32_t connection;
     bool is_deletion;
-    bool was_found; /* In a list or string. */
-    bool is_fenced; /* order.fences_doubts, when it was sent. */
+    bool was_found; /* A read found it in a list or string. */
+    bool is_fenced; /* The value of order.fences_doubts when it was sent. */
 };
 
 /* Where an acknowledged write says that it took effect; 0 = the reply does not say. */
 struct order_position {
-    uint64_t length;  /* Of the list or string. */
-    uint64_t version; /* Its time. */
+    uint64_t length;  /* Length of the list or string. */
+    uint64_t version; /* The time part of the write's version. */
 };
 
 struct order_read {
     enum order_key key;
-    uint32_t last_write; /* Number of the last write sent before it; 0 = none. */
+    uint32_t last_write; /* The last write sent before the read; 0 = none. */
     bool may_be_stale;   /* Level `one`. */
 };
 
@@ -70,28 +70,30 @@ struct order {
     struct violation *violation; /* Borrowed. */
     uint32_t client;             /* For reports. */
     uint32_t connection;
-    /* Set by the client: its node has cluster version 2. Before that, only acknowledged writes keep
-     * their order. True at first. */
+    /* Whether a write in doubt is ordered too: it cannot take effect after a later acknowledged
+     * write. The client sets this if its node has cluster version 2; before that version, only
+     * acknowledged writes keep their order. Initially true. */
     bool fences_doubts;
     uint32_t write_count;                            /* Numbers are 1..write_count. */
     struct order_write writes[ORDER_WRITES_MAX + 1]; /* By number. */
-    uint64_t lengths[ORDER_KEYS];                    /* The last ones acknowledged. */
+    uint64_t lengths[ORDER_KEYS];                    /* By key: the last acknowledged length. */
     uint64_t raft_version;
     uint64_t leaderless_version;
 };
 
 void order_init(struct order *order, uint32_t client, struct violation *violation);
-/* What is sent from now on goes over a new connection. All earlier writes have an outcome. */
+/* Starts a new connection. All earlier writes must have an outcome. */
 void order_connect(struct order *order);
-/* Returns the number of the new write; fewer than ORDER_WRITES_MAX were sent before it. */
+/* Returns the number of the new write. Fewer than ORDER_WRITES_MAX may have been sent before. */
 uint32_t order_send(struct order *order, enum order_key key, bool is_deletion);
 
-/* The outcome of a write; one call for each, in the order sent. */
+/* These record the outcome of a write. Call one of them for each write, in the order sent. */
 void order_acknowledged(struct order *order, uint32_t number, struct order_position position);
 void order_refused(struct order *order, uint32_t number);
 void order_in_doubt(struct order *order, uint32_t number);
 
-/* What a read found: numbers separated by ',', of a register one at most; empty for no value. */
+/* Checks a read's result: numbers separated by ',' (at most one for a register), or empty for no
+ * value. */
 void order_found(struct order *order, const struct order_read *read, struct bytes numbers);
 
 const char *order_key_name(enum order_key key);

@@ -21,7 +21,7 @@ struct overwrite {
     uint16_t after;
 };
 
-/* Of one key that is never deleted. A zeroed struct has seen nothing. */
+/* The known overwrites of one key that is never deleted. Initialize it to zero. */
 struct overwrites {
     size_t count;
     struct overwrite all[OVERWRITES_MAX];

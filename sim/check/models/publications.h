@@ -1,4 +1,4 @@
-/* The checker `publications`: numbered messages, and the subscribers that get them.
+/* The checker `publications`: verifies the delivery of numbered pub/sub messages to subscribers.
  *
  *   - A subscriber's connection gets a message at most once, and none that was refused or
  *     discarded.
@@ -6,8 +6,8 @@
  *     begins after a delivery finds the message: so it was committed by then.
  *   - From cluster version 4 on, a connection gets the messages of a log in that log's order. It
  *     skips none that was sent after it had subscribed.
- *   - The messages of one publisher's connection arrive in the order sent. That costs no
- *     subscriber its connection while all nodes acknowledge all messages.
+ *   - The messages of one publisher's connection arrive in the order sent. As long as all nodes
+ * acknowledge all messages, no subscriber is disconnected to keep that order.
  *   - A message that all nodes have acknowledged precedes all that are sent after its reply.
  */
 #ifndef Q_SIM_CHECK_MODELS_PUBLICATIONS_H
@@ -23,16 +23,16 @@
 /* The last delivery of a message to one subscriber. Zeroed = none. */
 struct receipt {
     uint32_t connection;
-    uint32_t number; /* Among all deliveries. */
+    uint32_t number; /* Position among all deliveries. */
 };
 
 struct published {
-    uint64_t connection;   /* Of its publisher. */
-    uint64_t delivered_us; /* For the first time; 0 = never. */
+    uint64_t connection;   /* The publisher's connection. */
+    uint64_t delivered_us; /* Time of the first delivery; 0 = never. */
     uint32_t publisher;
-    uint32_t logs;         /* A bit for each. */
-    uint32_t confirmed_at; /* The count of messages when its reply came; 0 = it is not confirmed. */
-    uint32_t owed_to[SUBSCRIBERS]; /* Their subscribed connections when it was sent. */
+    uint32_t logs;                 /* One bit for each log that it is appended to. */
+    uint32_t confirmed_at;         /* Messages sent when its reply came; 0 = not confirmed. */
+    uint32_t owed_to[SUBSCRIBERS]; /* Each subscriber's connection when it was sent. */
     struct receipt receipts[SUBSCRIBERS];
     bool follows_log; /* Its node had cluster version 4 when it was sent. */
     bool is_refused;
@@ -43,18 +43,19 @@ struct publications {
     struct published all[PUBLICATIONS_MAX];
     uint32_t count;
     uint32_t delivery_count;
-    uint32_t overtaken_at; /* The count when a subscriber was first dropped for a late message. */
-    uint32_t connections[SUBSCRIBERS]; /* From 1. */
+    uint32_t overtaken_at; /* Messages sent when a late message first disconnected a subscriber. */
+    uint32_t connections[SUBSCRIBERS]; /* Each subscriber's current connection, from 1. */
 };
 
-/* Returns its number. There must be room. */
+/* Records a message that is sent, and returns its number. There must be room. */
 uint32_t publications_add(struct publications *publications, struct published published);
 void publications_refused(struct publications *publications, uint32_t message);
-/* Its reply has come, and all nodes have acknowledged it. */
+/* Records that the message's reply has come, and that all nodes have acknowledged the message. */
 void publications_confirmed(struct publications *publications, uint32_t message);
-/* A new connection of the subscriber has its confirmation. */
+/* Records that a new connection of the subscriber has had its subscription confirmed. */
 void publications_subscribed(struct publications *publications, uint32_t subscriber);
-/* A subscriber is disconnected because a message came after a later one of its connection. */
+/* Records that a subscriber is disconnected because a message came after a later one from the same
+ * publisher's connection. */
 void publications_overtaken(struct publications *publications);
 void publications_delivered(struct publications *publications,
                             uint32_t subscriber,
@@ -65,8 +66,9 @@ bool publications_have_reached(const struct publications *publications,
                                uint32_t subscriber,
                                uint32_t publisher,
                                uint32_t first);
-/* A read of that log began at `began_us`, and found these numbers, joined by ','. Returns whether
- * the present connections have got all of them that they are owed. */
+/* Checks a read of `log` that began at `began_us` and found these numbers, joined by ','. Returns
+ * whether the subscribers' current connections have received all of those messages that they must
+ * get. */
 bool publications_log_read(struct publications *publications,
                            uint32_t log,
                            uint64_t began_us,

@@ -10,7 +10,7 @@ struct serial_transaction {
     uint64_t ended_us; /* UINT64_MAX unless it is done. */
     enum serial_outcome outcome;
     uint32_t appends;
-    uint32_t seen[SERIAL_LISTS]; /* The length of each list that it has read, or NONE. */
+    uint32_t seen[SERIAL_LISTS]; /* The length that it read of each list, or NONE. */
 };
 
 struct edge {
@@ -95,7 +95,7 @@ void serial_end(struct serial *serial,
     transaction_at(serial, number)->ended_us = outcome == SERIAL_DONE ? now_us : UINT64_MAX;
 }
 
-/* Each transaction is once in all its lists, or in none. */
+/* Checks that each transaction is exactly once in all its lists, or in none. */
 static void check_atomicity(const struct serial *serial, struct violation *violation)
 {
     uint32_t *found = heap_alloc((count_of(serial) + 1) * sizeof *found);
@@ -147,7 +147,8 @@ static void find_edges(const struct serial *serial, struct buf *edges)
     }
 }
 
-/* One that follows nothing that is left, by its edges or in real time; NONE = there is none. */
+/* Returns a transaction that no unplaced transaction precedes, by an edge or in real time; NONE if
+ * there is none. */
 static uint32_t find_first(const struct serial *serial, const uint32_t *waiting)
 {
     uint64_t first_end_us = UINT64_MAX;
@@ -170,7 +171,7 @@ static void check_order(const struct serial *serial, struct violation *violation
     find_edges(serial, &all);
     const struct edge *edges = (const struct edge *)(const void *)all.data;
     const size_t edge_count = buf_size(&all) / sizeof *edges;
-    /* Of each transaction, its edges from those that are left; NONE once it has its place. */
+    /* By transaction: the number of edges from unplaced transactions, or NONE once it is placed. */
     uint32_t *waiting = heap_alloc((count_of(serial) + 1) * sizeof *waiting);
     for (size_t i = 0; i < edge_count; i++) {
         waiting[edges[i].to]++;

@@ -21,9 +21,11 @@ struct serial {
 };
 
 void serial_deinit(struct serial *serial);
-/* `appends` has a bit for each list. Returns its number. Its outcome is unknown so far. */
+/* Begins a transaction of unknown outcome, and returns its number. `appends` has a bit for each
+ * list that it appends to. */
 uint32_t serial_begin(struct serial *serial, uint64_t now_us, uint32_t appends);
-/* It has read the list before its own append, and found these numbers, joined by commas. */
+/* Records that transaction `number` read the list before its own append, and found `elements`:
+ * numbers joined by commas. */
 void serial_read(struct serial *serial,
                  uint32_t number,
                  uint32_t list,
@@ -33,7 +35,8 @@ void serial_end(struct serial *serial,
                 uint32_t number,
                 enum serial_outcome outcome,
                 uint64_t now_us);
-/* After each list was read once more, when all others were over, and none had grown. */
+/* Call after a final read of each list, made when all other transactions had ended and no list was
+ * still growing. */
 void serial_check(const struct serial *serial, struct violation *violation);
 
 #endif

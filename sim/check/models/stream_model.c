@@ -69,7 +69,7 @@ static enum policy draw_policy(const struct value_model *model, struct prng *prn
                                 : POLICY_NONE;
 }
 
-/* Deletes an entry if the policy allows it. Returns what XDELEX replies for it. */
+/* Deletes an entry if the policy allows it. Returns what XDELEX replies for that entry. */
 static int delete_by(struct stream_model *stream, uint32_t at, enum policy policy)
 {
     struct model_entry *entry = &stream->entries[at];

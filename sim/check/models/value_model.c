@@ -123,7 +123,7 @@ static void count_elements(const struct value_model *model, struct model_step *s
     model_expect_range(step, model->elements - error, model->elements + error);
 }
 
-/* Elements that it has already must not change it. */
+/* Adding elements that the HyperLogLog already has must not change it. */
 static void add_elements(struct value_model *model, struct prng *prng, struct model_step *step)
 {
     const uint32_t had = model->elements;
@@ -169,7 +169,7 @@ static void change_key(struct value_model *model, bool copies, struct model_step
     step->writes = true;
 }
 
-/* Through a script, because the client cannot keep a payload. */
+/* Uses a script, because the client cannot keep a DUMP payload. */
 static void dump_and_restore(struct value_model *model, struct model_step *step)
 {
     char *last = &model->key[strlen(model->key) - 1];
@@ -183,7 +183,8 @@ static void dump_and_restore(struct value_model *model, struct model_step *step)
     step->writes = true;
 }
 
-/* Two short-lived keys beside the value; with NX nothing is set if the value exists. */
+/* Sets two short-lived keys with MSETEX. If the modelled key exists, it is one of the two, and NX
+ * must prevent the write. */
 static void set_neighbors(const struct value_model *model, struct model_step *step)
 {
     buf_append_format(&step->command, "MSETEX 2 %s-brief 1 %s%s 2 PX 200%s", model->key, model->key,

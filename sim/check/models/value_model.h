@@ -32,37 +32,37 @@ struct sorted_set_model {
 struct model_entry {
     int64_t ms;
     int64_t sequence;
-    uint8_t owner; /* The consumer for which it is pending, from 1; 0 = none. */
+    uint8_t owner; /* The consumer for which the entry is pending, from 1; 0 = none. */
     bool is_deleted;
 };
 
-/* With one consumer group. */
+/* A stream with one consumer group. */
 struct stream_model {
     struct model_entry entries[MODEL_ENTRIES_MAX]; /* All that were ever added. */
     uint32_t count;
-    uint32_t delivered; /* The group reads on from this entry. */
-    uint32_t read;      /* The entries up to the last one that the group was given. */
+    uint32_t delivered; /* The group's next read starts at this entry. */
+    uint32_t read;      /* Number of entries up to the last one delivered to the group. */
 };
 
 struct hash_model {
-    uint16_t values[MODEL_FIELDS]; /* Of the lasting fields; 0 = it is absent. */
-    uint16_t times[MODEL_FIELDS];  /* 0 = it never expires. */
+    uint16_t values[MODEL_FIELDS]; /* Values of the long-lived fields; 0 = absent. */
+    uint16_t times[MODEL_FIELDS];  /* Their expiry times; 0 = never. */
     uint64_t brief;                /* The short-lived fields that may exist. */
 };
 
-/* A plain value: a copy keeps the state from before a command. */
+/* The model has no pointers, so a copy saves the state from before a command. */
 struct value_model {
     enum model_type type;
     char key[32];       /* Its last character alternates, as the value is renamed or copied. */
-    bool exists;        /* For certain. */
+    bool exists;        /* The key certainly exists. */
     bool has_version_5; /* Every node has the commands and limits of cluster version 5. */
     bool is_wide;       /* Bitmap: its bits span 2^32. */
     struct hash_model hash;
     struct sorted_set_model sorted_set;
     struct stream_model stream;
     uint64_t bits;     /* Bitmap: 64 bits that lie far apart. Geo index: its members. */
-    uint32_t size;     /* Bitmap: its bytes. */
-    uint32_t elements; /* HyperLogLog: it has the numbers below this. */
+    uint32_t size;     /* Bitmap: its size in bytes. */
+    uint32_t elements; /* HyperLogLog: it holds the numbers below this. */
 };
 
 enum model_expectation { EXPECT_TEXT, EXPECT_RANGE, EXPECT_NEW_ID };
@@ -79,7 +79,7 @@ struct model_step {
 
 void model_step_deinit(struct model_step *step);
 
-/* The key does not exist. `tag` becomes its hash tag. */
+/* Initializes the model of a key that does not exist yet. `tag` becomes the key's hash tag. */
 void value_model_init(struct value_model *model, enum model_type type, const char *tag);
 /* Draws a command, and changes the model as if it were done. */
 void value_model_draw(struct value_model *model, struct prng *prng, struct model_step *out_step);

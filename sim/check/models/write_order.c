@@ -52,7 +52,7 @@ static bool depends_on(const struct write_order *order, const struct order_op *o
             write->outcome == HISTORY_OK);
 }
 
-/* Keeps the order transitively closed. */
+/* Orders `first` before `second`, and keeps the order transitively closed. */
 static void put_before(struct write_order *order, size_t first, size_t second)
 {
     if (first == second || set_has(&order->ops[second].earlier, first)) {

@@ -1,10 +1,11 @@
 /* Checks that each key's writes have one order that explains all reads.
  *
- * An operation belongs to a session. Its past is what that session had written or read when the
- * operation began, with the pasts of those writes. A write comes after its past, and so does the
- * write that a read returns. A cycle in that order is a stale read, a lost write, or a write that
- * took effect twice. With a session for each client this is causal consistency with convergence.
- * With one session for all clients, it also requires the real-time order of linearizability.
+ * An operation belongs to a session. Its "past" is its causal dependencies: what that session had
+ * written or read when the operation began, with the pasts of those writes. A write comes after its
+ * past, and so does the write that a read returns. A cycle in that order is a stale read, a lost
+ * write, or a write that took effect twice. With a session for each client this is causal
+ * consistency with convergence. With one session for all clients, it also requires the real-time
+ * order of linearizability.
  *
  * A history is one round of a run. It starts from the values on which all replicas had agreed, and
  * is checked at its end, when it is known which writes the faults were allowed to destroy.
@@ -23,23 +24,23 @@
 #define ORDER_ABSENT 0
 
 enum order_session {
-    ORDER_NO_SESSION, /* Its past is the start of the round. */
-    ORDER_CONVERGED,  /* Its past is every write that was acknowledged or read. */
-    ORDER_SHARED,     /* Of all clients. Its acknowledged writes are on a majority of disks. */
+    ORDER_NO_SESSION, /* The operation's past is only the round's starting values. */
+    ORDER_CONVERGED,  /* The past is every write that was acknowledged or read. */
+    ORDER_SHARED,     /* Shared by all clients. Acknowledged writes are on a majority. */
     ORDER_FIRST_CLIENT
 };
 
 enum order_verb { ORDER_GET, ORDER_PUT, ORDER_DELETE, ORDER_APPEND };
 
-/* Which of a key's writes may be lost. Each includes those before it. */
+/* Which of a key's writes may be lost. Each value includes the losses of those before it. */
 enum order_loss {
     ORDER_LOSS_NONE,
-    ORDER_LOSS_SINGLE_COPIES, /* Those of this round, unless a majority acknowledged them. */
-    ORDER_LOSS_ROUND,         /* All of this round. */
+    ORDER_LOSS_SINGLE_COPIES, /* This round's, unless a majority acknowledged them. */
+    ORDER_LOSS_ROUND,         /* All writes of this round. */
     ORDER_LOSS_ALL
 };
 
-/* Operations by index. */
+/* A set of operations, one bit for each index. */
 struct order_set {
     uint64_t bits[ORDER_OPS_MAX / 64];
 };
@@ -48,13 +49,13 @@ struct order_op {
     enum order_verb verb;
     uint32_t key;
     uint32_t session;
-    uint32_t value; /* Written or read. Of a list, the last element. */
+    uint32_t value; /* The value written or read; for a list, its last element. */
     uint64_t began_ms;
     /* Private. */
     enum history_outcome outcome;
-    size_t begun_before_end; /* The number of operations when it ended. */
+    size_t begun_before_end; /* The number of operations begun when this one ended. */
     struct order_set past;
-    struct order_set earlier; /* Of a write: the writes of its key that come before it. */
+    struct order_set earlier; /* For a write: the writes to its key that precede it. */
 };
 
 struct write_order {
@@ -66,12 +67,12 @@ struct write_order {
     struct order_op ops[ORDER_OPS_MAX]; /* The first ROUND_KEYS are the starting values. */
     struct order_set sessions[ORDER_SESSIONS_MAX];
     struct order_set kept; /* The writes that write_order_note_kept has found. */
-    /* The longest value read so far of the one key that is appended to. It spans rounds. */
+    /* The longest list read so far from the one key that is appended to. It spans rounds. */
     size_t list_size;
     uint32_t list[ORDER_LIST_MAX];
 };
 
-/* Begins a round. Before the first, `order` is zeroed and has its `violation`. */
+/* Begins a round. Before the first round, zero `order` and set its `violation`. */
 void write_order_start(struct write_order *order, const uint32_t values[ROUND_KEYS]);
 /* Records the public fields of `op`, and returns its index. The history must not be full. */
 size_t write_order_invoke(struct write_order *order, const struct order_op *op);
@@ -86,9 +87,11 @@ void write_order_read_list(struct write_order *order, const uint32_t *elements, 
 void write_order_forget(struct write_order *order, uint32_t session);
 /* Reports the first violation of the round. The list must have been read after the last append. */
 void write_order_check(struct write_order *order);
-/* The key has this value in the converged cluster, or in data that a node has set aside. */
+/* Records that the key has this value in the converged cluster, or in data that a node has set
+ * aside. */
 void write_order_note_kept(struct write_order *order, uint32_t key, uint32_t value);
-/* Each acknowledged write of the key must be kept, or else a write that may have replaced it. */
+/* Checks that each acknowledged write of the key was kept, or else a write that may have replaced
+ * it. */
 void write_order_check_kept(const struct write_order *order, uint32_t key);
 
 #endif

@@ -1,3 +1,5 @@
+/* Checks PreVote: a node raises its term as a candidate only if it has recently heard from a
+ * quorum. */
 #include "sim/check/checks.h"
 
 void check_candidate_contact(struct oracle *oracle, const struct mirror *mirror, uint32_t heard)

@@ -1,3 +1,5 @@
+/* Checks that all nodes commit the same entry at each index, and that a leader commits only through
+ * an entry of its own term. */
 #include "sim/check/checks.h"
 
 static void commit(struct oracle *oracle, const struct mirror *mirror, raft_index index)
@@ -5,7 +7,7 @@ static void commit(struct oracle *oracle, const struct mirror *mirror, raft_inde
     struct index_record *record = oracle_index(oracle, index);
     const struct link_hash held = mirror_had(mirror, index);
     if (record == NULL || held.term == 0) {
-        return; /* Below a snapshot: the state hash judges that. */
+        return; /* The entry is in a snapshot, which the state hash checks. */
     }
     if (record->committed.term == 0) {
         record->committed = held;

@@ -1,3 +1,4 @@
+/* Checks that each newly committed entry is on the disks of a quorum. */
 #include "sim/check/checks.h"
 
 void check_committed_is_durable(struct oracle *oracle, const struct mirror *mirror)
@@ -10,7 +11,8 @@ void check_committed_is_durable(struct oracle *oracle, const struct mirror *mirr
             continue;
         }
         const uint32_t set = oracle_durable_set(oracle, at, link);
-        /* Of the same turn may be a change of members that followed the commit, or was in it. */
+        /* The same turn may have changed the membership after or with the commit, so either
+         * configuration counts. */
         if (!set_is_quorum(&mirror->configuration, set) &&
             !set_is_quorum(&mirror->configuration_before, set)) {
             oracle_report(oracle, "committed_is_durable",

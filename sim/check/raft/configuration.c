@@ -1,3 +1,5 @@
+/* Checks membership changes: quorums of successive configurations overlap, and at most one change
+ * is uncommitted. */
 #include "sim/check/checks.h"
 
 static bool changes_members(const struct raft_entry *entry)
@@ -5,7 +7,7 @@ static bool changes_members(const struct raft_entry *entry)
     return entry->kind == RAFT_ENTRY_CONFIG || entry->kind == RAFT_ENTRY_LEAVE;
 }
 
-/* A configuration and the one that follows it must not be able to decide apart. */
+/* Checks that successive configurations have no disjoint quorums. */
 static void check_step(struct oracle *oracle,
                        const struct mirror *mirror,
                        const struct raft *raft,
@@ -23,7 +25,7 @@ static void check_step(struct oracle *oracle,
     }
 }
 
-/* Nobody may propose a second change before all know that the first will last. */
+/* A second membership change must not be proposed before the first is committed. */
 static void count_uncommitted(struct oracle *oracle,
                               const struct mirror *mirror,
                               const struct raft *raft)

@@ -1,3 +1,5 @@
+/* Checks that each term has at most one leader, that a quorum voted for it, and that followers name
+ * that leader. */
 #include "sim/check/checks.h"
 
 static uint32_t voted_for(const struct oracle *oracle,
@@ -36,7 +38,8 @@ static void name_leader(struct oracle *oracle, const struct mirror *mirror)
     }
 }
 
-/* Who won and lost its replica within one turn was never seen leading. */
+/* Records a leader that was never observed leading, because it won the election and lost its
+ * replica within one turn. */
 static void note_gone_leader(struct oracle *oracle,
                              struct term_record *record,
                              const struct mirror *follower)

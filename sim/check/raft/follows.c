@@ -1,3 +1,4 @@
+/* Checks that a node which receives a heartbeat of its own or a later term follows the sender. */
 #include "sim/check/checks.h"
 
 void check_follows(struct oracle *oracle,

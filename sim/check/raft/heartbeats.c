@@ -1,3 +1,5 @@
+/* Checks that a leader sends something to each connected voter about once per heartbeat
+ * interval. */
 #include "sim/check/checks.h"
 
 void check_heartbeats(struct oracle *oracle,
@@ -6,7 +8,7 @@ void check_heartbeats(struct oracle *oracle,
                       uint64_t silent_ms,
                       uint32_t heartbeat_ms)
 {
-    /* Twice, and a little for drifting clocks and late turns. */
+    /* Two intervals, and half of one for clock drift and late turns. */
     const uint64_t patience_ms = 2 * (uint64_t)heartbeat_ms + heartbeat_ms / 2;
     if (mirror->role == RAFT_LEADER && silent_ms > patience_ms) {
         oracle_report(oracle, "heartbeats",

@@ -1,3 +1,5 @@
+/* Checks that a leader never removes entries from the end of its log, and that no node drops an
+ * entry that it knows to be committed. */
 #include "sim/check/checks.h"
 
 void check_leader_append_only(struct oracle *oracle, const struct mirror *mirror)
@@ -11,7 +13,7 @@ void check_leader_append_only(struct oracle *oracle, const struct mirror *mirror
                       "node %u, leader of term %llu, dropped its entry %llu", mirror->id,
                       (unsigned long long)mirror->term, (unsigned long long)mirror->lost_from);
     }
-    /* A snapshot may stand in for what it covers, hence start_index. */
+    /* Entries up to start_index may have been replaced by a snapshot. */
     if (mirror->lost_from <= mirror->commit_before && mirror->lost_from > mirror->start_index) {
         oracle_report(oracle, "leader_append_only",
                       "node %u dropped entry %llu, which it knew to be committed (commit %llu)",

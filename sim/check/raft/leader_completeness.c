@@ -1,3 +1,4 @@
+/* Checks that a new leader holds every entry that was committed in earlier terms. */
 #include "sim/check/checks.h"
 
 void check_leader_completeness(struct oracle *oracle, const struct mirror *mirror)
@@ -6,8 +7,8 @@ void check_leader_completeness(struct oracle *oracle, const struct mirror *mirro
         (mirror->role_before == RAFT_LEADER && mirror->term_before == mirror->term)) {
         return;
     }
-    /* A slow candidate may win its old term after a later leader has committed: only earlier terms
-     * bind it. */
+    /* A slow candidate may win an old term after a later leader has committed, so only entries
+     * committed in earlier terms count. */
     raft_index index = oracle->committed_last;
     while (index > 0 && oracle->indexes[index].committed_in >= mirror->term) {
         index--;

@@ -1,3 +1,4 @@
+/* Checks that a leader whose log device hangs steps down in time. */
 #include "sim/check/checks.h"
 
 void check_leader_disk(struct oracle *oracle,
@@ -10,9 +11,9 @@ void check_leader_disk(struct oracle *oracle,
     mirror->stuck_us = leads && busy_us > 0 ? mirror->stuck_us + busy_us : 0;
     const uint64_t outrun_us = mirror->commit_index == mirror->last_index ? busy_us : 0;
     mirror->outrun_us = mirror->stuck_us > 0 ? mirror->outrun_us + outrun_us : 0;
-    /* Election timeouts: one to notice it, one for each attempt to hand over: its own, and one that
-     * it was asked for in between, which begins the time anew (seed 5802608); and one to spare. A
-     * leader whose followers cannot commit without it waits for five more. */
+    /* The leader gets four election timeouts: one to notice the hang, one for its own attempt to
+     * transfer leadership, one for a requested transfer that restarts that wait (seed 5802608), and
+     * one to spare. A leader whose followers cannot commit without it waits for five more. */
     const uint64_t timeout_us = 1000 * (uint64_t)election_max_ms;
     if ((mirror->outrun_us > 4 * timeout_us || mirror->stuck_us > 9 * timeout_us) &&
         __builtin_popcount(voters_of(&mirror->configuration)) > 1) {

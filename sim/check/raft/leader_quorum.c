@@ -1,3 +1,4 @@
+/* Checks CheckQuorum: a leader that does not hear from a quorum steps down in time. */
 #include "sim/check/checks.h"
 
 void check_leader_quorum(struct oracle *oracle, struct mirror *mirror, const struct raft *raft)
@@ -20,7 +21,8 @@ void check_leader_quorum(struct oracle *oracle, struct mirror *mirror, const str
         mirror->alone_ms = 0;
         return;
     }
-    /* Time in which the process stood still is not counted: it could not have noticed. */
+    /* Time in which the process was paused does not count, since the process could notice
+     * nothing. */
     const uint64_t step_max_ms = 2 * (uint64_t)raft->config.heartbeat_ms;
     mirror->alone_ms += passed_ms < step_max_ms ? passed_ms : step_max_ms;
     if (mirror->alone_ms > 3 * (uint64_t)raft->config.election_max_ms) {

@@ -1,3 +1,4 @@
+/* Checks that a leader which holds a read lease would see every committed entry. */
 #include "sim/check/checks.h"
 
 void check_lease(struct oracle *oracle, const struct raft *raft, uint64_t now_ms)

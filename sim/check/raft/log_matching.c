@@ -1,3 +1,5 @@
+/* Checks that entries with the same index and term are equal on all nodes, and follow equal
+ * prefixes. */
 #include "base/os/heap.h"
 #include "sim/check/checks.h"
 

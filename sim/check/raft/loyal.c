@@ -1,3 +1,4 @@
+/* Checks that a node which hears its leader grants no vote or pre-vote to another node. */
 #include "sim/check/checks.h"
 
 void check_loyal(struct oracle *oracle, const struct raft *raft, size_t outbox_before)

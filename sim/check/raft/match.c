@@ -1,9 +1,11 @@
+/* Checks that the entries which a node counts as durable, for itself or as a leader for its
+ * followers, really are on disk. */
 #include "sim/check/checks.h"
 
 static bool is_durable(const struct mirror *holder, raft_index index, struct link_hash link)
 {
     if (link.term == 0 || index <= holder->durable_start || index <= holder->start_index) {
-        return true; /* Below the start of a log: it is in the state there. */
+        return true; /* The entry precedes the log, so it is in the applied state. */
     }
     const struct link_hash held = oracle_durable_at(holder, index);
     return held.term == link.term && held.chain == link.chain;
@@ -25,7 +27,7 @@ void check_match(struct oracle *oracle, const struct mirror *mirror, const struc
     for (size_t i = 0; i < raft->progress_count; i++) {
         const raft_index match = raft->progress[i].match_index;
         const struct mirror *holder = &oracle->mirrors[raft->progress[i].id];
-        /* A voter of a later term may have dropped them since, and this leader is none. */
+        /* A voter in a later term may have dropped the entries since, if this leader is deposed. */
         const bool is_deposed = mirror->term < oracle->newest_led;
         const bool was_in_state = holder->has_left && match <= holder->persisted_index;
         if (was_in_state || (holder->has_ever_left && is_deposed) || holder->term > mirror->term ||

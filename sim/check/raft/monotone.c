@@ -1,3 +1,5 @@
+/* Checks that a node's term, commit index and applied index never decrease, and that it votes only
+ * once per term. */
 #include "sim/check/checks.h"
 
 static void went_back(struct oracle *oracle,

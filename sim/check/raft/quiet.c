@@ -1,6 +1,9 @@
+/* Checks that a quiesced replica (one of an idle group that sends no heartbeats) wakes up when a
+ * node that it relies on falls silent. */
 #include "sim/check/checks.h"
 
-/* Whom the quiet of the replica rests on: a leader's members, or its leader. */
+/* Returns the nodes that a quiesced replica relies on: a leader's followers, or a follower's
+ * leader. */
 static uint32_t rests_on(const struct raft *raft)
 {
     uint32_t who = 0;
@@ -27,7 +30,7 @@ void check_quiet(struct oracle *oracle,
         mirror->deaf_ms = 0;
         return;
     }
-    /* Time in which the process stood still is not counted. */
+    /* Time in which the process was paused does not count. */
     const uint64_t step_max_ms = 2 * (uint64_t)raft->config.heartbeat_ms;
     mirror->deaf_ms += passed_ms < step_max_ms ? passed_ms : step_max_ms;
     if (mirror->deaf_ms > raft->config.election_max_ms) {

@@ -25,7 +25,8 @@ bool set_is_quorum(const struct raft_configuration *configuration, uint32_t set)
 
 bool quorums_overlap(const struct raft_configuration *a, const struct raft_configuration *b)
 {
-    /* Two quorums without a common node: then one of them and all it does not hold. */
+    /* Disjoint quorums exist exactly if some quorum of `a` has a complement that is a quorum of
+     * `b`. */
     for (uint32_t set = 0; set <= NODES_ALL; set++) {
         if (set_is_quorum(a, set) && set_is_quorum(b, NODES_ALL & ~set)) {
             return false;

@@ -1,3 +1,5 @@
+/* Checks that a linearizable read is confirmed only by a ReadIndex round that was sent after the
+ * read arrived. */
 #include "sim/check/checks.h"
 
 void check_reads(struct oracle *oracle,

@@ -1,3 +1,5 @@
+/* Checks that a vote or an append acknowledgement leaves a node only after what it promises is on
+ * that node's disk. */
 #include "sim/check/checks.h"
 
 static void check_vote_reply(struct oracle *oracle, const struct raft_message *message)
@@ -7,7 +9,8 @@ static void check_vote_reply(struct oracle *oracle, const struct raft_message *m
         return;
     }
     if (record->votes[message->from] == NODE_NONE) {
-        record->votes[message->from] = message->to; /* A later term was durable with it. */
+        /* The sync that covered this vote may hold a later term. */
+        record->votes[message->from] = message->to;
     }
     const struct mirror *mirror = &oracle->mirrors[message->from];
     const bool is_durable =
@@ -29,7 +32,7 @@ static void check_append_reply(struct oracle *oracle,
     const struct mirror *mirror = &oracle->mirrors[message->from];
     const raft_index durable_last =
         mirror->durable_last > start_index ? mirror->durable_last : start_index;
-    /* A reply of an earlier term speaks of entries that its next leader may have replaced since. */
+    /* A reply of an earlier term is exempt: a later leader may have replaced its entries since. */
     if (!message->reject && message->term >= mirror->durable_term &&
         message->index > durable_last) {
         oracle_report(oracle, "sent", "node %u acknowledged entry %llu; its disk ends at %llu",

@@ -1,3 +1,4 @@
+/* Checks that replicas have equal state at equal applied indexes. */
 #include "sim/check/checks.h"
 
 void check_state_hash(struct oracle *oracle, node_id node, raft_index applied, uint64_t hash)

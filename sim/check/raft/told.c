@@ -1,6 +1,8 @@
+/* Checks that a node answers a heartbeat or pre-vote of an earlier term with its own term, so that
+ * the sender can catch up. */
 #include "sim/check/checks.h"
 
-/* What a message of an earlier term is owed; 0 = nothing. */
+/* Returns the kind of reply that a message of an earlier term must get; 0 = none. */
 static enum raft_message_kind owed_to(const struct raft_message *message)
 {
     if (message->kind == RAFT_MSG_HEARTBEAT) {
@@ -12,7 +14,8 @@ static enum raft_message_kind owed_to(const struct raft_message *message)
 void check_told(struct oracle *oracle, const struct raft *raft, const struct raft_message *message)
 {
     const enum raft_message_kind owed = owed_to(message);
-    /* Who has no vote here is told by its leader, or by the map that it has been removed. */
+    /* A sender that is not a voter here learns the term from its leader, or learns from the cluster
+     * map that it was removed. */
     if (owed == RAFT_MSG_PRE_VOTE_REPLY &&
         !raft_configuration_has_voter(&raft->configuration, message->from)) {
         return;

@@ -175,7 +175,8 @@ static bool ask(void *context,
         err = resp_reply_item(buf_bytes(&socket->in), &at, &transport->items[i]);
     }
     if (count > 4) {
-        const struct bytes *command = words + (count > 5 ? 5 : 3); /* Behind the options. */
+        /* The command follows the options. */
+        const struct bytes *command = words + (count > 5 ? 5 : 3);
         const struct bytes reply =
             err == Q_OK ? transport->items[0].bytes : bytes_of_text("no reply");
         testbed_trace(context, "manager at %u: %.*s %.*s %.*s -> %.*s", socket->place,

@@ -1,4 +1,4 @@
-/* The process of the replica manager in a dialect run. Its node N is host N + 1. */
+/* Simulates the replica manager's process in a dialect run. The manager's node N is host N + 1. */
 #ifndef Q_SIM_DIALECT_DRIVERS_MANAGER_H
 #define Q_SIM_DIALECT_DRIVERS_MANAGER_H
 
@@ -6,7 +6,7 @@
 
 /* Creates bed->manager, which starts the hosts. Blocks until it serves. */
 void manager_start(struct testbed *bed);
-/* Waits for its requests, and frees it. */
+/* Waits for the manager's requests to end, and frees it. */
 void manager_stop(struct testbed *bed);
 
 #endif

@@ -1,6 +1,6 @@
-/* Drives native HTTP. A third of the keys each are linearizable in a Raft keyspace, and at the
- * levels `causal` and `quorum` in a leaderless one. After 503 nothing was done, and a request with
- * an Idempotency-Key takes effect once however often it is sent. */
+/* Drives native HTTP. A third of the keys are linearizable in a Raft keyspace, a third use level
+ * `causal` in a leaderless keyspace, and a third use level `quorum` there. A 503 means that nothing
+ * was done, and a request with an Idempotency-Key takes effect once, however often it is sent. */
 #include "front/http/dialect.h"
 #include "sim/dialect/admin.h"
 #include "sim/dialect/hosts.h"
@@ -203,7 +203,7 @@ const struct dialect_driver NATIVE_DRIVER = {
     .has_delete = true,
     .has_list = true,
     .needs_majority = true,
-    .deadline_ms = 2 * WAIT_MS, /* With the repeat. */
+    .deadline_ms = 2 * WAIT_MS, /* Includes the repeated request. */
     .draw_layout = draw_layout,
     .configure = configure,
     .locate = locate,

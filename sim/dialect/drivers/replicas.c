@@ -1,5 +1,5 @@
-/* Drives the dialect `replicas`. While one node fails, a read returns the latest write. While more
- * do, any live replica answers, and no write is lost with the processes. */
+/* Drives the dialect `replicas`. While one node is down, a read returns the latest write. While
+ * more are down, any live replica answers, and crashes of processes lose no write. */
 #include "compat/replicas/front/manager/manager.h"
 #include "sim/dialect/admin.h"
 #include "sim/dialect/drivers/manager.h"
@@ -24,7 +24,7 @@ static void configure(const struct testbed *bed, node_id place, struct node_opti
     options->request_timeout_ms = 1000;
     options->rebuilds_map = true;
     options->linger_ms = 3;
-    options->founding_wait_ms = 250; /* On loopback. */
+    options->founding_wait_ms = 250; /* The nodes use loopback. */
     for (node_id other = 1; other <= TESTBED_HOSTS; other++) {
         if ((bed->hosts[place].contacts & host_bit(other)) != 0) {
             testnet_address(&bed->testnet, other, options->contacts[options->contact_count++]);
@@ -134,7 +134,8 @@ static void draw_command(struct testbed *bed,
     }
 }
 
-/* One recovery may need the others, so all are begun before any is awaited. */
+/* Recovers all impaired nodes. One recovery may need the others, so all are begun before any is
+ * awaited. */
 static void recover_all(struct testbed *bed)
 {
     const uint32_t impaired = bed->round.impaired;
@@ -142,7 +143,7 @@ static void recover_all(struct testbed *bed)
         struct http_trip trip = {.method = "POST", .timeout_ms = 100};
         buf_append_text(&trip.headers, HEADERS);
         buf_append_format(&trip.path, "/recover/%d", __builtin_ctz(left) - 1);
-        (void)http_trip_send(bed, TESTBED_MANAGER, &trip); /* It goes on without its client. */
+        (void)http_trip_send(bed, TESTBED_MANAGER, &trip); /* The recovery outlasts this request. */
         http_trip_deinit(&trip);
     }
     for (uint32_t left = impaired; left != 0; left &= left - 1) {
@@ -172,7 +173,7 @@ const struct dialect_driver REPLICAS_DRIVER = {
     .http = &http_native,
     .admin_headers = HEADERS,
     .has_delete = true,
-    .deadline_ms = SOCKET_PATIENCE_MS, /* It promises none. */
+    .deadline_ms = SOCKET_PATIENCE_MS, /* The dialect promises no deadline. */
     .draw_layout = draw_layout,
     .configure = configure,
     .locate = locate,

@@ -9,7 +9,7 @@
 
 #include <stdio.h>
 
-/* Deals the keys out to the four servers. */
+/* Returns a key's number, such that the keys are spread over the four servers. */
 static int32_t number_of(uint32_t key)
 {
     return (int32_t)(key % RING_SERVERS * RING_STRETCH + key);

@@ -24,10 +24,10 @@ void admin_client_init(struct world *world)
     }
 }
 
-/* ---- what it asks for ---- */
+/* ---- drawing commands ---- */
 
-/* Each node that is removed may give every leaderless reshard new groups. The arguments are what a
- * command would add to both. */
+/* Returns the groups to reserve for restarts of leaderless reshards: each node removal may give
+ * every such reshard new groups. `removals` and `shards` are what a new command would add. */
 static size_t groups_for_restarts(const struct world *world, size_t removals, size_t shards)
 {
     const struct cluster_map *map = world->maps.map;
@@ -40,7 +40,8 @@ static size_t groups_for_restarts(const struct world *world, size_t removals, si
     return removals * shards;
 }
 
-/* SELECT may need more groups at any time. */
+/* Whether there is room for `groups` more groups, leaving some for SELECT, which may create
+ * keyspaces at any time. */
 static bool has_room(const struct world *world, const struct cluster_map *map, size_t groups)
 {
     const size_t databases =
@@ -101,7 +102,7 @@ static bool draw_replication(struct world *world,
 {
     keyspace_draw_alter(&world->prng, map, out);
     if (world->options.benign == BENIGN_LINKS && out->keyspace.replication < 3) {
-        out->keyspace.replication = 3; /* With fewer, isolating one node takes a majority away. */
+        out->keyspace.replication = 3; /* With fewer, isolating one node would break a majority. */
     }
     /* The order within a shard holds with either setting, and while it changes. */
     out->keyspace.is_fully_ordered = world->options.pipeliner_count > 0 &&
@@ -123,7 +124,7 @@ static bool draw_creation(struct world *world,
     return true;
 }
 
-/* The keyspace that SELECT has created, while this map shows no write to it; else NULL. */
+/* Returns the keyspace that SELECT has created, while this map shows no write to it; else NULL. */
 static const struct cluster_keyspace *find_provisional(const struct world *world,
                                                        const struct cluster_map *map)
 {
@@ -132,7 +133,8 @@ static const struct cluster_keyspace *find_provisional(const struct world *world
     return keyspace != NULL && keyspace->is_provisional ? keyspace : NULL;
 }
 
-/* A keyspace with its number. It races with the first write, and must lose if that came first. */
+/* Creates a keyspace with the provisional one's number. This races with the first write, and must
+ * fail if that write came first. */
 static bool draw_replacement(struct world *world,
                              const struct cluster_map *map,
                              const struct cluster_keyspace *provisional,
@@ -145,7 +147,8 @@ static bool draw_replacement(struct world *world,
     return has_room(world, map, 1);
 }
 
-/* Prefixes of the workloads' keys. The steward's other draws do not depend on these. */
+/* Draws placement rules for prefixes of the workloads' keys, with a separate generator that leaves
+ * the admin client's other draws unchanged. */
 static void draw_prefixes(const struct world *world,
                           const struct cluster_keyspace *present,
                           struct cluster_keyspace *wanted)
@@ -172,12 +175,12 @@ static void draw_prefixes(const struct world *world,
     }
 }
 
-/* Another number of shards, or that which it has: then the reshard is to be called off. */
+/* Draws a reshard. If the drawn shard count is the current one, the command cancels a reshard. */
 static bool draw_reshard(struct world *world,
                          const struct cluster_map *map,
                          struct cluster_command *out)
 {
-    /* Mostly the one that all clients use. */
+    /* Mostly the keyspace that all clients use. */
     const size_t which =
         prng_chance(&world->prng, 3, 4) ? 0 : (size_t)prng_below(&world->prng, map->keyspace_count);
     keyspace_draw_reshard(&world->prng, &map->keyspaces[which], 8, out);
@@ -190,8 +193,8 @@ static bool draw_reshard(struct world *world,
                     shards + (has_successor ? groups_for_restarts(world, 0, shards) : 0));
 }
 
-/* One of three users is set or deleted. No client logs in: this is about all nodes coming to the
- * same users, which the checker `map` sees to. */
+/* Sets or deletes one of three users. No client logs in; the checker `map` verifies that all nodes
+ * end up with the same users. */
 static bool draw_user(struct world *world,
                       const struct cluster_map *map,
                       struct cluster_command *out)
@@ -237,7 +240,7 @@ static bool draw_command(struct world *world,
     }
 }
 
-/* ---- asking ---- */
+/* ---- sending commands ---- */
 
 static void on_changed(struct map_change *change)
 {
@@ -292,8 +295,8 @@ static void request_change(struct world *world)
     host_touch(host);
 }
 
-/* Sets the next machine up; the one before it has its number by then, so that numbers are places.
- */
+/* Starts the next joining machine, only after the previous one has its node number, so that node
+ * numbers equal machine numbers. */
 static bool set_up(struct world *world)
 {
     const node_id next = world->maps.map->next_node;
@@ -315,8 +318,8 @@ void admin_client_wake(struct world *world)
     if (world->phase != PHASE_FIRE) {
         return;
     }
-    /* What it has asked for is done when the faults end, and it moves nothing while a machine is
-     * down for good or was given a disk that is not its own: nobody does. */
+    /* Changes stop after three quarters of the fault phase, so that they can finish. Like a real
+     * operator, the client moves nothing while a machine is down for good or has a damaged disk. */
     const bool is_early = world->now_us < world->options.duration_us / 4 * 3;
     if (is_early && budget_is_sound(world) && !(prng_chance(&world->prng, 1, 4) && set_up(world))) {
         request_change(world);

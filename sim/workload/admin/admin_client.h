@@ -1,8 +1,8 @@
-/* Somebody who runs the cluster: asks, while there are faults, for other places of shards, for
- * drains and for other keyspaces, by any node and by what that node's map says.
+/* The admin client changes the cluster during the faults: it moves shards, drains and removes
+ * nodes, and changes keyspaces. It asks a random node, based on that node's cluster map.
  *
- * One change is under way at a time; what it comes to is not relied upon, for any of them may be
- * refused, late or in doubt. What the cluster must make of them is for the checkers to say.
+ * One change is under way at a time. The client relies on no outcome, since any change may be
+ * refused, late or in doubt. The checkers verify what the cluster makes of the changes.
  */
 #ifndef Q_SIM_WORKLOAD_ADMIN_ADMIN_CLIENT_H
 #define Q_SIM_WORKLOAD_ADMIN_ADMIN_CLIENT_H
@@ -17,8 +17,8 @@ struct admin_client {
     struct map_change change;
     struct rolling_upgrade rolling_upgrade;
     bool is_busy;
-    bool has_asked_full_order; /* For any keyspace, ever. */
-    uint64_t asked;            /* Changes so far, and what became of them. */
+    bool has_asked_full_order; /* Full ordering was requested for some keyspace. */
+    uint64_t asked;            /* Changes requested so far; the next fields count their outcomes. */
     uint64_t done;
     uint64_t stale;
     uint64_t refused;
@@ -27,7 +27,7 @@ struct admin_client {
 
 void admin_client_init(struct world *world);
 void admin_client_wake(struct world *world);
-/* No change is under way. */
+/* Whether no change is under way. */
 bool admin_client_is_idle(const struct world *world);
 
 #endif

@@ -15,7 +15,8 @@
 #define STEP_US    (5 * MILLISECOND)
 #define TIMEOUT_US (3 * SECOND)
 #define HOLD_MS    UINT64_C(86400000)
-/* It crashes about so often in a run, and is then away for a tenth of it on average. */
+/* The archiver crashes about this often in a run, and is then away for a tenth of the run on
+ * average. */
 #define CRASH_COUNT 4
 
 static const struct cluster_name NAME = {"sim"};
@@ -37,7 +38,7 @@ struct archiver {
     uint64_t asked_at_us;
     struct log_read read;
     struct buf page;
-    /* What a crash leaves. */
+    /* The archiver's saved state, which survives its crashes. */
     struct buf saved_map;
     struct buf saved_positions;
 };
@@ -48,7 +49,7 @@ static struct log_sink sink_of(struct archiver *archiver)
                              archive_check_checksum};
 }
 
-/* ---- holds ---- */
+/* ---- making nodes hold their logs ---- */
 
 static void report(struct archiver *archiver, struct host *host)
 {
@@ -59,7 +60,8 @@ static void report(struct archiver *archiver, struct host *host)
     host_touch(host);
 }
 
-/* Waits until every node can be told, so that none has an excuse for dropping its log. */
+/* Starts only when every node can be told to hold its log, so that none has an excuse for dropping
+ * it. */
 static void start_tracker(struct archiver *archiver)
 {
     struct world *world = archiver->world;
@@ -122,12 +124,13 @@ static void stop(struct archiver *archiver, bool has_caught_up)
     archiver->tracker = NULL;
 }
 
-/* One node is told, and the others must hear of it. */
+/* Retires the archive at one node, from which the others must learn of it. */
 static void retire(struct archiver *archiver)
 {
     struct host *host = archiver_pick_host(archiver->world, &archiver->prng);
     if (host != NULL && !host->is_outside) {
-        (void)node_archive_retire(host->node->groups, &NAME); /* It may never have begun. */
+        /* The archive may never have begun. */
+        (void)node_archive_retire(host->node->groups, &NAME);
         archiver->is_retired = true;
         host_touch(host);
     }
@@ -165,7 +168,8 @@ static void end_round(struct archiver *archiver)
     }
 }
 
-/* The page gets the true time of its request, so that watermarks can be judged without clocks. */
+/* Stamps the page with the true time of its request, so that watermarks can be checked
+ * independently of the nodes' clocks. */
 static void on_page(struct log_read *read, struct bytes page)
 {
     struct archiver *archiver = read->owner;
@@ -215,7 +219,7 @@ static void request_log(struct archiver *archiver, node_id node, struct bytes re
             return;
         }
     }
-    (void)log_tracker_receive(archiver->tracker, bytes_of_text("")); /* No answer. */
+    (void)log_tracker_receive(archiver->tracker, bytes_of_text("")); /* Counts as no answer. */
 }
 
 static void advance_round(struct archiver *archiver)

@@ -80,7 +80,7 @@ static void on_page(struct backup_page *page)
     Q_CHECK(err == Q_OK);
     page->number++;
     if (row_page_is_last(page->bytes)) {
-        (void)node_backup_close(host->node->control, page->cut); /* It has just been read. */
+        (void)node_backup_close(host->node->control, page->cut); /* It is open: it was just read. */
         page->number = 0;
         base->step = ++base->place < base->cut_count ? BASE_READ : BASE_DONE;
     }

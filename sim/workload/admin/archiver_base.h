@@ -1,4 +1,5 @@
-/* The archiver's base: row cuts of group 0 and, under a pause, of the default keyspace. */
+/* Takes the simulated archiver's base backup: row-level backup snapshots ("cuts") of group 0 and,
+ * while writes are paused, of the default keyspace's shards. */
 #ifndef Q_SIM_WORKLOAD_ADMIN_ARCHIVER_BASE_H
 #define Q_SIM_WORKLOAD_ADMIN_ARCHIVER_BASE_H
 
@@ -10,7 +11,7 @@ struct host;
 
 enum base_step { BASE_NONE, BASE_PAUSE, BASE_CUT, BASE_RESUME, BASE_READ, BASE_DONE };
 
-/* Zeroed but for the first two fields. */
+/* Initialize `world` and `prng`, and zero the rest. */
 struct archiver_base {
     struct world *world;
     struct prng *prng;
@@ -27,21 +28,23 @@ struct archiver_base {
     size_t place;
     bool has_failed;
     struct host *pauser;
-    struct host *host; /* Whose answer is awaited; NULL = nobody's. */
+    struct host *host; /* The host whose answer is awaited, or NULL. */
     uint64_t incarnation;
     struct write_pause pause;
     struct backup_opening opening;
     struct backup_page page;
 };
 
-/* Includes a host with a damaged disk, which may still lead a group. */
+/* Whether the host can serve log reads. This includes a host with a damaged disk, which may still
+ * lead a group. */
 bool archiver_can_read_log(const struct host *host);
-/* For bases and reports, which a damaged disk could falsify or lose. */
+/* Like archiver_can_read_log, but excludes a damaged disk, which could falsify a base backup or
+ * lose the archiver's reports. */
 bool archiver_can_reach(const struct host *host);
-/* NULL if the one that was drawn cannot be reached. */
+/* Draws a host. Returns NULL if that host cannot be reached. */
 struct host *archiver_pick_host(struct world *world, struct prng *prng);
 
-/* Goes on taking the base. Returns whether that is under way. */
+/* Advances the base backup. Returns whether it is under way. */
 bool archiver_base_step(struct archiver_base *base);
 void archiver_base_discard(struct archiver_base *base);
 

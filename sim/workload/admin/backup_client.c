@@ -14,7 +14,7 @@
 #include "sim/world/draw.h"
 #include "sim/world/world.h"
 
-/* Between two pages, and before the first: clients write meanwhile. */
+/* Mean pause before each page, during which clients write. */
 #define PAUSE_MEAN_US (300 * MILLISECOND)
 
 static void wake_later(struct backup_client *backup, uint64_t mean_us)
@@ -40,7 +40,7 @@ void backup_client_deinit(struct backup_client *backup)
     buf_deinit(&backup->bytes);
 }
 
-/* ---- the state at the index ---- */
+/* ---- the expected state at the snapshot's index ---- */
 
 static uint64_t digest_of_head(const struct record *record)
 {
@@ -50,7 +50,7 @@ static uint64_t digest_of_head(const struct record *record)
     return record_digest_head(bytes_of(head, writer_size(&w)));
 }
 
-/* The digest of a list's elements, one by one; false when the engine does not have them. */
+/* Adds a list's elements to the digest. Returns false if the engine lacks one. */
 static bool add_elements(struct engine *engine,
                          group_id group,
                          struct bytes key,
@@ -72,7 +72,7 @@ static bool add_elements(struct engine *engine,
     return !contents.failed;
 }
 
-/* The same of the fields of a hash or a set, by a walk. */
+/* Adds the fields of a hash or a set to the digest, by iterating over their rows. */
 static bool add_fields(struct engine *engine,
                        group_id group,
                        const struct record *record,
@@ -100,7 +100,7 @@ static bool add_fields(struct engine *engine,
     return is_whole && left == 0;
 }
 
-/* A collection that is a tree. */
+/* Adds a collection that is stored as a tree. */
 static bool add_tree(struct backup_client *backup,
                      struct engine *engine,
                      const struct type *type,
@@ -132,7 +132,7 @@ static bool add_tree(struct backup_client *backup,
     return collection_close(&collection) == Q_OK;
 }
 
-/* A value that merges. */
+/* Adds a CRDT value. */
 static bool add_merged(struct backup_client *backup, struct record *record, struct reader contents)
 {
     char number[24];
@@ -171,7 +171,8 @@ static bool add_merged(struct backup_client *backup, struct record *record, stru
     return true;
 }
 
-/* NULL unless the cut that was just taken is of a shard that knows of the reshard. */
+/* Returns the shard's slot ownership if the snapshot just taken is of a shard that knows of the
+ * reshard; else NULL. */
 static const struct slot_ownership *migration_of_snapshot(const struct backup_client *backup)
 {
     const struct backup_opening *opening = &backup->opening;
@@ -182,7 +183,8 @@ static const struct slot_ownership *migration_of_snapshot(const struct backup_cl
                 ->machine.ownership;
 }
 
-/* Whether a stored key belongs to the cut, by the two placements and the sources' progress. */
+/* Whether a stored key belongs to the snapshot, according to the old and new placement and the
+ * sources' progress. */
 static bool belongs_to_snapshot(const struct backup_client *backup, struct bytes key)
 {
     const struct slot_ownership *ownership = migration_of_snapshot(backup);
@@ -196,7 +198,7 @@ static bool belongs_to_snapshot(const struct backup_client *backup, struct bytes
     return is_target ? has_moved && to == ownership->index : !has_moved && from == ownership->index;
 }
 
-/* One key of the state. */
+/* Adds one key of the state. */
 static bool add_key(struct backup_client *backup,
                     struct engine *engine,
                     struct bytes row,
@@ -267,7 +269,8 @@ static bool add_key_in_ranges(struct backup_client *backup,
     return true;
 }
 
-/* Goes over the engine as it is now. False when it cannot be read. */
+/* Computes the expected digests from the engine's current contents. Returns false if the engine
+ * cannot be read. */
 static bool sum_state(struct backup_client *backup, struct engine *engine)
 {
     struct storage_key from;
@@ -305,7 +308,7 @@ static void choose_run(struct backup_client *backup)
     }
 }
 
-/* The cut was taken in this very moment. */
+/* Called at the moment when the snapshot is taken, so the engine still shows its state. */
 static void on_opened(struct backup_opening *opening)
 {
     struct backup_client *backup = opening->owner;
@@ -335,7 +338,7 @@ static void on_opened(struct backup_opening *opening)
     }
 }
 
-/* Mostly one that believes that it leads the group, whether it does or not. */
+/* Returns a node, preferably one that believes that it leads the group, rightly or not. */
 static node_id pick_host(struct backup_client *backup, group_id group)
 {
     const struct world *world = backup->world;
@@ -350,7 +353,8 @@ static node_id pick_host(struct backup_client *backup, group_id group)
     return id;
 }
 
-/* As `quorate backup` does, by the newest map. */
+/* During a reshard, requests the shard as a source or a target by the newest map, as `quorate
+ * backup` does. */
 static void ask_for_share(struct backup_client *backup)
 {
     const struct cluster_map *map = backup->world->maps.map;
@@ -393,7 +397,7 @@ static void open_snapshot(struct backup_client *backup)
 
 /* ---- reading ---- */
 
-/* True when there is nothing more to come. */
+/* Parses the received records. Returns true when no more will come. */
 static bool take_records(struct backup_client *backup)
 {
     struct world *world = backup->world;
@@ -427,7 +431,7 @@ static bool take_records(struct backup_client *backup)
     return true;
 }
 
-/* Likewise. */
+/* Checks the range digests once all have arrived, and then returns true. */
 static bool take_digests(struct backup_client *backup)
 {
     if (buf_size(&backup->bytes) <
@@ -472,7 +476,7 @@ static void read_page(struct backup_client *backup)
     struct host *host = &world->hosts[backup->host];
     const uint64_t number = backup->page.number;
     if (host->node == NULL || host->incarnation != backup->incarnation) {
-        backup->state = BACKUP_CLIENT_IDLE; /* Its cuts died with it. */
+        backup->state = BACKUP_CLIENT_IDLE; /* The process took its snapshots along. */
         return;
     }
     if (host_is_paused(host)) {
@@ -495,7 +499,7 @@ static void read_page(struct backup_client *backup)
     host_touch(host);
 }
 
-/* Now and then it forgets to. */
+/* Closes the snapshot, but deliberately not always. */
 static void close_snapshot(struct backup_client *backup)
 {
     const struct host *host = &backup->world->hosts[backup->host];
@@ -517,7 +521,7 @@ void backup_client_wake(struct backup_client *backup)
     } else if (backup->state == BACKUP_CLIENT_HOLDING && !prng_chance(&backup->prng, 1, 20)) {
         read_page(backup);
     } else if (backup->state == BACKUP_CLIENT_HOLDING) {
-        backup->state = BACKUP_CLIENT_IDLE; /* It has lost interest: the cut is dropped in time. */
+        backup->state = BACKUP_CLIENT_IDLE; /* Abandon the snapshot; it times out. */
     } else if (backup->state == BACKUP_CLIENT_DONE) {
         close_snapshot(backup);
     }

@@ -4,7 +4,8 @@
 
 #define BATCHES   40
 #define READS_MAX 12
-/* After the latest time that any clock has shown, and so after the hold began. */
+/* The key is due this long after the latest time that any clock has shown, and so after the hold
+ * began. */
 #define DUE_MS 20
 
 static bool has_work(const struct actor *actor)

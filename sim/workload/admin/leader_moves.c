@@ -11,7 +11,7 @@ static const struct cluster_shard *group_at(const struct cluster_map *map, size_
     return place == 0 ? &map->root : &map->shards[place - 1];
 }
 
-/* The zone of some node, or none. */
+/* Sets a keyspace's leader zone to the zone of some node, or to none. */
 static void draw_zone(struct prng *prng, const struct cluster_map *map, struct cluster_command *out)
 {
     const struct cluster_keyspace *keyspace =
@@ -27,7 +27,7 @@ bool leader_moves_draw(struct world *world,
                        const struct cluster_map *map,
                        struct cluster_command *out_command)
 {
-    /* A generator of its own, so that the steward's other draws do not depend on it. */
+    /* A separate generator, so that the admin client's other draws do not depend on these. */
     struct prng prng;
     prng_init(&prng,
               hash_bytes_seeded(bytes_of_text("leaders"), world->options.seed) + world->now_us);
@@ -78,7 +78,8 @@ static bool is_in_zone(const struct world *world, const struct cluster_shard *sh
            strcmp(node->zone.text, keyspace->leader_zone.text) == 0;
 }
 
-/* A node stays marked as slow for longer than a run has left. */
+/* Whether the leader is outside the leader zone although a replica there could lead. Nodes marked
+ * as slow do not count, since that mark outlasts the rest of a run. */
 static bool shuns_zone(const struct world *world, const struct cluster_shard *shard, node_id leader)
 {
     if (is_in_zone(world, shard, leader) || shard->pinned_leader != NODE_NONE) {

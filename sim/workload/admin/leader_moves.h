@@ -1,5 +1,6 @@
-/* The steward's pins, evictions and zones of leaders (core/cluster/leadership.h), and whether the
- * leaders follow them once the faults have ended. */
+/* Draws the admin client's commands for placing leaders (pins, evictions and zones;
+ * core/cluster/leadership.h), and checks that the leaders follow them once the faults have
+ * ended. */
 #ifndef Q_SIM_WORKLOAD_ADMIN_LEADER_MOVES_H
 #define Q_SIM_WORKLOAD_ADMIN_LEADER_MOVES_H
 
@@ -8,16 +9,16 @@
 
 struct world;
 
-/* False: not this time. Never in runs where a node stays broken: one whose links flap would take
- * and lose a shard that is pinned to it for ever. */
+/* Sometimes draws a command, and returns whether it did. It never does in runs where a node stays
+ * broken: a node with flapping links would for ever take and lose a shard that is pinned to it. */
 bool leader_moves_draw(struct world *world,
                        const struct cluster_map *map,
                        struct cluster_command *out_command);
-/* No group is led from the wrong node while a replica could take over. Part of convergence; the
- * quiet phase then shows that no leader returns. */
+/* Whether no group is led from the wrong node while a better replica could take over. This is part
+ * of convergence; the run's quiet phase then shows that no leadership moves back. */
 bool leader_moves_are_done(const struct world *world);
-/* Whether `term` began with a handover from `leader` to a replica that the map prefers. Convergence
- * does not wait for the default preference, whose attempts back off for minutes. */
+/* Whether `term` began with a leadership transfer from `leader` to a replica that the map prefers.
+ * Convergence does not wait for the default preference, whose attempts back off for minutes. */
 bool leader_moves_explain(const struct world *world,
                           group_id group,
                           node_id leader,

@@ -9,10 +9,10 @@
 
 #include <stdio.h>
 
-/* Commands of one consumer while there are faults. */
+/* Mean number of commands per consumer during the faults. */
 #define TASKS_MEAN 60
 #define POLL_US    (100 * MILLISECOND)
-/* Of DELIVERIES_MAX, for the closing phase. */
+/* The part of DELIVERIES_MAX that is reserved for the closing phase. */
 #define JOBS_SPARE 512
 
 #define TEXT_SIZE_MAX 96
@@ -74,7 +74,8 @@ bool consumers_are_closed(const struct world *world)
 
 /* ---- the connection ---- */
 
-/* A read of streams takes a job from each, and their last read takes all that are left. */
+/* Counts the jobs that an unanswered command may have taken. A read of streams takes one job from
+ * each stream, and the final read takes all that are left. */
 static void note_doubt(const struct consumer *consumer)
 {
     uint32_t *in_doubt = &consumer->world->consumers.deliveries.pops_in_doubt;
@@ -122,7 +123,8 @@ static void send(struct consumer *consumer, enum consumer_task task, const char 
     post(consumer);
 }
 
-/* Only the job is an integer, so that find_jobs can tell it in every reply. */
+/* The job's number is the only integer in the element, so that find_jobs can recognize it in every
+ * reply. */
 static void push(struct consumer *consumer, uint32_t list)
 {
     char text[TEXT_SIZE_MAX];
@@ -158,7 +160,7 @@ static void pop(struct consumer *consumer)
     send(consumer, CONSUMER_POP, text);
 }
 
-/* A command with a queue between its first and its last words. */
+/* Sends `words[0]`, the queue's key, and `words[1]` as one command. */
 static void send_about(struct consumer *consumer,
                        enum consumer_task task,
                        const char *const words[2],
@@ -234,10 +236,10 @@ void consumer_wake(struct consumer *consumer, const struct event *event)
     } else if (consumer->task == CONSUMER_POP && is_under_fire &&
                buf_size(&consumer->connection.request) == 0 && prng_chance(&consumer->prng, 1, 8)) {
         world_trace(world, "consumer %u hangs up", consumer->number);
-        post(consumer); /* Without bytes it ends the input. */
+        post(consumer); /* An empty request ends the input. */
     }
     if (is_under_fire) {
-        /* About as many pushes as pops. */
+        /* Consumer 0 acts more often, so that there are about as many pushes as pops. */
         const uint64_t rate = consumer->number == 0 ? world->options.consumer_count / 2 + 1 : 1;
         wake_after(consumer,
                    1 + draw_exponential(&consumer->prng,
@@ -249,7 +251,7 @@ void consumer_wake(struct consumer *consumer, const struct event *event)
 
 /* ---- replies ---- */
 
-/* Each number in "a,b,c". */
+/* Reports each job number in the comma-separated `text` to the checker as found. */
 static void find_jobs(struct consumer *consumer, struct bytes text)
 {
     for (size_t from = 0, to = 0; to <= text.size && text.size > 0; to++) {

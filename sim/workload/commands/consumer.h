@@ -1,9 +1,10 @@
-/* Simulated clients of a job queue, for the checker `deliveries`: the first pushes, the others wait
- * in a blocking pop, with and without a timeout, and now and then hang up while they wait. The two
- * queues are lists, sorted sets or streams with a consumer group (the option `queue_type`).
+/* Simulated clients of a job queue, for the checker `deliveries`. The first client pushes jobs. The
+ * others wait in a blocking pop, with or without a timeout, and sometimes hang up while they wait.
+ * The two queues are lists, sorted sets or streams with a consumer group (option `queue_type`).
  *
- * Those that wait when the faults end stay. The first then pushes one job whenever the list is
- * empty, until all are served: a waiter that the cluster has forgotten keeps the run from ending.
+ * Clients that are waiting when the faults end keep waiting. The first client then pushes one job
+ * whenever the queue is empty, until all are served, so a waiter that the cluster has forgotten
+ * keeps the run from ending.
  */
 #ifndef Q_SIM_WORKLOAD_COMMANDS_CONSUMER_H
 #define Q_SIM_WORKLOAD_COMMANDS_CONSUMER_H
@@ -31,8 +32,8 @@ struct consumer {
     uint64_t began_us;
     uint32_t number;
     enum consumer_task task;
-    uint32_t job;        /* PUSH. */
-    uint32_t list_count; /* POP: it waits for the first so many. */
+    uint32_t job;        /* CONSUMER_PUSH: the job's number. */
+    uint32_t list_count; /* CONSUMER_POP: it waits on this many of the first queues. */
 };
 
 struct consumers {
@@ -41,21 +42,21 @@ struct consumers {
     struct buf joined; /* Owned. */
     uint32_t groups_created;
     uint32_t lists_read;
-    bool needs_job; /* Closing: the first list was seen empty. */
+    bool needs_job; /* In the closing phase: the first queue was seen empty. */
 };
 
 void consumers_init(struct world *world);
 void consumers_deinit(struct world *world);
-/* At the start of a phase. */
+/* Call at the start of each phase of the run. */
 void consumers_wake(struct world *world);
-/* All were served, and the lists were read once more. */
+/* Whether all waiters were served, and the queues were read a last time. */
 bool consumers_are_closed(const struct world *world);
-/* After a turn of that node: takes the replies. */
+/* Collects the replies after a turn of that node. */
 void consumers_collect(struct world *world, uint32_t host);
-/* The process on that node is gone. */
+/* Call when the process on that node has ended. */
 void consumers_disconnect(struct world *world, uint32_t host);
 
-/* EVENT_CONSUMER. */
+/* Handles EVENT_CONSUMER. */
 void consumer_wake(struct consumer *consumer, const struct event *event);
 
 #endif

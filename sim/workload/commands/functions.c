@@ -4,7 +4,7 @@
 
 #define CHANGES 12
 #define CALLS   24
-/* Longer than a lease on the catalog lasts with the slowest clock. */
+/* Longer than a node's lease on the function catalog lasts with the slowest clock. */
 #define LEASE_US (1500 * MILLISECOND)
 
 /* ---- changes ---- */
@@ -21,7 +21,7 @@ static void send_change(struct actor *actor)
     if (deletes) {
         actor_send(actor, "FUNCTION FLUSH");
     } else {
-        /* Spaces would separate words of the command. */
+        /* The Lua source has no spaces, because actor_send splits words at spaces. */
         actor_send(actor,
                    "FUNCTION LOAD REPLACE #!lua\tname=library\nredis.register_function{"
                    "function_name='number',flags={'no-writes'},callback=function()return(%u)end}",
@@ -69,7 +69,8 @@ static void handle_call(struct actor *actor, uint32_t at, const struct resp_repl
 {
     (void)at;
     struct functions *functions = &actor->world->functions;
-    /* The lease assumes that no monotonic clock stops (docs/decisions/0101). */
+    /* The catalog lease assumes that no monotonic clock stops (docs/decisions/0101), so a node may
+     * be stale shortly after a suspension. */
     const uint64_t resumed_us = actor->world->hosts[actor->connection.host].clock.resumed_us;
     if (resumed_us != 0 && actor->sent_us < resumed_us + LEASE_US) {
         functions->expected = 0;

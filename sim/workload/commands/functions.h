@@ -1,9 +1,10 @@
-/* Two actors: one replaces or deletes a function library, and the other calls its function, which
- * returns the number of the change that loaded it.
+/* Workload that checks the consistency of function libraries across nodes.
  *
- * A call must see the last change that was acknowledged before it was sent, a later one, or one
- * whose outcome is unknown. The caller is woken when a change is sent and when it is acknowledged,
- * which is when its node's copy of the catalog is most likely to be stale.
+ * One actor replaces or deletes a library. Another actor calls the library's function, which
+ * returns the number of the change that loaded it. A call must see the last change that was
+ * acknowledged before the call was sent, a later change, or a change whose outcome is unknown. The
+ * caller is woken when a change is sent and when it is acknowledged, because its node's copy of the
+ * function catalog is then most likely to be stale.
  */
 #ifndef Q_SIM_WORKLOAD_COMMANDS_FUNCTIONS_H
 #define Q_SIM_WORKLOAD_COMMANDS_FUNCTIONS_H
@@ -18,10 +19,10 @@ struct function_change {
 };
 
 struct functions {
-    struct function_change changes[FUNCTION_CHANGES_MAX]; /* The first is the empty start. */
+    struct function_change changes[FUNCTION_CHANGES_MAX]; /* Entry 0 is the empty start. */
     uint32_t change_count;
-    uint32_t acknowledged; /* The last such change, ... */
-    uint32_t expected;     /* ... and what that was when the current call was sent. */
+    uint32_t acknowledged; /* Index of the last acknowledged change. */
+    uint32_t expected;     /* Value of `acknowledged` when the current call was sent. */
     struct actor *caller;
 };
 

@@ -10,7 +10,7 @@
 
 enum step { STEP_FILL, STEP_STORE, STEP_COUNT_STORED, STEP_COPY, STEP_COUNT_COPY };
 
-/* Each round has keys of its own, so that a write in doubt cannot disturb a later one. */
+/* Each round uses new keys, so that a write with unknown outcome cannot disturb a later round. */
 static void send_fill(struct actor *actor, struct large_commands *state)
 {
     struct buf elements = {0};
@@ -55,7 +55,8 @@ static void send_copy(struct actor *actor, uint32_t round)
     }
 }
 
-/* SORT_RO is a large read with a small reply. Between two writes, it is served at the second. */
+/* SORT_RO is a large read with a small reply. Pipelined between two writes, the read is served when
+ * the second write is applied. */
 static void send_count(struct actor *actor, uint32_t round)
 {
     const bool is_between_writes = prng_chance(&actor->prng, 1, 2);

@@ -73,7 +73,8 @@ static void fill_batch(struct actor *actor)
     }
 }
 
-/* The step may have been done, or may still be. */
+/* Handles a step that may have taken effect, or may still do so. A write that cannot be repeated
+ * makes the client move to a new key. */
 static void mark_unknown(struct actor *actor)
 {
     struct model_client *client = client_of(actor);
@@ -128,7 +129,8 @@ static void handle_step(struct actor *actor, const struct resp_reply *reply)
         mark_unknown(actor);
         return;
     }
-    /* A read does not claim a provisional keyspace, which may be replaced while it is under way. */
+    /* A read does not claim a provisional keyspace, so the keyspace may be replaced during the
+     * read. */
     const bool was_replaced = actor->world->options.database != 0 && !client->step.writes &&
                               resp_is_error(reply, "ERR the keyspace was dropped");
     const bool was_gated = is_gated(actor->world, reply);
@@ -168,7 +170,7 @@ void model_clients_init(struct world *world)
                                            .fill_batch = fill_batch,
                                            .on_reply = on_reply,
                                            .on_disconnect = on_disconnect};
-    /* Any four in a row include a sorted set, a stream and a hash. */
+    /* Any four consecutive entries include a sorted set, a stream and a hash. */
     static const enum model_type TYPES[] = {
         MODEL_SORTED_SET, MODEL_STREAM, MODEL_HASH, MODEL_BITMAP,
         MODEL_SORTED_SET, MODEL_STREAM, MODEL_HASH, MODEL_HYPERLOGLOG,

@@ -4,7 +4,7 @@
 
 #define BATCHES 80
 
-/* The places of the replies to MOVE_KEY_READS_TARGET. */
+/* Positions of the replies in the batch of MOVE_KEY_READS_TARGET. */
 enum { LOOK_SELECT, LOOK_TARGET };
 
 static bool copies(const struct move_key *mover)

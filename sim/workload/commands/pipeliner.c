@@ -1,4 +1,4 @@
-/* A pipeliner's connection: when it sends, to which node, and when it gives up. */
+/* Manages a pipeliner's connection: when the client sends, to which node, and when it gives up. */
 #include "sim/workload/commands/pipeliner.h"
 
 #include "base/err.h"
@@ -101,7 +101,8 @@ void pipeliners_disconnect(struct world *world, uint32_t host)
     }
 }
 
-/* Where siblings are kept, a later write does not replace an earlier one. */
+/* A keyspace that keeps siblings is not usable: there a later write does not replace an earlier
+ * one. */
 static bool has_leaderless_keyspace(const struct world *world)
 {
     const struct cluster_map *map = world->maps.map;
@@ -133,7 +134,7 @@ static bool has_work(const struct pipeliner *pipeliner)
                                : phase == PHASE_CLOSING && pipeliner->closed < ORDER_LEADERLESS;
 }
 
-/* Nothing follows a SELECT that may still fail: it would go to the other keyspace. */
+/* No command is sent behind a SELECT that may still fail: it would go to the wrong keyspace. */
 static bool may_send(const struct pipeliner *pipeliner)
 {
     return pipeliner->pending_count == 0 ||
@@ -169,7 +170,8 @@ static void send(struct pipeliner *pipeliner)
                                .b = pipeliner->order.connection});
 }
 
-/* Half of the runs follow the one before at once; the others spread the budget over the phase. */
+/* Returns the delay before the next run. Half of the runs follow almost at once; the others spread
+ * the client's writes over the fault phase. */
 static uint64_t draw_gap(struct pipeliner *pipeliner)
 {
     const struct sim_options *options = &pipeliner->world->options;

@@ -1,11 +1,11 @@
-/* A simulated client that streams pipelines through one RESP session, for the checker `order`.
+/* A simulated client that streams pipelined commands through one RESP session, for the `order`
+ * checker.
  *
- * It sends runs of numbered writes with reads between them, and sends more while replies are
- * outstanding, so that new requests meet parked and forwarded ones. It stays on its connection
- * after an error and waits longer than the node's timeout, so that writes follow writes in doubt.
- *
- * A connection uses either the default keyspace, with keys of the hash tag {p<number>}, or the
- * rovers' leaderless keyspace, with one key of its own.
+ * The client sends runs of numbered writes with reads between them. It sends more while replies are
+ * outstanding, so that new requests overlap with parked and forwarded ones. It stays on its
+ * connection after an error and waits longer than the node's timeout, so that writes follow writes
+ * whose outcome is unknown. A connection uses either the default keyspace, with keys of the hash
+ * tag {p<number>}, or the causal clients' leaderless keyspace, with one key per connection.
  */
 #ifndef Q_SIM_WORKLOAD_COMMANDS_PIPELINER_H
 #define Q_SIM_WORKLOAD_COMMANDS_PIPELINER_H
@@ -23,26 +23,26 @@ enum pipelined_kind { PIPELINED_SELECT, PIPELINED_WRITE, PIPELINED_READ };
 /* A command that awaits its reply. */
 struct pipelined {
     enum pipelined_kind kind;
-    uint32_t write;         /* Its number, ... */
-    struct order_read read; /* ... or what it reads. */
+    uint32_t write;         /* The number of a write. */
+    struct order_read read; /* Describes a read for the checker. */
     bool is_closing;
 };
 
 struct pipeliner {
     struct world *world;
     uint32_t number;
-    struct prng prng; /* Its own: other clients draw what they would without it. */
+    struct prng prng; /* Separate generator: other clients' draws do not depend on it. */
     struct order order;
     uint32_t writes_left;
-    uint32_t closed; /* Raft keys whose closing read is done. */
+    uint32_t closed; /* Number of Raft keys whose final read is done. */
     uint64_t wake_number;
     /* The connection. */
-    uint32_t host;           /* 0 = none. */
+    uint32_t host;           /* Node id; 0 = not connected. */
     struct session *session; /* NULL until the first bytes arrived. */
     bool has_output;
     bool is_leaderless;
-    uint32_t level;                                /* Of most of its leaderless commands. */
-    uint64_t waits_since_us;                       /* For the next reply. */
+    uint32_t level;          /* Consistency level of most leaderless commands. */
+    uint64_t waits_since_us; /* Start of the wait for the next reply. */
     struct pipelined pending[PIPELINER_DEPTH_MAX]; /* In the order sent. */
     uint32_t pending_count;
     struct buf request; /* Owned: bytes on their way to the host. */
@@ -51,27 +51,28 @@ struct pipeliner {
 
 void pipeliners_init(struct world *world);
 void pipeliners_deinit(struct world *world);
-/* At the start of a phase. */
+/* Wakes all pipeliners. Called at the start of a phase. */
 void pipeliners_wake(struct world *world);
 bool pipeliners_are_idle(const struct world *world);
-/* Each has read its Raft keys once more. */
+/* Whether every pipeliner has done the final read of its Raft keys. */
 bool pipeliners_are_closed(const struct world *world);
-/* After a turn of that node: takes the replies. */
+/* Reads the replies after an event-loop turn of node `host`. */
 void pipeliners_collect(struct world *world, uint32_t host);
-/* The process on that node is gone. */
+/* Drops the connections to node `host`, whose process has ended. */
 void pipeliners_disconnect(struct world *world, uint32_t host);
 
-/* EVENT_PIPELINER, EVENT_PIPELINER_REQUEST. */
+/* Handlers of EVENT_PIPELINER and EVENT_PIPELINER_REQUEST. */
 void pipeliner_wake(struct pipeliner *pipeliner, const struct event *event);
 void pipeliner_request(struct pipeliner *pipeliner, const struct event *event);
 
-/* pipeliner_commands.c: each of these appends to `request` and `pending`, which has room. */
+/* In pipeliner_commands.c. Each pipeliner_send_* function appends to `request` and to `pending`,
+ * which must have room. */
 void pipeliner_send_select(struct pipeliner *pipeliner);
-/* As many commands of a drawn run as there is room and budget for. */
+/* Draws a run of commands, and sends as many as the pipeline depth and `writes_left` allow. */
 void pipeliner_send_run(struct pipeliner *pipeliner);
 void pipeliner_send_closing_read(struct pipeliner *pipeliner);
 struct resp_reply;
-/* Tells the checker. False: the connection is of no further use. */
+/* Reports a reply to the checker. Returns false if the connection must be closed. */
 bool pipeliner_take_reply(struct pipeliner *pipeliner,
                           const struct pipelined *command,
                           const struct resp_reply *reply);

@@ -1,4 +1,4 @@
-/* The commands that pipeliners send, and what their replies mean to the checker. */
+/* Builds the commands that pipeliners send, and reports their replies to the `order` checker. */
 #include "base/check.h"
 #include "sim/workload/commands/pipeliner.h"
 #include "sim/world/world.h"
@@ -15,7 +15,7 @@ static const char *const LEVELS[] = {"one", "causal", "quorum", "all"};
 
 /* ---- commands ---- */
 
-/* One command, its words separated by one space. */
+/* Sends one command, whose words are separated by single spaces. */
 static void __attribute__((format(printf, 3, 4)))
 send_command(struct pipeliner *pipeliner, struct pipelined command, const char *format, ...)
 {
@@ -60,7 +60,7 @@ static void send_raft_write(struct pipeliner *pipeliner, enum order_key key)
     const uint32_t tag = pipeliner->number;
     const uint32_t value = command.write;
     const char *name = order_key_name(key);
-    /* The node tries a write with a request id again by itself, while later ones are under way. */
+    /* A node retries a write with a request id on its own, while later writes are in flight. */
     char id[64] = "";
     if (prng_chance(&pipeliner->prng, 1, 4)) {
         (void)snprintf(id, sizeof id, " REQID %" PRIu64 "-p%u-%u",
@@ -71,11 +71,12 @@ static void send_raft_write(struct pipeliner *pipeliner, enum order_key key)
         send_command(pipeliner, command, "RPUSH {p%u}%s %u%s", tag, name, value, id);
     } else if (key == ORDER_STRING) {
         send_command(pipeliner, command, "APPEND {p%u}%s %u,%s", tag, name, value, id);
-    } else if (prng_chance(&pipeliner->prng, 1, 4)) { /* Often a write to two shards. */
+    } else if (prng_chance(&pipeliner->prng, 1, 4)) { /* Often spans two shards. */
         send_command(pipeliner, command, "MSET {q%u}other %u {p%u}%s %u%s", value % 2, value, tag,
                      name, value, id);
     } else {
-        /* Never both: the version of a repeated request is that of the repetition. */
+        /* REQID and WITHMETA are never combined: a repeated request reports the version of the
+         * repetition, not of the write. */
         send_command(pipeliner, command, "SET {p%u}%s %u%s", tag, name, value,
                      id[0] != '\0' ? id : " WITHMETA");
     }
@@ -145,7 +146,8 @@ void pipeliner_send_closing_read(struct pipeliner *pipeliner)
 
 /* ---- replies ---- */
 
-/* The time of the version in a reply to WITHMETA, "result,time.origin,..."; 0 when it has none. */
+/* Returns the time of the version in a WITHMETA reply ("result,time.origin,..."), or 0 if the reply
+ * has none. */
 static uint64_t version_time(struct bytes text)
 {
     const uint8_t *comma = text.size > 0 ? memchr(text.data, ',', text.size) : NULL;
@@ -182,14 +184,16 @@ bool pipeliner_take_reply(struct pipeliner *pipeliner,
 {
     const struct bytes text = reply->kind == RESP_NIL ? bytes_of_text("") : reply->text;
     const size_t shown = text.size > TRACE_SIZE_MAX ? TRACE_SIZE_MAX : text.size;
-    const size_t skipped = command->kind == PIPELINED_READ && reply->kind != RESP_ERROR
-                               ? text.size - shown /* The end of a list is what is new. */
-                               : 0;
+    const size_t skipped =
+        command->kind == PIPELINED_READ && reply->kind != RESP_ERROR
+            ? text.size - shown /* Trace the end of a list, which is the new part. */
+            : 0;
     world_trace(pipeliner->world, "pipeliner %u <- node %u: write %u: %.*s", pipeliner->number,
                 pipeliner->host, command->write, (int)shown,
                 shown > 0 ? (const char *)text.data + skipped : "");
     switch (command->kind) {
-    case PIPELINED_SELECT: return reply->kind == RESP_STATUS; /* The node may not know it yet. */
+    /* The node may not know the keyspace yet. */
+    case PIPELINED_SELECT: return reply->kind == RESP_STATUS;
     case PIPELINED_WRITE: take_write_reply(pipeliner, command->write, reply); return true;
     case PIPELINED_READ: break;
     }

@@ -2,23 +2,24 @@
 
 #include "sim/world/world.h"
 
-/* Of PUBLICATIONS_MAX, for the closing phase. */
+/* The part of PUBLICATIONS_MAX that is reserved for the closing phase. */
 #define MESSAGES_SPARE 1024
-/* A subscriber changes its node at every eighth. */
+/* Steps per subscriber. About every eighth step changes the node. */
 #define SUBSCRIBER_STEPS 24
 
 #define SCRIPT                                                                                     \
     "for\t_,k\tin\tipairs(KEYS)do\tredis.call('RPUSH',k,ARGV[1])end;"                              \
     "return(redis.call('PUBLISH',ARGV[2],ARGV[1]))"
 
-/* Their slots are far apart, so that the logs are in different shards if there are several. */
+/* The slots of these hash tags are far apart, so that the logs are in different shards if there are
+ * several. */
 static const char *const TAGS[PUBLICATION_LOGS] = {"p0", "p3"};
 
 enum message_form {
     FORM_ALONE,
     FORM_SCRIPT,
     FORM_TRANSACTION,
-    FORM_WATCHED, /* It changes the key that it watches. */
+    FORM_WATCHED, /* A transaction whose watched key has changed. */
     FORM_DISCARDED
 };
 
@@ -183,7 +184,7 @@ static void subscriber_on_reply(struct actor *actor, uint32_t at, const struct r
     actor->is_greeted = true;
 }
 
-/* A client is not told why it is dropped, so the checker asks the session. */
+/* A client is not told why it is dropped, so the reason is read from the session. */
 static void subscriber_closed(struct actor *actor)
 {
     if (session_was_dropped_for(actor->connection.session, DROP_LATE_MESSAGE)) {

@@ -1,8 +1,10 @@
-/* Simulated publishers and subscribers, for the checker `publications`.
+/* Simulated publishers and subscribers, for the `publications` checker.
  *
- * A publisher pipelines messages: alone, in transactions that commit, fail or are discarded, and in
- * scripts, also across shards. After the faults it publishes until every subscriber has heard it
- * and has all that was committed, or the run cannot end.
+ * A publisher pipelines messages: with a plain PUBLISH, in transactions that commit, fail or are
+ * discarded, and in scripts, also across shards. Transactions and scripts also append the message
+ * to a list (a "log"), which shows what was committed. After the faults, a publisher keeps
+ * publishing until every subscriber has received one of its new messages and all committed ones.
+ * Otherwise the run cannot end.
  */
 #ifndef Q_SIM_WORKLOAD_COMMANDS_PUBSUB_H
 #define Q_SIM_WORKLOAD_COMMANDS_PUBSUB_H
@@ -15,13 +17,13 @@
 struct world;
 
 struct publisher {
-    uint64_t unconfirmed;               /* Its node's unconfirmed_messages before the batch. */
-    uint32_t first;                     /* The first message of its batch. */
-    uint32_t count;                     /* Its messages; 0 = it reads a log. */
-    uint32_t ends[PUBLISHER_DEPTH_MAX]; /* The reply that decides each. */
-    uint32_t log;                       /* That it reads. */
-    uint32_t closing_first;             /* Messages from this one on came after the faults. */
-    uint32_t logs_closed;               /* Read after every subscriber has heard it. */
+    uint64_t unconfirmed;               /* The node's unconfirmed_messages before the batch. */
+    uint32_t first;                     /* Number of the first message in the batch. */
+    uint32_t count;                     /* Messages in the batch; 0 = the batch reads a log. */
+    uint32_t ends[PUBLISHER_DEPTH_MAX]; /* Per message: index of its deciding reply. */
+    uint32_t log;                       /* The log that the batch reads. */
+    uint32_t closing_first;             /* First message number after the faults. */
+    uint32_t logs_closed;               /* Logs read after all subscribers were reached. */
 };
 
 struct pubsub {

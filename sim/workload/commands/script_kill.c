@@ -5,10 +5,10 @@
 
 #define RUNS  24
 #define KILLS 12
-/* Lua's numbers hold so many bits exactly. */
+/* Number of bits that a Lua number holds exactly. */
 #define RUN_BITS 52
 
-/* Spaces would separate words of the command. */
+/* The Lua source has no spaces, because actor_send splits words at spaces. */
 #define LIBRARY                                                                                    \
     "#!lua\tname=slow\nredis.register_function('slow',function(k,a)"                               \
     "local\tx=redis.call('INCRBY',k[1],a[1]);for\ti=1,a[2]+0\tdo\tend;"                            \

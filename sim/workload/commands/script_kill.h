@@ -1,9 +1,10 @@
-/* Two actors: one runs scripts that are suspended many times, and the other kills them.
+/* Workload that checks the killing of long-running scripts.
  *
- * Each script adds a bit of its own to two counters, with a loop in between.
- * The counters must always be equal, a script that was killed must never appear in them, and a
- * KILL that succeeds must have a victim. The scripts are functions, and the command is FUNCTION
- * KILL, so that the scripts of other workloads are spared.
+ * One actor runs scripts that are suspended many times, and another actor kills them. Each run adds
+ * its own bit to two counters, with a loop in between. The counters must always be equal, a killed
+ * run must never appear in them, and a KILL that succeeds must have killed a run. The scripts are
+ * functions and the command is FUNCTION KILL, so that the scripts of other workloads are not
+ * affected.
  */
 #ifndef Q_SIM_WORKLOAD_COMMANDS_SCRIPT_KILL_H
 #define Q_SIM_WORKLOAD_COMMANDS_SCRIPT_KILL_H

@@ -5,9 +5,10 @@
 
 #define SWAPS 20
 #define READS 20
-/* During a swap, for at most so long, readers hardly pause. */
+/* For this long after a swap begins, readers read with almost no pause. */
 #define EAGER_US (100 * MILLISECOND)
-/* A gate's time limit, less a margin for clocks that run fast. */
+/* How long nodes are assumed to hold back requests during a swap: their limit, less a margin for
+ * fast clocks. */
 #define GATE_US (SWAP_CLOSED_MS_MAX * MILLISECOND / 2)
 
 static uint64_t count_processes(const struct world *world)
@@ -109,7 +110,7 @@ static void act_as_reader(struct actor *actor)
     }
 }
 
-/* After n swaps, the first database has the side n % 2. */
+/* After n swaps, the key `side` in the first database has the value n % 2. */
 static void check_side(struct actor *actor, uint32_t side)
 {
     struct swap_db *swapper = &actor->world->swapper;

@@ -4,7 +4,8 @@
 #include "sim/world/world.h"
 
 #define BATCHES 80
-/* By then a feed has either delivered the change, or was given up with a flush. */
+/* Time allowed for an invalidation. By then the node's change feed has either delivered the change,
+ * or was abandoned with an invalidation of all keys. */
 #define DEBT_US ((uint64_t)2 * TRACKING_SILENCE_MS * MILLISECOND)
 
 #define PUSH_HEAD "invalidate,"
@@ -15,7 +16,8 @@ static struct tracking_client *tracking_client_of(const struct actor *actor)
     return &actor->world->cachers[actor->number];
 }
 
-/* Mostly one of the few keys that the writer is at, so that a key's last write is soon past. */
+/* Draws a key from a window of three that moves with time, so that each key soon has its last
+ * write. */
 static uint32_t draw_key(struct actor *actor)
 {
     const uint64_t left_us = actor->world->phase_until_us > actor->world->now_us
@@ -42,7 +44,7 @@ static void writer_on_reply(struct actor *actor, uint32_t at, const struct resp_
 
 /* ---- the caches ---- */
 
-/* A cached key that is unchecked or outdated; CACHED_KEYS = none. */
+/* Returns a cached key that is unchecked or outdated, or CACHED_KEYS if there is none. */
 static uint32_t find_open_key(const struct actor *actor)
 {
     const struct cached_value *keys = tracking_client_of(actor)->keys;
@@ -71,14 +73,14 @@ static void fill_batch(struct actor *actor)
     }
     cacher->asked = actor->world->phase == PHASE_FIRE ? draw_key(actor) : find_open_key(actor);
     if (cacher->asked == CACHED_KEYS || cacher->keys[cacher->asked].outdated_us != 0) {
-        /* Reading it again could repair what is being checked. */
+        /* Another read of an outdated key could repair the tracking that is being checked. */
         actor_send(actor, "PING");
     } else {
         actor_send(actor, "GET cached%u", cacher->asked);
     }
 }
 
-/* "invalidate,(nil)", or "invalidate," and keys with commas between them. */
+/* The push is "invalidate,(nil)" for all keys, or "invalidate," and comma-separated keys. */
 static void take_invalidation(struct actor *actor, const struct resp_reply *reply)
 {
     struct tracking_client *cacher = tracking_client_of(actor);
@@ -112,7 +114,8 @@ static void take_value(struct actor *actor, struct cached_value *cached, int64_t
     cached->is_checked = is_closing;
 }
 
-/* Faults may delay an invalidation, so the time of a debt runs only without them. */
+/* Reports an invalidation that is overdue. Faults may delay it, so the time limit runs only in the
+ * closing phase. */
 static void check_debt(struct actor *actor, struct cached_value *cached)
 {
     struct world *world = actor->world;

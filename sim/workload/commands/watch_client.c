@@ -51,7 +51,7 @@ void watch_client_deinit(struct watch_client *watcher)
     buf_deinit(&watcher->position);
 }
 
-/* ---- what it has seen ---- */
+/* ---- changes seen ---- */
 
 static struct sighting *find(struct watch_client *watcher, struct bytes key)
 {
@@ -81,7 +81,8 @@ static struct sighting *add(struct watch_client *watcher, struct bytes key)
     return sighting;
 }
 
-/* Keys that have gone to another shard may show older changes behind newer ones: versions tell. */
+/* Records a change. After a key has moved to another shard, older changes may arrive after newer
+ * ones, so the version decides which is the last. */
 static void take_change(struct watch_client *watcher,
                         struct bytes key,
                         struct bytes what,
@@ -89,7 +90,8 @@ static void take_change(struct watch_client *watcher,
 {
     struct sighting *sighting = find(watcher, key);
     const bool is_expiry = bytes_equal_word(what, "EXPIRED") || bytes_equal_word(what, "HEXPIRED");
-    /* A transaction's lock removes what has expired, and its write has the version of the lock. */
+    /* Locking a key for a transaction removes expired data, and the transaction's write has the
+     * version of that lock. */
     const bool follows_expiry =
         sighting != NULL && sighting->version == version && sighting->is_expiry && !is_expiry;
     watcher->changes++;
@@ -97,7 +99,7 @@ static void take_change(struct watch_client *watcher,
         sighting = add(watcher, key);
     } else if (sighting->version == version && !follows_expiry &&
                !bytes_equal(what, bytes_of_text("expired"))) {
-        /* A key that expires while it moves is told so by the old shard and by the new one. */
+        /* The exception is "expired": both shards report a key that expires while it moves. */
         violation_report(&watcher->world->violation, "changes",
                          "the change %llx of key '%.*s' was told twice",
                          (unsigned long long)version, (int)key.size, (const char *)key.data);
@@ -118,7 +120,7 @@ static void on_done(struct feed *feed, struct bytes error)
     struct watch_client *watcher = feed->owner;
     watcher->is_reading = false;
     if (error.size > 0) {
-        return; /* It comes again, from where it was. */
+        return; /* The next read retries from the same position. */
     }
     if (feed->has_missed) {
         watcher->knows_all = false;
@@ -140,7 +142,8 @@ static void on_done(struct feed *feed, struct bytes error)
     feed_print_position(feed, &watcher->position);
 }
 
-/* From the first entry on, of the shards that there were at first: some may have gone by now. */
+/* Sets the position to the first log entry of each initial shard. Some of those shards may no
+ * longer exist. */
 static void begin_position(struct watch_client *watcher, const struct cluster_map *map)
 {
     buf_append_format(&watcher->position, "%08x.1.%u/", (uint32_t)map->cluster_id,
@@ -197,9 +200,9 @@ void watch_client_wake(struct watch_client *watcher)
     wake_later(watcher);
 }
 
-/* ---- the end ---- */
+/* ---- the final check ---- */
 
-/* A key as the state has it. */
+/* Compares a stored key and its version with the last change seen. */
 static void compare(struct watch_client *watcher, node_id id, struct bytes key, hlc_time version)
 {
     const struct sighting *sighting = find(watcher, key);
@@ -215,7 +218,7 @@ static void compare(struct watch_client *watcher, node_id id, struct bytes key, 
     }
 }
 
-/* All rows of keys of a group. Returns how many there are. */
+/* Compares all stored keys of a group. Returns their number. */
 static size_t compare_group(struct watch_client *watcher, struct host *host, group_id group)
 {
     const struct engine_ops *ops = host->engine->ops;
@@ -241,7 +244,8 @@ static size_t compare_group(struct watch_client *watcher, struct host *host, gro
     return count;
 }
 
-/* A node of the core that has all shards of the keyspace, and all of what they hold. */
+/* Returns an undamaged node of the healthy majority (sim/fault/budget.h) that has a replica of
+ * every shard of the default keyspace, or NULL. */
 static struct host *find_whole(struct world *world, const struct cluster_keyspace **out_keyspace)
 {
     for (node_id id = 1; id <= world->options.node_count; id++) {
@@ -271,7 +275,7 @@ void watch_client_check(struct watch_client *watcher)
         return;
     }
     uint64_t before = 0;
-    do { /* A replica at hand answers at once. */
+    do { /* A local replica answers synchronously. */
         before = watcher->changes;
         if (!begin_reading(watcher, host, 0, FEED_COUNT_MAX) || watcher->is_reading) {
             return;

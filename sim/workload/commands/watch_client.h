@@ -1,9 +1,9 @@
-/* Somebody who watches all keys of the first keyspace while there are faults: reads what has
- * changed from where it was, now from this node and then from that one.
+/* A simulated client that follows the change feed of the default keyspace during the faults. Each
+ * read continues from the last position, on a random node.
  *
- * What is judged: no change comes twice, and in the end the last change seen of each key is the one
- * that the state is from. Whoever was told that changes are forgotten knows no key any more,
- * and a change from before that moment may be followed by one that it has missed.
+ * It checks that no change is delivered twice, and that at the end the last change seen for each
+ * key matches the stored state. When the feed reports missed changes, the client forgets all keys.
+ * A change from before that moment may then have been followed by a missed one.
  */
 #ifndef Q_SIM_WORKLOAD_COMMANDS_WATCH_CLIENT_H
 #define Q_SIM_WORKLOAD_COMMANDS_WATCH_CLIENT_H
@@ -14,34 +14,34 @@
 
 struct world;
 
-/* The last change of a key. */
+/* The last change seen for a key. */
 struct sighting {
     uint8_t *key; /* Owned. */
     size_t key_size;
     hlc_time version;
     bool is_gone;
-    bool is_expiry; /* Of the key or of fields. A write may follow with the same version. */
+    bool is_expiry; /* The key or fields expired. A write with the same version may follow. */
 };
 
 struct watch_client {
     struct world *world;
-    struct prng prng; /* Its own, so that others draw what they would without it. */
+    struct prng prng; /* Separate generator: other clients' draws do not depend on it. */
     struct feed feed;
     bool is_reading;
-    bool knows_all;             /* It has missed nothing since the beginning. */
-    hlc_time newest_stamp;      /* Of any entry that a replica has had so far. */
-    hlc_time missed_until;      /* No missed change is newer. */
-    struct buf position;        /* Empty = it has not begun. */
+    bool knows_all;             /* No change has been missed since the start. */
+    hlc_time newest_stamp;      /* Newest timestamp of any replica's log entries. */
+    hlc_time missed_until;      /* No missed change is newer than this. */
+    struct buf position;        /* Feed position; empty = not started. */
     struct sighting *sightings; /* Owned. */
     size_t sighting_count;
     size_t sighting_capacity;
-    uint64_t changes; /* Seen so far. */
+    uint64_t changes; /* Number of changes seen so far. */
 };
 
 void watch_client_init(struct watch_client *watcher, struct world *world);
 void watch_client_deinit(struct watch_client *watcher);
 void watch_client_wake(struct watch_client *watcher);
-/* The end: reads what is left, and compares. */
+/* At the end of a run: reads the remaining changes and compares them with the stored state. */
 void watch_client_check(struct watch_client *watcher);
 
 #endif

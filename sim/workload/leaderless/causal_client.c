@@ -86,7 +86,8 @@ static void answered_change(struct map_change *change)
     world_trace(world, "rovers' keyspace: %s %s", err_text(change->result), change->text);
 }
 
-/* Of two replicas none may be lost, so that no disk of such a run would ever be damaged. */
+/* Draws the replication factor. Two replicas are rare: neither may be lost, so such a run would
+ * never damage a disk. */
 static uint8_t draw_replication(struct causal_client *client)
 {
     const uint32_t founders = client->world->founder_count;
@@ -142,7 +143,7 @@ static bool has_keyspace(struct world *world)
     return keyspace != NULL;
 }
 
-/* ---- what it says ---- */
+/* ---- commands ---- */
 
 static void add_command(struct buf *out, const char *const *words, size_t count)
 {
@@ -152,9 +153,8 @@ static void add_command(struct buf *out, const char *const *words, size_t count)
     }
 }
 
-/* Keys that nobody reads: what happens to them tells no client anything wrong
- * (sim/fault/silent_corruption).
- */
+/* Writes keys that no client reads, so that sim/fault/silent_corruption.c can corrupt them without
+ * causing a wrong reply. */
 static void write_unread_keys(struct causal_client *client)
 {
     const struct world *world = client->world;
@@ -185,7 +185,8 @@ static void begin_session(struct causal_client *client)
     add_command(&client->request, select, 2);
     client->greetings = 1;
     client->is_ordered = is_ordered(client);
-    /* Also the empty one: who never asked for causality writes without it (seed 6320399). */
+    /* Send even an empty token: a session that never asked for causality writes without causal
+     * dependencies (seed 6320399). */
     if (!client->is_greeted) {
         (void)snprintf(token, sizeof token, "%.*s", (int)text.size, (const char *)text.data);
         const char *const after[] = {"Q.AFTER", token};
@@ -197,7 +198,7 @@ static void begin_session(struct causal_client *client)
     }
 }
 
-/* One about the counter or the set. False: none was drawn, or none is possible. */
+/* Draws an operation on the CRDT counter or set. Returns false if none is drawn or possible. */
 static bool draw_merging(struct causal_client *client)
 {
     struct world *world = client->world;
@@ -218,7 +219,8 @@ static bool draw_merging(struct causal_client *client)
                                .client = client->number};
     ask->level = (enum causal_level)prng_below(&client->prng, 4);
     if (is_hash && ask->op < MERGED_SADD && prng_chance(&client->prng, 1, 2)) {
-        /* Writes of one field have to meet each other, and be read before the next one. */
+        /* Prefer hash operations: writes of one field must conflict, and be read before the
+         * next. */
         ask->op = ask->op == MERGED_INCR ? MERGED_SADD : MERGED_SMEMBERS;
     }
     if (world->causal_workload.merged.member_count == MERGED_MEMBERS_MAX &&
@@ -229,13 +231,13 @@ static bool draw_merging(struct causal_client *client)
         merged_replaces(&world->causal_workload.merged, ask, buf_bytes(&client->siblings));
     }
     if (keeps_siblings && ask->op == MERGED_SREM && ask->replaced_count == 0) {
-        ask->op = MERGED_SMEMBERS; /* There is nothing to be deleted. */
+        ask->op = MERGED_SMEMBERS; /* There is nothing to delete. */
     }
     return merged_asks(&world->causal_workload.merged, ask, prng_next(&client->prng)) ||
            keeps_siblings;
 }
 
-/* Q.SIBLINGS set; Q.REPLACE set CONTEXT [m7] */
+/* Sends `Q.SIBLINGS set`, `Q.REPLACE set CONTEXT m7` or `Q.REMOVE set CONTEXT`. */
 static void send_siblings(struct causal_client *client)
 {
     const struct merged_ask *ask = &client->merged_ask;
@@ -261,7 +263,7 @@ static void send_siblings(struct causal_client *client)
     buf_clear(&client->siblings);
 }
 
-/* HSET set m7 x last w7; HDEL set m7; HGETALL set */
+/* Sends `HSET set m7 x last w7`, `HDEL set m7` or `HGETALL set`. */
 static void send_hash(struct causal_client *client)
 {
     const struct merged_ask *ask = &client->merged_ask;
@@ -311,9 +313,9 @@ static void send_merging(struct causal_client *client)
                 words[0], has_member ? member : words[1], LEVELS[ask->level]);
 }
 
-/* A write to a leaderless key is followed by one to its partner in the raft keyspace, of which
- * another rover hears; and a read of that by a read of the first. Who sees the effect must see the
- * cause. */
+/* Plans a causal chain: a write to a leaderless key is followed by a write to its partner key in
+ * the Raft keyspace. Another client then reads the partner and the leaderless key. A client that
+ * sees the second write must see the first. */
 static void draw_sequel(struct causal_client *client)
 {
     struct world *world = client->world;
@@ -371,7 +373,7 @@ static void draw_operation(struct causal_client *client)
     client->is_deletion = at == 7;
     if (!closes && at >= 4 && !causal_is_full(&world->causal_workload.causal)) {
         if (is_ordered(client)) {
-            client->ask.level = CAUSAL_QUORUM; /* A majority has every write there. */
+            client->ask.level = CAUSAL_QUORUM; /* Raft writes always reach a majority. */
         }
         client->ask.write =
             causal_write(&world->causal_workload.causal, &client->ask, client->is_deletion);
@@ -456,7 +458,7 @@ static size_t count_in_core(const struct world *world, const struct cluster_memb
     return count;
 }
 
-/* Nobody can read at quorum what has none in the core. */
+/* Whether a majority of the key's replicas is on healthy nodes, as a quorum read requires. */
 static bool has_quorum(const struct world *world, uint32_t key)
 {
     const struct cluster_map *map = world->maps.map;
@@ -514,7 +516,7 @@ void causal_client_wake(struct causal_client *client, const struct event *event)
         return;
     }
     if (!has_keyspace(world) && world->phase != PHASE_FIRE) {
-        world->causal_workload.closed = CAUSAL_CLIENT_ALL_CLOSED; /* They have never had one. */
+        world->causal_workload.closed = CAUSAL_CLIENT_ALL_CLOSED; /* No keyspace was created. */
         return;
     }
     if (!has_keyspace(world)) {
@@ -524,13 +526,13 @@ void causal_client_wake(struct causal_client *client, const struct event *event)
         causal_client_wake_after(client, 200 * MILLISECOND);
         return;
     }
-    /* In the end each key is read by somebody who has seen nothing: what a client, or a write, has
-     * seen may have been lost with a disk, and is rightly asked for. */
+    /* Final reads start with an empty token: an old token may depend on a write that was lost with
+     * a disk, and the read would rightly wait for that write. */
     const bool closes = world->phase == PHASE_CLOSING;
     if (closes) {
         buf_clear(&client->token);
     }
-    /* What was written an hour ahead keeps its replica from taking part in a quorum for so long. */
+    /* A write stamped an hour ahead keeps its replica out of quorums for that hour. */
     const bool is_apart = final_times_apart_us(world) > (uint64_t)1800 * SECOND;
     if (closes && (is_apart || !has_quorum(world, world->causal_workload.closed))) {
         world->causal_workload.closed++;
@@ -591,7 +593,7 @@ void causal_client_disconnect(struct causal_client *client)
     client->is_greeted = false;
     client->host = NODE_NONE;
     client->connection++;
-    if (client->replies_due > 0) { /* Whatever became of it: this client has seen nothing. */
+    if (client->replies_due > 0) { /* The outcome stays unknown to this client. */
         client->replies_due = 0;
         causal_client_wake_after(client, prng_below(&client->prng, 200 * MILLISECOND));
     }
@@ -606,9 +608,9 @@ void causal_client_timeout(struct causal_client *client, const struct event *eve
     }
 }
 
-/* ---- answers ---- */
+/* ---- replies ---- */
 
-/* What that node acknowledged alone has not been lost with its disk. */
+/* Whether the writes that only `node` acknowledged have survived, that is, its disk is intact. */
 static bool survives(const void *context, uint32_t node)
 {
     const struct world *world = context;
@@ -616,8 +618,8 @@ static bool survives(const void *context, uint32_t node)
     return budget_is_in_core(world, node) && !host->is_damaged && !host->is_condemned;
 }
 
-/* value, version, token, level, age: joined by commas, of which only the members of a set have any.
- */
+/* A WITHMETA reply: value, version, token, level and age, joined by commas. Only the value (the
+ * members of a set) can contain commas. */
 struct meta {
     struct bytes parts[5];
 };
@@ -631,7 +633,7 @@ static bool split(struct bytes text, struct meta *out)
             from--;
         }
         if (from == 0) {
-            /* A set without members is no text at all. */
+            /* An empty set contributes no text and no comma. */
             out->parts[0] = bytes_of(NULL, 0);
             out->parts[part] = bytes_of(text.data, end);
             return part == 1;
@@ -651,7 +653,7 @@ static struct causal_version version_of(struct bytes text)
     int64_t origin = 0;
     if (dot == NULL || !bytes_to_int64(bytes_of(text.data, size), &time) ||
         !bytes_to_int64(bytes_of(dot + 1, text.size - size - 1), &origin)) {
-        return (struct causal_version){0}; /* There is none. */
+        return (struct causal_version){0}; /* No version. */
     }
     return (struct causal_version){.time = (uint64_t)time, .origin = (uint32_t)origin};
 }
@@ -752,7 +754,7 @@ void causal_client_collect(struct causal_client *client)
         }
         client->replies_due--;
         if (client->greetings > 0) {
-            /* A node may not know the keyspace yet: then it is none to ask. */
+            /* A node may not know the keyspace yet. The client then reconnects. */
             client->greetings--;
             client->is_greeted = reply.kind == RESP_STATUS;
             if (!client->is_greeted) {

@@ -1,4 +1,5 @@
-/* What rovers do to the set and the counter that get deleted (sim/check/models/erasure.h). */
+/* The causal clients' operations on the CRDT set and counter that get deleted
+ * (sim/check/models/erasure.h). */
 #include "sim/workload/leaderless/causal_client.h"
 #include "sim/world/world.h"
 
@@ -9,7 +10,8 @@ const char *causal_client_erasure_key(uint32_t index)
     return index == 0 ? "bag" : "tally";
 }
 
-/* A removal often follows its addition at once, while other replicas still lack that. */
+/* Draws an operation for the fault phase. A removal often follows its addition at once, while other
+ * replicas still lack the addition. */
 static void draw_under_fire(struct causal_client *client)
 {
     struct causal_client_erasing *erasing = &client->erasing;
@@ -51,7 +53,7 @@ bool causal_client_draw_erasure(struct causal_client *client)
     erasure_asks(&world->causal_workload.erasures[erasing->key], &erasing->ask);
     if (world->options.upgrades && erasing->ask.elements == UINT64_MAX &&
         erasing->ask.op == ERASURE_REMOVE) {
-        erasing->ask.covered = 0; /* Cluster version 1 has no covers. */
+        erasing->ask.covered = 0; /* Cluster version 1 does not guarantee what a DEL removes. */
     }
     return true;
 }
@@ -84,7 +86,7 @@ size_t causal_client_send_erasure(struct causal_client *client,
     return 3;
 }
 
-/* "m1,m12" of the set, the number of the counter. */
+/* Returns the bit set of elements in a reply: "m1,m12" for the set, or the counter's value. */
 static uint64_t elements_in(struct bytes value, bool is_set)
 {
     int64_t number = 0;

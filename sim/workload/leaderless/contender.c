@@ -16,14 +16,14 @@
 #define REQUESTS_MAX     (OVERWRITES_VALUES_MAX - CONTENDERS_MAX * CLOSING_REQUESTS - 1)
 #define SEARCH_STEPS_MAX 500000
 
-/* A slow sync that began during the faults lasts up to 8 s. */
+/* Delay of the closing burst: a slow sync that began during the faults lasts up to 8 s. */
 #define SETTLE_US (10 * SECOND)
 /* A forwarded read with a write-back takes four round trips; the rest is for queues at the disk. */
 #define ROUND_TRIPS_MAX 12
 /* Each step of a request may first wait for a replica that stays broken. */
 #define RETRIES_US (400 * MILLISECOND)
-/* With so short a log, a replica that lags by a few writes needs a state transfer. That is offered
- * twice a second at most, and a write at `all` waits for it. */
+/* With a log of at most SHORT_LOG_BYTES, a replica that lags by a few writes needs a state
+ * transfer. A transfer is offered at most twice a second, and a write at `all` waits for it. */
 #define SHORT_LOG_BYTES 1024
 #define TRANSFER_US     (500 * MILLISECOND)
 
@@ -35,7 +35,8 @@ static struct contender *contender_of(const struct actor *actor)
     return &actor->world->contenders.all[actor->number];
 }
 
-/* NULL while there is none, or if it keeps siblings: then its keys are no registers. */
+/* Returns the causal clients' keyspace. Returns NULL if it does not exist yet, or if it keeps
+ * siblings, because its keys are then not registers. */
 static const struct cluster_keyspace *find_keyspace(const struct world *world)
 {
     const struct cluster_map *map = world->maps.map;
@@ -46,8 +47,9 @@ static const struct cluster_keyspace *find_keyspace(const struct world *world)
 
 /* ---- progress ---- */
 
-/* A node that has stamped ahead of the others' time stamps nothing, and its writes are not taken,
- * until that time has come. */
+/* Whether the healthy nodes' clocks and timestamps are within the allowed drift. A node whose
+ * timestamps are further ahead makes no new writes, and others reject its writes, until their time
+ * catches up. */
 static bool times_agree(const struct world *world)
 {
     uint64_t earliest_ms = UINT64_MAX;
@@ -72,7 +74,8 @@ static bool times_agree(const struct world *world)
     return latest_ms < earliest_ms + ORIGIN_CLOCK_DRIFT_MS;
 }
 
-/* The strongest level at which the cluster owes this actor an answer; CAUSAL_ONE = it owes none. */
+/* Returns the strongest level at which this actor's request must succeed. CAUSAL_ONE means that no
+ * request has to succeed. */
 static enum causal_level level_owed(const struct actor *actor)
 {
     const struct world *world = actor->world;
@@ -96,13 +99,14 @@ static enum causal_level level_owed(const struct actor *actor)
     if (sound == shard->replicas.count) {
         return CAUSAL_ALL;
     }
-    /* Another node might forward the request to a replica that stays broken. */
+    /* A node without a replica might forward the request to a replica that stays broken. */
     const bool coordinates = cluster_members_have(&shard->replicas, actor->connection.host);
     return coordinates && sound > shard->replicas.count / 2 ? CAUSAL_QUORUM : CAUSAL_ONE;
 }
 
 /* Whether the session's token names a write that no healthy replica's vector covers, and whose
- * origin cannot supply it. Once every replica is healthy, such a write must have been given up. */
+ * origin cannot supply it. Always false if every replica is healthy: the replicas must then have
+ * given such a write up as lost. */
 static bool depends_on_unreachable_write(const struct actor *actor)
 {
     const struct world *world = actor->world;
@@ -121,7 +125,7 @@ static bool depends_on_unreachable_write(const struct actor *actor)
         const node_id id = holders.members[i].node;
         struct leaderless_status status;
         if (budget_is_in_core(world, id) && host_copy(&world->hosts[id], group, &status)) {
-            /* A full vector says less, and so only excuses more. */
+            /* An overflow leaves out writes, which only excuses more failures. */
             (void)vector_merge(&reachable, &status.applied);
             (void)vector_raise(&reachable, (struct dot){.hlc = UINT64_MAX, .origin = id});
         } else {
@@ -137,7 +141,8 @@ static bool is_excused_causal(const struct actor *actor, const struct resp_reply
     return reply != NULL && resp_is_error(reply, "CAUSAL ") && contender_of(actor)->may_lack_past;
 }
 
-/* `reply` is NULL when there was none. */
+/* Reports a request that had to succeed but failed or took too long. `reply` is NULL if none
+ * arrived. */
 static void check_progress(const struct actor *actor, const struct resp_reply *reply)
 {
     struct world *world = actor->world;
@@ -145,7 +150,8 @@ static void check_progress(const struct actor *actor, const struct resp_reply *r
         is_excused_causal(actor, reply)) {
         return;
     }
-    /* Some runs let a node have so few requests in flight that its clients alone fill it. */
+    /* Some runs allow a node so few requests in flight that its ordinary clients exhaust the
+     * limit. */
     if (reply != NULL && resp_is_error(reply, "BUSY ") &&
         world->options.parked_max < 2 * world->options.client_count) {
         return;
@@ -175,7 +181,7 @@ static bool has_work(const struct actor *actor)
            (!contender->has_closed || contender->burst_left > 0);
 }
 
-/* False when no request is due. */
+/* Starts a burst if one is due. Returns whether a request should be sent. */
 static bool continue_burst(struct actor *actor)
 {
     const struct world *world = actor->world;
@@ -212,8 +218,9 @@ static enum causal_level draw_level(struct actor *actor)
     return (enum causal_level)prng_between(&actor->prng, least, CAUSAL_ALL);
 }
 
-/* The count in a leaderless DEL's reply is not atomic with the deletion. So the history gets a
- * write that nobody reads and a deletion that finds something: together they need no result. */
+/* Adds the request to the history. The count that a leaderless DEL returns is not atomic with the
+ * deletion. So a DEL is recorded as a write that nobody reads plus a deletion that finds a value,
+ * and its real count is ignored. */
 static void record_request(struct actor *actor, const char *value)
 {
     struct world *world = actor->world;
@@ -227,7 +234,8 @@ static void record_request(struct actor *actor, const char *value)
     if (contender->kind == HISTORY_DELETE) {
         call.kind = HISTORY_DELETE;
         call.argument = bytes_of(NULL, 0);
-        (void)history_invoke(world->contenders.history, &call, world->now_us); /* The next one. */
+        /* Gets index operation + 1. */
+        (void)history_invoke(world->contenders.history, &call, world->now_us);
     }
 }
 

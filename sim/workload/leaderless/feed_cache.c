@@ -43,7 +43,7 @@ static void on_done(struct feed *feed, struct bytes error)
 {
     struct feed_cache *cache = feed->owner;
     if (error.size > 0) {
-        cache->state = FEED_CACHE_IDLE; /* It comes again, from where it was. */
+        cache->state = FEED_CACHE_IDLE; /* The next read retries from the same position. */
         wake_after(cache, cache->world->options.cache_every_us);
         return;
     }
@@ -61,7 +61,7 @@ static void on_done(struct feed *feed, struct bytes error)
         }
     }
     cache->state = FEED_CACHE_HAS_READ;
-    wake_after(cache, 0); /* Nodes are looked into between their turns. */
+    wake_after(cache, 0); /* Nodes are inspected only between their event-loop turns. */
 }
 
 static bool begin_reading(struct feed_cache *cache)
@@ -91,9 +91,10 @@ static bool begin_reading(struct feed_cache *cache)
     return true;
 }
 
-/* ---- judging ---- */
+/* ---- checking ---- */
 
-/* With the keys of one shard, as the source has them. */
+/* Compares the cached keys of one shard with the replica on `host`, if that replica is the feed's
+ * source and is at the feed's position. */
 static void compare(struct feed_cache *cache, struct host *host, const struct feed_place *place)
 {
     const keyspace_id keyspace = cache->feed.keyspace;

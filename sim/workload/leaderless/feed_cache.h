@@ -1,8 +1,9 @@
-/* A cache of the rovers' keys that is kept right by the feed of their leaderless keyspace alone,
- * under faults, now by way of this node and then of that one.
+/* A simulated cache of the causal clients' keys that is invalidated only by the change feed of
+ * their leaderless keyspace. It reads the feed from random nodes during the faults.
  *
- * What is judged: whenever it has read all that its source has to tell, a key of which it was told
- * nothing is there what it was the last time, unless the feed has said that something was missed.
+ * The check: whenever the cache has read all changes of the replica that serves the feed, a key for
+ * which no change was reported must be unchanged on that replica, unless the feed reported missed
+ * changes.
  */
 #ifndef Q_SIM_WORKLOAD_LEADERLESS_FEED_CACHE_H
 #define Q_SIM_WORKLOAD_LEADERLESS_FEED_CACHE_H
@@ -12,21 +13,21 @@
 
 struct cached_key {
     bool is_valid;
-    uint64_t hash; /* Of what reads find. */
+    uint64_t hash; /* Hash of the key's visible value. */
 };
 
 struct feed_cache {
     struct world *world;
-    struct prng prng; /* Its own, so that others draw what they would without it. */
+    struct prng prng; /* Separate generator: other clients' draws do not depend on it. */
     struct feed feed;
     enum { FEED_CACHE_IDLE, FEED_CACHE_READING, FEED_CACHE_HAS_READ } state;
-    struct buf position; /* Owned; empty = it has not begun. */
+    struct buf position; /* Owned. Feed position; empty = not started. */
     struct cached_key keys[CAUSAL_CLIENT_CLOSED];
 };
 
 void feed_cache_init(struct feed_cache *cache, struct world *world);
 void feed_cache_deinit(struct feed_cache *cache);
-/* EVENT_CACHE. */
+/* Handler of EVENT_CACHE. */
 void feed_cache_wake(struct feed_cache *cache);
 
 #endif

@@ -1,7 +1,8 @@
-/* A rover's side job: a counter with a time to live, as a rate limiter keeps one.
+/* An extra workload of a causal client: a leaderless counter with a time to live, as a rate limiter
+ * uses.
  *
- * It sets a new key to 100, decrements it, and reads it after it should have expired. Once the
- * decrement has answered 99 it belongs to that value, so no read may find it alone, as -1. The
+ * The client sets a new key to 100, decrements it, and reads it after it should have expired. A
+ * decrement that returned 99 must expire together with the value 100, so no read may return -1. The
  * check does not depend on any clock being right.
  */
 #ifndef Q_SIM_WORKLOAD_LEADERLESS_QUOTA_H
@@ -15,18 +16,18 @@ struct world;
 enum quota_step { QUOTA_SET, QUOTA_DECREMENT, QUOTA_READ };
 
 struct quota {
-    struct prng prng; /* Its own, so that the rover's draws stay the same. */
+    struct prng prng; /* Separate generator: the client's other draws do not depend on it. */
     uint32_t client;
-    uint32_t number; /* Of the current key. */
+    uint32_t number; /* Number in the name of the current key. */
     enum quota_step next;
     enum quota_step asked;
     uint64_t read_at_us;
 };
 
 void quota_init(struct quota *quota, const struct world *world, uint32_t client);
-/* Whether it wants the rover's next turn. */
+/* Whether the client's next operation should be a step of this workload. */
 bool quota_is_due(struct quota *quota, const struct world *world);
-/* Appends its command. Without an answer it begins again with another key. */
+/* Appends the next command to `out`. If no reply arrives, the workload restarts with a new key. */
 void quota_ask(struct quota *quota, struct world *world, struct buf *out);
 void quota_answered(struct quota *quota, struct world *world, const struct resp_reply *reply);
 

@@ -8,11 +8,12 @@
 
 #define LINE_SIZE_MAX   512
 #define BURST_STEPS_MAX 10
-/* More than the commands, or writes, of any one step. */
+/* Upper bound on the commands, and on the writes, that one step sends. */
 #define STEP_SIZE_MAX 32
 #define BOTH_LOGS     (1U << EFFECT_LEFT | 1U << EFFECT_RIGHT)
 
-/* Replies with the write's number, and then its position in each list. */
+/* A script that appends to lists. It returns the write's number, and then its position in each
+ * list. */
 #define SCRIPT                                                                                     \
     "local\tr={ARGV[1]}for\ti,k\tin\tipairs(KEYS)do\tr[i+1]=redis.call('RPUSH',k,ARGV[1])end;"     \
     "if\tARGV[2]=='1'then\tredis.call('PUBLISH','" MIXED_CHANNEL "',ARGV[1])end;return\tr"
@@ -110,7 +111,8 @@ static void send_stream_step(struct mixed_client *client, enum mixed_kind kind, 
     }
 }
 
-/* Outside a transaction, a write is drawn so that this is a single command. */
+/* Sends the commands of write `number`. Outside a transaction, writes are drawn so that this is a
+ * single command. */
 static void send_body(struct mixed_client *client,
                       enum mixed_kind kind,
                       uint32_t number,
@@ -281,8 +283,8 @@ static void step_auth(struct mixed_client *client)
     }
 }
 
-/* No client sends LINDEX. Losing it still aborts the user's transactions, waits and subscriptions.
- */
+/* Grants or revokes LINDEX at random. No client sends LINDEX, but a revocation still aborts the
+ * user's transactions, blocking commands and subscriptions. */
 static void step_set_user(struct mixed_client *client)
 {
     if (client->mixed->has_users) {
@@ -340,7 +342,7 @@ static void step_quit(struct mixed_client *client)
 
 static const struct step {
     void (*send)(struct mixed_client *client);
-    enum feature needs; /* Every connection wants FEATURE_RESP2. */
+    enum feature needs; /* FEATURE_RESP2 = available on every connection. */
     uint32_t weight;
     bool is_greeting;
 } STEPS[] = {
@@ -383,7 +385,7 @@ void mixed_send_greeting(struct mixed_client *client)
     for (uint32_t feature = 0; feature < FEATURE_COUNT; feature++) {
         client->talk.wanted |= feature_if((enum feature)feature, draw_below(client, 5) < 3);
     }
-    /* A subscriber in RESP2 can do little else. */
+    /* Most subscribers use RESP3, because RESP2 allows a subscriber few other commands. */
     client->talk.wanted |=
         feature_if(FEATURE_RESP3, wants(client, FEATURE_SUBSCRIPTION) && !one_in(client, 4));
     if (!client->mixed->has_created_user) {

@@ -9,8 +9,8 @@
 
 #define POLL_US      (100 * MILLISECOND)
 #define QUICK_GAP_US (10 * MILLISECOND)
-/* Beyond the request timeout: until an impatient client leaves, and until a node without faults
- * must have replied. */
+/* Both times are added to the request timeout. After PATIENCE_US, odd-numbered clients disconnect.
+ * After REPLY_LIMIT_US, a node without faults must have replied. */
 #define PATIENCE_US    (2 * SECOND)
 #define REPLY_LIMIT_US (15 * SECOND)
 
@@ -83,7 +83,7 @@ static void deliver_end(struct mixed_client *client)
     session_probe(session);
 }
 
-/* The bytes may arrive in pieces that end anywhere. */
+/* Delivers the pending input, or a random prefix of it, to the node. */
 static void deliver_input(struct mixed_client *client, struct host *host)
 {
     const size_t size = buf_size(&client->connection.request);
@@ -153,7 +153,8 @@ static bool are_all_disconnected(const struct mixed *mixed)
     return true;
 }
 
-/* After the faults, a client waits for all its replies. The last one reads the final state. */
+/* After the faults, a client waits for all its replies. The last client to finish reads the final
+ * state. */
 static void drain_client(struct mixed_client *client, uint64_t timeout_us)
 {
     const struct world *world = client->mixed->world;
@@ -172,7 +173,8 @@ static void drain_client(struct mixed_client *client, uint64_t timeout_us)
     }
 }
 
-/* A third of the bursts follow at once, and so meet commands that are still in flight. */
+/* Returns the delay before the next burst. A third of the bursts follow almost at once, and so
+ * overlap with commands that are still in flight. */
 static uint64_t draw_gap(struct mixed_client *client)
 {
     const struct world *world = client->mixed->world;
@@ -187,7 +189,8 @@ static uint64_t draw_gap(struct mixed_client *client)
     return 1 + (gap_us < left_us ? gap_us : left_us);
 }
 
-/* Clients with even numbers never give up, so that a lost reply shows after the faults. */
+/* Even-numbered clients never give up waiting, so that a lost reply is detected after the
+ * faults. */
 static void wake_client(struct mixed_client *client)
 {
     const struct world *world = client->mixed->world;
@@ -255,7 +258,7 @@ static void wake_stream_writer(const struct mixed_client *reader)
     }
 }
 
-/* ---- for the world ---- */
+/* ---- public interface ---- */
 
 struct mixed *mixed_new(struct world *world)
 {

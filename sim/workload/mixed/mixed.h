@@ -1,7 +1,9 @@
-/* Simulated clients that mix features on one connection (docs/decisions/0148).
+/* Simulated clients that mix features, such as transactions, subscriptions and blocking commands,
+ * on one connection (docs/decisions/0148).
  *
- * They use nodes that have cluster version 4, and draw from random streams of their own. All
- * functions take NULL for a run without such clients.
+ * The clients use only nodes that have cluster version 4, and have their own random generators. In
+ * a run without such clients mixed_new returns NULL, which the other functions accept, except
+ * mixed_happen.
  */
 #ifndef Q_SIM_WORKLOAD_MIXED_MIXED_H
 #define Q_SIM_WORKLOAD_MIXED_MIXED_H
@@ -14,13 +16,13 @@ struct world;
 /* The caller owns the result. */
 struct mixed *mixed_new(struct world *world);
 void mixed_free(struct mixed *mixed);
-/* Whether no command is pending, and the final state has been judged. */
+/* Whether no command is pending and the final state has been checked. */
 bool mixed_is_done(const struct mixed *mixed);
-/* Reads the replies after a turn of that node. */
+/* Reads the replies after an event-loop turn of node `host`. */
 void mixed_collect(struct mixed *mixed, uint32_t host);
-/* The process on that node is gone. */
+/* Drops the connections to node `host`, whose process has ended. */
 void mixed_disconnect(struct mixed *mixed, uint32_t host);
-/* EVENT_MIXED. */
+/* Handler of EVENT_MIXED. */
 void mixed_happen(struct mixed *mixed, const struct event *event);
 
 #endif

@@ -1,7 +1,8 @@
-/* The state of the mixed clients.
+/* Internal state and functions of the mixed clients (mixed.h).
  *
  * commands.c may send any command at any time. replies.c keeps a model of the connection, which
- * changes only when a reply arrives, as in a client library. It judges each frame by that model.
+ * changes only when a reply arrives, as in a client library, and checks each frame against that
+ * model. Writes append their numbers to lists, which the `effects` checker verifies (effects.h).
  */
 #ifndef Q_SIM_WORKLOAD_MIXED_PRIVATE_H
 #define Q_SIM_WORKLOAD_MIXED_PRIVATE_H
@@ -25,7 +26,7 @@ enum mixed_topic { MIXED_TOPIC_CHANNEL, MIXED_TOPIC_PATTERN, MIXED_TOPIC_KEY, MI
 
 /* The comments say what a command's `argument` is. */
 enum mixed_kind {
-    MIXED_HELLO, /* The protocol. */
+    MIXED_HELLO, /* The protocol version. */
     MIXED_AUTH,  /* 1 = as the restricted user, 0 = as the default user. */
     MIXED_WRONG_AUTH,
     MIXED_SET_USER,
@@ -42,8 +43,8 @@ enum mixed_kind {
     MIXED_QUEUED,
     MIXED_DISCARD,
     MIXED_LENGTH,      /* An enum effect_list. */
-    MIXED_WRITE,       /* The write's number. Of a transaction this is the EXEC. */
-    MIXED_POP,         /* The bucket. */
+    MIXED_WRITE,       /* The write's number. In a transaction, the command is the EXEC. */
+    MIXED_POP,         /* The destination list (bucket). */
     MIXED_READ_STREAM, /* The timeout in ms. */
     MIXED_FINAL_READ
 };
@@ -53,12 +54,12 @@ struct mixed_command {
     enum mixed_kind kind;
     uint32_t argument;
     uint32_t number; /* Unique, and rising in the order sent. */
-    list_set lists;  /* The lists that it names. */
+    list_set lists;  /* The lists that the command names. */
     feature_set features;
-    uint32_t known_lengths[EFFECT_JOBS]; /* mixed->lengths when it was sent. */
-    uint64_t end_offset;                 /* In the bytes of its connection. */
+    uint32_t known_lengths[EFFECT_JOBS]; /* mixed->lengths when the command was sent. */
+    uint64_t end_offset;                 /* End of the command in the connection's byte stream. */
     uint64_t sent_us;
-    uint64_t disturbances; /* mixed_disturbances when it was sent. */
+    uint64_t disturbances; /* mixed_disturbances when the command was sent. */
     bool is_repeat;
 };
 
@@ -75,25 +76,26 @@ enum mixed_stream_step {
 struct mixed_write {
     list_set lists;
     enum mixed_stream_step stream_step;
-    uint32_t stream; /* The number of the XREAD that waits for it. */
-    uint32_t entry;  /* The id that it adds. */
-    uint64_t id_ms;  /* The time of its request id; 0 = it has none. */
-    uint32_t receivers[MIXED_CLIENTS_MAX][MIXED_TOPIC_KEY]; /* Connections that got its message. */
+    uint32_t stream; /* Command number of the XREAD that waits on the stream. */
+    uint32_t entry;  /* Id of the stream entry that the write adds. */
+    uint64_t id_ms;  /* Time in the request id; 0 = no request id. */
+    uint32_t receivers[MIXED_CLIENTS_MAX][MIXED_TOPIC_KEY]; /* Connections that got the message. */
     bool is_transaction;
     bool is_script;
     bool publishes;
 };
 
-/* The time of a request id that every shard refuses. */
+/* A request id time so old that every shard refuses it. */
 #define MIXED_EXPIRED_ID_MS 1000
 
 /* What the replies so far say about a connection. RESET zeroes it. */
 struct mixed_model {
     enum on_error on_error;
     list_set halted_lists; /* No later write to one of these may run. */
-    uint32_t halted_from;  /* Nor may any command on keys from this number on; 0 = not halted. */
-    uint32_t topics;       /* One bit for each enum mixed_topic. */
-    list_set cached;       /* Lists whose length was read under tracking, and not invalidated. */
+    /* No command on keys with this or a higher number may run; 0 = not halted. */
+    uint32_t halted_from;
+    uint32_t topics; /* One bit for each enum mixed_topic. */
+    list_set cached; /* Lists whose length was read under tracking, and not invalidated. */
     uint32_t cached_lengths[EFFECT_JOBS];
     bool is_resp3;
     bool is_restricted;
@@ -105,36 +107,37 @@ struct mixed_model {
 
 enum mixed_ending {
     MIXED_OPEN,
-    MIXED_HALF_CLOSE, /* The client stops sending, and reads on. */
-    MIXED_VANISH,     /* The node goes on with what it has read, and the replies are lost. */
+    MIXED_HALF_CLOSE, /* The client stops sending but keeps reading. */
+    MIXED_VANISH,     /* The node runs what it has received, and the replies are lost. */
     MIXED_ABORT       /* The node drops the session. */
 };
 
-/* Zeroed for each connection. */
+/* Per-connection state, zeroed for each new connection. */
 struct mixed_conversation {
     struct mixed_model model;
-    uint32_t number;               /* Unique, from 1. */
-    feature_set wanted;            /* The features that commands are drawn from. */
-    feature_set used;              /* By the commands that have succeeded since none was pending. */
-    uint32_t lengths[EFFECT_JOBS]; /* The longest that its own replies have shown. */
+    uint32_t number;    /* Unique, from 1. */
+    feature_set wanted; /* The features that commands are drawn from. */
+    /* Features of the commands that succeeded since the pipeline was last empty. */
+    feature_set used;
+    uint32_t lengths[EFFECT_JOBS]; /* Greatest list lengths seen on this connection. */
     uint32_t pending_count;
     uint64_t delivered_size;
     uint64_t progress_us;     /* When the oldest pending command became the oldest. */
-    enum mixed_ending ending; /* What follows the bytes that are on their way. */
-    bool has_ended;           /* The node knows of that. */
-    bool has_cut_wait;        /* The last reply ended a blocking command after that. */
-    bool was_isolated;        /* Its node has been without a majority. */
+    enum mixed_ending ending; /* How the connection ends after the bytes in flight. */
+    bool has_ended;           /* The node has seen that ending. */
+    bool has_cut_wait;        /* The last reply ended a blocking command after that ending. */
+    bool was_isolated;        /* The node has been without a majority. */
     bool is_delivering;       /* An event for the node is scheduled. */
 };
 
-/* The last XREAD of a client that has blocked, on an empty stream of its own. */
+/* The client's last XREAD that has blocked. Each XREAD waits on a new, empty stream. */
 struct mixed_stream_wait {
     uint32_t stream;
-    uint32_t first_entry; /* Of its reply; 0 = it has timed out. */
+    uint32_t first_entry; /* First entry in the reply; 0 = timed out. */
     uint64_t disturbances;
-    uint64_t safe_until_us; /* It cannot time out earlier. */
+    uint64_t safe_until_us; /* The XREAD cannot time out earlier. */
     bool needs_writer;
-    bool is_owed; /* Entry 1 was acknowledged while it waited. */
+    bool is_owed; /* Entry 1 was acknowledged while the XREAD waited. */
     bool is_answered;
 };
 
@@ -147,7 +150,7 @@ struct mixed_client {
     struct mixed_stream_wait wait;
     uint64_t wake_number;
     uint32_t number;
-    uint32_t repeatable; /* Its last write with a request id; 0 = none. */
+    uint32_t repeatable; /* The client's last write with a request id; 0 = none. */
 };
 
 struct mixed {
@@ -156,12 +159,12 @@ struct mixed {
     struct effects effects;
     struct mixed_write writes[EFFECT_WRITES_MAX + 1];
     struct strict_frame frame;
-    struct front_listener standalone; /* Every third connection uses it. */
-    uint32_t lengths[EFFECT_JOBS];    /* The longest that any reply has shown. */
+    struct front_listener standalone; /* Listener for every third connection. */
+    uint32_t lengths[EFFECT_JOBS];    /* Greatest list lengths in any reply. */
     uint32_t client_count;
     uint32_t command_count;
     uint32_t connection_count;
-    bool has_users; /* Without users, nodes skip access control and hold fewer commands back. */
+    bool has_users; /* Without users, nodes skip access control and delay fewer commands. */
     bool has_created_user;
     bool is_judged;
 };
@@ -173,21 +176,23 @@ bool mixed_has_room(const struct mixed_client *client);
 /* Draws the features of a new connection, and turns them on. */
 void mixed_send_greeting(struct mixed_client *client);
 void mixed_send_burst(struct mixed_client *client);
-/* Adds an entry to the stream, and removes it with the next commands. */
+/* Adds an entry to the stream, and sends further commands that may remove the entry at once. */
 void mixed_send_stream_writes(struct mixed_client *client, uint32_t stream);
 void mixed_send_final_read(struct mixed_client *client);
 
 /* ---- replies.c ---- */
 
 void mixed_take_frame(struct mixed_client *client, const struct strict_frame *frame);
-/* The node closes the connection: checks that it may. */
+/* Checks that the node had a valid reason to close the connection. */
 void mixed_take_close(struct mixed_client *client);
-/* The pending commands will get no reply. */
+/* Drops the pending commands, which will get no reply, and tells the checker which of them cannot
+ * have run. */
 void mixed_abandon_pending(struct mixed_client *client);
 
-/* ---- results.c: replies of commands on data; false = the text is no reply to that command ---- */
+/* ---- results.c: mixed_take_* return false if `text` is not a valid reply to the command ---- */
 
-/* Reports a violation that names the client, its oldest pending command and the last frame. */
+/* Unless `holds`, reports a violation that names the client, its oldest pending command and the
+ * last frame. */
 void mixed_require(const struct mixed_client *client,
                    bool holds,
                    const char *checker,
@@ -199,11 +204,12 @@ bool mixed_take_final_read(struct mixed_client *client, const char *text);
 
 /* ---- stream_waits.c ---- */
 
-/* Changes whenever a leader may have failed to reach the node of a blocked reader. */
+/* Returns a counter that changes whenever a leader may have failed to reach the node of a blocked
+ * reader. */
 uint64_t mixed_disturbances(const struct world *world);
-/* True once for each XREAD, when it has blocked. */
+/* Returns true once for each XREAD, when it has blocked. */
 bool mixed_stream_has_blocked(struct mixed_client *client);
-/* The first entry of that stream was acknowledged. */
+/* Records that the first entry of `stream` was acknowledged. */
 void mixed_stream_added(struct mixed *mixed, uint32_t stream);
 bool mixed_take_stream(struct mixed_client *client, const char *text);
 

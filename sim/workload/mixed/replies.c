@@ -1,5 +1,5 @@
-/* The model of a mixed client's connection. Each frame must be a push that the model allows, or a
- * reply that the oldest pending command can get. */
+/* Checks the frames that a mixed client receives against a model of its connection. Each frame must
+ * be a push that the model allows, or a valid reply to the oldest pending command. */
 #include "front/resp/drop.h"
 #include "sim/workload/mixed/private.h"
 
@@ -10,8 +10,8 @@
 enum error_class {
     ERROR_IMPOSSIBLE, /* The command cannot get this error. */
     ERROR_OF_USAGE,   /* Nothing was done, and the pipeline need not halt. */
-    ERROR_FINAL,      /* Nothing was done; halts under STRICT. */
-    ERROR_TRANSIENT,  /* Nothing was done; also halts under HALT. */
+    ERROR_FINAL,      /* Nothing was done; halts the pipeline under ON-ERROR STRICT. */
+    ERROR_TRANSIENT,  /* Nothing was done; halts it under STRICT and HALT. */
     ERROR_IN_DOUBT
 };
 
@@ -57,7 +57,8 @@ static bool is_unfit_for_subscriber(const struct mixed_model *model, enum mixed_
            kind != MIXED_RESET;
 }
 
-/* Commands for other shards may have started before the error that halts a pipeline. */
+/* Whether the command must not run because an error has halted the pipeline. Commands for other
+ * shards may have started before that error. */
 static bool is_halted(const struct mixed_model *model, const struct mixed_command *command)
 {
     return model->halted_from != 0 && runs_on_keys(command) &&
@@ -100,7 +101,8 @@ static void take_invalidation(struct mixed_client *client, const char *keys)
     }
 }
 
-/* In RESP2, only a subscriber looks for messages among the arrays. */
+/* Returns false if the frame is not a push. In RESP2, pushes are arrays and only a subscriber
+ * expects them. */
 static bool take_push(struct mixed_client *client, const char *text)
 {
     const struct mixed_model *model = &client->talk.model;
@@ -180,7 +182,7 @@ static bool take_error(struct mixed_client *client, const char *text)
     if (halts && runs_on_keys(command)) {
         model->halted_from =
             model->halted_from != 0 ? model->halted_from : client->mixed->command_count + 1;
-        /* A write in doubt may have committed, with later writes behind it. */
+        /* A write with unknown outcome may have committed, and later writes after it. */
         model->halted_lists |= class != ERROR_IN_DOUBT ? command->lists : 0;
         model->halted_lists |= is_blocking(command) ? ALL_LISTS : 0;
     }
@@ -259,7 +261,9 @@ static bool take_success(struct mixed_client *client, const char *text)
     return strcmp(text, "+OK") == 0;
 }
 
-/* Features are together if commands that use them succeed in one pipeline, or in that state. */
+/* Records the coverage of feature pairs. Two features form a pair if commands that use them succeed
+ * in one pipeline, or if a command that uses one succeeds while the other is enabled on the
+ * connection. */
 static void count_pairs(struct mixed_client *client)
 {
     struct mixed_conversation *talk = &client->talk;
@@ -337,15 +341,16 @@ void mixed_take_close(struct mixed_client *client)
 {
     struct mixed_conversation *talk = &client->talk;
     const bool is_served = talk->has_ended && (!is_reply_due(client) || talk->has_cut_wait);
-    /* A stand-alone port sends no nil for an abandoned wait, and drops the clients of an isolated
-     * node. */
+    /* A standalone listener sends no nil for a blocking command whose client has closed its side,
+     * and drops its clients when the node has no majority. */
     const bool is_dropped =
         client->connection.listener != NULL &&
         (talk->was_isolated || (talk->has_ended && is_blocking(&client->pending[0])));
     mixed_require(client,
                   is_served || is_dropped || talk->model.is_closed || talk->model.topics != 0,
                   "replies", "the node closes the connection without a reason");
-    /* A node answers each command that it has started, unless its grace period has run out. */
+    /* A node answers each command that it has started, unless the grace period for closing has run
+     * out. Within that period, the unanswered commands have therefore not run. */
     const uint64_t waited_us = client->mixed->world->now_us - client->pending[0].sent_us;
     talk->model.is_closed |=
         talk->pending_count > 0 && waited_us < DROP_GRACE_MS * MILLISECOND * 3 / 4;

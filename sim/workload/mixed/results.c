@@ -15,8 +15,8 @@ void mixed_require(const struct mixed_client *client,
     }
 }
 
-/* A command sees all that its connection saw before it, and all that any client had seen when it
- * was sent. */
+/* Checks and records a list's length. A command must see everything that its connection saw before
+ * it, and everything that any client had seen when the command was sent. */
 static void note_length(struct mixed_client *client, uint32_t list, uint32_t length, uint32_t added)
 {
     uint32_t *longest = &client->mixed->lengths[list];
@@ -44,7 +44,7 @@ bool mixed_take_length(struct mixed_client *client, const char *text)
     return true;
 }
 
-/* Takes one element of a reply, and the space behind it. */
+/* Consumes one element of a reply, and the space after it. */
 static bool take_any(const char **text, const char *pattern, uint32_t *out_number)
 {
     return strict_frame_take(text, pattern, out_number) &&

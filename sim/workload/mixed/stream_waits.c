@@ -1,6 +1,6 @@
-/* The checker `stream_wait`: a blocked XREAD gets the first entry that is added while it waits,
- * even if the next command removes it. Only the leader keeps such an entry, so the promise ends
- * when the leader is replaced or cannot reach the reader's node. */
+/* The `stream_wait` checker: a blocked XREAD must get the first entry that is added while it waits,
+ * even if the next command removes that entry. Only the leader keeps such an entry, so the
+ * guarantee ends when the leader is replaced or cannot reach the reader's node. */
 #include "front/resp/session.h"
 #include "sim/workload/mixed/private.h"
 
@@ -39,7 +39,7 @@ bool mixed_stream_has_blocked(struct mixed_client *client)
         !session->resp->blocking.is_blocked) {
         return false;
     }
-    /* A node's clock may run fast. */
+    /* Only 3/4 of the timeout is certain, because a node's clock may run fast. */
     client->wait = (struct mixed_stream_wait){
         .stream = command->number,
         .disturbances = command->disturbances,
@@ -86,7 +86,7 @@ bool mixed_take_stream(struct mixed_client *client, const char *text)
     if (first == 0 && strcmp(text, "_") != 0) {
         return false;
     }
-    /* Closing its side ends a client's wait early. */
+    /* Skip the check if the client has closed its side, which ends the wait early. */
     if (client->wait.stream == client->pending[0].number && !client->talk.has_ended) {
         client->wait.first_entry = first;
         client->wait.is_answered = true;

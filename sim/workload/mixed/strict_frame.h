@@ -8,21 +8,21 @@
 
 #include "base/os/buf.h"
 
-/* Zero it at first; it can be reused. */
+/* Must be zeroed before its first use, and can then be reused. */
 struct strict_frame {
     struct buf line;  /* Owned. */
-    const char *text; /* The line, terminated. */
-    size_t size;      /* On the wire. */
-    bool needs_resp2; /* It has a null of length -1. */
+    const char *text; /* `line` as a NUL-terminated string. */
+    size_t size;      /* Size of the frame on the wire. */
+    bool needs_resp2; /* The frame has a RESP2 null (length -1). */
     bool needs_resp3;
 };
 
-/* Reads the first frame of `in`. Q_OK, Q_EAGAIN if it is incomplete, or Q_EPROTO. */
+/* Reads the first frame of `in`. Returns Q_OK, Q_EAGAIN if the frame is incomplete, or Q_EPROTO. */
 int strict_frame_read(struct strict_frame *frame, struct bytes in);
-/* If *text begins with the pattern, moves it past the match. The pattern may have one '#', which
- * matches a number of up to nine digits; `out_number` may be NULL. */
+/* If *text begins with the pattern, advances *text past the match and returns true. The pattern may
+ * have one '#', which matches a number of up to nine digits. `out_number` may be NULL. */
 bool strict_frame_take(const char **text, const char *pattern, uint32_t *out_number);
-/* Whether such a pattern matches all of the text. */
+/* Whether the pattern, in the syntax of strict_frame_take, matches all of `text`. */
 bool strict_frame_is(const char *text, const char *pattern, uint32_t *out_number);
 bool strict_frame_begins(const char *text, const char *pattern);
 

@@ -1,4 +1,4 @@
-/* A teller's connection: the same as a client's, to one node at a time. */
+/* Manages a bank client's connection, which goes to one node at a time. */
 #include "sim/workload/transactions/bank_client.h"
 
 #include "base/check.h"
@@ -12,7 +12,7 @@ void bank_client_init(struct bank_client *client, struct world *world, uint32_t 
 {
     const struct sim_options *options = &world->options;
     *client = (struct bank_client){.world = world, .number = number};
-    /* A source of its own: tellers draw nothing from the world, and change no run without them. */
+    /* A separate generator, so that bank clients do not change the world's random draws. */
     prng_init(&client->prng, hash_bytes_seeded(bytes_of_text("tellers"), options->seed) ^
                                  (uint64_t)options->variation << 40 ^ number);
     const uint32_t share = options->operation_count / options->client_count + 1;
@@ -50,7 +50,8 @@ static uint64_t think_time(struct bank_client *client)
                                                (options->operation_count + UINT64_C(1)));
 }
 
-/* The last read of the accounts is for what the core owes, as the closing reads of clients. */
+/* Whether the client may connect to node `id`. Final reads go only to the healthy majority
+ * (sim/fault/budget.h), which must be able to answer. */
 static bool would_ask(const struct world *world, node_id id)
 {
     return world->phase != PHASE_CLOSING || budget_is_in_core(world, id);
@@ -89,7 +90,7 @@ static void send(struct bank_client *client)
     struct world *world = client->world;
     bank_client_send(client);
     client->replies_due = client->reply_count;
-    client->connection++; /* The patience of the batch before is not that of this one. */
+    client->connection++; /* Invalidates the timeout event of the previous batch. */
     const size_t size = buf_size(&client->request);
     world->request_size_max = size > world->request_size_max ? size : world->request_size_max;
     world_trace(world, "teller %u -> node %u: %s", client->number, client->host,
@@ -117,7 +118,7 @@ void bank_client_wake(struct bank_client *client, const struct event *event)
         !has_work(client)) {
         return;
     }
-    /* What WATCH noted would be gone with the connection. */
+    /* Stay between WATCH and EXEC: the watch would be lost with the connection. */
     const bool watches = client->op == BANK_OP_COUNT && client->executes;
     const bool leaves = !watches && prng_chance(&client->prng, world->options.switch_percent, 100);
     if (client->host == NODE_NONE || leaves || !would_ask(world, client->host)) {
@@ -152,7 +153,7 @@ void bank_client_request(struct bank_client *client, const struct event *event)
         client->session =
             session_new(&host->front, SESSION_RESP, "10.1.0.2:1", wake_session, client);
     }
-    /* In two pieces: a transaction need not come as one. */
+    /* Deliver in two pieces, because a transaction need not arrive all at once. */
     struct bytes rest = buf_bytes(&client->request);
     size_t piece = (size_t)prng_between(&client->prng, 1, rest.size);
     while (rest.size > 0) {
@@ -165,7 +166,8 @@ void bank_client_request(struct bank_client *client, const struct event *event)
     host_touch(host);
 }
 
-/* Under fire tellers come back to whom they please. Later they learn: a node may stay slow. */
+/* After the faults, makes the client leave and avoid its current node, which may stay slow. Does
+ * nothing during the faults. */
 static void avoid_node(struct bank_client *client)
 {
     if (client->world->phase != PHASE_FIRE) {
@@ -225,7 +227,7 @@ void bank_client_disconnect(struct bank_client *client)
         bank_client_wake_after(client, prng_below(&client->prng, 200 * MILLISECOND));
     }
     if (client->op == BANK_OP_COUNT) {
-        client->executes = false; /* It watches nothing any more. */
+        client->executes = false; /* The watch ended with the connection. */
     }
 }
 

@@ -1,4 +1,4 @@
-/* What tellers say, and what they make of the answers. */
+/* Builds the commands of the bank clients, and reports their replies to the bank checker. */
 #include "base/check.h"
 #include "base/err.h"
 #include "db/script/source.h"
@@ -12,7 +12,8 @@
 #define ATTEMPTS_MAX 10
 
 /* Scripts have no spaces, which would split them into words. KEYS[1] is the line's hash tag. The
- * transfer writes what it has computed from its reads, and replies as the transaction does. */
+ * transfer script writes values computed from its reads, and replies like the MULTI form of a
+ * transfer. */
 #define TRANSFER_SCRIPT                                                                            \
     "local\tk,call=KEYS[1],redis.call;"                                                            \
     "local\tadd=function(s,d)local\tv=(call('GET',k..s)or(0))+d;call('SET',k..s,v);return(v)end;"  \
@@ -22,9 +23,9 @@
     "local\tk,call=KEYS[1],redis.call;"                                                            \
     "return{call('GET',k..'n'),call('GET',k..'a'),call('GET',k..'b')}"
 
-/* ---- what is said ---- */
+/* ---- commands ---- */
 
-/* One command, its words separated by one space. */
+/* Appends one command, whose words are separated by single spaces. */
 static void __attribute__((format(printf, 2, 3)))
 send_command(struct bank_client *client, const char *format, ...)
 {
@@ -117,11 +118,13 @@ static void send_audit(struct bank_client *client)
                  client->is_local ? " LEVEL local" : "");
 }
 
-/* Each is to have no effect. An answer begins with what stands behind the command; "?" is any. */
+/* One command of an edge-case transaction that must have no effect. `answer` is the expected prefix
+ * of the reply; "?" accepts any reply. */
 struct odd_line {
-    const char *command; /* With the line's number once at most. */
+    const char *command; /* May have one %u, for the line's number. */
     const char *answer;
-    /* In their place where the keyspace may have one shard, and so no slot rule. */
+    /* The alternative command and answer for a keyspace that allows keys of different slots in one
+     * transaction, as one with a single shard does. */
     const char *one_shard_command;
     const char *one_shard_answer;
 };
@@ -142,12 +145,12 @@ static const struct odd_line ODD[][6] = {
     {LINE("WATCH {t%u}a", "?"),
      {"WATCH {t%u}a elsewhere", "CROSSSLOT ", "WATCH {t%u}a elsewhere", "?"},
      LINE("UNWATCH", "OK")},
-    {LINE("MULTI", "OK"), LINE("INCRBY {t%u}a 1000", "QUEUED")}, /* And goes away. */
+    {LINE("MULTI", "OK"), LINE("INCRBY {t%u}a 1000", "QUEUED")}, /* Then disconnects. */
 };
 #define ODD_COUNT  (sizeof ODD / sizeof ODD[0])
 #define ODD_LEAVES (ODD_COUNT - 1)
 
-/* The slot rule holds only with several shards, and before cluster version 3. */
+/* Whether CROSSSLOT errors are possible: only with several shards, and before cluster version 3. */
 static bool may_have_slot_rule(const struct bank_client *client)
 {
     const struct sim_options *options = &client->world->options;
@@ -170,7 +173,7 @@ static void send_odd(struct bank_client *client)
     }
 }
 
-/* The key is a new one each time, so that no write in doubt can bring it back. */
+/* Uses a new key each time, so that no earlier write with unknown outcome can recreate the key. */
 static void send_delete(struct bank_client *client)
 {
     char key[48];
@@ -185,8 +188,7 @@ static void send_delete(struct bank_client *client)
     }
     send_command(client, "DEL %s", key);
     if (client->watches_absent && prng_chance(&client->prng, 1, 2)) {
-        send_command(client, "TYPE %s",
-                     key); /* With a read between them, DEL is applied before EXEC. */
+        send_command(client, "TYPE %s", key); /* The read makes DEL apply before EXEC. */
     }
     send_command(client, "MULTI");
     send_command(client, "DEL %s", key);
@@ -240,12 +242,13 @@ const char *bank_client_text(const struct bank_client *client)
     return "";
 }
 
-/* ---- what is done ---- */
+/* ---- drawing operations ---- */
 
 static void draw_request_id(struct bank_client *client)
 {
     const struct world *world = client->world;
-    /* A change of unknown outcome makes the books less strict: most are asked until known. */
+    /* A change with unknown outcome weakens the check, so most changes get a request id and are
+     * retried until the outcome is known. */
     if (!prng_chance(&client->prng, 95, 100)) {
         return;
     }
@@ -254,7 +257,8 @@ static void draw_request_id(struct bank_client *client)
                    client->number, client->ops_left);
 }
 
-/* Changes when a term begins anywhere, and with the cluster map. */
+/* Returns a number that changes when any node begins a Raft term, or when the cluster map
+ * changes. */
 static uint64_t leadership_stamp(const struct world *world)
 {
     uint64_t stamp = world->maps.map->version;
@@ -266,7 +270,8 @@ static uint64_t leadership_stamp(const struct world *world)
     return stamp;
 }
 
-/* WATCH of an absent key fails if the leader's history of changes does not reach back to it. */
+/* Whether EXEC may fail without a conflict: WATCH of an absent key fails if the leader's history of
+ * changes does not reach back to the WATCH. */
 static bool may_lack_history(const struct bank_client *client)
 {
     const struct world *world = client->world;
@@ -275,7 +280,7 @@ static bool may_lack_history(const struct bank_client *client)
             leadership_stamp(world) != client->leadership);
 }
 
-/* Turns some deeds into those that need cluster version 2. */
+/* Turns some operations into variants that need cluster version 2. */
 static void draw_variant(struct bank_client *client)
 {
     const struct world *world = client->world;
@@ -344,7 +349,7 @@ void bank_client_draw(struct bank_client *client)
     }
 }
 
-/* ---- what is heard ---- */
+/* ---- replies ---- */
 
 static bool starts_with(struct bytes text, const char *prefix)
 {
@@ -352,7 +357,8 @@ static bool starts_with(struct bytes text, const char *prefix)
     return text.size >= size && memcmp(text.data, prefix, size) == 0;
 }
 
-/* A script may be repeated at a node that has not learned of the upgrade yet. */
+/* Whether the reply refuses a command as too new. A script may be retried on a node that has not
+ * learned of the upgrade yet. */
 static bool is_too_new(const struct bank_client *client, const struct resp_reply *reply)
 {
     const struct bytes end = bytes_of_text("`quorate upgrade finalize` first");
@@ -375,7 +381,8 @@ static void finish_operation(struct bank_client *client)
     client->executes = false;
 }
 
-/* The change is over without an answer, or is tried again by its id. */
+/* Handles an unknown outcome: retries the change with its request id if possible, and otherwise
+ * reports it as unknown. */
 static void mark_unknown(struct bank_client *client)
 {
     client->was_unknown = true;
@@ -391,7 +398,7 @@ static void mark_unknown(struct bank_client *client)
     finish_operation(client);
 }
 
-/* Nothing was done by this attempt. */
+/* Handles an attempt that had no effect. An earlier attempt may still be unknown. */
 static void mark_refused(struct bank_client *client)
 {
     if (client->was_unknown) {
@@ -404,7 +411,8 @@ static void mark_refused(struct bank_client *client)
     finish_operation(client);
 }
 
-/* The numbers in an array of `count`; an absent value is 0. False when it is none. */
+/* Parses exactly `count` comma-separated numbers; "(nil)" is 0. Returns false for any other
+ * text. */
 static bool numbers_of(struct bytes text, int64_t *out, size_t count)
 {
     size_t at = 0;
@@ -437,7 +445,7 @@ static void succeed(struct bank_client *client, const struct resp_reply *reply)
         }
         number = n[0];
     } else {
-        /* a, b, n, length, last change, a again, b again */
+        /* The reply is: a, b, n, list length, last change, a again, b again. */
         if (!numbers_of(reply->text, n, 7) || n[0] != n[5] || n[1] != n[6] || n[2] != n[3] ||
             (uint64_t)n[4] != client->ticket.change) {
             violation_report(&client->world->violation, "bank",
@@ -462,7 +470,7 @@ static void succeed(struct bank_client *client, const struct resp_reply *reply)
         finish_operation(client);
         return;
     }
-    /* Asked again: the same answer, and no second effect. */
+    /* Repeat the request: it must get the same reply and have no second effect. */
     buf_clear(&client->first_answer);
     buf_append(&client->first_answer, reply->text);
     client->is_repeat = true;
@@ -471,7 +479,7 @@ static void succeed(struct bank_client *client, const struct resp_reply *reply)
     client->executes = client->op == BANK_OP_TRANSFER;
 }
 
-/* The reply to the EXEC of a change. */
+/* Handles the reply to the EXEC, or the script, of a change. */
 static void handle_exec(struct bank_client *client, const struct resp_reply *reply)
 {
     if (client->watch_failed) {
@@ -482,7 +490,7 @@ static void handle_exec(struct bank_client *client, const struct resp_reply *rep
     } else if (reply->kind == RESP_ARRAY) {
         succeed(client, reply);
     } else if (reply->kind == RESP_NIL && client->op == BANK_OP_COUNT) {
-        /* Whichever attempt it was that found the line changed: its id is used up. */
+        /* Some attempt found the watched key changed. That outcome is final for the request id. */
         if (client->is_repeat) {
             report_reply(client, reply);
         } else if (may_lack_history(client)) {
@@ -517,7 +525,7 @@ static void handle_change(struct bank_client *client, uint32_t at, const struct 
     }
 }
 
-/* WATCH and GET before the change. */
+/* Handles the replies to the WATCH and GET that precede a change. */
 static void handle_watch(struct bank_client *client, uint32_t at, const struct resp_reply *reply)
 {
     if (at == 0) {
@@ -535,10 +543,10 @@ static void handle_watch(struct bank_client *client, uint32_t at, const struct r
         report_reply(client, reply);
         return;
     }
-    /* With a WATCH that failed it goes on now and then: EXEC must not do anything. */
+    /* After a failed WATCH, half of the operations continue, to check that EXEC does nothing. */
     if (!has_read || (client->watch_failed && prng_chance(&client->prng, 1, 2))) {
         client->watch_failed = false;
-        client->leaves = true; /* Else the next EXEC here would be aborted. */
+        client->leaves = true; /* The next EXEC on this connection would be aborted. */
         client->attempts++;
         if (client->ticket.change == 0) {
             finish_operation(client);
@@ -598,7 +606,7 @@ static void handle_odd(struct bank_client *client, uint32_t at, const struct res
 static void handle_delete(struct bank_client *client, uint32_t at, const struct resp_reply *reply)
 {
     if (at + 1 < client->reply_count) {
-        /* Nothing follows unless the key was set, was watched, and was deleted. */
+        /* The check needs SET, WATCH and DEL to have succeeded. */
         const bool is_done = at == 2 ? reply->kind == RESP_INTEGER && reply->integer == 1
                                      : reply->kind == RESP_STATUS;
         client->watch_failed = client->watch_failed || !is_done;
@@ -627,7 +635,7 @@ static void handle_close(struct bank_client *client, uint32_t at, const struct r
     struct world *world = client->world;
     const size_t line = client->ticket.line;
     if (resp_is_refusal(reply)) {
-        client->watch_failed = true; /* Asked once more. */
+        client->watch_failed = true; /* The line will be read again. */
     }
     if (reply->kind != RESP_ARRAY && !resp_is_refusal(reply)) {
         report_reply(client, reply);
@@ -685,6 +693,6 @@ void bank_client_on_disconnect(struct bank_client *client)
     } else if (client->executes || client->is_repeat) {
         mark_unknown(client);
     } else {
-        mark_refused(client); /* WATCH and GET of another attempt. */
+        mark_refused(client); /* Only the WATCH and GET of a retry were lost. */
     }
 }

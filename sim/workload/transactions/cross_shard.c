@@ -41,7 +41,7 @@ static bool is_on_lists(const struct cross_client *client)
     return client->kind <= CROSS_PLAIN;
 }
 
-/* ---- asking ---- */
+/* ---- commands ---- */
 
 static uint32_t draw_lists(struct prng *prng)
 {
@@ -84,7 +84,7 @@ static void draw(struct actor *actor)
     }
 }
 
-/* The words that give a command its request id. */
+/* Returns the command prefix that sets the request id, or "" if the client has none. */
 static const char *with_id(const struct cross_client *client, char text[80])
 {
     (void)snprintf(text, 80, "Q.WITH REQID %s ", client->request_id);
@@ -171,7 +171,7 @@ static void send_audit(struct actor *actor)
     }
 }
 
-/* In MULTI, lookups of absent members make the coordinator prefetch pages. */
+/* Moves the set to a random one of its three keys, and replaces one member. */
 static void send_rename(struct actor *actor)
 {
     const unsigned long long name = prng_next(&actor->prng);
@@ -194,8 +194,8 @@ static void send_count(struct actor *actor)
     actor_send(actor, "EXEC");
 }
 
-/* The last reads begin when all other transactions are over. Each takes one list: on slow links,
- * the pages of all lists take more rounds than a request has time for. */
+/* The final reads begin when all other transactions are over. Each reads only one list: on slow
+ * links, fetching the pages of all lists takes longer than the request timeout. */
 static bool has_work(const struct actor *actor)
 {
     const struct world *world = actor->world;
@@ -209,7 +209,8 @@ static bool has_work(const struct actor *actor)
            buf_size(&world->cross_clients.serial.transactions) > 0;
 }
 
-/* A transaction is at risk between its decision and its last commit, which is a short time. */
+/* Often starts another client's transaction right away, to overlap with this one. A transaction is
+ * vulnerable only for the short time between its decision and its last commit. */
 static void wake_another_client(struct actor *actor)
 {
     const struct world *world = actor->world;
@@ -243,9 +244,9 @@ static void fill_batch(struct actor *actor)
     }
 }
 
-/* ---- hearing ---- */
+/* ---- replies ---- */
 
-/* Its outcome stays unknown, unless a repeat tells it. */
+/* The transaction's outcome stays unknown, unless a retry with its request id reveals it. */
 static void on_disconnect(struct actor *actor)
 {
     struct cross_client *client = cross_client_of(actor);
@@ -264,7 +265,8 @@ static struct bytes without_commas(struct bytes text)
     return text;
 }
 
-/* A bar follows each list, but for that of a single command. */
+/* Reports the lists in a reply to the checker. A '|' follows each list, except in the reply to a
+ * single command. */
 static void handle_lists(struct actor *actor, struct bytes text)
 {
     struct world *world = actor->world;
@@ -293,7 +295,7 @@ static void handle_lists(struct actor *actor, struct bytes text)
     }
 }
 
-/* Of numbers that commas join; "(nil)" counts as 0. */
+/* Returns the sum of comma-separated numbers; "(nil)" counts as 0. */
 static int64_t sum_of(struct bytes text)
 {
     int64_t sum = 0;
@@ -307,8 +309,8 @@ static int64_t sum_of(struct bytes text)
     return sum;
 }
 
-/* With pages of one or two members, the rows of a script that fills the set can pass the lowest
- * memory limit. The count of the set's members shows that such a script has done nothing. */
+/* With pages of one or two members, the rows written by the script that fills the set can exceed
+ * the lowest memory limit. CROSS_COUNT_SET verifies that such a refused script had no effect. */
 static bool may_exceed_memory(const struct actor *actor)
 {
     const struct sim_options *options = &actor->world->options;
@@ -380,7 +382,8 @@ static void pause_done(struct write_pause *pause)
     actor_wake_after(cross_clients->pauser, 1);
 }
 
-/* A pause proves nothing unless a transaction meets it. The crossers precede the pauser. */
+/* Wakes a random client, because a pause tests nothing unless a transaction overlaps with it. The
+ * clients directly precede the pauser in the array of actors. */
 static void wake_one_client(struct actor *pauser)
 {
     const struct world *world = pauser->world;
@@ -397,7 +400,7 @@ static bool pauser_has_work(const struct actor *actor)
     return false;
 }
 
-/* A PING gives the node a turn. A pause that is left alone ends by itself. */
+/* The PING makes the node run an event-loop turn. A pause that is never ended expires by itself. */
 static void pauser_act(struct actor *actor)
 {
     struct cross_clients *cross_clients = &actor->world->cross_clients;
@@ -443,7 +446,7 @@ void cross_clients_init(struct world *world)
                                            .fill_batch = fill_batch,
                                            .on_reply = on_reply,
                                            .on_disconnect = on_disconnect};
-    /* Transactions that begin together conflict. */
+    /* Clients in this role wake together, so that their transactions conflict. */
     static const struct actor_role IN_STEP = {.name = "crosser",
                                               .has_work = has_work,
                                               .fill_batch = fill_batch,

@@ -1,9 +1,11 @@
-/* Clients that use keys of different shards together, in MULTI, scripts and single commands.
+/* Simulated clients that test cross-shard transactions, in MULTI, scripts and single commands.
+ * - They append to lists and read them, which sim/check/models/serial.h checks.
+ * - They transfer amounts between accounts. Every read must find a sum of 0, including a read that
+ *   finds the accounts with KEYS.
+ * - They rename or copy a set of many pages, which must always be complete and under one key.
  *
- * They append to lists and read them, which sim/check/models/serial.h judges. They transfer amounts
- * between accounts, whose sum every read must find to be 0, also one that lists them with KEYS.
- * They rename or copy a set of many pages, which must always be whole and in one place. One more
- * client reads the accounts one by one while writes are paused, as a backup reads shards.
+ * One more client, the pauser, reads the accounts one by one while writes are paused, as a backup
+ * reads shards.
  */
 #ifndef Q_SIM_WORKLOAD_TRANSACTIONS_CROSS_SHARD_H
 #define Q_SIM_WORKLOAD_TRANSACTIONS_CROSS_SHARD_H
@@ -28,14 +30,14 @@ enum cross_kind {
 
 struct cross_client {
     enum cross_kind kind;
-    uint32_t number; /* In the history of the lists. */
-    uint32_t reads;  /* A bit for each list. */
+    uint32_t number; /* The transaction's number in `serial`. */
+    uint32_t reads;  /* A bit for each list to read. */
     uint32_t appends;
-    uint32_t repeat_count; /* With a request id, after an outcome that was unknown. */
-    uint32_t hidden;       /* How many of a script's keys it does not declare. */
+    uint32_t repeat_count; /* Retries with the request id after an unknown outcome. */
+    uint32_t hidden;       /* A script does not declare the lists below this index. */
     char request_id[48];   /* Empty = none. */
     bool is_closing;
-    bool has_watch_failed; /* It was refused, so EXEC is too. */
+    bool has_watch_failed; /* WATCH was refused, so EXEC must be refused too. */
 };
 
 enum pause_step { PAUSE_NONE, PAUSE_BEGINNING, PAUSE_READING, PAUSE_ENDING };
@@ -44,9 +46,9 @@ struct cross_clients {
     struct cross_client all[CROSSERS_MAX];
     struct serial serial;
     struct deadlines deadlines;
-    uint32_t closing_list; /* At the end the lists are read in turn, ... */
-    uint32_t closed_count; /* ... until as many reads in a row have found nothing new. */
-    /* Of the one that pauses. */
+    uint32_t closing_list; /* The next list of the final reads, which cycle through all lists. */
+    uint32_t closed_count; /* Final reads in a row that found nothing new; done at SERIAL_LISTS. */
+    /* State of the pauser. */
     struct write_pause pause;
     enum pause_step step;
     struct actor *pauser;

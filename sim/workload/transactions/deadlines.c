@@ -14,9 +14,10 @@ static const char CREATE_SCRIPT[] =
     "local\tm={}\tfor\ti=1,40\tdo\tm[i]=string.rep('m',99)..i\tend\t"
     "redis.call('SET',KEYS[1],1,'PX',ARGV[1])\tredis.call('SET',KEYS[2],1,'PX',ARGV[1])\t"
     "redis.call('SADD',KEYS[3],unpack(m))\treturn\tredis.call('PEXPIRE',KEYS[3],ARGV[1])";
-/* Finds two of the keys as it runs. */
+/* Declares only the first key; the other two are discovered while the script runs. */
 static const char COUNT_SCRIPT[] = "return\tredis.call('EXISTS',KEYS[1],unpack(ARGV))";
-/* Counts the set only if it is whole. */
+/* Sets a new time to live on the three keys and returns their count, negated if the set is
+ * incomplete. */
 static const char EXTEND_SCRIPT[] =
     "local\tn=0\tfor\ti=1,3\tdo\tn=n+redis.call('PEXPIRE',KEYS[i],ARGV[1])\tend\t"
     "return\t#redis.call('SMEMBERS',KEYS[3])==40\tand\tn\tor\t-n";
@@ -115,7 +116,8 @@ static void on_reply(struct actor *actor, uint32_t at, const struct resp_reply *
     }
 }
 
-/* Q.HOLDEXPIRY stops the time of each shard at a different moment. */
+/* Runs with the option `expiry_hold` omit this client: Q.HOLDEXPIRY stops the time of each shard at
+ * a different moment. */
 void deadlines_init(struct world *world)
 {
     static const struct actor_role ROLE = {.name = "deadline client",

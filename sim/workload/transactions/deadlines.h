@@ -1,8 +1,10 @@
-/* A client that gives keys of several shards one deadline, and uses them around that time.
+/* A simulated client that gives keys in several shards the same expiry time, and uses the keys
+ * around that time.
  *
- * Transactions create the keys together, count them, and move their deadline. They must find all
- * of the keys or none, and a key that was seen gone must stay gone. One key is a set of many pages,
- * which a purge under a transaction's lock would free.
+ * Transactions create the keys together, count them, and change their expiry time. A transaction
+ * must find all of the keys or none, and a key that was seen expired must stay gone. One key is a
+ * set of many pages, to detect a purge that wrongly frees pages while a transaction holds the key's
+ * lock.
  */
 #ifndef Q_SIM_WORKLOAD_TRANSACTIONS_DEADLINES_H
 #define Q_SIM_WORKLOAD_TRANSACTIONS_DEADLINES_H
@@ -12,16 +14,16 @@
 enum deadline_step {
     DEADLINE_CREATES,
     DEADLINE_COUNTS,
-    DEADLINE_CONFIRMS /* Reads each key alone, after a transaction has found none. */
+    DEADLINE_CONFIRMS /* Reads each key separately, after a transaction has found none. */
 };
 
 struct deadlines {
     enum deadline_step step;
-    uint32_t generation; /* In the names of the keys. */
+    uint32_t generation; /* Part of the key names. */
     uint32_t counts_left;
-    uint32_t took_ms; /* The last batch. Deadlines are about that far away. */
-    /* A shard has set its time back. What it had expired by then stays gone, and shards that were
-     * not ahead keep their keys (docs/guide/clocks.md). */
+    uint32_t took_ms; /* Duration of the last creation. Times to live are of about that length. */
+    /* A shard has set its time back, which disables the check. The keys that this shard had expired
+     * stay gone, while shards that were not ahead keep theirs (docs/guide/clocks.md). */
     bool has_rewound;
 };
 

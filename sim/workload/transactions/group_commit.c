@@ -2,7 +2,7 @@
 
 #include "sim/world/world.h"
 
-/* Keys that begin with "xa" keep their versions under silent damage
+/* Silent corruption does not alter the versions of keys that begin with "xa"
  * (sim/fault/silent_corruption.c). */
 #define SHARED "xa-all"
 #define OWN    "xa-own"
@@ -15,7 +15,7 @@ static struct ticket_group_client *client_of(const struct actor *actor)
     return &actor->world->crowd.clients[actor->number];
 }
 
-/* ---- asking ---- */
+/* ---- commands ---- */
 
 static void send_request(struct actor *actor, const struct ticket_request *request)
 {
@@ -79,7 +79,7 @@ static void fill_batch(struct actor *actor)
     }
 }
 
-/* ---- hearing ---- */
+/* ---- replies ---- */
 
 static void on_disconnect(struct actor *actor)
 {
@@ -87,7 +87,7 @@ static void on_disconnect(struct actor *actor)
     client->unknown_count += client->count - client->answered_count;
 }
 
-/* Takes the first of the numbers that commas join; "(nil)" counts as 0. */
+/* Consumes and returns the first of the comma-separated numbers; "(nil)" counts as 0. */
 static int64_t take_number(struct bytes *text)
 {
     const uint8_t *comma = text->size > 0 ? memchr(text->data, ',', text->size) : NULL;

@@ -3,7 +3,8 @@
 #include "sim/world/world.h"
 
 #define VALUE_MAX (HOT_KEY_CLIENTS * HOT_KEY_STEPS)
-/* In so many first steps nobody writes the setting, so that the nodes learn to share it. */
+/* In this many initial steps no client writes the setting, so that the nodes learn to take a shared
+ * lock on it. */
 #define READING_STEPS 3
 
 /* Words are separated by spaces, so scripts use tabs. */
@@ -40,7 +41,7 @@ static void fill_batch(struct actor *actor)
     }
 }
 
-/* False if the value was returned before, or cannot have been reached. */
+/* Records a returned value. Returns false if the value was returned before, or is out of range. */
 static bool take_value(uint32_t *returned, int64_t value)
 {
     const bool is_new = value > 0 && value <= (int64_t)VALUE_MAX && (*returned >> value & 1) == 0;

@@ -1,8 +1,9 @@
-/* Clients that rush at the same two keys at once: a counter, and a setting that is mostly read.
+/* Simulated clients that contend for the same two keys in simultaneous bursts ("rushes"): a
+ * counter, and a setting that is mostly read.
  *
- * Transactions read the setting under a shared lock and increment the counter. Then transactions
- * and plain commands increment both. No increment may be lost, and a higher count must not go with
- * an older setting.
+ * First, transactions read the setting under a shared lock and increment the counter. Then
+ * transactions and plain commands increment both keys. No increment may be lost, and a higher count
+ * must not be paired with an older setting.
  */
 #ifndef Q_SIM_WORKLOAD_TRANSACTIONS_HOT_KEYS_H
 #define Q_SIM_WORKLOAD_TRANSACTIONS_HOT_KEYS_H
@@ -21,17 +22,19 @@ enum hot_key_kind {
 };
 
 struct hot_key_client {
-    uint32_t rush; /* From 1; it is in the names of the keys. */
+    uint32_t rush; /* Number of the rush, from 1; part of the key names. */
     uint32_t step;
     enum hot_key_kind kind;
-    uint32_t settings_before; /* Those that were returned when it sent its request. */
+    uint32_t settings_before; /* hot_key_keys.settings when the request was sent. */
 };
 
-/* A bit for each value that an increment has returned. */
+/* Results of one rush. `counts` and `settings` have a bit for each value that an increment has
+ * returned. */
 struct hot_key_keys {
     uint32_t counts;
     uint32_t settings;
-    uint8_t setting_at[HOT_KEY_CLIENTS * HOT_KEY_STEPS + 1]; /* By count, plus 1; 0 = unknown. */
+    /* Per count: setting read + 1; 0 = unknown. */
+    uint8_t setting_at[HOT_KEY_CLIENTS * HOT_KEY_STEPS + 1];
 };
 
 struct hot_key_clients {

@@ -1,16 +1,17 @@
 /* Access control on a simulated node: the production user directory, with a cheap password hash
- * that takes simulated time. Only runs with mixed clients have it. */
+ * that takes simulated time. Only runs with mixed clients use access control. */
 #ifndef Q_SIM_WORLD_HOST_ACCESS_H
 #define Q_SIM_WORLD_HOST_ACCESS_H
 
 struct host;
 
-/* Call it before each turn of the front. Access control starts once the node has a cluster map:
- * before that it would hold or refuse commands, which the other workloads do not expect. */
+/* Must be called before each turn of the front end. Starts access control once the node has a
+ * cluster map. Before that, access control would delay or refuse commands, which the other
+ * workloads do not expect. */
 void host_access_start(struct host *host);
-/* Call it after the last session, while the node still exists. */
+/* Must be called after the last session is freed, while the node still exists. */
 void host_access_stop(struct host *host);
-/* EVENT_PASSWORD: the oldest password hash is ready. */
+/* Handler of EVENT_PASSWORD: completes the oldest hashing job. */
 void host_access_hashed(struct host *host);
 
 #endif

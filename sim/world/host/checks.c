@@ -1,5 +1,5 @@
-/* What a simulated machine is judged by: after each turn, each start and each sample of its state.
- */
+/* Runs the checkers on a simulated node: after each start, after each event-loop turn, and at each
+ * periodic sample of its state. */
 #include "base/check.h"
 #include "base/err.h"
 #include "base/hash.h"
@@ -43,7 +43,8 @@ static void check_startup(struct host *host, group_id group)
     check_durable_vote(oracle, mirror);
 }
 
-/* The last thing that it did may have been to store the map without the group. */
+/* Whether the node's map says that the group was removed. Storing that map may have been the last
+ * action of the previous process. */
 static bool has_heard_it_is_gone(const struct host *host, group_id group)
 {
     const struct cluster_map *map = node_map(host->node->ctx);
@@ -74,12 +75,12 @@ void host_check_startup(struct host *host)
 
 /* ---- after a turn ---- */
 
-/* What is the same for all groups of a node after a turn. */
+/* Facts about a node at the end of a turn, shared by the checks of all its groups. */
 struct turn_end {
     bool is_healthy;
-    uint32_t connected; /* Peers that it has a connection to. */
+    uint32_t connected; /* Bit set of the peers that the node is connected to. */
     uint32_t heard;     /* Peers heard within the longest election timeout. */
-    uint64_t now_ms;    /* By its monotonic clock. */
+    uint64_t now_ms;    /* The node's monotonic clock. */
 };
 
 static uint32_t connected_peers(const struct host *host)
@@ -92,7 +93,8 @@ static uint32_t connected_peers(const struct host *host)
     return peers & ~node_bit(host->id);
 }
 
-/* Peers whose frames have arrived within so many of the longest election timeouts. */
+/* Returns the bit set of peers from which a frame arrived within `timeouts` times the longest
+ * election timeout. */
 static uint32_t heard_by(const struct host *host, uint64_t timeouts)
 {
     const struct world *world = host->world;
@@ -107,7 +109,8 @@ static uint32_t heard_by(const struct host *host, uint64_t timeouts)
     return heard;
 }
 
-/* The nodes of a quiet group owe each other signs of life, whatever they speak of. */
+/* Checks that the nodes of a quiesced group's leader and followers keep sending each other
+ * messages, of any kind. */
 static void check_quiet_group(struct host *host,
                               group_id group,
                               const struct raft *raft,
@@ -131,7 +134,7 @@ static void check_quiet_group(struct host *host,
     }
 }
 
-/* A leader owes its followers signs of life. */
+/* Checks that a leader sends heartbeats to its followers. */
 static void check_signs_of_life(struct host *host,
                                 group_id group,
                                 const struct raft *raft,
@@ -149,7 +152,7 @@ static void check_signs_of_life(struct host *host,
     }
     for (node_id peer = 1; peer <= world->options.node_count; peer++) {
         if ((of->members & node_bit(peer)) == 0) {
-            of->sent_at_us[peer] = world->now_us; /* From when it becomes one. */
+            of->sent_at_us[peer] = world->now_us; /* Time counts from when it is a member. */
             continue;
         }
         if ((connected & node_bit(peer)) == 0) {
@@ -157,23 +160,24 @@ static void check_signs_of_life(struct host *host,
         }
         uint64_t since_us = of->sent_at_us[peer];
         since_us = since_us < of->leader_since_us ? of->leader_since_us : since_us;
-        /* While it was suspended no time has passed for it. */
+        /* The time that the machine was suspended does not count. */
         since_us = since_us < host->clock.origin_us ? host->clock.origin_us : since_us;
         check_heartbeats(&world->oracles[group], mirror, peer,
                          (world->now_us - since_us) / MILLISECOND, world->options.heartbeat_ms);
     }
 }
 
-/* And a log device that works. */
+/* Checks that a leader does not stay in office while its log writes hang. */
 static void check_device(struct host *host, group_id group)
 {
     const struct world *world = host->world;
     struct mirror *mirror = mirror_of(host, group);
-    /* What was compacted away may wait for the device: nobody waits for that. */
+    /* The write counts only if the Raft log has entries that are not durable yet. Nothing waits for
+     * a write whose entries were compacted away meanwhile. */
     const bool owes = mirror->durable_last < mirror->last_index;
     uint64_t busy_us = 0;
     if (owes && host->log_is_busy && host->log_looked_us >= host->log_started_us) {
-        /* 0 would mean that nothing is written. */
+        /* Add 1, because 0 means that no write is in progress. */
         busy_us = world->now_us - host->log_looked_us + 1;
     }
     const uint64_t step_max_us = 2 * MILLISECOND * world->options.heartbeat_ms;
@@ -194,7 +198,8 @@ static void trace_role(const struct host *host, group_id group)
                 (unsigned long long)mirror->last_index);
 }
 
-/* For the footprint: only the leader counts it. */
+/* Records the largest uncommitted log for the memory bound (footprint.h). Only a leader tracks that
+ * size. */
 static void note_uncommitted(struct world *world, group_id group, const struct raft *raft)
 {
     struct uncommitted *most = &world->uncommitted[group];
@@ -207,7 +212,7 @@ static void note_uncommitted(struct world *world, group_id group, const struct r
     }
 }
 
-/* Nobody else has what it commits. */
+/* Whether this replica is the only voter, so that no other node need have what it commits. */
 static bool decides_alone(const struct raft *raft)
 {
     const struct raft_configuration *now = &raft->configuration;
@@ -215,7 +220,8 @@ static bool decides_alone(const struct raft *raft)
            now->voters[0] == raft->config.self;
 }
 
-/* Of all nodes, also of those that stand still: a client might ask any of them now. */
+/* Checks the leases of all nodes, including paused ones, because a client might ask any of them
+ * now. */
 static void check_leases(struct world *world, group_id group)
 {
     for (node_id id = 1; id <= world->options.node_count; id++) {
@@ -228,8 +234,8 @@ static void check_leases(struct world *world, group_id group)
     }
 }
 
-/* A node ticks each replica that has had work in a turn, so the state of any other should be as
- * it was. In case that is wrong, it is checked all the same after so long. */
+/* A node ticks each replica that had work in a turn, so a replica that was not ticked should be
+ * unchanged and its checks are skipped. As a safeguard, they still run at this interval. */
 #define RECHECK_US (250 * MILLISECOND)
 
 static bool may_have_changed(const struct host *host,
@@ -249,7 +255,7 @@ static bool may_have_changed(const struct host *host,
            host->world->now_us >= host->groups[replica->group].checked_at_us + RECHECK_US;
 }
 
-/* What only a change of the replica's state can violate. */
+/* Checks the invariants that only a change of the replica's state can violate. */
 static void check_state(struct host *host, group_id group, const struct raft *raft)
 {
     struct world *world = host->world;
@@ -279,14 +285,16 @@ static void check_state(struct host *host, group_id group, const struct raft *ra
     check_slot_migration(oracle, mirror, raft);
     world->cross_clients.deadlines.has_rewound |=
         groups_replica(host->node->groups, group)->machine.time.rewound_by_ms != 0;
-    /* A key may get its time to live and be due within one turn. */
+    /* A key may get its time to live and expire within one turn. */
     const uint64_t expiring_before = of->expiring_keys;
     of->expiring_keys = node_expiring_keys(host->node->groups, group);
-    /* With full order a connection also sends ticks, as barriers behind writes in doubt. */
+    /* The tick check expects tick entries only for expiring keys. In a fully ordered keyspace,
+     * connections also append them as barriers after writes with unknown outcome, so the check is
+     * skipped. */
     if (!world->admin.has_asked_full_order) {
         check_ticks(oracle, mirror, raft, expiring_before + of->expiring_keys);
     }
-    /* One that stops begins no new round, and still counts the answers to its last one. */
+    /* A stopping node begins no new election, but still counts the votes of its last one. */
     if (raft->role == RAFT_CANDIDATE && !raft->forced_election && host->stop.stage == STOP_NONE) {
         check_candidate_contact(oracle, mirror, heard_by(host, 3));
     }
@@ -326,7 +334,7 @@ static void check_group(struct host *host,
                     router_reads_waiting(host->node->router, group, mirror->round_sent),
                     router_reads_waiting(host->node->router, group, raft->read_round_context));
     }
-    if (turn->is_healthy) { /* One that stops itself owes nobody anything any more. */
+    if (turn->is_healthy) { /* A node that has failed owes no heartbeats. */
         check_signs_of_life(host, group, raft, turn->connected);
         check_device(host, group);
     }
@@ -339,7 +347,9 @@ size_t host_waiting_bytes_max(const struct sim_options *options)
     return options->parked_max < 1000 ? (size_t)256 * 1024 : WAITING_BYTES_MAX;
 }
 
-/* A suspended entry may have written the pages of its new collection, and nothing else. */
+/* A long log entry can be suspended while it is applied, after it has written some pages of a new
+ * collection to the storage engine. Returns the digest of those pages, which are not yet part of
+ * the replica's state; 0 if there are none. */
 static uint64_t spilled_digest(struct host *host, group_id group)
 {
     const struct replica *replica = groups_replica(host->node->groups, group);
@@ -363,9 +373,15 @@ static void compare_digest(struct host *host, group_id group)
     }
 }
 
-/* The most requests that shards have in flight while they hand keys over: parts may be half full,
- * each target may have a smaller one, and the last changes get a second window. Deletions can
- * outlast the handover. */
+/* Returns an upper bound on the requests that the node's shards have in flight for slot migrations.
+ *
+ * A shard sends its rows to each target shard in parts, one request per part, and limits the
+ * unanswered bytes to a window of up to RESHARDING_WINDOW_PARTS_MAX full parts (copy_sender.h). The
+ * bound is four times that count: parts may be only half full, and the window doubles once writes
+ * to the migrating slots are frozen. Each target may have one more, smaller part. Up to
+ * RESHARDING_CLEANERS_MAX further requests delete the migrated rows, even after the migration is
+ * done.
+ */
 static size_t reshard_requests_max(const struct host *host)
 {
     size_t count = 0;
@@ -386,9 +402,9 @@ static size_t reshard_requests_max(const struct host *host)
 static void check_node(struct host *host, bool is_healthy)
 {
     struct world *world = host->world;
-    /* A node has requests of its own: about the map, of each group that moves and of the planner.
-     * The bound on bytes gives each of them a part of a reshard. That is less than the window, and
-     * enough for the simulator's small shards. */
+    /* `own` counts the requests that a node makes itself: for the map, for each group that moves
+     * and for the planner. The byte limit allows each of them RESHARDING_PART_SIZE bytes. A real
+     * slot migration may have more bytes in flight, but the simulator's shards are small. */
     const size_t own = host_group_count(host) + 4;
     struct load_limits limits = {
         .requests = world->options.parked_max + own + RELEASES_RESERVE + reshard_requests_max(host),
@@ -396,7 +412,8 @@ static void check_node(struct host *host, bool is_healthy)
         .groups = host_group_count(host)};
     struct node_load load;
     node_load(host->node, &load);
-    /* Long polls have an allowance of their own, and so has one large request. */
+    /* Long polls and one large request have their own allowances in the node, so they are
+     * subtracted from the load. */
     load.request_bytes -= requests_load(host->node->router).large_bytes;
     const size_t polls = requests_load(host->node->router).poll_count;
     load.requests -= polls < world->options.parked_max ? polls : world->options.parked_max;
@@ -405,7 +422,7 @@ static void check_node(struct host *host, bool is_healthy)
         const group_id group = replica->group;
         const struct raft_log *log = &replica->raft.log;
         limits.entries += log->last_index - log->start_index;
-        /* One that fails may have stopped between two entries of a batch. */
+        /* A failed node may have stopped between two entries of a batch. */
         if (!damage_is_checked_here(host, group) && !load.is_installing && is_healthy &&
             !corruption_is_on(world, host, group)) {
             compare_digest(host, group);
@@ -417,8 +434,8 @@ static void check_node(struct host *host, bool is_healthy)
 
 #define OWNERS_LOOKED_AT 64
 
-/* Whose some keys are, as this node has it. In a reshard a node may have heard more of it than the
- * map says, and nothing is compared. */
+/* Returns a hash of the shards that own some sample keys, according to this node. Returns 0 during
+ * a reshard, when a node may know more than its map says. */
 static uint64_t owners_by(const struct host *host)
 {
     const struct cluster_map *map = node_map(host->node->ctx);
@@ -460,7 +477,7 @@ static void check_host_map(struct host *host)
     check_map(&world->maps, host->id, map, owners_by(host), &host->map_least);
 }
 
-/* Replicas that are not there any more. */
+/* Tells the checkers about replicas that the node no longer has. */
 static void note_removed_replicas(struct host *host, size_t count)
 {
     uint64_t present = 0;
@@ -479,7 +496,8 @@ static void note_removed_replicas(struct host *host, size_t count)
     }
 }
 
-/* What is applied is durable. */
+/* Records how many entries each leaderless replica has applied, all of which must be durable, and
+ * checks the replicas for silent corruption. */
 static void check_copies(struct host *host)
 {
     for (size_t i = 0; i < node_leaderless_count(host->node->leaderless); i++) {
@@ -506,7 +524,7 @@ void host_check_turn(struct host *host)
     check_cluster(&host->world->violation, &host->world->cluster_id, host->id,
                   node_cluster_id(host->node->ctx));
     corruption_observe(host);
-    if (is_healthy) { /* What could not be stored is not lived by. */
+    if (is_healthy) { /* A failed node may hold state that it could not store. */
         requests_check(host->node->router);
         leaderless_shards_check(host->node->leaderless);
         check_host_map(host);
@@ -565,7 +583,7 @@ static void sample_group(struct host *host, group_id group)
 
 void host_sample(struct host *host)
 {
-    /* Bulk data is too large to hash so often. Digests compare it after each turn. */
+    /* Bulk data is too large to hash this often. Digests still compare it after each turn. */
     if (host->node == NULL || !host->has_raft || host_is_paused(host) ||
         host->world->catch_up.bulk.rate > 0) {
         return;

@@ -107,7 +107,7 @@ static struct buf *begin_message(struct host *host, node_id to, bool is_control)
     to = host_place_of(host, to);
     Q_CHECK(to != host->id);
     if (to == NODE_NONE) {
-        return NULL; /* Nobody is there. */
+        return NULL; /* No host has that address. */
     }
     const struct network *network = &host->world->network;
     if (!network_is_connected(network, host->id, to)) {
@@ -140,9 +140,8 @@ static void env_peer_end(void *context, node_id to)
     const bool is_nonmember = to >= LINK_NONMEMBER_FIRST;
     to = host_place_of(host, to);
     Q_CHECK(host->sending_to == to);
-    /* Until it knows its cluster a process has no number, and nonmembers have none
-     * (net/peer/peer_link).
-     */
+    /* A process has no node id until it knows its cluster, and nonmembers have none
+     * (net/peer/peer_link.h). */
     const bool has_number = host_has_booted(host);
     const struct frame frame = {.flags = host->sends_control ? FRAME_CONTROL : 0,
                                 .from = has_number ? node_self(host->node->ctx) : NODE_NONE,
@@ -181,7 +180,8 @@ static void env_log_start(void *context)
     }
 }
 
-/* Nothing waits here; what counts is the order that the node chooses for it. */
+/* Does nothing: the simulator buffers no messages, and checks only the order in which the node
+ * sends them. */
 static void env_flush(void *context)
 {
     (void)context;
@@ -202,7 +202,7 @@ void host_env_init(struct host *host)
 
 /* ---- turns ---- */
 
-/* What the batch holds of each group. */
+/* Tells the checkers which entries of each group the starting log job holds. */
 static void note_job(struct host *host)
 {
     struct world *world = host->world;
@@ -222,7 +222,7 @@ static void note_job(struct host *host)
     }
 }
 
-/* Puts the batch of the log on the device; it ends with an EVENT_LOG. */
+/* Writes the pending batch of the log. The job ends with an EVENT_LOG, which syncs it. */
 static void start_log_job(struct host *host)
 {
     struct world *world = host->world;
@@ -237,13 +237,13 @@ static void start_log_job(struct host *host)
     } else if (world->now_us < host->slow_until_us) {
         takes_us *= prng_between(&world->prng, 1, FAULT_SLOW_FACTOR);
         if (prng_chance(&world->prng, 1, 8)) {
-            takes_us = host->slow_until_us - world->now_us; /* It hangs to the end. */
+            takes_us = host->slow_until_us - world->now_us; /* Hangs until the fault ends. */
         }
         takes_us = takes_us > 8 * SECOND ? 8 * SECOND : takes_us;
     }
     takes_us += host_limits_charge_disk(host);
     if (host->disk_hangs) {
-        return; /* It never ends. */
+        return; /* The job never ends. */
     }
     events_push(&world->events, (struct event){.at_us = world->now_us + takes_us,
                                                .kind = EVENT_LOG,
@@ -267,7 +267,7 @@ static void arm_timer(struct host *host)
         return;
     }
     if (at_us <= world->now_us) {
-        at_us = world->now_us + 100; /* A node that is late is not to stop the world's clock. */
+        at_us = world->now_us + 100; /* An overdue timer must not stop simulated time. */
     }
     host->timer_at_us = at_us;
     events_push(&world->events, (struct event){.at_us = at_us,
@@ -308,7 +308,7 @@ static bool is_starved(const struct host *host)
     return host->world->now_us < host->starved_until_us;
 }
 
-/* Only what its disk did excuses a process that gives up: else it would hide behind the restart. */
+/* A node may stop itself only after a disk failure. Otherwise the restart would hide a bug. */
 static void check_stop(const struct host *host, const char *error)
 {
     if (!disk_has_failed(host->disk)) {
@@ -346,7 +346,7 @@ void host_turn(struct host *host)
     host_follow_links(host);
     damage_observe(host);
     snapshot_corruption_turn(host);
-    (void)host_limits_charge_disk(host); /* Only the log waits for the disk. */
+    (void)host_limits_charge_disk(host); /* The delay applies only to log jobs. */
     if (host->log_wanted) {
         start_log_job(host);
     }
@@ -368,7 +368,7 @@ void host_touch(struct host *host)
     if (host->turn_scheduled) {
         return;
     }
-    /* Of one that is starved the turn comes after all that has gathered while it was away. */
+    /* A starved node's turn comes after all the events that accumulated during its pause. */
     host->turn_scheduled = true;
     const uint64_t delay_us = prng_below(&world->prng, delay_max_us + 1);
     events_push(&world->events, (struct event){.at_us = world->now_us + delay_us,
@@ -423,7 +423,7 @@ void host_peer(struct host *host, node_id peer, bool connected)
     host_touch(host);
 }
 
-/* What the job held of each group is durable. */
+/* Tells the checkers that the log job's entries of each group are durable. */
 static void note_sync(struct host *host)
 {
     for (group_id group = CLUSTER_GROUP_ROOT; group < host->world->group_end; group++) {
@@ -474,7 +474,7 @@ void host_log(struct host *host, const struct event *event)
 void host_timer(struct host *host, const struct event *event)
 {
     if (event->at_us != host->timer_at_us) {
-        /* Replaced by an earlier one, or put off by a pause. */
+        /* This event was superseded by an earlier timer, or delayed by a pause. */
         if (host->timer_at_us > host->world->now_us) {
             return;
         }

@@ -1,8 +1,9 @@
-/* One simulated machine and the process on it, which drives the production node as the server
- * would.
+/* One simulated machine and its process, which drives the production node as the server would.
  *
- * A machine keeps its disk, its state and its clocks; a process comes and goes on it. What a
- * process knows of its groups is kept by group, for each of them is judged by itself.
+ * The machine keeps its disk, its storage engine and its clocks across restarts of the process. The
+ * checkers' state is kept per group, because each group is checked separately. A "turn" is one
+ * iteration of the node's event loop, and a "log job" is one write and sync of a batch of log
+ * records.
  */
 #ifndef Q_SIM_WORLD_HOST_HOST_H
 #define Q_SIM_WORLD_HOST_HOST_H
@@ -32,14 +33,14 @@ struct world;
 
 enum stop_stage { STOP_NONE, STOP_RESIGNING, STOP_DRAINING };
 
-/* An orderly stop under way. */
+/* A graceful shutdown in progress. */
 struct host_stop {
     enum stop_stage stage;
     bool was_leader;
     uint64_t resign_until_us;
     uint64_t drain_until_us;
     uint64_t stay_until_us;
-    uint64_t down_us; /* How long it stays down then. */
+    uint64_t down_us; /* How long the process stays down afterwards. */
 };
 
 /* The last small requests that were forwarded to a machine, for the fault `redeliver`. */
@@ -53,28 +54,29 @@ struct kept_forward {
 };
 
 struct kept_forwards {
-    size_t count; /* Of all so far; `frames` is a ring. */
+    size_t count; /* Total so far; `frames` is a ring. */
     struct kept_forward frames[KEPT_FORWARDS_MAX];
 };
 
-/* What a process has to do with one group. */
+/* What the checkers track about one group on one host. */
 struct host_group {
-    raft_index saving_index; /* Of the log job: the last entry that it takes ... */
+    raft_index saving_index; /* Last entry in the current log job. */
     struct raft_hard_state hard;
     raft_index hashed_at;    /* Applied index of the last state hash. */
-    uint64_t checked_at_us;  /* When its Raft state was last checked, ... */
-    uint32_t members;        /* ... and the members of its configuration then. */
+    uint64_t checked_at_us;  /* When the Raft state was last checked. */
+    uint32_t members;        /* Bit set of the configuration's members at that check. */
     raft_index digest_index; /* The applied index and the digest that were last compared. */
     uint64_t digest;
     uint64_t leader_since_us;
-    uint64_t expiring_keys;   /* In its state after the last turn. */
-    uint64_t fenced_since_us; /* FOREVER = it is not. */
-    /* While fenced. FOREVER = it is filling, and forwards local reads to the leader instead. */
+    uint64_t expiring_keys;   /* Keys with a time to live after the last turn. */
+    uint64_t fenced_since_us; /* Start of the replica's quarantine; FOREVER = none. */
+    /* Since when the quarantined replica must refuse reads at level `local`. FOREVER = its state is
+     * being replaced with a good copy, and it forwards such reads to the leader instead. */
     uint64_t refuses_since_us;
-    bool was_wrong;                         /* Its state was once: sim/fault/silent_corruption. */
-    bool is_quiet;                          /* As of the last turn ... */
-    uint64_t quiet_since_us;                /* ... and since when. */
-    uint64_t sent_at_us[SIM_NODES_MAX + 1]; /* Last message of Raft to it, or its connection. */
+    bool was_wrong;          /* Silent corruption has hit this replica at some time. */
+    bool is_quiet;           /* The replica was quiesced after the last turn. */
+    uint64_t quiet_since_us; /* When the replica became quiesced. */
+    uint64_t sent_at_us[SIM_NODES_MAX + 1]; /* By peer: last Raft message or (re)connection. */
     struct heard_promise heard_promise[SIM_NODES_MAX + 1];
 };
 
@@ -89,129 +91,133 @@ struct host {
     struct host_limits limits;
     struct retained_log retained_log;
     uint64_t slow_until_us;
-    uint64_t hung_until_us;  /* The disk does not come back before. */
-    bool is_hung_till_power; /* And then only by a power cycle. */
-    bool disk_hangs;         /* Writes to its log never end. */
-    bool has_formed;         /* A process of it has known the cluster. */
-    bool copy_was_wrong;     /* Of a leaderless shard, once: sim/fault/silent_corruption. */
-    bool is_damaged;         /* Its disk lost or changed what it had promised: sim/fault/budget. */
-    bool is_condemned;       /* For that it has rightly refused to start or to take part. */
-    bool is_outside;         /* Broken for ever: no part of the core (sim/fault/budget). */
-    bool is_absent;          /* It has not been set up yet, or has left the cluster. */
-    enum read_failure reads; /* At the next start. */
-    uint64_t map_least;      /* Its disk has a cluster map of this version. */
-    uint64_t copy_applied[SIM_GROUPS_MAX]; /* Entries of leaderless shards that it had durably. */
+    uint64_t hung_until_us;  /* The disk hangs until this time. */
+    bool is_hung_till_power; /* The hang ends only with a power cycle. */
+    bool disk_hangs;         /* Writes to the log never complete. */
+    bool has_formed;         /* Some process on this machine has known the cluster. */
+    bool copy_was_wrong;     /* Silent corruption has hit a leaderless replica here. */
+    bool is_damaged;         /* The disk lost or changed synced data (sim/fault/budget.h). */
+    bool is_condemned; /* The node rightly refused to start or take part: its disk is damaged. */
+    bool is_outside;   /* Permanently broken: not in the healthy majority (budget.h). */
+    bool is_absent;    /* Not set up yet, or has left the cluster. */
+    enum read_failure reads; /* Read fault to inject at the next start. */
+    uint64_t map_least;      /* The disk has a cluster map of at least this version. */
+    uint64_t copy_applied[SIM_GROUPS_MAX]; /* By leaderless shard: entries applied durably. */
     struct damage damage;
     struct kept_forwards recent;
-    struct kept_forwards stale; /* To be delivered again ... */
-    uint64_t stale_for;         /* ... to this incarnation. */
+    struct kept_forwards stale; /* Requests to deliver again. */
+    uint64_t stale_for;         /* The process (`incarnation`) to which `stale` is delivered. */
     /* The process; node is NULL while it is down. */
     struct node *node;
     struct env env;
     struct host_memory memory;
     struct front front;
-    struct session *idle[IDLE_MAX]; /* Of clients that never say a word. */
+    struct session *idle[IDLE_MAX]; /* Sessions of clients that never send anything. */
     uint64_t incarnation;           /* Counts processes. */
     uint64_t paused_until_us;
-    uint64_t timer_at_us; /* The EVENT_TIMER that counts; UINT64_MAX = none. */
+    uint64_t timer_at_us; /* Time of the current EVENT_TIMER; UINT64_MAX = none. */
     bool turn_scheduled;
     bool is_in_start;
-    uint64_t starved_until_us;           /* Until then it is away for a while after each turn. */
-    uint32_t crashes_left;               /* It dies so many times more, soon after it starts. */
-    uint64_t links_version;              /* Of the connections that the process wants ... */
-    uint32_t links_told[HOST_LINKS_MAX]; /* ... and those that it knows to be up; 0 = none. */
-    uint64_t map_version;                /* Of its cluster map when that was last looked at. */
+    uint64_t starved_until_us;           /* Until then the process pauses after each turn. */
+    uint32_t crashes_left;               /* Remaining crashes of a crash loop. */
+    uint64_t links_version;              /* Version of the node's list of wanted links. */
+    uint32_t links_told[HOST_LINKS_MAX]; /* Ids of the links reported as up; 0 = free. */
+    uint64_t map_version;                /* Version of the node's map at the last check. */
     struct host_stop stop;
-    struct wal_scan *log_scan;                /* Borrowed until its EVENT_LOG_READ. */
+    struct wal_scan *log_scan;                /* Borrowed until the EVENT_LOG_READ. */
     bool log_wanted;                          /* env.log_start was called. */
-    bool log_is_busy;                         /* A job is on the device. */
+    bool log_is_busy;                         /* A log job is in progress. */
     bool has_raft;                            /* The process has recovered its log. */
     struct host_group groups[SIM_GROUPS_MAX]; /* By id. */
     node_id sending_to;
     bool sends_control;
     struct buf outgoing;
-    uint64_t said_at_us[SIM_NODES_MAX + 1]; /* Last message to it, or its connection. */
+    uint64_t said_at_us[SIM_NODES_MAX + 1]; /* By peer: last message sent or (re)connection. */
     uint64_t heard_at_us[SIM_NODES_MAX + 1];
-    uint64_t exit_told_ms[SIM_NODES_MAX + 1]; /* Last node_peer_exited, by its clock; 0 = none. */
-    uint64_t said_incarnation; /* In its messages, and the highest of earlier processes. */
+    /* By peer: when the node was told that it exited; 0 = never. */
+    uint64_t exit_told_ms[SIM_NODES_MAX + 1];
+    /* Incarnation in this process's messages; must exceed `said_before`. */
+    uint64_t said_incarnation;
     uint64_t said_before;
-    uint64_t incarnation_of[SIM_NODES_MAX + 1]; /* Newest process it has a Raft message of. */
-    uint64_t log_started_us;                    /* Of the job on the device. */
-    uint64_t log_looked_us; /* When the hanging of that job was last looked at. */
+    uint64_t incarnation_of[SIM_NODES_MAX + 1]; /* By peer: newest seen in a Raft message. */
+    uint64_t log_started_us;                    /* Start of the current log job. */
+    uint64_t log_looked_us;                     /* When the log job was last checked for hanging. */
 };
 
 /* lifecycle.c: */
 void host_init(struct host *host, struct world *world, node_id id);
 void host_deinit(struct host *host);
 void host_start(struct host *host);
-/* The process dies; with `power` the machine with it. Starts again after `down_us`, which may be
- * FOREVER. */
+/* Kills the process; with `power`, the machine also loses power. The process restarts after
+ * `down_us`, which may be FOREVER. */
 void host_crash(struct host *host, bool power, uint64_t down_us);
 /* The node has left the cluster: its process ends for good. */
 void host_leave(struct host *host);
-/* The process ends in good order and starts again after `down_us`. */
+/* Ends the process cleanly, and restarts it after `down_us`. */
 void host_stop(struct host *host, uint64_t down_us);
 bool host_is_paused(const struct host *host);
-/* The process stands still for so long; what comes in waits. */
+/* Pauses the process for `takes_us`. Its events wait until then. */
 void host_pause(struct host *host, uint64_t takes_us);
-/* A pause under way ends now. */
+/* Ends the current pause now. */
 void host_resume(struct host *host);
 
 /* host.c: */
 void host_env_init(struct host *host);
-/* Its process is up and knows its cluster; it may have no replica of any group. */
+/* Whether the process is up and knows its cluster. It need not have any replica. */
 bool host_has_booted(const struct host *host);
-/* Its process is up and knows that the cluster has version 2. */
+/* Whether the process is up and knows that the cluster has at least version 2. */
 bool host_has_version_2(const struct host *host);
-/* How many groups its process has a replica of; 0 while it is down or does not know its cluster. */
+/* Returns the number of Raft replicas; 0 while the process is down or does not know its cluster. */
 size_t host_group_count(const struct host *host);
-/* That group's raft; NULL when the process has none of it. */
+/* Returns the Raft state of the host's replica of `group`, or NULL if it has none. */
 const struct raft *host_raft(const struct host *host, group_id group);
-/* False when the process has no copy of that leaderless shard. */
+/* Gets the status of the host's replica of a leaderless shard. Returns false if it has none. */
 bool host_copy(const struct host *host, group_id group, struct leaderless_status *out_status);
-/* It has a replica of the group, or a copy. */
+/* Whether the host has a Raft or leaderless replica of `group`. */
 bool host_has_replica(const struct host *host, group_id group);
-/* The group that a key belongs to, as its process has it. */
+/* Returns the group that owns a key of the default keyspace, according to this node. */
 group_id host_group_of_key(const struct host *host, struct bytes key);
-/* True when it leads any group. */
+/* Whether the node leads any group. */
 bool host_leads(const struct host *host);
-/* It has tried to tell that peer what it owes it, in all groups. */
+/* Restarts the heartbeat checks for peer `to` in all groups, as if a message had been sent. */
 void host_note_sent(struct host *host, node_id to);
 void host_message(struct host *host, struct event *event);
 void host_peer(struct host *host, node_id peer, bool connected);
 void host_log(struct host *host, const struct event *event);
 void host_timer(struct host *host, const struct event *event);
-/* Something happened to the node: it has its turn, at once or after the turn delay. */
+/* Runs a turn of the node after an event, at once or after a random turn delay. */
 void host_touch(struct host *host);
 void host_turn(struct host *host);
 
 /* links.c: */
-/* The place at the other end of a connection that the process calls by that id; NODE_NONE = none.
- */
+/* Returns the host id ("place") of the machine at the other end of the node's link `id`, or
+ * NODE_NONE. */
 node_id host_place_of(const struct host *host, node_id id);
-/* The connection to that place came up or broke: the process is told if it wants it. */
+/* Tells the node that its connection to host `place` came up or broke, if it wants that link. */
 void host_notify_links(struct host *host, node_id place, bool connected);
-/* After a turn: connections that are wanted now and are up already. */
+/* After a turn: tells the node about newly wanted links that are already connected. */
 void host_follow_links(struct host *host);
 
 /* checks.c: */
-/* The node's limit. Where few requests may wait, few bytes may: both are met in the same runs. */
+/* Returns the node's limit on the bytes of waiting requests. It is low in runs with a low limit on
+ * their number (parked_max), so that those runs reach the byte limit too. */
 size_t host_waiting_bytes_max(const struct sim_options *options);
-/* Before the process does anything: it has found all it had promised to keep. */
+/* Checks, before the process does anything, that it has recovered everything it had synced. */
 void host_check_startup(struct host *host);
-/* After a turn of a process that knows its cluster. */
+/* Runs the checks that follow each turn. Does nothing until the process knows its cluster. */
 void host_check_turn(struct host *host);
-/* Compares its state with the other nodes' when it is at a new index. */
+/* Compares each replica's state hash with the other nodes', if its applied index has changed. */
 void host_sample(struct host *host);
 
 /* stale_messages.c: */
-/* Keeps a copy of the frame if it is a forwarded request. */
+/* Keeps a copy of the frame if it is a forwarded request, so that the fault `redeliver` can deliver
+ * it again. */
 void faults_note_frame(struct host *host, const struct frame *frame);
 
 /* messages.c: */
-/* A message leaves: what it promises is on this machine's disk. */
+/* Checks an outgoing message: whatever it promises must be on this machine's disk. */
 void host_check_leaving(struct host *host, node_id to, struct bytes body);
-/* Gives the frame to the node and looks at what it makes of it. */
+/* Passes the frame to the node, and checks the node's reaction. */
 void host_receive(struct host *host, const struct frame *frame);
 
 #endif

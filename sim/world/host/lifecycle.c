@@ -1,4 +1,4 @@
-/* How a simulated machine and its process begin, stand still, die and end. */
+/* The life cycle of a simulated machine and its process: start, pause, crash and shutdown. */
 #include "base/check.h"
 #include "base/err.h"
 #include "front/session/turn.h"
@@ -35,13 +35,14 @@ static void set_address(char out[NODE_ADDRESS_SIZE_MAX], node_id id)
     (void)snprintf(out, NODE_ADDRESS_SIZE_MAX, "10.0.0.%u:7482", id);
 }
 
-/* Logs of different reach: whoever leads next may still have what the last leader had not. */
+/* Lets nodes keep logs of different lengths, so that a new leader may still have entries that the
+ * old leader had discarded. */
 static uint32_t keep_shift(const struct host *host)
 {
     return host->world->options.log_keep_differs ? host->id % 3 * 2 : 0;
 }
 
-/* Settings differ from node to node, and change with a restart. */
+/* With lease_differs, the lease differs from node to node and changes with each restart. */
 static uint32_t lease_ms_of(const struct host *host)
 {
     const struct sim_options *options = &host->world->options;
@@ -49,7 +50,7 @@ static uint32_t lease_ms_of(const struct host *host)
     return (uint32_t)(options->lease_ms * halves / 2);
 }
 
-/* Every other start is under a smaller budget than the log was written with. */
+/* Every second start has a smaller memory budget than the one that the log was written with. */
 static uint64_t log_memory_max_of(const struct host *host)
 {
     if (host->world->options.catch_up != CATCH_UP_OFF) {
@@ -58,13 +59,15 @@ static uint64_t log_memory_max_of(const struct host *host)
     return host->world->options.log_memory_max << ((host->id + host->incarnation) % 2 * 4);
 }
 
-/* One, two or three times the lowest limit, or none. It changes with each start. */
+/* Returns the memory limit per command: the option command_memory times 1, 2 or 3, or 0 for no
+ * limit. The factor changes with each start. */
 static uint64_t command_memory_of(const struct host *host)
 {
     return host->world->options.command_memory * ((host->id + host->incarnation) % 4);
 }
 
-/* An operator names members of the moment: founders may have left (seed 4221315). */
+/* Gives a joining node the current members as contacts, as an operator would: the initial nodes may
+ * have left (seed 4221315). */
 static void set_contacts(const struct host *host, struct node_options *out)
 {
     const struct cluster_map *map = host->world->maps.map;
@@ -127,7 +130,7 @@ static void set_node_options(struct host *host, struct node_options *out)
     for (node_id id = 1; id <= host->world->founder_count; id++) {
         set_address(out->addresses[id - 1], id);
     }
-    if (host->id > host->world->founder_count) { /* One that joins later. */
+    if (host->id > host->world->founder_count) { /* A node that joins later. */
         out->address_count = 0;
         set_contacts(host, out);
         const struct cluster_node *first =
@@ -175,7 +178,7 @@ static void start_later(struct host *host, uint64_t at_us)
 static void retry_start(struct host *host)
 {
     if (disk_is_down(host->disk) && prng_chance(&host->world->prng, 1, 2)) {
-        disk_power_loss(host->disk); /* It died of that. */
+        disk_power_loss(host->disk); /* The injected crash was a power loss. */
     } else {
         disk_kill(host->disk);
     }
@@ -183,7 +186,7 @@ static void retry_start(struct host *host)
     start_later(host, host->world->now_us + 100 * MILLISECOND);
 }
 
-/* Nothing in the simulator dials these; the nodes tell each other all the same. */
+/* Announces a client address. Nothing in the simulator dials it, but the nodes exchange it. */
 static void advertise(const struct host *host)
 {
     struct client_address address = {
@@ -192,7 +195,8 @@ static void advertise(const struct host *host)
     node_advertise(host->node->control, &address, 1);
 }
 
-/* It may only say so when group 0 has let it go. */
+/* Handles a node's report that it has left the cluster, which is valid only if group 0 has removed
+ * it. */
 static void has_left(struct host *host)
 {
     struct world *world = host->world;
@@ -216,8 +220,9 @@ static bool start_node(struct host *host)
     struct node_options options;
     set_node_options(host, &options);
     if (world->options.rover_count > 0) {
-        /* One that starts and hears nobody has no other clock for its leaderless keyspaces: what it
-         * writes an hour ahead is taken an hour later (docs/internals/leaderless.md, clocks). */
+        /* Undo the fault that sets the wall clock wrong by an hour. A node that starts and hears no
+         * peer takes the timestamps of leaderless writes from its own clock, and other nodes would
+         * accept them only an hour later (docs/internals/leaderless.md, clocks). */
         host->clock.wall_hour_ms = 0;
     }
     char error[512] = "";
@@ -270,7 +275,7 @@ static void dial(struct world *world, node_id from, node_id to)
 static void tear_down(struct host *host)
 {
     struct node *node = host->node;
-    host->node = NULL; /* From here nothing it says leaves the machine. */
+    host->node = NULL; /* From here on, the node's messages are dropped. */
     host->paused_until_us = 0;
     if (wal_in_flight(node_wal(node->ctx))) {
         wal_job_end(node_wal(node->ctx), Q_EIO);
@@ -283,7 +288,8 @@ static void tear_down(struct host *host)
     }
 }
 
-/* False: not now. A start syncs the identity file, so it hangs with the disk. */
+/* Whether the process can start now. A start syncs the identity file, so it waits while the disk
+ * hangs. */
 static bool may_start(struct host *host)
 {
     const uint64_t now_us = host->world->now_us;
@@ -306,7 +312,7 @@ static bool may_start(struct host *host)
     return true;
 }
 
-/* Reads fail from now on, or after some. */
+/* Arms the pending read fault, which strikes at once or after a few reads. */
 static void fail_reads(struct host *host)
 {
     struct disk_faults *faults = disk_faults(host->disk);
@@ -316,7 +322,7 @@ static void fail_reads(struct host *host)
     }
     faults->reads_before = (uint32_t)prng_below(&host->world->prng, 4);
     if (host->reads != READ_FAILS_ALWAYS || prng_chance(&host->world->prng, 1, 8)) {
-        host->reads = READ_WORKS; /* At later starts. */
+        host->reads = READ_WORKS; /* Later starts are not affected. */
     }
 }
 
@@ -426,7 +432,7 @@ static void disconnect_clients(struct host *host)
     }
 }
 
-/* Without power nobody closes its connections: its peers may notice late. */
+/* After a power loss nothing closes the machine's connections, so its peers may notice late. */
 static void disconnect_peers(struct host *host, bool power)
 {
     struct world *world = host->world;
@@ -443,7 +449,7 @@ static void disconnect_peers(struct host *host, bool power)
     }
 }
 
-/* The process is gone; what is left of it goes, too. */
+/* Cleans up after the process has ended, and schedules the restart. */
 static void clean_up(struct host *host, bool power, uint64_t down_us)
 {
     struct world *world = host->world;
@@ -513,14 +519,15 @@ void host_deinit(struct host *host)
     disk_free(host->disk);
 }
 
-/* ---- standing still ---- */
+/* ---- pauses ---- */
 
 bool host_is_paused(const struct host *host)
 {
     return host->node != NULL && host->world->now_us < host->paused_until_us;
 }
 
-/* Its time stands still: an election that it had begun goes on where it was. */
+/* Shifts the times at which peers were last heard by the length of a pause, so that the checkers
+ * let an election continue where it was interrupted. */
 static void shift_heard(struct host *host, int64_t by_us)
 {
     const struct world *world = host->world;

@@ -3,7 +3,7 @@
 #include "node/groups/disk_space.h"
 #include "sim/world/world.h"
 
-/* The reserve is this part of the disk. */
+/* The reserve is 1/RESERVE_PART of the disk. */
 #define RESERVE_PART  8
 #define IDLE_AFTER_MS 10000
 

@@ -1,7 +1,8 @@
-/* The lasting limits of a simulated machine: the options disk_rate and disk_size.
+/* The permanent limits of a simulated machine's disk: the options disk_rate and disk_size.
  *
- * The rate is shared by all writes to files, and delays the syncs of the log. The size holds the
- * files and the engine's state. The node measures it as the server does, and must never fill it.
+ * All file writes share the rate, which delays the syncs of the log. The files and the engine's
+ * state count against the size. The node measures its usage as the server does, and must never
+ * exceed the size.
  */
 #ifndef Q_SIM_WORLD_HOST_LIMITS_H
 #define Q_SIM_WORLD_HOST_LIMITS_H
@@ -15,9 +16,11 @@ struct host_limits {
     uint64_t busy_until_us;
 };
 
-/* Gives a node that has just started the probe of its disk, if the run has a disk_size. */
+/* Gives a node that has just started the callbacks to measure its disk, if the run has a
+ * disk_size. */
 void host_limits_watch(struct host *host);
-/* Queues what was written since the last call, and returns the time until the disk is idle. */
+/* Charges the bytes written since the last call to the disk's rate, and returns the microseconds
+ * until the disk is idle. */
 uint64_t host_limits_charge_disk(struct host *host);
 
 #endif

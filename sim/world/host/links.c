@@ -1,8 +1,9 @@
-/* The connections that a simulated process wants: what server/peers.c does with sockets.
+/* Tells a simulated node about the state of the peer connections that it wants, as server/peers.c
+ * does with sockets.
  *
- * A machine stands at a place, which is the number its node has or will have: machines join one
- * after the other, in the order of places. A node calls its connections by ids of its own; those of
- * nonmembers are told by the address.
+ * A machine's "place" is its host id, which is also the id that its node has or will get: machines
+ * join in the order of their places. A node names its links to members by node id. Its links to
+ * nonmembers have local ids, which are resolved by address.
  */
 #include "base/check.h"
 #include "sim/world/world.h"
@@ -36,7 +37,7 @@ node_id host_place_of(const struct host *host, node_id id)
     return NODE_NONE;
 }
 
-/* Where it stands among those told; HOST_LINKS_MAX = nowhere. */
+/* Returns the index of `id` in host->links_told, or HOST_LINKS_MAX if it is absent. */
 static size_t told_at(const struct host *host, node_id id)
 {
     size_t at = 0;
@@ -46,7 +47,8 @@ static size_t told_at(const struct host *host, node_id id)
     return at;
 }
 
-/* The next dial is refused if no process runs there. True when the node was told so. */
+/* Tells the node that its connection is refused if no process runs at `place`. Returns whether it
+ * did. */
 static bool notify_if_refused(struct host *host, node_id id, node_id place)
 {
     if (place == NODE_NONE || host->world->hosts[place].node != NULL) {
@@ -69,8 +71,8 @@ static void notify_peer_change(struct host *host, node_id id, bool connected)
     node_peer_changed(host->node, id, connected);
 }
 
-/* A partition that resets connections stands for a firewall that rejects them. To the other side,
- * that looks like an exit, while the process goes on. */
+/* A partition that resets connections models a firewall that rejects them. To the other side this
+ * looks like an exit of the process, although the process keeps running. */
 static bool seems_to_have_exited(const struct host *host, node_id place)
 {
     const struct world *world = host->world;

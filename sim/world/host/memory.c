@@ -6,11 +6,13 @@
 
 #define COMPACTION_STEP_US (40 * MILLISECOND)
 #define FLUSH_US           (20 * MILLISECOND)
-/* A claim waits for two compactions and a flush at most, and for the commands before it. */
+/* Deadlock thresholds, in ticks of the memory ledger. A command's claim for memory should wait for
+ * at most two compactions, a flush, and the commands before it. */
 #define ALONE_TICKS_MAX 100
 #define WAIT_TICKS_MAX  6000
 
-/* A compaction begins, grows once and ends. It stands still while the terms hold it back. */
+/* Advances the model of a compaction, which begins, grows once and ends. It waits while the
+ * ledger's terms deny the memory. */
 static void compact(struct host_memory *memory, uint64_t now_us)
 {
     struct memory_ledger *ledger = &memory->ledger;
@@ -36,7 +38,7 @@ static void compact(struct host_memory *memory, uint64_t now_us)
     memory->compaction_at_us = now_us + 1 + prng_below(&memory->prng, COMPACTION_STEP_US);
 }
 
-/* Half of the cache can only be freed by a flush. */
+/* Advances the model of the write-back cache, half of which only a flush can free. */
 static void fill_cache(struct host_memory *memory, uint64_t now_us)
 {
     struct memory_ledger *ledger = &memory->ledger;
@@ -94,7 +96,8 @@ static void check_progress(struct host *host, ledger_claim_id oldest, uint64_t g
     }
 }
 
-/* A command may always run beside a compaction of 1/32 of the capacity. */
+/* Grants and a compaction together must fit the capacity, except that a command may always run
+ * beside a compaction of up to 1/32 of the capacity. */
 static void check_compaction(struct host *host, uint64_t granted)
 {
     const struct memory_ledger *ledger = &host->memory.ledger;
@@ -116,8 +119,9 @@ static bool is_at_long_entry(const struct replica *replica)
                            replica->machine.meta.layout.memory_limit);
 }
 
-/* Limits on the log or the disk pause all shards for reasons of their own, and a reshard's
- * deletion waits for its own rows. */
+/* Checks that a claim that waits for memory does not stall other shards. Skipped with limits on the
+ * log or the disk, which pause all shards for other reasons. A shard may also wait for the scan of
+ * the rows that a reshard deletes. */
 static void check_bystanders(struct host *host)
 {
     const struct sim_options *options = &host->world->options;

@@ -1,4 +1,5 @@
-/* What nodes say to each other about Raft, judged as it leaves and as it arrives. */
+/* Checks the messages between simulated nodes, mainly those of Raft, as they are sent and
+ * received. */
 #include "base/check.h"
 #include "base/err.h"
 #include "base/os/heap.h"
@@ -9,13 +10,13 @@
 #include "node/raft/replica.h"
 #include "sim/world/world.h"
 
-/* What a message says of one group. */
+/* The part of a peer message that belongs to one Raft group. */
 struct raft_part {
     group_id group;
     struct bytes body; /* Borrowed. */
 };
 
-/* The parts of a message, of which the header has been read. */
+/* Iterator over the parts of a message whose header has been read. */
 struct raft_parts {
     enum peer_message_type type;
     struct reader rest;
@@ -33,7 +34,7 @@ static bool next_part(struct raft_parts *parts, struct raft_part *out)
 
 /* ---- leaving ---- */
 
-/* Nonmembers may say anything: only what members say counts. */
+/* Checks the sender's incarnation. PEER_HELLO is exempt, because nonmembers may send any value. */
 static void check_header(struct host *host, const struct peer_header *header)
 {
     if (header->type != PEER_HELLO) {
@@ -60,7 +61,8 @@ static void check_part_leaving(struct host *host, node_id to, const struct raft_
     }
 }
 
-/* A link drops what does not fit a frame, and whoever needs it never catches up. */
+/* Checks that leaderless messages fit a frame. A link drops larger ones, and the replica that needs
+ * them would never catch up. */
 static void check_sizes(struct host *host, struct reader r)
 {
     const size_t size_max = causal_clients_message_size_max(host->world);
@@ -105,15 +107,16 @@ void host_check_leaving(struct host *host, node_id to, struct bytes body)
 
 /* ---- arriving ---- */
 
-/* A group before a frame about it was taken in. */
+/* A replica's state before it received a frame. */
 struct before {
     raft_term term;
     size_t outbox_count;
-    bool is_loyal; /* It hears its leader, and nothing in the frame allows it to help another. */
+    bool is_loyal; /* The replica hears its leader, so it must refuse the frame's vote request. */
 };
 
-/* A follower may give up its leader early if it was told of an exit after it last heard it, or if
- * it has met a new process there, which no longer leads. */
+/* Whether a follower may abandon its leader early: it was told that the leader's process exited
+ * after it last heard the leader, or it has met a new process on that node, which no longer
+ * leads. */
 static bool is_excused(const struct host *host,
                        group_id group,
                        const struct raft *raft,
@@ -126,7 +129,8 @@ static bool is_excused(const struct host *host,
            (!leads && (raft->exited_term == raft->hard.term || asker == raft->leader));
 }
 
-/* Is this a request for a vote of a later term, not forced, that meets a node with a leader? */
+/* Whether `message` is an unforced request for a vote or pre-vote in a later term, and the replica
+ * has a live leader. */
 static bool hears_leader(const struct host *host,
                          group_id group,
                          const struct raft *raft,
@@ -159,7 +163,8 @@ static void record_state_before(const struct host *host,
         const bool is_short = raft_message_decode(part.body, &message, NULL, 0) == Q_OK;
         const bool is_first = !is_known[part.group];
         is_known[part.group] = true;
-        /* What another message of the same frame makes of it is not told apart. */
+        /* check_loyal, which verifies that a replica with a live leader refuses votes, is skipped
+         * if the frame has several messages for the group. */
         *of = (struct before){.term = raft->hard.term,
                               .outbox_count = raft->outbox_count,
                               .is_loyal = is_first && is_short &&
@@ -176,7 +181,7 @@ static void check_part_arrived(struct host *host,
     const struct raft *raft = host_raft(host, group);
     const struct cluster_map *map = node_map(host->node->ctx);
     if (map == NULL || cluster_map_node(map, message->from) == NULL) {
-        return; /* Nobody listens to one that has left. */
+        return; /* Messages from a node that has left are ignored. */
     }
     check_follows(oracle, host->id, raft, message);
     if (message->term < before->term) {
@@ -196,7 +201,8 @@ static bool decode_any(struct bytes body, struct raft_message *out_message)
     return err == Q_OK;
 }
 
-/* What has just been received from a leader has made the node its follower. */
+/* Checks the node's reaction to the Raft messages of a frame, such as following the leader that
+ * sent them. */
 static void check_arrived(struct host *host,
                           node_id from,
                           struct raft_parts parts,
@@ -213,7 +219,8 @@ static void check_arrived(struct host *host,
             continue;
         }
         damage_heard(host, part.group, from, &message);
-        /* A replica that is added to a running node is silent during its rollback check. */
+        /* A replica that is added to a running node ignores Raft messages until its peers have
+         * confirmed that its disk is not an old copy (the rollback check). */
         const bool is_resumed = groups_replica(host->node->groups, part.group)->resume.is_done;
         if (listens && is_resumed && message.entry_count == 0) {
             check_part_arrived(host, &before[part.group], part.group, &message);
@@ -221,8 +228,8 @@ static void check_arrived(struct host *host,
     }
 }
 
-/* A node that knows the upgrade to be finalized drops what comes from a peer that has neither heard
- * of that nor announced its support. */
+/* Whether the node drops the message. Once a node knows that an upgrade is finalized, it drops
+ * messages from a peer that has neither learned of that nor announced support for the version. */
 static bool is_refused_by_version(const struct host *host,
                                   node_id from,
                                   const struct peer_header *header)
@@ -232,7 +239,7 @@ static bool is_refused_by_version(const struct host *host,
            node_supported_version(host->node->links, from) < required;
 }
 
-/* A frame about Raft from a member of the cluster. */
+/* Delivers a frame of Raft messages from a member of the cluster, and checks the reaction. */
 static void receive_raft(struct host *host,
                          const struct frame *frame,
                          const struct peer_header *header,
@@ -250,7 +257,7 @@ static void receive_raft(struct host *host,
         }
     }
     uint64_t *newest = &host->incarnation_of[frame->from];
-    if (header->from_incarnation >= *newest) { /* Else from a process that is gone. */
+    if (header->from_incarnation >= *newest) { /* Otherwise the sending process has ended. */
         *newest = header->from_incarnation;
         if (!is_refused_by_version(host, frame->from, header)) {
             check_arrived(host, frame->from, parts, before);
@@ -258,7 +265,7 @@ static void receive_raft(struct host *host,
     }
 }
 
-/* A frame of another cluster changes nothing, whatever it says. */
+/* Delivers a frame from another cluster, and checks that it changes no Raft state. */
 static void receive_foreign(struct host *host, const struct frame *frame)
 {
     const size_t count = host_group_count(host);
@@ -279,7 +286,7 @@ void host_receive(struct host *host, const struct frame *frame)
     struct reader r = reader_of(frame->body);
     struct peer_header header;
     peer_header_read(&r, &header);
-    /* Who has no cluster yet may ask to be let in. */
+    /* A node that has no cluster yet may ask to join, so its frames are not foreign. */
     const bool is_foreign = frame->cluster_id != 0 || frame->from != NODE_NONE;
     if (is_foreign && host_has_booted(host) &&
         frame->cluster_id != node_cluster_id(host->node->ctx)) {

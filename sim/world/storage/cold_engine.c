@@ -13,11 +13,12 @@
 #include "sim/world/world.h"
 
 #define FETCH_MEAN_US 2000
-/* A fetch may take so many times longer: always on a disk that is slow or hangs, else now and then.
- */
+/* A slow fetch takes up to this many times longer. Fetches are always slow on a slow or hanging
+ * disk, and occasionally otherwise. */
 #define FETCH_SLOW_FACTOR 200
 #define ROWS_BEFORE_MISS  16
-/* The pacer may cut a longer rest short. */
+/* A pause between slices is checked only up to this length, because the pacer may shorten a longer
+ * one. */
 #define CHECKED_REST_MS_MAX 1000
 
 struct cold_engine {
@@ -25,11 +26,11 @@ struct cold_engine {
     struct fetcher fetcher;
     struct host *host;
     struct list fetches;
-    uint64_t rows_left; /* The try misses at the last of them; 0 = it does not. */
+    uint64_t rows_left; /* The current try misses at the last of these rows; 0 = no miss. */
     bool has_missed;
     bool is_scan;
     struct buf missed;
-    uint64_t rests_until_ms; /* The disk is due a rest from background jobs, by the node's clock. */
+    uint64_t rests_until_ms; /* No paced slice may start before this time on the node's clock. */
 };
 
 struct engine_iterator {
@@ -166,7 +167,8 @@ static uint64_t node_ms(const struct host *host)
     return host->env.monotonic_ms(host->env.context);
 }
 
-/* A slice runs at its start or at its end, so the node's writes come both after and before it. */
+/* The work of a slice runs either at its start or at its end, so that the node's concurrent writes
+ * are tested both after and before it. */
 static void start_slice(const struct cold_engine *cold, struct fetch *fetch, uint64_t takes_us)
 {
     struct world *world = cold->host->world;
@@ -196,7 +198,8 @@ static void end_slice(struct cold_engine *cold, struct fetch *fetch)
         max_u64(cold->rests_until_ms, now_ms + min_u64(rest_ms, CHECKED_REST_MS_MAX));
 }
 
-/* The slice may have begun, and then fails. Its event ends another fetch, or none. */
+/* A cancelled slice may already have begun, and then fails. Its EVENT_FETCH completes another
+ * fetch, or none. */
 static void cancel(void *context, struct fetch *fetch)
 {
     const struct cold_engine *cold = context;

@@ -133,7 +133,8 @@ struct inode *disk_inode_new(struct disk *disk)
 
 /* ---- struct files ---- */
 
-/* Asked at the start of every operation, which is what disk_die_after counts. */
+/* Whether the disk is down. Called at the start of every operation, and counts it for
+ * disk_die_after. */
 static bool is_off(struct disk *disk)
 {
     if (disk->operations_left > 0 && --disk->operations_left == 0) {
@@ -143,7 +144,7 @@ static bool is_off(struct disk *disk)
     return disk->is_down;
 }
 
-/* A fault strikes. */
+/* Records that an injected fault made an operation fail, and returns `err`. */
 static int fail(struct disk *disk, int err)
 {
     disk->has_failed = true;
@@ -374,7 +375,7 @@ static int files_list(void *context,
     if (directory[0] != '\0' && (found == NULL || !found->inode->is_directory)) {
         return Q_ENOTFOUND;
     }
-    /* The visitor may change the directory: it walks over a sorted copy. */
+    /* Iterate over a sorted copy, because the visitor may change the directory. */
     char(*paths)[PATH_SIZE_MAX] = heap_alloc((disk->seen.count + 1) * sizeof *paths);
     size_t count = 0;
     for (size_t i = 0; i < disk->seen.count; i++) {

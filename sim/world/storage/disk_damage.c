@@ -1,4 +1,4 @@
-/* Damage to a simulated disk that its process had been promised could not be. */
+/* Injects damage into data that a simulated disk has reported as durable, and copies disks. */
 #include "base/check.h"
 #include "base/os/heap.h"
 #include "sim/world/storage/disk_private.h"
@@ -7,7 +7,7 @@
 
 struct disk *disk_copy(const struct disk *disk)
 {
-    struct prng prng = disk->prng; /* What the disk draws next does not depend on copies of it. */
+    struct prng prng = disk->prng; /* Copying must not change the disk's own draws. */
     struct disk *copy = disk_new(prng_next(&prng));
     for (size_t i = 0; i < disk->seen.count; i++) {
         const struct name *name = &disk->seen.items[i];
@@ -101,7 +101,7 @@ bool disk_lose_write(struct disk *disk, const char *path, size_t back)
     return disk_image_lose(image_of(disk, path), back) != NULL;
 }
 
-/* Another file that is long enough to hold the place; NULL when there is none. */
+/* Returns a random other file that extends beyond `offset`, or NULL if there is none. */
 static struct disk_image *other_image(const struct disk *disk,
                                       const struct disk_image *image,
                                       uint64_t offset,
@@ -132,7 +132,7 @@ bool disk_misdirect_write(struct disk *disk, const char *path, size_t back, stru
     struct disk_image *other = other_image(disk, image, lost->offset, prng);
     uint64_t offset = lost->offset;
     if (other == NULL || prng_chance(prng, 1, 2)) {
-        /* Where another write began, or in any sector. */
+        /* Use the same file: at the start of another write, or of any sector. */
         other = image;
         const struct disk_synced *place = &image->synced[prng_below(prng, image->synced_count)];
         offset = prng_chance(prng, 1, 2)

@@ -97,7 +97,7 @@ static void put_write(struct disk_bytes *out, const struct disk_write *write)
     bytes_put(out, write->offset, bytes_of(write->data, write->size));
 }
 
-/* Keeps a write that is about to be put on the platter, with what it will cover. */
+/* Records a write that is about to become durable, with the bytes that it will replace. */
 static void remember_synced(struct disk_image *image, const struct disk_write *write)
 {
     if (write->data == NULL || write->size == 0 || write->data[0] == 0) {
@@ -206,7 +206,8 @@ bool disk_image_is_clean(const struct disk_image *image)
            is_zero(cached, common) && is_zero(durable, common);
 }
 
-/* Any of its sectors may have reached the platter, the one at the tear only up to some byte. */
+/* Applies a torn write: either a prefix that ends at any byte, or a random subset of its
+ * sectors. */
 static void put_torn(struct disk_bytes *out, const struct disk_write *write, struct prng *prng)
 {
     if (prng_chance(prng, 1, 2)) {
@@ -228,7 +229,7 @@ static void put_torn(struct disk_bytes *out, const struct disk_write *write, str
 void disk_image_power_loss(struct disk_image *image, struct prng *prng)
 {
     const size_t cached_size = image->cached.size;
-    /* Drawn per crash: all kept, all lost and mixtures must each be common. */
+    /* Drawn once per crash, so that keeping all writes, none and some are each common. */
     const uint64_t keep_of_8 = prng_below(prng, 9);
     for (size_t i = 0; i < image->write_count; i++) {
         const struct disk_write *write = &image->writes[i];
@@ -238,7 +239,7 @@ void disk_image_power_loss(struct disk_image *image, struct prng *prng)
             put_torn(&image->durable, write, prng);
         }
     }
-    /* The new size may be on the platter without the bytes: they read as zeros. */
+    /* The new file size may be durable without the data, which then reads as zeros. */
     if (image->write_count > 0 && cached_size > image->durable.size && prng_chance(prng, 1, 2)) {
         bytes_resize(&image->durable, cached_size);
     }

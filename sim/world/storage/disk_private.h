@@ -1,4 +1,4 @@
-/* What the files of the simulated disk share. */
+/* Internal types of the simulated disk, shared by disk.c and disk_damage.c. */
 #ifndef Q_SIM_WORLD_STORAGE_DISK_PRIVATE_H
 #define Q_SIM_WORLD_STORAGE_DISK_PRIVATE_H
 
@@ -12,9 +12,9 @@
 struct inode {
     struct disk_image image;
     bool is_directory;
-    bool is_rotten; /* By disk_rot_in_use. */
+    bool is_rotten; /* Damaged by disk_rot_in_use. */
     uint32_t open_count;
-    bool marked; /* During collect. */
+    bool marked; /* Reachable; used by disk_collect. */
     struct inode *next;
 };
 
@@ -31,12 +31,12 @@ struct names {
 
 enum change_kind { CHANGE_CREATE, CHANGE_REMOVE, CHANGE_RENAME };
 
-/* A directory operation that its sync_directory has not made durable yet. */
+/* A directory operation that no sync_directory has made durable yet. */
 struct disk_change {
     enum change_kind kind;
     char path[PATH_SIZE_MAX];
-    char to[PATH_SIZE_MAX]; /* RENAME. */
-    struct inode *inode;    /* CREATE. */
+    char to[PATH_SIZE_MAX]; /* For CHANGE_RENAME. */
+    struct inode *inode;    /* For CHANGE_CREATE. */
 };
 
 struct file {
@@ -50,7 +50,7 @@ struct disk {
     struct prng prng;
     bool is_down;
     bool has_failed;          /* An operation failed since the last boot. */
-    uint64_t operations_left; /* Until it is down; 0 = it stays up. */
+    uint64_t operations_left; /* Operations until the disk goes down; 0 = it stays up. */
     uint64_t incarnation;     /* Counts processes; open files belong to one. */
     uint64_t sync_count;
     uint64_t written_bytes;
@@ -68,10 +68,10 @@ struct disk {
 struct name *disk_names_find(const struct names *names, const char *path);
 void disk_names_put(struct names *names, const char *path, struct inode *inode);
 void disk_names_remove(struct names *names, const char *path);
-/* "a/b" is in "a"; "a" is in "". */
+/* Whether `path` is directly in `directory`: "a/b" is in "a", and "a" is in "". */
 bool disk_path_is_in(const char *path, const char *directory);
 struct inode *disk_inode_new(struct disk *disk);
-/* Frees the inodes nobody can reach any more. */
+/* Frees the inodes that are no longer reachable. */
 void disk_collect(struct disk *disk);
 
 #endif

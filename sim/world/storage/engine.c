@@ -19,22 +19,22 @@
 #define SQUEEZE_EVERY_WRITES 32
 
 struct sim_engine {
-    struct wrapped_engine wrapped; /* Around `memory`, or a table in front of that, owned. */
+    struct wrapped_engine wrapped; /* Wraps `memory`, or an owned write-back cache over it. */
     struct engine *memory;         /* Owned. */
     uint32_t table_memory;
     struct cache_loader *loader; /* Owned by the write-back cache; may be NULL. */
     struct fetched_rows fetched;
-    int (*job)(void *argument); /* Of the table's flusher; NULL: it has run. */
+    int (*job)(void *argument); /* The cache's pending flush job; NULL = none. */
     void *job_argument;
     int job_result;
     struct prng prng;
     uint32_t flush_ppm;
     uint32_t flush_polls_max;
-    uint32_t flush_polls; /* Until the flush under way is done; 0 = none. */
+    uint32_t flush_polls; /* Polls until the current flush is done; 0 = no flush. */
     bool is_off;
-    uint64_t rotten_which; /* Keys whose hash mod `rotten_of` is this; rotten_of 0 = none. */
+    uint64_t rotten_which; /* Keys whose hash % rotten_of equals this fail; rotten_of 0 = none. */
     uint64_t rotten_of;
-    struct digest digest; /* Of what the inner one holds. */
+    struct digest digest; /* Digest of the inner engine's contents. */
     uint64_t persisted_indexes[SIM_GROUPS_MAX];
 };
 
@@ -50,7 +50,8 @@ static void start_job(void *context, int (*job)(void *argument), void *argument)
     sim->job_argument = argument;
 }
 
-/* A job runs some time after its start, and is known to have ended later still. */
+/* Polls the write-back cache's flush job. The job runs at a random poll, and its completion may be
+ * reported later still. */
 static bool finish_job(void *context, enum flusher_need need, int *out_result)
 {
     struct sim_engine *sim = context;
@@ -152,7 +153,7 @@ static int sim_flush(struct engine *engine, bool wait)
     if (!wait && sim->flush_polls_max > 0) {
         const uint32_t polls = (uint32_t)prng_between(&sim->prng, 1, sim->flush_polls_max);
         if (sim->flush_polls == 0 || polls < sim->flush_polls) {
-            sim->flush_polls = polls; /* The one under way is not put off. */
+            sim->flush_polls = polls; /* Never delay a flush in progress. */
         }
         return Q_OK;
     }
@@ -199,7 +200,8 @@ void sim_engine_free(struct engine *engine)
     heap_free(sim);
 }
 
-/* In one batch: the memory engine keeps a version of its tree for each. */
+/* Copies all rows in one batch, because the memory engine keeps a version of its tree for each
+ * batch. */
 static void copy_pairs(struct engine *from, struct engine *to)
 {
     struct buf puts = {0};
@@ -211,7 +213,8 @@ static void copy_pairs(struct engine *from, struct engine *to)
                                              .value = from->ops->iterator_value(iterator)};
         buf_append(&puts, bytes_of(&put, sizeof put));
     }
-    /* Neither the memory engine nor the table moves a pair while an iterator is open. */
+    /* The pointers are still valid: neither the memory engine nor the write-back cache moves a row
+     * while an iterator is open. */
     const struct engine_operation *operations = (const void *)puts.data;
     Q_CHECK(to->ops->write(to, operations, buf_size(&puts) / sizeof *operations) == Q_OK);
     from->ops->iterator_free(iterator);
@@ -221,7 +224,7 @@ static void copy_pairs(struct engine *from, struct engine *to)
 struct engine *sim_engine_copy(struct engine *engine)
 {
     struct sim_engine *sim = of(engine);
-    struct prng prng = sim->prng; /* What the engine draws next does not depend on copies of it. */
+    struct prng prng = sim->prng; /* Copying must not change the engine's own draws. */
     struct engine *copy =
         sim_engine_new(prng_next(&prng), sim->flush_ppm, sim->flush_polls_max, sim->table_memory);
     struct engine *inner = of(copy)->memory;
@@ -238,7 +241,8 @@ void sim_engine_fetch(struct engine *engine, struct bytes key)
     if (sim->table_memory > 0 && engine_get(sim->memory, key, &value) == Q_OK) {
         const struct write_cache_offer row = {write_cache_below_version(sim->wrapped.inner), key,
                                               value.bytes};
-        (void)fetched_rows_add(&sim->fetched, row); /* The read finds a dropped row below. */
+        /* If dropped, the row is read from below later. */
+        (void)fetched_rows_add(&sim->fetched, row);
         engine_value_release(sim->memory, &value);
     }
 }

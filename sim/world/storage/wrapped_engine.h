@@ -1,18 +1,18 @@
-/* An engine around another one, for those that change a few of its operations. */
+/* Base for a storage engine that wraps another one and overrides a few of its operations. */
 #ifndef Q_SIM_WORLD_STORAGE_WRAPPED_ENGINE_H
 #define Q_SIM_WORLD_STORAGE_WRAPPED_ENGINE_H
 
 #include "store/engine.h"
 
-/* The first member of an engine that wraps. */
+/* Must be the first member of the wrapping engine's struct. */
 struct wrapped_engine {
     struct engine base;
     struct engine_ops ops;
-    struct engine *inner; /* Owned by whoever wraps; may be replaced by one of the same kind. */
+    struct engine *inner; /* Owned by the wrapper; may be replaced by an engine of the same kind. */
 };
 
-/* Reads, snapshots and iterators are the inner engine's own. What writes, flushes or closes still
- * has to be set in `ops`. */
+/* Forwards reads, snapshots and iterators to `inner`. The caller must still set the operations that
+ * write, flush or close in `ops`. */
 void wrapped_engine_init(struct wrapped_engine *wrapped, struct engine *inner);
 
 #endif
