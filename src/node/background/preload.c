@@ -37,7 +37,8 @@ struct preload {
     uint64_t evicted_count; /* At the last check. */
     uint64_t calm_at_ms;    /* No run begins earlier. */
     uint64_t rested_at_ms;  /* No run begins earlier after an eviction. */
-    bool has_failed;        /* A slice has, and that was logged. */
+    bool has_failed;        /* The last slice that read rows has failed, and that was logged. */
+    bool is_measuring;      /* The present slice reads no rows. */
     /* Of the present run. */
     bool is_running;
     uint64_t began_ms;
@@ -76,6 +77,7 @@ static bool begin_slice(void *owner)
     const uint64_t now_ms = preload->ctx->now_ms;
     const struct residency residency = cache_loader_residency(preload->loader);
     struct load_order order = {.measures = is_measurement_due(preload, &residency)};
+    preload->is_measuring = order.measures;
     if (order.measures) {
         preload->measure_at_ms = now_ms + MEASURE_EVERY_MS;
     }
@@ -111,9 +113,9 @@ static void end_slice(void *owner, int err)
             log_event(LOG_WARN, "preload_failed", "reason=\"%s\"",
                       bulk_scan_error_text(preload->scan));
         }
-        preload->has_failed = true;
         preload->calm_at_ms = preload->ctx->now_ms + RETRY_MS;
     }
+    preload->has_failed = err != Q_OK || (preload->has_failed && preload->is_measuring);
     const struct residency residency = cache_loader_residency(preload->loader);
     if (err == Q_OK && had_room && residency.wants_pass &&
         residency.evicted_count == preload->evicted_count) {

@@ -13,6 +13,9 @@
 #define SPARE_PART 32
 /* Less free memory than this part is not worth a pass, unless all missing rows fit into it. */
 #define WORTHWHILE_PART 16
+/* Both parts are of at most this size. The limit of a large cache follows the host's free memory,
+ * and stays only a little above the cache's size. */
+#define PARTS_BASE_MAX ((uint64_t)1024 * 1024 * 1024)
 /* A slice has at most this part of the cache's memory. */
 #define SLICE_PART 16
 /* A larger row is left to the first read, because the event loop would copy it for too long. */
@@ -62,6 +65,7 @@ struct cache_loader {
     struct row_total left_out; /* The large rows that passes have found missing since then. */
     bool is_missing_known;
     uint64_t loaded_count;
+    uint64_t blocked_size; /* Memory of the row at which the pass has paused; 0 = it has not. */
 
     /* Of the open slice. */
     bool is_open;
@@ -145,7 +149,7 @@ static uint64_t free_memory(const struct write_cache *cache)
     const struct row_cache *rows = &cache->cache;
     const uint64_t max = cache->options.memory_max;
     const uint64_t growth = (rows->directory.slot_mask + 1) * sizeof(struct row_slot);
-    return minus_u64(max - max / SPARE_PART,
+    return minus_u64(max - min_u64(max, PARTS_BASE_MAX) / SPARE_PART,
                      write_cache_memory(cache) - rows->slabs.free_size + growth);
 }
 
@@ -196,6 +200,7 @@ static bool insert_row(struct cache_loader *loader,
     }
     const size_t size = memory_of_row(loader->cache, row->key.size + row->value.size);
     if (size > *room) {
+        loader->blocked_size = size;
         return false;
     }
     *room -= size;
@@ -230,6 +235,7 @@ static bool insert_rows(struct cache_loader *loader)
 static bool advance_pass(struct cache_loader *loader)
 {
     Q_MARK_IF(PRELOAD_OVER_FLUSH, loader->held_count > 0 && buf_size(&loader->slice.rows) > 0);
+    loader->blocked_size = 0;
     if (!insert_rows(loader)) {
         Q_MARK(PRELOAD_FULL);
         return false;
@@ -325,18 +331,18 @@ struct residency cache_loader_residency(const struct cache_loader *loader)
     const struct row_cache *rows = &loader->cache->cache;
     const uint64_t max = loader->cache->options.memory_max;
     const uint64_t for_missing = memory_for(loader->cache, rows->missing);
-    const uint64_t worthwhile =
-        min_u64(max / WORTHWHILE_PART, loader->is_missing_known ? for_missing : UINT64_MAX);
-    return (struct residency){.resident = rows->values,
-                              .missing = rows->missing,
-                              .is_known = loader->is_missing_known,
-                              .wants_pass = cache_loader_wants_pass(loader),
-                              .has_room = free_memory(loader->cache) > worthwhile,
-                              .memory_max = max,
-                              .memory_needed =
-                                  memory_for(loader->cache, rows->values) + for_missing,
-                              .evicted_count = rows->evicted_count,
-                              .loaded_count = loader->loaded_count};
+    const uint64_t worthwhile = min_u64(min_u64(max, PARTS_BASE_MAX) / WORTHWHILE_PART,
+                                        loader->is_missing_known ? for_missing : UINT64_MAX);
+    return (struct residency){
+        .resident = rows->values,
+        .missing = rows->missing,
+        .is_known = loader->is_missing_known,
+        .wants_pass = cache_loader_wants_pass(loader),
+        .has_room = free_memory(loader->cache) > max_u64(worthwhile, loader->blocked_size),
+        .memory_max = max,
+        .memory_needed = memory_for(loader->cache, rows->values) + for_missing,
+        .evicted_count = rows->evicted_count,
+        .loaded_count = loader->loaded_count};
 }
 
 double residency_ratio(const struct residency *residency)

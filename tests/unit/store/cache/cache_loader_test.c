@@ -312,6 +312,25 @@ TEST(an_ingestion_outdates_the_slice_and_only_its_range_is_read_again)
     bench_close(&bench);
 }
 
+TEST(a_pass_that_has_paused_at_a_large_row_waits_until_that_row_fits)
+{
+    static const uint8_t large[MEMORY / 5];
+    struct bench bench;
+    bench_open(&bench, MEMORY);
+    for (char key[] = "x0"; key[1] <= '9'; key[1]++) {
+        write_both(&bench, bench.below,
+                   (struct engine_operation){ENGINE_PUT, bytes_of_text(key),
+                                             bytes_of(large, sizeof large)});
+    }
+    (void)load(&bench);
+    const struct residency residency = residency_of(&bench);
+    EXPECT(write_cache_stats(bench.cache).memory < residency.memory_max / 8 * 7);
+    EXPECT(residency.wants_pass && !residency.has_room);
+    write_cache_resize(bench.cache, 2 * MEMORY);
+    EXPECT(residency_of(&bench).has_room);
+    bench_close(&bench);
+}
+
 TEST(a_row_that_is_too_large_stays_missing_until_it_is_read)
 {
     static const uint8_t large[MEMORY / 2];
@@ -429,6 +448,7 @@ TEST_MAIN(CASE(a_pass_loads_every_row_and_the_share_follows),
           CASE(a_pass_ends_although_a_flush_overtakes_each_slice),
           CASE(a_loaded_row_hides_no_write_that_was_flushed_and_evicted_since_its_snapshot),
           CASE(an_ingestion_outdates_the_slice_and_only_its_range_is_read_again),
+          CASE(a_pass_that_has_paused_at_a_large_row_waits_until_that_row_fits),
           CASE(a_row_that_is_too_large_stays_missing_until_it_is_read),
           CASE(rows_that_only_scans_read_are_neither_loaded_nor_missing),
           CASE(a_slice_that_failed_is_repeated),
