@@ -7,6 +7,7 @@
 #include "front/http/admin/cluster.h"
 #include "front/http/answer.h"
 #include "node/links/upgrade.h"
+#include "node/raft/inspect/group_status.h"
 
 struct http_change *http_change_new(struct http_session *http, enum http_change_kind kind)
 {
@@ -210,6 +211,21 @@ static bool decide_finalize(struct http_change *change, struct cluster_command *
     return is_ready;
 }
 
+/* Whether a replica of the keyspace on this node has a Q.HOLDEXPIRY. */
+static bool holds_expiry(const struct groups *groups, const struct cluster_map *map, keyspace_id id)
+{
+    for (size_t place = 0; place < node_group_count(groups); place++) {
+        struct node_group_status group;
+        node_group_status(groups, place, &group);
+        const struct cluster_shard *shard =
+            group.holds_expiry ? cluster_map_shard(map, group.group) : NULL;
+        if (shard != NULL && shard->keyspace == id) {
+            return true;
+        }
+    }
+    return false;
+}
+
 static bool decide_reshard(struct http_change *change,
                            const struct cluster_map *map,
                            const struct cluster_keyspace *keyspace,
@@ -217,6 +233,16 @@ static bool decide_reshard(struct http_change *change,
 {
     http_keyspace_reshard(&change->keyspace, change->http->session->front, map, keyspace,
                           out_command);
+    const bool may_move_keys =
+        out_command->keyspace.shard_count != keyspace->shard_count || change->keyspace.has_prefixes;
+    if (map->cluster_version < CLUSTER_VERSION_5 && keyspace->next_count == 0 && may_move_keys &&
+        holds_expiry(change->http->session->front->node->groups, map, keyspace->id)) {
+        refuse_change(change, 409, "refused",
+                      "expiry is held in this keyspace (Q.HOLDEXPIRY), and before cluster version "
+                      "5 a reshard would let its keys expire: run `quorate upgrade finalize` "
+                      "first, or finish the import that holds it; nothing was done");
+        return false;
+    }
     if (keyspace->has_cross_slot && !keyspace_has_several_shards(keyspace) &&
         !keyspace_crosses_shards(change->http->session->front->node->ctx, keyspace) &&
         out_command->keyspace.shard_count > 1 && !change->keyspace.is_forced) {

@@ -53,6 +53,7 @@ struct resharding_job {
     bool is_reporting;
     struct map_change report;
     bool has_begun; /* Group 0 knows that the migration has begun. */
+    bool has_logged_hold;
     uint16_t reported;
     struct buf plan;  /* Owned. */
     uint64_t reshard; /* The reshard that `plan` is for; 0 without a plan. */
@@ -659,6 +660,23 @@ static bool awaits_transactions(const struct replica *replica,
            machine->meta.layout.lock_rows > 0;
 }
 
+/* Before cluster version 5, a Q.HOLDEXPIRY does not move with the keys. So no shard that has one
+ * begins a reshard, which can still be cancelled meanwhile. */
+static bool awaits_end_of_hold(struct resharding_job *job, const struct cluster_keyspace *keyspace)
+{
+    const struct node_context *ctx = job->control->ctx;
+    if (node_has_version(ctx, CLUSTER_VERSION_5) ||
+        job->replica->machine.meta.layout.expiry_held_ms == 0 ||
+        cluster_reshard_has_begun(ctx->view.map, keyspace)) {
+        return false;
+    }
+    if (!job->has_logged_hold) {
+        log_event(LOG_WARN, "reshard_awaits_expiry_hold", "group=%u", job->replica->group);
+    }
+    job->has_logged_hold = true;
+    return true;
+}
+
 static void run_migration_step(struct resharding_job *job, const struct cluster_keyspace *keyspace)
 {
     const struct slot_ownership *ownership = &job->replica->machine.ownership;
@@ -677,6 +695,8 @@ static void run_migration_step(struct resharding_job *job, const struct cluster_
         job->wait_until_ms = job->control->ctx->now_ms + PAUSE_MS;
     } else if (!job->has_begun && ownership->frozen > 0) {
         job->has_begun = true; /* An earlier leader has reported it, or nothing would be frozen. */
+    } else if (!job->has_begun && awaits_end_of_hold(job, keyspace)) {
+        job->wait_until_ms = job->control->ctx->now_ms + PAUSE_MS;
     } else if (!job->has_begun) {
         /* After this report, the reshard cannot be cancelled. */
         if (takers_are_there(job, keyspace, SLOT_COUNT)) {

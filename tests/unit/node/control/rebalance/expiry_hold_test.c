@@ -225,7 +225,41 @@ TEST(a_copy_defers_expiry_if_the_upgrade_is_finalized_while_it_runs)
     world_close(&world);
 }
 
-TEST_MAIN(CASE(new_shards_inherit_a_hold),
+static void reshard_held_keys_at_version_4(void)
+{
+    world_prepare(&world, 3);
+    world.options.version_max = CLUSTER_VERSION_4;
+    root_open(&world);
+    world_run_for(&world, 2000);
+    hold_overdue_keys();
+    begin_reshard(2);
+    world_run_for(&world, 10000);
+}
+
+TEST(a_reshard_that_waits_for_a_hold_can_be_cancelled)
+{
+    reshard_held_keys_at_version_4();
+    begin_reshard(1);
+    finish_reshard();
+    EXPECT(root_map(&world)->keyspaces[0].shard_count == 1);
+    EXPECT(node_says(&world, 1, COUNT_KEYS, "2"));
+    world_close(&world);
+}
+
+TEST(before_version_5_a_reshard_waits_until_the_hold_ends)
+{
+    reshard_held_keys_at_version_4();
+    EXPECT(node_says(&world, 1, COUNT_KEYS, "2"));
+    EXPECT(node_says(&world, 1, "Q.RESUMEEXPIRY", "1"));
+    finish_reshard();
+    EXPECT(root_map(&world)->keyspaces[0].shard_count == 2);
+    EXPECT(node_says(&world, 1, COUNT_KEYS, "0"));
+    world_close(&world);
+}
+
+TEST_MAIN(CASE(before_version_5_a_reshard_waits_until_the_hold_ends),
+          CASE(a_reshard_that_waits_for_a_hold_can_be_cancelled),
+          CASE(new_shards_inherit_a_hold),
           CASE(a_held_key_survives_its_move_to_a_shard_whose_hold_has_a_later_time),
           CASE(more_held_keys_than_a_purge_passes_survive_such_a_move),
           CASE(a_resume_fails_at_a_node_whose_map_lacks_the_reshard),
