@@ -55,6 +55,9 @@ struct planner_view {
     /* Leaderless ring keyspaces are placed by rank and not by load (planner_ranks.c), unless the
      * cluster has zones or cells. */
     bool ranks_ring_shards;
+    /* Whether a replica is known not to be current. May be NULL. `context` is borrowed. */
+    bool (*is_lagging)(const void *context, const struct cluster_shard *shard, node_id id);
+    const void *context;
 };
 
 struct planner_target {

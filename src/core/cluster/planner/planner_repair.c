@@ -24,13 +24,16 @@ static uint64_t surplus_of(const struct planner *planner,
     const uint32_t excess = planner_is_ranked(planner, shard)
                                 ? UINT32_MAX - planner_rank(planner, shard, place)
                                 : node->load;
+    const struct planner_view *view = planner->view;
+    const bool is_lagging =
+        view->is_lagging != NULL && view->is_lagging(view->context, shard, members->nodes[at]);
     return (uint64_t)!node->may_keep << (drops_leavers_first ? 62 : 60) |
            (uint64_t)planner->is_silent[place] << 61 | crowd << 40 |
-           (uint64_t)planner->view->is_disk_low[place] << 39 | excess;
+           (uint64_t)view->is_disk_low[place] << 39 | (uint64_t)is_lagging << 38 | excess;
 }
 
 /* Chooses the member that the shard needs least: a silent or leaving one, or else, in the most
- * crowded zone, a node with a low disk or the highest load. */
+ * crowded zone, a node with a low disk, a lagging replica or the highest load. */
 static size_t choose_surplus_member(const struct planner *planner,
                                     const struct cluster_shard *shard,
                                     const struct cluster_members *members,

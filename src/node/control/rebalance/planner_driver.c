@@ -6,6 +6,7 @@
 #include "base/os/log.h"
 #include "core/cluster/planner/planner.h"
 #include "node/context/context.h"
+#include "node/control/health/replica_health.h"
 #include "node/control/rebalance/private.h"
 #include "node/control/rebalance/reconfiguration.h"
 #include "node/control/rebalance/refill_grace.h"
@@ -61,6 +62,13 @@ static bool is_replaced_at_once(const struct control *control, node_id id)
     return peer != NULL && peer_is_stopped(peer);
 }
 
+/* Only reports count here: the view has its own fields for nodes that are silent. */
+static bool is_lagging(const void *context, const struct cluster_shard *shard, node_id id)
+{
+    const enum replica_state state = node_replica_health(context, shard, id).state;
+    return state != REPLICA_CURRENT && state != REPLICA_UNREPORTED && state != REPLICA_DOWN;
+}
+
 static size_t count_stopped(const struct control *control)
 {
     size_t count = 0;
@@ -86,6 +94,8 @@ static void build_planner_view(const struct control *control,
         .replace_after_ms = replace_ms == 0 || replace_ms > dead_ms ? replace_ms : dead_ms,
         .moves_max = moves_max > 0 ? moves_max : PLANNER_MOVES_DEFAULT,
         .ranks_ring_shards = control->ctx->options.replaces_stopped,
+        .is_lagging = is_lagging,
+        .context = control,
     };
     if (control->ctx->options.replaces_stopped && replace_ms == 0) {
         out->replace_after_ms = UINT64_MAX;

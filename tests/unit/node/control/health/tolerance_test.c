@@ -1,4 +1,5 @@
 /* node/control/health/tolerance, with the reports, lag samples and channel checks beneath it. */
+#include "base/err.h"
 #include "harness/root_world.h"
 #include "harness/test.h"
 #include "node/control/health/lag.h"
@@ -242,7 +243,29 @@ TEST(rows_come_back_as_written_unless_they_are_cut_unsorted_or_impossible)
     }
 }
 
-TEST_MAIN(CASE(a_follower_that_answers_heartbeats_but_gets_no_entries_does_not_count),
+TEST(a_lower_replication_factor_drops_the_replica_that_lags)
+{
+    for (int round = 0; round < 2; round++) {
+        open_scene();
+        scene.follower = round == 0 ? scene.follower : scene.other_follower;
+        scene.is_stuck[CHANNEL_DATA] = true;
+        write_for(TOLERANCE_STALE_MS);
+        const struct cluster_keyspace *keyspace = &root_map(&scene.world)->keyspaces[0];
+        struct cluster_command alter = {
+            .kind = CLUSTER_COMMAND_ALTER, .made_for = keyspace->changed, .keyspace = *keyspace};
+        alter.keyspace.replication = 2;
+        REQUIRE(root_change(&scene.world, root_leader(&scene.world), &alter) == Q_OK);
+        for (int i = 0; i < 20000 && shard()->replicas.count == 3; i++) {
+            root_step(&scene.world);
+        }
+        EXPECT(shard()->replicas.count == 2);
+        EXPECT(!cluster_members_have(&shard()->replicas, scene.follower));
+        world_close(&scene.world);
+    }
+}
+
+TEST_MAIN(CASE(a_lower_replication_factor_drops_the_replica_that_lags),
+          CASE(a_follower_that_answers_heartbeats_but_gets_no_entries_does_not_count),
           CASE(a_follower_whose_disk_hangs_does_not_count),
           CASE(a_node_without_a_recent_report_does_not_count_nor_one_that_has_just_exited),
           CASE(a_link_with_one_stuck_channel_is_dialled_again),
