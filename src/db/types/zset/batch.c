@@ -73,3 +73,12 @@ void zset_batch_fill(const struct zset_batch *batch,
         collection_spill(&zset->collection);
     }
 }
+
+bool zset_work_may_fit(struct work *work, uint64_t steps)
+{
+    const struct machine *machine = work->machine;
+    /* Such an entry might pass its memory limit first, and would then have another reply. */
+    const bool is_metered = machine->is_applying && machine->meta.layout.memory_limit != 0;
+    return is_metered || work->steps + steps <= work_steps_max(machine) ||
+           work_read(work, steps, 0);
+}

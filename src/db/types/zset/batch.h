@@ -42,4 +42,9 @@ void zset_batch_fill(const struct zset_batch *batch,
                      struct zset *zset,
                      void (*add)(struct zset *, struct zset_member));
 
+/* For a command that is certain to spend at least `steps` more. If that passes the limit, the work
+ * is spent at once and the result is false. Unlike work_expect, it has the same effects as a late
+ * refusal, so it does not change the meaning of a log entry. */
+bool zset_work_may_fit(struct work *work, uint64_t steps);
+
 #endif

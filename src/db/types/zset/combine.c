@@ -165,6 +165,24 @@ static int measure_sources(struct combination *c, struct buf *reply, bool *out_a
     return err;
 }
 
+/* The fewest steps that the command takes if it loads `loaded` members. */
+static uint64_t least_steps(const struct combination *c, uint64_t loaded)
+{
+    uint64_t steps = loaded * ZSET_WORK_MEMBER;
+    uint64_t kept = c->algebra == UNION ? c->sources[c->source_count - 1].count : loaded;
+    for (size_t i = 1; i < c->source_count && c->algebra != UNION; i++) {
+        const uint64_t count = c->sources[i].count;
+        if (count > 0) {
+            steps += kept * ZSET_WORK_MEMBER;
+            kept = c->algebra == DIFFERENCE && kept > count ? kept - count : 0;
+        }
+    }
+    if (c->output == OUTPUT_STORE) {
+        return steps + kept * (ZSET_WORK_STORE + WORK_WRITE);
+    }
+    return steps + (c->output == OUTPUT_LIST ? kept * ZSET_WORK_MEMBER : 0);
+}
+
 static bool load_item(void *context, struct zset_member member)
 {
     struct combination *c = context;
@@ -190,7 +208,7 @@ static int load_sources(struct combination *c, size_t source_count)
     }
     const size_t most =
         c->limit > 0 ? c->sample_size : work_steps_max(c->machine) / ZSET_WORK_MEMBER;
-    if (total > most && c->limit == 0) {
+    if (c->limit == 0 && (total > most || !zset_work_may_fit(&c->work, least_steps(c, total)))) {
         c->is_cut_short = true;
         return Q_OK;
     }

@@ -244,10 +244,12 @@ static int store_span(struct zset *source,
     zset_open_new(&target, source->machine, key);
     struct work work = {.machine = source->machine};
     struct zset_member member;
-    bool fits = span.end - span.from <= work_steps_max(source->machine) / ZSET_WORK_STORE;
+    const uint64_t count = span.end - span.from;
+    bool fits = count <= work_steps_max(source->machine) / ZSET_WORK_STORE &&
+                zset_work_may_fit(&work, count * (ZSET_WORK_STORE + WORK_WRITE));
     const bool sorts_index = fits && span.from < span.end && source->machine->follows_version_3;
     struct zset_batch batch = {0};
-    zset_batch_reset(&batch, sorts_index ? (size_t)(span.end - span.from) : 0);
+    zset_batch_reset(&batch, sorts_index ? (size_t)count : 0);
     for (uint64_t rank = span.from; fits && rank < span.end && zset_at(source, rank, &member);
          rank++) {
         fits = zset_work_store(&work, member.name);

@@ -235,7 +235,38 @@ TEST(work_past_the_limit_is_refused_and_changes_nothing)
     bench_close(&bench);
 }
 
-TEST_MAIN(CASE(random_commands_agree_with_an_array),
+TEST(a_certain_refusal_comes_before_any_member_is_read)
+{
+    enum { SIZE = 200000 };
+    static const char *const lines[] = {"ZUNIONSTORE d 1 z", "ZRANGESTORE d z 0 -1",
+                                        "ZDIFFSTORE d 2 z small", "ZINTERSTORE d 2 z z",
+                                        "ZUNIONSTORE d 2 z small"};
+    struct bench bench;
+    bench_open(&bench);
+    fill(&bench, SIZE);
+    EXPECT(line_says(&bench, RESP2, "ZADD small 1 a", ":1"));
+    EXPECT(line_says(&bench, RESP2, "SET d kept", "+OK"));
+    for (size_t i = 0; i < sizeof lines / sizeof lines[0]; i++) {
+        const uint64_t rows = bench.machine.rows_read;
+        const uint64_t steps = bench.machine.work_steps;
+        (void)line_run(&bench, lines[i]);
+        EXPECT(reply_is_error(buf_bytes(&bench.reply), "TOOBIG"));
+        /* As after a late refusal, so that an enclosing transaction is undone. */
+        EXPECT(bench.machine.work_steps - steps > WORK_STEPS_VERSION_2);
+        /* The size of an intersection is not known beforehand. */
+        EXPECT((bench.machine.rows_read - rows < 20) == (strstr(lines[i], "ZINTER") == NULL));
+    }
+    EXPECT(line_says(&bench, RESP2, "GET d", "$4 kept"));
+    /* Just within the limit. */
+    EXPECT(run(&bench, NULL, "ZRANGESTORE d z 0 184999").integer == 185000);
+    EXPECT(run(&bench, NULL, "ZRANGESTORE d z 0 134999").integer == 135000);
+    EXPECT(run(&bench, NULL, "ZUNIONSTORE e 2 d small").integer == 135001);
+    EXPECT(run(&bench, NULL, "ZDIFFSTORE e 2 z z").kind == REPLY_INTEGER);
+    bench_close(&bench);
+}
+
+TEST_MAIN(CASE(a_certain_refusal_comes_before_any_member_is_read),
+          CASE(random_commands_agree_with_an_array),
           CASE(a_long_range_is_removed_at_once_and_swept_from_the_index_later),
           CASE(a_scan_finds_each_lasting_member_once_while_scores_change),
           CASE(random_members_are_distinct_and_evenly_drawn),
