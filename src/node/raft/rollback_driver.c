@@ -266,8 +266,8 @@ size_t rollback_driver_text(const struct groups *groups, char *out, size_t size)
         }
     }
     if (used < size) {
-        used += (size_t)snprintf(out + used, size - used,
-                                 " to confirm that this node's data directory is not an old copy");
+        used +=
+            (size_t)snprintf(out + used, size - used, " to say what they remember of this node");
     }
     return used < size ? used : size - 1;
 }

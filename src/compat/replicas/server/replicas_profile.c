@@ -109,7 +109,7 @@ static bool offer_settings(struct options *options,
     for (size_t i = 0; i < sizeof PLACES / sizeof PLACES[0]; i++) {
         if (says_place(options, PLACES[i])) {
             (void)snprintf(error.text, error.size,
-                           "%s: profile replicas assigns its nodes' addresses itself; see "
+                           "%s: profile replicas places its nodes on ports that it chooses; see "
                            "docs/reference/dialects.md",
                            PLACES[i]);
             return false;
