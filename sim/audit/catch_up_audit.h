@@ -19,9 +19,10 @@ enum catch_up_check {
     /* A refill sends at most 1.3 times the missing bytes, plus new writes. */
     CHECK_REFILL_BYTES = 2,
     CHECK_LOAD_ELECTION = 4, /* Terms change only right after a fault or a leadership transfer. */
-    CHECK_MAY_FAIL = 8,      /* Replicas that count towards "may fail" can acknowledge writes. */
-    CHECK_LOAD_ERROR = 16,   /* Writes fail only right after a fault or a leadership transfer. */
-    CHECK_LOAD_CLOCK = 32    /* Queues on the links do not hold leaderless time back. */
+    /* Replicas that a node counts when it reports how many more may fail can acknowledge writes. */
+    CHECK_MAY_FAIL = 8,
+    CHECK_LOAD_ERROR = 16, /* Writes fail only right after a fault or a leadership transfer. */
+    CHECK_LOAD_CLOCK = 32  /* Queues on the links do not hold leaderless time back. */
 };
 
 /* A node's report that `spare` more nodes may fail, made when the shard had committed `index`. */
@@ -63,7 +64,8 @@ void catch_up_audit_disturb(struct world *world, uint64_t outage_us);
 /* Reports a failed request unless a recent fault excuses it. `asked` is the node that got the
  * request, or NODE_NONE if unknown. */
 void catch_up_audit_error(struct world *world, node_id asked, struct bytes text);
-/* Whether the node has applied all but the last half second of the writers' shard. */
+/* Whether the node has applied everything that the writers' shard had committed half a second
+ * ago. */
 bool catch_up_audit_is_current(const struct world *world, node_id id);
 
 void catch_up_audit_begin_refill(struct world *world, uint64_t missing_bytes);

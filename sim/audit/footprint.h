@@ -3,9 +3,10 @@
  *
  * DESIGN
  *
- * Each bound is the sum of all that must be kept, with each part at its limit. That is about twice
- * what 1,000 seeds needed, so unbounded growth stands out: a log that was never truncated (seed
- * 408) needed seven times as much. The limits of individual queues are checked in check/bounds.c.
+ * Each bound is the sum of all that must be kept, with each part at its limit. That sum is about
+ * twice the most that any of 1,000 seeds used, so unbounded growth stands out. For example, a log
+ * that was never truncated (seed 408) used seven times as much. The limits of individual queues are
+ * checked in check/bounds.c.
  */
 #ifndef Q_SIM_AUDIT_FOOTPRINT_H
 #define Q_SIM_AUDIT_FOOTPRINT_H
@@ -19,14 +20,15 @@ struct footprint_load {
     uint32_t filler_size;
     uint32_t filler_keys;
     uint64_t request_size_max; /* The most bytes that one client sent at once. */
-    /* The most uncommitted entries and bytes that a leader's log has held. A client that times out
-     * retries, and its first attempt stays in the log until committed, so only the leader's own
-     * limit (see check/bounds.c) bounds these (seed 714153: 6 % loss, one entry per message, 50
-     * s). */
+    /* The most uncommitted entries and bytes that a leader's log has held. The number of clients
+     * does not bound these: a client that times out retries, and its first attempt stays in the log
+     * until committed. Only the leader's own limit does (see check/bounds.c). Seed 714153 showed
+     * that, with 6 % message loss and one entry per message for 50 s. */
     uint64_t uncommitted_count;
     uint64_t uncommitted_bytes;
-    /* The sum of all groups' newest terms. Each term is a log record, and a node with an
-     * uncommitted entry keeps all later records (seed 4200484: 17 groups, 120 terms). */
+    /* The sum of all groups' newest terms. Each term is a log record, and a node cannot truncate
+     * its log past an uncommitted entry, so all later term records stay (seed 4200484: 17 groups,
+     * 120 terms). */
     uint64_t terms;
     /* Bytes of the largest log that a node has retained for lagging replicas. Simulated files
      * are on the heap. retained_log.h checks this size. */

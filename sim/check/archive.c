@@ -169,8 +169,9 @@ void archive_check_watermark(const struct archive_check *check, uint64_t complet
     }
 }
 
-/* Whether the host's replica had entries that the archive lacks. The end of a removed shard's log
- * is known only from a majority of its voters, so there each voter counts. */
+/* Whether the archive depends on this host: its replica had entries that the archive lacks, or it
+ * was a voter of a removed shard. The archiver learns where a removed shard's log ends only from a
+ * majority of its voters. */
 static bool needs_host(const struct archive_check *check, group_id group, node_id id)
 {
     const struct oracle *oracle = &check->world->oracles[group];

@@ -1,6 +1,6 @@
-/* Checks the simulated log archive. Its entries must be the committed ones, a watermark must cover
- * all earlier commits, every gap must have a cause, and restores to several points in time must
- * give consistent states. */
+/* Checks the simulated log archive. Its entries must be the committed ones. When it claims to be
+ * complete up to some time (its watermark), it must have all entries committed before then. Every
+ * gap must have a cause, and restores to several points in time must give consistent states. */
 #ifndef Q_SIM_CHECK_ARCHIVE_H
 #define Q_SIM_CHECK_ARCHIVE_H
 

@@ -1,6 +1,7 @@
-/* Restores the simulated archive to several points in time. Each export must contain every account
- * of the cross-shard clients once, and the balances must add up to 0. Replaying the whole log must
- * give the replicas' rows and checksums. */
+/* Restores the simulated archive to several points in time. The cross-shard clients transfer
+ * amounts between accounts. So an export of the restored state must contain every account once, and
+ * the balances must add up to 0. Replaying the whole log must give the replicas' rows and
+ * checksums. */
 #include "base/backup/record.h"
 #include "base/check.h"
 #include "base/err.h"
@@ -53,8 +54,8 @@ static bool names_account(struct bytes payload)
     return false;
 }
 
-/* Returns the time of a random log entry of some transfer, where a restore could split the
- * transfer. */
+/* Returns the time of a random log entry that belongs to a transfer between accounts. A restore to
+ * that time is the most likely to include only half of a transfer. */
 static uint64_t draw_time(const struct archive_check *check, uint64_t least_ms, struct prng *prng)
 {
     uint64_t drawn_ms = least_ms;
@@ -167,8 +168,9 @@ static int compare_checksum(void *context, const struct replay_stop *stop)
     return err;
 }
 
-/* Makes the replay verify each archived checksum. Skipped after silent corruption, which may be in
- * the base backup or in the only replica. */
+/* Makes the replay verify each archived checksum. Skipped if the run has silently corrupted a row:
+ * the base backup or the checksums of a sole replica may include that row, so they could rightly
+ * differ. */
 static int expect_checksums(const struct archive_check *check, struct replay *replay)
 {
     const size_t count = buf_size(&check->checksums) / sizeof(struct log_checksum);

@@ -101,10 +101,10 @@ void check_sent(struct oracle *oracle, const struct raft_message *message, raft_
 /* The entries that a leader counts for a voter, or any node for itself, are on the counted node's
  * disk. */
 void check_match(struct oracle *oracle, const struct mirror *mirror, const struct raft *raft);
-/* A read is confirmed only by ReadIndex rounds sent after it arrived, so the number of reads that
- * wait for already sent rounds never grows. `round` is the newest round sent. `waiting_before`
- * counts the reads that wait for mirror->round_sent or an earlier round, and `waiting_now` those
- * that wait for `round` or an earlier one. */
+/* A read is confirmed only by ReadIndex rounds sent after it arrived, so no new read may join a
+ * round that was already sent. `round` is the newest round sent. `waiting_before` counts the reads
+ * that wait for mirror->round_sent or an earlier round, and `waiting_now` those that wait for
+ * `round` or an earlier one. */
 void check_reads(struct oracle *oracle,
                  struct mirror *mirror,
                  uint64_t round,
@@ -118,8 +118,8 @@ void check_follows(struct oracle *oracle,
                    const struct raft *raft,
                    const struct raft_message *message);
 /* A node that gets a leader's message or a pre-vote request of an earlier term answers with its own
- * term. Otherwise the sender would stay behind, and a node whose term is ahead of a working
- * majority would stay excluded. Call before the outbox is emptied. */
+ * term. Without that answer the sender would never learn of the later term, and a node whose term
+ * is ahead of a working majority could never rejoin it. Call before the outbox is emptied. */
 void check_told(struct oracle *oracle, const struct raft *raft, const struct raft_message *message);
 /* A node that hears its leader grants no pre-vote or vote (section 4.2.3 of the Raft dissertation).
  * Call after such a node has received a request of a later term that no leadership transfer forced.

@@ -14,7 +14,8 @@
 struct seen {
     uint64_t at_ms;
     uint64_t reachable_at_ms;
-    uint64_t asked_at_ms;        /* Request time in the newest drop permission received. */
+    /* When the node asked to drop, as stated in the newest permission that it received. */
+    uint64_t asked_at_ms;
     struct raft_hard_state hard; /* Durable, as is `last_index`. */
     raft_index last_index;
     bool has_data;

@@ -5,9 +5,11 @@
  * Each node's id must equal its position in the testnet, and no shard may move. At each drop:
  * - a committed configuration has made the replica a learner, and all other replicas are voters;
  * - the node is not in the middle of dropping another replica;
- * - a majority of the replication factor has been up to date since the node asked to drop, and that
- *   request is recent;
- * - the replacement replica has the same term and vote, and honours the end of the old log.
+ * - enough voters for a majority of all replicas were up to date after the node asked to drop, and
+ *   that request is recent;
+ * - the empty replica that replaces the dropped one keeps its term and vote. It also remembers the
+ *   last index of the dropped log (raft.promised_index), below which it must not vote for a
+ *   candidate.
  *
  * A leaderless replica is never dropped.
  */

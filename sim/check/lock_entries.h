@@ -1,10 +1,10 @@
 /* Limits the log entries that a transaction spends on acquiring its locks in one shard.
  *
- * Each such entry starts a round of the transaction's attempt. An attempt needs a round when it
- * discovers more keys, when it yields to an older transaction, and to renew its locks. A round is
- * wasted if the attempt is still queued, if it yields a second time to the same attempt (which
- * stays ahead until it ends), or if it yields to a younger one. Such rounds are the steps of a
- * livelock.
+ * Each such entry starts a round of the transaction's attempt. An attempt needs a new round when it
+ * discovers more keys, when it yields its locks to an older transaction, and to renew its locks. A
+ * round is wasted if the attempt was still queued from its last round, if it yields to a younger
+ * attempt, or if it yields to the same older attempt again, since one yield keeps that attempt
+ * ahead until it ends. Many wasted rounds indicate a livelock.
  */
 #ifndef Q_SIM_CHECK_LOCK_ENTRIES_H
 #define Q_SIM_CHECK_LOCK_ENTRIES_H
@@ -34,8 +34,8 @@ struct lock_entries {
 void check_lock_entries(struct lock_entries *entries,
                         const struct machine *machine,
                         struct violation *violation);
-/* Checks that a reshard freezes no key that a transaction has locked: the whole frozen range would
- * wait for that lock. */
+/* Checks that a reshard freezes no key that a transaction has locked. Frozen keys refuse requests
+ * until they have migrated, and the whole frozen range would have to wait for that lock. */
 void check_frozen_locks(const struct machine *machine, struct violation *violation);
 
 #endif

@@ -49,9 +49,9 @@ struct map_book {
 void map_book_init(struct map_book *book, struct violation *violation);
 void map_book_deinit(struct map_book *book);
 /* Applies newly committed entries. Call after a turn of a node that has a replica of group 0.
- * `alone` is the node's map if the node is the only voter, else NULL: a sole voter may have
- * committed and compacted entries in a turn that ended with its crash, and no other node has
- * them. */
+ * `alone` is the node's map if the node is the only voter, else NULL. The book copies that map if
+ * it has missed entries: a sole voter may commit and compact entries in a turn that ends with its
+ * crash, and no other node has them. */
 void map_book_follow(struct map_book *book,
                      const struct raft *raft,
                      const struct cluster_map *alone);

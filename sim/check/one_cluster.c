@@ -7,7 +7,8 @@
 #include "node/control/membership/split_brain.h"
 
 #define CHECKER "one_cluster"
-/* Time for a node to notice a claim. Claims are repeated every second. */
+/* Time for a node to notice that another cluster claims it as a member. Claims are repeated every
+ * second. */
 #define NOTICE_MS 3000
 
 static int health_of(const struct node *node)

@@ -44,7 +44,7 @@ struct mirror {
     node_id id;
     bool is_up;
     /* The node has retired (given up) its replica. If the replica returns, only its term and vote
-     * must have survived, but everything may have, if a crash undid the retirement. */
+     * must have survived. Its log may have survived too, if a crash undid the retirement. */
     bool has_left;
     bool has_ever_left;
     /* The disk may still show the replica as retired: nothing of the replica has been synced since
@@ -80,7 +80,9 @@ struct mirror {
     uint64_t quiet_at_ms;  /* The node's clock at the last check_quiet. */
     uint64_t deaf_ms;      /* Time quiesced without hearing a node that it relies on. */
     uint64_t stuck_us;     /* How long the node has led while its log device hung. */
-    uint64_t outrun_us;   /* The part of `stuck_us` in which the followers had committed its log. */
+    /* The part of `stuck_us` in which its whole log was committed, thanks to the followers'
+     * disks. */
+    uint64_t outrun_us;
     uint64_t round_sent;  /* The newest ReadIndex round sent, as of the last check. */
     size_t round_waiting; /* Reads that waited for that round or an earlier one. */
     /* What a crash of this machine would leave. */
@@ -95,7 +97,8 @@ struct mirror {
     raft_index job_last;
     raft_term job_term;
     node_id job_vote;
-    bool is_job_after_return; /* The job began after the replica's last return. */
+    /* The job began after the replica had returned from its last retirement. */
+    bool is_job_after_return;
     raft_index job_start;
     raft_index unsaved_from; /* Lowest index that changed after the last job took its entries. */
 };

@@ -9,7 +9,7 @@
  * the quorum's nodes. Any disturbance and any progress restarts that wait. Nodes outside the quorum
  * may do anything: continue as a deposed leader, call elections constantly, or have one-way links.
  *
- * This demands more than the checks at the end of a run, where everything is healed. It demands
+ * This demands more than the checks at the end of a run, when all faults have ended. It demands
  * less than the enumerated partitions (sim/run/partitions.h), where nothing else goes wrong and
  * every write must be answered.
  */
@@ -57,8 +57,9 @@ struct progress_watch {
     uint64_t calm_us;     /* Time of the quorum's last disturbance or commit. */
     uint64_t since_us;    /* `calm_us`, or the later time when one of its nodes caught up. */
     uint64_t least_index; /* The lowest last index of its nodes' logs. */
-    /* The highest last index of its logs at `calm_us`. A node counts as catching up until it gets
-     * that far. Later entries need a commit: logs that grow without one are not progress. */
+    /* The highest last index of its logs at `calm_us`. A node counts as catching up, which is
+     * progress, until it gets that far. Beyond that index, growing logs count as progress only if
+     * something is committed. */
     uint64_t goal_index;
     bool is_settled;
     uint64_t writes_before; /* Writes sent to its nodes before it settled. */

@@ -24,8 +24,8 @@ void check_recovered(struct oracle *oracle, const struct mirror *mirror, const s
                       "node %u had synced its vote of term %llu for %u and came back with %u",
                       mirror->id, (unsigned long long)hard->term, mirror->durable_vote, hard->vote);
     }
-    /* A batch that was being written may have partly survived, and voided the entries that it
-     * replaces. */
+    /* A log batch that was being written at the crash may have partly survived, and so removed the
+     * durable entries that it overwrites. Only the entries before that batch are checked. */
     const bool replaces = mirror->job_from <= mirror->job_last;
     const raft_index last = replaces && mirror->job_from <= mirror->durable_last
                                 ? mirror->job_from - 1

@@ -1,5 +1,5 @@
 /* Checks that a log entry which receives migrated keys is stamped later than the time of the source
- * shard, so that the keys' versions keep growing. */
+ * shard, so that the keys' versions, which are entry timestamps, keep growing. */
 #include "base/err.h"
 #include "base/os/pages.h"
 #include "db/machine/machine.h"

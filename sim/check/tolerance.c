@@ -32,7 +32,8 @@ void tolerance_note_leader(struct tolerance *tolerance, raft_term term, uint64_t
         tolerance->term = term;
         tolerance->term_at_ms = now_ms;
     }
-    /* An earlier leader may repeat its proposals for MAP_CHANGE_MS_MAX. */
+    /* Proposals of an earlier leader may still be retried for MAP_CHANGE_MS_MAX after the term
+     * changes. */
     if (term != 0 && now_ms > tolerance->term_at_ms + MAP_CHANGE_MS_MAX) {
         tolerance->steady_at_ms = now_ms;
     }
@@ -40,7 +41,8 @@ void tolerance_note_leader(struct tolerance *tolerance, raft_term term, uint64_t
 
 /* ---- what the operator has asked for ---- */
 
-/* A replacement does not change the size of the cluster. */
+/* Counts the nodes that stay members. A joining node counts only if it replaces another, so that a
+ * replacement does not change the size. */
 static size_t cluster_size(const struct cluster_map *map)
 {
     size_t size = 0;
@@ -129,7 +131,8 @@ static void check_shard(const struct tolerance *tolerance,
         return;
     }
     const struct cluster_keyspace *keyspace = cluster_map_keyspace(after, shard->keyspace);
-    /* In a keyspace that succeeds another one, a target takes effect at once. */
+    /* A successor keyspace (the one being filled in a leaderless reshard) adopts a target at once,
+     * so compare with the replicas of the earlier map. */
     const bool is_successor = keyspace != NULL && keyspace->succeeds != KEYSPACE_NONE;
     const uint64_t steady_ms = tolerance->steady_at_ms;
     const struct step step = {.shard = shard,
@@ -150,7 +153,8 @@ void tolerance_check(struct tolerance *tolerance,
     note_asked(tolerance, before, now_ms);
     note_asked(tolerance, after, now_ms);
     if (cluster_epoch_of(before->version) != cluster_epoch_of(after->version)) {
-        return; /* A map rebuilt by disaster recovery starts with the survivors. */
+        /* A map rebuilt by disaster recovery has only the survivors, so it may shrink groups. */
+        return;
     }
     check_shard(tolerance, before, after, &after->root);
     for (size_t i = 0; i < after->shard_count; i++) {

@@ -28,13 +28,15 @@ struct tolerance {
     uint64_t down_at_ms[TOLERANCE_IDS_MAX];
     /* By keyspace (KEYSPACE_NONE: group 0) and number of replicas: when that was last asked for. */
     uint64_t asked_at_ms[TOLERANCE_IDS_MAX][CLUSTER_REPLICAS_MAX + 1];
-    raft_term term;        /* Of group 0's working leader; 0 = none. */
-    uint64_t term_at_ms;   /* When `term` last changed. */
-    uint64_t steady_at_ms; /* When group 0 last had no delayed proposals. */
+    raft_term term;      /* Of group 0's working leader; 0 = none. */
+    uint64_t term_at_ms; /* When `term` last changed. */
+    /* When group 0 last had a leader, and no earlier leader's proposal could still arrive. */
+    uint64_t steady_at_ms;
 };
 
 void tolerance_init(struct tolerance *tolerance, struct violation *violation);
-/* Call for every member, many times a second. A node can be reachable and not yet answer. */
+/* Call for every member, many times a second. A node can be reachable and not yet answer, as while
+ * it starts. */
 void tolerance_note_node(
     struct tolerance *tolerance, node_id id, bool is_reachable, bool answers, uint64_t now_ms);
 /* Call many times a second. `term` is 0 while group 0 has no leader with a majority. */

@@ -1,10 +1,11 @@
 /* Enumerates crash states: each workload is crashed at every disk operation, and a node is started
  * on every state that the crash may leave (trial.h).
  *
- * A "cut" is one such crash: a point in the workload, and the fate of each unsynced operation. A
- * state that two cuts both leave is tried once, unless the node had promised more at the second.
- * One state in `again` is also crashed at each operation of its recovery (level 2), and one in
- * `again` of those once more (level 3).
+ * A "cut" is one such crash: a point in the workload, and the fate of each unsynced operation. If
+ * two cuts leave the same disk state, it is tried only once, unless the node had made more promises
+ * (votes, acknowledgements) by the second cut. For one state in every `again` (crash_options), the
+ * node is also crashed at each disk operation of its startup (level 2). One in every `again` of the
+ * resulting states is treated that way once more (level 3).
  */
 #ifndef Q_SIM_CRASH_CRASH_H
 #define Q_SIM_CRASH_CRASH_H

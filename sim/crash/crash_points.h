@@ -22,7 +22,8 @@
 #include "base/prng.h"
 #include "sim/crash/tape.h"
 
-#define CRASH_POINTS_COMBINATIONS_MAX 8192 /* 2^12, with and without extended file sizes. */
+/* 2^12 subsets, each with lost writes extending their files or not. */
+#define CRASH_POINTS_COMBINATIONS_MAX 8192
 #define CRASH_POINTS_RANDOM           256
 #define CRASH_POINTS_TEARS            64
 #define CRASH_POINTS_SECTORS_MAX      6

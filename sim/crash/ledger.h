@@ -7,8 +7,8 @@
  * the batch leaves behind, as Raft sees them and not as the log encodes them. A job begins at some
  * point of the machine's tape (its recorded disk operations, see tape.h) and is confirmed at a
  * later point. A node that starts after a crash must hold exactly one of the versions from the
- * newest promised to the newest begun. An older version is data loss. Anything else is a phantom,
- * such as an entry from before a durable truncation.
+ * newest promised to the newest begun. An older version is data loss. A state that matches no
+ * version is a phantom, such as an entry that returns after it was durably truncated.
  *
  * A version is promised when the log device confirms it, or when a message that depends on it
  * leaves: a vote, a request for votes, or an acknowledgement of entries. Any message promises the
@@ -61,8 +61,8 @@ struct ledger {
 /* Begins the ledger of an empty machine. */
 void ledger_init(struct ledger *ledger);
 /* Begins the ledger of a machine that crashed at point `at` of the ledger `before`, and on which
- * version `found` was found. After a kill, an older version, down to the promised one, may still be
- * all that is durable. */
+ * version `found` was found. After a kill, `found` may be only in the page cache, so a later power
+ * failure may leave an older version, down to the promised one. */
 void ledger_init_after(
     struct ledger *ledger, const struct ledger *before, size_t at, size_t found, bool was_killed);
 void ledger_deinit(struct ledger *ledger);

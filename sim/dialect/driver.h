@@ -70,10 +70,11 @@ struct dialect_driver {
                          struct admin_call *out_call);
     /* Writes the command that adds the host, or that replaces the member `lost` with it. */
     void (*write_invitation)(node_id place, node_id lost, struct admin_call *out_call);
-    /* Writes the command that removes the host. With it, runs have a round of replacement.h. */
+    /* Writes the command that removes the host. If this is set, some runs have a round that
+     * replaces every member (replacement.h). */
     void (*write_removal)(node_id place, struct admin_call *out_call);
-    /* Where an added host has no shard yet: writes the command that puts it in the first shard.
-     * For NODE_NONE, the command puts all members there. */
+    /* For dialects in which an added host has no shard yet: writes the command that puts it in the
+     * first shard. For NODE_NONE, the command puts all members there. */
     void (*write_seating)(node_id place, struct admin_call *out_call);
     /* Does what the manual asks of an operator after the faults have ended. */
     void (*repair)(struct testbed *bed);

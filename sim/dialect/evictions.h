@@ -1,4 +1,5 @@
-/* Checks that a node is removed only if a client names it, or if it is silent and blocks a command.
+/* Checks that a node is removed only if a client names it, or if it does not answer and so blocks
+ * an operator's command (an eviction).
  *
  * The checker does not know which hosts the coordinating node considered silent. It accepts an
  * eviction if any subset of the hosts with faults would justify it, by the rules in

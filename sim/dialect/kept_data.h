@@ -1,4 +1,5 @@
-/* Reads the data that removed nodes set aside, and checks that it has what the cluster has lost. */
+/* Reads the data that removed nodes have set aside instead of deleting, and checks that it holds
+ * the acknowledged writes that the cluster has lost. */
 #ifndef Q_SIM_DIALECT_KEPT_DATA_H
 #define Q_SIM_DIALECT_KEPT_DATA_H
 

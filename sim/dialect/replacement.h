@@ -1,8 +1,9 @@
 /* A round in which the operator replaces every member while one of them is down or cut off.
  *
  * When the absent node returns, all members that it knows have been removed. Their hosts still run,
- * and must refer it to the cluster. The new members may be unreachable for a while, and the
- * returning node must not rebuild the map meanwhile.
+ * and must give it the addresses of the new members. The new members may be unreachable for a
+ * while, and the returning node must not conclude meanwhile that the cluster map is lost, and
+ * rebuild it.
  *
  * In some runs the removed hosts lose their disks instead, after the last round. The returning node
  * then does rebuild the map, and both sides must report a split brain once they meet.
@@ -15,8 +16,8 @@
 struct replacement {
     node_id absent;
     uint32_t former; /* The other hosts in the absent node's map. */
-    /* Each of those is added and removed once more, so that its stored removal names a directory
-     * that the absent node has never heard of. */
+    /* Each host in `former` is added and removed once more. Its stored record of removal then names
+     * a data directory that the absent node has never heard of. */
     bool removes_twice;
     bool forks_map; /* The absent node stays down until replacement_fork_map. */
 };
@@ -28,7 +29,8 @@ bool replacement_prepare(struct testbed *bed, struct replacement *out_replacemen
 void replacement_run(struct testbed *bed,
                      struct dialect_clients *clients,
                      struct replacement *replacement);
-/* Ends the run, because it leaves two clusters. Blocks. */
+/* Brings the absent node back after the removed hosts have lost their disks, so that it rebuilds
+ * the map. This ends the run, because it leaves two clusters. Blocks. */
 void replacement_fork_map(struct testbed *bed, const struct replacement *replacement);
 
 #endif

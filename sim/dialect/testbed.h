@@ -65,7 +65,7 @@ struct testbed_round {
     bool has_unanswered; /* Some command has had no definite answer. */
     bool has_partition;  /* A partition is in force. */
     uint32_t evictors;   /* Hosts that were sent a command that may evict. */
-    /* For each set of silent hosts, those of them that block such a command. */
+    /* Indexed by a set of silent hosts: which of them would block a command that may evict. */
     uint32_t blockers[TESTBED_HOST_SETS];
 };
 
@@ -82,7 +82,8 @@ struct testbed {
     uint32_t layout;        /* The shards of `sharded` or `replicas`, or K of `partitioned`. */
     uint32_t members;       /* The hosts in the cluster when it last converged. */
     uint64_t first_cluster_id;
-    /* Some shards have one replica, which a removal waits for, so no disk may be wiped. */
+    /* Some shards have only one replica. A removal waits for that replica's data, so no disk may be
+     * wiped. */
     bool has_sole_replicas;
     bool has_gone_alone; /* A host was forced into a single-node cluster, with a new id. */
     bool has_forked_map; /* The run has made two live maps on purpose (replacement.h). */

@@ -6,10 +6,10 @@
  * A transient fault destroys nothing that was promised. Any number of processes, links and clocks
  * may have such faults at once, all machines may lose power together, and the cluster must come
  * back when the faults end. A damaging fault removes or changes what a disk had promised to keep,
- * and only other machines can restore that. So it may hit at most a minority, and a machine counts
- * as damaged until it is known to be whole again: whatever is committed was durable on a majority,
- * so a good copy remains. A damaged machine must notice the damage. It may refuse to start, or
- * start over, but must never serve, acknowledge or spread wrong data.
+ * and only other machines can restore that. So it may hit at most a minority: whatever is committed
+ * was durable on a majority, so a good copy remains. A machine counts as damaged until it is known
+ * to be whole again. A damaged machine must notice the damage. It may refuse to start, or start
+ * over, but must never serve, acknowledge or spread wrong data.
  *
  * A minority here is a minority of the nodes that also leaves every group a quorum of voters. With
  * one or two nodes there is none, so nothing is damaged.

@@ -16,8 +16,9 @@
  *   back.
  * - On an empty disk, the node must run, report the problem, and take no part in the cluster.
  *
- * A machine that has rightly refused to run is "condemned". It usually gets its own disk back after
- * a while, as the operator is told to do, and must then be accepted again. Some never do.
+ * A machine that has rightly refused to run is "condemned". It usually gets its undamaged disk back
+ * after a while, as its error message tells the operator to do, and the cluster must then accept it
+ * again. Some condemned machines stay down for the rest of the run.
  *
  * So that the witnesses can be asked, the machine starts only once the other nodes are up and
  * connected, and no fault begins until the outcome has been checked.
@@ -72,7 +73,7 @@ struct damage {
     uint64_t check_due_us; /* Deadline for the watched node to stop, or to report the problem. */
     uint32_t stops;        /* How often the node has stopped itself as an old copy. */
     bool forgot[SIM_GROUPS_MAX]; /* WATCH_STALE: groups with forgotten promises. */
-    /* The node has been active on the damaged disk, so its kept disk is outdated. */
+    /* The node has been active on the damaged disk, so `own_disk` is outdated. */
     bool has_taken_part;
     /* Owned. */
     struct disk *old_disk; /* BACKUP, FILES: a copy taken earlier. */

@@ -12,10 +12,10 @@
  * a key that no client reads. The replicas must repair that, or report that no majority agrees. A
  * copy that was never wrong must never find anything to repair.
  *
- * A corrupt leader may spread the row in a snapshot before it is found. No check can find what a
- * majority has, so the simulator then restores the row wherever a snapshot brought it, and the
- * fault does not count. It also restores a lost version in a copy that has taken over the corrupt
- * copy's state, because with two wrong copies no majority may agree.
+ * A corrupt leader may spread the row in a snapshot before it is found. Comparing replicas cannot
+ * detect a wrong row that a majority holds. So the simulator then restores the row wherever a
+ * snapshot brought it, and the fault does not count. It also restores a lost version in a copy that
+ * has taken over the corrupt copy's state, because with two wrong copies no majority may agree.
  */
 #ifndef Q_SIM_FAULT_SILENT_CORRUPTION_H
 #define Q_SIM_FAULT_SILENT_CORRUPTION_H
@@ -31,7 +31,8 @@ struct replica;
 
 /* Keys of leaderless keyspaces that no client reads begin with this. */
 #define CORRUPTION_UNREAD_KEYS 'x'
-/* A third corruption of the same replica would rightly stop its node. */
+/* The most corruptions in a run. A node stops itself if one replica is found corrupt a third
+ * time. */
 #define CORRUPTION_MAX 2
 
 /* A corrupted row, with its correct and its wrong value. An empty value means that the row is

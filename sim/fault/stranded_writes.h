@@ -1,10 +1,11 @@
-/* Strands a leaderless write (option `strands`): its origin replica fails for good while only some
- * other replicas have the write, and none got it from the origin's replication stream. A failure at
- * a random time seldom meets such a write.
+/* Strands a leaderless write (option `strands`): the replica that accepted it, its origin, fails
+ * for good while only some other replicas have the write. Those got it by read repair, not from the
+ * origin's replication stream, so the streams alone will never spread it. A failure at a random
+ * time seldom produces this case.
  *
  * First, the origin's stream is dropped for a while. One peer still gets the origin's repair
- * messages, and the others get neither those nor hints. The fault phase then ends as soon as a
- * write would be stranded.
+ * messages, and the others get neither those nor hints. The fault phase then ends as soon as the
+ * origin's failure would strand a write.
  */
 #ifndef Q_SIM_FAULT_STRANDED_WRITES_H
 #define Q_SIM_FAULT_STRANDED_WRITES_H

@@ -11,13 +11,15 @@
 void features_draw_clients(struct sim_options *out, uint64_t seed);
 /* Clients of a leaderless keyspace. */
 void features_draw_causal(struct sim_options *out, uint64_t seed);
-/* Functions, MOVE, SWAPDB, client caches and sliced scripts. Needs `database`. */
+/* Functions, MOVE, SWAPDB, client caches and scripts that are suspended between time slices.
+ * `database` must be drawn already. */
 void features_draw_functions_and_mover(struct sim_options *out, uint64_t seed);
-/* Needs the numbers of nodes and replicas, and `steward_every_us`. */
+/* Clients whose pipelines are checked for order. The numbers of nodes and replicas, and
+ * `steward_every_us`, must be drawn already. */
 void features_draw_pipeliners(struct sim_options *out, uint64_t seed);
 /* Workloads for the Redis commands of cluster version 2. Sets `database`. */
 void features_draw_commands(struct sim_options *out, uint64_t seed);
-/* Transactions across shards. Needs `shard_count` and `steward_every_us`. */
+/* Transactions across shards. `shard_count` and `steward_every_us` must be drawn already. */
 void features_draw_cross_shard(struct sim_options *out, uint64_t seed);
 /* Backups and the archiver. */
 void features_draw_backup(struct sim_options *out, uint64_t seed);
@@ -30,10 +32,11 @@ void features_draw_quiet(struct sim_options *out, uint64_t seed);
 void features_draw_hot_path(struct sim_options *out, uint64_t seed);
 /* A log memory budget so small that startup compacts the log while reading it. */
 void features_draw_budget(struct sim_options *out, uint64_t seed);
-/* Unequal memory limits for one command. The lowest limit has room for the copies of a large filler
- * value. */
+/* Memory limits for one command that differ between nodes. Even the lowest limit has room for a
+ * request that writes one of the workload's large values. */
 void features_draw_command_memory(struct sim_options *out, uint64_t seed);
-/* Read leases, mostly longer than an election, since only then does a new leader have to wait. */
+/* Read leases. Most last longer than an election, because only then must a new leader wait for its
+ * predecessor's lease to end. */
 void features_draw_leases(struct sim_options *out, uint64_t seed);
 
 #endif

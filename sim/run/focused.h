@@ -8,8 +8,8 @@
 /* Changes the default options in `out` into those of the seed's focused run. Returns false if the
  * seed has none. */
 bool focused_draw(struct sim_options *out);
-/* Changes the default options into those of a short run with little load besides the mixed
- * clients. */
+/* Changes the default options into those of a short run with little load besides the mixed clients,
+ * which combine many features on one connection. */
 void focused_draw_mixed(struct sim_options *out);
 /* Adds mixed clients to the drawn options of five seeds in 48. */
 void focused_add_mixed(struct sim_options *out);

@@ -12,9 +12,9 @@
  * What a run must achieve depends only on its pattern. If a majority is mutually connected (every
  * link up, both ways), the cluster must make progress: a write sent after the cut is answered
  * within 10 election timeouts, no later pause is longer, the leader then changes at most once a
- * minute, and terms hardly grow (Cloudflare had six hours of elections on 2020-11-02). Otherwise
- * only safety is required. Every run must converge within 10 election timeouts after the links come
- * back.
+ * minute, and terms hardly grow. (A partial partition kept an etcd cluster at Cloudflare electing
+ * leaders on 2020-11-02.) Otherwise only safety is required. Every run must converge within 10
+ * election timeouts after the links come back.
  */
 #ifndef Q_SIM_RUN_PARTITIONS_H
 #define Q_SIM_RUN_PARTITIONS_H

@@ -1,10 +1,11 @@
 /* Shrinks a failing run: fewer operations, nodes, fault classes and individual faults.
  *
  * A smaller run is accepted if it fails in the same way: with the same checker or, if the process
- * died, the same failed check. Every change sets the run on another course, so a bug that needs
- * luck may hide although its cause remains. Each step is therefore also tried with a few values of
- * the option `variation`, and with more in later rounds, when runs are short. Faults keep their
- * time and their target (sim/fault/faults.c), and so can be left out one by one.
+ * died, the same failed check. Every change of an option alters the run's random timing, so a bug
+ * that depends on timing may not show although its cause remains. Each step is therefore also tried
+ * with a few values of the option `variation`, which changes only that randomness. Later rounds try
+ * more values, because their runs are short. Faults keep their time and their target
+ * (sim/fault/faults.c), and so can be left out one by one.
  */
 #ifndef Q_SIM_RUN_SHRINK_H
 #define Q_SIM_RUN_SHRINK_H

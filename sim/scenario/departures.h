@@ -1,6 +1,6 @@
 /* A scenario, run after some seeds, in which a replica leaves a leaderless shard of an otherwise
- * idle cluster. The load of an ordinary run hides what goes wrong then. The checker `departures`
- * requires:
+ * idle cluster. In an ordinary run, other writes keep replication moving, and so hide bugs in these
+ * cases. The checker `departures` requires:
  *
  * - A replica is lost with a write that only it had, and is removed or comes back with an empty
  *   disk. A client whose token names that write is served again, without any other traffic.

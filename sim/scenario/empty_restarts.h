@@ -2,10 +2,10 @@
  * `partitioned` restart with empty disks, often most voters of group 0 at once. The cluster map
  * must then be rebuilt (compat/common/node/map_rebuild.h).
  *
- * Before a loss, the doomed nodes may commit a map that no survivor has seen; their messages arrive
- * in the middle of the rebuild. A survivor may be down or stalled for a while. During the rebuild,
- * messages are lost and delayed, nodes lose power, more nodes are wiped, and an old disk comes
- * back.
+ * Just before they lose their disks, those nodes may commit a map that no survivor has seen; their
+ * messages arrive in the middle of the rebuild. A survivor may be down or stalled for a while.
+ * During the rebuild, messages are lost and delayed, nodes lose power, more nodes are wiped, and an
+ * old disk comes back.
  *
  * Every step checks that there is one cluster, that running nodes with the same map version have
  * the same map, that no two rebuilds give the same map version, that no survivor has had a newer

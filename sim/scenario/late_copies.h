@@ -1,6 +1,6 @@
 /* A scenario, run after some seeds, in which leaderless strings expire while a disk is short of
- * space, so that replicas write empty copies of them to free the space
- * (node/leaderless/storage/expired_values.h).
+ * space, so that replicas free the space by overwriting each with an "empty copy", a write without
+ * a value (node/leaderless/storage/expired_values.h).
  *
  * Meanwhile clients delete, set and increment the same keys. One replica misses those writes, and
  * its empty copies arrive late: after restarts, truncations of its log, and the purging of

@@ -1,4 +1,4 @@
-/* A scenario of its own, run after some seeds: replicas of a Raft shard silently lose a key each.
+/* A scenario, run after some seeds, in which replicas of a Raft shard silently lose a key each.
  *
  * Checksums are off, so only the count of keys in a backup or a snapshot can find that. One, two or
  * all three replicas are damaged, and backups are taken under message loss and a power cut. The

@@ -3,8 +3,8 @@
  *
  * No disk may overflow. While the live data does not fit, those nodes must wait and report how much
  * space they need. Afterwards they must return by themselves, with every acknowledged write. To get
- * space, a node may drop a replica. Power cuts, partitions and delays aim at the steps of each
- * drop, which sim/check/drops.h checks.
+ * space, a node may drop a replica. Power cuts, partitions and delays are timed to hit the steps of
+ * each drop, and sim/check/drops.h checks that each drop is safe.
  */
 #ifndef Q_SIM_SCENARIO_SMALL_DISKS_H
 #define Q_SIM_SCENARIO_SMALL_DISKS_H

@@ -17,8 +17,8 @@ struct actor;
 
 struct actor_role {
     const char *name;
-    /* Whether the actor has more to send after the faults. The run's closing phase waits until it
-     * has not. NULL = never. */
+    /* Whether the actor has more to send after the faults. The run's closing phase waits until this
+     * is false. NULL = never. */
     bool (*has_work)(const struct actor *actor);
     /* Fills the next batch with actor_send. The batch may stay empty. */
     void (*fill_batch)(struct actor *actor);

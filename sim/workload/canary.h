@@ -3,7 +3,7 @@
  *
  * They run under the harmless faults of sim/fault/benign.h. They may get an error only on a node
  * that such a fault isolates or stops, or that is being removed.
- * - Counters pipeline INCR, with and without a request id, and GET. Every reply must be the
+ * - Counter clients pipeline INCR, with and without a request id, and GET. Every reply must be the
  *   expected number.
  * - A popper blocks in BLPOP, and a watcher waits in Q.WATCH. On an isolated node both must get an
  *   error instead of silence or "nothing has changed".

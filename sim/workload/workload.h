@@ -94,7 +94,7 @@ struct workload {
     bool odd_more;
     uint32_t many_percent;
     bool ids_lag;
-    /* Makes fillers expire, so that a clock step leaves a backlog; 0 = none. */
+    /* Time to live of filler keys, so that a clock step leaves many to purge; 0 = none. */
     uint32_t filler_ttl_ms;
     uint32_t ttl_max_ms;       /* The longest time to live; 0 = no key expires. */
     uint32_t ttl_read_percent; /* Share of reads among operations on expiring keys. */

@@ -60,7 +60,7 @@ struct event {
     uint64_t a;
     uint64_t b;
     bool is_sent_back; /* A message that travels on the connection that `node` has dialled. */
-    /* As is_sent_back, but with the faults of the sender's direction (wire/duplex.h). */
+    /* As is_sent_back, but subject to the faults of the link from the sender (wire/duplex.h). */
     bool is_returned;
     bool is_partial; /* A message without data: a large frame is still arriving. */
     void *data;      /* Owned by the event; whoever pops it frees it. */

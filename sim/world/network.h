@@ -16,8 +16,9 @@
  * (net/peer/control_link.h). The two queues share the link's bandwidth and its faults.
  *
  * From cluster version 5 on, wire/duplex.h may send a frame over the connection that the receiver
- * dialled. Such a "returned" frame has the bandwidth and the blocks of its own direction, but is
- * ordered and lost with that connection.
+ * dialled. Such a "returned" frame is subject to the bandwidth and blocking of the link from its
+ * sender to its receiver. But it keeps its order within the connection that carries it, and is lost
+ * if that connection breaks.
  */
 #ifndef Q_SIM_WORLD_NETWORK_H
 #define Q_SIM_WORLD_NETWORK_H

@@ -1,5 +1,5 @@
-/* Time limits of the phases that follow the faults. A limit is extended while finite work makes
- * progress. */
+/* Time limits of the phases of a run that follow the faults. A limit is extended while the cluster
+ * makes progress on work that is certain to end, such as a backlog. */
 #ifndef Q_SIM_WORLD_PHASE_TIME_H
 #define Q_SIM_WORLD_PHASE_TIME_H
 

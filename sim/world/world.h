@@ -239,7 +239,7 @@ void solo_restart_check(struct world *world);
 void majority_loss_check(struct world *world);
 
 /* progress_watch.c: */
-/* Checks that the cluster makes the progress that it owes during the faults. */
+/* Checks that a healthy majority keeps committing during the faults (sim/check/progress.h). */
 void watch_progress(struct world *world);
 /* Returns a time that nearly always covers a message, a log sync and the reply. */
 uint64_t watch_round_trip_us(const struct sim_options *options);

@@ -17,9 +17,9 @@
  * talk to every other. */
 #define CLUSTER_NODES_MAX 128
 
-/* Client data. A new Raft keyspace takes values of VALUE_SIZE_MAX. VALUE_SIZE_DEFAULT is for
- * dialects, for keyspaces of earlier releases, and for leaderless ones, which rewrite a whole set
- * or hash at each change. */
+/* Sizes of client data. A new Raft keyspace takes values of up to VALUE_SIZE_MAX. The lower
+ * VALUE_SIZE_DEFAULT applies to dialects, to keyspaces created by earlier releases, and to
+ * leaderless keyspaces, which rewrite a whole set or hash at each change. */
 #define KEY_SIZE_MAX        ((size_t)16 * 1024)
 #define VALUE_SIZE_DEFAULT  ((size_t)2 * 1024 * 1024)
 #define VALUE_SIZE_MAX      ((size_t)16 * 1024 * 1024)
@@ -31,9 +31,9 @@
 #define BITMAP_SIZE_MAX ((size_t)512 * 1024 * 1024)
 /* A large bitmap is stored, backed up and imported in chunks of this size. */
 #define BITMAP_CHUNK_SIZE ((size_t)4096)
-/* The number of arguments that release 0.1.0 can decode. It is also the limit in leaderless
- * keyspaces, where each key is a separate request, and the lowest limit that a memory budget can
- * impose. */
+/* The most arguments of one command that release 0.1.0 can decode. This is also the limit in
+ * leaderless keyspaces, where each key is a separate request. A small memory budget lowers
+ * REQUEST_ARGS_MAX, but never below this number. */
 #define REQUEST_ARGS_FEW ((size_t)1 << 16)
 /* The longest time to live, in ms. Adding it to the largest timestamp (2^48 ms) does not
  * overflow. */
@@ -53,10 +53,11 @@
  * the network had lost them. Each leader has its own window, so with thousands of groups a hung
  * disk would otherwise fill the memory. */
 #define LOG_PENDING_MAX ((size_t)256 * 1024 * 1024)
-/* The log on disk for absent members may reach this size however small the data is. */
+/* The log that is kept on disk for absent replicas may always grow to this size, even if the stored
+ * data is smaller. */
 #define LOG_RETAIN_MIN ((uint64_t)1024 * 1024 * 1024)
-/* A log write of at least LOG_WRITE_LARGE bytes gets extra time, at the rate LOG_BYTES_PER_MS_MIN,
- * before the disk counts as hung. */
+/* A log write of at least LOG_WRITE_LARGE bytes gets extra time before the disk counts as hung: 1
+ * ms for each LOG_BYTES_PER_MS_MIN bytes. */
 #define LOG_WRITE_LARGE      ((uint64_t)1024 * 1024)
 #define LOG_BYTES_PER_MS_MIN ((uint64_t)16 * 1024)
 /* Messages to peers that wait for a log sync. While the disk hangs, each heartbeat adds one. Beyond
@@ -74,8 +75,9 @@
 /* Bytes that one batch of applied entries may write. Beyond this, the writes go to the engine
  * before more is applied. */
 #define APPLY_WRITES_MAX ((size_t)64 * 1024 * 1024)
-/* Limits of one transaction: the bytes that it may write, and the number of its SPOP commands. A
- * short transaction could otherwise append to the largest strings again and again. */
+/* Limits of one transaction: the bytes that it may write, and the number of its SPOP commands.
+ * Without the byte limit, a short transaction could write gigabytes by appending to very large
+ * strings again and again. */
 #define TRANSACTION_WRITES_MAX ((size_t)128 * 1024 * 1024)
 #define TRANSACTION_POPS_MAX   1000
 /* Log kept in memory and on disk behind the applied index for followers that lag. */

@@ -18,7 +18,8 @@
 /* Maximum commands in flight: as many as a node reads ahead. More would only queue at the node,
  * whereas here they can still be sent to another node. */
 #define TICKETS_MAX 1024
-/* Limit on unsent output, for the same reason. */
+/* Limit on unsent output. Further requests wait in the handle, where they can still go to another
+ * node. */
 #define OUTPUT_MAX ((size_t)1024 * 1024)
 
 enum ticket_kind {

@@ -21,8 +21,8 @@ enum command_flag {
     COMMAND_GUESSES = 1 << 6,
     COMMAND_SUBSCRIBED = 1 << 7, /* Allowed on a subscribed RESP2 connection. */
     COMMAND_NO_AUTH = 1 << 8,    /* Allowed for every user, even before login. */
-    /* Accepts trailing options although its arity is variable. Only for commands of 0.1.0: newer
-     * ones take options through Q.WITH. */
+    /* Accepts trailing options although its arity is variable. Only for commands of release 0.1.0:
+     * newer ones take options through Q.WITH. */
     COMMAND_TRAILING = 1 << 9,
     COMMAND_UNLOCKS = 1 << 10,    /* Operations only: it releases the locks of a transaction. */
     COMMAND_SESSION = 1 << 11,    /* Changes or depends on its connection's state. */

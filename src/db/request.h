@@ -51,7 +51,7 @@ enum request_flag {
      * XX only if it has one. */
     REQUEST_LT = 1 << 11,
     /* RPUSH, LPUSH, LRANGE: an empty string counts as an empty list, and LRANGE of a missing key is
-     * nil. For clients whose data model has empty lists; Redis has none. */
+     * nil. For clients whose data model has empty lists, which Redis does not have. */
     REQUEST_EMPTY_LIST = 1 << 12,
     /* SET in a leaderless keyspace: instead of OK, the reply is the number of values replaced, as
      * for DEL. */
@@ -92,8 +92,8 @@ enum request_flag {
 #define RESTORE_FIELDS       INT64_C(-2)
 #define RESTORE_POSITION_MAX INT64_C(4294967295)
 /* `b` of SET in a leaderless keyspace, if positive, is a deadline in ms of cluster time: the write
- * must not get a later timestamp. It serves a caller that gives up on a replica at that time, and
- * repeats the write at another. */
+ * must not get a later timestamp. A caller that gives up on a replica at that time can then repeat
+ * the write at another replica, without the first attempt being stamped later. */
 /* `a` of XREADGROUP: only register the consumer, and read nothing. Cluster version 4. */
 #define XREADGROUP_ONLY_REGISTERS 1
 /* `b` of CHANGES: wait until there are changes from the entry `a` on. */

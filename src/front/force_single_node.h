@@ -8,7 +8,8 @@
 
 #include <stdbool.h>
 
-/* Longest wait for the other node's silence and for requests in flight. */
+/* Longest wait, before the restart, for the other node to fall silent and for requests in flight to
+ * end. */
 #define FORCE_SINGLE_NODE_MS 5000
 
 /* One such request. The caller owns it, points front->force_single_node to it, and keeps it until

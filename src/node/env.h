@@ -16,7 +16,8 @@
 struct cache_loader;
 struct wal_scan;
 
-/* A block to be read into the engine's cache, or a slice of a bulk scan. The node owns it. */
+/* A disk read for a worker thread: either a block to load into the engine's cache, or a slice (one
+ * bounded step) of a background scan. The node owns the struct. */
 struct fetch {
     struct list link; /* For the fetcher's use, from `start` until router_fetched. */
     struct engine_miss miss;
@@ -57,7 +58,7 @@ struct env {
     /* The data directory and the storage engine below it. Borrowed by the node. */
     struct files *files;
     struct engine *engine;
-    struct cache_loader *cache_loader; /* Borrowed: of `engine`. NULL = that has no cache. */
+    struct cache_loader *cache_loader; /* Borrowed: the loader of `engine`; NULL = no cache. */
     const struct fetcher *fetcher;     /* Borrowed. NULL = reads wait in the node's thread. */
     struct memory_ledger
         *ledger; /* Borrowed (base/resources/ledger.h). NULL = nothing waits for memory. */

@@ -61,7 +61,7 @@ struct node_status {
     uint64_t divergences;          /* Replicas found to differ from a majority. */
     uint64_t splits;               /* Checksum mismatches without a majority. */
     uint64_t fences;               /* Quarantines of diverged local replicas since start. */
-    uint64_t key_count_mismatches; /* Copies that failed for their number of keys. */
+    uint64_t key_count_mismatches; /* Shard copies that failed the check of their key count. */
     struct node_clock_status clock;
     struct wal_stats wal;
     struct node_peer_status peers[CLUSTER_NODES_MAX]; /* In order of id, self included. */

@@ -192,7 +192,7 @@ struct connection_owner clients_owner(
 struct connection_limits clients_limits(enum session_kind kind)
 {
     struct connection_limits limits = connection_limits_default();
-    limits.finishes_at_eof = kind == SESSION_RESP; /* Else a dead subscriber would stay. */
+    limits.finishes_at_eof = kind == SESSION_RESP; /* Or dead subscribers would never be closed. */
     if (kind == SESSION_HTTP) {
         limits.overflow_max = HTTP_OVERFLOW_MAX;
         limits.evict_after_ms = HTTP_EVICT_AFTER_MS;

@@ -3,9 +3,9 @@
  * On TERM or INT the node first transfers leadership while it still serves. Then it drains: it
  * reads no more requests, answers those it has read, and ends its loop. Each phase has half of
  * drain-ms. A former leader stays a moment longer, because peers may still forward requests to it,
- * and their clients would otherwise get "outcome unknown". A node with leaderless replicas also
- * stays. A second TERM or INT stops the node at once. HUP reloads certificates and log settings;
- * USR1 logs the node's state.
+ * and their clients would otherwise get "outcome unknown". A node with leaderless replicas stays
+ * for that moment too. A second TERM or INT stops the node at once. HUP reloads certificates and
+ * log settings; USR1 logs the node's state.
  *
  * Every cell of a process gets each signal. A drained cell stays until all are drained, because
  * their requests may need its shards. Only the first cell notifies systemd.
@@ -210,8 +210,8 @@ static void on_housekeeping(uv_timer_t *timer)
     server_sample_links(server, uv_now(timer->loop));
     certificates_watch(&server->certificates);
     if (front_call_waiting(&server->front) && budget_is_short(&server->client_memory)) {
-        /* Readers that are slow, but not slow enough to be closed, must not hold the memory
-         * forever. */
+        /* Clients are waiting for reply memory. Close one of its holders, because readers that are
+         * slow, but not slow enough to time out, must not keep the memory forever. */
         budget_make_room(&server->client_memory);
     }
     update_http_date(&server->front);

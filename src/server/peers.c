@@ -182,9 +182,10 @@ static bool is_connected(const struct server_link *link)
     return link->is_local || (link->link != NULL && peer_link_is_connected(link->link));
 }
 
-/* Returns whether the peer is a running cell of this process. A member is matched by its nonce,
- * because after a start at another address the map has the old address until the cells have talked.
- * A nonmember is matched by its address. */
+/* Returns whether the peer is a running cell of this process. A member is matched by its nonce (the
+ * random identity in its data directory). Its address would not do: after a start at another
+ * address, the cluster map has the old one until the cells have talked. A nonmember is matched by
+ * its address. */
 static bool find_cell(const struct server *server, const struct node_link *wanted, size_t *out_cell)
 {
     if (server->endpoint == NULL) {
@@ -286,7 +287,7 @@ void server_follow_peers(struct server *server)
     }
     server->partition = partition;
     server->peers_version = version;
-    /* The node may have restarted. */
+    /* Registered on each change, because the node may have been restarted within this process. */
     node_watch_links(server->node->control, send_back, reset_link);
     const size_t count = node_link_count(server->node->links);
     struct server_link *links = heap_alloc((count + 1) * sizeof *links);

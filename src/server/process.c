@@ -182,7 +182,8 @@ static int open_further_cell(struct process *process, size_t cell, char *error, 
     char directory[sizeof process->config.data_directory];
     /* The path fits. */
     (void)cell_config_directory(&process->config, cell, directory, sizeof directory);
-    /* Check again: earlier cells have used space, and this directory may be on its own disk. */
+    /* Check the free space again: earlier cells have used some, and this directory may be on its
+     * own disk. */
     if (!data_directory_has_space(process->config.data_directory) ||
         !data_directory_has_space(directory)) {
         (void)snprintf(error, error_size, "too little disk space is free for %s", directory);
@@ -265,7 +266,8 @@ static void *run_cell(void *context)
 {
     struct server *server = context;
     log_as(&server->config, server->place.cell);
-    /* With a memory budget, the first cell trims for all. */
+    /* The trimmer returns freed memory to the system. With a memory budget, the first cell's
+     * trimmer does that for all cells. */
     struct allocator_trimmer *trimmer = NULL;
     if (server->place.process->memory.size == 0) {
         allocator_take_own_arena();

@@ -68,8 +68,8 @@ static void reload(void *context)
     options_deinit(&options);
 }
 
-/* Replaces this process with a new one of the same command. The state in memory may differ from
- * that on disk and must not be used; the new process reads the disk. */
+/* Replaces this process with a new one of the same command. After a failure, the state in memory
+ * may differ from that on disk and must not be used. The new process starts from the disk. */
 static void start_again(void *context)
 {
     const struct invocation *invocation = context;

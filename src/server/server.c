@@ -130,7 +130,8 @@ static void pace_store(struct server *server)
 static struct timer_orders read_timer_orders(const void *context)
 {
     const struct server *server = context;
-    /* A timeout ends a hold. Reading the hold first never finds it ended without that timeout. */
+    /* `quorate dev` can hold the election timers, and ends a hold when it orders a timeout. The
+     * hold is read first, so that the end of a hold is never seen without its timeout. */
     const bool holds = lab_board_holds_timers(server->lab);
     return (struct timer_orders){
         .timeout_count = lab_board_timeout_count(server->lab, server->lab_place), .holds = holds};
@@ -159,7 +160,8 @@ static void run_turn(void *context)
     memory_host_turn(server);
     row_limit_turn(server, began_us / 1000);
     if (group_commit_is_on(server->node->groups)) {
-        loop_yield(server->loop); /* The clients and peers it waits for may share this core. */
+        /* Group commit waits for clients and peers, which may share this core. */
+        loop_yield(server->loop);
     }
     server_follow_idle_timeout(server);
     pace_store(server);
@@ -466,7 +468,8 @@ static int open_everything(struct server *server, char *error, size_t error_size
     result = removed_data_copy(server->config.data_directory, error, error_size);
     result = result == Q_OK ? server_start_node(server, error, error_size) : result;
     if (result != Q_OK) {
-        (void)mark_damage(server, result, error); /* The caller looks for the mark. */
+        /* serve.c heals the damage if it finds the mark. */
+        (void)mark_damage(server, result, error);
         return result;
     }
     compare_list(server);

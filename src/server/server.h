@@ -25,7 +25,7 @@ struct server_place {
     struct exchange *exchange;       /* Borrowed; NULL if the process has one cell. */
     size_t cell;                     /* From 0. */
     const uint64_t *nonces;          /* Borrowed: each cell's nonce. Constant once the cells run. */
-    atomic_uint *compaction_reasons; /* Borrowed; see struct rocks_settings. */
+    atomic_uint *compaction_reasons; /* Borrowed: `process_reasons` of struct rocks_settings. */
     struct process_memory *memory;   /* Borrowed. */
 };
 

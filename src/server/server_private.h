@@ -45,8 +45,8 @@ struct client_listener {
     size_t dealt_count;
 };
 
-/* A link to a peer that the node has asked for (node_link_at). */
-/* The totals of a link now, and at the starts of the last two periods (link_metrics.c). */
+/* The TCP totals of a link: now, and at the starts of the last two sampling periods
+ * (link_metrics.c). */
 struct link_usage {
     struct tcp_usage total;
     struct tcp_usage newer;
@@ -106,7 +106,7 @@ struct server {
     size_t link_count;
     uint64_t peers_version;      /* Version of the node's peer list that `links` reflects. */
     struct lab_board *lab;       /* Owned; NULL unless `quorate dev` has started this process. */
-    size_t lab_place;            /* This process's place in the lab (lab_board_place). */
+    size_t lab_place;            /* This process's index among the nodes of `quorate dev`. */
     uint64_t partition;          /* The simulated partition that `links` reflects. */
     struct keepalive *keepalive; /* Owned; NULL until there is a peer to speak to. */
     uint64_t keepalive_at_ms;    /* When the keepalive frames are rebuilt. */
@@ -171,8 +171,8 @@ struct buf *server_peer_begin(void *context, node_id to);
 struct buf *server_peer_begin_control(void *context, node_id to);
 void server_peer_end(void *context, node_id to);
 
-/* threads/keepalives.c: call the first before each turn, and the second after it with the time by
- * which the next turn is due. */
+/* threads/keepalives.c: call server_begin_turn before each turn of the event loop, and
+ * server_expect_turn after it, with the time by which the next turn is due. */
 void server_begin_turn(struct server *server);
 void server_expect_turn(const struct server *server, uint64_t at_ms);
 

@@ -26,7 +26,8 @@ struct standby {
     struct loop *loop;
     struct listener *listener; /* NULL when the address is taken. */
     struct probe *probe;
-    struct probe *may_stop; /* NULL during startup, so a stop hook waits. */
+    /* NULL while the node loads its data, so that a container's stop hook waits. */
+    struct probe *may_stop;
     uv_signal_t signals[2];
     bool is_stopping;
     const char *message;

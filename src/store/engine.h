@@ -94,8 +94,10 @@ struct engine_ops {
 /* The first member of every engine's own struct. */
 struct engine {
     const struct engine_ops *ops;
-    struct ingester *ingester; /* Set and owned by the engine's owner; NULL = in memory. */
-    struct trial *trial; /* Borrowed; NULL unless the engine lacks rows (db/machine/trial.h). */
+    /* Set and owned by the engine's owner; may be NULL for one in memory. */
+    struct ingester *ingester;
+    /* Borrowed; set only in a trial run on partial data (db/machine/trial.h). */
+    struct trial *trial;
 };
 
 #define ROCKS_CACHE_SIZE_DEFAULT ((size_t)64 * 1024 * 1024)

@@ -8,15 +8,15 @@
  *   of those writes. This covers read your writes, monotonic reads, writes follow reads and
  *   monotonic writes.
  * - A write has one version, which is newer than those of all its dependencies.
- * - Quorum reads never go back, and an acknowledged quorum write is newer than what quorums had
- *   shown before.
+ * - Quorum reads never return older versions, and an acknowledged quorum write is newer than what
+ *   quorums had shown before.
  * - An acknowledged write is there at the end, unless a newer one is.
  *
  * Keys from `ordered_from` on are in Raft keyspaces. Their versions are compared only with those of
  * the same key, and their linearizable operations count as quorum operations.
  *
  * A version is the server's "time.origin". A read that finds nothing may have met a deletion whose
- * tombstone is gone, so it is wrong only if there was no deletion.
+ * tombstone is gone, so it counts as wrong only if the key was never deleted.
  */
 #ifndef Q_SIM_CHECK_MODELS_CAUSAL_H
 #define Q_SIM_CHECK_MODELS_CAUSAL_H

@@ -7,7 +7,8 @@
  * in the order sent, and the number is the value written. Replies arrive in that order too, so when
  * a read is checked, the outcome of every earlier write is known.
  *
- * Raft keys share one hash tag and therefore one shard. Required of them:
+ * The client's keys in the Raft keyspace share one hash tag and therefore one shard. For those
+ * keys:
  * - a list or string holds the numbers of one connection in ascending order, and a register holds
  *   the last acknowledged one;
  * - the lengths and versions that acknowledged writes return ascend;
@@ -15,9 +16,9 @@
  * - what one read of a list or string has found, every later read finds;
  * - a refused write never takes effect, and no read sees a write that was sent after it.
  *
- * The leaderless key is a new one for each connection. Its versions must ascend at every level, and
- * a read above level `one` finds the last acknowledged write. A write in doubt may land at any
- * time.
+ * The client also has one key in a leaderless keyspace, a new one for each connection. Its versions
+ * must ascend at every level, and a read above level `one` finds the last acknowledged write. A
+ * write in doubt may land at any time.
  */
 #ifndef Q_SIM_CHECK_MODELS_ORDER_H
 #define Q_SIM_CHECK_MODELS_ORDER_H

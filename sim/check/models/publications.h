@@ -2,8 +2,8 @@
  *
  *   - A subscriber's connection gets a message at most once, and none that was refused or
  *     discarded.
- *   - A transaction or script appends its message to one or both logs, which are lists. A read that
- *     begins after a delivery finds the message: so it was committed by then.
+ *   - A transaction or script that publishes also appends the message to one or both of two lists,
+ * the "logs". A read that begins after a delivery finds the message: so it was committed by then.
  *   - From cluster version 4 on, a connection gets the messages of a log in that log's order. It
  *     skips none that was sent after it had subscribed.
  *   - The messages of one publisher's connection arrive in the order sent. As long as all nodes
@@ -43,7 +43,8 @@ struct publications {
     struct published all[PUBLICATIONS_MAX];
     uint32_t count;
     uint32_t delivery_count;
-    uint32_t overtaken_at; /* Messages sent when a late message first disconnected a subscriber. */
+    /* Messages sent when a subscriber was first disconnected for a message out of order. */
+    uint32_t overtaken_at;
     uint32_t connections[SUBSCRIBERS]; /* Each subscriber's current connection, from 1. */
 };
 

@@ -35,7 +35,7 @@ enum order_verb { ORDER_GET, ORDER_PUT, ORDER_DELETE, ORDER_APPEND };
 /* Which of a key's writes may be lost. Each value includes the losses of those before it. */
 enum order_loss {
     ORDER_LOSS_NONE,
-    ORDER_LOSS_SINGLE_COPIES, /* This round's, unless a majority acknowledged them. */
+    ORDER_LOSS_SINGLE_COPIES, /* This round's writes, unless a majority acknowledged them. */
     ORDER_LOSS_ROUND,         /* All writes of this round. */
     ORDER_LOSS_ALL
 };
@@ -90,8 +90,8 @@ void write_order_check(struct write_order *order);
 /* Records that the key has this value in the converged cluster, or in data that a node has set
  * aside. */
 void write_order_note_kept(struct write_order *order, uint32_t key, uint32_t value);
-/* Checks that each acknowledged write of the key was kept, or else a write that may have replaced
- * it. */
+/* Checks that each acknowledged write of the key was kept (write_order_note_kept), or that a write
+ * which may have replaced it was kept. */
 void write_order_check_kept(const struct write_order *order, uint32_t key);
 
 #endif

@@ -14,11 +14,12 @@ struct world;
 bool leader_moves_draw(struct world *world,
                        const struct cluster_map *map,
                        struct cluster_command *out_command);
-/* Whether no group is led from the wrong node while a better replica could take over. This is part
- * of convergence; the run's quiet phase then shows that no leadership moves back. */
+/* Whether no group is led from the wrong node while a better replica could take over. Convergence
+ * waits for this. The run's last, idle phase then checks that no leadership moves again. */
 bool leader_moves_are_done(const struct world *world);
 /* Whether `term` began with a leadership transfer from `leader` to a replica that the map prefers.
- * Convergence does not wait for the default preference, whose attempts back off for minutes. */
+ * Such a late change of leader is not a violation: convergence does not wait for transfers to the
+ * default preferred leader, because their retries back off for minutes. */
 bool leader_moves_explain(const struct world *world,
                           group_id group,
                           node_id leader,

@@ -2,9 +2,9 @@
  *
  * One actor runs scripts that are suspended many times, and another actor kills them. Each run adds
  * its own bit to two counters, with a loop in between. The counters must always be equal, a killed
- * run must never appear in them, and a KILL that succeeds must have killed a run. The scripts are
- * functions and the command is FUNCTION KILL, so that the scripts of other workloads are not
- * affected.
+ * run must never appear in them, and a KILL that succeeds must have killed a run. The scripts run
+ * as functions (FCALL) and are killed with FUNCTION KILL, which does not affect the EVAL scripts of
+ * other workloads.
  */
 #ifndef Q_SIM_WORKLOAD_COMMANDS_SCRIPT_KILL_H
 #define Q_SIM_WORKLOAD_COMMANDS_SCRIPT_KILL_H

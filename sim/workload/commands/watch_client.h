@@ -3,7 +3,8 @@
  *
  * It checks that no change is delivered twice, and that at the end the last change seen for each
  * key matches the stored state. When the feed reports missed changes, the client forgets all keys.
- * A change from before that moment may then have been followed by a missed one.
+ * For a change that is older than that report, the check then allows that a later change of the key
+ * was missed.
  */
 #ifndef Q_SIM_WORKLOAD_COMMANDS_WATCH_CLIENT_H
 #define Q_SIM_WORKLOAD_COMMANDS_WATCH_CLIENT_H

@@ -82,8 +82,9 @@ struct causal_workload {
     uint32_t closed; /* Number of keys whose final read is done. */
 };
 
-/* Returns the size limit of a message about a leaderless shard. The causal clients' values are
- * small, so half of their runs use a low limit. The other runs get SIZE_MAX. */
+/* Returns the size limit of a message about a leaderless shard. The causal clients' values are too
+ * small to reach the real limit, so half of their runs use a low one. The other runs get
+ * SIZE_MAX. */
 size_t causal_clients_message_size_max(const struct world *world);
 void causal_clients_init(struct world *world);
 void causal_clients_deinit(struct world *world);

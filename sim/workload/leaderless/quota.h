@@ -2,8 +2,9 @@
  * uses.
  *
  * The client sets a new key to 100, decrements it, and reads it after it should have expired. A
- * decrement that returned 99 must expire together with the value 100, so no read may return -1. The
- * check does not depend on any clock being right.
+ * decrement that returned 99 must expire together with the value 100. A read of -1 would show that
+ * the decrement outlived the value, and is a violation. The check does not depend on any clock
+ * being right.
  */
 #ifndef Q_SIM_WORKLOAD_LEADERLESS_QUOTA_H
 #define Q_SIM_WORKLOAD_LEADERLESS_QUOTA_H

@@ -3,8 +3,8 @@
  *
  * Transactions create the keys together, count them, and change their expiry time. A transaction
  * must find all of the keys or none, and a key that was seen expired must stay gone. One key is a
- * set of many pages, to detect a purge that wrongly frees pages while a transaction holds the key's
- * lock.
+ * set that is large enough to be stored in many pages. It detects whether the removal of expired
+ * keys wrongly frees those pages while a transaction holds the key's lock.
  */
 #ifndef Q_SIM_WORKLOAD_TRANSACTIONS_DEADLINES_H
 #define Q_SIM_WORKLOAD_TRANSACTIONS_DEADLINES_H

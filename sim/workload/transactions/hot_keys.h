@@ -2,8 +2,8 @@
  * counter, and a setting that is mostly read.
  *
  * First, transactions read the setting under a shared lock and increment the counter. Then
- * transactions and plain commands increment both keys. No increment may be lost, and a higher count
- * must not be paired with an older setting.
+ * transactions and plain commands increment both keys. No increment may be lost, and a transaction
+ * that got a higher count than another must not have read an older setting.
  */
 #ifndef Q_SIM_WORKLOAD_TRANSACTIONS_HOT_KEYS_H
 #define Q_SIM_WORKLOAD_TRANSACTIONS_HOT_KEYS_H

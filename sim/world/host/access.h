@@ -6,8 +6,8 @@
 struct host;
 
 /* Must be called before each turn of the front end. Starts access control once the node has a
- * cluster map. Before that, access control would delay or refuse commands, which the other
- * workloads do not expect. */
+ * cluster map. Without a map, which holds the users, access control would delay or refuse commands,
+ * and the other workloads do not expect that. */
 void host_access_start(struct host *host);
 /* Must be called after the last session is freed, while the node still exists. */
 void host_access_stop(struct host *host);

@@ -3,8 +3,8 @@
  * node.
  *
  * A kill or a power loss takes down all cells of a process. Other faults still hit single hosts,
- * which is harsher than what real cells face. This module knows which hosts share a process without
- * using the cluster map.
+ * which is harsher than what real cells face. This module tracks by itself which hosts share a
+ * process, so that its checks do not depend on the cluster map being right.
  */
 #ifndef Q_SIM_WORLD_HOST_PROCESS_H
 #define Q_SIM_WORLD_HOST_PROCESS_H

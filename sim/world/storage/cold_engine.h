@@ -2,8 +2,9 @@
  * in simulated time.
  *
  * A node first tries a read without I/O. Some tries miss at one of their first rows, and the node
- * then starts a background fetch. Fetches end after a random time, in any order. So do the slices
- * of bulk scans, which are checked to leave the disk idle while the log's syncs are slow.
+ * then starts a background fetch. Fetches end after a random time, in any order. The steps of
+ * background scans end in the same way. This module also checks that such scans pause while the
+ * log's syncs are slow.
  */
 #ifndef Q_SIM_WORLD_STORAGE_COLD_ENGINE_H
 #define Q_SIM_WORLD_STORAGE_COLD_ENGINE_H

@@ -29,10 +29,12 @@ struct engine *sim_engine_copy(struct engine *engine);
 void sim_engine_fetch(struct engine *engine, struct bytes key);
 /* Offers the rows read by sim_engine_fetch to the write-back cache. They may be outdated by now. */
 void sim_engine_deliver_fetched(struct engine *engine);
-/* The loader of its write-back cache, borrowed until the next power cycle; NULL without a cache.
- * From now on, some writes are followed by sim_engine_squeeze. */
+/* Returns the loader that fills the write-back cache from stored rows, borrowed until the next
+ * power cycle; NULL without a cache. From this call on, some writes are followed by
+ * sim_engine_squeeze. */
 struct cache_loader *sim_engine_loader(struct engine *engine);
-/* If it has a loader, it may flush and then evict all that it can, as for a large command. */
+/* At random, flushes the write-back cache and evicts all that it can, as a large command would make
+ * it do. Does nothing if the engine has no loader. */
 void sim_engine_squeeze(struct engine *engine);
 /* Makes reads fail with Q_ECORRUPT for the keys whose hash modulo `of_count` is `which`. An
  * `of_count` of 0 ends the fault. */

@@ -12,8 +12,8 @@ void record_shape_add(struct record_shape *shape, const struct record_part *part
     shape->members += part->kind == RECORD_SET;
 }
 
-/* True if a string never expires, so that the fields and members that it hides can never become
- * visible: a write that removes a string removes them too. */
+/* True if one of the strings never expires. The fields and members that it hides can then never
+ * become visible, because a write that removes a string removes them too. */
 static bool hides_for_good(const struct record_shape *shape)
 {
     return shape->strings > shape->expiring_strings;

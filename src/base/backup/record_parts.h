@@ -36,8 +36,9 @@ struct record_shape {
 
 /* Strings must come oldest first. */
 void record_shape_add(struct record_shape *shape, const struct record_part *part);
-/* Sets kind, count and expiry time of `head`. Format 1 loses hidden parts, and the expiry times of
- * all but the newest sibling. False when there are no parts. */
+/* Sets kind, count and expiry time of `head` for a value of this shape. With `format` 1, the record
+ * loses the hidden parts, and the expiry times of all but the newest sibling. Returns false if
+ * there are no parts. */
 bool record_shape_describe(const struct record_shape *shape, unsigned format, struct record *head);
 /* The elements that `part` contributes to a record of that shape and kind, in order. Returns how
  * many; 0 when the part is left out. They borrow from the part and from `descriptor`. */

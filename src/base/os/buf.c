@@ -9,8 +9,8 @@
 #include <stdio.h>
 
 #define CAPACITY_FIRST 256
-/* Under a memory budget, contents of at least this size are moved with pages_move when the buffer
- * grows, so that they are never resident twice. */
+/* When the buffer grows, contents of at least this size that also exceed `kept_max` are moved with
+ * pages_move, so that they are never resident twice. Only a memory budget sets `kept_max`. */
 #define MOVE_SIZE_MIN ((size_t)3 * 1024 * 1024)
 
 void buf_deinit(struct buf *buf)

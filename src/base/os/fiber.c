@@ -114,7 +114,7 @@ void fiber_free(struct fiber *fiber)
     }
     Q_CHECK(!fiber->is_suspended);
 #ifdef __SANITIZE_ADDRESS__
-    /* The frames of the last switch have never returned. */
+    /* The fiber's last stack frames never returned, so ASan still has them poisoned. */
     __asan_unpoison_memory_region(fiber->pages + STACK_SIZE, GUARD_SIZE);
 #endif
 #ifdef __SANITIZE_THREAD__

@@ -4,16 +4,20 @@
  * Each holder (a client connection) reports its size. Its first BUDGET_FREE bytes are not charged;
  * the rest counts against the budget. As the budget runs out, budget_allowance shrinks, and a
  * holder above the allowance must wait. That backpressure is enough for holders that can wait, but
- * a single reply may still be large. So when the limit is exceeded, a holder is evicted: the
- * largest in the older half of the stalled holders or, if those hold too little, the largest of the
- * BUDGET_CHOICE longest idle. The last holder is never evicted, so a reply larger than the budget
- * can be sent if no other holder uses it.
+ * a single reply may still be large. So when the limit is exceeded, a holder is evicted.
+ *
+ * The candidates are the BUDGET_CHOICE holders that have been idle longest. Stalled ones, whose
+ * clients have stopped reading, go first: the largest in their longer idle half is evicted. If
+ * closing all stalled ones would not free enough, the largest candidate is evicted instead. The
+ * last holder is never evicted, so a reply larger than the budget can be sent if no other holder
+ * uses it.
  *
  * With a memory ledger (base/resources/ledger.h), one holder of more than half the limit does not
  * count toward the limit, because the ledger has made room for it.
  *
- * Rejected: a fixed limit per holder (10,000 times a fair limit exceeds the memory), and evicting
- * the largest holder first (it is often a client that is reading a large reply as fast as it can).
+ * Rejected: a fixed limit per holder (10,000 clients with a fair limit each would exceed the
+ * memory), and evicting the largest holder first (it is often a client that is reading a large
+ * reply as fast as it can).
  */
 #ifndef Q_BASE_RESOURCES_BUDGET_H
 #define Q_BASE_RESOURCES_BUDGET_H

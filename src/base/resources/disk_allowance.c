@@ -11,8 +11,8 @@
 /* The share grows by one percent in this time, so it recovers within 4 s. */
 #define GROWTH_MS 50
 /* The usual time drops to that of a faster sync at once. In each interval it rises by 1/RISE_PART
- * of its distance to the interval's fastest sync, so a disk that stays slow at any share soon
- * counts as normal. */
+ * of its distance to the interval's fastest sync. So if the disk stays slow although background
+ * work is throttled, its new speed soon counts as usual. */
 #define RISE_PART 128
 
 static void end_interval(struct disk_allowance *allowance, uint64_t now_ms)

@@ -5,8 +5,9 @@
 
 #include <string.h>
 
-/* While a grant holds a compaction back, the room shrinks to 1/SMALL_ROOM_PART of its size, because
- * each large row that is flushed meanwhile adds to the memory of that compaction. */
+/* The "room" is the memory that any command may use without a claim. While a compaction waits for
+ * memory that a command was granted, the room shrinks to 1/SMALL_ROOM_PART. That holds back large
+ * writes, each of which would add to the memory that the compaction needs. */
 #define SMALL_ROOM_PART 16
 /* An account never shrinks below its floor: 1/FLOOR_PART of its size, or 1/URGENT_FLOOR_PART while
  * a command wants memory. For this purpose its size is capped at 1/ACCOUNT_PART of the capacity,
@@ -67,8 +68,9 @@ static uint64_t granted_bytes(const struct memory_ledger *ledger)
     return bytes;
 }
 
-/* True while a grant holds a compaction back. A transaction's grant does not count: the small room
- * would stall writers in shards that the transaction needs in order to finish. */
+/* True while a compaction waits for memory that a command was granted. A transaction's grant does
+ * not count: the smaller room would stall writers in shards that the transaction needs in order to
+ * finish. */
 static bool has_small_room(const struct memory_ledger *ledger)
 {
     for (size_t i = 0; i < ledger->claim_count && ledger->compaction_wanted > 0; i++) {
@@ -80,8 +82,8 @@ static bool has_small_room(const struct memory_ledger *ledger)
     return false;
 }
 
-/* Drops the claims that have lapsed, and those that fit into the room once it has its full size
- * again. */
+/* Drops the claims that their owners have not polled or renewed in time. Unless the room is reduced
+ * for a compaction, also drops those that fit into the room and so need no grant. */
 static void drop_lapsed(struct memory_ledger *ledger)
 {
     const uint64_t room = has_small_room(ledger) ? 0 : ledger->room;
@@ -152,8 +154,8 @@ static uint64_t floor_of(const struct memory_ledger *ledger, size_t id)
            (ledger->terms.is_urgent ? URGENT_FLOOR_PART : FLOOR_PART);
 }
 
-/* Each account may have what commands and the accounts before it leave. Sets the limits from
- * the account `first` on. */
+/* Sets the limits of the shrinkable accounts from `first` on. Each gets its floor, plus the memory
+ * that is left after `for_commands` and the use of the accounts before it. */
 static void set_limits(struct memory_ledger *ledger, uint64_t for_commands, size_t first)
 {
     uint64_t left =
@@ -203,8 +205,8 @@ static void rebalance_accounts(struct memory_ledger *ledger, uint64_t beside)
     const uint64_t held = max_u64(granted_bytes(ledger), ledger->taken);
     ledger->terms.is_urgent = held > 0 || waiter != NULL;
     set_limits(ledger, held + max_u64(beside, waiter != NULL ? waiter->bytes : 0), 0);
-    /* Small caches slow all shards, so caches shrink only after the long waits for compactions and
-     * slow clients. */
+    /* Small caches slow all shards. So while the claim still waits for a compaction or slow
+     * clients, which can take long, the caches do not shrink for it yet. */
     struct ledger_account *compaction = &ledger->accounts[LEDGER_COMPACTION];
     compaction->is_draining = waiter != NULL && (is_compaction_over(ledger) ||
                                                  ledger->accounts[LEDGER_CLIENTS].is_draining);
@@ -227,7 +229,9 @@ static bool is_drained(const struct memory_ledger *ledger, const struct ledger_c
     return !is_draining && ledger->draining_for == claim->id;
 }
 
-/* A compaction that was overtaken once must fit too, or a series of commands would starve it. */
+/* Whether the claim fits, or nothing more can be freed for it. If a waiting compaction has already
+ * been delayed by a command, the claim must leave memory for it too. Otherwise a series of commands
+ * would starve the compaction. */
 static bool may_grant(const struct memory_ledger *ledger,
                       const struct ledger_claim *claim,
                       uint64_t others)
@@ -428,7 +432,8 @@ void ledger_release(struct memory_ledger *ledger, ledger_claim_id id)
     if (claim == NULL) {
         return;
     }
-    /* The command's reply and rows have yet to be copied. */
+    /* The grant counts until the next tick, because the command's reply and rows are still in
+     * memory. */
     ledger->taken = max_u64(ledger->taken, claim->is_granted ? claim->bytes : 0);
     ledger->claim_count--;
     memmove(claim, claim + 1,

@@ -3,13 +3,13 @@
  *
  * Caches, buffers and compactions each have an account. The account's owner reports its use, and
  * keeps to the limit that the ledger sets. The limits leave `room_min` bytes free for any command.
+ * A command that needs more makes a *claim*. The ledger then lowers the limits, and waits for the
+ * accounts to drain. It *grants* claims in order: when one fits, or when nothing more can be freed
+ * for it. So the ledger delays commands, but never refuses one.
  *
- * A command that needs more makes a claim. The ledger lowers the limits, and grants claims in
- * order: when one fits, or when nothing more can be freed for it. So the ledger delays commands,
- * but never refuses one.
- *
- * Waiting cannot deadlock. A claim waits only for flushes, compactions and slow clients, which
- * finish without a claim, and for other grants. A grant lapses unless its command is running.
+ * Waiting cannot deadlock. A claim waits for flushes, compactions and slow clients, none of which
+ * needs a claim to finish. It also waits for commands that have a grant, and a grant expires unless
+ * its command keeps running.
  */
 #ifndef Q_BASE_RESOURCES_LEDGER_H
 #define Q_BASE_RESOURCES_LEDGER_H
@@ -96,7 +96,8 @@ struct memory_ledger {
     struct ledger_account accounts[LEDGER_ACCOUNT_COUNT];
     struct compaction_terms terms;
     uint64_t compaction_wanted; /* Set by the host: bytes a held-back compaction needs, or 0. */
-    uint64_t compaction_due_ms; /* When a compaction that a command overtook may start; 0 = none. */
+    /* When a compaction held back for a command may start; 0 = none is. */
+    uint64_t compaction_due_ms;
 
     struct ledger_claim claims[LEDGER_CLAIMS_MAX]; /* Oldest first. */
     size_t claim_count;
@@ -125,7 +126,8 @@ uint64_t ledger_limit(const struct memory_ledger *ledger,
                       uint64_t usual);
 const char *ledger_account_name(enum ledger_account_id id);
 
-/* While memory is unused, any command may take this part of the command limit without a claim. */
+/* While enough memory is unused, any command may take 1/LEDGER_ROOM_PART of `command_max` without a
+ * claim. */
 #define LEDGER_ROOM_PART 4
 
 /* Returns the bytes that the command with claim `id`, which may be 0, can use without a further
@@ -142,13 +144,15 @@ bool ledger_reserve(struct memory_ledger *ledger,
 bool ledger_is_waiting(struct memory_ledger *ledger, ledger_claim_id id);
 /* Renews the grant of a command that is making progress. Returns false if it has no grant. */
 bool ledger_renew(struct memory_ledger *ledger, ledger_claim_id id);
-/* For a command that can pause. If its grant holds a compaction back, the claim waits again, behind
- * that compaction, and the result is true. */
+/* Lets a command that can pause give way to a compaction. If a compaction is waiting for memory,
+ * the command loses its grant and waits again, behind that compaction. Returns true in that
+ * case. */
 bool ledger_yield(struct memory_ledger *ledger, ledger_claim_id id);
-/* The command writes its result to the write-back cache as it builds it, and has claimed less than
- * its limit so that the cache can keep some memory. An unknown claim is fine. */
+/* Notes that the command "spills": it writes its result to the write-back cache while building it.
+ * The ledger then leaves that cache more memory during the grant. Does nothing for an unknown
+ * claim. */
 void ledger_note_spill(struct memory_ledger *ledger, ledger_claim_id id);
-/* An unknown claim is fine. */
+/* Ends the claim. Does nothing for an unknown claim. */
 void ledger_release(struct memory_ledger *ledger, ledger_claim_id id);
 /* Frees whatever memory can be freed immediately, for a step that needs `bytes` and cannot wait. */
 void ledger_take(struct memory_ledger *ledger, uint64_t bytes);

@@ -1,7 +1,8 @@
 /* `quorate member reconcile`: makes the membership equal to an orchestrator's list of nodes.
  *
- * Unlisted members are drained while they run, and removed only after they have stopped, because
- * an orchestrator would restart a node that exits on its removal. Every step may be repeated.
+ * Unlisted members are drained while they run, and removed only after they have stopped. A running
+ * node exits when it is removed, and the orchestrator would then restart it. Every step may be
+ * repeated.
  */
 #ifndef Q_CLI_ADMIN_RECONCILE_H
 #define Q_CLI_ADMIN_RECONCILE_H
@@ -10,8 +11,8 @@
 
 struct reconcile_request {
     const struct cluster_client *client; /* The client's locator need not have found a node yet. */
-    /* The wanted members' peer addresses. The address of a process's first cell covers all its
-     * cells. */
+    /* The wanted members' peer addresses. If a process runs several nodes (--cells), the address of
+     * its first node stands for all of them. */
     const json_t *addresses;
     bool only_drains;
     uint64_t wait_ms;        /* For all steps together. */

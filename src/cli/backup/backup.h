@@ -49,7 +49,7 @@ struct backup_result {
     uint64_t reused;
     uint64_t stored; /* Bytes of the data files that the old backup does not have. */
     uint64_t ms;
-    bool lacked_room; /* The store was full. The only field that a failure sets. */
+    bool lacked_room; /* The store was full. This is the only field that is set after a failure. */
 };
 
 /* Takes a backup and prints only errors. `out_result` may be NULL. */

@@ -21,8 +21,8 @@ struct snapshot_client {
     int64_t home;
     /* The command's full timeout, because a write pause waits for all shards. */
     int pause_timeout_ms;
-    int64_t failed_shard;   /* The last one that a node could not read, ... */
-    unsigned failure_count; /* ... and how often in a row. */
+    int64_t failed_shard;   /* The last shard that a node could not read. */
+    unsigned failure_count; /* Consecutive failures to read that shard. */
     /* If set, called between the pages of a slot table. Returning false cancels the read with
      * Q_EUNAVAILABLE. */
     bool (*tick)(void *context);

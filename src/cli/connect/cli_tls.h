@@ -32,8 +32,8 @@ struct cli_tls {
  * threads run. On failure returns false with a message in `error`, and later connections fail with
  * the same message. */
 bool cli_tls_configure(const struct cli_tls *settings, char *error, size_t error_size);
-/* Turns TLS off from now on, whatever the environment says: QUORATE_TLS_CA may be meant for another
- * cluster. */
+/* Turns TLS off from now on, whatever the environment says, because QUORATE_TLS_CA may be meant for
+ * another cluster. */
 void cli_tls_turn_off(void);
 bool cli_tls_is_on(void);
 /* Returns whether `name` is QUORATE_TLS_CA, QUORATE_TLS_CERT or QUORATE_TLS_KEY. `quorate serve`

@@ -52,8 +52,9 @@ int locator_check_cluster(struct locator *locator, const char *id, char *error, 
  * the entry in use. */
 size_t locator_add(struct locator *locator, const struct address *address);
 /* Adds the member that advertises the address `other`. `own` is the address that the node in use
- * advertises. If these suggest a tunnel or a port mapping, `other` may lead anywhere, so it is not
- * added and never receives the login. */
+ * advertises. If comparing them with the address in use suggests a tunnel or a port mapping,
+ * `other` may lead to an unrelated host from here. It is then not added, and so never receives the
+ * login. */
 void locator_learn(struct locator *locator, const char *own, const char *other);
 size_t locator_node_count(const struct locator *locator);
 

@@ -18,8 +18,9 @@ bool export_has_import(const struct exporting *exporting, enum import_state stat
 /* Returns whether the target has taken no writes since an import's cut-over: `write_digest`, from
  * the target's command counts, is 0 or equals the one recorded then. */
 bool export_has_writes(const struct exporting *exporting, uint32_t write_digest);
-/* Returns whether the import may have skipped a master of a Redis Cluster that now has `keys` keys,
- * and would get only `share` keys from the export. */
+/* Returns whether the import may have skipped a master of a Redis Cluster, so that the export would
+ * lose that master's keys. The master now has `keys` keys, and would get only `share` keys from the
+ * export. */
 bool export_may_lack_master(const struct exporting *exporting, int64_t keys, int64_t share);
 
 #endif

@@ -14,7 +14,8 @@
 #define IMPORT_LOCK_VALUE_SIZE 48
 /* The interval between two calls of import_lock_try. */
 #define IMPORT_LOCK_POLL_MS 50
-/* A holder that waits at most this long for the target still has time to reopen the source. */
+/* The longest wait of the lock's holder for the target. It leaves enough of the lease to reopen the
+ * source afterwards. */
 #define IMPORT_LOCK_WAIT_MS 5000
 
 /* The caller sets `target` and zeroes the rest. Functions return Q_OK, or an error with

@@ -42,9 +42,9 @@ void psync_close(struct psync_connection *link);
 void psync_receive(struct psync_connection *link);
 /* Returns the socket for poll(2), or -1 after a failure. */
 int psync_fd(const struct psync_connection *link);
-/* Acknowledges `offset` minus one byte to the master, because FAILOVER promotes the first replica
- * that has acknowledged everything. WAIT still counts the importer, because its GETACK advances the
- * offset. */
+/* Acknowledges `offset` minus one byte to the master. Redis's FAILOVER promotes the first replica
+ * that has acknowledged everything, and must not pick the importer. WAIT still counts the importer,
+ * because the GETACK command that WAIT sends advances the offset past the awaited writes. */
 void psync_acknowledge(struct psync_connection *link, uint64_t offset);
 /* Returns the number of bytes received and not parsed yet. */
 uint64_t psync_backlog(const struct psync_connection *link);

@@ -3,9 +3,9 @@
  *
  * A server is either paused (CLIENT PAUSE WRITE), or refuses writes because of a
  * min-replicas-to-write that it cannot meet. Masters are paused where possible, because their
- * clients then wait instead of failing. A pause also holds Sentinel's messages and so causes a
- * failover; a monitored master must refuse. Replicas refuse where possible, because a pause also
- * stops their replication.
+ * clients then wait instead of failing. But a pause also holds Sentinel's messages and so causes a
+ * failover, so a master that Sentinel monitors must refuse writes instead. Replicas refuse writes
+ * where possible, because a pause would also stop their replication.
  */
 #ifndef Q_CLI_FOLLOW_WRITE_BLOCK_H
 #define Q_CLI_FOLLOW_WRITE_BLOCK_H

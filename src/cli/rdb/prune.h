@@ -4,8 +4,8 @@
  *
  * The file of a Redis Cluster master lacks the keys of the other masters, and does not list its own
  * slots. Unless the request names the slots, a key is therefore deleted only if its slot is known
- * to be the file's: either the file has keys in that slot, or the slot is in a run of empty slots
- * that is short enough to be chance.
+ * to be the file's: either the file has keys in that slot, or the slot is in a run of slots without
+ * keys that is so short that it is probably empty by chance, and not another master's.
  */
 #ifndef Q_CLI_RDB_PRUNE_H
 #define Q_CLI_RDB_PRUNE_H

@@ -1,7 +1,7 @@
-/* Says how far a long job is: the part done, bytes, their rate and the time left.
+/* Prints the progress of a long job: the part done, the bytes, their rate and the time left.
  *
- * A terminal gets one line, which is redrawn. Any other stream gets nothing, or with
- * progress_begin_logged a line every PROGRESS_LOG_MS.
+ * A terminal gets one line, which is redrawn. Any other stream gets nothing or, after
+ * progress_begin_logged, a line every PROGRESS_LOG_MS.
  */
 #ifndef Q_CLI_TEXT_PROGRESS_H
 #define Q_CLI_TEXT_PROGRESS_H
@@ -22,7 +22,7 @@ struct progress {
 
 void progress_begin(struct progress *progress, FILE *out, const char *what);
 void progress_begin_logged(struct progress *progress, FILE *out, const char *what);
-/* Prints if that is due. `part` is from 0 to 1. */
+/* Prints the progress if the next update is due. `part` is from 0 to 1. */
 void progress_update(struct progress *progress, double part, uint64_t bytes);
 /* Erases the line of a terminal. */
 void progress_end(struct progress *progress);

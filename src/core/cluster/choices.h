@@ -29,7 +29,8 @@ enum cluster_placement {
     CLUSTER_PLACEMENT_MOD,       /* Hash modulo the number of shards. */
     CLUSTER_PLACEMENT_RANGES,    /* By the bytes of the key, at split points. */
     CLUSTER_PLACEMENT_FULL,      /* One shard. */
-    /* Highest random weight: any shard can be removed. Leaderless; from cluster version 2 on. */
+    /* Highest random weight hashing, which lets any shard be removed. Only for leaderless
+     * keyspaces; available since cluster version 2. */
     CLUSTER_PLACEMENT_RENDEZVOUS
 };
 

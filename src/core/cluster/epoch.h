@@ -74,13 +74,15 @@ node_id cluster_rebuilder(const struct cluster_map *map, const struct node_set *
 
 /* The epoch of the rebuilt map, which may exceed CLUSTER_EPOCH_MAX. There must be a rebuilder.
  *
- * A rebuilder may seem lost just after its decision, and the next member then rebuilds the same
- * map. The epoch grows with the rebuilder's position, so the later decision replaces the earlier
- * one if that disk returns. */
+ * A rebuilder may be taken for lost just after it has rebuilt the map, and the next member then
+ * rebuilds the same old map again. The new epoch grows with the rebuilder's position among the
+ * members, so the second rebuilt map wins if the first rebuilder returns.
+ */
 uint64_t cluster_next_epoch(const struct cluster_map *map, const struct node_set *lost);
 
-/* Of two maps with one cluster id: neither can be a later state of the other, and they have no
- * member's directory in common. A common member would follow one of them, and end the other. */
+/* Whether two maps with the same cluster id have diverged: neither can be a later state of the
+ * other, and no data directory is a member of both. Maps with a common member do not count, because
+ * that member follows one of them and so ends the other. */
 bool cluster_maps_have_diverged(const struct cluster_map *a, const struct cluster_map *b);
 
 /* Makes `map` the first map of the next epoch. The lost members get the lost nonce, and survivors

@@ -110,8 +110,9 @@ struct cluster_keyspace {
      * version since which the original refuses writes (0 = it still accepts them). */
     keyspace_id succeeds;
     uint64_t sealed;
-    /* `filled` is the `sealed` of the successor that supplied the current shards (0 = none). Their
-     * replicas have all writes up to time `since`, and give new writes later timestamps. */
+    /* `filled` is the `sealed` version of the successor that supplied the current shards (0 =
+     * none). Their replicas have all writes up to time `since`, and give new writes later
+     * timestamps. */
     uint64_t filled;
     hlc_time since;
     uint64_t quota; /* Stored bytes from which writes that add data are refused; 0 = none. */

@@ -118,7 +118,7 @@ void placement_build_alone(struct placement *placement,
                            void *memory);
 
 /* placement_blend builds the table for the middle of a reshard by slots. Shard i has migrated its
- * slots below passed[i], so these belong to their shards in `after`. Its other slots stay as in
+ * slots below passed[i], so those slots get their owners from `after`. Its other slots stay as in
  * `before`. `memory` has PLACEMENT_BLEND_SIZE bytes. */
 #define PLACEMENT_BLEND_SIZE (SLOT_COUNT * sizeof(struct placement_point))
 void placement_blend(struct placement *placement,

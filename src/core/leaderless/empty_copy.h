@@ -3,8 +3,8 @@
  *
  * Every write has an id, its dot (version.h). An empty copy also carries the expired string's dot,
  * as its stamp. Its own dot is much later, so it can arrive after the string was deleted and that
- * tombstone was purged. If it were stored then, the increments that followed the deletion would
- * expire with it.
+ * tombstone was purged. If the copy were stored then, its past expiry time would also remove the
+ * increments made to the key after the deletion.
  *
  * So a replica that holds no string for the key tests both the copy's stamp and its dot against its
  * version vector V. The copy is then refused wherever a late duplicate of the string would be.
@@ -14,7 +14,8 @@
 
 #include "core/leaderless/version.h"
 
-/* The copies of a retried write have stamps too, but no expiry. */
+/* Tells an empty copy from the copies of a retried write (version.h), which have stamps too: an
+ * empty copy had already expired when it was written. */
 static inline bool version_is_empty_copy(const struct version *version)
 {
     return version->stamp.hlc != 0 && version->expires != 0 && version->expires < version->dot.hlc;

@@ -44,8 +44,8 @@ void hint_batch_read(struct reader *r, struct hint_batch *out_batch);
 
 /* Whether a replica with version vector `applied` and stable time `stable` should log the hinted
  * write. It should not if it has already applied the write, or if the write's origin has left the
- * shard. Such an origin does not hold back the stable time, so a newer tombstone of the key may
- * have been purged. */
+ * shard. An origin that has left does not hold back the stable time, below which tombstones are
+ * purged. So its hinted write could revive a key whose newer tombstone is gone. */
 bool hint_is_needed(struct dot dot,
                     const struct vector *applied,
                     hlc_time stable,

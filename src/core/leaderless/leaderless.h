@@ -47,7 +47,8 @@
 struct leaderless_origin {
     hlc_time accepted; /* All writes up to this time are applied or being logged. */
     /* Time of the last operation up to `accepted`. After a state transfer it is only an upper
-     * bound, which V covers, because a vector does not tell writes from heartbeats. */
+     * bound, at most the origin's entry in V: the received vector does not show whether its time is
+     * that of a write or of a heartbeat. */
     hlc_time logged;
     hlc_time written;          /* Time of the last operation accepted since startup; 0 = none. */
     hlc_time awaited;          /* Time of a write that peers have and this replica lacks. */
@@ -131,7 +132,8 @@ enum leaderless_taken leaderless_take(struct leaderless *leaderless,
  * Streams that are behind `to` restart there. */
 void leaderless_jump(struct leaderless *leaderless, const struct vector *to);
 
-/* Whether origins[place] is spent: it has left the shard, and the floor of V covers its entry. */
+/* Whether origins[place] is spent: it has left the shard, and its entry in V is not above V's
+ * floor, the time up to which V covers all origins. */
 bool leaderless_is_spent(const struct leaderless *leaderless,
                          size_t place,
                          const struct holders *holders);

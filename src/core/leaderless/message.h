@@ -55,8 +55,9 @@ enum leaderless_message_kind {
     LEADERLESS_MSG_APPLIED = 13
 };
 
-/* The entry for one write in an APPLIED, with the same meaning as a CONFIRMED. Only coordinators of
- * releases before 0.3.0 use `newest` and `has_parts`, but they would lose writes without them. */
+/* The entry for one write in an APPLIED, with the same meaning as a CONFIRMED. `newest` and
+ * `has_parts` are sent only for coordinators of releases before 0.3.0, which would lose writes
+ * without them. */
 struct leaderless_receipt {
     hlc_time time;     /* Timestamp of the write. */
     struct dot newest; /* The key's version at the sender, if later than the write; else zero. */
@@ -74,8 +75,8 @@ struct leaderless_message {
      * repeat it. */
     uint32_t number;
     bool asks; /* RANGE, REPORT, COMPARE: see above. ASK: the value is wanted. */
-    /* REPORT: the sender accepts no more writes, and V covers all of its own. STATE: no replica
-     * accepts any, and `applied` covers all of them. */
+    /* REPORT: the sender accepts no more writes, and V covers all of its own. STATE: no replica of
+     * the shard accepts writes any more, and `applied` covers all their writes. */
     bool is_done;
     bool has_parts;    /* CONFIRMED: crdt_has_parts is true of the key. Since cluster version 2. */
     bool are_all_live; /* STATE: the sender hears all replicas of its shard. */

@@ -23,8 +23,8 @@
  *
  * In `others`, ORIGIN_MERGED holds the time of the newest write to a CRDT (counter, set, hash or
  * siblings) that the client depends on. No replica has that origin, so nothing waits for it. If a
- * token has no such entry, a plain SET need not ask other replicas first, because the new string
- * replaces everything that the client has seen.
+ * token has no such entry, the client has seen only plain strings, and any newer string replaces
+ * those. Its plain SET then need not ask other replicas first for CRDT entries to remove.
  *
  * BYTES, little endian
  *   u8 1 (format) | u8 exact count | u8 others count | u64 map version | u64 floor | u64 seen

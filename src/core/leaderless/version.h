@@ -26,7 +26,8 @@ struct version {
     struct dot dot;
     struct dot stamp; /* Set only in a copy, and earlier than `dot`. Since cluster version 5. */
     bool is_tombstone;
-    bool had_value;   /* In a copy: the write replaced a value. Later copies repeat that answer. */
+    /* In a copy: the write replaced a value. Later copies of it give the client the same reply. */
+    bool had_value;
     hlc_time expires; /* Reads as a tombstone from then on; 0 = never. */
 };
 

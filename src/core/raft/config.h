@@ -9,8 +9,8 @@ struct raft_config {
     uint32_t heartbeat_ms;    /* Default 50. */
     uint32_t election_min_ms; /* Timeout drawn from [min, max]; defaults 300 and 600. */
     uint32_t election_max_ms;
-    /* If not 0, appends wait to be batched (shortcuts.h), and a ReadIndex round asks only some
-     * followers for this long. */
+    /* If not 0, appends wait to be batched (shortcuts.h). A ReadIndex round then asks only some
+     * followers at first, and all of them after this long. */
     uint32_t linger_ms;
     size_t append_bytes_max;      /* Per message; a single entry may exceed it. */
     struct raft_window window;    /* Limits on unacknowledged appends per follower. */

@@ -2,10 +2,11 @@
  *
  * DESIGN (docs/decisions/0031)
  *
- * The log is the lease, as in LeaseGuard. Every later leader holds each committed entry, and got it
- * after it was appended. A new leader commits nothing until `lease_ms` after it last received an
- * entry. So the old leader knows of every commit until `lease_ms` after it appended its newest
- * committed entry, minus an allowance for clock drift.
+ * The lease is derived from log entries, as in the LeaseGuard protocol. Every later leader holds
+ * each committed entry, and got it after it was appended. A new leader commits nothing until
+ * `lease_ms` after it last received an entry. So no other leader can commit until `lease_ms` after
+ * the old leader appended its newest committed entry. The old leader may serve reads until then,
+ * minus an allowance for clock drift.
  *
  *   old leader   append e ---- e committed ==== reads ====|
  *   new leader        receive e ------ elected ---- waits ----| commits

@@ -5,9 +5,10 @@
  * would instead let one bad disk or link stop all writes.
  *
  * So the leader compares, once a period, how many entries it committed and how many each lagging
- * follower acknowledged. If one falls further behind, but manages a quarter of the unpaced rate,
- * the leader commits a little more slowly than that follower acknowledges until it has caught up.
- * Clients then wait longer for their replies. No entry is held for more than two periods.
+ * follower acknowledged. If a follower falls further behind, the leader commits a little more
+ * slowly than that follower acknowledges, until the follower has caught up. A follower that manages
+ * less than a quarter of the unpaced rate is not waited for. Clients then wait longer for their
+ * replies. No entry is held for more than two periods.
  *
  * Only the commit index is delayed, which is always safe. Reads and replication go on.
  */

@@ -50,9 +50,9 @@ void raft_init(struct raft *raft,
                struct raft_hard_state hard);
 void raft_recover_entry(struct raft *raft, const struct raft_entry *entry);
 /* Call before raft_recovered if an earlier replica of this group on this node was deleted with its
- * log, which ended at (term, index). Its acknowledgements still bind this replica: a candidate that
- * lacks them gets no vote, not even this replica itself. That holds until its own durable log is at
- * least as up to date (section 3.6.1). */
+ * log, which ended at (term, index). The deleted replica's acknowledgements still bind this one, as
+ * its "promise": it votes for no candidate whose log is behind (term, index), including itself.
+ * That holds until this replica's durable log is at least as up to date (section 3.6.1). */
 void raft_recover_promise(struct raft *raft, raft_term term, raft_index index);
 /* Whether a log that ends with (term, index) is at least as up to date as the promise. */
 bool raft_keeps_promise(const struct raft *raft, raft_term term, raft_index index);
@@ -76,7 +76,8 @@ bool raft_may_quiesce(const struct raft *raft);
  * must be called:
  * - when the node of a quiesced follower's leader, or of a quiesced leader's follower, falls silent
  *   or restarts;
- * - before raft_propose, raft_propose_configuration and raft_read_index, which take no time.
+ * - before raft_propose, raft_propose_configuration and raft_read_index, which have no `now_ms`
+ *   parameter with which to restart the timers.
  *
  * Messages wake a replica by themselves.
  */
@@ -116,9 +117,9 @@ int raft_propose(struct raft *raft, hlc_time hlc, struct bytes payload, raft_ind
  * - Q_EPENDING while the last change is not committed;
  * - Q_EJOINT while a joint configuration is in force;
  * - Q_EBUSY during a leadership transfer;
- * - Q_ELAGGING if a new voter is not yet a learner that has acknowledged an entry of this term.
- *   That is allowed only if the only learner trades places with a voter and a majority has
- *   acknowledged one; the caller must check that this majority still has its logs;
+ * - Q_ELAGGING if a new voter is not yet a learner that has acknowledged an entry of this term. The
+ *   exception: the group's only learner may trade places with a voter once a majority has
+ *   acknowledged such an entry. The caller must then check that this majority still has its logs;
  * - Q_EINVAL, Q_EEXIST and Q_ETOOBIG as raft_configuration_change.
  */
 int raft_propose_configuration(struct raft *raft,

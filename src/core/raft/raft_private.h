@@ -124,7 +124,8 @@ void raft_reads_acked(struct raft *raft, struct raft_progress *progress, uint64_
 void raft_lease_appended(struct raft *raft);
 /* Leader: call after a quorum has advanced the commit index. */
 void raft_lease_committed(struct raft *raft);
-/* Leader: gives up its lease and says so in the message, if that spares its receiver the wait. */
+/* Leader: gives up its lease, and says so in the TIMEOUT_NOW message, if the receiver then need not
+ * wait out the lease after its election. */
 void raft_lease_release(struct raft *raft, struct raft_message *timeout_now);
 /* Starts the wait for earlier leaders' leases. Call after winning, before appending the no-op. */
 void raft_lease_elected(struct raft *raft);

@@ -12,9 +12,10 @@ bool raft_append_delayed(const struct raft *raft, const struct raft_progress *pr
 /* Releases the next append to `follower`. It will carry all entries that exist by then. */
 void raft_send_delayed(struct raft *raft, node_id follower);
 
-/* For a read forwarded by `follower`, which was in `term` after the read arrived there. A reply to
- * a ReadIndex round would prove no more than that. Returns true if that follower and this leader
- * are a quorum: the read then needs no round, and may be served at *out_index. */
+/* Tries to confirm leadership for a read that `follower` has forwarded. The follower was still in
+ * `term` after the read reached it, which proves as much as its reply to a ReadIndex round would.
+ * Returns true if that follower and this leader are a quorum: the read then needs no round, and may
+ * be served at *out_index. */
 bool raft_read_confirmed_by(const struct raft *raft,
                             node_id follower,
                             raft_term term,

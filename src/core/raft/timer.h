@@ -1,4 +1,5 @@
-/* Moves a replica's timeouts by hand, for the lab of `quorate dev`.
+/* Triggers or postpones a replica's timeouts on request, for the experiments (the "lab") of
+ * `quorate dev`.
  *
  * These calls do what a fast or a slow clock could do to the election timer and to CheckQuorum, so
  * they cannot affect safety. They leave leases alone. The timeout itself happens in raft_tick.
@@ -8,10 +9,11 @@
 
 #include "core/raft/raft.h"
 
-/* False for a leader, and for a replica that may not campaign. A quiet follower has a timer, which
- * is stopped. */
+/* False for a leader, and for a replica that may not campaign. A quiesced follower has a timer,
+ * which is stopped. */
 bool raft_timer_exists(const struct raft *raft);
-/* Makes the election timer run out now, also in a quiet group. False: there is none. */
+/* Makes the election timer run out now, even in a quiesced group. Returns false if the replica has
+ * no such timer. */
 bool raft_timer_expire(struct raft *raft, uint64_t now_ms);
 /* Starts the election timer again, with the same timeout. */
 void raft_timer_restart(struct raft *raft, uint64_t now_ms);

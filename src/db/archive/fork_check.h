@@ -6,8 +6,8 @@
  * archiver compares that entry with its own last one. Nodes need no support for this.
  *
  * A request does not overlap while a node sends a backlog, or once a group is idle, because the
- * node would have to scan its disk. If an idle group then has new entries, the request is repeated
- * with an overlap.
+ * node would have to scan its disk for the earlier entry. If an idle group then has new entries,
+ * the request is repeated with an overlap.
  *
  * `place` is a node's index in the archiver's current round of requests (log_tracker.h).
  */

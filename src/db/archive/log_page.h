@@ -22,8 +22,8 @@ struct archive_position {
     uint32_t keyspace;
     raft_index index;
     raft_term term;
-    /* In a request for a removed shard: a majority has shown that this node's log is the final
-     * one, so it is to be served beyond the commit index. */
+    /* Used in a request for a removed shard. The answers of a majority have shown that this node's
+     * log is the shard's final one, so the node is to serve it even beyond its commit index. */
     bool is_final;
 };
 
@@ -36,7 +36,8 @@ struct log_positions {
     group_id next_group; /* The archiver has not heard of this group and later ones. */
     size_t count;
     struct bytes items; /* Ascending by group. */
-    /* First replicas of removed shards without entries: group u32, node u32. */
+    /* For removed shards that have no entries: their initial replicas, each as group u32, node
+     * u32. */
     struct bytes founders;
 };
 

@@ -37,17 +37,18 @@ struct log_sink {
 
 struct log_tracker;
 
-/* Starts at the current end of each log. A base that is taken once log_tracker_complete_ms is not 0
- * is at or after all of these positions. */
+/* Starts at the current end of each log. Wait until log_tracker_complete_ms is not 0 before taking
+ * a base: the base then includes everything before the tracker's starting positions. */
 struct log_tracker *log_tracker_new(const struct log_sink *sink);
 /* Continues from the state that log_tracker_save_map and log_tracker_save_positions wrote. Returns
  * NULL if the two are malformed, or do not belong together. */
 struct log_tracker *log_tracker_resume(const struct log_sink *sink,
                                        struct bytes map,
                                        struct bytes positions);
-/* Tells a resumed tracker about an entry that the archive holds, for the fork check. Call it with
- * the archive's last entries, in order. A group whose last entry is not among them is compared only
- * by its term at first. */
+/* Tells a resumed tracker about an entry that the archive holds, for the check that the nodes' logs
+ * continue the archive (fork_check.h). Call it with the archive's last entries, in order. If a
+ * group's last entry is not among them, the first check for that group compares only the entry's
+ * term, not its contents. */
 void log_tracker_recall(struct log_tracker *tracker,
                         group_id group,
                         raft_index index,

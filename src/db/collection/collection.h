@@ -9,8 +9,8 @@
  * A command opens a collection, changes it in memory, and saves it. Nothing is visible before that,
  * so closing without saving abandons the changes. Errors are sticky: after one, every tree is
  * empty, changes do nothing, and collection_close returns the error. The exception is a trial run,
- * which finds the rows to prefetch (db/machine/trial.h): there, tree_remove and a tree_find without
- * a rank still find entries that are loaded.
+ * which finds the rows to prefetch (db/machine/trial.h): there, even after a page was missing,
+ * tree_remove and a tree_find with a NULL `out_rank` still find entries whose pages are loaded.
  */
 #ifndef Q_DB_COLLECTION_COLLECTION_H
 #define Q_DB_COLLECTION_COLLECTION_H
@@ -112,16 +112,17 @@ struct bytes collection_stored_header(struct bytes contents);
 int collection_close(struct collection *collection);
 
 uint64_t tree_count(const struct tree *tree);
-/* Returns false if there is no such rank. Takes constant time for a rank in the leaf that was read
- * last, if that read determined a rank. */
+/* Returns false if there is no such rank. Takes constant time if the entry is in the leaf that was
+ * read last, and tree->leaf_rank is known. */
 bool tree_at(struct tree *tree, uint64_t rank, struct tree_entry *out_entry);
 /* *out_rank is the number of smaller keys, also when the key is absent. Outputs may be NULL. */
 bool tree_find(struct tree *tree,
                struct bytes key,
                uint64_t *out_rank,
                struct tree_entry *out_entry);
-/* For use in a bounded loop after tree_at has failed: in a trial run that has missed a page, it
- * still finds an entry whose page is available. `out_entry` may be NULL. */
+/* Looks up an entry after tree_at has failed. In a trial run that has missed a page, it still finds
+ * an entry whose page is available, so that a loop can go on to find more rows to prefetch. The
+ * caller must bound that loop. `out_entry` may be NULL. */
 bool tree_look_ahead(struct tree *tree, uint64_t rank, struct tree_entry *out_entry);
 
 /* Returns true if the key is new. All functions that change a tree copy their arguments. */

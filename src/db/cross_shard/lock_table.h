@@ -77,8 +77,9 @@ struct lock_owner {
     size_t row;
     /* The remaining fields are the leader's, and are not replicated. */
     uint64_t recover_at_ms;
-    bool is_settled;    /* Known to be aborted, or to be applied in all shards. */
-    bool has_own_stamp; /* The entry that granted its keys is known to have granted no others. */
+    bool is_settled; /* Known to be aborted, or to be applied in all shards. */
+    /* The log entry that granted this owner's keys granted none to others, so `stamp` is unique. */
+    bool has_own_stamp;
     bool may_be_wanted; /* An older owner has begun to wait for one of this owner's keys. */
 };
 
@@ -115,7 +116,8 @@ static inline bool lock_owner_is_wide(const struct lock_owner *owner)
     return owner->head.scope != LOCK_KEYS && owner->state != LOCK_COMMITTED;
 }
 
-/* Whether the owner keeps ordinary commands from its keys, or may begin to after any release. */
+/* Whether the owner keeps ordinary commands from its keys, or may begin to as soon as another owner
+ * releases its locks. */
 static inline bool lock_owner_stops_commands(const struct lock_owner *owner)
 {
     return owner->state == LOCK_HELD ? owner->kind != OWNER_RESERVES

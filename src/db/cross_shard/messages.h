@@ -51,7 +51,7 @@ struct lock_head {
 
 /* The first byte of ACQUIRE's second argument. A bit for each key follows: 1 = shared. */
 enum {
-    ACQUIRE_YIELDS = 1,  /* Locks already held pass to older transactions that wait for them. */
+    ACQUIRE_YIELDS = 1,  /* The sender's locks pass to older transactions that wait for them. */
     ACQUIRE_RESERVES = 2 /* Blocks only other transactions; ordinary commands can still run. */
 };
 

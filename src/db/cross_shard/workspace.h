@@ -90,7 +90,8 @@ struct workspace {
     size_t shard_count;
     struct buf reply;
     uint64_t lag_ms;
-    hlc_time version;  /* The version that a write gives its first key, or that a read met last. */
+    /* The version that a write gives its first key, or of the key that a read read last. */
+    hlc_time version;
     uint32_t slowest;  /* The slowest_command_number of the transaction that ran last. */
     bool is_read_only; /* The request cannot write, and needs no locks. */
     enum row_detail detail;
@@ -117,7 +118,7 @@ struct workspace {
     hlc_time time;               /* The time of the runs; 0 = the next run takes `horizon`. */
     hlc_time first_stamp;        /* The first shard's grant timestamp at the first run. */
     struct engine *listing;      /* Owned: the headers of listed keys; NULL = there are none. */
-    /* Where this run has left the listed places; KEY_PLACE_END = it has not. */
+    /* First place that this run reached outside the listed ranges; KEY_PLACE_END = none. */
     uint64_t missed_place;
     uint32_t listing_count; /* Number of runs that needed more keys listed. */
     uint32_t run_count;
@@ -147,9 +148,9 @@ static inline bool workspace_needs_rows(const struct workspace_shard *shard)
 {
     return !shard->is_loaded || shard->first_missing != NULL;
 }
-/* Loads the rows from the ANSWER_OK to that list; keys beyond the answer's end stay missing.
- * Returns false if the answer is malformed, or has a key that is still in the layout of release
- * 0.1.0. */
+/* Loads the rows from the shard's ANSWER_OK to the list of workspace_missing_keys; keys beyond the
+ * answer's end stay missing. Returns false if the answer is malformed, or has a key that is still
+ * in the layout of release 0.1.0. */
 bool workspace_load(struct workspace *workspace,
                     struct workspace_shard *shard,
                     struct bytes answer);
@@ -190,13 +191,15 @@ struct workspace_key *workspace_ask_pages(const struct workspace *workspace,
                                           struct bytes args[2],
                                           struct buf *room);
 struct workspace_shard *workspace_key_shard(const struct workspace_key *key);
-/* Loads the pages from the ANSWER_OK to that request. Returns false if it is malformed. */
+/* Loads the pages from the ANSWER_OK to a request of workspace_ask_pages. Returns false if it is
+ * malformed. */
 bool workspace_load_pages(struct workspace *workspace,
                           struct workspace_key *key,
                           struct bytes answer);
 
-/* A *transfer* moves a large collection between shards in parts. One step of it is these two
- * requests, in this order. Each function returns the shard to ask, or NULL. The caller has put the
+/* A *transfer* moves a large collection between shards in parts. Each step first stages the last
+ * part at the target shard (workspace_ask_to_stage), and then reads the next part from the source
+ * (workspace_ask_part). Each function returns the shard to ask, or NULL. The caller has put the
  * attempt id into the first argument of STAGE_PAGES. */
 struct workspace_shard *workspace_ask_to_stage(struct workspace *workspace,
                                                struct request *out_request,
@@ -205,8 +208,8 @@ struct workspace_shard *workspace_ask_part(struct workspace *workspace,
                                            struct request *out_request,
                                            struct bytes args[1],
                                            struct buf *room);
-/* These two take the ANSWER_OK to those requests. They return false if the attempt must begin
- * again. */
+/* These two take the ANSWER_OK to workspace_ask_to_stage and to workspace_ask_part, respectively.
+ * They return false if the attempt must begin again. */
 bool workspace_note_staged(struct workspace *workspace, struct bytes answer);
 bool workspace_load_part(struct workspace *workspace, struct bytes answer);
 /* Whether parts are still to be read or staged. */

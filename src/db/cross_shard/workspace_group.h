@@ -64,7 +64,8 @@ struct member_id *workspace_ask_ids(const struct workspace *workspace,
                                     struct bytes *arg,
                                     struct buf *room);
 struct workspace_shard *member_id_shard(const struct member_id *id);
-/* Loads the ANSWER_OK to that request. Returns false if it is malformed. */
+/* Loads the ANSWER_OK to a request of workspace_ask_ids, which returned `first`. Returns false if
+ * it is malformed. */
 bool workspace_load_ids(struct member_id *first, struct bytes answer);
 
 /* ---- for the other files of a workspace that has a group ---- */

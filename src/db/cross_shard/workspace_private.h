@@ -152,7 +152,8 @@ int workspace_use_transfer(struct workspace *workspace,
                            uint64_t id,
                            struct workspace_shard *target,
                            uint64_t *out_staged_id);
-/* Returns the result of a run that lacks nothing but, possibly, its transfers. */
+/* For a run that missed no key or page: returns RUN_COMPLETE if its transfers are finished too, or
+ * else the result that says what they need. */
 enum run_result workspace_check_transfers(const struct workspace *workspace);
 
 #endif

@@ -19,8 +19,9 @@ void slot_set_add_all(struct slot_set *set, const struct slot_set *other);
 bool slot_set_has(const struct slot_set *set, uint16_t slot);
 bool slot_set_is_full(const struct slot_set *set);
 
-/* Whether a DBSIZE that is limited to `set` counts the shard. Shards know only their totals, so all
- * of a shard's keys count for its first slot, or for slot 0 if it has none. */
+/* Whether a DBSIZE that is limited to `set` counts the shard. Shards know only their total number
+ * of keys. So a shard is counted whole if `set` has the shard's first slot (slot 0 if it owns no
+ * slots), and else not at all. */
 bool slot_set_counts_shard(const struct slot_set *set,
                            const struct placement *placement,
                            group_id group);

@@ -76,8 +76,8 @@ struct bytes storage_key_into(uint8_t *room, group_id group, uint64_t place, str
 void storage_key_at_place(struct storage_key *out, group_id group, uint64_t place);
 void storage_key_element(struct storage_key *out, group_id group, struct bytes key, uint64_t seq);
 /* storage_key_page builds a page's key in a small buffer, which the result borrows. A command
- * builds many page keys, and each struct storage_key would cost a stack probe for every memory page
- * that it takes. */
+ * builds many page keys, and a struct storage_key is so large that putting one on the stack costs
+ * several stack probes. */
 #define STORAGE_KEY_PAGE_SIZE 21
 struct bytes storage_key_page(uint8_t room[STORAGE_KEY_PAGE_SIZE],
                               group_id group,

@@ -13,8 +13,8 @@
 #include "base/cursor.h"
 #include "base/os/buf.h"
 
-/* The rows that any entry deletes in passing, and the rows and bytes that one OP_MAINTAIN works
- * on. */
+/* SWEEP_PER_ENTRY is the number of rows of removed collections that any entry deletes on the side.
+ * The other two limit the rows and bytes that one OP_MAINTAIN works on. */
 #define SWEEP_PER_ENTRY 32
 #define MAINTAIN_ROWS   1024
 #define MAINTAIN_BYTES  ((size_t)1024 * 1024)

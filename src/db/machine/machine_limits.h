@@ -19,7 +19,7 @@
 /* SCAN returns at most this many keys a call, whatever COUNT says. */
 #define SCAN_COUNT_MAX 10000
 /* SCAN also stops once it has collected SCAN_BYTES of values, or has passed over SCAN_MET_BYTES,
- * matching or not: meanwhile the node serves nobody else. */
+ * matching or not, because the node serves nobody else while a SCAN runs. */
 #define SCAN_BYTES     ((size_t)1024 * 1024)
 #define SCAN_MET_BYTES ((size_t)16 * 1024 * 1024)
 
@@ -27,8 +27,9 @@
  * see. */
 #define MACHINE_SAY_INDEX 1
 
-/* The most expired keys that one entry removes, and that one OP_TICK removes, which has nothing
- * else to do. A shard under load removes keys faster than it can add them. */
+/* The most expired keys that an ordinary entry removes, and that an OP_TICK entry, which has no
+ * other work, removes. Since every entry removes some, a busy shard removes expired keys faster
+ * than it adds keys. */
 #define PURGE_PER_ENTRY 16
 #define PURGE_PER_TICK  1024
 /* This many expired fields of a hash count as one key. */

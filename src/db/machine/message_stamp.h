@@ -20,8 +20,9 @@ struct message_stamp {
     bool is_stored;
 };
 
-/* Returns a timestamp after which no applied entry has a record; 0 = no entry has one. Without a
- * stored timestamp, any entry of a shard that has been written to may have one. */
+/* Returns a timestamp after which no applied entry has a record; 0 = no entry has one. If the shard
+ * has been written to but stores no timestamp yet, the result assumes that any applied entry may
+ * have a record. */
 hlc_time message_stamp_bound(const struct machine *machine);
 
 /* Q_OK, Q_ECORRUPT or the engine's error. */

@@ -5,8 +5,9 @@
  * timestamp minus an offset, and OP_CLOCK raises that offset. Stored expiry times and request ids
  * are times of day, and stay as they are.
  *
- * The offset never shrinks. So a timestamp that was made with an outdated offset, or that was never
- * committed, cannot move shard time ahead.
+ * The offset never shrinks. A leader makes a timestamp by adding the offset that it knows to its
+ * clock. So a timestamp from an outdated offset is too low rather than too high, and cannot move
+ * shard time ahead.
  *
  * OP_CLOCK: a = the time to rewind to, b = the least offset; 0 = none. A rewind does nothing while
  * an expired key is still stored, or slots are being migrated, because expired keys must stay gone.
@@ -24,10 +25,11 @@ struct shard_time {
     uint64_t floor_ms;      /* Shard time when the offset last changed; a lower bound since. */
     uint64_t rewound_by_ms; /* The size of the last rewind; 0 = there was none. */
     uint64_t rewound_to_ms;
-    uint64_t id_scan_ms;      /* No stored request id is older. */
-    struct id_ranges evicted; /* Evicted ids in detail; shard_meta.id_evicted_ms is their end. */
-    bool is_stored;           /* The shard has the row. */
-    bool has_changed;         /* Changed since the row was written. */
+    uint64_t id_scan_ms; /* No stored request id is older. */
+    /* Time ranges of evicted request ids; they end at shard_meta.id_evicted_ms. */
+    struct id_ranges evicted;
+    bool is_stored;   /* The shard has the row. */
+    bool has_changed; /* Changed since the row was written. */
 };
 
 struct machine;

@@ -22,8 +22,8 @@ struct walk_layer {
  * fields. */
 struct calls {
     struct evaluation *evaluation;
-    struct bytes home_key; /* If keys must share a hash slot, they must share this key's. */
-    bool has_home;         /* False = no key was declared, so that rule allows none. */
+    struct bytes home_key; /* If all keys must be in one hash slot, it is this key's slot. */
+    bool has_home;         /* False = no key was declared; the one-slot rule then allows no key. */
 
     enum level level;
     size_t request_size;          /* Encoded size; counted only under a memory limit. */

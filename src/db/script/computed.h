@@ -17,9 +17,9 @@ void computed_free(struct computed *computed);
 
 /* The remaining functions do nothing for a machine without this cache. */
 
-/* Call these before and after the commands that the entry described by machine->meta will repeat.
- * The overlay must be empty before. `is_exact` means that nothing else in that entry changes the
- * state before those commands. */
+/* Call these before and after the leader runs a script's commands. Their result is cached for the
+ * log entry that machine->meta describes. The overlay must be empty before. `is_exact` means that
+ * nothing else in that entry changes the state before those commands. */
 void computed_begin(struct machine *machine);
 void computed_end(struct machine *machine, bool is_exact);
 /* Writes what was computed for the entry that is being applied. Returns false if that is not

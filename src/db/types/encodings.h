@@ -35,8 +35,8 @@ bool parse_slot(struct parse *parse);
 bool parse_expire(struct parse *parse);
 bool parse_setex(struct parse *parse);
 
-/* Checks for COMMAND rows, whose arguments are logged unchanged, that only the node that parses the
- * command can make. */
+/* These two are for COMMAND rows, whose arguments are logged unchanged. They make the checks that
+ * only the node that parses the command can make. */
 bool parse_copy(struct parse *parse);
 bool parse_sort(struct parse *parse);
 

@@ -4,9 +4,10 @@
  *
  * Users are stored in the cluster map. The directory is a compiled copy. It is updated once per
  * turn of the loop, and then rechecks every session. So a change applies to open connections, and a
- * request only follows a pointer. While the map has no users, front->checks_access is false and
- * nothing is checked. Until the node has a map, it is unknown whether users exist, so requests for
- * keys wait here: the node would otherwise run them unchecked as soon as it found its cluster.
+ * request finds its user through a pointer, without a lookup. While the map has no users,
+ * front->checks_access is false and nothing is checked. Until the node has a map, it is unknown
+ * whether users exist, so requests for keys wait here: the node would otherwise run them unchecked
+ * as soon as it found its cluster.
  *
  * Permissions are checked where a request arrives, never where it is applied, because replicas with
  * maps of different ages must not diverge (decision 0030).
@@ -80,9 +81,9 @@ const struct user *directory_find(const struct directory *directory, struct byte
 uint64_t directory_now_ms(const struct directory *directory);
 /* True while a node with an initial administrator waits for the users of its cluster. */
 bool front_awaits_users(const struct front *front);
-/* Returns whether the dialects' ports check users. They do only on a node with an initial
- * administrator, or once `default` is limited to keyspaces, because in release 0.1.0 they are
- * always open. */
+/* Returns whether the dialects' ports check users. Release 0.1.0 left those ports open. For
+ * compatibility they stay open unless the node has an initial administrator, or the user `default`
+ * is limited to certain keyspaces. */
 bool front_guards_dialects(const struct front *front);
 
 /* Returns the user whose permissions the session has, or NULL if it must log in. The result is

@@ -6,13 +6,13 @@
  * Until the map has users, the directory acts as if there were no map: anonymous access is refused,
  * and requests wait. Meanwhile every node that has the password proposes `default off`, and then
  * `admin`. Each proposal is conditional on the version of the users, so the first wins and none can
- * overwrite a later change. With this order, the map never has a user while it is still open. The
- * state between the two steps is unambiguous, because the front end refuses any other change that
- * leaves no administrator.
+ * overwrite a later change. With this order, the map never has a user while it is still open. A map
+ * with only `default off` always means that the second step is still due, because the front end
+ * refuses any other change that leaves no administrator.
  *
  * A map that has users but has never stored `default` is as open as one without users, and is
- * treated the same way. There `admin` is proposed first, because storing `default` ends the
- * waiting.
+ * treated the same way. In that case `admin` is proposed first: once such a map has `default`, it
+ * counts as set up, and `admin` would never be created.
  */
 #ifndef Q_FRONT_ACL_INITIAL_ADMIN_H
 #define Q_FRONT_ACL_INITIAL_ADMIN_H

@@ -15,8 +15,8 @@ struct http_session;
 
 /* Most overflow connections per listener. */
 #define HTTP_OVERFLOW_MAX 128
-/* Longest wait of a long poll on such a connection. By then its client can displace an idle regular
- * connection. */
+/* Longest wait of a long poll on such a connection. After this time, idle regular connections may
+ * be evicted, so the client's next request can get a regular one. */
 #define HTTP_OVERFLOW_WAIT_MS 1000
 
 /* Returns whether to serve http->request, which is always so on a regular connection. Otherwise

@@ -3,7 +3,7 @@
  * by a round trip.
  *
  *   message                               answer
- *   'A', node u32, sequence u64, topics   1 u8 to request all topics again
+ *   'A', node u32, sequence u64, topics   u8 1 asks for all topics again
  *   a script's query (never broadcast)    the command's reply (db/reply.h)
  *
  * db/pubsub/publication.h defines the query. A topic is a channel or pattern: kind u8, subscribers

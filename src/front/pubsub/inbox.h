@@ -11,10 +11,10 @@
  *   a publication (db/pubsub/publication.h)              receivers u64
  *   'M', a position, a publication without its message   receivers u64
  *
- * A position from the feed is deferred if its writer's previous broadcast may not have arrived yet.
- * If a message is overtaken by a later one of its publisher anyway (send_order.h), its receivers
- * are disconnected. Subscribers are also disconnected if the feed has a gap, or the queue stalls or
- * overflows.
+ * A position from the feed is queued later if an earlier broadcast from the same publishing
+ * connection may not have arrived yet. If a message is overtaken by a later one of its publisher
+ * anyway (send_order.h), its receivers are disconnected. Subscribers are also disconnected if the
+ * feed has a gap, or the queue stalls or overflows.
  */
 #ifndef Q_FRONT_PUBSUB_INBOX_H
 #define Q_FRONT_PUBSUB_INBOX_H

@@ -1,9 +1,10 @@
 /* Detects a pub/sub message that arrives after a later message from the same connection.
  *
  * A connection's messages reach a node on several paths: by broadcast, and through the log of each
- * shard. This table has the last delivered sequence number of each recent connection. Evicted
- * connections share one upper bound per process. So a very late message may be wrongly reported as
- * overtaken, but an overtaken one is never missed.
+ * shard. The table stores the last delivered sequence number of each recent connection. For
+ * connections that were evicted from the table, it keeps only the highest such number of each
+ * sending process. So a very late message may be wrongly reported as overtaken, but an overtaken
+ * one is never missed.
  */
 #ifndef Q_FRONT_PUBSUB_SEND_ORDER_H
 #define Q_FRONT_PUBSUB_SEND_ORDER_H

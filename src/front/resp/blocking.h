@@ -34,9 +34,10 @@ bool resp_blocking_time_out(struct resp_session *resp);
 /* Call when the session is finishing or dropped. Ends a blocked command, and closes the connection.
  * The commands behind it are not run, since it has no result. */
 void resp_blocking_stop_waiting(struct resp_session *resp);
-/* Returns whether `reply` is the timeout of a command whose client has closed its side, and should
- * be omitted as in Redis. Listeners in cluster mode still send it, for compatibility with earlier
- * releases. The cancelled command of a dropped connection gets no reply on any listener. */
+/* Returns whether `reply` should be omitted, as Redis does, because it is the timeout of a command
+ * whose client has closed its side. Listeners in cluster mode still send that reply, for
+ * compatibility with earlier releases. The cancelled command of a dropped connection gets no reply
+ * on any listener. */
 bool resp_blocking_is_abandoned(const struct slot *slot, struct bytes reply);
 
 #endif

@@ -1,4 +1,5 @@
-/* Drops a RESP connection that has missed a push, or may have.
+/* Drops a RESP connection that has missed, or may have missed, a push: a pub/sub message, keyspace
+ * notification or cache invalidation.
  *
  * A dropped connection starts no further command, and its blocked command is cancelled. It still
  * gets its replies in order, up to the first command that is cancelled or not answered within

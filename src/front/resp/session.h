@@ -184,8 +184,8 @@ struct call_scope {
 bool resp_session_prepare(struct call *call);
 /* Like resp_session_prepare, for one of several commands that share `scope`. */
 bool resp_session_prepare_in(struct call *call, struct call_scope *scope);
-/* Whether a prepared call is a read whose checks and request hold for any other key of at most
- * KEY_SIZE_MAX bytes. */
+/* Whether a prepared call is a read that can be reused for another key: its checks and its request
+ * would be the same for any key of at most KEY_SIZE_MAX bytes. */
 bool call_fits_any_key(const struct call *call, const struct call_scope *scope);
 /* Returns a seed that differs for each command and is hard to guess. Correctness does not depend on
  * it. */

@@ -19,14 +19,15 @@
  * connection waits, either replies are in flight or some connection has been called.
  *
  * Large writes. Above FAIR_WRITES_MAX in flight, the next large write waits in its connection,
- * where no deadline runs. In the node such writes would queue ahead of heartbeats and end with an
- * unknown outcome. A write with many elements also counts as large (resp/dispatch.c).
+ * where its timeout has not started yet. In the node such writes would queue ahead of heartbeats
+ * and end with an unknown outcome. A write with many elements also counts as large
+ * (resp/dispatch.c).
  *
  * Memory. While client memory is short (base/resources/budget.h), no command is started whose reply
- * is known to be large. Connections that have read a large reply before are exempt: clients that do
- * not read are closed to make room for them. Connections that wait for memory have a separate
- * queue, so that newcomers do not wait behind them. Nothing signals that memory is free again, so
- * the owner of the front end calls front_call_waiting periodically.
+ * is known to be large. Connections that have read a large reply before are exempt from that rule.
+ * To make room for their replies, clients that do not read are closed. Connections that wait for
+ * memory have a separate queue, so that newcomers do not wait behind them. Nothing signals that
+ * memory is free again, so the owner of the front end calls front_call_waiting periodically.
  */
 #ifndef Q_FRONT_SESSION_FAIR_SHARE_H
 #define Q_FRONT_SESSION_FAIR_SHARE_H

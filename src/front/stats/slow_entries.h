@@ -21,7 +21,8 @@ static inline void slow_word_keep(struct slow_word *out, struct bytes word)
 
 /* A key_visit_fn whose context is a struct slow_command. */
 bool slow_command_keep_key(void *context, struct bytes key);
-/* Adds the keys of the first commands, or else the key by which the transaction is routed. */
+/* Records the keys of the transaction's first commands or, failing that, the key by which the
+ * transaction is routed. */
 void slow_command_keep_transaction(struct slow_command *out, const struct request *exec);
 /* Describes a request that does not come from a Redis command. Call before submitting it. */
 void slow_command_of_request(struct slow_command *out, const struct request *request);

@@ -22,9 +22,9 @@ void connections_poll_claims(struct budget *budget);
 /* Frees memory for a waiting claim by closing connections whose replies stay unread. Returns false
  * once slow readers hold no more than the clients' limit, or the wait has taken too long.
  *
- * If a client stalls during the wait and has to be closed, waiting for further ones is pointless.
- * `flooded_drain`, which the caller keeps, is then set to the ledger's drain_number, and slow
- * readers are closed immediately.
+ * If another client stalls during the wait and has to be closed, new slow readers are still
+ * arriving, so waiting for them to read is pointless. `flooded_drain`, which the caller keeps, is
+ * then set to the ledger's drain_number, and slow readers are closed immediately.
  */
 bool connections_drain(struct budget *budget, uint64_t *flooded_drain);
 

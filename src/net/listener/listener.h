@@ -12,12 +12,13 @@
 #define ANONYMOUS_PER_HOST_MAX 100
 
 struct connection_limits {
-    size_t connections_max;   /* Further clients are sent `refusal` and closed. */
-    size_t read_size;         /* The size of one read; enough for a whole pipeline. */
-    size_t output_stop;       /* Reading stops above this much unwritten output. */
-    size_t output_max;        /* The client is closed above this much unwritten output. */
-    uint32_t stall_ms;        /* Closed when its output makes no progress for this long. */
-    uint32_t overrun_ms;      /* Overrun if it fills the budget and reads nothing for this long. */
+    size_t connections_max; /* Further clients are sent `refusal` and closed. */
+    size_t read_size;       /* The size of one read; enough for a whole pipeline. */
+    size_t output_stop;     /* Reading stops above this much unwritten output. */
+    size_t output_max;      /* The client is closed above this much unwritten output. */
+    uint32_t stall_ms;      /* Closed when its output makes no progress for this long. */
+    /* Read-ahead ends if it fills the budget and the client reads nothing for this long. */
+    uint32_t overrun_ms;
     uint32_t half_command_ms; /* Closed when silent in mid-request for this long. */
     uint32_t idle_ms;         /* Closed when silent for this long; 0 = never. */
     uint32_t handshake_ms;    /* Closed when its TLS handshake takes this long. */

@@ -79,7 +79,7 @@ struct connection {
     struct list candidate_link; /* In listener->candidates, or in no list. */
     struct tls_channel *tls;    /* Owned; NULL = plain, or is_undecided. */
     uint64_t handshake_by_ms;   /* The handshake's deadline; 0 = no open handshake. */
-    uint32_t crowd_ms; /* Extra time, for the most handshakes that were open concurrently. */
+    uint32_t crowd_ms; /* Extra time allowed, from the peak number of concurrent handshakes. */
     /* The end of the handshake plus crowd_ms; a login may take until then. */
     uint64_t crowd_until_ms;
     struct handshake_step step;

@@ -3,9 +3,9 @@
  * A connection whose input buffer has just grown beyond the limit joins its listener's queue, and
  * the growth is not counted against the budget. The first connection in the queue keeps reading,
  * and reserves from the memory ledger as any large request does. The others are not read, so the
- * new part of their buffers stays untouched. A connection leaves the queue with its next reply, or
- * when its buffer fits. If no connection has left for some time, the waiting ones are counted in
- * full, and the budget closes connections as usual.
+ * newly allocated part of their buffers is never written and takes no physical memory. A connection
+ * leaves the queue with its next reply, or when its buffer fits. If no connection has left for some
+ * time, the waiting ones are counted in full, and the budget closes connections as usual.
  */
 #ifndef Q_NET_LISTENER_SENDER_QUEUE_H
 #define Q_NET_LISTENER_SENDER_QUEUE_H

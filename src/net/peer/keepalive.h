@@ -17,8 +17,9 @@
 
 #define KEEPALIVE_FRAME_MAX  96
 #define KEEPALIVE_BLOCKED_MS 2000
-/* The least CPU time that a computing loop is allowed. A loop that gets less than
- * 1/KEEPALIVE_CPU_PART of a CPU is given up before it has used that much. */
+/* KEEPALIVE_COMPUTING_MS is the least CPU time for which keepalives cover a computing loop. If the
+ * loop gets less than 1/KEEPALIVE_CPU_PART of a CPU, the keepalives stop before it has used that
+ * much. */
 #define KEEPALIVE_COMPUTING_MS 10000
 #define KEEPALIVE_CPU_PART     6
 

@@ -126,8 +126,8 @@ bool peer_link_is_connected(const struct peer_link *link);
 bool peer_link_remote(const struct peer_link *link, struct sockaddr_storage *out_address);
 /* The host that the peer's certificate names; "" if the connection is plain. Borrowed. */
 const char *peer_link_tls_host(const struct peer_link *link);
-/* Adds what its connections have sent since the last call. The end of one that has closed is lost.
- */
+/* Adds to `usage` what the link's connections have sent since the last call. What a closed
+ * connection sent after its last sample is not counted. */
 void peer_link_sample(struct peer_link *link, struct tcp_usage *usage);
 struct peer_link_stats peer_link_stats(const struct peer_link *link);
 /* Borrowed until the link is closed. */

@@ -6,9 +6,9 @@
 
 /* Summed over all connections that a link has had. */
 struct tcp_usage {
-    uint64_t segments;      /* That carried data, retransmissions included. */
-    uint64_t retransmitted; /* Segments. */
-    uint32_t round_trip_us; /* Smoothed, of the connection that has sent last; 0 = unknown. */
+    uint64_t segments;      /* Segments that carried data, retransmissions included. */
+    uint64_t retransmitted; /* Retransmitted segments. */
+    uint32_t round_trip_us; /* Smoothed round trip of the connection that sent last; 0 = unknown. */
 };
 
 /* The counters of one socket at its last sample. Zeroed for a new socket. */
@@ -17,8 +17,8 @@ struct tcp_baseline {
     uint32_t retransmitted;
 };
 
-/* Adds what the socket has sent since `baseline`, and advances that. Nothing happens if the kernel
- * does not tell. */
+/* Adds to `usage` what the socket has sent since `baseline`, and advances `baseline`. Does nothing
+ * if the kernel does not report these counters. */
 void tcp_usage_sample(struct tcp_usage *usage, int fd, struct tcp_baseline *baseline);
 
 #endif

@@ -27,8 +27,9 @@ struct bulk_scan_ops {
     /* Runs in a worker thread. It may use only `view`, and state that the event loop leaves alone
      * while the slice runs. Only a pinned scan may keep iterators and values for the next slice. */
     int (*read)(void *owner, struct engine *view);
-    /* In the event loop, with the result of `read`. Q_ECORRUPT has stopped the node by then,
-     * unless the job is JOB_PRELOAD, whose rows nobody has asked for. */
+    /* Runs in the event loop, with the result of `read`. If that is Q_ECORRUPT, the node has
+     * already been marked as failed. JOB_PRELOAD is the exception: no request needs the rows that
+     * it reads, so its errors do not stop the node. */
     void (*end)(void *owner, int err);
 };
 

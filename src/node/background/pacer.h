@@ -1,8 +1,9 @@
 /* Limits the rate of a node's background jobs, to protect client latency
  * (docs/internals/background.md).
  *
- * A job works in slices, and after each one rests in proportion to its cost. Every limit is a rate
- * or a share of the time, with a minimum above zero, so every job ends whatever the load.
+ * A job works in slices (bounded steps), and after each slice rests for a time proportional to that
+ * slice's cost. Every limit is a rate or a share of the time, with a minimum above zero, so every
+ * job ends whatever the load.
  */
 #ifndef Q_NODE_BACKGROUND_PACER_H
 #define Q_NODE_BACKGROUND_PACER_H
@@ -18,7 +19,8 @@ struct pacer;
 enum background_job {
     JOB_SNAPSHOT,
     JOB_TRANSFER,
-    JOB_SLOT_COPY, /* A reshard's copy, which rests before it requests a slice. */
+    /* A reshard's copy of slots; it waits for the pacer before it requests a slice. */
+    JOB_SLOT_COPY,
     JOB_RESHARD,
     JOB_BACKUP,
     JOB_CHECKSUM,
@@ -63,15 +65,16 @@ unsigned pacer_disk_percent(const struct pacer *pacer, uint64_t now_ms);
 
 /* Returns when the job's next slice may begin; possibly in the past. */
 uint64_t pacer_due_ms(const struct pacer *pacer, const struct pace *pace);
-/* The bytes that a slice should read now. A late slice is larger, so that a busy event loop does
- * not lower the rate. */
+/* Returns the bytes that a slice should read now. A slice that begins later than it was due is
+ * larger, so that a busy event loop does not lower the job's rate. */
 size_t pacer_slice_size(const struct pacer *pacer, const struct pace *pace);
 /* Whether the job may now use only a share of a core. */
 bool pacer_shares_cpu(const struct pacer *pacer, const struct pace *pace);
 /* Charges a slice that has just ended. */
 void pacer_charge(struct pacer *pacer, struct pace *pace, struct slice_cost cost);
-/* Returns the urgency of a lagging replica's catch-up, which began when wal_appended was
- * `logged_at_start`. Under heavy writes a slow catch-up makes every replica keep a long log. */
+/* Returns the urgency (struct pace) of a lagging replica's catch-up. `logged_at_start` is the log
+ * position, from wal_appended, at which the catch-up began. Under heavy writes a slow catch-up
+ * would make every replica keep a long log. */
 unsigned pacer_refill_urgency(const struct pacer *pacer, uint64_t logged_at_start);
 
 /* ---- the receiver of a state transfer, which applies its pages in the event loop ---- */
@@ -101,8 +104,8 @@ bool pacer_spares_clients(const struct pacer *pacer);
  * it before each step. */
 bool pacer_reshard_rests(struct pacer *pacer);
 /* Returns how many times to halve the size of a step that begins now. Clients wait behind a step,
- * so steps are small while there are clients. A late step is larger, so that network latency does
- * not lower the rate. */
+ * so steps are small while there are clients. A step that begins later than the pacer allowed is
+ * larger, so that waiting for the network does not lower the reshard's rate. */
 unsigned pacer_reshard_halvings(const struct pacer *pacer);
 /* Records that a reshard step has begun. */
 void pacer_note_reshard_step(struct pacer *pacer);

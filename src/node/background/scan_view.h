@@ -19,7 +19,7 @@ struct scan_view {
     struct engine *reader; /* Owned: a reader of `source`; NULL before the first snapshot. */
     struct engine_snapshot *snapshot; /* Owned; NULL = the view is closed. */
     uint64_t read_size;               /* Bytes of keys and values read. */
-    struct fetch *fetch;      /* Borrowed: the running slice, whose `rest` reads call; or NULL. */
+    struct fetch *fetch; /* Borrowed: the running slice, or NULL. Reads call its `rest` callback. */
     atomic_bool is_cancelled; /* Reads fail with Q_EAGAIN. */
 };
 

@@ -1,9 +1,11 @@
 /* Encodes the request and the reply of OP_CHANGES, which fetches a page of a shard's recent
  * changes.
  *
- *   request  key prefix [, source: node u32 | epoch u64]; field a = first number wanted, 0 = from
- * now reply    [next, first, source's node, its epoch, then for each change: key, name, hlc,
- * origin]
+ * The request has a key prefix and, optionally, a source (node u32, epoch u64). Its field `a` is
+ * the first sequence number wanted; 0 = from now.
+ *
+ * The reply is an array: next, first, the source's node and epoch, and then for each change its
+ * key, name, hlc and origin.
  */
 #ifndef Q_NODE_CONTEXT_CHANGE_PAGE_H
 #define Q_NODE_CONTEXT_CHANGE_PAGE_H

@@ -48,7 +48,7 @@ struct node_context {
     node_id self;
     struct view view;      /* The cached map; until `has_real_map`, the expected first map. */
     bool booted;           /* The map is stored and the replicas run. */
-    bool has_real_map;     /* `view` is not a guess, and the directory's VERSION covers it. */
+    bool has_real_map;     /* `view` is not a guess, and the file VERSION allows its formats. */
     bool has_joined;       /* This process has joined an existing cluster. */
     bool has_split_brain;  /* Its cluster refuses writes (node/control/membership/split_brain.h). */
     bool has_seen_removal; /* This process has had a map in which its node is being removed. */

@@ -21,8 +21,8 @@ uint64_t node_command_memory(const struct node_context *ctx);
 const struct cluster_map *node_map(const struct node_context *ctx);
 /* The version gate: true once this node's map says that the cluster is finalized at
  * `cluster_version` or later. Check it before producing a newer entry, message or stored format.
- * Never check it before accepting one (other nodes may learn of the finalization first) or in the
- * state machine.
+ * Never check it before accepting one, because other nodes may learn of the finalization first.
+ * Never check it in the state machine either.
  *
  * The result is false until groups_start, so also while startup reads the log.
  */

@@ -24,9 +24,9 @@ struct own_shard {
 /* A keyspace that the founding nodes create automatically. It has at most one shard for each
  * founding node. */
 struct own_keyspace {
-    /* Nodes will join and leave automatically. The first keyspace must then be replicated on all
-     * nodes before this one is created, because a fixed replica count would keep a node from
-     * leaving a small cluster. */
+    /* Nodes will join and leave automatically. The cluster's first keyspace must then be set to
+     * replicate on all nodes before this keyspace is created, because a fixed replica count would
+     * keep a node from leaving a small cluster. */
     bool has_guests;
     /* As in a create command, but `replication` is ignored. shard_count 0 = no keyspace is
      * created. */
@@ -48,9 +48,9 @@ struct node_options {
     uint32_t lease_ms;
     uint32_t request_timeout_ms; /* Deadline of a request without its own; default 5000. */
     uint32_t linger_ms;          /* Longest delay to batch writes for replication; 0 = none. */
-    uint32_t purge_max;          /* For tests: machine.purge_max; the same on all nodes. */
-    size_t snapshot_chunk_size;  /* Bytes of rows in a compressed chunk; 0 = default. */
-    uint64_t background_rate;    /* Bytes a second for a snapshot or checksum; 0 = no limit. */
+    uint32_t purge_max; /* For tests: most keys that one entry removes; equal on all nodes. */
+    size_t snapshot_chunk_size; /* Bytes of rows in a compressed chunk; 0 = default. */
+    uint64_t background_rate;   /* Bytes a second for a snapshot or checksum; 0 = no limit. */
     uint64_t value_size_max;
     uint32_t bitmap_size_max; /* 0 = VALUE_SIZE_MAX. */
     uint64_t log_keep_bytes;
@@ -60,7 +60,8 @@ struct node_options {
     /* Hard limit on the logs in memory, also during replay at startup (node/context/log_memory.h);
      * 0 = none. */
     uint64_t log_memory_max;
-    /* The limit and the ceiling of db/machine/memory/meter.h; 0 = none. */
+    /* The memory that one command may use before it is refused, and the memory that a committed log
+     * entry may use before the node stops (db/machine/memory/meter.h); 0 = no limit. */
     uint64_t command_memory_max;
     uint64_t entry_memory_max;
     uint64_t wal_segment_size;
@@ -109,7 +110,8 @@ struct node_options {
     /* A listed node whose disk was lost comes back as a new node; otherwise it waits for its old
      * disk. */
     bool rejoin;
-    /* An empty node joins a cluster that a listed node knows, under a new number (--auto-join). */
+    /* With --auto-join: if a node of the bootstrap list knows an existing cluster, an empty node
+     * joins that cluster under a new node id. */
     bool joins_formed;
     /* The cluster admits only invited nodes (node_invite), and nodes that replace a member that has
      * lost its disk. The same on all nodes. */
@@ -149,8 +151,9 @@ struct node_options {
     /* If all replicas of a leaderless shard are on dead nodes that are being removed, the shard
      * restarts empty on other nodes; otherwise it waits for one of them. The same on all nodes. */
     bool gives_up_lost;
-    /* Like gives_up_lost, but only before cluster version 5. Until then the map cannot record
-     * whether a node was alive when its removal began. */
+    /* Like gives_up_lost, but only while the cluster version is below 5. From version 5 on, the map
+     * records whether a node was alive when its removal began, which allows a more careful
+     * decision. */
     bool gives_up_unfinalized;
     /* After its removal the node is emptied and restarted (control/map/removal.h). */
     bool starts_over;

@@ -41,8 +41,8 @@ static inline uint64_t disk_cost_of(const struct disk_usage *usage, uint64_t siz
     return size + min_u64(size, minus_u64(usage->compaction_max, usage->data + usage->unflushed));
 }
 
-/* Whether the shard needs this node for a majority, counting only the peers that are reachable and
- * whose disks are not exhausted. */
+/* Whether the shard's majority depends on this node. Other replicas count only if they are
+ * reachable and their disks are not exhausted. */
 bool disk_space_is_needed(const struct groups *groups, group_id group);
 
 #endif

@@ -35,7 +35,7 @@ struct disk_usage {
     uint64_t unflushed;
     uint64_t compacting;     /* The part of `free` that a running compaction still occupies. */
     uint64_t margin;         /* The part of the floor that is not for compactions; 0 = not known. */
-    uint64_t compaction_max; /* Reserve and floor include the size of the data, up to this. */
+    uint64_t compaction_max; /* Reserve and floor allow for compacting the data, up to this size. */
     bool is_reclaiming;      /* A compaction that frees space is running, or is about to. */
 };
 

@@ -1,4 +1,9 @@
-/* The state of this node's leaderless shards, private to node/leaderless. */
+/* The state of this node's leaderless shards, private to node/leaderless.
+ *
+ * An *origin* is a replica that accepts writes, which it streams to its peers. The *stable time* is
+ * the time up to which all replicas have all writes; older tombstones can be purged. A *successor*
+ * is a new shard that a reshard is filling.
+ */
 #ifndef Q_NODE_LEADERLESS_PRIVATE_H
 #define Q_NODE_LEADERLESS_PRIVATE_H
 
@@ -50,7 +55,7 @@ struct leaderless_shards {
     struct list news;
     struct median_clock clock;
     struct stable stable;
-    wal_lsn clock_ticket; /* Log position of a clock ceiling that is not durable yet; 0 = none. */
+    wal_lsn clock_ticket; /* Log position of a bound on issued timestamps, until durable; else 0. */
     hlc_time low;         /* This node's last reported bound on the stable time. */
     hlc_time newest;      /* The latest write known, of any origin. */
     hlc_time cleaned;     /* The stable time at the last purge. */
@@ -76,7 +81,8 @@ struct leaderless_shards {
     uint64_t report_at_ms;
     uint64_t flushed_at_ms;
     uint64_t life_at_ms;
-    /* Latest log position of any replica's retirement, even a freed one's. */
+    /* The latest log position at which a replica's retirement was recorded, including replicas that
+     * have been freed since. */
     wal_lsn drained_ticket;
     struct list retries;
     uint64_t retry_at_ms; /* No entry of `retries` has a step due before this time. */
@@ -92,16 +98,17 @@ struct leaderless_shards {
     struct conflicts *conflicts; /* Owned; NULL = no conflict so far. */
 };
 
-/* How long after its stamp a copy of a retried write may be logged (rounds/write_copy.h); 0 =
- * never. `rebuilds_map` marks the clusters of the leaderless dialect profiles, and is equal on all
- * their nodes. */
+/* A retried write may reach several replicas as copies with one timestamp (rounds/write_copy.h).
+ * Returns how long after that timestamp a copy may still be logged; 0 = copies are not used. Only
+ * clusters of the leaderless dialect profiles use them. Those are recognised by `rebuilds_map`,
+ * which is equal on all their nodes. */
 static inline uint64_t leaderless_copy_window_ms(const struct leaderless_shards *shards)
 {
     return shards->ctx->options.rebuilds_map ? WRITE_COPY_WINDOW_MS : 0;
 }
 
-/* Returns the time up to which tombstones may be purged. Every copy of a retried write with an
- * earlier stamp is below `stable`. */
+/* Returns the time up to which tombstones may be purged: the stable time `stable`, less the window
+ * for copies of retried writes. No copy with an earlier timestamp can still arrive. */
 static inline hlc_time leaderless_purge_time(const struct leaderless_shards *shards,
                                              hlc_time stable)
 {

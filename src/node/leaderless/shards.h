@@ -2,10 +2,9 @@
  *
  * core/leaderless decides which writes a replica accepts and sends, and when it joins or leaves.
  * This part gives it a log, a state and peers. Any node with a replica coordinates reads and writes
- * (rounds.h). Every write takes the same path; V is the replica's version vector:
- *   own write -----+
- *   stream range --+-> leaderless_log_append -> the node's log -> db/, V -> rounds, reports, peers
- *   read repair ---+
+ * (rounds.h). The replica that accepts a write is its *origin*, and streams it to its peers. Every
+ * write, whether local, streamed or from a read repair, goes through leaderless_log_append into the
+ * node's log. It is then applied to db/ and the version vector, and acknowledged.
  *
  * Replicas receive writes in different orders, so they cannot share a log as in Raft. Each numbers
  * its own entries from 1. They share the node's log files and syncs with the Raft groups. Entries

@@ -6,10 +6,10 @@
 #include "core/cluster/boot/high_water_mark.h"
 #include "node/links/peers.h"
 
-/* Whether incarnation `a` ran before `b`. An incarnation id contains a count of starts. A start
- * that fails the rollback check is not counted, so the next start can have the same count and a
- * smaller id. If the counts are equal, the incarnation that has passed the check is the later.
- * `peer` may be NULL. */
+/* Whether incarnation `a` ran before `b`. An incarnation id contains a count of starts, so the
+ * smaller id is normally the earlier. But a start that fails the rollback check is not counted, so
+ * the next start can have the same count and a smaller id. If the counts are equal, the incarnation
+ * that has passed the check is therefore the later. `peer` may be NULL. */
 static inline bool incarnation_precedes(const struct peer *peer, uint64_t a, uint64_t b)
 {
     const uint64_t passed = peer != NULL ? peer->incarnation : 0;

@@ -35,9 +35,10 @@ struct peer {
     struct peer_channels channels;
 
     /* Evidence of the peer's health (node/links/peer_health.h). */
-    uint64_t known_at_ms;   /* When it became a peer. */
-    uint64_t heard_at_ms;   /* Its last sign of life; 0 = none. */
-    uint64_t sent_at_ms;    /* When it was last sent a sign of life that bulk data cannot delay. */
+    uint64_t known_at_ms; /* When it became a peer. */
+    uint64_t heard_at_ms; /* Its last sign of life; 0 = none. */
+    /* When it was last sent a sign of life that could not queue behind bulk data. */
+    uint64_t sent_at_ms;
     uint64_t refused_at_ms; /* When a connection to it was last refused; 0 = never. */
     uint64_t asked_at_ms;   /* Time of the first FORWARD since its last reply; 0 = none. */
     uint64_t busy_until_ms; /* End of its announced stall (node/raft/stall_keepalive.h). */

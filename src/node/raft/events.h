@@ -19,8 +19,9 @@ struct groups_events {
     void *owner; /* The first argument of the handlers below. */
     /* Requests that waited for a shard's time may continue. */
     void (*time_settled)(void *owner);
-    /* The entry is applied next, unless the handler sets the replica's `awaits_scan`. Returns true
-     * if it served a read that precedes the entry, into `replies`; it must then be called again. */
+    /* Called before the entry is applied. The handler can postpone the entry by setting the
+     * replica's `awaits_scan`. It may also serve a read that must precede the entry: it then
+     * appends the reply to `replies`, returns true, and must be called again. */
     bool (*entry_due)(void *owner,
                       struct replica *replica,
                       raft_index index,

@@ -70,8 +70,8 @@ struct groups {
     uint64_t lives_at_ms;        /* When `lives` is checked next. */
     uint64_t was_busy_at_ms;     /* When the event loop last resumed after a stall. */
     uint64_t was_busy_before_ms; /* The previous value of `was_busy_at_ms`. */
-    /* The node was already active when a replica was added, so later rollback checks hold up only
-     * their own groups. */
+    /* The node had already passed its rollback check when a replica was added. The check of such a
+     * later replica blocks only its own group, not the whole node. */
     bool has_taken_part;
     uint64_t log_bytes;          /* Total size of the logs of all replicas. */
     struct list streams;         /* Snapshots being sent: struct snapshot_sender, owned. */

@@ -79,7 +79,7 @@ struct replica {
     uint64_t fresh_wanted_at_ms;
     /* The latest requested flush persists the state up to this index; 0 = none was needed. */
     raft_index flush_index;
-    bool is_log_held;   /* A long script runs at the end of the log: any entry would discard it. */
+    bool is_log_held;   /* A long script is running, and a new log entry would discard its work. */
     bool awaits_memory; /* The next entry, or a read before it, waits for memory. */
     bool awaits_scan;   /* A worker thread is reading the rows of the next entry. */
     bool is_stalled;    /* Applying waits for the engine to flush, for memory, or for that scan. */
@@ -200,8 +200,10 @@ struct group_state {
     struct raft_hard_state hard;
     raft_index start_index;
     raft_term start_term;
-    raft_index fenced_at;    /* The `at` of struct quarantine. */
-    raft_term promised_term; /* With promised_index: see raft_recover_promise. */
+    raft_index fenced_at; /* Applied index at which it was quarantined; 0 = it is not. */
+    /* With promised_index: the last entry that an earlier, deleted replica on this node
+     * acknowledged (raft_recover_promise). */
+    raft_term promised_term;
     raft_index promised_index;
     bool is_retired; /* The replica was removed: entries before this record are void. */
     struct raft_configuration members; /* The configuration at start_index. */

@@ -32,8 +32,9 @@ bool gather_memory_reserve(struct router *router,
                            struct gather_memory *assembly,
                            uint64_t bytes,
                            uint64_t allocated);
-/* For a reply that would take `bytes` if it ended now, and `bytes_max` at most. Call it after each
- * part. Beyond a small size, only one such reply grows at a time. */
+/* Reserves memory for a reply that is still growing: it would take `bytes` if it ended now, and
+ * `bytes_max` at most. Call it after each part. Beyond a small size, only one such reply grows at a
+ * time. */
 enum gather_memory_verdict gather_memory_grow(struct router *router,
                                               struct gather_memory *assembly,
                                               uint64_t bytes,

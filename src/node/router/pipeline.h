@@ -14,9 +14,10 @@
  * - A held read need not hold up the write behind it (node/router/read/attached_reads.h).
  *
  * While a keyspace is resharded, a key stays in the lane of its old shard. Keys are assigned to new
- * lanes only when they are empty: after a keyspace has changed, new requests wait in the backlog
- * until the earlier ones are answered. A request with keys in several lanes runs alone in the same
- * way, but held requests may join its transaction (node/router/cross_shard/grouping.h).
+ * lanes only when all lanes are empty: after a keyspace has changed, new requests wait in the
+ * backlog until the earlier ones are answered. A request with keys in several lanes also waits
+ * there until the lanes are empty, and then runs alone, except that held requests may join its
+ * transaction (node/router/cross_shard/grouping.h).
  */
 #ifndef Q_NODE_ROUTER_PIPELINE_H
 #define Q_NODE_ROUTER_PIPELINE_H
@@ -39,8 +40,9 @@ struct token;
 enum on_error {
     ON_ERROR_CONTINUE,
     ON_ERROR_HALT, /* Errors that a client would retry. */
-    /* Also final refusals. They are not stored under the request id, so a client that has lost the
-     * reply repeats the write, which may then succeed. */
+    /* Like ON_ERROR_HALT, and also refusals that a client would not retry. Those are not stored
+     * under the request id, so a client that has lost the reply repeats the write. It could then
+     * succeed, out of order with the later requests. */
     ON_ERROR_STRICT
 };
 
@@ -52,7 +54,8 @@ enum on_error {
 struct pipeline {
     enum on_error on_error;
     enum reply_outcome halt_cause; /* Valid while is_halted. */
-    /* In: its requests share no causal token, so the pipeline remembers their writes. */
+    /* In: the connection's requests share no causal token, so the pipeline itself remembers their
+     * writes, in `newest_write` and `raft_writes`. */
     bool keeps_writes;
     bool shows_versions; /* In: its client may see the version of any write. */
     bool is_halted;

@@ -96,9 +96,8 @@ void request_first_try(struct router *router, struct node_request *request);
 void requests_route_all(struct router *router, struct list *from);
 
 /* raft_engine.c */
-/* Whether an entry that this leader proposes now will find its keys in this shard, as in the
- * applied state. If not, the entry may be redirected to another shard when it is applied, and a
- * write that followed it would take effect first. */
+/* Whether an entry proposed now will find its keys still in this shard. If not, it may be
+ * redirected when it is applied, and a write that followed it would take effect first. */
 bool request_keys_stay(const struct replica *replica);
 /* Proposes a write's entry, and takes over the reference to it. `request` is NULL if no request
  * waits for the entry. Returns false after refusing or postponing the request. */

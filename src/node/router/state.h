@@ -69,8 +69,9 @@ struct router_replica {
     uint64_t tick_at_ms; /* Earliest next proposal of an entry that only advances shard time. */
     uint64_t read_at_ms; /* Time of the last read that could use a lease. */
     bool missed_lease;   /* Reads that a lease could serve may be in `reading`. */
-    /* The leader reported `confirmed_time` under keyspace version `confirmed_for`. A replica at
-     * that time has all keys that moved here up to that version (causality.c). */
+    /* The leader reported the shard time `confirmed_time` while the keyspace had version
+     * `confirmed_for`. A replica that has reached that time has all keys that reshards up to that
+     * version moved into this shard (causality.c). */
     uint64_t confirmed_for;
     hlc_time confirmed_time;
 

@@ -152,7 +152,7 @@ bool archive_command_run(const struct options *options,
     }
     if (mode_count(options) == 0 && !options_switch(options, "verify") &&
         !options_is_set(options, "keep")) {
-        return false; /* A single backup refuses any destination that is not empty. */
+        return false; /* Not an archive: a plain backup checks its destination itself. */
     }
     const struct backup_request request = {.client = *client,
                                            .storage = storage_options_read(options)};

@@ -53,8 +53,9 @@ static struct source older_flag(const struct options *options, const char *opera
     return (struct source){"the operand", operand, URL_RESP, false};
 }
 
-/* Lists the nodes of `quorate dev` if nothing listens on the default port. A cluster that does not
- * own that port may not be the intended one, so only commands that report on it use it. */
+/* Lists the nodes of a running `quorate dev` cluster as the default addresses, if nothing listens
+ * on the default port. A dev cluster that was started on other ports may not be the one that the
+ * user means, so it is used only by commands that just report: status, doctor and top. */
 static bool list_dev_nodes(const struct options *options, char out[DEV_LIST_SIZE])
 {
     const char *command = options->table->command;
@@ -134,7 +135,8 @@ static void use_login(const struct options *options, struct url *url)
         bytes_of_text(!url->has_password && password != NULL ? password : url->password));
 }
 
-/* A --keyspace without a default selects among all keyspaces, which a URL must not narrow. */
+/* Makes the URL's keyspace the default of --keyspace, and validates the flag. Commands whose
+ * --keyspace has no default work on all keyspaces, and ignore the URL's. */
 static bool use_keyspace(struct options *options, const struct url *url, char error[ERROR_SIZE])
 {
     const struct option_spec *spec = options_find(options->table, "keyspace");
@@ -156,7 +158,8 @@ static bool use_keyspace(struct options *options, const struct url *url, char er
     return false;
 }
 
-/* Only searches the variable's text, so that a mistake elsewhere in it does not turn TLS off. */
+/* Whether QUORATE_URL names a TLS scheme. The text is searched, not parsed, so that a mistake
+ * elsewhere in it does not turn TLS off. */
 static bool variable_has_tls(const struct options *options)
 {
     const char *text = options_variable(options, URL_VARIABLE);

@@ -126,7 +126,8 @@ static enum cli_exit run_all(const struct import_request *request)
     if (!find_keyspace(request, &keyspace)) {
         return CLI_ERROR;
     }
-    /* A database that is empty at the source may have keys here. */
+    /* To replace or verify, also visit the databases that are empty at the source but have keys in
+     * this cluster. */
     const bool looks_both_ways = request->replaces || request->verify_only;
     json_t *filled = looks_both_ways ? import_filled_keyspaces(&request->client) : json_array();
     if (filled == NULL) {

@@ -67,8 +67,9 @@ static const struct option_spec create_specs[] = {
      "with --placement ranges, a key at which a new shard begins; repeat in ascending order", 0, 0,
      NULL},
 };
-/* The flags of create that can be changed. Scripts for earlier releases may also pass --placement
- * and --virtual-nodes, so these are unlisted; the cluster refuses any value but the present one. */
+/* The flags of `keyspace create` that can be changed later. Scripts for earlier releases may also
+ * pass --placement and --virtual-nodes. These two are accepted but left out of the help, and the
+ * cluster refuses any value but the present one. */
 static const struct option_spec alter_specs[] = {
     SUBCOMMAND_OPTIONS,
     {"rf", OPTION_TEXT, false, "", "replicas of each shard, 1 to 7, or all", 0, 0, NULL},

@@ -265,7 +265,7 @@ const struct subcommands member_command = {
 int member_main(int argc, char *const *argv, char *const *environment)
 {
     struct subcommands commands = member_command;
-    /* `reconcile` waits for a node to answer. */
+    /* `reconcile` locates the cluster itself, because it keeps trying until a node answers. */
     commands.is_unlocated = argc > 0 && strcmp(argv[0], "reconcile") == 0;
     return subcommand_run(&commands, argc, argv, environment);
 }

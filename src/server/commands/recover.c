@@ -84,8 +84,8 @@ static const struct option_table apply_options = {
 
 /* ---- checking that nodes are really lost ---- */
 
-/* True if the group is to be forced, although the `answering` nodes and the surviving directories
- * together are a majority of it. */
+/* True if the plan would rebuild the group without a majority, although a majority still exists:
+ * the surviving directories together with the `answering` nodes. */
 static bool have_majority(const struct recover_case *all,
                           const struct recover_group *group,
                           const node_id *answering,
@@ -152,7 +152,8 @@ static void ask_address(const struct recover_case *all,
         if (occupant.cluster_id == all->plan.map->cluster_id) {
             other = "a node of the recovered cluster";
         } else if (occupant.cluster_id != all->plan.former_id) {
-            /* A cluster id does not show which cluster it was recovered from. */
+            /* This may be the result of an earlier recovery, but a cluster id does not show
+             * that. */
             obstacles->foreign_count++;
             buf_append_format(&obstacles->names, "%sa node of another cluster (%016llx) at %s",
                               separator, (unsigned long long)occupant.cluster_id, lost->peer.text);
@@ -195,7 +196,7 @@ static const char *choose_advice(const struct recover_case *all, const struct ob
 static enum cli_exit expect_lost(const struct recover_case *all, bool is_forced)
 {
     if (all->surveys[0].is_removed) {
-        return CLI_OK; /* A removed node's former cluster is not affected. */
+        return CLI_OK; /* A removed node is in no running cluster. */
     }
     const struct cluster_map *map = all->plan.old_map;
     struct obstacles obstacles = {0};

@@ -79,9 +79,10 @@ static void divide_budgets(struct config *config)
     config->node.parked_max = larger(config->node.parked_max / count, 1);
 }
 
-/* A cell other than the first never founds a cluster. Its address list has the expected address of
- * every cell of the listed processes, in case they have moved
- * (node/control/membership/join/joining.h). */
+/* Fills the address list of a cell other than the first. Such a cell never founds a cluster, and
+ * uses the list only to find members that have moved to new addresses
+ * (node/control/membership/join/joining.h). So the list has the expected address of every cell of
+ * every configured process. */
 static void list_all_cells(const struct config *process, struct node_options *node)
 {
     const struct node_options *first = &process->node;

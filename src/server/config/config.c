@@ -18,7 +18,9 @@
 #include <string.h>
 #include <unistd.h>
 
-/* Members redial a loopback address every 50 ms, and others every 500 ms (net/peer/peer_link.c). */
+/* Before it founds a cluster, an empty node waits for members of an existing one to connect. On
+ * loopback this shorter wait suffices, because members redial a loopback address every 50 ms, and
+ * others every 500 ms (net/peer/peer_link.c). */
 #define FOUNDING_WAIT_LOOPBACK_MS 250
 
 void config_default_data_directory(char *out, size_t size)
@@ -255,7 +257,7 @@ static bool read_native_http(const struct options *options,
         return true;
     }
     struct http_listener_config *listener = &config->http[config->http_count++];
-    /* From --listener. */
+    /* Keeps the advertised address, which --listener may have set. */
     *listener = (struct http_listener_config){.advertise = listener->advertise,
                                               .name = LISTENER_HTTP,
                                               .kind = SESSION_HTTP,
@@ -303,7 +305,7 @@ static bool read_profile_ports(const struct options *options,
            can_listen("peer", &config->peer, error, size);
 }
 
-/* The longest lease that does not delay an election. */
+/* The longest leader lease (for --lease-reads) that does not delay an election. */
 static uint32_t lease_ms_for(uint32_t election_min_ms)
 {
     return election_min_ms < RAFT_LEASE_MS_MAX ? election_min_ms : RAFT_LEASE_MS_MAX;
@@ -470,7 +472,8 @@ bool config_from_options(struct options *options,
     config.log_level = config_log_level(options_text(options, "log-level"));
     config.log_json = strcmp(options_text(options, "log-format"), "json") == 0;
     config.cell_count = options_number(options, "cells");
-    /* A profile's node may restart right after a reply, so replies must be written at once. */
+    /* With a profile, a request may make the node restart right after its reply. So replies are
+     * written at once, not by the send thread. */
     config.has_send_thread = profile == NULL && options_switch(options, "send-thread");
     config.gives_up_cells = options_switch(options, "give-up-cells");
     config.cell_port_step = (uint32_t)options_number(options, "cell-port-step");

@@ -30,11 +30,11 @@ extern const struct option_table serve_options;
 /* Each cell is a node of the cluster, so CLUSTER_NODES_MAX allows eight processes of this size. */
 #define PROCESS_CELLS_MAX 16
 
-/* The disk reserve follows the size of the data. */
+/* A value of `disk_reserve`: the free space to keep is derived from the size of the data. */
 #define DISK_RESERVE_AUTO UINT64_MAX
 
 struct http_listener_config {
-    const char *name; /* LISTENER_HTTP, or the profile's. */
+    const char *name; /* LISTENER_HTTP, or the name of the profile (dialect). */
     enum session_kind kind;
     const struct http_dialect *dialect; /* Only for SESSION_HTTP. */
     struct address listen;
@@ -53,7 +53,7 @@ struct config {
     struct tls_config tls;
     bool is_insecure;         /* --insecure was given. */
     struct node_options node; /* Complete except for the seed. */
-    uint8_t partition_size;   /* See struct front. */
+    uint8_t partition_size;   /* Replicas per partition of a profile; see struct front. */
     char probe_socket[64];    /* Empty = none. */
     size_t cell_count;
     uint32_t cell_port_step;

@@ -38,10 +38,12 @@
 #define SHARE_BULK        4
 #define SHARE_CHANGES     1
 #define SHARE_STREAMS     1
-/* The rows may take three quarters of a budget, if that leaves so much for everything else. */
+/* The write-back cache may take three quarters of a budget, but leaves at least this much for
+ * everything else. */
 #define BESIDE_ROWS_MIN (256 * MIB)
-/* The log and the block cache fill up under any load, so they get less than their shares of a large
- * budget: these parts of it, but at least these sizes. The log needs no more than LOG_MAX. */
+/* The log and the block cache fill up under any load, so with a large budget they get less than
+ * their shares. Each is capped at 1/PART of the budget, or at its SMALL size if that is more. The
+ * log needs no more than LOG_MAX. */
 #define LOG_PART          16
 #define LOG_SMALL         (96 * MIB)
 #define LOG_MAX           (384 * MIB)
@@ -123,8 +125,8 @@ static bool apply_share(struct options *options,
     return value == usual || options_offer(options, share.name, text, "memory budget", error);
 }
 
-/* The memory of the write-back cache with its flushed rows. `size` is the budget; 0 = none. Call it
- * after the offers, which may lower table-memory. */
+/* Returns the memory of the write-back cache, including its flushed rows. `size` is the budget; 0 =
+ * none. Call it after apply_share, which may lower the setting table-memory. */
 static uint64_t plan_rows(const struct options *options, uint64_t size, bool is_table_set)
 {
     const uint64_t table = options_number(options, "table-memory");

@@ -1,10 +1,10 @@
 /* One memory budget for a process, and the sizes of the caches and buffers that follow from it.
  *
- * The budget is --memory, as a size or a percentage, or else the cgroup's limit. The rows may take
- * most of it, or half of the host's memory without a budget. Each other part gets a share as its
- * largest size, and the ledger lowers the rows' limit by what those parts use
- * (base/resources/ledger.h). A part that has a setting of its own gets its share as that setting's
- * default, so an explicit value wins and --print-config shows the result.
+ * The budget is --memory, as a size or a percentage, or else the cgroup's limit. The write-back
+ * cache may take most of it, or half of the host's memory if there is no budget. Each other part
+ * gets a share as its largest size. At run time, the memory ledger lowers the cache's limit by what
+ * those parts use (base/resources/ledger.h). A part that has a setting of its own gets its share as
+ * that setting's default, so an explicit value wins and --print-config shows the result.
  */
 #ifndef Q_SERVER_CONFIG_MEMORY_BUDGET_H
 #define Q_SERVER_CONFIG_MEMORY_BUDGET_H

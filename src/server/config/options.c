@@ -373,7 +373,7 @@ static bool load_environment(struct options *options,
             options->table, bytes_of_text(origin + strlen(ENVIRONMENT_PREFIX)));
         if (spec == NULL) {
             /* Not an error: Kubernetes sets QUORATE_SERVICE_HOST and similar variables in every pod
-             * of a namespace with a service named quorate. */
+             * of a namespace that has a service named quorate. */
             if (unknown_count++ == 0) {
                 (void)snprintf(unknown, sizeof unknown, "%s", origin);
             }

@@ -88,8 +88,8 @@ struct options {
     size_t rest_count;
     char *const *environment; /* Borrowed: what options_load was given; NULL before. */
     bool wants_help;
-    /* A switch followed by a boolean word, as in `--insecure true`, for an error message; else
-     * NULL. */
+    /* The name of a switch that was followed by a boolean word, as in `--insecure true`, or NULL.
+     * Such a word is not the switch's value; this is kept to explain the error. */
     const char *switch_before_boolean;
     const char *boolean;
     struct buf warnings; /* Owned. Lines that are not printed yet. */

@@ -101,8 +101,8 @@ static void explain(const struct reading *reading, const struct setting_line *li
     }
 }
 
-/* Takes the value with its quotes and # comment, for the token. The warning does not show the
- * value, which is a secret. */
+/* Takes the value literally, including any quotes and # comment. This applies to the setting
+ * `token`. The warning does not show the value, which is a secret. */
 static void take_literally(const struct reading *reading,
                            const struct option_spec *spec,
                            struct setting_line *line)

@@ -33,15 +33,16 @@ bool options_read_value(const struct options *options,
                         char out[OPTION_VALUE_SIZE_MAX],
                         struct option_error error);
 
-/* Release 0.1.0 took quotes, a tilde or a comment as part of a path, and may have put data there.
- * If `literal` exists, it replaces the path that was just set, with a warning. */
+/* Keeps old data directories working. Release 0.1.0 took quotes, a tilde or a comment as part of a
+ * path, and may have put data there. `literal` is the path as that release read it. If it exists,
+ * it replaces the path that was just set, with a warning. */
 void options_keep_literal_path(struct options *options,
                                const struct option_spec *spec,
                                struct bytes literal);
 
-/* True if a file gives this setting's value literally, with any quotes and #, as release 0.1.0 did.
- * That holds for the token, because clients send the same bytes. That release refused such
- * characters in its other text settings. */
+/* True if the configuration file gives this setting's value literally, including any quotes and #.
+ * That holds only for `token`: release 0.1.0 read it that way, and existing clients send those same
+ * bytes. */
 bool options_is_literal(const struct option_spec *spec);
 
 /* Call it for a surplus operand. Returns true, and fills `error`, if the operand may have been

@@ -129,7 +129,7 @@ static void count_uses(void *context, const struct option_table *table)
     }
 }
 
-/* Updates the search to the most widely used form of its flag. */
+/* Among the definitions of flags with the searched name, finds the one that most commands share. */
 static void find_usual_form(void *context, const struct option_table *table)
 {
     struct search *best = context;

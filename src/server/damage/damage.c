@@ -23,7 +23,8 @@
 #define MOVING_NAME ASIDE_DAMAGED ASIDE_MOVING
 #define REASON_SIZE 400
 
-/* A disk that damages its data again within this time is not given new data. */
+/* If data is damaged again within this time, the disk is suspect, and the node does not heal
+ * itself. */
 #define AGAIN_WITHIN_S ((int64_t)24 * 3600)
 #define CONNECT_MS     500
 
@@ -111,8 +112,9 @@ bool damage_mark(const char *directory, const char *reason)
     return true;
 }
 
-/* True if the cell's directory must be set aside. The other cells are bound to the first, so its
- * mark covers them too. */
+/* True if the cell's directory must be set aside: it is marked as damaged, or the first cell's is.
+ * The other cells are members only as parts of the first cell's process, so they must be replaced
+ * with it. */
 static bool is_affected(const struct config *config, size_t cell, char out[DIRECTORY_SIZE])
 {
     return cell_config_directory(config, cell, out, DIRECTORY_SIZE) &&
@@ -184,7 +186,8 @@ static const char *shard_lacks(const struct cluster_map *map,
     }
     const size_t others = replicas->count - (cluster_members_have(replicas, self) ? 1U : 0U);
     const bool is_leaderless = cluster_shard_is_leaderless(map, shard);
-    /* A leaderless write at quorum may be on this replica and on any half of the others. */
+    /* A leaderless write at quorum may be on this replica and on as few as half of the others.
+     * Enough others must run to include one that has it. */
     const size_t needed = is_leaderless ? (replicas->count + 1U) / 2 : replicas->count / 2U + 1;
     if (others < needed) {
         return "has too few other replicas to refill it. Restore a backup into a new cluster, or "

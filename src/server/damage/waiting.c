@@ -6,8 +6,8 @@
 #include "server/notify.h"
 #include "server/standby.h"
 
-/* The peers must be running at this many consecutive checks: a fault that has hit all nodes at once
- * is not a bad disk. */
+/* Healing needs the peers to be running at this many consecutive checks. If one fault has hit all
+ * nodes at once, the peers will soon stop too, and this node must keep its data. */
 #define LOOKS_NEEDED 3
 #define LOG_EVERY    30 /* In failed checks. */
 

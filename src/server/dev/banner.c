@@ -79,8 +79,9 @@ static void print_ring_request(const char *line, const char *server, FILE *out)
     (void)fprintf(out, "\n");
 }
 
-/* Prints a write and a read, with retries where a slow second causes a 503. A token that the user
- * has chosen stays out of the output. */
+/* Prints example commands for a write and a read. They have retries for the profiles that may
+ * answer 503 when the cluster is briefly slow. A token that the user has chosen stays out of the
+ * output. */
 static void print_requests(const struct dev_layout *layout,
                            const char *scheme,
                            const char *server,

@@ -330,8 +330,8 @@ bool dev_child_note_removal(struct dev_child *child)
 {
     char last[1024];
     dev_child_last_words(child, last, sizeof last);
-    /* Recognized by the message, because the exit code is 1 as for any failure, and is a released
-     * interface. */
+    /* The removal is recognized by its log message. The exit code is 1 as for any failure, and
+     * cannot change because exit codes are a released interface. */
     child->has_left = strstr(last, "this node has left the cluster") != NULL;
     child->was_ready = child->was_ready || child->has_left;
     return child->has_left;

@@ -74,8 +74,9 @@ bool dev_child_prepare(struct dev_child *child, char *error, size_t error_size);
 /* True if nothing listens on that port of 127.0.0.1. */
 bool dev_port_is_free(uint16_t port);
 /* Waits until the child's ports are free, at most until the monotonic time `until_ms`. Returns a
- * port that is still in use, or 0. The nodes of a killed supervisor take a while to stop, and a new
- * node that met one of them would wait forever for their cluster. */
+ * port that is still in use, or 0. The wait is needed because the nodes of a killed supervisor take
+ * a while to stop. A new node that contacted one of them would wait forever to join their
+ * cluster. */
 uint16_t dev_child_await_ports(const struct dev_child *child, uint64_t until_ms);
 /* Like dev_child_await_ports, for a profile's client and peer ports. */
 uint16_t dev_child_await_profile_ports(const struct dev_child *child, uint64_t until_ms);

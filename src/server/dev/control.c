@@ -16,7 +16,8 @@
 #define CONTROL_FILE_SIZE (6 * OPTION_VALUE_SIZE_MAX + 512) /* Fits a fully escaped token. */
 
 struct control {
-    /* The lab takes the same requests as the manager: JSON, with a bearer token. */
+    /* A client of the replica manager or of the supervisor's fault-injection API (lab.h). Both take
+     * JSON, with a bearer token. */
     struct replicas_client client;
     const char *verb;
     const char *noun;
@@ -40,7 +41,8 @@ bool dev_control_publish(const char *path,
                              "manager", first->is_manager, "pid", (int)getpid(), "port",
                              (int)first->port, "nodes", (int)dev_layout_node_count(layout));
     char text[CONTROL_FILE_SIZE] = "";
-    (void)json_dumpb(json, text, sizeof text - 1, 0); /* A reader refuses an empty file. */
+    /* On failure the file is empty, and is refused. */
+    (void)json_dumpb(json, text, sizeof text - 1, 0);
     json_decref(json);
     return dev_replace_file(path, text);
 }

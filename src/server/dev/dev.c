@@ -195,8 +195,8 @@ static bool has_free_ports(const struct dev *dev, unsigned offset, const char *k
     return true;
 }
 
-/* A flag for the stand-alone listener would override listeners from the environment or a file, and
- * conflict with one of the same name. */
+/* Whether the user has configured listeners. No stand-alone listener is added then: its flag would
+ * override listeners from the environment or a file, or conflict with one of the same name. */
 static bool has_own_listeners(const struct dev_launch *launch)
 {
     bool has_own = getenv("QUORATE_LISTENER") != NULL || getenv("QUORATE_CONFIG") != NULL;
@@ -489,7 +489,8 @@ static bool supervise(struct dev *dev, const sigset_t *signals)
         if (!dev->is_ready) {
             poll_readiness(dev);
         }
-        /* Asking a node whether it is ready takes a while, and must not happen for each request. */
+        /* While the lab is served, readiness is polled only by ask_awaited_children, at intervals,
+         * because polling is slow and would delay each request to the lab. */
         const bool serves_lab = dev->lab != NULL && dev->is_ready;
         if (serves_lab) {
             ask_awaited_children(dev);

@@ -11,8 +11,10 @@
 #include <signal.h>
 #include <stdio.h>
 
-#define LAB_FAULTS_MAX  64
-#define LAB_HOLD_MS     60000 /* A page that has crashed must not prevent elections for good. */
+#define LAB_FAULTS_MAX 64
+/* A hold of the nodes' election timers ends after this time, even if the console that ordered it
+ * has crashed. */
+#define LAB_HOLD_MS     60000
 #define NODES_PATH      "/v1/lab/nodes/"
 #define HOLD_PATH       "/v1/lab/timers/hold"
 #define RELEASE_PATH    "/v1/lab/timers/release"
@@ -84,7 +86,8 @@ static void stop_node(const struct lab *lab, struct dev_child *child)
     send_signal(child, SIGTERM);
 }
 
-/* Leaves a running process alone. The supervisor then asks the node until it is ready. */
+/* Starts the node unless its process is running. The supervisor then polls the node until it is
+ * ready. */
 static void start_node(const struct lab *lab, struct dev_child *child)
 {
     resume_node(lab, child);

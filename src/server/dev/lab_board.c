@@ -103,7 +103,8 @@ size_t lab_board_place(const struct lab_board *board,
             /* The first cell has the process's own peer port (server/config/cell_config.c). */
             const size_t shift = cell == 0 ? 0 : (cell + 1) * cell_port_step;
             const struct address *own = &board->peers[place];
-            /* The host only decides between ring servers that have the same port. */
+            /* Ports identify a node, except that servers of the profile ring may share a port. The
+             * host then decides. */
             if (own->port != 0 && peer->port == own->port + shift &&
                 (found == NODES_MAX || strcmp(peer->host, own->host) == 0)) {
                 found = place;

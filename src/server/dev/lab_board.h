@@ -26,9 +26,10 @@ struct lab_board {
     _Atomic uint64_t partition;
     _Atomic uint32_t recorded_group;
     _Atomic bool is_recording;
-    /* Byte i counts the timeouts ordered for node i + 1, so one store orders those of several. */
+    /* Byte i counts the election timeouts ordered for node i + 1. They share a word, so that one
+     * store orders timeouts on several nodes at once. */
     _Atomic uint64_t timeout_counts;
-    _Atomic uint64_t holds_until_ms; /* By clock_monotonic_ms. */
+    _Atomic uint64_t holds_until_ms; /* Election timers stand still until this monotonic time. */
 };
 
 /* For the supervisor: a board with a new token, which the processes that it starts will inherit.
@@ -41,7 +42,8 @@ void lab_board_close(struct lab_board *board);
 
 /* The partition as it is now; 0 = there is none, or `board` is NULL. */
 uint64_t lab_board_partition(const struct lab_board *board);
-/* Orders a timeout of each node whose place has its bit set in `places`, and ends a hold. */
+/* Orders an election timeout on each node whose index in `peers` (its "place") has its bit set in
+ * `places`. Also ends a hold of the timers. */
 void lab_board_order_timeouts(struct lab_board *board, uint64_t places);
 /* The number of timeouts ordered for a place up to NODES_MAX, modulo 256. */
 uint8_t lab_board_timeout_count(const struct lab_board *board, size_t place);
@@ -54,7 +56,8 @@ size_t lab_board_place(const struct lab_board *board,
                        size_t cell_port_step);
 /* Returns the bit of a partition that cuts the link between two places below NODES_MAX. */
 uint64_t lab_link_bit(size_t a, size_t b);
-/* Whether the partition separates two places. The place NODES_MAX is on the near side. */
+/* Whether the partition separates two places. The place NODES_MAX is on the side of the nodes whose
+ * bit is clear. */
 bool lab_separates(uint64_t partition, size_t a, size_t b);
 
 #endif

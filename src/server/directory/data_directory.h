@@ -30,8 +30,8 @@ int data_directory_inspect(const char *path,
                            struct data_directory *out_directory,
                            char *error,
                            size_t error_size);
-/* The free bytes that a start needs. Fewer once there is a database, because a running node may use
- * most of its reserve. */
+/* Returns the free bytes that a start needs. A restart needs fewer than a first start, because the
+ * node may have used up most of its disk reserve while it ran. */
 uint64_t data_directory_space_min(const char *path);
 /* Returns false if less than data_directory_space_min is free. RocksDB must not be opened then,
  * because it aborts the process if it cannot write while opening. Returns true if the free space is

@@ -3,9 +3,11 @@
 #include "base/min_max.h"
 
 #define EVICTION_MEMORY_MS 30000
-/* A seek in a large level 0 costs about the CPU time that is saved on so many bytes of writes. */
+/* A large level 0 makes seeks dearer and writes cheaper. One seek loses about the CPU time that
+ * this many bytes of writes save. */
 #define SEEK_COST_BYTES ((uint64_t)32 * 1024)
-/* Scanning begins at this debt and ends at none, so that short bursts change nothing. */
+/* The cell counts as scanning from when `scan_debt` reaches this value until it is back at 0, so
+ * that short bursts of scans change nothing. */
 #define SCAN_DEBT_MAX ((uint64_t)256 * 1024 * 1024)
 
 static bool rows_fit(struct file_reads *reads, struct write_cache_stats stats, uint64_t now_ms)

@@ -1,5 +1,7 @@
-/* Decides whether a cell reads its table files so seldom that level 0 may collect many of them
- * (docs/decisions/0179-deferred-merges.md). Misses of the write-back cache and scans read them. */
+/* Decides whether a cell reads RocksDB's files so seldom that it may let many flushed files pile up
+ * in level 0 before compacting them. That saves writes, but slows reads
+ * (docs/decisions/0179-deferred-merges.md). The files are read by scans, and by misses of the
+ * write-back cache. */
 #ifndef Q_SERVER_DIRECTORY_FILE_READS_H
 #define Q_SERVER_DIRECTORY_FILE_READS_H
 
@@ -11,7 +13,7 @@ struct file_reads {
     uint64_t seeks;
     uint64_t written;
     uint64_t fits_from_ms; /* The rows count as fitting in memory from this time on. */
-    uint64_t scan_debt;    /* Bytes of writes whose savings would make up for the recent seeks. */
+    uint64_t scan_debt;    /* Cost of recent seeks that writes have not made up for, in bytes. */
     bool is_scanning;
 };
 

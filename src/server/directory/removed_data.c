@@ -43,7 +43,8 @@ static int complete(struct files *files, const char *moving, const struct remova
     return err;
 }
 
-/* The emptied node may be added to a cluster of any version. */
+/* Resets the directory's format version to 1, so that the emptied node can be added to a cluster of
+ * any version. */
 static int reset_version(struct files *files)
 {
     char text[32];

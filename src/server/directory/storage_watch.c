@@ -18,13 +18,16 @@
 /* The part of the reserve for writes in progress and for deletions. It is at most a quarter of the
  * disk. */
 #define RESERVE_BASE (32 * MIB)
-/* Size of the largest compaction: for level 0 in multiples of the write-back cache's memory, and
- * for other levels in bytes. */
+/* Estimates of the largest compaction. That of level 0 is LEVEL_0_TABLES times the setting
+ * table-memory, and those of other levels are COMPACTION_MAX bytes. */
 #define LEVEL_0_TABLES 8
 #define COMPACTION_MAX ROCKS_COMPACTION_NEED
-/* A smaller database is cheap to rewrite, and a large level 0 would multiply its size. */
+/* From this size of the database on, level 0 may collect more flushes before it is compacted. A
+ * smaller database is cheap to rewrite, and a large level 0 would multiply its size. */
 #define BATCHING_SIZE_MIN (512 * MIB)
-/* A smaller database is about as large as the few flushes that RocksDB collects anyway. */
+/* From this size of the database on, compactions of level 0 may be deferred
+ * (store/rocks/rocks_space.h). A smaller database is about as large as the few flushes that RocksDB
+ * collects anyway. */
 #define DEFERRING_SIZE_MIN (64 * MIB)
 
 /* Interval between measurements. Reading RocksDB's statistics takes its mutex. */
@@ -33,11 +36,11 @@
 #define DELETION_US    1000000
 #define LOG_SHRINK_MIN (4 * MIB)
 #define IDLE_AFTER_MS  20000
-/* Deletions are flushed early if they free at least this much or, when space is needed, anything at
- * all. */
+/* The write-back cache is flushed early if its deletions free at least FREED_MIN bytes. When space
+ * is needed, any amount is enough. */
 #define FREED_MIN      MIB
-#define FREED_PART     16         /* A busy node also needs 1/FREED_PART of its data. */
-#define BUSY_FREED_MIN (64 * MIB) /* If it also has space to spare. */
+#define FREED_PART     16         /* A busy node must also free 1/FREED_PART of its data. */
+#define BUSY_FREED_MIN (64 * MIB) /* Minimum for a busy node with ample space. */
 #define FLUSH_EVERY_MS 1000
 /* After space has been short for this long, the estimates of garbage are no longer trusted. */
 #define THOROUGH_AFTER_MS 5000
@@ -166,10 +169,10 @@ void storage_watch_start(struct server *server)
     node_watch_disk(server->node->groups, &probe);
 }
 
-/* Whether to flush although the write-back cache knows of no garbage. The wait doubles until a
- * compaction has merged the small files that such flushes create. A compaction of all keys is
- * repeated only after a flush, so the wait has the same cap as the pause between such
- * compactions. */
+/* Whether to force a flush although the write-back cache knows of no garbage. While space is short,
+ * this lets a compaction of all keys run again, which it does only after a flush. Forced flushes
+ * create small files, so the wait between them doubles until a compaction has merged those. Its cap
+ * is that of the pause between compactions of all keys. */
 static bool is_forced_flush_due(struct storage_watch *watch, bool is_short, uint64_t now_ms)
 {
     const bool restarts = !is_short || watch->rocks.reclaims != watch->reclaims;
@@ -184,7 +187,8 @@ static bool is_forced_flush_due(struct storage_watch *watch, bool is_short, uint
     return !restarts;
 }
 
-/* A quota limits the stored size, which includes the overwritten values that level 0 collects. */
+/* Whether a keyspace has used half of its quota. Compactions are not deferred then, because the
+ * overwritten values that level 0 would collect count against the quota. */
 static bool is_near_quota(const struct server *server)
 {
     const struct cluster_map *map = node_map(server->node->ctx);
@@ -239,7 +243,7 @@ void storage_watch_reclaim(struct server *server)
     const bool needs_space = is_short_here || status.is_over_quota;
     const bool is_tight = (status.usage.free + status.retained_bytes) / 2 < status.usage.reserve;
     /* A peer that is short of space uses this node's sizes to estimate whether the live data would
-     * fit. */
+     * fit there. So this node then keeps its own files near the size of the live data. */
     const bool has_short_peer = disk_space_has_short_peer(server->node->groups);
     const bool stays_small = needs_space || is_tight || has_short_peer;
     const bool is_short = is_short_here || (has_short_peer && status.is_idle);
@@ -305,8 +309,8 @@ static void print_quotas(const struct server *server, struct buf *out)
     }
 }
 
-/* Returns the space to add for `missing` more bytes. The reserve of a very small disk grows with
- * the disk. */
+/* Returns the disk space to add so that `missing` more bytes are usable. On a very small disk that
+ * is more than `missing`, because the reserve grows with the disk. */
 static uint64_t needed_size(const struct storage_watch *watch, uint64_t missing)
 {
     return missing + min_u64(missing, minus_u64(4 * RESERVE_BASE, watch->total)) * 2 / 5;

@@ -29,7 +29,7 @@ struct storage_watch {
     uint64_t reclaims; /* rocks.reclaims when that wait was last reset. */
     struct file_reads file_reads;
     uint64_t deleted_size;       /* Stored bytes of the ranges whose deletion is not flushed yet. */
-    uint64_t measured_deletions; /* The cache's ranges plus flushes when that was measured. */
+    uint64_t measured_deletions; /* Sum of the cache's range deletions and flushes at that time. */
 };
 
 /* Whether some compaction might not fit on the disk. Call it before the engine is opened. */

@@ -17,10 +17,11 @@
 /* Free pages go back to the kernel within this time; jemalloc's default is 10 s. */
 #define DECAY_MS      1000
 #define LOOK_EVERY_MS 50
-/* An empty buffer of the log or of a peer keeps at most this part of the budget. */
+/* An empty buffer of the log or of a peer keeps at most 1/KEPT_BUFFER_PART of the budget. */
 #define KEPT_BUFFER_PART 256
-/* A process is near its budget within this part of it, or this size, but never below three
- * quarters. A full cache alone must not bring it there. */
+/* A process is near its budget when less than a margin is left. The margin is 1/NEAR_PART of the
+ * budget or NEAR_MIN, whichever is more, but at most a quarter of the budget. It is small enough
+ * that a full write-back cache alone does not count as near. */
 #define NEAR_PART 16
 #define NEAR_MIN  ((uint64_t)64 * 1024 * 1024)
 

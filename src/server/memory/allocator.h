@@ -1,12 +1,14 @@
-/* Keeps what malloc holds close to what is in use, in a process that has a memory budget.
+/* Tunes jemalloc: with a memory budget, so that it holds little more than is in use; without one,
+ * for speed.
  *
  * By default jemalloc keeps freed pages for 10 s, and those of an idle thread's arena until that
- * thread allocates again. Meanwhile they count against the cgroup's limit.
+ * thread allocates again. Meanwhile they count against the cgroup's limit, so with a budget they
+ * are returned sooner.
  *
- * Sizes of 8 MiB or more are an exception. jemalloc takes them from a separate arena, and returns
- * free ranges of that size at once, also those that smaller ones have merged into. The page faults
- * of the next large command then cost more than copying its data does. So without a budget each
- * event loop has one arena for all sizes, which keeps all free pages for 10 s.
+ * Allocations of 8 MiB or more have the opposite problem. jemalloc takes them from a separate
+ * arena, and returns free ranges of that size to the kernel at once. The page faults of the next
+ * large command then cost more than copying its data does. So without a budget each event loop has
+ * one arena for all sizes, which keeps all free pages for 10 s.
  */
 #ifndef Q_SERVER_MEMORY_ALLOCATOR_H
 #define Q_SERVER_MEMORY_ALLOCATOR_H
@@ -19,10 +21,11 @@ struct allocator_trimmer;
 /* Gives the calling thread its own arena. For each further event loop of a process without a
  * budget. */
 void allocator_take_own_arena(void);
-/* For a thread that is often idle. jemalloc keeps freed objects of up to 32 KiB for each thread,
- * and only that thread's further allocations release them. */
+/* Turns off jemalloc's cache for the calling thread. Use it in a thread that is often idle: that
+ * cache keeps freed objects of up to 32 KiB until the thread allocates again. */
 void allocator_disable_thread_cache(void);
-/* For a process that must shrink: the kernel would fill the freed parts of huge pages again. */
+/* Turns off transparent huge pages, for a process that must shrink. With them, the kernel would
+ * make the freed parts of huge pages resident again. */
 void allocator_disable_huge_pages(void);
 /* Call it in the thread of the first event loop, before any other thread starts. */
 void allocator_configure(uint64_t budget);

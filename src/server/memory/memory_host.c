@@ -14,8 +14,8 @@
 #define OTHER_MIN ((uint64_t)6 * 1024 * 1024)
 /* For this long after the process was near its budget, it keeps no free pages. */
 #define NEAR_MS 5000
-/* Flushed rows may fill the room for commands, except for this part of it, and at least this size.
- */
+/* The ledger keeps some memory free for commands (its "room"). A large write-back cache may fill
+ * that room, except for 1/ROOM_PART of it, or ROOM_MIN bytes if that is more. */
 #define ROOM_PART 12
 #define ROOM_MIN  ((uint64_t)16 * 1024 * 1024)
 
@@ -32,7 +32,7 @@ static bool drain_write_cache(struct server *server)
     struct memory_host *host = &server->memory;
     const struct memory_ledger *ledger = &host->ledger;
     if (ledger->accounts[LEDGER_COMPACTION].is_draining) {
-        host->flush_drain = 0; /* The write-back cache shrinks afterwards. */
+        host->flush_drain = 0; /* The cache shrinks only after that wait. */
         return false;
     }
     if (ledger->draining_for == 0 ||
@@ -90,7 +90,8 @@ static void sync_accounts(void *context)
                                            host->clients_drain != ledger->drain_number;
 }
 
-/* A cell's rows and logs are its own, and the cells divide the rest of the process's memory. */
+/* Returns this cell's part of the process's resident memory: its own cached rows and logs, plus an
+ * equal share of what is not rows or logs of any cell. */
 static uint64_t own_resident_size(struct server *server)
 {
     const uint64_t size = allocator_anonymous_size();
@@ -102,7 +103,8 @@ static uint64_t own_resident_size(struct server *server)
     return server->row_limit.shrinkable + minus_u64(size, of_all_cells) / cells;
 }
 
-/* Free pages are released first where they would matter. */
+/* Measures the cell's resident memory for the ledger. If the process is near its budget or a
+ * command wants memory, free pages are first returned to the kernel, so that they do not count. */
 static uint64_t measure_resident(void *context)
 {
     struct server *server = context;
@@ -176,7 +178,8 @@ static void sync_nothing(void *context)
 
 void memory_host_stop(struct server *server)
 {
-    server->memory.ledger.host.sync = sync_nothing; /* Requests that end may still take memory. */
+    /* Requests that end during shutdown still call it. */
+    server->memory.ledger.host.sync = sync_nothing;
     if (server->table != NULL) {
         release_compactions(server);
     }

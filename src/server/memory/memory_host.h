@@ -10,9 +10,10 @@ struct server;
 
 struct memory_host {
     struct memory_ledger ledger;
-    uint64_t flush_drain;   /* The ledger's drain_number for which a flush was started. */
-    uint64_t flush_goal;    /* The count of flushes at which that flush has ended. */
-    uint64_t clients_drain; /* The drain_number for which no slow reader was left. */
+    /* The ledger's `drain_number` (a claim's wait) that last caused a flush. */
+    uint64_t flush_drain;
+    uint64_t flush_goal;    /* The cache's count of flushes once that flush has ended. */
+    uint64_t clients_drain; /* The last `drain_number` that found no slow client left to close. */
     uint64_t flooded_drain; /* State of connections_drain. */
     uint64_t polled_tick_ms;
     uint64_t near_until_ms; /* Until then the process counts as near its budget. */

@@ -6,8 +6,9 @@
 #include <stdio.h>
 #include <string.h>
 
-/* The reserve lets another program grow by 100 MB/s for about a second, which is several times as
- * long as a node needs to notice that and to shrink. It also leaves some page cache. */
+/* The reserve is 1/RESERVE_PART of the host's or cgroup's memory, and at least RESERVE_MIN. It lets
+ * another program grow by 100 MB/s for about a second, which is several times as long as a node
+ * needs to notice that and to shrink. It also leaves some page cache. */
 #define RESERVE_PART 10
 #define RESERVE_MIN  ((uint64_t)96 * 1024 * 1024)
 
@@ -38,7 +39,7 @@ static void note_host(const char *root, int64_t *headroom)
     if (file == NULL) {
         return;
     }
-    char text[256]; /* The two lines are the first and the third. */
+    char text[256]; /* MemTotal and MemAvailable are the first and third lines. */
     text[fread(text, 1, sizeof text - 1, file)] = '\0';
     (void)fclose(file);
     if (strstr(text, "MemAvailable:") != NULL) {

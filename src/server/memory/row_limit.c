@@ -9,14 +9,14 @@
 
 #define SAMPLE_EVERY_MS 100
 #define STEP_EVERY_MS   2
-/* A large cache shrinks by this much in a millisecond, and by at most the second size in one step.
- */
+/* A large cache shrinks by SHRINK_PER_MS bytes in a millisecond, and by at most STEP_SIZE_MAX in
+ * one step. */
 #define SHRINK_PER_MS ((uint64_t)512 * 1024)
 #define STEP_SIZE_MAX ((uint64_t)2 * 1024 * 1024)
-/* Between two samples, the rows may grow by this part of the headroom. Other nodes on the host may
- * be growing into the same memory. */
+/* Between two samples, the cache may grow by only 1/HEADROOM_PART of the memory that the host can
+ * spare, because other nodes on the host may be growing into the same memory. */
 #define HEADROOM_PART 4
-/* The rows leave this part of maxmemory for buffers, and the logs keep another such part. */
+/* 1/MAXMEMORY_PART of maxmemory is left for buffers, and the logs may keep as much in memory. */
 #define MAXMEMORY_PART 16
 /* However low maxmemory is, the rows and the logs keep this much each. */
 #define SHRUNK_SIZE_MIN ((uint64_t)2 * 1024 * 1024)
@@ -26,8 +26,9 @@ static uint64_t rows_size(const struct server *server)
     return write_cache_stats(server->table).memory;
 }
 
-/* Pressure takes only the flushed rows beyond table-memory. A cache well below that size cannot
- * reach it before the next sample, so a small store reads no files. */
+/* Limits the cache by the memory that the host and the cgroups can spare. This limit is never below
+ * the setting table-memory. So while the cache is under half of that, the sample is skipped, which
+ * saves reading /proc and the cgroup files. */
 static void sample_pressure(struct server *server, uint64_t size)
 {
     struct row_limit *limit = &server->row_limit;

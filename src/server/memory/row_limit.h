@@ -1,11 +1,11 @@
-/* Decides how much memory a cell's rows may take, and resizes the write-back cache to that.
+/* Decides how much memory a cell's write-back cache may take for its rows, and resizes the cache to
+ * that (docs/decisions/0178-memory-holds-the-data.md).
  *
- * DESIGN (docs/decisions/0178-memory-holds-the-data.md)
+ * The cache takes what nothing else needs. Its limit is the lowest of:
+ * - its planned size (server/config/memory_budget.h), less what the memory ledger gives to others;
+ * - what the host and the enclosing cgroups can spare (server/memory/pressure.h);
+ * - what CONFIG SET maxmemory leaves. That setting also lowers the size of the log in memory.
  *
- * The rows take what nothing else needs. Their limit is the lowest of:
- *   - their planned size (server/config/memory_budget.h), less what the ledger lends to others;
- *   - what the host and the enclosing cgroups can spare (server/memory/pressure.h);
- *   - what CONFIG SET maxmemory leaves, which also lowers the size of the log in memory.
  * A higher limit takes effect at once. A large cache approaches a lower one in steps, unless a
  * command that cannot wait needs the memory.
  */
@@ -31,8 +31,8 @@ struct process_memory {
 struct row_limit {
     struct cgroup_paths cgroups;
     uint64_t current;      /* The limit that the cache has. */
-    uint64_t by_pressure;  /* The limit by the last look at the host and the cgroups. */
-    uint64_t by_maxmemory; /* The limit by the last look at maxmemory. */
+    uint64_t by_pressure;  /* The limit from the last sample of host and cgroup memory. */
+    uint64_t by_maxmemory; /* The limit from the last sample of maxmemory. */
     uint64_t shrinkable;   /* Bytes of this cell's rows and logs when they were last counted. */
     uint64_t applied_ms;   /* When the cache was last resized. */
     uint64_t sample_at_ms;
@@ -50,7 +50,8 @@ void row_limit_apply(struct server *server);
 void row_limit_turn(struct server *server, uint64_t now_ms);
 /* When the next turn is needed. UINT64_MAX = none is. */
 uint64_t row_limit_deadline(const struct server *server);
-/* The bytes that the process can give back under maxmemory. `context` is the server. */
+/* Returns the bytes of all cells' cached rows and logs, which can shrink to meet maxmemory.
+ * `context` is the server. */
 uint64_t row_limit_shrinkable(void *context);
 
 #endif

@@ -10,8 +10,8 @@
 
 #include <stdio.h>
 
-/* No message has the type 0, so earlier releases drop it. The empty lines make servers of text
- * protocols answer. */
+/* The body of the identify request. Its first byte is message type 0, which does not exist, so
+ * earlier releases drop the frame. The empty lines make servers of text protocols answer. */
 static const uint8_t BODY[] = {0, '\r', '\n', '\r', '\n'};
 #define QUESTION_SIZE (FRAME_HEADER_SIZE + sizeof BODY)
 
@@ -92,7 +92,7 @@ struct address_probe address_probe_run(const char *address, int timeout_ms)
     if (is_identified(&secure)) {
         return secure;
     }
-    /* A failed handshake does not show that the address is vacant. */
+    /* A failed TLS handshake does not show that nothing listens there, so try without TLS too. */
     const struct address_probe plain = probe_address(address, NULL, timeout_ms);
     const bool is_vacant = plain.kind == ADDRESS_PROBE_NONE && secure.kind == ADDRESS_PROBE_NONE;
     if (is_identified(&plain) || is_vacant || secure.reason[0] == '\0') {

@@ -1,5 +1,5 @@
-/* `quorate recover` (disaster recovery): collects surveys of the surviving data directories,
- * directly or from reports, and derives a plan from them.
+/* `quorate recover` (disaster recovery): collects a survey (a summary of the replicas and logs) of
+ * each surviving data directory, directly or from reports, and derives a plan from them.
  *
  * A report is the JSON that `recover plan -o json` prints. Its fields are for people. The program
  * reads only "survey", the encoding of node/control/disaster/recover.h in hexadecimal, and
@@ -43,7 +43,7 @@ enum cli_exit recover_decide(struct recover_case *all);
 /* Locks the data directory at `path`, and applies the plan to it. */
 enum cli_exit recover_apply_to(const struct recover_case *all, const char *path);
 
-/* True when no group needs what `apply` does. */
+/* True if there is nothing to recover: every group still has its majority. */
 bool recover_is_needless(const struct recover_case *all);
 
 /* Defined in plan_text.c. */

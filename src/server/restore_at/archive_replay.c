@@ -10,7 +10,8 @@
 #include <stdlib.h>
 
 #define QUEUE_SIZE_MAX ((size_t)16 * 1024 * 1024)
-/* A larger entry or row is in memory several times, so the engine makes room for it. */
+/* An entry or row above this size is copied several times in memory, so the engine's caches shrink
+ * to make room for it. */
 #define LARGE_ENTRY_SIZE ((size_t)8 * 1024 * 1024)
 
 static void follow_space(struct archive_replay *run)
@@ -19,8 +20,8 @@ static void follow_space(struct archive_replay *run)
                          scratch_engine_new_size(&run->scratch));
 }
 
-/* From the first large row or entry on, freed pages go back to the kernel at once. With only small
- * ones, that would cost a page fault for each block that is read. */
+/* From the first large row or entry on, freed pages go back to the kernel at once. That is not done
+ * from the start, because it costs a page fault for each block that is read. */
 static void note_large(struct archive_replay *run)
 {
     allocator_set_short(true);
@@ -168,9 +169,10 @@ static bool add_entry(struct archive_replay *run, const struct archive_entry *ar
     return check_replay(run, err == Q_OK && is_large ? scratch_engine_shrink(&run->scratch) : err);
 }
 
-/* Detects whether the cluster's clock was ahead at the limit. If the entries around the limit were
- * served to the archiver much later than their time, either the archiver lagged or the clock was
- * ahead. Only in the second case does the clock go back afterwards. */
+/* Detects whether the cluster's clock was ahead at the time to be restored. `served_ms` is when the
+ * cluster gave the last replayed entry to the archiver, by the cluster's clock. If that is much
+ * later than the watermark, either the archiver lagged or the clock was ahead. Only in the second
+ * case do later entries have an earlier time of serving, once the clock has been corrected. */
 static bool clock_was_ahead(struct archive_cursor *cursor,
                             uint64_t served_ms,
                             uint64_t watermark_ms)

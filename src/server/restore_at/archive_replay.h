@@ -1,4 +1,5 @@
-/* Loads the base of an archive into a scratch engine, and feeds its log to a replay. */
+/* Rebuilds a cluster's state from an archive: loads a base (a full backup in the archive) into a
+ * temporary engine, and replays the archived log on top of it. */
 #ifndef Q_SERVER_RESTORE_AT_ARCHIVE_REPLAY_H
 #define Q_SERVER_RESTORE_AT_ARCHIVE_REPLAY_H
 
@@ -17,7 +18,7 @@
 /* A clock error above this causes a warning. */
 #define CLOCK_ERROR_MS_MAX 1000
 
-/* Which part could not be read. Another plan may avoid a failed base or log. */
+/* Which part of the archive could not be read. A plan with another base or time may avoid it. */
 enum failed_part { FAILED_OTHER, FAILED_BASE, FAILED_LOG };
 
 struct archive_replay {
@@ -34,12 +35,13 @@ struct archive_replay {
     struct replay *replay;
     struct source_check *check;
     struct source_result compared;
-    /* The cluster's clock was ahead at `until_ms`, so earlier writes have later times. */
+    /* The cluster's clock was ahead at `until_ms`. Some writes from before that time then have
+     * later timestamps, and are left out. */
     bool was_clock_ahead;
     char error[ARCHIVE_ERROR_SIZE];
     enum failed_part failed_part;
     keyspace_id keyspace;  /* The keyspace of the last run. */
-    uint64_t watermark_ms; /* The last watermark that was read. */
+    uint64_t watermark_ms; /* The last watermark read: the log is complete up to this time. */
     /* Private. */
     struct scratch_space space;
     struct progress progress;

@@ -46,8 +46,8 @@ static void use_earlier(struct fallback *fallback, const struct archive_plan *ea
     fallback->is_earlier = true;
 }
 
-/* Handles `--at latest`. Returns false if the plan is not of the newest span and the user has not
- * allowed that. */
+/* Handles `--at latest`. A span is a period that the archive covers without a gap. Returns false if
+ * the plan is not of the newest span and the user has not allowed that. */
 static bool use_latest(struct fallback *fallback)
 {
     struct archive_replay *run = fallback->run;
@@ -55,8 +55,9 @@ static bool use_latest(struct fallback *fallback)
     char time[ARCHIVE_TIME_SIZE];
     fallback->is_latest = true;
     if (!archive_span_has_ended(run->archive, plan)) {
-        /* Replay everything: only a span that has ended may hold entries of another history after
-         * its last watermark. */
+        /* Replay all entries, even those after the last watermark (the time up to which the log is
+         * known to be complete). That is safe here: only in a span that has ended can they belong
+         * to a diverged history. */
         fallback->until_ms = REPLAY_ALL_TIMES;
         return true;
     }
@@ -93,7 +94,7 @@ bool fallback_begin(struct fallback *fallback)
         add_to_error(run, ", and --allow-earlier chooses that");
     }
     struct archive_plan earlier;
-    /* Damage to the rows of other groups is left to the replay. */
+    /* Only group 0's rows are checked here. The replay will find any damage in other groups. */
     if (err != Q_ENOTFOUND || !fallback->options->allows_earlier ||
         archive_find_earlier(run->archive, &query, KEYSPACE_ONLY_ROOT, &earlier) != Q_OK) {
         return false;

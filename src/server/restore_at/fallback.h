@@ -1,8 +1,11 @@
 /* Decides what a restore does when the time that was asked for is not in the archive, or needs an
  * object that is damaged or missing.
  *
- * An older base gives the same state, so it is used with a warning. An earlier state needs consent.
- * Without that, the error names the nearest times that were read and found sound. */
+ * A restore starts from a base (a full backup in the archive), and replays the log. An older base
+ * gives the same state, so it is used with a warning. Restoring an earlier state needs
+ * --allow-earlier. Without that flag, the error names the nearest times that were read and found
+ * sound.
+ */
 #ifndef Q_SERVER_RESTORE_AT_FALLBACK_H
 #define Q_SERVER_RESTORE_AT_FALLBACK_H
 
@@ -17,7 +20,7 @@ struct fallback {
     /* Outputs. */
     struct archive_plan plan;
     uint64_t until_ms; /* The replay's limit: the plan's time, or REPLAY_ALL_TIMES. */
-    bool is_latest;    /* The plan's time is the end of a span, as `latest` asks. */
+    bool is_latest;    /* The plan is for `--at latest`, the end of the archived log. */
     bool is_earlier;   /* Some restored state is older than requested. */
 };
 

@@ -1,5 +1,6 @@
-/* Tracks which key ranges of a replayed shard have matched the source cluster, each with its latest
- * match. Keys are storage keys without the group. */
+/* Tracks which key ranges of a shard that is replayed from an archive have been found equal to the
+ * source cluster's data (a "match"), each with its latest match. Keys are storage keys without the
+ * group. */
 #ifndef Q_SERVER_RESTORE_AT_MATCHED_RANGES_H
 #define Q_SERVER_RESTORE_AT_MATCHED_RANGES_H
 

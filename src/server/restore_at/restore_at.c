@@ -266,9 +266,9 @@ static bool accept_comparison(struct archive_restore *restore)
     return false;
 }
 
-/* Replays from the previous base up to the plan's base, and compares the result with the plan's
- * base. If an object of the older base or its log is unreadable, that is left to `backup --verify`,
- * since the plan does not need it. */
+/* For --verify-only: replays from the previous base up to the plan's base, and compares the result
+ * with the plan's base. If an object of the older base or its log is unreadable, this only warns.
+ * The plan does not need that object, and `backup --verify` checks it. */
 static bool rehearse_previous_base(struct archive_restore *restore,
                                    struct source_result *out_result)
 {
@@ -311,7 +311,8 @@ static void describe_source(struct archive_restore *restore)
     (void)json_object_set_new(report, "span", json_integer((json_int_t)plan->span));
     (void)json_object_set_new(report, "base", json_string(plan->base));
     restore->source.time_ms = plan->at_ms;
-    /* Two spans may hold different states of one time. */
+    /* The id includes the span (a gapless period of the archive), because two spans may hold
+     * different states for the same time. */
     const uint64_t cluster_id = replay_root(restore->run.replay)->map->cluster_id;
     restore->source.id =
         hash_bytes_seeded(bytes_of_text(restore->time), cluster_id + is_latest + 2 * plan->span);

@@ -8,7 +8,7 @@
 
 struct restore_at_options {
     uint64_t at_ms;        /* May be ARCHIVE_LATEST. */
-    uint64_t span;         /* May be ARCHIVE_ANY_SPAN. */
+    uint64_t span;         /* The archive's gapless period to use; may be ARCHIVE_ANY_SPAN. */
     bool allows_earlier;   /* If that time cannot be restored, use the nearest earlier one. */
     bool ignores_mismatch; /* A replay that differs from its source is restored with a warning. */
     const char *scratch_parent;
@@ -19,7 +19,8 @@ struct restore_at_options {
 enum cli_exit restore_at(const struct restore_request *request,
                          struct object_store *store,
                          const struct restore_at_options *options);
-/* request->directory is the folder of a full base. Nothing else of its archive is needed. */
+/* Restores from one full backup (base) of an archive, whose folder is request->directory. Nothing
+ * else of the archive is needed. */
 enum cli_exit restore_base(const struct restore_request *request,
                            const struct restore_at_options *options);
 

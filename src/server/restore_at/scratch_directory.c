@@ -118,7 +118,7 @@ static bool create(struct scratch_directory *directory)
     }
     directory->lock_fd = open(directory->path, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
     if (directory->lock_fd >= 0 && flock(directory->lock_fd, LOCK_EX) == 0) {
-        /* Only for cleanup after a kill. */
+        /* The marker only serves cleanup after a kill, so a failure is ignored. */
         (void)mknodat(directory->lock_fd, MARKER, S_IFREG | 0600, 0);
     }
     errno = pthread_create(&directory->watcher, NULL, await_signal, directory);

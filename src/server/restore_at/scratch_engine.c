@@ -13,13 +13,13 @@
 #include <string.h>
 
 #define MIB ((size_t)1024 * 1024)
-/* TABLE is the write-back cache. Larger flushes mean fewer merges, but more files beside the
- * data. */
+/* The write-back cache (TABLE) gets 1/TABLE_PART of the expected data, within these limits. A
+ * larger cache means fewer compactions, but its larger flushes need more extra disk space. */
 #define TABLE_PART        16
 #define TABLE_SIZE_MIN    (32 * MIB)
 #define TABLE_SIZE_MAX    (96 * MIB)
 #define TABLE_SIZE_SHRUNK MIB
-#define FLUSH_PART        4 /* A flush is this part of the cache (store/cache/write_cache.h). */
+#define FLUSH_PART        4 /* A flush is 1/FLUSH_PART of the cache (store/cache/write_cache.h). */
 /* CACHE is RocksDB's block cache. The indexes and filters of small rows take about 1 % of the data.
  * If they do not fit into that cache, a lookup reads up to three blocks instead of one. */
 #define CACHE_PART     48

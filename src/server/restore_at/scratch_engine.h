@@ -31,14 +31,14 @@ bool scratch_engine_open(struct scratch_engine *scratch,
  * if a row is out of order, or the engine's error. */
 int scratch_engine_load(struct scratch_engine *scratch, struct bytes key, struct bytes value);
 int scratch_engine_end_load(struct scratch_engine *scratch);
-/* The size of the table files, during the load or if there was a flush since the last call;
- * otherwise 0. */
+/* Returns the size of RocksDB's files if it may have changed: during the load, or after a flush
+ * since the last call. Otherwise returns 0. */
 uint64_t scratch_engine_new_size(struct scratch_engine *scratch);
 /* Limits the write-back cache to its smallest size from here on, which leaves memory for large
  * rows. */
 void scratch_engine_limit(struct scratch_engine *scratch);
-/* Writes out and frees what is cached, and waits for compactions, which hold a block of each input.
- * Q_OK or the engine's error. */
+/* Frees memory: flushes and empties the write-back cache, and waits for compactions to end, since
+ * they hold a block of each input file. Returns Q_OK or the engine's error. */
 int scratch_engine_shrink(struct scratch_engine *scratch);
 /* Describes an error that the engine has returned. */
 void scratch_engine_explain(const struct scratch_engine *scratch,

@@ -6,9 +6,11 @@
 
 /* For level 0, the flush under way and the output of a compaction. */
 #define WORKING_SIZE ((uint64_t)96 * 1024 * 1024)
-/* Overwritten rows remain in the upper levels, and the engine compresses smaller blocks. */
+/* The engine's files take up to this many times the stored size of the base (the full backup).
+ * Overwritten rows remain in the upper levels, and the engine compresses less well. */
 #define BASE_FACTOR 2
-/* A row of a small key is larger than the log entry that has written it. */
+/* The files grow by up to this many times the size of the log, because the row of a small key is
+ * larger than the log entry that has written it. */
 #define LOG_FACTOR 4
 
 /* UINT64_MAX if it is not known. */

@@ -82,8 +82,10 @@ struct tally {
     struct rows_size rows;
 };
 
-/* `stamp` is the timestamp of the row's key, and `id` the id of its collection, or 0. Keys that a
- * reshard brings keep their old stamps, so a range counts for no more bytes than have matched. */
+/* Counts a row, and counts it as matched if it is unchanged since its range was found equal to the
+ * source's. `stamp` is the timestamp of the row's key, and `id` the id of its collection, or 0.
+ * Keys that a reshard brings in later keep their old stamps, and would look unchanged. So a range
+ * never counts more bytes than were compared. */
 static void count_row(
     struct tally *tally, struct bytes key, struct bytes value, hlc_time stamp, uint64_t id)
 {
@@ -98,8 +100,9 @@ static void count_row(
     }
 }
 
-/* A page has no stamp, but each change of a collection gives its key a new one. Pages are not in
- * the order of their keys and iterators cannot seek, so each collection needs an iterator. */
+/* Counts the pages of a collection. A page has no timestamp, so it gets that of its key, which each
+ * change of the collection renews. Pages are not in the order of their keys and iterators cannot
+ * seek, so each collection needs its own iterator. */
 static int count_pages(struct tally *tally, hlc_time stamp, uint64_t id)
 {
     uint8_t rooms[2][STORAGE_KEY_PAGE_SIZE];
@@ -144,7 +147,7 @@ int shard_rows_size(struct engine *engine,
         if (key.data[0] == SPACE_KEY) {
             err = count_key(&tally, key, value);
         } else if (key.data[0] == SPACE_ELEMENT) {
-            /* Any command may have changed the row. */
+            /* This row has no timestamp, so any later command may have changed it. */
             count_row(&tally, key, value, UINT64_MAX, 0);
         }
     }

@@ -1,5 +1,6 @@
-/* Measures the rows of a replayed shard, and compares them with those in a base. Sizes are of keys
- * and values, without META. The results are Q_OK or the engine's error. */
+/* Measures the rows of a shard that was replayed from an archive, and compares them with those in a
+ * base (a full backup). Sizes are of keys and values, without the shard's metadata rows. The
+ * functions return Q_OK or the engine's error. */
 #ifndef Q_SERVER_RESTORE_AT_SHARD_ROWS_H
 #define Q_SERVER_RESTORE_AT_SHARD_ROWS_H
 
@@ -12,7 +13,7 @@ enum rows_verdict { ROWS_EQUAL, ROWS_DIFFER, ROWS_UNREADABLE };
 /* Bytes of the rows of keys and their collections, without indexes, request ids and garbage. */
 struct rows_size {
     uint64_t size;
-    uint64_t matched_size; /* The part that is unchanged since it matched. */
+    uint64_t matched_size; /* Those unchanged since they were found equal to the source's. */
 };
 
 /* `command_count` is the shard's current count. The sizes in `ranges` are decremented as rows are

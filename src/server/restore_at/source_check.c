@@ -77,8 +77,9 @@ static void add_reference(struct compared_shard *shard, struct reference referen
 
 /* ---- choosing what to compare ---- */
 
-/* Notes a checksum entry. If the archiver lagged, entries far beyond `until_ms` can come before the
- * watermark that passes it. */
+/* Notes a checksum entry, whose result comes later in the archive. An entry after `until_ms` does
+ * not displace one before it. Such entries are seen if the archiver lagged, because reading stops
+ * only at a watermark (a mark that the log is complete up to a time). */
 static void note_entry(struct source_check *check,
                        const struct archive_entry *archived,
                        uint64_t until_ms)
@@ -98,8 +99,9 @@ static void note_entry(struct source_check *check,
     }
 }
 
-/* Keeps the last two rounds, because the last may be incomplete. They show any earlier difference
- * that still matters, and hashing costs at most twice the data however long the log is. */
+/* Records a checksum's result. A round of checksums covers the whole shard, and only the last two
+ * rounds are kept: two, because the last may be incomplete. They show any earlier difference that
+ * still matters, and the replay then hashes at most twice the data, however long the log is. */
 static void note_result(struct source_check *check, const struct archive_item *item)
 {
     struct compared_shard *shard = shard_of(check, item->entry.shard);

@@ -1,5 +1,6 @@
-/* Compares a replay with the cluster that the archive comes from: with the results of its rolling
- * checksums, and with the later bases that the replay passes (docs/internals/archive.md). */
+/* Checks that the replay of an archive reproduces the data of the cluster that it comes from. It
+ * compares the replay with the archived results of the cluster's rolling checksums, and with the
+ * later bases (full backups) whose time the replay passes (docs/internals/archive.md). */
 #ifndef Q_SERVER_RESTORE_AT_SOURCE_CHECK_H
 #define Q_SERVER_RESTORE_AT_SOURCE_CHECK_H
 
@@ -7,7 +8,8 @@
 #include "node/offline/replay/replay.h"
 
 struct source_result {
-    /* From 0 to 1: the bytes of keys and collections that are unchanged since a match or a base. */
+    /* From 0 to 1: the share of the bytes of keys and collections that are unchanged since they
+     * were compared, or were loaded from a base. */
     double share;
     uint64_t checksum_count;   /* Checksums that have matched. */
     uint64_t base_shard_count; /* Shards of later bases that have matched. */

@@ -4,7 +4,8 @@
 
 /* The recent ratio covers one to two such periods. */
 #define PERIOD_MS 30000
-/* Fewer retransmissions also come from a short stall, or from a peer that restarts. */
+/* Fewer retransmitted segments are reported as a ratio of 0, because a short stall or a peer's
+ * restart causes a few. */
 #define RETRANSMITTED_MIN 10
 
 static double recent_ratio(const struct link_usage *usage)

@@ -108,8 +108,9 @@ static void print_table(const struct server *server, struct buf *out)
                    (double)scans.expired_holds);
 }
 
-/* Rows may take three quarters of a budget from LARGE_BUDGET_SIZE up. Their share of a smaller one
- * grows with it, so scaling the present budget is enough there. */
+/* Estimates the memory budget with which the write-back cache would hold all data. From
+ * LARGE_BUDGET_SIZE up, the cache may take three quarters of a budget. Below that, its share grows
+ * with the budget, so scaling the present budget in proportion is enough. */
 static double budget_for_rows(const struct server *server, const struct residency *residency)
 {
     const double needed = (double)residency->memory_needed;

@@ -25,8 +25,9 @@ static bool make_target(const struct server *server,
                                     .to = link->id};
         const char *host = peer_link_tls_host(link->link);
         memcpy(out_target->tls_host, host, strlen(host) + 1);
-        /* Older releases send link reports only on the newest connection, which could be the
-         * keepalive's standby connection. */
+        /* A standby connection for keepalives is opened in advance only from cluster version 4 on.
+         * Older releases send their link reports on the newest connection, which could be that
+         * one. */
         out_target->is_standby = (host[0] != '\0' || !address_is_loopback(&out_target->address)) &&
                                  node_has_version(server->node->ctx, CLUSTER_VERSION_4);
         out_target->frame_size = FRAME_HEADER_SIZE + buf_size(&body);
@@ -46,7 +47,8 @@ static void prepare(struct server *server)
         count += make_target(server, &server->links[i], &targets[count]);
     }
     if (server->keepalive == NULL && count > 0) {
-        /* One turn may apply the writes of a script, and then run another. */
+        /* The longest stall that keepalives cover must exceed the time limit of a script, because
+         * one turn may apply the writes of one script and then run another. */
         const uint64_t scripts_ms = (uint64_t)server->config.node.script_time_ms * 3 / 2;
         server->keepalive = keepalive_new(
             server->config.node.heartbeat_ms,

@@ -7,22 +7,25 @@
 #include "base/os/heap.h"
 #include "store/cache/write_cache_private.h"
 
-/* If more layers are flushed during one slice, it is repeated, so that it pins no more memory. */
+/* The most flushed layers that a slice keeps in memory. If more are flushed while it is read, its
+ * rows are discarded and read again. */
 #define HELD_LAYERS_MAX 4
-/* Loading leaves this part of the memory free, so that the next writes need not evict. */
+/* Loading leaves 1/SPARE_PART of the memory free, so that the next writes need not evict. */
 #define SPARE_PART 32
-/* Less free memory than this part is not worth a pass, unless all missing rows fit into it. */
+/* A pass is worthwhile if 1/WORTHWHILE_PART of the memory is free, or if all missing rows fit. */
 #define WORTHWHILE_PART 16
 /* Both parts are of at most this size. The limit of a large cache follows the host's free memory,
  * and stays only a little above the cache's size. */
 #define PARTS_BASE_MAX ((uint64_t)1024 * 1024 * 1024)
-/* A slice has at most this part of the cache's memory. */
+/* A slice reads at most 1/SLICE_PART of the cache's memory limit. */
 #define SLICE_PART 16
-/* A larger row is left to the first read, because the event loop would copy it for too long. */
+/* A larger row is not preloaded, because copying it would block the event loop for too long. It is
+ * left on disk until a client reads it. */
 #define LOADED_ROW_SIZE_MAX ((size_t)4 * 1024 * 1024)
-/* Rows whose slots are fetched from memory together. */
+/* Rows whose hash slots are prefetched into the CPU cache together. */
 #define GROUP_COUNT 16
-/* For estimates: the hash's bytes for each row, and the part that rounding of row sizes may add. */
+/* For estimates of memory: a row takes SLOT_SIZE_MEAN bytes in the hash table, and rounding to size
+ * classes may add 1/ROUNDING_PART to its size. */
 #define SLOT_SIZE_MEAN 32
 #define ROUNDING_PART  8
 
@@ -33,7 +36,8 @@ struct key_range {
     struct buf to;
 };
 
-/* In a slice's buffer, it is followed by the key and, unless that is left out, the value. */
+/* Header of a row in a slice's buffer. The key follows, and then the value unless that is larger
+ * than `value_size_max`. */
 struct slice_row_head {
     uint32_t key_size;
     uint32_t value_size;
@@ -41,10 +45,10 @@ struct slice_row_head {
 
 struct slice_row {
     struct bytes key;
-    struct bytes value; /* `data` is NULL if it is too large to be loaded. */
+    struct bytes value; /* `data` is NULL if the value is too large to be loaded. */
 };
 
-/* The reading thread's, from cache_loader_begin to cache_loader_end. */
+/* State that belongs to the reading thread from cache_loader_begin to cache_loader_end. */
 struct load_slice {
     struct load_order order;
     bool (*is_scan_only)(struct bytes key); /* Such rows are skipped. May be NULL. */
@@ -59,20 +63,21 @@ struct cache_loader {
     struct write_cache *cache;
     row_measure_fn measure;
     struct key_range pass;     /* What is left of the present pass. */
-    struct key_range ingested; /* Covers all ingestions since that pass began. */
-    bool has_read_all;         /* A pass over all keys has begun, ... */
-    uint64_t evicted_before;   /* ... at this count of evicted rows. */
-    struct row_total left_out; /* The large rows that passes have found missing since then. */
+    struct key_range ingested; /* Covers all ingestions since the last pass began. */
+    bool has_read_all;         /* A pass over all keys has begun. */
+    uint64_t evicted_before;   /* The count of evicted rows when that pass began. */
+    struct row_total left_out; /* Rows skipped since then as too large to load. */
     bool is_missing_known;
     uint64_t loaded_count;
     uint64_t blocked_size; /* Memory of the row at which the pass has paused; 0 = it has not. */
 
-    /* Of the open slice. */
+    /* The remaining fields describe the slice that is being read. */
     bool is_open;
-    bool is_outdated;                       /* Its rows must not be inserted. */
-    struct memtable *held[HELD_LAYERS_MAX]; /* Flushed since it began. */
+    bool is_outdated;                       /* The slice's rows must not be inserted. */
+    struct memtable *held[HELD_LAYERS_MAX]; /* Layers flushed since the slice began. */
     size_t held_count;
-    struct row_total unflushed; /* When it began, like `written`. */
+    /* Unflushed rows when the slice began; `written` is from then too. */
+    struct row_total unflushed;
     uint64_t written;
     struct load_slice slice;
 };
@@ -142,8 +147,9 @@ static uint64_t memory_for(const struct write_cache *cache, struct row_total row
     return count * (mean + mean / ROUNDING_PART + SLOT_SIZE_MEAN);
 }
 
-/* Bytes that new rows may take, if the hash table also grows by a step. Free slots of slabs count
- * as free, because the cache turns them into memory for rows of any size without evicting. */
+/* Returns the bytes that new rows may take, after setting aside one more segment of the hash table.
+ * Free slots of slabs count as free, because the cache can turn them into memory for rows of any
+ * size without evicting. */
 static uint64_t free_memory(const struct write_cache *cache)
 {
     const struct row_cache *rows = &cache->cache;
@@ -172,7 +178,8 @@ static bool take_row(const struct load_slice *slice, struct bytes *rows, struct 
     return true;
 }
 
-/* Whether a range with this key, which has no row, may have been deleted since the snapshot. */
+/* Whether a range deletion since the slice's snapshot may have removed the key, for which the cache
+ * has no row. */
 static bool is_deleted(const struct cache_loader *loader, struct bytes key)
 {
     for (size_t i = 0; i < loader->held_count; i++) {
@@ -183,7 +190,8 @@ static bool is_deleted(const struct cache_loader *loader, struct bytes key)
     return write_cache_hides(loader->cache, key, NULL) || write_cache_is_vacant(loader->cache, key);
 }
 
-/* False if the row is missing and does not fit into `room`, which is reduced by its size. */
+/* Caches the row unless the cache has newer knowledge of its key, and subtracts its size from
+ * `room`. Returns false if the row is needed but does not fit. */
 static bool insert_row(struct cache_loader *loader,
                        const struct slice_row *row,
                        uint64_t hash,
@@ -260,8 +268,9 @@ static struct row_total unflushed_rows(const struct write_cache *cache)
     return total;
 }
 
-/* Every row was below when the slice measured, or in a layer when it began, or is newer. The sum
- * counts overwritten rows too, so an earlier bound is kept if it is tighter. */
+/* Computes an upper bound of the rows that the cache lacks. Every existing row was in the engine
+ * below when the slice measured that, or was unflushed when the slice began, or was written later.
+ * The sum of those also counts overwritten rows, so an earlier bound is kept if it is lower. */
 static void bound_missing_rows(struct cache_loader *loader)
 {
     struct row_cache *rows = &loader->cache->cache;
@@ -314,7 +323,7 @@ static int read_rows(struct load_slice *slice, const struct key_range *pass, str
     return err;
 }
 
-/* ---- what others call ---- */
+/* ---- interface ---- */
 
 struct cache_loader *cache_loader_new(struct engine *cache, row_measure_fn measure)
 {

@@ -14,8 +14,9 @@
 #define GAP_ROWS_MIN 256
 /* Beyond this memory, the least recently used gaps are forgotten. */
 #define GAPS_SIZE_MAX ((size_t)128 * 1024)
-/* Every put is checked against the gaps. So an unused gap is forgotten after this many writes for
- * each of its rows, which also bounds the cost of finding it again. */
+/* Every put is checked against the gaps, so unused gaps cost time. A gap is forgotten once it has
+ * been unused for this many writes per deleted row in it. Finding it again then costs little
+ * compared with those writes. */
 #define GAP_WRITES_PER_ROW 16
 
 /* The first put into a gap splits it into a head and a tail. Later puts only shorten those. */
@@ -36,8 +37,8 @@ struct gaps {
     size_t count;
     size_t size;       /* Bytes. */
     uint64_t rows_min; /* Replaces GAP_ROWS_MIN unless 0. */
-    /* The owner raises it whenever the rows change. Only scans of the current version use the set.
-     */
+    /* The set's owner raises this whenever the rows change. A scan uses the set only if the scan's
+     * version equals this one. */
     uint64_t version;
     uint64_t write_count;
     uint64_t sweep_at;
@@ -60,7 +61,7 @@ struct gap_scan {
     bool has_jumped;
 };
 
-/* The scan starts at `from`, or moves there past rows that may be live. */
+/* Call when the scan starts at `from`, or seeks to `from` over rows that may be live. */
 void gap_scan_restart(struct gap_scan *scan, struct bytes from);
 /* Returns the end of the gap that contains the key; empty if there is none. Borrowed until the set
  * changes. */
@@ -68,7 +69,8 @@ struct bytes gap_scan_jump(struct gap_scan *scan, struct bytes key);
 /* Returns the start of the first gap after the key; empty if there is none. Borrowed until the set
  * changes. */
 struct bytes gap_scan_next_gap(const struct gap_scan *scan, struct bytes key);
-/* The scan has reached a live row or its upper bound, which may end a gap. Empty = no bound. */
+/* Call when the scan has reached `key`, a live row or its upper bound (empty if it has none).
+ * Records a gap up to `key` if the scan has crossed enough deleted rows. */
 void gap_scan_reach(struct gap_scan *scan, struct bytes key);
 
 #endif

@@ -39,7 +39,8 @@ void memtable_retire(struct memtable *memtable, struct row *row)
     memtable->retired_size += row_size(row);
 }
 
-/* Puts a new row in the place of the old one, which stays with its `owner` if it is needed. */
+/* Puts `row` into the layer in place of `old`, which may be NULL. `owner` is the layer of `old`, or
+ * NULL. `old` is freed, unless it belongs to an older layer or a reader may still need it. */
 Q_NOINLINE static void replace(struct memtable *memtable,
                                struct row *row,
                                struct row *old,
@@ -199,7 +200,8 @@ void memtable_put(struct memtable *memtable,
     }
 }
 
-/* The layer's own rows become tombstones, because a range hides only older rows. */
+/* A stored range hides only rows that are older than the layer. So the layer's own rows in the
+ * range are turned into tombstones. */
 Q_NOINLINE void memtable_delete_range(struct memtable *memtable, struct bytes from, struct bytes to)
 {
     struct row_order *order = &memtable->written;
@@ -227,7 +229,8 @@ bool memtable_has_ranges(const struct memtable *memtable)
 uint64_t memtable_ranges_size(const struct memtable *memtable, range_size_fn size_of, void *context)
 {
     const struct row_order *ranges = &memtable->ranges;
-    const size_t stride = (ranges->count / RANGE_SAMPLES_MAX + 1) | 1; /* FLUSHDB makes pairs. */
+    /* An odd stride samples both of the two ranges that each FLUSHDB deletes. */
+    const size_t stride = (ranges->count / RANGE_SAMPLES_MAX + 1) | 1;
     uint64_t size = ranges->count;
     struct order_position at = {0};
     for (size_t i = 0; i < ranges->count; i++, at = row_order_next(ranges, at)) {

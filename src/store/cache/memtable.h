@@ -1,13 +1,13 @@
 /* One layer of the write-back cache (store/cache/write_cache.h): the rows that were written during
- * one period of time.
+ * one period of time. A *sealed* layer takes no more writes.
  *
  * The layer keeps its rows in key order (store/cache/row_order.h), for scans and the flush. The row
- * cache owns their memory, and finds them by key. A key that is written again is overwritten in
- * place, unless a reader could see that: each memtable_hold begins a new *epoch*, and rows of
- * earlier epochs stay while any hold lasts. Layers have disjoint spans of epochs, so a row's epoch
- * identifies its layer.
+ * cache (store/cache/row_cache.h) owns their memory, and finds them by key. A key that is written
+ * again is overwritten in place, unless a reader may still need the old value. To tell, each
+ * memtable_hold begins a new *epoch*, and rows of earlier epochs are kept while any reader has a
+ * hold. Layers have disjoint spans of epochs, so a row's epoch identifies its layer.
  *
- * A range deletion is stored, to hide rows that are older than the layer.
+ * The layer also stores range deletions, which hide the rows that are older than the layer.
  */
 #ifndef Q_STORE_CACHE_MEMTABLE_H
 #define Q_STORE_CACHE_MEMTABLE_H
@@ -32,12 +32,13 @@ void memtable_release(struct memtable *memtable);
 /* True if there is a hold besides the caller's. */
 bool memtable_is_shared(const struct memtable *memtable);
 
-/* For a flushed layer: whether nobody else holds it, and no row is left to move into a slab. */
+/* Whether a flushed layer can be freed: only the caller holds it, and none of its rows waits for
+ * memtable_move_rows. */
 bool memtable_is_spent(const struct memtable *memtable);
 /* Moves the next few rows of a flushed layer that nobody else holds into the row cache's slabs. The
  * layer cannot be read afterwards. */
 void memtable_move_rows(struct memtable *memtable);
-/* Leaves the remaining rows where they are, because they are about to be evicted. */
+/* Gives up moving the remaining rows into slabs, because they are about to be evicted. */
 void memtable_skip_moves(struct memtable *memtable);
 
 /* The epoch that new writes get. */
@@ -59,8 +60,8 @@ void memtable_delete_range(struct memtable *memtable, struct bytes from, struct 
 bool memtable_has_ranges(const struct memtable *memtable);
 /* Returns a size for the keys [from, to). */
 typedef uint64_t (*range_size_fn)(void *context, struct bytes from, struct bytes to);
-/* The sum of `size_of` over its deleted ranges, plus one for each; from a sample if they are many.
- */
+/* Returns the sum of `size_of` over the layer's deleted ranges, estimated from a sample if they are
+ * many. Each range adds 1 more, so the result is 0 only if there is no range. */
 uint64_t memtable_ranges_size(const struct memtable *memtable,
                               range_size_fn size_of,
                               void *context);
@@ -75,13 +76,14 @@ struct bytes memtable_hides_until(const struct memtable *memtable,
 /* The key's value or tombstone in an epoch that the caller holds; NULL = it has none. */
 const struct row *memtable_find(const struct memtable *memtable, uint64_t epoch, struct bytes key);
 
-/* Walks the values and tombstones of an epoch in order, whatever is written meanwhile. */
+/* Walks the values and tombstones that an epoch sees, in key order. Later writes do not disturb
+ * it. */
 struct memtable_cursor {
     const struct memtable *memtable; /* Borrowed: the caller holds it. */
     uint64_t epoch;
     const struct row *row; /* NULL at the end. */
     struct order_position position;
-    size_t key_count; /* The order's count when `position` was last valid. */
+    size_t key_count; /* Keys in the layer when `position` was set; a change invalidates it. */
 };
 struct memtable_cursor memtable_seek(const struct memtable *memtable,
                                      uint64_t epoch,

@@ -1,4 +1,6 @@
-/* One version of a key in the write-back cache (store/cache/write_cache.h). */
+/* A row is one version of a key in the write-back cache (store/cache/write_cache.h). A written row
+ * belongs to a *layer* (store/cache/memtable.h): the writes of one period, which are flushed
+ * together. */
 #ifndef Q_STORE_CACHE_ROW_H
 #define Q_STORE_CACHE_ROW_H
 
@@ -12,8 +14,9 @@ enum row_kind {
     ROW_ABSENT
 };
 
-/* The flusher's thread reads the rows of a sealed layer, except for the last byte of the header,
- * which the cache's thread keeps changing. */
+/* The flusher's thread reads the rows of a sealed layer while the cache's thread changes their
+ * flags and `pin_count`. Those fields therefore have a byte of their own, which the flusher does
+ * not read. */
 struct row {
     union {
         const struct row *older; /* The previous version in its layer, if a reader may want it. */
@@ -22,14 +25,15 @@ struct row {
     uint16_t key_size;
     uint16_t queued_at; /* Its index in the queue of store/cache/row_order.h, if it is there. */
     uint32_t value_size;
-    uint32_t epoch_low; /* The epoch in which it was written or cached has 48 bits. */
+    /* Low 32 of the 48 bits of the epoch (memtable.h) of the write or caching. */
+    uint32_t epoch_low;
     uint16_t epoch_high;
     uint8_t kind : 2;          /* enum row_kind. */
     uint8_t slab_position : 6; /* Locates its slab (store/cache/row_slabs.h); 0 = from malloc. */
     uint8_t : 0;
     uint8_t is_used : 1;      /* It was read or overwritten since eviction last passed it. */
     uint8_t is_rewritten : 1; /* Its key was written more than once in its layer. */
-    uint8_t is_orphan : 1;    /* It has been freed, or only pins keep it. */
+    uint8_t is_orphan : 1;    /* The row was freed; its memory stays while it is pinned. */
     uint8_t pin_count : 5;
     uint8_t data[]; /* Key, then value. */
 };

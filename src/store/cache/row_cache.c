@@ -19,8 +19,8 @@
 #define LARGE_HAND_SPEED 16
 #define DEAD_ROWS        128
 
-#define ROW_PREFETCH_MIN 256  /* For a read that follows at once. */
-#define ROW_PREFETCH_MAX 1280 /* A page of a collection. */
+#define ROW_PREFETCH_MIN 256  /* A read prefetches only rows above this size. */
+#define ROW_PREFETCH_MAX 1280 /* Most bytes prefetched of a row: a collection's page. */
 
 static bool is_large(const struct row_slot *slot)
 {
@@ -276,8 +276,9 @@ struct slot_group {
     size_t from;
 };
 
-/* The stride is odd, so each group has its turn. A segment is visited only through its first entry,
- * or one with several entries would be visited more often than the others. */
+/* Moves an eviction hand to its next group of slots. The stride is odd, so the hand reaches every
+ * group. Several directory entries may point to one segment. The hand stops only at the first of
+ * them, so that all segments are visited equally often. */
 static struct slot_group advance_hand(const struct row_directory *directory, size_t *hand)
 {
     for (;;) {

@@ -1,9 +1,10 @@
 /* The rows of the write-back cache (store/cache/write_cache.h): their memory, and a hash table of
  * the newest row of each key.
  *
- * A row that belongs to no layer is freed when it is replaced or evicted. Eviction uses the CLOCK
- * algorithm: a hand visits the hash table, and takes the rows that were not used since its last
- * visit. A row of a layer is freed some time after that layer. A pinned row stays readable and
+ * A written row belongs to a *layer* (store/cache/memtable.h) until that is flushed and released,
+ * and is never freed before its layer. A row that belongs to no layer is freed when it is replaced
+ * or evicted. Eviction uses the CLOCK algorithm: a hand visits the hash table, and takes the rows
+ * that were not used since its last visit. A reader can *pin* a row, which then stays readable and
  * unchanged until its last pin ends, even if it has been freed.
  *
  * No function here takes longer as the cache grows, except row_cache_deinit.
@@ -18,7 +19,7 @@
 /* The distance that `sweep_position` covers in one pass over all rows. */
 #define ROW_SWEEP_CYCLE (UINT64_C(1) << ROW_HASH_BITS)
 
-/* Rows whose slots are fetched from memory together when they move. */
+/* Rows that row_cache_move_rows prefetches and moves together. */
 #define ROW_MOVE_BATCH 16
 
 struct row_cache_options {
@@ -32,23 +33,23 @@ struct row_cache {
     struct row_cache_options options;
     struct row_directory directory;
     size_t key_count;
-    size_t disposable_count; /* Slots with `is_disposable`. */
-    size_t large_size;       /* Bytes of the large rows in the hash table, which go sooner. */
-    size_t rows_size;        /* Bytes of all rows that are not freed, including the dead ones. */
-    struct buf dead;         /* Owned: pointers to rows that wait to be freed. */
+    size_t disposable_count; /* Rows of deleted, absent and scan-only keys. */
+    size_t large_size; /* Bytes of the large rows in the hash table, which are evicted sooner. */
+    size_t rows_size;  /* Bytes of all rows that are not freed, including the dead ones. */
+    struct buf dead;   /* Owned: pointers to rows that wait to be freed. */
     size_t dead_size;
     size_t hand; /* The hands of eviction: for small, large and disposable rows. */
     size_t large_hand;
     size_t disposable_hand;
     uint64_t sweep_position; /* Only grows. Its low 32 bits are the next hash to be swept. */
     struct row_slabs slabs;
-    /* These count the rows that are not disposable, for store/cache/cache_loader.h. */
+    /* The next three fields leave out disposable rows. store/cache/cache_loader.h reads them. */
     struct row_total values;  /* In the hash table. */
     struct row_total missing; /* Only in the engine below. */
     uint64_t evicted_count;
 };
 
-/* The slot's part of `values`. */
+/* Returns what the slot's row contributes to `values`. */
 static inline struct row_total row_slot_total(const struct row_slot *slot)
 {
     return slot->row == NULL || slot->is_disposable
@@ -56,7 +57,8 @@ static inline struct row_total row_slot_total(const struct row_slot *slot)
                : (struct row_total){1, (uint64_t)slot->row->key_size + slot->row->value_size};
 }
 
-/* For rows that are about to be overwritten, replaced or removed. row_cache_put counts new ones. */
+/* Subtracts rows from `values`, before they are overwritten, replaced or removed. row_cache_put
+ * adds new ones. */
 static inline void row_cache_uncount(struct row_cache *cache, struct row_total rows)
 {
     cache->values.count -= rows.count;
@@ -80,7 +82,8 @@ static inline size_t row_cache_size(const struct row_cache *cache)
 /* A row that is not in the hash table yet. Complete it with row_set, and free it with
  * row_cache_free. */
 struct row *row_cache_new_row(struct row_cache *cache, struct bytes key, size_t value_size);
-/* The same for a row that must not move: one of a layer, or one outside the hash table. */
+/* Like row_cache_new_row, but never allocates from a slab, whose rows may be moved. Use it for a
+ * row of a layer, or one that stays outside the hash table. */
 struct row *row_cache_new_fixed_row(struct row_cache *cache, struct bytes key, size_t value_size);
 /* The new value must leave row_size as it is. */
 void row_set(struct row *row, enum row_kind kind, struct bytes value, uint64_t epoch);
@@ -119,9 +122,10 @@ void row_cache_evict_disposable(struct row_cache *cache, row_test_fn must_stay, 
 size_t row_cache_move_rows(struct row_cache *cache, const struct row *const *rows, size_t count);
 /* Frees a slab by moving its rows to other slabs. False if the free slots suffice for none. */
 bool row_cache_free_slab(struct row_cache *cache);
-/* Tests the rows of one segment, removes those that `takes` has taken over, and advances
- * `sweep_position`. Once that has grown by ROW_SWEEP_CYCLE, every row that stayed in the hash table
- * meanwhile has been tested. */
+/* Calls `takes` for each row in one segment of the hash table, and advances `sweep_position`. If
+ * `takes` returns true, it has taken ownership of the row, which is removed from the hash table.
+ * Once `sweep_position` has grown by ROW_SWEEP_CYCLE, every row that stayed in the hash table
+ * meanwhile has been visited. */
 void row_cache_sweep(struct row_cache *cache, row_test_fn takes, void *context);
 
 #endif

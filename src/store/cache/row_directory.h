@@ -17,7 +17,7 @@
 struct row_slot {
     uint32_t hash;
     uint32_t size : 31; /* row_size of the row, which saves reading the row. */
-    /* The row holds no value that a read could return (see row_cache_evict_disposable). */
+    /* The row is of a deleted, absent or scan-only key (see row_cache_evict_disposable). */
     uint32_t is_disposable : 1;
     struct row *row; /* NULL = the slot is free, and all its fields are 0. */
 };

@@ -20,9 +20,10 @@
 
 _Static_assert(QUEUE_MAX <= UINT16_MAX, "a row holds its index in the queue");
 
-/* A prefix has the first HEAD_SIZE bytes of a key, padded with zeros, and its next eight bytes in
- * compressed form. Equal prefixes cost a cache miss for the row, and those eight bytes are a small
- * number that distinguishes the pages of a collection (db/machine/keys.h). */
+/* A prefix has the first HEAD_SIZE bytes of a key, padded with zeros, and the next eight bytes in
+ * compressed form. Those eight bytes are included because the pages of one collection differ only
+ * there, by a small number (db/machine/keys.h). Comparing keys with equal prefixes must read the
+ * rows, which misses the CPU cache. */
 #define HEAD_SIZE     13
 #define TAIL_BITS     (8 * (16 - HEAD_SIZE))
 #define MANTISSA_BITS (TAIL_BITS - 6)
@@ -200,7 +201,8 @@ static void append_items(struct row_order *order, const struct order_item *items
     }
 }
 
-/* Takes over the leaf. */
+/* Merges `added` into the leaf, and appends the result to the order, split if it is too large.
+ * Takes ownership of the leaf. */
 static void append_merged(struct row_order *order,
                           struct order_leaf *leaf,
                           const struct order_item *added,

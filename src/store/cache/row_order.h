@@ -1,7 +1,8 @@
 /* Keeps rows in the order of their keys: a B+-tree of two levels, which only grows.
  *
- * Leaves and their directory hold a 16-byte prefix of each key beside the pointer. Storage keys
- * differ within it, so a search touches a few cache lines and no row.
+ * Leaves and their directory hold a 16-byte prefix of each key beside the pointer to its row.
+ * Stored keys usually differ within that prefix, so a search touches a few cache lines and reads no
+ * row.
  *
  * New keys wait in a queue until the order is read, and are then sorted and merged into the leaves
  * in one pass. Inserted one at a time, each would miss the CPU cache.
@@ -33,7 +34,7 @@ void row_order_deinit(struct row_order *order);
 void row_order_add(struct row_order *order, struct row *row);
 /* Puts the row in the place of `old`, which has the same key. */
 void row_order_replace(struct row_order *order, const struct row *old, struct row *row);
-/* Empties the queue into the leaves. With an empty queue it writes nothing. */
+/* Moves the queued rows into the leaves. Does not modify `order` if the queue is empty. */
 void row_order_merge(struct row_order *order);
 
 /* The position of the first key that is not below `key`. */

@@ -20,8 +20,8 @@ struct row_slab {
     struct row_slab_class *size_class;
     void *allocation;
     struct row *free_rows; /* Freed slots, chained through `next_free`. */
-    uint16_t used_count;   /* Rows, and one more until row_slab_end_drain. */
-    uint16_t carved_count; /* Slots that have ever been used. The others follow them. */
+    uint16_t used_count;   /* Rows, plus one between the begin and the end of a drain. */
+    uint16_t carved_count; /* Slots that have ever been used; they come first in the slab. */
     bool is_draining;
 };
 

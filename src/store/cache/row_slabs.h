@@ -5,9 +5,9 @@
  * slabs are counted. To free a slab, the cache takes it out of use (it is then *draining*), and
  * moves its rows into free slots of other slabs.
  *
- * The rows of a layer cannot move, and a backup may hold a layer for hours. Scattered over the
- * slabs, they would keep nearly all of them. So they come from malloc, and move into slabs only
- * when their layer is released.
+ * Recently written rows belong to a layer (store/cache/memtable.h) and cannot move, and a backup
+ * may hold a layer for hours. If such rows were scattered over the slabs, hardly any slab could be
+ * freed. So they come from malloc, and move into slabs only when their layer is released.
  */
 #ifndef Q_STORE_CACHE_ROW_SLABS_H
 #define Q_STORE_CACHE_ROW_SLABS_H
@@ -17,7 +17,7 @@
 
 /* Larger rows come from malloc, which gives each its own pages. */
 #define ROW_SLAB_ROW_MAX ((size_t)16 * 1024)
-/* The results of row_slab_size_for up to ROW_SLAB_ROW_MAX. */
+/* The number of distinct results of row_slab_size_for up to ROW_SLAB_ROW_MAX. */
 #define ROW_SLAB_CLASSES 72
 
 struct row_slab;
@@ -50,9 +50,10 @@ void row_slab_free_row(struct row *row);
 
 /* Begins to drain a slab whose rows fit into the other slabs of its class. NULL = there is none. */
 struct row_slab *row_slabs_begin_drain(struct row_slabs *slabs);
-/* The slot `index` of that slab, or NULL past the last one. */
+/* Returns the slot `index` of a draining slab, or NULL past the last one. */
 struct row *row_slab_row_at(struct row_slab *slab, size_t index);
-/* Frees that slab, at once or when the last pin of a row in it ends. */
+/* Frees a draining slab whose rows have moved: at once, or when the last pin of a row in it
+ * ends. */
 void row_slab_end_drain(struct row_slab *slab);
 
 #endif

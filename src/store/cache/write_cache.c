@@ -7,7 +7,8 @@
 #include "base/os/heap.h"
 #include "store/cache/write_cache_private.h"
 
-/* A share is 1/SHARES of the memory. A layer is sealed when it has one share. */
+/* A layer holds the writes of one period (write_cache.h). It is sealed for flushing when it has
+ * reached one share, which is 1/SHARES of the memory. */
 #define SHARES 4
 /* A layer is hot if 1/HOT_PART of its keys were written more than once. Overwrites save flushing,
  * so a hot layer may grow to HOT_HALF_SHARES halves of a share. */
@@ -15,9 +16,9 @@
 #define HOT_PART        8
 /* With a smaller share, a layer would be full before its first row. */
 #define SHARE_MIN 4096
-/* Operations whose slots and rows are fetched from memory together instead of one by one. */
+/* Operations whose hash slots and rows are prefetched into the CPU cache together. */
 #define PREFETCH_COUNT 16
-/* Taken to be freed by deleting a row that no layer has. */
+/* Assumed size of a deleted row that is not cached, for the estimate of freed bytes. */
 #define UNKNOWN_ROW_SIZE 4096
 /* After write_cache_is_stalled has returned false, writes of 1/GRACE_PART of the memory do not
  * wait. */
@@ -110,8 +111,9 @@ static bool may_seal(const struct write_cache *write_cache)
 static void seal_layer(struct write_cache *write_cache)
 {
     Q_CHECK(may_seal(write_cache));
-    /* The flush will delete rows below that older snapshots still see, so those snapshots must stop
-     * using the shared gaps. */
+    /* Gaps are key ranges that scans skip because all their rows are deleted (store/cache/gaps.h).
+     * The flush will delete rows below that older snapshots still see. Raising the version stops
+     * those snapshots from using the gaps that later scans record. */
     write_cache->scans.gaps_below.version++;
     write_cache->sealed_count++;
     memmove(&write_cache->layers[1], &write_cache->layers[0],

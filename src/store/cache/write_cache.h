@@ -1,19 +1,21 @@
-/* The in-memory table: an engine in front of a slower one, so that requests do not wait for that.
+/* The write-back cache: an in-memory engine in front of a slower one (the engine "below"), so that
+ * requests do not wait for the disk (docs/decisions/0035-a-table-in-front-of-rocksdb.md).
  *
- * DESIGN (docs/decisions/0035-a-table-in-front-of-rocksdb.md)
+ * One hash table has the newest row of each key (store/cache/row_cache.h). Rows that are not
+ * flushed yet also belong to a *layer* (store/cache/memtable.h). From newest to oldest, the data is
+ * in:
  *
- *     one hash: the newest row of each key (store/cache/row_cache.h)
- *     active | sealed, oldest being flushed | the engine below
- *     <- newer      layers: rows that are not flushed yet (store/cache/memtable.h)
+ *     the active layer | sealed layers, the oldest being flushed | the engine below
  *
- * Writes go to the active layer. When that has a quarter of the memory (five eighths if its rows
- * keep being overwritten), or a flush is asked for, it is sealed between two batches, and the
- * flusher writes it below as one sorted batch: so what is persistent is still a prefix of the
- * batches, and a key that was written a thousand times is written below once. Its rows then stay in
- * the hash, beside what reads have found below, until they are evicted one by one.
+ * Writes go to the active layer. That layer is sealed when it has a quarter of the memory (five
+ * eighths if its rows keep being overwritten), or when a flush is asked for. The flusher then
+ * writes it below as one sorted batch, so a key that was written a thousand times is written below
+ * once. A layer is sealed only between two write batches, so the persistent state always consists
+ * of all batches up to some point. Flushed rows stay in the hash table, beside the rows that reads
+ * have found below, until they are evicted one by one.
  *
- * When all memory is in layers that are not flushed yet, a write waits for the flusher. A flush
- * that has failed is final: every later write and flush says so.
+ * When all memory is in layers that are not flushed yet, a write waits for the flusher. After a
+ * flush has failed, every later write and flush returns its error.
  */
 #ifndef Q_STORE_CACHE_WRITE_CACHE_H
 #define Q_STORE_CACHE_WRITE_CACHE_H
@@ -36,13 +38,14 @@ struct flusher {
 };
 
 struct write_cache_options {
-    /* Bytes of all rows, their hash and the layers. They may exceed it by one batch. An open
-     * snapshot or iterator keeps those alive that were not flushed when it was made; up to three
-     * quarters of the memory, the other layers shrink by as much. */
+    /* Limit of the bytes of all rows, the hash table and the layers. One write batch may exceed it.
+     * An open snapshot or iterator keeps the layers that were unflushed at its creation in memory.
+     * New layers are made smaller to compensate, but for no more than three quarters of the
+     * limit. */
     size_t memory_max;
-    size_t unflushed_max; /* Unless 0, a limit for all layers together. */
+    size_t unflushed_max; /* Limit of the bytes of all unflushed layers; 0 = none. */
     uint64_t hash_seed;   /* Secret, so that no client can choose keys that collide. */
-    /* Allocate rows from slabs (store/cache/row_slabs.h), so that eviction frees whole pages. They
+    /* Allocate rows from slabs (store/cache/row_slabs.h), so that eviction frees whole pages. Slabs
      * take a few MiB however few rows there are. */
     bool uses_slabs;
     /* Whether a key is read only by scans, so that its flushed row is not worth keeping. May be
@@ -62,7 +65,7 @@ struct write_cache_stats {
     uint64_t evictions;       /* Times that rows were freed because the memory was full. */
     uint64_t flushes;         /* Layers that were flushed. */
     uint64_t stalls;          /* Times that writes had to wait for the flusher. */
-    uint64_t deleted_ranges;  /* Their sizes are not part of `freed`. */
+    uint64_t deleted_ranges;  /* Range deletions. What they delete is not counted in `freed`. */
     uint64_t seeks;           /* Seeks by scans. */
     uint64_t rows;            /* Live rows of scans, and gets at a snapshot. */
     uint64_t skipped;         /* Deleted rows that scans have stepped over. */
@@ -87,7 +90,7 @@ struct write_cache_stats write_cache_stats(const struct engine *engine);
 uint64_t write_cache_below_version(struct engine *engine);
 /* Caches a copy of the row, unless its key may have changed since it was read. */
 void write_cache_offer(struct engine *engine, struct write_cache_offer row);
-/* Takes note of a flush that has ended and starts the next, as a write would. */
+/* Collects a flush that has ended and starts the next, as a write would. Does not wait. */
 void write_cache_poll(struct engine *engine);
 /* Makes one short step of the background work: sweeping deleted ranges, moving flushed rows into
  * slabs, and freeing sparse slabs. True if more is left. */
@@ -95,13 +98,15 @@ bool write_cache_maintain(struct engine *engine);
 /* Changes `memory_max`. Frees flushed rows above the new limit at once, and does not wait for
  * unflushed ones. */
 void write_cache_resize(struct engine *engine, size_t memory_max);
-/* True when a write would wait for the flusher, which is hurried then. After false, several
- * writes go on without waiting, up to a sixteenth of the layers' initial memory. */
+/* Returns true if a write would wait for the flusher, and then hurries the flusher. After a result
+ * of false, the next writes do not wait, until they add up to a sixteenth of the lower of
+ * `unflushed_max` and the initial `memory_max`. */
 bool write_cache_is_stalled(struct engine *engine);
 /* Deletes the keys [from, to), so that new rows can be ingested directly into the engine below.
- * Returns Q_OK once the deletion has reached that engine and no row of the range is cached; until
- * then Q_EAGAIN, unless `wait`. Only one range can be vacant at a time, and it must not be
- * written. */
+ * Returns Q_OK once the deletion has reached that engine and no row of the range is cached. Until
+ * then it returns Q_EAGAIN, or blocks if `wait` is set. The range is *vacant* until
+ * write_cache_end_vacancy, and must not be written through the cache. Only one range can be vacant
+ * at a time. */
 int write_cache_vacate(struct engine *engine, struct bytes from, struct bytes to, bool wait);
 /* Ends the vacancy that write_cache_vacate began: reads of the range are cached again. */
 void write_cache_end_vacancy(struct engine *engine);

@@ -130,8 +130,9 @@ uint64_t write_cache_below_version(struct engine *engine)
     return atomic_load(&write_cache_of(engine)->below_version);
 }
 
-/* A write leaves a row or a deleted range in the cache until its flush has changed the version. So
- * if the version is unchanged and there is neither, the offered value is still the newest. */
+/* A write stays visible in the cache, as a row or a deleted range, until its flush has changed
+ * `below_version`. So if that version is unchanged and the cache has neither for the key, the
+ * offered value is still the newest. */
 void write_cache_offer(struct engine *engine, struct write_cache_offer row)
 {
     struct write_cache *write_cache = write_cache_of(engine);

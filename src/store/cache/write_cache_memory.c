@@ -1,8 +1,10 @@
-/* Keeps the write-back cache within its memory: by evicting rows, and by draining slabs.
+/* Keeps the write-back cache within its memory limit, by evicting rows and by draining slabs
+ * (store/cache/row_slabs.h). Draining frees a slab by moving its rows to other slabs.
  *
  * Eviction bounds the bytes that are in use. With slabs, it leaves free slots, which new rows of
- * the same size fill. Slabs are drained when those slots take the cache past its limit, because the
- * limit was lowered or the sizes of values have changed, or when much data has been deleted.
+ * the same size fill. Slabs are drained in two cases: when the free slots take the cache past its
+ * limit, because the limit was lowered or the sizes of values have changed; and when much data has
+ * been deleted. Rows in a layer (store/cache/memtable.h) are never evicted.
  */
 #include "base/inline.h"
 #include "base/min_max.h"
@@ -11,15 +13,16 @@
 /* Eviction would search too long if the evictable rows take less than 1/EVICTABLE_PART of the
  * memory. */
 #define EVICTABLE_PART 32
-/* A full cache leaves this part of its memory to free slots, so that it need not move rows. The
- * maximum bounds the rows that are evicted at once when the limit falls to the cache's size. */
+/* A full cache leaves 1/FREE_SLOTS_PART of its memory, at most FREE_SLOTS_MAX bytes, to free slots
+ * of slabs, so that it need not drain slabs all the time. The maximum bounds the extra rows that
+ * are evicted at once when the limit is lowered to the cache's present size. */
 #define FREE_SLOTS_PART 64
 #define FREE_SLOTS_MAX  ((size_t)2 * 1024 * 1024)
-/* Below its limit, the cache drains slabs only while over this part of them is free. */
+/* Below its limit, the cache drains slabs only while over 1/SPARSE_PART of their bytes are free. */
 #define SPARSE_PART 8
-/* Rows of deleted and absent keys save reads of the engine below, but must not make a small store
- * large. The cache keeps one for each DISPOSABLE_PART keys, and at least one for each
- * DISPOSABLE_BYTES of the layers' memory. */
+/* Disposable rows, such as those that mark a key as deleted or absent, save reads of the engine
+ * below. But they must not fill the memory of a node with little data. So the cache keeps one per
+ * DISPOSABLE_PART keys, or one per DISPOSABLE_BYTES of `unflushed_max` if that is more. */
 #define DISPOSABLE_PART  16
 #define DISPOSABLE_BYTES 512
 /* The work of one call of write_cache_maintain. */
@@ -116,7 +119,8 @@ size_t write_cache_memory(const struct write_cache *write_cache)
     return row_cache_size(&write_cache->cache) + layer_sizes_of(write_cache).rest;
 }
 
-/* Overwritten rows leave free slots, which their new versions fill once they are flushed. */
+/* Whether enough slots are free to drain slabs. As many free bytes as the layers' rows take do not
+ * count, because those rows will move into slabs once they are flushed. */
 static bool has_sparse_slabs(const struct write_cache *write_cache)
 {
     const struct row_slabs *slabs = &write_cache->cache.slabs;
@@ -155,7 +159,8 @@ void write_cache_resize(struct engine *engine, size_t memory_max)
     struct write_cache *write_cache = write_cache_of(engine);
     write_cache->options.memory_max = memory_max;
     write_cache_poll(engine);
-    /* If only layers are left, those that just wait for their rows to move must go too. */
+    /* The cache is over its limit and has nothing to evict. Release the flushed layers that are
+     * kept only to move their rows into slabs, so that those rows become evictable. */
     if (write_cache->pinned_count > 0 && write_cache_memory(write_cache) > memory_max &&
         !has_evictable_rows(write_cache, layer_sizes_of(write_cache))) {
         for (size_t i = 0; i < write_cache->pinned_count; i++) {

@@ -11,11 +11,12 @@
 /* The cache counts as full until it has lost 1/FULL_PART of the keys that it had at its last
  * eviction. */
 #define FULL_PART 8
-/* A value is large from this size on. Overwriting it with less than a quarter of this size counts
- * like a deletion. */
+/* A value is large from this size on. For the estimate of freed bytes (`stats.freed`), overwriting
+ * a large value with one below a quarter of this size counts like a deletion. */
 #define LARGE_SIZE 1024
 
-/* A flushed layer whose deleted ranges may still hide rows of the cache. */
+/* A flushed layer whose deleted ranges may still hide cached rows. A sweep (write_cache_sweep.c)
+ * goes over the hash table and removes those rows. */
 struct layer_sweep {
     struct memtable *layer; /* Held, and so among the pinned layers. */
     uint64_t end_position;  /* The row cache's sweep_position at which no such row is left. */
@@ -30,7 +31,8 @@ struct write_cache {
     struct row_cache cache;
     size_t sealed_count;       /* Sealed layers that are not flushed yet. Invariant: < SHARES. */
     struct memtable *flushing; /* The oldest sealed layer, while it is being flushed. */
-    struct memtable **pinned;  /* Owned array, each held: flushed, but not spent yet. */
+    /* Owned array of held layers: flushed, but still read or moving rows. */
+    struct memtable **pinned;
     size_t pinned_count;
     size_t pinned_size;         /* Bytes of the pinned layers. */
     struct layer_sweep *sweeps; /* Owned array, oldest first. */
@@ -38,7 +40,7 @@ struct write_cache {
     uint64_t sweep_due_at;  /* The value of stats.written at which writes advance the sweep. */
     struct buf vacant_from; /* Owned: start of the range of write_cache_vacate. */
     struct buf vacant_to;   /* Owned: end of that range; empty = no range. */
-    const struct memtable *vacating; /* The layer with that range's deletion, until swept. */
+    const struct memtable *vacating; /* The layer that deleted that range, until it is swept. */
     bool wants_flush;                /* Flush the active layer as soon as the flusher is free. */
     bool is_stalled;
     bool has_ranges;     /* False only if no unflushed or unswept layer has a range. */
@@ -61,10 +63,11 @@ static inline struct write_cache *write_cache_of(struct engine *engine)
 
 /* ---- write_cache.c ---- */
 
-/* The size at which a layer is sealed. The hash table, and the layers that snapshots keep alive,
- * reduce this size down to a quarter. */
+/* Returns the size at which a layer is sealed. Memory that the hash table and the pinned layers
+ * take makes this size smaller, but never less than a quarter of what it would be without them. */
 size_t write_cache_share(const struct write_cache *write_cache);
-/* The layer that has the row. NULL = none has, so the engine below has the same value. */
+/* Returns the layer that has the row, or NULL. A row in no layer has the same value as the engine
+ * below. */
 struct memtable *write_cache_owner_of(const struct write_cache *write_cache, const struct row *row);
 /* Collects a finished flush (with `wait`, blocks until it finishes), seals the active layer if that
  * is due and possible, and starts the next flush. Returns the error of any flush so far. */

@@ -15,8 +15,8 @@ static struct write_cache_reader *reader_of_engine(struct engine *engine)
     return (struct write_cache_reader *)(void *)engine;
 }
 
-/* A reader is not told of writes, so its gaps are valid only while the cache's gaps keep their
- * version. */
+/* Keeps the reader's gaps (key ranges without live rows) in step with the cache's. A reader is not
+ * told of writes, so it forgets its gaps whenever the version of the cache's gaps has changed. */
 static void follow_gaps(struct gaps *own, const struct gaps *of_table)
 {
     if (own->version != of_table->version) {

@@ -8,7 +8,7 @@
 #include "base/os/heap.h"
 #include "store/cache/write_cache_private.h"
 
-/* Writes advance the sweep by this many steps for each layer's worth of bytes. */
+/* Writes advance the sweep by this many steps while they fill one layer. */
 #define STEPS_PER_LAYER 256
 /* The sweep speeds up with the number of waiting layers, up to this many segments in a step. */
 #define SEGMENTS_PER_STEP_MAX 8
@@ -25,7 +25,8 @@ static bool is_obsolete(const struct write_cache *write_cache, const struct row 
     return false;
 }
 
-/* True when the row leaves the hash table. A row that a snapshot may read goes with its layer. */
+/* Disposes of an obsolete row, and returns true so that it is removed from the hash table. A row of
+ * a layer may still be read by a snapshot, so it is freed only with that layer. */
 static bool take_obsolete_row(void *context, struct row *row)
 {
     struct write_cache *write_cache = context;

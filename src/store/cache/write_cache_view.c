@@ -14,7 +14,8 @@ struct engine_snapshot {
     struct write_cache_scans *scans;  /* Borrowed. */
     uint64_t gaps_version;
     uint64_t gaps_below_version;
-    /* The snapshot's own gaps, used when the cache's gaps describe a later state. */
+    /* Gaps (store/cache/gaps.h) of this snapshot alone, used once the cache's shared gaps describe
+     * a later state. */
     struct gaps own_gaps;
     struct gaps own_gaps_below;
     size_t user_count; /* Its creator, plus its iterators. */
@@ -27,10 +28,10 @@ struct engine_iterator {
     struct engine_iterator *of_below; /* Owned. */
     struct gap_scan scan;
     struct gap_scan scan_below;
-    struct buf below_until; /* Owned: the gap at which `of_below` ends; empty = it ends at `to`. */
+    struct buf below_until; /* Owned: start of the gap where `of_below` ends; empty = at `to`. */
     uint64_t below_skipped; /* Deleted rows that `of_below` crossed to reach its key. */
     bool below_has_key;
-    bool below_is_used; /* Its key is consumed. It advances lazily: `key` may borrow from it. */
+    bool below_is_used; /* The key of `of_below` is consumed, but `key` may still borrow it. */
     struct bytes key;
     struct bytes value;
     size_t to_size;
@@ -161,7 +162,8 @@ static void seek_iterator(struct engine_iterator *iterator, struct bytes from)
     seek_below(iterator, from);
 }
 
-/* The row with the smallest key before the end, of the newest layer that has it; NULL = none. */
+/* Returns the row with the smallest key among the layers' cursors, or NULL if none is before the
+ * iterator's bound. If several layers have that key, the newest layer wins. */
 static const struct row *first_row(const struct engine_iterator *iterator, size_t *out_depth)
 {
     const struct row *first = NULL;
@@ -238,7 +240,8 @@ void write_cache_scans_note_flush(struct write_cache_scans *scans, const struct 
             last = cursor.row->kind == ROW_VALUE ? cursor.row : last;
             first = first != NULL ? first : last;
         }
-        /* No part of a gap remains between two puts. */
+        /* Noting the first and the last put is enough: a gap keeps only its parts before the first
+         * and after the last. */
         if (first != NULL) {
             gaps_note_put(gaps, row_key(first));
             gaps_note_put(gaps, row_key(last));
@@ -346,8 +349,8 @@ bool write_cache_iterator_next(struct engine_iterator *iterator)
         if (gap_end.size > 0) {
             seek_iterator(iterator, gap_end);
         } else {
-            /* A few deletions in the layers may join many short runs of deleted rows below into one
-             * gap. */
+            /* Also count the deleted rows below that led up to this key. Each run of them may be
+             * too short for a gap, but runs that a layer's tombstones connect form one long gap. */
             iterator->scan.skipped += 1 + (iterator->below_is_used ? iterator->below_skipped : 0);
         }
     }

@@ -38,8 +38,9 @@ static inline void layer_lock_leave(struct layer_lock *lock)
  * deleted rows (store/cache/gaps.h). */
 struct write_cache_scans {
     struct gaps gaps; /* Gaps in the cache's newest state. */
-    /* Gaps in the engine below, ignoring the layers. They are separate because that engine's
-     * iterator looks for its own next row, even if a layer has an earlier one. */
+    /* Gaps in the engine below alone, ignoring the layers. They are needed besides `gaps`, because
+     * the iterator of that engine steps over deleted rows until it finds a live row of its own,
+     * even if a layer has a live row before that. */
     struct gaps gaps_below;
     bool ignores_gaps;      /* The engine below is being written directly. */
     pthread_mutex_t *mutex; /* Borrowed from the layer_lock; NULL for the owner's scans. */

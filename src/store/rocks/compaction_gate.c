@@ -76,8 +76,8 @@ void compaction_gate_drain(struct compaction_gate *gate, uint64_t bytes)
 bool compaction_gate_exempts_flush(struct compaction_gate *gate)
 {
     lock_gate(gate);
-    /* If no compaction of this engine runs, the shared thread may be asleep at another cell's
-     * gate. */
+    /* The cells of a process share one compaction thread. If no compaction of this engine runs,
+     * that thread may be asleep at another cell's gate. */
     const bool is_running = gate->memory.held > 0 && gate->memory.wanted == 0;
     const bool is_exempt = gate->terms.is_urgent && !is_running;
     unlock_gate(gate);

@@ -3,8 +3,8 @@
  *
  * A compaction holds a block of each input file and several of its output, and a block contains
  * whole rows. So with the largest values it needs tens of MiB, which it frees only at its end. It
- * reserves an estimate before it begins, and more as it meets larger rows. Its thread sleeps while
- * the terms do not allow that. One compaction runs at a time.
+ * reserves an estimate before it begins, and more as it meets larger rows. Its thread sleeps until
+ * the terms allow the reservation. One compaction runs at a time.
  */
 #ifndef Q_STORE_ROCKS_COMPACTION_GATE_H
 #define Q_STORE_ROCKS_COMPACTION_GATE_H
@@ -35,21 +35,22 @@ struct compaction_gate {
 void compaction_gate_init(struct compaction_gate *gate, uint64_t unknown_bytes);
 void compaction_gate_deinit(struct compaction_gate *gate);
 
-/* Sets the terms, without waiting. The result includes a sleeping compaction that the new terms
- * admit. */
+/* Sets the terms, and wakes a sleeping compaction if they allow its reservation. Does not wait.
+ * Returns the memory that is held and wanted afterwards. */
 struct compaction_memory compaction_gate_update(struct compaction_gate *gate,
                                                 struct compaction_terms terms);
 /* For startup, before the event loop runs: lets no compaction begin, and waits for the end of one
  * that holds more than `bytes`. */
 void compaction_gate_drain(struct compaction_gate *gate, uint64_t bytes);
 
-/* Whether a command wants memory, so that compactions should not be paced. */
+/* Whether a client's command waits for memory. A running compaction should then not be slowed down,
+ * so that it frees its memory soon. */
 static inline bool compaction_gate_is_closed(const struct compaction_gate *gate)
 {
     return atomic_load(&gate->is_closed);
 }
-/* True if a flush must not wait for compactions, because those may be waiting for a command that
- * needs the flush. */
+/* True if a flush must not wait for compactions, because that could deadlock: a compaction may be
+ * waiting for memory behind a command that is itself waiting for the flush. */
 bool compaction_gate_exempts_flush(struct compaction_gate *gate);
 
 /* The compaction's thread calls these: begin before it opens its inputs, step before it writes a

@@ -1,7 +1,8 @@
-/* An estimate of the bytes in an engine's files that later writes have made obsolete, by range.
+/* Estimates, for each range of keys, the bytes in an engine's files that later writes have made
+ * obsolete ("garbage").
  *
- * Ranges are coarse: keys are told apart by their first DEAD_PREFIX_SIZE bytes, which are the
- * shard and the kind of row. A wrong estimate costs a needless compaction or a late one, no more.
+ * Ranges are coarse: keys are told apart by their first DEAD_PREFIX_SIZE bytes, which are the shard
+ * and the kind of row. A wrong estimate only causes a needless compaction or a late one.
  */
 #ifndef Q_STORE_ROCKS_DEAD_BYTES_H
 #define Q_STORE_ROCKS_DEAD_BYTES_H
@@ -31,7 +32,7 @@ struct dead_bounds {
 };
 struct dead_bounds dead_bytes_bounds_of(const struct dead_range *range);
 
-/* Ranges that overlap become one. */
+/* Adds the range, merging it with the ranges that it overlaps. */
 void dead_bytes_add(struct dead_bytes *garbage, struct dead_range range);
 /* Subtracts up to range.size from the ranges that overlap `range`. Returns their total size before
  * the subtraction. */

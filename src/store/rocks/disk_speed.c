@@ -10,7 +10,7 @@
 #define SLOW_FOR_US 5000000
 /* Approximate CPU time of handing off one read. */
 #define HANDOFF_US 25
-/* A disk that has become fast is noticed within a thousand reads. */
+/* Caps `credit_us`, so that handoffs end within a thousand reads once the disk is fast again. */
 #define CREDIT_MAX_US ((uint64_t)1000 * HANDOFF_US)
 /* A thread is assumed not to sleep between two reads this close together, which saves a system
  * call. */
@@ -46,7 +46,7 @@ void read_timer_end(struct read_timer *timer, struct disk_speed *speed)
 {
     const uint64_t now_us = clock_monotonic_us();
     const uint64_t took_us = now_us - timer->at_us;
-    /* Shorter waits do not mark a disk as slow, but they extend that state. */
+    /* While the disk counts as slow, a wait below SLOW_READ_US is enough to extend that state. */
     const uint64_t least_us = disk_speed_is_slow(speed) ? 2 * HANDOFF_US : SLOW_READ_US;
     if (took_us >= least_us && sleeps_of_thread() != timer->sleeps) {
         change_credit(speed, took_us, 0);

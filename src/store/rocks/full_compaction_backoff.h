@@ -1,7 +1,9 @@
-/* The pause between two compactions of all keys that no estimate of garbage calls for.
+/* The pause between two full compactions ("passes"), which are run when disk space is short
+ * although the estimate of garbage shows nothing to free.
  *
- * Such a pass rewrites the whole database. A shortage of space can last for days, so the pause
- * doubles while the passes free next to nothing. */
+ * A pass rewrites the whole database. A shortage of space can last for days, so the pause doubles
+ * while the passes free next to nothing.
+ */
 #ifndef Q_STORE_ROCKS_FULL_COMPACTION_BACKOFF_H
 #define Q_STORE_ROCKS_FULL_COMPACTION_BACKOFF_H
 
@@ -15,7 +17,8 @@
 /* The pause doubles from MIN_MS up to MAX_MS. */
 #define FULL_COMPACTION_BACKOFF_MIN_MS ((uint64_t)500)
 #define FULL_COMPACTION_BACKOFF_MAX_MS ((uint64_t)6 * 3600 * 1000)
-/* A compaction has freed space if it has freed this part of the database. */
+/* A compaction counts as having freed space if the database shrank by over
+ * 1/FULL_COMPACTION_FREED_PART. */
 #define FULL_COMPACTION_FREED_PART 100
 
 /* Zeroed: a pass is due. */
@@ -31,7 +34,8 @@ static inline bool full_compaction_backoff_is_over(const struct full_compaction_
     return now_ms >= pause->began_ms + max_u64(pause->min_ms, pause->backoff_ms);
 }
 
-/* Starts the pause, after a pass has ended or has found that the live rows do not fit. */
+/* Starts the pause. Call it after a pass has ended, or was skipped because its output would not fit
+ * on the disk. */
 static inline void full_compaction_backoff_begin(struct full_compaction_backoff *pause,
                                                  uint64_t now_ms,
                                                  uint64_t took_ms)
@@ -49,8 +53,8 @@ static inline void full_compaction_backoff_reset(struct full_compaction_backoff 
     pause->backoff_ms = 0;
 }
 
-/* Call after any compaction, with the database's sizes; for a pass, after
- * full_compaction_backoff_begin. */
+/* Ends the doubling if a compaction has freed space. Call it after any compaction, with the
+ * database's sizes before and after. After a pass, call full_compaction_backoff_begin first. */
 static inline void full_compaction_backoff_note_sizes(struct full_compaction_backoff *pause,
                                                       uint64_t before,
                                                       uint64_t after)

@@ -32,11 +32,13 @@
     "if the disk is sound, files below are damaged or missing: leave this node stopped, keep its " \
     "directory, and let the others go on; started on an empty one it comes back as a new member"
 
-/* A fetch reads ahead by at most this part of the cache. */
+/* rocks_fetch reads ahead by at most 1/AHEAD_PART of the block cache. */
 #define AHEAD_PART 16
-/* Below the write-back cache, this part of the cache's memory goes to the filter of all keys. */
+/* Below the write-back cache, 1/FILTER_PART of the configured block cache goes to the Bloom filter
+ * of all keys (store/rocks/rocks_filter.h). */
 #define FILTER_PART 4
-/* RocksDB keeps so many files open, so their properties are in memory. */
+/* Row counts are summed exactly for up to this many table files. RocksDB keeps that many open, so
+ * their properties are in memory. */
 #define MEASURED_FILES_MAX 400
 
 /* State of a try: reads between rocks_begin_try and rocks_end_try, which fail instead of waiting
@@ -311,7 +313,7 @@ static int rocks_write(struct engine *engine,
 static int rocks_flush(struct engine *engine, bool wait)
 {
     if (rocks_of(engine)->loader != NULL) {
-        return Q_OK; /* Nothing is in memory, and RocksDB would still wait for compactions. */
+        return Q_OK; /* Writes were durable at once; a flush would only wait for compactions. */
     }
     rocksdb_flushoptions_t *options = rocksdb_flushoptions_create();
     rocksdb_flushoptions_set_wait(options, wait);

@@ -23,13 +23,13 @@ struct rocks_settings {
     size_t cache_size;                   /* Bytes of blocks, indexes and filters. */
     bool is_scratch;    /* See store/rocks/rocks_scratch.h. Compactions are not paced. */
     bool starts_paused; /* No compaction begins before rocks_reclaim has found space for it. */
-    /* A compaction holds the largest row of each file in level 0. While four or more files are
-     * there and those rows add up to so many bytes, a flush waits for up to 10 s, or 1 s if it is
-     * awaited. 0 = no limit. */
+    /* Limits the memory of a compaction of level 0, which holds the largest row of each file there.
+     * If level 0 has four or more files and those rows add up to this many bytes, a flush waits for
+     * the compaction: for up to 10 s, or 1 s if `is_awaited` is set. 0 = no limit. */
     uint64_t level0_rows_max;
-    /* The engines of a process share one compaction thread, so none may pause in it while another
-     * has an urgent compaction. This counts all engines' reasons for urgency. Borrowed; NULL = not
-     * shared. */
+    /* The number of reasons for urgent compaction, over all engines of the process. The engines
+     * share one compaction thread, so no compaction may rest while this is above 0. Borrowed; NULL
+     * = the thread is not shared. */
     atomic_uint *process_reasons;
 };
 

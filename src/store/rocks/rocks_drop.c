@@ -26,8 +26,9 @@ char *rocks_drop_deleted_files(rocksdb_t *db, const struct engine_operation *ran
     if (rocks_freeable_sequence(db) < sequence) {
         return NULL;
     }
-    /* RocksDB includes the last key that it is given. That must be below the end of the range, or
-     * it could drop the batch's own file, whose bounds reach that end. */
+    /* RocksDB treats the end key of a deletion of files as inclusive. Given a range's own end, it
+     * could drop the file that was just ingested, which has the range's tombstone and reaches that
+     * end. So the last key of the last covered file is passed instead. */
     struct bytes *last_keys = heap_alloc(count * sizeof *last_keys);
     const rocksdb_livefiles_t *files = rocksdb_livefiles(db);
     for (int i = 0; i < rocksdb_livefiles_count(files); i++) {

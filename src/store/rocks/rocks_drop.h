@@ -7,12 +7,16 @@
 
 #include <rocksdb/c.h>
 
-/* Drops the files below level 0 that lie within one of the ranges, unless a snapshot is older than
- * the deletion. Files that are being compacted stay. `ranges` are disjoint and ascending.
+/* Drops the files below level 0 that lie within one of the deleted `ranges`, which are disjoint and
+ * ascending. Drops nothing if a snapshot is older than the deletion. Files that are being compacted
+ * stay.
  *
- * The ranges must be those of the last batch, which is durable. No compaction may have begun since
- * that was ingested: its output could lie within a range, and hold rows of the batch.
- * Returns NULL, or RocksDB's text of the error, which the caller frees. */
+ * The ranges must be those of the last write batch, which is durable. No compaction may have begun
+ * since that batch was ingested. Its output could lie within a range and hold new rows of the
+ * batch, which would be lost.
+ *
+ * Returns NULL, or RocksDB's text of the error, which the caller frees.
+ */
 char *rocks_drop_deleted_files(rocksdb_t *db, const struct engine_operation *ranges, size_t count);
 
 #endif

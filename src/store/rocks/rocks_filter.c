@@ -14,7 +14,8 @@
 
 /* A key sets this many bits, all in one word. */
 #define BITS_PER_KEY 4
-/* With more keys, over a quarter of the absent ones pass even a new filter. */
+/* The filter is not rebuilt with more keys per word than this, because over a quarter of the absent
+ * keys would pass it even then. */
 #define KEYS_PER_WORD_MAX 20
 /* Keys whose words are fetched from memory together. */
 #define ADD_COUNT 32
@@ -40,13 +41,15 @@ struct rocks_filter {
     uint64_t absent_count; /* Since the last rebuild. */
     pthread_t thread;
     bool has_thread;
-    bool lacks_keys; /* Overrides is_usable, which a rebuild that began earlier may still set. */
+    /* Keys bypassed the filter. Overrides `is_usable`, which an earlier rebuild may set. */
+    bool lacks_keys;
     atomic_bool is_usable; /* The filter has every key. Only the owner clears this. */
     atomic_bool is_stale;  /* Keys were deleted since the last rebuild. */
     atomic_bool is_building;
     atomic_bool is_closing;
-    /* A rebuild increments it after clearing, and a writer before setting bits. So either the scan
-     * sees the write, or the bits are set after they were cleared. */
+    /* Orders a rebuild against a writer. A rebuild increments this after clearing `words`, and a
+     * writer before setting bits. So either the rebuild's scan sees the write, or the write's bits
+     * are set after the clearing. */
     atomic_uint barrier;
     char error[ERROR_SIZE]; /* Why the last scan failed, or empty. A running rebuild owns it. */
     bool is_error_taken;

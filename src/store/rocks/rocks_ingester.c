@@ -15,7 +15,8 @@
 #include <unistd.h>
 
 #define PART_SIZE_MIN ((uint64_t)4 * 1024 * 1024)
-/* Fewer parts may go to level 0, as flushes do. For more, the range is compacted first. */
+/* From this many parts (table files to ingest) on, the target range is compacted before the
+ * ingestion. Fewer parts may go to level 0, as flushes do. */
 #define COMPACTED_PARTS_MIN 5
 /* A table file's properties are within this many bytes of its end. */
 #define TAIL_SIZE 8192
@@ -92,9 +93,9 @@ static int end_part(struct ingester *ingester)
 
 /* ---- ingestion ---- */
 
-/* RocksDB 7 writes a sequence number into a file before its manifest names the file, and refuses to
- * ingest a file that has one. The C API cannot turn that off, so the property is zeroed again in
- * case a crash came between the two. */
+/* RocksDB 7 writes a sequence number into a file that it ingests, and then records the file in its
+ * manifest. After a crash between these steps, it would refuse to ingest the file again, because
+ * the file has a number. The C API cannot turn that off, so this zeroes the number in the file. */
 static int clear_sequence_number(const char *path)
 {
     static const char NAME[] = "external_sst_file.global_seqno";
@@ -134,8 +135,9 @@ static int ingest_files(rocksdb_t *db, char **paths, uint32_t count, bool is_com
     rocksdb_ingestexternalfileoptions_t *options = rocksdb_ingestexternalfileoptions_create();
     rocksdb_ingestexternalfileoptions_set_move_files(options, 1);
     /* Giving a file a sequence number costs a sync under the database's mutex, so it is avoided
-     * after a compaction. That is safe: a snapshot from before the deletion keeps the tombstone
-     * alive, and files that overlap the tombstone get a number in any case. */
+     * when the range has been compacted. Older snapshots still cannot see the new rows: a snapshot
+     * from before the range's deletion keeps the tombstone from being compacted away, and RocksDB
+     * always numbers a file that overlaps a tombstone. */
     rocksdb_ingestexternalfileoptions_set_snapshot_consistency(options, !is_compacted);
     /* Files in level 0 need sequence numbers, and an open snapshot forces RocksDB to assign
      * them. */
@@ -149,9 +151,10 @@ static int ingest_files(rocksdb_t *db, char **paths, uint32_t count, bool is_com
     return rocks_error_code(error);
 }
 
-/* A small database uses only level 0 and the last level, where one file may span the empty range.
- * The parts would then go to level 0, and be rewritten in a single compaction. A lower target size
- * opens another level for them. */
+/* Ingests parts into a range that a compaction has emptied. A small database uses only level 0 and
+ * the last level, where one file may span that range. The parts would then go to level 0, and be
+ * rewritten in a single compaction. Lowering the base level's target size for the moment makes
+ * RocksDB open another level for them. */
 static int ingest_compacted(const struct rocks_handles *rocks, char **paths, uint32_t count)
 {
     const uint64_t base_size = rocksdb_options_get_max_bytes_for_level_base(rocks->options);
@@ -176,7 +179,8 @@ static int ingest(struct ingester *ingester, struct bytes from, struct bytes to,
         err = clear_sequence_number(paths[i]);
     }
     if (err == Q_OK) {
-        /* A file is placed above whatever overlaps it, even a tombstone. */
+        /* RocksDB places a file above every level that overlaps it, even by a tombstone. Compacting
+         * the deleted range first lets the parts go to a deep level. */
         const bool is_compacted =
             count >= COMPACTED_PARTS_MIN &&
             reclaimer_purge(self->rocks.reclaimer, from, to, rocks_free_space(self->directory));
@@ -257,7 +261,8 @@ rocksdb_t *rocks_open_with_parts(const char *directory,
     char part[PATH_MAX];
     char table[PATH_MAX];
     rocksdb_t *db = NULL;
-    /* The files have consecutive numbers, and the missing one can be any of them. */
+    /* The parts were given consecutive file numbers, and the missing file can be any of the parts.
+     * Try each possibility. */
     for (uint32_t i = 0; db == NULL && i < missing && find_part(directory, i, part); i++) {
         uint32_t linked = 0;
         while (find_part(directory, linked, part) &&

@@ -1,4 +1,5 @@
-/* What RocksDB's ingester (store/ingester.h) shares with the engine. Internal to store/rocks*. */
+/* What RocksDB's ingester (store/ingester.h) shares with the engine. The ingester writes a received
+ * snapshot as table files ("parts"), and adds them to the database. Internal to store/rocks. */
 #ifndef Q_STORE_ROCKS_ROCKS_INGESTER_H
 #define Q_STORE_ROCKS_ROCKS_INGESTER_H
 
@@ -18,8 +19,9 @@ struct rocks_handles rocks_handles_of(struct engine *engine);
 /* Translates and frees RocksDB's error text; NULL is Q_OK. For any thread. */
 int rocks_error_code(char *text);
 
-/* Opens a database whose manifest names the file `missing` of a failed ingestion of parts, by
- * linking the parts into it again. NULL if that was not the cause; nothing has changed then. */
+/* Repairs and opens a database after an ingestion of parts has failed, so that its manifest names a
+ * table file, number `missing`, that does not exist. Links the parts into the database again.
+ * Returns NULL, with nothing changed, if that does not repair it. */
 rocksdb_t *rocks_open_with_parts(const char *directory,
                                  const rocksdb_options_t *options,
                                  uint64_t missing);

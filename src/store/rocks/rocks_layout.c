@@ -103,8 +103,9 @@ static uint64_t size_below(const rocksdb_livefiles_t *files, int index)
     return size;
 }
 
-/* Deletes a key that cannot exist, just after `key`. A manual compaction flushes the tombstone to
- * level 0, and merges it into each file on its way down. */
+/* Forces the next manual compaction to rewrite the files that span `key`, by deleting a key just
+ * after it that cannot exist. That compaction flushes the tombstone to level 0, and merges it into
+ * each such file on its way down. */
 static void add_tombstone(rocksdb_t *db, struct bytes key)
 {
     char *absent = heap_alloc(ABSENT_KEY_SIZE);
@@ -114,7 +115,8 @@ static void add_tombstone(rocksdb_t *db, struct bytes key)
     rocksdb_writeoptions_set_no_slowdown(write, 1);
     char *error = NULL;
     rocksdb_delete(db, write, absent, ABSENT_KEY_SIZE, &error);
-    rocksdb_free(error); /* If writes are stalled, the files of level 0 have the same effect. */
+    /* Fails if writes stall; the many files of level 0 then force the rewrite. */
+    rocksdb_free(error);
     rocksdb_writeoptions_destroy(write);
     heap_free(absent);
 }

@@ -8,7 +8,8 @@
 #include <rocksdb/c.h>
 #include <stdatomic.h>
 
-/* RocksDB's default. Level 0 is compacted at this size, into a level that aims at no more. */
+/* RocksDB's default size of the base level, the first used level below level 0. Level 0 is also
+ * compacted when it reaches this size. */
 #define ROCKS_BASE_LEVEL_SIZE ((uint64_t)256 * 1024 * 1024)
 
 /* In bytes. */
@@ -18,7 +19,7 @@ struct rocks_layout {
         uint64_t size;
     } level0;
     uint64_t size;
-    uint64_t unmerged;       /* Bytes above the last level, which may hide as many older ones. */
+    uint64_t unmerged; /* Bytes above the last level. They may make as many older bytes obsolete. */
     uint64_t compaction_max; /* About the input of the largest single compaction. */
 };
 
@@ -36,10 +37,11 @@ struct key_range rocks_layout_keys_of(const rocksdb_livefiles_t *files, int inde
 /* Free bytes of the file system; UINT64_MAX if it does not say. */
 uint64_t rocks_free_space(const char *directory);
 
-/* Call before compacting the keys from `from` to `to`. A flush is ingested into the lowest free
- * level, where it can span the whole level below. Its compaction would then rewrite all of that
- * before it frees anything. This has each file that overlaps more than `overlap_max` bytes
- * rewritten first, which splits it. */
+/* Call before compacting the keys from `from` to `to`, to bound the disk space that this needs. A
+ * flushed file is ingested into the deepest level that it does not overlap, and may span the whole
+ * next level. Compacting it would rewrite that whole level before any space is freed. So this
+ * arranges that each file that overlaps more than `overlap_max` bytes of the next level is first
+ * rewritten into smaller files. */
 void rocks_layout_split_wide(rocksdb_t *db,
                              struct bytes from,
                              struct bytes to,
@@ -54,8 +56,9 @@ bool rocks_layout_rows_fit(rocksdb_t *db, uint64_t size, const atomic_bool *is_c
  * that input would stay until the end of the next compaction. */
 void rocks_layout_delete_obsolete(rocksdb_t *db, const char *directory);
 
-/* Call when a compaction begins. The input of an earlier one stays on the disk while an iterator
- * reads it. This waits for its deletion, for up to ten minutes, if the disk cannot hold both. */
+/* Call when a compaction begins. The input files of an earlier compaction stay on the disk while an
+ * iterator reads them. If the disk has no room for the new output beside them, this waits for their
+ * deletion, for up to ten minutes. */
 void rocks_layout_await_space(rocksdb_t *db, const char *directory);
 
 #endif

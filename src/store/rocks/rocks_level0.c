@@ -6,28 +6,33 @@
 
 #define MIB ((uint64_t)1024 * 1024)
 
-/* A compaction begins at so many files. Each file adds a block read to every seek of a scan. */
+/* For each policy, the number of files in level 0 (the "trigger") at which a compaction begins.
+ * Each file adds a block read to every seek of a scan. */
 #define PROMPT_FILES   4
 #define BATCHED_FILES  12
 #define DEFERRED_FILES 36
 
-/* Level 0 is late or behind with so many files more than its trigger, for each BATCHED_FILES of
- * that. Once its size has begun a compaction, the files count from PROMPT_FILES. */
+/* The backlog is late, behind or full when level 0 has this many files more than its trigger. For a
+ * trigger above BATCHED_FILES, these numbers are scaled up in proportion. Level 0 can also be late
+ * or behind by its size in bytes, if it has this many files more than PROMPT_FILES. */
 #define LATE_FILES   1
 #define BEHIND_FILES 3
 #define FULL_FILES   8
-/* Level 0 is full at this much above its trigger, or at a third above it if that is more. It is
- * late after a quarter of that slack, and behind after half. RocksDB lets the base level grow with
- * level 0, so these limits bound the size of a compaction. */
-#define SLACK_MIB_MIN  128
-#define FULL_FILES_MIN 8 /* For that size, which a single flush of a large cache can exceed. */
+/* Level 0 is full when its size exceeds the trigger size by the "slack": SLACK_MIB_MIN, or a third
+ * of the trigger size if that is more. It is late after a quarter of the slack, and behind after
+ * half. RocksDB lets the base level grow with level 0, so these limits bound the size of a
+ * compaction. */
+#define SLACK_MIB_MIN 128
+/* Level 0 is full by size only with this many files, since one flush may be that large. */
+#define FULL_FILES_MIN 8
 
 /* Limits of the bytes that wait for compaction in all levels. */
 #define BEHIND_PENDING ((uint64_t)1 << 30)
 #define LATE_PENDING   (BEHIND_PENDING / 2)
 
-/* A deferred merge rewrites the whole last level. If that is more than so many times what level 0
- * can collect, RocksDB's levels are used instead: they leave cold rows alone. */
+/* A deferred merge compacts level 0 straight into the last level, and rewrites all of that level.
+ * It is used only if the last level is at most this many times what level 0 can collect. Otherwise
+ * RocksDB's leveled compaction writes less, because it leaves cold rows alone. */
 #define MERGE_COST_MAX 3
 
 /* Besides its rows, a compaction holds a data block, an index block and iterators for each input
@@ -95,7 +100,7 @@ bool rocks_level0_may_batch(const struct level0_history *history)
     return !reaches_limit(history, BATCHED_FILES);
 }
 
-/* Of the latest flushes; 0 if there were none. */
+/* Returns the mean size of the latest flushes; 0 if there were none. */
 static uint64_t mean_file_size(const struct level0_history *history)
 {
     uint64_t sum = 0;
@@ -113,8 +118,9 @@ static uint64_t slack_mib(uint64_t trigger_mib)
     return max_u64(SLACK_MIB_MIN, trigger_mib / 3);
 }
 
-/* After a fallback, one compaction may write all of level 0 again. So level 0 and its slack must
- * fit into the `need_max` bytes that the disk reserve keeps for a compaction. */
+/* The most bytes that a deferred level 0 may collect. If the deferral ends early, RocksDB may
+ * rewrite all of level 0 in one compaction. So level 0 and its slack must fit into the `need_max`
+ * bytes that the disk reserve keeps for a compaction. */
 static uint64_t deferred_size_max(uint64_t need_max)
 {
     return need_max / 4 * 3;
@@ -135,7 +141,9 @@ static uint64_t peak_size(struct rocks_layout layout, struct reclaim_order order
 
 uint64_t rocks_level0_free_min(struct rocks_layout layout, struct reclaim_order order)
 {
-    /* The automatic reserve grows with the database, and an explicit one may be too small. */
+    /* Keep the disk reserve free, and more if a compaction of the database at its peak size needs
+     * more: the automatic reserve grows with the database, and a configured one may be too
+     * small. */
     const uint64_t need = min_u64(peak_size(layout, order), order.need_max);
     return max_u64(order.reserve, need + minus_u64(order.reserve, order.need));
 }
@@ -148,7 +156,8 @@ static bool may_defer(const struct level0_history *history,
     const uint64_t collected = min_u64(size_max, DEFERRED_FILES * mean_file_size(history));
     const uint64_t peak = peak_size(layout, order);
     const uint64_t room = peak - layout.size + peak; /* For level 0, and for the output. */
-    /* The levels between hold the output of an earlier fallback, until RocksDB has moved it on. */
+    /* After an earlier deferral has ended early, the levels between level 0 and the last hold its
+     * data. Do not defer again until RocksDB has moved most of that down. */
     const bool is_drained = layout.unmerged - layout.level0.size <= size_max / 2;
     return layout.size - layout.unmerged <= MERGE_COST_MAX * collected && is_drained &&
            minus_u64(order.free, rocks_level0_free_min(layout, order)) >= room &&

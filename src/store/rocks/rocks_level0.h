@@ -1,9 +1,11 @@
 /* Decides when RocksDB compacts level 0, and measures the backlog of compactions. Does no I/O.
  * Internal to store/rocks.
  *
- * Every flush contains a shard's applied index, so it overlaps most of the base level, and each
- * compaction of level 0 rewrites that level. Collecting more flushes first saves writes, but costs
- * disk space and read time (docs/decisions/0179-deferred-merges.md).
+ * Each flush adds a file to level 0. It contains a shard's applied index, so it overlaps most of
+ * the base level (the next used level), and each compaction of level 0 rewrites that level.
+ * Collecting more flushes first saves writes, but costs disk space and read time. A *deferred
+ * merge* collects the most, and compacts them straight into the last level
+ * (docs/decisions/0179-deferred-merges.md).
  */
 #ifndef Q_STORE_ROCKS_ROCKS_LEVEL0_H
 #define Q_STORE_ROCKS_ROCKS_LEVEL0_H
@@ -26,7 +28,7 @@ struct level0_file {
 struct level0_history {
     struct level0_file files[LEVEL0_REMEMBERED_FILES]; /* The newest first; zeroed if unused. */
     uint64_t row_bytes_max; /* Limit of the rows that a compaction holds; 0 = none. */
-    uint64_t readahead; /* Size of each input file's buffer, which holds its block again; or 0. */
+    uint64_t readahead; /* Readahead buffer of each input file, which copies its block; 0 = none. */
 };
 void rocks_level0_note_file(struct level0_history *history, struct level0_file file);
 /* Level 0 had `old_count` files, and after a compaction has files of these sizes, the newest first.
@@ -36,11 +38,14 @@ size_t rocks_level0_note_compaction(struct level0_history *history,
                                     uint64_t old_count,
                                     const uint64_t *sizes,
                                     size_t count);
-/* About how many bytes a compaction of the last `files` holds before it has written a row. */
+/* Estimates the memory that a compaction of the newest `files` files holds before it has written a
+ * row. */
 uint64_t rocks_level0_compaction_bytes(const struct level0_history *history, uint64_t files);
-/* Whether a compaction of this many files is due, and their rows reach the limit. */
+/* Whether level 0 has enough files for a compaction, and their largest rows together reach
+ * `row_bytes_max`. */
 bool rocks_level0_is_crowded(const struct level0_history *history, uint64_t files);
-/* Whether a batch of files like the last ones stays below the limit. */
+/* Whether the files that LEVEL0_BATCHED collects would stay below `row_bytes_max`, judging by the
+ * latest flushes. */
 bool rocks_level0_may_batch(const struct level0_history *history);
 
 /* ---- when they are compacted ---- */
@@ -52,10 +57,11 @@ struct level0_plan {
     uint64_t last_level_size; /* With LEVEL0_DEFERRED, all bytes beyond these count as level 0. */
 };
 
-/* The plan of LEVEL0_PROMPT or LEVEL0_BATCHED. With LEVEL0_DEFERRED, the largest one that the
- * default disk reserve allows. */
+/* Returns the fixed plan of LEVEL0_PROMPT or LEVEL0_BATCHED. For LEVEL0_DEFERRED, whose trigger
+ * varies, returns the plan with the largest trigger that the default disk reserve allows. */
 struct level0_plan rocks_level0_default_plan(enum level0_policy policy);
-/* The plan with the fewest writes that the order, the disk and the memory limit allow. */
+/* Returns the plan with the fewest writes that `order`, the free disk space and `row_bytes_max`
+ * allow. */
 struct level0_plan rocks_level0_plan(const struct level0_history *history,
                                      struct rocks_layout layout,
                                      struct reclaim_order order);

@@ -21,46 +21,50 @@
 
 #define FILE_NAME "/incoming"
 
-/* A flush is not hurried while it is on course to end before clients have written another three
- * quarters of its size, or this many bytes if that is less. The log that the flush will release
- * stays in memory meanwhile. */
+/* A flush should end before clients have written three quarters of its size again, or
+ * FLUSH_WITHIN_SIZE bytes if that is less. It runs at its slowest pace while it is on course for
+ * that, and faster otherwise. The bound matters because the log entries that a flush covers stay in
+ * memory until it ends. */
 #define FLUSH_WITHIN_SIZE ((uint64_t)24 * 1024 * 1024)
 #define READ_SIZE         (64 * 1024)
 
 #define PREFETCH_COUNT 32
 #define PREFETCH_SIZE  256
 
-/* Compression costs time even if it saves nothing. After a file that did not shrink by this part,
- * the next few are written uncompressed. Compactions always compress. */
+/* Compression costs time even if it saves nothing. After a file that did not shrink by
+ * 1/SAVED_PART, the next PLAIN_FILES files are written uncompressed. Compactions always
+ * compress. */
 #define SAVED_PART  8
 #define PLAIN_FILES 7
-/* The size of a smaller file says little about its rows. */
+/* A smaller flush says too little about how well the rows compress, and is ignored. */
 #define JUDGED_SIZE_MIN ((uint64_t)1024 * 1024)
 
 /* The longest wait of a flush for a full level 0. RocksDB itself would stall only ordinary writes,
  * not ingested files. */
 #define FULL_WAIT_MS 1000
 #define FULL_POLL_US 1500
-/* The longest wait of a flush while a compaction runs and level 0 has reached its memory limit. It
- * does not apply if the event loop is blocked on the flush, because the node would lose its
- * leaderships. */
+/* The longest wait of a flush while a compaction runs and level 0 is "crowded": the rows that its
+ * compaction must hold in memory have reached their limit. If the event loop is blocked on the
+ * flush, FULL_WAIT_MS applies instead, because a long block would cost the node its leaderships. */
 #define CROWDED_WAIT_MS 10000
-/* The estimate for a compaction of files whose rows are not known. */
+/* Stands for the memory of a compaction of files whose row sizes are not known. */
 #define UNKNOWN_BYTES (UINT64_MAX / 2)
-/* With readahead a compaction holds its input rows twice. So readahead is off if the memory limit
- * for those rows is below this size, which fewer than eight files of the largest values would
- * reach. */
+/* With readahead, a compaction holds the largest row of each input file twice. Readahead is
+ * therefore off if the memory limit for those rows (`level0_rows_max`) is below this size. With
+ * readahead, fewer than eight files with values of 16 MiB would reach such a limit. */
 #define READAHEAD_ROWS_MIN ((uint64_t)256 * 1024 * 1024)
 
 /* What the loader knows about level 0. */
 struct level0_view {
     struct level0_history history;
     struct level0_plan plan;
-    /* What a start or the end of a deferral found in level 0, until that is compacted. The backlog
-     * counts from there, or flushes would wait for a compaction that has only just become due. */
+    /* The size of level 0 at the start, or when a deferred merge (rocks_level0.h) was called off;
+     * zero once those files are compacted. It may be far above the plan's trigger, so the backlog
+     * is measured from this size instead. Otherwise flushes would wait for a compaction that has
+     * only just become due. */
     struct level0_size inherited;
-    uint64_t files;     /* Including the last file that was written. */
-    uint64_t own_files; /* Written since the start, or since the last ingestion. */
+    uint64_t files;     /* Files in level 0, including the last one written. */
+    uint64_t own_files; /* Files written since the start or the last ingestion. */
     bool is_ingesting;
     enum compaction_backlog backlog;
 };
@@ -87,7 +91,7 @@ struct rocks_loader {
 struct flush {
     struct rocks_loader *loader;
     struct paced_job job;
-    uint64_t written_max; /* The flush is on course until clients have written this much. */
+    uint64_t written_max; /* Client bytes beyond which the flush is behind schedule. */
     uint64_t file_size;   /* Once the file is complete. */
 };
 
@@ -342,7 +346,8 @@ static uint64_t largest_row(const struct engine_operation *operations, size_t co
     return largest;
 }
 
-/* Level 0 no longer has the count of files that the last flush left. */
+/* Updates the history of level 0 after a compaction, which shows as fewer files than the last flush
+ * left. */
 static void note_compaction(struct rocks_loader *loader, rocksdb_t *db)
 {
     uint64_t sizes[LEVEL0_REMEMBERED_FILES];
@@ -449,7 +454,7 @@ static void read_into_cache(struct flush *flush)
     if (fd < 0) {
         return; /* This is only an optimization. */
     }
-    flush->written_max = 0; /* The flush has no time to spare. */
+    flush->written_max = 0; /* Counts as behind schedule, so it rests less. */
     uint8_t piece[READ_SIZE];
     while (read(fd, piece, sizeof piece) > 0) {
         paced_job_step(&flush->job, sizeof piece);
@@ -468,8 +473,8 @@ static bool sync_directory(const char *directory)
     return is_synced;
 }
 
-/* True only if the database has a key of the batch. As a rule the first one is a shard's applied
- * index, which every flush writes. */
+/* Whether the batch is known to overlap the database. Looks up only the batch's first key, so false
+ * proves nothing. As a rule that key is a shard's applied index, which every flush writes. */
 static bool batch_overlaps_database(rocksdb_t *db,
                                     const struct engine_operation *operations,
                                     size_t count)
@@ -494,9 +499,10 @@ static char *ingest_file(const char *path, rocksdb_t *db, bool does_overlap)
 {
     rocksdb_ingestexternalfileoptions_t *options = rocksdb_ingestexternalfileoptions_create();
     rocksdb_ingestexternalfileoptions_set_move_files(options, 1);
-    /* Level 0 is ordered by sequence numbers, and a file gets one if it overlaps the database or
-     * there is a snapshot. The snapshot is the last resort: the compaction that the file triggers
-     * would keep the old versions for it, and a second one would have to remove them. */
+    /* A file in level 0 needs a sequence number, and RocksDB assigns one only if the file overlaps
+     * the database or a snapshot is open. So a snapshot is opened, but only if no overlap is known.
+     * It has a cost: a compaction that the file triggers keeps old versions for the snapshot, and a
+     * second compaction must remove them. */
     const rocksdb_snapshot_t *snapshot = does_overlap ? NULL : rocksdb_create_snapshot(db);
     char *error = NULL;
     rocksdb_ingest_external_file(db, &path, 1, options, &error);
@@ -518,7 +524,8 @@ static char *ingest_batch(struct rocks_loader *loader,
     while (range_count < count && operations[range_count].kind == ENGINE_DELETE_RANGE) {
         range_count++;
     }
-    /* The compactions of a scratch database have no filter, at which they could be held. */
+    /* Dropping files is safe only while no compaction can begin. begin_compaction ensures that, but
+     * is not installed for a scratch database. */
     if (range_count == 0 || loader->is_scratch) {
         return ingest_file(loader->path, db, does_overlap);
     }
@@ -550,8 +557,9 @@ struct rocks_loader *rocks_loader_new(const char *directory,
     loader->level0.history.row_bytes_max = settings->level0_rows_max;
     loader->level0.plan = rocks_level0_default_plan(LEVEL0_PROMPT);
     compaction_gate_init(&loader->gate, settings->level0_rows_max);
-    /* A compaction loads `db` first, so this store shows TSan the ordering that RocksDB's locks
-     * ensure. */
+    /* This store is only for TSan, which cannot see RocksDB's locks. A compaction's thread loads
+     * `db` before it uses the loader, so the store shows that the initialization above came
+     * first. */
     atomic_store(&loader->db, NULL);
     if (settings->is_scratch) {
         rocks_options_set_scratch(options);
@@ -623,8 +631,8 @@ rocksdb_t *rocks_open_after_failed_load(const char *directory,
                                         const rocksdb_options_t *options,
                                         char **error)
 {
-    /* The error names the missing file: RocksDB 7 with LevelDB's suffix, which it has tried last,
-     * and RocksDB 9 with its own. */
+    /* The error names the missing file. RocksDB 7 reports it with the suffix .ldb, which it tries
+     * last, and RocksDB 9 with .sst. */
     const char *end = strstr(*error, ".ldb: No such file");
     end = end != NULL ? end : strstr(*error, ".sst: No such file");
     if (end == NULL) {

@@ -19,17 +19,19 @@ struct rocks_loader *rocks_loader_new(const char *directory,
                                       rocksdb_options_t *options,
                                       const struct rocks_settings *settings);
 void rocks_loader_free(struct rocks_loader *loader);
-/* From now on, compactions wait for disk space (rocks_layout_await_space). */
+/* Call it once the database is open. Compactions then wait for disk space before they begin
+ * (rocks_layout_await_space). */
 void rocks_loader_note_open(struct rocks_loader *loader, rocksdb_t *db);
 struct rocks_pace *rocks_loader_pace(struct rocks_loader *loader);
 struct compaction_gate *rocks_loader_gate(struct rocks_loader *loader);
 
-/* Call it, in any thread, before and after ingesting files that the loader has not written. Their
- * rows are unknown, as after a start, so compactions count as large until a later flush finds no
- * such file in level 0. */
+/* Call it, in any thread, before and after ingesting files that the loader has not written. The
+ * loader does not know the row sizes of such files, or of files from before the start. So it
+ * assumes that compactions need much memory, until a later flush finds no such file in level 0. */
 void rocks_loader_set_ingesting(struct rocks_loader *loader, bool is_ingesting);
 
-/* These four are for any thread. Compactions are paced by how far they are behind the plan. */
+/* These four functions may be called from any thread. The plan (store/rocks/rocks_level0.h) says
+ * when level 0 is compacted, and the backlog how far compactions are behind that plan. */
 struct level0_history rocks_loader_history(struct rocks_loader *loader);
 struct level0_plan rocks_loader_plan(struct rocks_loader *loader);
 void rocks_loader_set_plan(struct rocks_loader *loader, rocksdb_t *db, struct level0_plan plan);
@@ -37,8 +39,8 @@ enum compaction_backlog rocks_loader_backlog(struct rocks_loader *loader, rocksd
 
 /* Sets the pace of compactions by their backlog. Returns how many ms a flush may wait for them. */
 uint64_t rocks_loader_check_backlog(struct rocks_loader *loader, rocksdb_t *db);
-/* In any thread: slows compactions down again once their backlog has shrunk, because the next flush
- * may be far off. */
+/* In any thread: slows compactions down again if their backlog has shrunk. Otherwise only a flush
+ * would update their pace, and the next one may be far off. */
 void rocks_loader_relax(struct rocks_loader *loader, rocksdb_t *db);
 /* Call it before each batch. Blocks while the backlog of compactions requires the batch to wait. */
 void rocks_loader_throttle(struct rocks_loader *loader, rocksdb_t *db);

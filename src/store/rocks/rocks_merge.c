@@ -6,7 +6,9 @@
 
 #include <unistd.h>
 
-#define BOTTOMMOST_FORCE_OPTIMIZED 3 /* Ingested tombstones may be in the last level already. */
+#define BOTTOMMOST_FORCE_OPTIMIZED                                                                 \
+    3 /* Also compacts the last level, which may have tombstones.                                  \
+       */
 
 /* A compaction writes a few MiB in this time. */
 #define POLL_US 20000

@@ -1,7 +1,9 @@
-/* A manual compaction that can be abandoned. Internal to store/rocks*.
+/* A manual compaction that can be abandoned. Internal to store/rocks.
  *
- * RocksDB's own compactions cannot be stopped, and one that hits a full disk stops the engine. So
- * the merge of a deferred level 0, whose output may exceed the disk reserve, runs here.
+ * RocksDB's own compactions cannot be stopped, and one that hits a full disk stops the engine. A
+ * deferred merge (store/rocks/rocks_level0.h) compacts many flushes at once, and its output may
+ * exceed the disk space that is kept free for compactions. So it runs through rocks_merge, which
+ * watches the free space.
  */
 #ifndef Q_STORE_ROCKS_ROCKS_MERGE_H
 #define Q_STORE_ROCKS_ROCKS_MERGE_H
@@ -16,7 +18,7 @@ void rocks_compact_range(rocksdb_t *db, struct bytes from, struct bytes to);
 
 struct merge_limits {
     const char *directory; /* Of the database. */
-    uint64_t free_min;     /* Bytes of its disk. */
+    uint64_t free_min;     /* Bytes that must stay free on the database's disk. */
     const atomic_bool *is_cancelled;
 };
 

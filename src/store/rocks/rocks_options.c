@@ -21,7 +21,8 @@
 /* The newest table format that RocksDB 7.8 reads. Data must open with every supported version of
  * the library, and version 9 would write format 6. */
 #define TABLE_FORMAT_VERSION 5
-/* A whole filter takes at most this part of the cache, which has up to 64 shards. */
+/* An unpartitioned filter takes at most 1/WHOLE_FILTER_PART of the block cache, so that it fits
+ * into one of the cache's up to 64 shards. */
 #define WHOLE_FILTER_PART 256
 #define READAHEAD_SIZE    ((size_t)128 * 1024)
 
@@ -68,9 +69,9 @@ rocksdb_options_t *rocks_options_new(size_t cache_size)
     /* Otherwise the last reader of a compacted file deletes it, and that is often the event loop.
      */
     rocksdb_options_set_avoid_unnecessary_blocking_io(options, 1);
-    /* A compaction hands each buffer to the disk, and waits for the one before it. Without that
-     * wait a sync of the log queues behind a whole file. RocksDB may write a buffer that is not
-     * full. */
+    /* A compaction hands each buffer to the disk, and waits until the previous one is written.
+     * Without that wait, a sync of the write-ahead log could queue behind a whole table file.
+     * `bytes_per_sync` is half a buffer, because RocksDB may write a buffer that is not full. */
     rocksdb_options_set_writable_file_max_buffer_size(options, FILE_BUFFER_SIZE);
     rocksdb_options_set_bytes_per_sync(options, FILE_BUFFER_SIZE / 2);
     set_from_text(options, "strict_bytes_per_sync=true");
@@ -104,7 +105,8 @@ rocksdb_options_t *rocks_options_new(size_t cache_size)
 
 void rocks_options_set_scratch(rocksdb_options_t *options)
 {
-    /* The filter of all keys (store/rocks/rocks_filter.h) stands in for those of the last level. */
+    /* The last level needs no Bloom filters, because the filter of all keys
+     * (store/rocks/rocks_filter.h) does their job. */
     rocksdb_options_set_optimize_filters_for_hits(options, 1);
     /* Replaced files go at once, which bounds the space. */
     rocksdb_options_set_avoid_unnecessary_blocking_io(options, 0);
@@ -149,5 +151,5 @@ void rocks_set_options(rocksdb_t *db, const struct rocks_option *options, size_t
     }
     char *error = NULL;
     rocksdb_set_options(db, (int)count, names, values, &error);
-    rocksdb_free(error); /* Only saving the options to that file can fail. */
+    rocksdb_free(error); /* The options apply anyway; only saving them to a file can fail. */
 }

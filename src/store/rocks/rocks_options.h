@@ -14,8 +14,8 @@ void rocks_options_set_scratch(rocksdb_options_t *options);
 /* A copy for writing a file whose filter is not partitioned, which saves each lookup a search of
  * the filter's index. The caller owns it. */
 rocksdb_options_t *rocks_options_with_whole_filter(rocksdb_options_t *options);
-/* The filter of a file with more rows must be partitioned, or a cache of this size may not keep it.
- */
+/* The most rows that a file with an unpartitioned filter may have. A larger filter might not stay
+ * in a block cache of `cache_size` bytes. */
 size_t rocks_whole_filter_rows_max(size_t cache_size);
 /* Makes compactions read many blocks at once. Returns the size of the buffer that each input file
  * then has, or 0 if there is none. A buffer grows to the size of the file's largest block. */

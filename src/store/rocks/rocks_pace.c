@@ -7,12 +7,13 @@
 #include <fcntl.h>
 #include <unistd.h>
 
-/* A slice is about as long as a sync of the log. With the two lengths of rest, a job gets a sixth
- * or a twentieth of a core. */
+/* A job works for SLICE_US, about as long as a sync of the log, and then rests. While clients are
+ * active, it gets a sixth of a core with PACE_SOON, and a twentieth with PACE_ANY_TIME. */
 #define SLICE_US         300
 #define SOON_REST_US     1500
 #define ANY_TIME_REST_US 5700
-/* A slice may include a wait that has nothing to do with the disk, so its rest is bounded. */
+/* The rest grows with the slice's duration. It is capped, because a slice may include a long wait
+ * that has nothing to do with the disk. */
 #define REST_MAX_US 400000
 /* A resting job notices within this time that it has become urgent. */
 #define NAP_US 6000

@@ -1,9 +1,10 @@
-/* Makes the store's background threads follow the node's pacer. Internal to store/rocks*.
+/* Slows the store's background threads down, so that they do not delay clients. Internal to
+ * store/rocks.
  *
- * A thread works in short slices, and rests after each: for the CPU while clients are being served,
- * and for the disk as the node's allowance says. Urgent work never rests. All work, urgent or not,
- * waits for its earlier writes, so that a sync of the log finds a short queue at the disk
- * (docs/decisions/0159-disk-allowance.md).
+ * A thread works in short slices, and rests after each. It rests to spare the CPU while clients are
+ * being served, and to keep within the share of the disk's time that the node allows background
+ * work (docs/decisions/0159-disk-allowance.md). Urgent work never rests. All work, urgent or not,
+ * waits for its earlier writes, so that a sync of the log finds a short queue at the disk.
  */
 #ifndef Q_STORE_ROCKS_ROCKS_PACE_H
 #define Q_STORE_ROCKS_ROCKS_PACE_H
@@ -18,7 +19,7 @@ enum pace_need { PACE_ANY_TIME, PACE_SOON, PACE_NOW };
 enum pace_reason {
     PACE_FOR_WRITES = 1, /* The backlog of compactions would soon stall flushes. */
     PACE_FOR_SPACE = 2,
-    PACE_FOR_INGESTION = 4, /* A shard is closed until its range is compacted. */
+    PACE_FOR_INGESTION = 4, /* A snapshot cannot be installed until its range is compacted. */
 };
 
 /* Shared by all threads of one engine. Zeroed, it makes no thread rest. */
@@ -34,7 +35,7 @@ void rocks_pace_follow(struct rocks_pace *pace, struct rocks_foreground foregrou
 void rocks_pace_set_reason(struct rocks_pace *pace, enum pace_reason reason, bool holds);
 /* Whether this engine, or another that shares its compaction thread, has a reason for urgency. */
 bool rocks_pace_is_urgent(const struct rocks_pace *pace);
-/* Withdraws the engine's reasons from the process. */
+/* Removes this engine's reasons from the count in `process_reasons`. */
 void rocks_pace_deinit(struct rocks_pace *pace);
 
 /* The rest that follows a slice of `worked_us`, including its waits for the disk. */
@@ -46,7 +47,7 @@ uint64_t rocks_pace_rest_us(enum pace_need need,
 /* One flush, compaction or scan. The caller sets the first three fields, and zeroes the others. */
 struct paced_job {
     const struct rocks_pace *pace;
-    enum pace_need (*need)(void *context); /* Also called during a rest, which urgency ends. */
+    enum pace_need (*need)(void *context); /* Also polled during a rest; PACE_NOW ends the rest. */
     void *context;
     size_t size; /* Bytes done since the clock was read. */
     uint64_t slice_began_us;

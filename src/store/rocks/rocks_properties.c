@@ -87,7 +87,8 @@ static uint64_t files_at_level(rocksdb_t *db, int level)
     return count;
 }
 
-/* Assumes that all files compress like those of that level, or not at all if it is negative. */
+/* Estimates the rows of all files from those of `level`, assuming that all compress alike. With a
+ * negative `level`, assumes no compression. */
 static struct row_total extrapolate_rows(rocksdb_t *db, int level)
 {
     const uint64_t all_size = rocks_number(db, ROCKS_LIVE_SIZE);

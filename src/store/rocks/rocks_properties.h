@@ -29,7 +29,8 @@ static inline bool rocks_is_compacting(rocksdb_t *db)
     return rocks_number(db, ROCKS_RUNNING_COMPACTIONS) > 0;
 }
 
-/* No snapshot sees the values that were replaced up to this sequence number. */
+/* Returns the sequence number up to which compactions can free replaced values, because no snapshot
+ * sees them. */
 static inline uint64_t rocks_freeable_sequence(rocksdb_t *db)
 {
     const uint64_t latest = rocksdb_get_latest_sequence_number(db);
@@ -44,9 +45,9 @@ struct level0_size rocks_level0_measure(rocksdb_t *db);
 
 /* Bytes of all keys and values before compression. May open every table file. */
 uint64_t rocks_raw_size(rocksdb_t *db);
-/* The rows in all files, with overwritten ones and deletions. RocksDB looks at each file under its
- * mutex, so with more than `files_max` the result is estimated from one level, and this is false.
- */
+/* Sums the rows in all files, including overwritten rows and deletions, and returns true. RocksDB
+ * holds its mutex while it looks at each file. So with more than `files_max` files, this estimates
+ * the sum from one level instead, and returns false. */
 bool rocks_sum_rows(rocksdb_t *db, uint64_t files_max, struct row_total *out_total);
 
 #endif

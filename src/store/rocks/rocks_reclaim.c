@@ -16,8 +16,8 @@
 
 #define FILE_NAME "/GARBAGE"
 
-/* One flush looks up at most this many old values for its deletions, and as many for its small
- * values. */
+/* To estimate the garbage that a flush creates, the old values of a sample of its keys are looked
+ * up: at most this many for its deletions, and as many for its small values. */
 #define SAMPLES_MAX 256
 /* A value below this size may stand for a deletion, as a leaderless tombstone does. */
 #define SMALL_VALUE_SIZE 256
@@ -30,49 +30,50 @@
 #define EAGER_PART     50
 #define SMALL_SIZE_MIN ((uint64_t)1024 * 1024)
 #define SMALL_PART     5
-/* A deletion is large from BUSY_SIZE_MIN and this part of the database on. What is left of it is
- * compacted at once, without rests. */
+/* A deletion is large if it frees at least BUSY_SIZE_MIN bytes and 1/LARGE_PART of the database.
+ * Its garbage is then compacted at once, and at full speed. */
 #define LARGE_PART 8
 /* Interval between checks of garbage that is not worth compacting. */
 #define LOOK_MS 1000
-/* For the files that RocksDB writes besides tables. */
+/* Disk space to leave for the files that RocksDB writes besides table files. */
 #define FREE_MIN ((uint64_t)1024 * 1024)
 
 #define LAST_PREFIX (((uint64_t)1 << 8 * DEAD_PREFIX_SIZE) - 1)
 
-/* With a base level of this size, level 0 is compacted straight into the last level. */
+/* The size of RocksDB's base level under LEVEL0_DEFERRED (rocks_space.h). It is so large that level
+ * 0 is compacted straight into the last level. */
 #define DEFERRED_BASE_LEVEL_SIZE ((uint64_t)1 << 40)
 
 struct reclaimer {
     rocksdb_t *db;               /* Borrowed. */
     struct rocks_loader *loader; /* Borrowed. */
     struct rocks_pace *pace;     /* Borrowed. */
-    pthread_mutex_t configuring; /* Of `is_paused`, and held while RocksDB's options are set. */
+    pthread_mutex_t configuring; /* Guards `is_paused` and the setting of RocksDB's options. */
     pthread_mutex_t lock;        /* Guards `garbage` and its file. */
     pthread_mutex_t compacting;  /* Held while a range is chosen and compacted. */
     struct dead_bytes garbage;
     struct dead_bytes sampled; /* Used only by the flusher's thread. */
-    struct dead_bytes emptied; /* The flusher's: the prefixes that its batch deletes whole. */
-    uint64_t sampled_size;     /* The flusher's: of the database before its batch. */
+    struct dead_bytes emptied; /* Flusher only: key prefixes that its batch deletes whole. */
+    uint64_t sampled_size;     /* Flusher only: the database's size before its batch. */
     /* The part of `garbage` that a snapshot may have kept through a compaction. It is compacted
      * once more, when no snapshot is older than `pinned_sequence`. `compacting` guards this and the
      * next two fields. */
     struct dead_bytes pinned;
     uint64_t pinned_sequence;
     uint64_t unpinned_size; /* Bytes that are due for that second compaction. */
-    /* Under `compacting`. The writes up to `clean_sequence` have left no garbage, as a compaction
-     * of all keys has shown. */
+    /* A compaction of all keys has removed the garbage of all writes up to this sequence number.
+     * Guarded by `compacting`. */
     uint64_t clean_sequence;
 
     pthread_t thread;
     struct full_compaction_backoff pause; /* Belongs to the thread while it runs. */
-    bool has_shortage_ended;              /* Since the last thread was started. */
-    struct reclaim_order order;           /* The order that the thread carries out. */
+    bool has_shortage_ended;    /* Space was sufficient at some time since the thread last began. */
+    struct reclaim_order order; /* The order that the thread carries out. */
     uint64_t next_at_ms;
     atomic_uint_fast64_t reclaims;
     atomic_uint_fast64_t merges;
     atomic_uint_fast64_t large_deletions;
-    atomic_uint_fast64_t reclaimed_deletions; /* Those of them that have left nothing to do. */
+    atomic_uint_fast64_t reclaimed_deletions; /* `large_deletions` when none was left to compact. */
     atomic_uint_fast64_t judged_garbage; /* Garbage at the last check that compacted nothing. */
     uint64_t counted_garbage; /* Garbage and free space when the live rows last did not fit. */
     uint64_t counted_free;
@@ -81,7 +82,7 @@ struct reclaimer {
     atomic_bool is_closing;
     atomic_bool is_ingesting;
     atomic_bool is_merge_cancelled;
-    atomic_bool has_new_file; /* Since the last thread was started. */
+    atomic_bool has_new_file; /* A flush has ended since the thread last began. */
     bool has_thread;
     bool is_paused;  /* RocksDB's automatic compactions are disabled, for lack of space. */
     char *directory; /* Owned. */
@@ -193,8 +194,9 @@ static bool is_large_deletion(uint64_t size, uint64_t database_size)
     return size >= max_u64(BUSY_SIZE_MIN, database_size / LARGE_PART);
 }
 
-/* All that was stored under these prefixes is garbage, including what was counted before, but not
- * the files that the flush has dropped. */
+/* Accounts for key prefixes that a flush has deleted whole. All that is still stored under them is
+ * garbage, and replaces the earlier estimate. Files that the flush has already dropped do not
+ * count. */
 static void count_emptied(struct reclaimer *reclaimer, struct dead_range range)
 {
     struct dead_range left = range;
@@ -228,13 +230,14 @@ void reclaimer_loaded(struct reclaimer *reclaimer)
         atomic_fetch_add(&reclaimer->large_deletions, 1);
     }
     if (is_large_deletion(emptied, reclaimer->sampled_size)) {
-        atomic_store(&reclaimer->is_merge_cancelled, true); /* It would write the deleted rows. */
+        atomic_store(&reclaimer->is_merge_cancelled, true); /* A merge would copy deleted rows. */
     }
 }
 
 /* ---- planning ---- */
 
-/* Under `configuring`. Tells RocksDB the loader's plan, and writes and syncs a file. */
+/* Sets RocksDB's options from the loader's plan for level 0, which writes and syncs a file. The
+ * caller holds `configuring`. */
 static void set_options(struct reclaimer *reclaimer)
 {
     const struct level0_plan plan = rocks_loader_plan(reclaimer->loader);
@@ -248,7 +251,7 @@ static void set_options(struct reclaimer *reclaimer)
     rocks_set_options(reclaimer->db, options, sizeof options / sizeof *options);
 }
 
-/* Under `compacting`. */
+/* Switches to `plan`. The caller holds `compacting`. */
 static void follow_plan(struct reclaimer *reclaimer, struct level0_plan plan)
 {
     const enum level0_policy old_policy = rocks_loader_plan(reclaimer->loader).policy;
@@ -260,7 +263,8 @@ static void follow_plan(struct reclaimer *reclaimer, struct level0_plan plan)
     }
 }
 
-/* Under `compacting`. Otherwise the compaction of any range would rewrite the whole database. */
+/* Leaves LEVEL0_DEFERRED. Under that policy, compacting any range would rewrite the whole database.
+ * The caller holds `compacting`. */
 static void end_deferral(struct reclaimer *reclaimer)
 {
     if (rocks_loader_plan(reclaimer->loader).policy == LEVEL0_DEFERRED) {
@@ -324,9 +328,9 @@ static bool compaction_fits(const struct reclaimer *reclaimer, uint64_t garbage)
     return size * (alive + margin) + (double)FREE_MIN < (double)reclaimer->order.free;
 }
 
-/* Accounts for a compaction of `range` that has freed at most `freed_max` raw bytes. RocksDB does
- * not revisit values that a snapshot has kept, so the rest stays garbage. Returns the size of that
- * rest. */
+/* Updates `garbage` after a compaction of `range` that has freed at most `freed_max` uncompressed
+ * bytes. The rest was kept for a snapshot, and RocksDB will not compact it again by itself. So it
+ * stays in `garbage` and is added to `pinned`. Returns its size. */
 static uint64_t account_freed_garbage(struct reclaimer *reclaimer,
                                       struct dead_range range,
                                       uint64_t freed_max)
@@ -345,7 +349,8 @@ static uint64_t account_freed_garbage(struct reclaimer *reclaimer,
     return range.size;
 }
 
-/* With `limits`, it is a merge that may be abandoned. False if it was cut short. */
+/* Compacts the range. With `limits`, the compaction may be abandoned (rocks_merge.h). Returns false
+ * if it was cut short. */
 static bool compact_range(struct reclaimer *reclaimer,
                           struct dead_range range,
                           const struct merge_limits *limits)
@@ -353,7 +358,8 @@ static bool compact_range(struct reclaimer *reclaimer,
     const uint64_t sequence = rocksdb_get_latest_sequence_number(reclaimer->db);
     const uint64_t freeable = rocks_freeable_sequence(reclaimer->db);
     const bool is_pinned = freeable < sequence;
-    /* RocksDB would skip the output of a running compaction, which may have had older snapshots. */
+    /* Whether this compaction covers every row. It does not if another one is running: RocksDB
+     * skips the output of that one, which may keep garbage for older snapshots. */
     const bool is_complete =
         range.first == 0 && range.last == LAST_PREFIX && !rocks_is_compacting(reclaimer->db);
     const uint64_t raw_size = is_pinned ? rocks_raw_size(reclaimer->db) : 0;
@@ -412,7 +418,8 @@ static uint64_t size_min(const struct reclaimer *reclaimer, struct reclaim_order
     return order.stays_small || has_large_deletion(reclaimer) ? SMALL_SIZE_MIN : BUSY_SIZE_MIN;
 }
 
-/* On a nearly full disk the estimate's margin is more than is free, so the rows are counted. */
+/* Whether a compaction of all keys fits on the disk, found by reading the live rows. This is for a
+ * nearly full disk, where the safety margin of compaction_fits alone exceeds the free space. */
 static bool live_rows_fit(struct reclaimer *reclaimer, uint64_t garbage, bool is_full_compaction)
 {
     const uint64_t free = reclaimer->order.free;
@@ -453,7 +460,7 @@ static bool should_compact(struct reclaimer *reclaimer,
             live_rows_fit(reclaimer, all_garbage, is_full_compaction));
 }
 
-/* Takes what a compaction could not free yet out of `garbage`, and returns its size. */
+/* Removes from `garbage` the part that snapshots still keep, and returns the size of that part. */
 static uint64_t leave_out_pinned(struct reclaimer *reclaimer, struct dead_bytes *garbage)
 {
     if (rocks_freeable_sequence(reclaimer->db) >= reclaimer->pinned_sequence) {
@@ -510,7 +517,7 @@ static void *run_compaction(void *context)
         reclaim_range(reclaimer, best);
         atomic_store(&reclaimer->judged_garbage, 0);
         atomic_store(&reclaimer->is_reclaiming, false);
-        if (best.size < BUSY_SIZE_MIN) { /* Steady deletions always leave a little more. */
+        if (best.size < BUSY_SIZE_MIN) { /* The large deletion is dealt with; little was left. */
             atomic_store(&reclaimer->reclaimed_deletions, large_deletions);
         }
     } else {
@@ -630,7 +637,8 @@ struct rocks_usage reclaimer_usage(struct reclaimer *reclaimer)
     };
 }
 
-/* Whether a deferral may begin or end is known only from the files, which the thread lists. */
+/* Whether the thread might choose another policy for level 0. With `may_defer` that is always
+ * possible: it depends on the list of files, which only the thread reads. */
 static bool may_change_plan(struct reclaimer *reclaimer,
                             struct reclaim_order order,
                             enum level0_policy policy)
@@ -661,7 +669,7 @@ void reclaimer_run(struct reclaimer *reclaimer, struct reclaim_order order)
     }
     const bool has_work = usage.garbage >= size_min(reclaimer, order) || order.stays_small ||
                           is_urgent || may_change_plan(reclaimer, order, usage.level0_policy);
-    /* A deferred level 0 has no other trigger, so each flush is followed by a look. */
+    /* Under LEVEL0_DEFERRED only the thread starts compactions, so it runs after each flush. */
     const bool is_due =
         is_urgent || clock_monotonic_ms() >= reclaimer->next_at_ms ||
         (usage.level0_policy == LEVEL0_DEFERRED && atomic_load(&reclaimer->has_new_file));

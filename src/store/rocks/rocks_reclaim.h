@@ -27,9 +27,10 @@ void reclaimer_sample(struct reclaimer *reclaimer,
 /* After that batch is loaded: adds the estimate to the garbage. */
 void reclaimer_loaded(struct reclaimer *reclaimer);
 
-/* In any thread, and blocking: compacts away the deleted keys [from, to) and their tombstone. False
- * if `free` bytes of the disk may not be enough for that. Either way, merges are not deferred
- * until reclaimer_end_ingestion: the files that follow need RocksDB's levels. */
+/* Prepares the deleted range [from, to) for an ingestion, by compacting away its rows and its
+ * tombstone. Blocks; for any thread. Returns false, without compacting, if `free` bytes of disk may
+ * not be enough. In both cases LEVEL0_DEFERRED is not used until reclaimer_end_ingestion, because
+ * that policy leaves no intermediate levels for the ingested files. */
 bool reclaimer_purge(struct reclaimer *reclaimer,
                      struct bytes from,
                      struct bytes to,

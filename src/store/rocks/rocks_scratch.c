@@ -14,10 +14,12 @@
 
 #define MIB (UINT64_C(1) << 20)
 
-/* The upper levels then add a quarter to the last one. */
+/* Each level is this many times the size of the one above, so all upper levels together are a
+ * quarter of the last one. */
 #define LEVEL_FACTOR 5
-/* Level 0 and the base level are merged as a whole, beside their old files. So each collects only
- * this part of the data, within limits that are counted in flushes. */
+/* Level 0 and the base level are merged as a whole, which needs disk space for a second copy of
+ * both. So each collects only 1/PART of the data, but between FLUSHES_MIN and FLUSHES_MAX times the
+ * size of a flush. */
 #define LEVEL0_PART            8
 #define LEVEL0_FLUSHES_MIN     2
 #define LEVEL0_FLUSHES_MAX     4
@@ -33,7 +35,8 @@
 #define COMPACTION_FILES 6
 
 #define POLL_US 5000
-/* RocksDB reports no compaction for a moment between two, and none after an error. */
+/* Waiting ends after this many polls in a row that find work pending but no compaction running.
+ * That state is brief between two compactions, but lasts for ever after an error. */
 #define IDLE_POLLS_MAX 200
 /* The kernel reads no more than its readahead window for one piece of advice. */
 #define ADVICE_SIZE ((off_t)128 * 1024)
@@ -66,7 +69,8 @@ static int take_error(struct rocks_preload *preload, char *text)
     return rocks_error_code(text);
 }
 
-/* RocksDB drops a file from the page cache as it writes it. */
+/* Asks the kernel to cache the file, which RocksDB has dropped from the page cache while writing
+ * it. */
 static void read_ahead(const char *path)
 {
     const int fd = open(path, O_RDONLY | O_CLOEXEC);

@@ -2,8 +2,8 @@
  * as by a restore.
  *
  * A node's settings favour latency: level 0 may hold hundreds of MiB, and is merged with a base
- * level of up to 256 MiB. In a smaller database each such merge rewrites all data, beside the old
- * copy.
+ * level of up to 256 MiB. In a small database, each such merge would rewrite all data, and need
+ * disk space for two copies of it. The settings here scale with the data instead.
  *
  * `engine` must come from rocks_open_below_cache with `is_scratch`.
  */

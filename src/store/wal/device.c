@@ -12,8 +12,9 @@
 /* One page. A larger write makes a larger folio in the page cache, all of which each small batch
  * would then have to process. */
 #define ZERO_CHUNK ((size_t)4096)
-/* Nothing is zeroed ahead after a batch of this size: writing such batches twice, first as zeros,
- * costs more than the file system's journal. */
+/* The file is normally filled with zeros ahead of the log's end, so that a sync need not update the
+ * file system's journal. That is skipped after a batch of this size, because writing so much twice
+ * costs more than the journal. */
 #define LARGE_BATCH ((size_t)32 * 1024)
 
 void wal_segment_path(uint64_t number, char out_path[WAL_PATH_SIZE])
@@ -152,7 +153,9 @@ static int retire_segment(struct wal_device *device, const struct wal_retired *r
     return sync_log_directory(device);
 }
 
-/* Replaces what follows the batches of a segment by its trailer, which recovery ignores. */
+/* Writes the trailer of a segment that is retained for lagging replicas (store/wal/history.h). The
+ * trailer indexes the segment's entries, and replaces whatever follows its batches. Recovery of the
+ * log ignores it. */
 static int write_trailer(const struct files *files,
                          const struct wal_retained *segment,
                          struct bytes trailer)
@@ -183,7 +186,8 @@ static int retire_segments(struct wal_device *device, const struct wal_job *job)
     int err = Q_OK;
     for (size_t i = 0; i < job->retired_count && err == Q_OK; i++) {
         const struct wal_retired *retired = &job->retired[i];
-        /* The trailer comes first: a start discards all history before a spare that lacks one. */
+        /* A retained segment is renamed to a spare. Write its trailer before that: if a start finds
+         * a spare without a trailer, it discards all older retained segments. */
         if (retired->retained.number != 0) {
             err = write_trailer(device->files, &retired->retained,
                                 read_bytes(&trailers, retired->trailer_size));

@@ -32,7 +32,8 @@ uint64_t wal_history_wanted_size(const struct wal *wal);
 void wal_history_trim(struct wal *wal, uint64_t size_max);
 /* The least `size_max` that keeps the stream's entries after `index`. */
 uint64_t wal_history_size_after(struct wal *wal, group_id stream, uint64_t index);
-/* Forgets the stream's entries up to `index`, and the rest of that entry's term and segment. */
+/* Forgets the stream's entries up to `index`. Later entries are forgotten too if they have the same
+ * term and are in the same segment as entry `index`. */
 void wal_history_discard(struct wal *wal, group_id stream, uint64_t index);
 
 /* ---- the index ---- */
@@ -42,7 +43,8 @@ void wal_history_discard(struct wal *wal, group_id stream, uint64_t index);
 uint64_t wal_history_start(struct wal *wal, group_id stream);
 /* The term of an entry, or 0 if it is not known. */
 uint64_t wal_history_term(struct wal *wal, group_id stream, uint64_t index);
-/* Supplies the term of an entry, in case it is the one just before the first on disk. */
+/* Supplies the term of entry `index`. It is used only if that entry directly precedes the stream's
+ * first entry on disk. */
 void wal_history_note_term(struct wal *wal, group_id stream, uint64_t index, uint64_t term);
 /* The highest index up to `index` whose entry is not known to have a term above `term`. */
 uint64_t wal_history_floor(struct wal *wal, group_id stream, uint64_t index, uint64_t term);
@@ -52,7 +54,7 @@ uint64_t wal_history_floor(struct wal *wal, group_id stream, uint64_t index, uin
 /* A place between two records of a segment. */
 struct wal_place {
     uint64_t offset;
-    uint64_t verified_end; /* Above `offset` within a batch whose checksum was verified. */
+    uint64_t verified_end; /* End of the batch whose checksum was verified, if above `offset`. */
 };
 
 /* A reader's position in one stream. Zeroed, it has none. */

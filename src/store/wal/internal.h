@@ -1,4 +1,6 @@
-/* The state and functions that the parts of the write-ahead log share.
+/* The state and functions that the parts of the write-ahead log (store/wal/wal.h) share. A *stream*
+ * is one group's records. A *job* writes and syncs one batch of records. A *spare* is the file of
+ * an old segment, kept for reuse.
  *
  * While a job is in flight, `job` and `device` belong to the thread that executes it, and
  * everything else to the owner's thread. At all other times everything belongs to the owner's
@@ -48,8 +50,8 @@ struct wal_stream {
     uint16_t state_size;
     uint8_t *state; /* Owned: WAL_STATE_SIZE_MAX bytes, made with the first STATE. */
 
-    /* Owned: the stream's entries on disk, ascending. During recovery there is a gap while entries
-     * are replayed that, according to a trailer, were replaced later. */
+    /* Owned: the stream's entries on disk, ascending. They may have a gap during recovery of the
+     * log, while it replays entries that a later record replaces. */
     struct wal_span *spans;
     size_t span_count;
     size_t span_capacity;
@@ -65,7 +67,8 @@ struct wal_segment {
     size_t newest_count;
 };
 
-/* A segment that has left the log, and is kept as a spare file that is not reused. */
+/* A segment that has left the log but is retained for lagging replicas (store/wal/history.h). Its
+ * file is named like a spare, but is not reused. */
 struct wal_retained {
     uint64_t number;
     uint64_t end; /* End of its batches. */
@@ -124,8 +127,9 @@ struct wal {
     bool failed;
     bool wants_shrink; /* This and `wants_roll` apply to the next job. */
     bool wants_roll;
-    uint64_t head_size;    /* Size of the newest segment's first batch; 0 after recovery. */
-    size_t deferred_count; /* Oldest segments that were free at the last job, and not retired. */
+    uint64_t head_size; /* Size of the newest segment's first batch; 0 after recovery. */
+    /* Oldest segments that the last job could not retire yet, though unneeded. */
+    size_t deferred_count;
 
     struct wal_position durable_at; /* End of the last batch known to be synced. */
     struct wal_position write_at;   /* Where the next batch goes, if it fits. */
@@ -150,7 +154,7 @@ struct wal {
 
 /* wal.c */
 
-/* Appends a record if nothing else would start a job. */
+/* Makes sure that a job will run, by appending a stream's STATE again if nothing is pending. */
 void wal_request_job(struct wal *wal);
 
 /* index.c: tracks which segments still hold needed entries. */
@@ -194,7 +198,8 @@ void wal_spans_trim_before(struct wal_stream *stream, uint64_t segment);
 /* NULL if the segment is not retained. */
 const struct wal_retained *wal_retained_find(const struct wal *wal, uint64_t segment);
 void wal_retained_add(struct wal *wal, struct wal_retained segment);
-/* Retains a segment that the next job retires, or forgets its entries. */
+/* For a segment that the next job takes out of the log: retains it if a lagging replica may need
+ * it, and otherwise drops its entries from the index. */
 void wal_retention_decide(struct wal *wal,
                           const struct wal_segment *segment,
                           struct wal_retired *retired);

@@ -223,8 +223,9 @@ static int replay_segment(struct recovery *r)
     return Q_OK;
 }
 
-/* True if a batch header after the end of the valid batches says that more than that was durable.
- * The header is proof enough, because it was written only after the sync that it reports. */
+/* True if a batch header beyond the end of the valid batches reports a durable position past that
+ * end, so that synced data is damaged. The header is proof enough, because it was written only
+ * after the sync that it reports. */
 static bool knows_more(struct recovery *r)
 {
     const struct wal_position end = position_at(r, r->end);
@@ -238,8 +239,8 @@ static bool knows_more(struct recovery *r)
     return false;
 }
 
-/* Checks that the previous segment ends at the position that the loaded one reports. `before` is
- * the end that was found. */
+/* Checks that the loaded segment continues the previous one. Its first batch header records where
+ * the previous segment ended, which must equal `before`, the end that replay found there. */
 static int check_joint(struct recovery *r, struct wal_position before)
 {
     struct wal_batch batch;
@@ -264,8 +265,8 @@ static int check_end(struct recovery *r)
         Q_MARK(WAL_DAMAGE_FOUND);
         return report_damage(r, number_of(r), r->end, "a batch known to be durable is damaged");
     }
-    /* A segment is retired only after the first batch of the next one is durable, so that batch
-     * cannot be torn. */
+    /* An older segment is retired only after the first batch of the next one is durable. So if the
+     * oldest segment had a predecessor, a bad first batch is damage, not a torn write. */
     if (r->at == 0 && r->end == 0 && r->is_started && r->promised_durable.segment != 0) {
         return report_damage(r, number_of(r), 0, "the first batch of the log is damaged");
     }

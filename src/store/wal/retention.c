@@ -4,8 +4,8 @@
 #include "base/os/heap.h"
 #include "store/wal/internal.h"
 
-/* Bounds the index's memory at about 24 MiB. It takes 1,000 busy shards to reach this with 16 GiB
- * of segments of the default size. */
+/* Limit on the spans (runs of consecutive entries) in the index, which bounds its memory at about
+ * 24 MiB. With 16 GiB of segments of the default size, it takes 1,000 busy shards to reach it. */
 #define SPANS_MAX ((size_t)256 * 1024)
 /* Deleting a segment delays the job's acknowledgements, so a job deletes only a few. */
 #define DELETED_BYTES_MAX ((uint64_t)128 * 1024 * 1024)

@@ -1,4 +1,5 @@
-/* The trailer of a retained segment: its part of the index, from which a start rebuilds the history
+/* Writes and reads the trailer of a segment that is retained for lagging replicas
+ * (store/wal/history.h). The trailer indexes the segment's entries, so a start rebuilds the index
  * without reading any entry. docs/formats/wal.md has the bytes. */
 #include "base/err.h"
 #include "base/mark.h"
@@ -80,8 +81,9 @@ bool wal_trailer_apply(struct wal *wal, const struct wal_retained *segment, stru
     while (is_valid && reader_left(&r) > 0) {
         is_valid = decode_stream(wal, &r, segment);
     }
-    /* A stream that the trailer does not list was reset. Every stream counts as forgotten until it
-     * is seen again. */
+    /* A stream that this trailer does not list was reset, so its older spans are dropped. To detect
+     * that in the next trailer, every stream is marked as forgotten here, and decode_stream clears
+     * the mark. */
     for (size_t i = 0; i < wal->stream_count; i++) {
         struct wal_stream *stream = &wal->streams[i];
         if (stream->is_forgotten || !is_valid) {

@@ -238,12 +238,14 @@ static void fill_job(struct wal *wal, bool is_first)
     buf_clear(&wal->pending);
 }
 
-/* Chooses the segments that are unneeded once this job is synced. Everything that has freed them
- * (replacements, resets, the STATE records of the newest segment) is then durable. A job that
- * writes a segment's first batch defers this: only a second batch proves that the first was synced,
- * and until then a damaged first batch would look like a torn one, and every STATE would be lost
- * with it. The next job retires the deferred segments even if it also begins a segment, as every
- * job does with large batches. */
+/* Chooses the segments to retire once this job is synced. The records that made them unneeded
+ * (replacements, resets, the STATE records of the newest segment) are then durable.
+ *
+ * A job that writes a segment's first batch defers this to the next job. Until a second batch
+ * proves that the first was synced, recovery would take a damaged first batch for a torn one and
+ * drop it, and all STATE records with it. The next job retires the deferred segments even if it
+ * also begins a segment; otherwise a series of large batches would never retire any.
+ */
 static void choose_retired(struct wal *wal, bool is_first)
 {
     struct wal_job *job = &wal->job;

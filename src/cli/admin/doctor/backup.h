@@ -1,5 +1,5 @@
-/* Checks of `quorate doctor`: the last backup must not be incomplete because an older tool took it,
- * and no archive may lag. */
+/* Checks of `quorate doctor` on backups: the last backup must not lack functions or users, as
+ * happens when an older tool takes it, and no log archive may lag. */
 #ifndef Q_CLI_ADMIN_DOCTOR_BACKUP_H
 #define Q_CLI_ADMIN_DOCTOR_BACKUP_H
 
@@ -12,8 +12,8 @@ struct doctor_backups {
     double complete_s;
     double without_functions_s;
     double without_users_s;
-    /* The archive that lags most, and its lag. Taken from the node that reports the smallest such
-     * lag, because other nodes may be cut off. */
+    /* The archive that lags most, and its lag. Each node reports its worst archive, and the
+     * smallest of those lags is used, because a node that is cut off reports too large a lag. */
     char archive[64];
     double archive_lag_s;
 };

@@ -7,8 +7,8 @@
 
 typedef void (*doctor_refill_fn)(void *context, int64_t node, bool is_wrong, const char *text);
 
-/* Reports a failed snapshot as an error, and also a lasting catch-up of a replica that is not new,
- * because its shard relies on that replica. */
+/* Reports a failed snapshot transfer as an error. A catch-up that lasts long is an error too unless
+ * the replica is new, because the shard counts on an existing replica for its fault tolerance. */
 void doctor_check_lagging_replicas(const json_t *status, doctor_refill_fn report, void *context);
 
 #endif

@@ -7,16 +7,17 @@
 #include <stdint.h>
 
 struct doctor_links {
-    size_t count; /* That are connected; 0 for releases before 0.6.0. */
+    size_t count; /* Connected links; 0 for releases before 0.6.0. */
     size_t lossy_count;
     int64_t worst_peer;
     double worst_ratio; /* Of the segments to that peer, the share that was sent again. */
     size_t led_count;   /* Raft groups that the node leads. */
 };
 
-/* From the text of the node's /metrics. */
+/* Computes the figures from the text of the node's /metrics. */
 struct doctor_links doctor_links_of(const char *metrics);
-/* The node leads, and reaches no majority over its sound links. */
+/* Whether packet loss delays writes: the node leads groups, and its links without loss do not reach
+ * a majority. */
 bool doctor_links_delay_writes(const struct doctor_links *links);
 
 #endif

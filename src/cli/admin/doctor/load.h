@@ -16,7 +16,7 @@ struct doctor_load {
 struct doctor_load doctor_load_of(const char *metrics);
 
 struct doctor_cache {
-    bool is_too_small; /* For the node's data. */
+    bool is_too_small; /* The cache cannot hold all of the node's data. */
     char text[256];
 };
 

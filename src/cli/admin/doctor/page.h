@@ -13,7 +13,8 @@ struct doctor_page {
     double took_s;
 };
 
-/* False with the reason in `error`. The caller owns the text. */
+/* Fetches /metrics from the node at `address`. Returns false on failure, with the reason in
+ * `error`. The caller owns the text. */
 bool doctor_page_fetch(
     int timeout_ms, const char *address, struct doctor_page *out, char *error, size_t error_size);
 

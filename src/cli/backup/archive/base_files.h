@@ -1,8 +1,8 @@
 /* Checks the data files of an archive's base backups.
  *
- * Bases share many files, so each function takes `known`, a JSON object that serves as the set of
- * files checked already, and adds the files that pass. After any result but Q_OK, archive_error
- * names the file at fault.
+ * Bases share many files. So each function takes `known`, a JSON object used as the set of files
+ * that were checked already, and adds to it each file that passes. After any result but Q_OK,
+ * archive_error names the file at fault.
  */
 #ifndef Q_CLI_BACKUP_ARCHIVE_BASE_FILES_H
 #define Q_CLI_BACKUP_ARCHIVE_BASE_FILES_H

@@ -36,8 +36,8 @@ void archive_writer_add_watermark(struct archive_writer *writer, uint64_t time_m
 /* Stores the buffers that are full. Must succeed after each entry, before the next is added. */
 int archive_writer_spill(struct archive_writer *writer);
 int archive_writer_commit(struct archive_writer *writer);
-/* Returns whether a new catalog should be stored, because the loss of a committed segment could
- * otherwise lose entries unnoticed. */
+/* Returns whether a new numbered catalog should be stored, because entries were committed after the
+ * last one. Until a catalog covers them, the loss of their segments could not be detected. */
 bool archive_writer_lacks_catalog(const struct archive_writer *writer);
 /* Stores a numbered catalog, which proves how far the archive extends. Call it only directly after
  * a commit in format 2. `is_final` also records that this writer commits nothing more. */

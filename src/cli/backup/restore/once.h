@@ -1,9 +1,10 @@
 /* `restore --once`: a restore that a deployment hook can safely repeat (docs/internals/backup.md).
  *
  * The cluster map records a finished restore as `restore_id` of the first keyspace (number 0). The
- * id is a hash of the source and time as they were typed, not of the backup, because `latest` moves
- * and old backups are deleted. The id is set in the same change that replaces the keyspace's
- * temporary name. Its lowest bit is set once the users are added too.
+ * id is a hash of the source and time as they were typed. It does not depend on the backup's
+ * contents, because the same command must be recognized later, when the link `latest` leads to a
+ * newer backup or the old one is deleted. The id is set in the same change that replaces the
+ * keyspace's temporary name. Its lowest bit is set once the users are added too.
  */
 #ifndef Q_CLI_BACKUP_RESTORE_ONCE_H
 #define Q_CLI_BACKUP_RESTORE_ONCE_H

@@ -107,7 +107,8 @@ struct restore {
     struct restore_writer writer;
     struct progress progress;  /* Only its clock is used. */
     struct restore_pass *pass; /* Borrowed: the reading of the backup that is under way. */
-    uint64_t record_bytes;     /* That the first pass has read; 0 = there was none. */
+    /* Bytes of records that the first pass has read; 0 = there was no such pass. */
+    uint64_t record_bytes;
     uint64_t total_keys;
     uint64_t total_bytes;
     uint16_t *numbers; /* Owned: the number of each keyspace of the manifest while it is filled. */

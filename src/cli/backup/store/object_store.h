@@ -83,9 +83,9 @@ bool object_store_is_encrypted(const struct object_store *store);
  * object_store_at has made from the locked one. */
 int object_store_lock(struct object_store *store);
 /* From now on the lease on S3 is rewritten only when another process asks for it, instead of every
- * 10 s. Such a lease does not keep release 0.4.0 out, so the store's contents must be in a format
- * that 0.4.0 refuses. Does nothing for a directory, or for a server that lacks conditional
- * writes. */
+ * 10 s. Release 0.4.0 would take such a lease for expired and write to the store, so the store's
+ * contents must be in a format that 0.4.0 refuses. Does nothing for a directory, or for a server
+ * that lacks conditional writes. */
 void object_store_renew_on_demand(struct object_store *store);
 /* False if object_store_lock has found that the server ignores or refuses conditional writes. Then
  * only the lease keeps two writers apart. */

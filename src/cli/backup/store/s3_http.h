@@ -31,7 +31,7 @@ struct s3_request {
     const char *action;    /* Completes "cannot be ..." in an error. */
     const char *root;      /* The XML root element of a successful answer; NULL = no XML. */
     bool needs_lease;      /* The request changes what readers see. */
-    bool ends_at_conflict; /* After ConditionalRequestConflict a repetition is in vain. */
+    bool ends_at_conflict; /* Do not retry after the error ConditionalRequestConflict. */
     bool gives_up_early;   /* Give up after two attempts, instead of after the timeout. */
 };
 

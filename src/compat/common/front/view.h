@@ -21,7 +21,7 @@ const struct cluster_node *view_find(const struct node_context *ctx, struct byte
 bool view_has(const struct cluster_node *member);
 
 #define VIEW_REASON_SIZE_MAX 1536
-/* Clients compare the whole answer that has this text, so nothing is added to it. */
+/* Clients compare the whole answer that contains this text, so no details may be appended. */
 #define VIEW_NO_QUORUM "no quorum for view changes"
 #define VIEW_COPYING   "this node is still copying its keys; stop no other replica yet"
 #define VIEW_NO_WRITES "writes are refused"
@@ -31,7 +31,7 @@ bool view_has(const struct cluster_node *member);
     "directories. To choose, restart this node with --http HOST:PORT and run quorate split-brain " \
     "status --url HOST:PORT"
 
-/* `text`, followed by the addresses of the members that cannot be reached, if there are any. */
+/* Writes `text` to `out`, followed by the addresses of any members that cannot be reached. */
 void view_name_silent(const struct node *node, const char *text, char out[VIEW_REASON_SIZE_MAX]);
 /* Describes what the node waits for: joining a cluster, the members needed for a rebuild of the
  * cluster map, or the end of a split brain. `out` is empty if the node waits for nothing. Returns

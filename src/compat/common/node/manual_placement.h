@@ -19,9 +19,9 @@
  *
  * A placement gives up if one of its changes is overwritten, because two conflicting placements
  * would otherwise undo each other forever. It also gives up rather than overwrite a change made
- * after it began, such as a reshard that it had to wait for: that could displace nodes that the
- * caller did not know of. After a timeout, replica moves that have begun continue in the
- * background.
+ * after it began, such as a reshard that it had to wait for. The caller chose its layout without
+ * knowing of that change, so the layout could take replicas from nodes that were added since. After
+ * a timeout, replica moves that have begun continue in the background.
  */
 #ifndef Q_COMPAT_COMMON_NODE_MANUAL_PLACEMENT_H
 #define Q_COMPAT_COMMON_NODE_MANUAL_PLACEMENT_H

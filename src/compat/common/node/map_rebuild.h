@@ -5,8 +5,8 @@
  *    (compat/common/node/member_probe.h), and no removed node refers to a member that this map
  *    lacks.
  * 2. Promise. Each survivor durably stores the set of lost members for its map version. Until it
- *    has a newer map, it ignores those members and pauses its Raft groups. Promises spread with
- *    probes and answers, and only grow.
+ *    has a newer map, it ignores those members and pauses its Raft groups. Probes and their answers
+ *    carry the set, and survivors only ever add members to it.
  * 3. Decision. When all survivors have made the same promise for the same map, the first survivor
  *    stores the map of the next epoch (core/cluster/epoch.h), which spreads like any other map.
  * 4. New group 0. Each node deletes its replica of group 0 from the earlier epoch, and the group

@@ -4,9 +4,9 @@
  * A probe is sent to a member's address. The member answers with its map version and its promise,
  * the set of lost members that it ignores (compat/common/node/map_rebuild.h). A node without a
  * cluster answers that it is empty, remembers that the cluster exists, and asks the sender for
- * permission to join. A node that is empty because it was removed first refers the sender to the
- * members that it left. An answer repeats the send time of its probe, so a delayed answer is not
- * mistaken for a recent one.
+ * permission to join. A node that is empty because it was removed from the cluster also sends,
+ * before its answer, the addresses of the members that it left. An answer repeats the send time of
+ * its probe, so a delayed answer is not mistaken for a recent one.
  *
  * A member is probed when its connection has come up and it has not been heard since. All members
  * are probed while a map rebuild may be needed.
@@ -29,7 +29,9 @@ struct member_probe_result {
     uint64_t asked_at_ms;
     uint64_t map_version;
     uint64_t with_data;
-    size_t fenced_count; /* Size of the member's promise if this node has adopted it, else 0. */
+    /* Number of lost members in the member's promise, if this node has adopted that promise; else
+     * 0. */
+    size_t fenced_count;
 };
 
 struct member_probe {

@@ -26,8 +26,9 @@ struct partitioning {
     uint16_t count;
     struct cluster_members members[PARTITIONS_MAX]; /* No partition is empty. */
     uint8_t ids[PARTITIONS_MAX];
-    /* If a node is alone in two partitions: 1 + the id of the one where it is only a stand-in
-     * (partitioning_stand_in); 0 = unknown. */
+    /* A stand-in is a node that fills a second partition in place of a lost node
+     * (partitioning_stand_in). If a stand-in is alone in both its partitions, this is 1 + the id of
+     * that second partition; 0 = unknown. */
     uint16_t vacated;
 };
 
@@ -43,9 +44,9 @@ bool partitioning_take(struct partitioning *partitions, node_id node);
  * is then in two partitions, until partitioning_merge dissolves this one. Returns false if `node`
  * is not alone in a partition. */
 bool partitioning_stand_in(struct partitioning *partitions, node_id node, node_id other);
-/* The second half of partitioning_remove: dissolves a partition if there are too many. Also, a
- * stand-in that has been joined by another node leaves one of its two partitions. Returns whether
- * anything changed. */
+/* The second half of partitioning_remove: dissolves a partition if there are too many. Before that,
+ * it takes a stand-in out of one of its two partitions, if another node has joined it there.
+ * Returns whether anything changed. */
 bool partitioning_merge(struct partitioning *partitions);
 /* Finds the number of the node's partition. Returns false if the node is in none. */
 bool partitioning_find(const struct partitioning *partitions, node_id node, uint16_t *out_number);

@@ -41,7 +41,8 @@ struct ring_session {
     struct bytes common;
     struct bytes own[RING_SERVERS];
     ring_then_fn then;
-    /* getInfo and resendHints, which go through all keys here (ring_info.c). */
+    /* State of the calls getInfo and resendHints, which visit all keys of this server
+     * (ring_info.c). */
     struct buf keys; /* Found, and not read yet; RING_KEY_SIZE bytes each. */
     int64_t cursor;  /* The SCAN cursor. */
     bool is_scanned; /* The scan is complete. */

@@ -17,7 +17,7 @@
 #include <jansson.h>
 
 #define SHARDED_KEYSPACE "sharded"
-/* The node has not joined the store yet, or the store is being made. */
+/* The error text while the node has not joined the cluster, or the keyspace is being created. */
 #define SHARDED_NOT_READY "The cluster is not ready; try again later"
 
 /* How long a replica waits for writes that the client has already seen. Timeouts are checked every
@@ -27,7 +27,8 @@
 /* A node omits a member from the view that it reports after this much silence. */
 #define SHARDED_SILENT_MS 4000
 
-/* Texts in answers, which sharded_legacy.c matches to translate them. */
+/* Texts in answers. sharded_legacy.c, which serves the dialect's older paths, matches these texts
+ * to translate the answers into the older format. */
 #define SHARDED_METADATA "causal-metadata"
 #define SHARDED_NO_KEY   "Key does not exist"
 #define SHARDED_TOO_FEW  "Not enough nodes to provide fault tolerance with requested shard count"

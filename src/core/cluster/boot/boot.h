@@ -7,7 +7,7 @@
  *
  * Every 100 ms a node sends the others a HELLO with its list and the nonces that it knows. With
  * `--bootstrap all`, it writes map 1 when it knows all nonces, and every other node has confirmed
- * exactly those after hearing that this node knows them.
+ * exactly those nonces after hearing that this node knows them.
  *
  * Rounds establish this order. A round is a per-process number that changes whenever a known nonce
  * changes. Hellos carry the sender's round and the last round heard from each other node.
@@ -24,9 +24,10 @@
  *
  * A node that has heard of an existing cluster founds no other (known_cluster.h). It stores that
  * fact, stops agreeing and voting, and tells the other listed nodes in a notice. It can still adopt
- * a map that lists its nonce, or join. So that a majority cannot outrun the answer of a surviving
- * member, no node votes while a listed address accepts connections and has not answered. With
- * config.empty_check, the node forgets the cluster once all its nodes are proven empty.
+ * a map that lists its nonce, or join. No node votes while a listed address accepts connections but
+ * has not answered. Otherwise a majority of empty nodes could found a cluster before a surviving
+ * member's answer arrives. With config.empty_check, the node forgets the cluster once all its nodes
+ * are proven empty.
  *
  * A new node cannot dial members outside its list; they must connect to it. So for `wait_ms` after
  * its first tick, a node without a map sends nothing and agrees to nothing, while the other listed
@@ -44,7 +45,8 @@
  * - reply: send boot_write_hello(boot, false, w) to the address reply_to. The sender's id is not
  *   used, because it may refer to a different list;
  * - store_existing: write boot->existing to disk, durably, before anything is sent;
- * - forget_existing: after store_vote, delete that record and stop joining that cluster;
+ * - forget_existing: after store_vote, delete the record that store_existing wrote, and stop
+ *   joining that cluster;
  * - ask_unlisted: send the empty check's question to the members outside the list;
  * - greet_member: send boot_write_hello(boot, true, w) to the address `member`;
  * - lost_disk: this node may join the sender's cluster as a new member, through reply_to. That
@@ -143,7 +145,7 @@ struct boot {
     struct founding founding;           /* Used only with by_majority. */
     struct known_cluster existing;      /* While set, this node founds nothing. */
     bool has_spoken[CLUSTER_NODES_MAX]; /* The node has sent a hello without a map. */
-    /* Until then, wait for a connected node to answer. */
+    /* By id - 1: the time until which this node waits for a connected node to answer. */
     uint64_t awaited_until_ms[CLUSTER_NODES_MAX];
 
     uint64_t listens_until_ms; /* The end of config.wait_ms; UINT64_MAX before the first tick. */
@@ -170,10 +172,10 @@ int boot_init(struct boot *boot,
 /* Whether the listed node `id` accepts a connection from this one now. Cannot fail. */
 void boot_set_connected(struct boot *boot, uint64_t now_ms, node_id id, bool connected);
 
-/* Call when a running cluster has sent a message that gives no reason to join it: the message names
- * no data directory, or the member at this address is being removed. For BOOT_HOLD_MS this node
- * founds no cluster, and its notices hold back the other listed nodes too. It can still adopt a
- * map. */
+/* Call when a running cluster has sent a message that shows that it exists, but does not make this
+ * node join it. That is the case if the message names no data directory, or if the cluster's member
+ * at this address is being removed. For BOOT_HOLD_MS this node founds no cluster, and its notices
+ * hold back the other listed nodes too. It can still adopt a map. */
 void boot_hold(struct boot *boot, uint64_t now_ms, uint64_t cluster_id);
 
 /* Call at boot_next_deadline, or more often. Overwrites *effects. Cannot fail. */

@@ -16,7 +16,8 @@
 
 /* A node that has just joined has not been told the age yet. */
 #define CLAIM_AGE_UNKNOWN 0
-/* The cluster was recovered, or founded before cluster version 3. No cluster is older. */
+/* The age of a cluster that went through disaster recovery, or was founded before cluster version
+ * 3. No cluster counts as older. */
 #define CLAIM_AGE_OLDEST UINT64_MAX
 
 /* When the table is full, a new cluster replaces a less important entry. */
@@ -28,16 +29,17 @@ enum foreign_verdict {
     FOREIGN_SEEN = 0,      /* The other cluster is only reported; neither stored nor sent. */
     FOREIGN_OLDER = 1,     /* It is older and claims a node of ours: we refuse writes. */
     FOREIGN_OVERRULED = 2, /* The operator has kept our cluster. */
-    FOREIGN_CONCEDED = 3,  /* It was given up in favour of ours; we tell its remaining nodes. */
-    FOREIGN_KEPT = 4,      /* The operator has kept that cluster: our nodes stop. */
-    FOREIGN_FORMER = 5     /* Our cluster was recovered from it: its nodes are told to stop. */
+    /* The other cluster was given up in favour of ours; we tell its remaining nodes. */
+    FOREIGN_CONCEDED = 3,
+    FOREIGN_KEPT = 4,  /* The operator has kept that cluster: our nodes stop. */
+    FOREIGN_FORMER = 5 /* Our cluster was recovered from it: its nodes are told to stop. */
 };
 
 struct foreign_cluster {
     uint64_t id;
     enum foreign_verdict verdict;
     struct cluster_address member; /* One node of that cluster; empty = unknown. */
-    /* Until then it counts as recently heard. Neither stored nor sent. */
+    /* The cluster counts as recently heard until this time. Neither stored nor sent. */
     uint64_t contact_until_ms;
 };
 

@@ -1,8 +1,9 @@
 /* Decides when a known cluster no longer exists, so that a node may found a new one.
  *
  * A node that has heard of a cluster founds no other (known_cluster.h). If all nodes are recreated
- * empty in turn, the first new one hears of the cluster from the last old one, and tells the rest.
- * All would then wait for a cluster that has no member left.
+ * with empty disks one after another, a new node hears of the cluster from an old node that is
+ * still running, and tells the other new nodes. All would then wait for a cluster that has no
+ * member left.
  *
  * A timeout cannot end that wait, because a member that is down still has its data. Asking only the
  * listed nodes misses the members that joined later. And answers from different times prove
@@ -56,7 +57,8 @@ void empty_check_init(struct empty_check *check,
                       uint64_t now_ms);
 
 /* Records that the node has heard of `cluster`, from one of its members or from another empty node.
- * From then on cluster->member must answer, whatever the reported maps say. */
+ * From then on the check passes only if the address cluster->member answers "empty", even if no
+ * reported map lists it. */
 void empty_check_note_cluster(struct empty_check *check,
                               uint64_t now_ms,
                               const struct known_cluster *cluster,

@@ -2,10 +2,11 @@
  *
  * A data directory that is restored from an old backup has forgotten votes and acknowledged
  * entries, which breaks Raft. Checksums cannot detect that, because the directory is consistent.
- * Only its peers know better (docs/decisions/0013).
+ * Only the node's peers remember what it has acknowledged (docs/decisions/0013).
  *
  * So each node keeps every peer's highest promise in memory, separately for the peer's current
- * process and for its earlier ones. A starting process asks for the latter (rollback_check.h).
+ * process and for its earlier ones. A starting process asks its peers what its earlier processes
+ * have promised (rollback_check.h).
  *
  * Pure. One struct high_water_tracker per peer, zeroed = nothing heard.
  */

@@ -1,8 +1,8 @@
 /* Evidence that a cluster already exists, kept by a node that does not belong to one.
  *
  * Nodes that restart empty look like new ones, and a majority of them could found a second cluster
- * beside a survivor. Refusing only while the survivor answers fails when it restarts, or reaches
- * just one of them.
+ * beside a survivor. It is not enough to refuse founding only while the survivor answers: the
+ * survivor may restart, or may reach just one of the empty nodes.
  *
  * So a node stores the evidence, takes no part in founding (boot.h), and passes it on in a notice:
  * a HELLO body without a list or a vote. Members that joined later, and so lack map 1, also answer
@@ -35,8 +35,9 @@ enum notice_standing {
     NOTICE_RELAYED,  /* Nothing, because the sender is not a member itself. */
     NOTICE_LISTED,   /* The cluster map has a node at the receiver's address. */
     NOTICE_UNLISTED, /* The cluster map has no node at the receiver's address. */
-    /* Nothing. A running cluster dials the sender, which is not a member, and puts its own address
-     * in `member`. The receiver founds nothing for a while (boot_hold), and stores nothing. */
+    /* The sender knows nothing about it. The sender is not a member, but a running cluster dials
+     * it; `member` holds the sender's own address. The receiver founds nothing for a while
+     * (boot_hold), and stores nothing. */
     NOTICE_HELD
 };
 

@@ -4,8 +4,8 @@
  *
  * A command states the desired result, and in `made_for` the map version that it is based on: the
  * version in which the affected item last changed, as the sender saw it. A command that creates
- * something gives the map's version, and a placement also gives the shard's epoch. So a repeated or
- * late command changes nothing. A command that has no effect returns:
+ * something gives the map's version, and a PLACED command also gives the shard's epoch. So a
+ * repeated or late command changes nothing. A command that has no effect returns:
  * - Q_OK if the desired state already holds;
  * - Q_ESTALE if the item has changed since. The sender must read the new map and decide again;
  * - Q_EINVAL if the change is not allowed, with a sentence that says why and what to do.
@@ -47,10 +47,11 @@ enum cluster_command_kind {
     /* A shard's leader reports how far it has migrated its slots. The reshard ends when all shards
      * have finished. */
     CLUSTER_COMMAND_PASSED,
-    /* A replica of a successor (change_successor.c) reports that it has copied all writes made
-     * before it asked, or before the seal. When all replicas have reported the former, the old
-     * keyspace is sealed against writes. When all have reported the latter, the successor takes
-     * over. */
+    /* A replica of a successor, the keyspace that replaces a leaderless one in a reshard
+     * (change_successor.c), reports that it has copied the old keyspace's writes. Its first report
+     * covers the writes made before it asked for them. When all replicas have sent that, the old
+     * keyspace is sealed against writes. The second report covers all writes before the seal. When
+     * all replicas have sent that, the successor takes over. */
     CLUSTER_COMMAND_FILLED,
     /* Lifts a seal that lasts too long. The keyspace accepts writes again, and its successor
      * continues to copy. */

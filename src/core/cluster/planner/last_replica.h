@@ -1,9 +1,9 @@
 /* The rule that protects the last complete replica of a leaderless shard (decision 0151).
  *
  * A replica is complete once it has been filled, even if it lacks writes that never reached it. The
- * last complete replica is given up only if a client asked to remove its node while that was dead,
- * or an empty node has answered at its address. The rule is checked before a node is evicted, and
- * before a shard restarts empty.
+ * last complete replica is given up only if a client asked to remove its node while the node was
+ * dead, or if an empty node has answered at that node's address. The rule is checked before a node
+ * is evicted, and before a shard restarts empty.
  */
 #ifndef Q_CORE_CLUSTER_PLANNER_LAST_REPLICA_H
 #define Q_CORE_CLUSTER_PLANNER_LAST_REPLICA_H

@@ -11,10 +11,10 @@
  * 3. when nothing else is to be done, all nodes are the preferred leader equally often.
  *
  * For goal 2, a replica moves only from a node above its share to a node below it. Moves for goal 1
- * go to nodes below their share, and wait while those are busy. So as few replicas as possible move
- * (tests/unit/core/cluster/planner/planner_test.c has figures). A shard changes one replica at a
- * time, unless its keyspace's replication factor was changed. No node takes part in more than
- * `moves_max` moves at a time.
+ * go to nodes below their share, and wait while those nodes are busy with other moves. So as few
+ * replicas as possible move (tests/unit/core/cluster/planner/planner_test.c has figures). A shard
+ * changes one replica at a time, unless its keyspace's replication factor was changed. No node
+ * takes part in more than `moves_max` moves at a time.
  *
  * Group 0 has 1, 3 or 5 voters (cluster_voters_wanted), spread evenly over the zones. Leaving or
  * dead voters are replaced one at a time, if a live node is available; the group's leader first
@@ -52,8 +52,9 @@ struct planner_view {
     /* A node that is silent for this long has its replicas rebuilt elsewhere. 0 = never. */
     uint64_t replace_after_ms;
     size_t moves_max; /* Concurrent moves per node, at least 1. */
-    /* Leaderless ring keyspaces are placed by rank and not by load (planner_ranks.c), unless the
-     * cluster has zones or cells. */
+    /* Place leaderless ring keyspaces by a fixed ranking of the nodes for each shard
+     * (planner_ranks.c), and not by load. Ignored if the cluster has zones, or processes with
+     * several nodes (--cells). */
     bool ranks_ring_shards;
     /* Whether a replica is known not to be current. May be NULL. `context` is borrowed. */
     bool (*is_lagging)(const void *context, const struct cluster_shard *shard, node_id id);

@@ -47,8 +47,8 @@ size_t planner_replication(const struct planner *planner, const struct cluster_k
 /* The number of replicas that the shard should have. */
 size_t planner_replicas(const struct planner *planner, const struct cluster_shard *shard);
 /* Whether the shard's list of abandoned nodes lacks room for a move to `members`. The target must
- * then first be reset to the current replicas, because that placement empties the list. Never true
- * of a settled shard. */
+ * then first be reset to the current replicas, because the list is emptied when the shard is
+ * reported as placed. Never true of a settled shard. */
 bool planner_must_go_back(const struct planner *planner,
                           const struct cluster_shard *shard,
                           const struct cluster_members *members);

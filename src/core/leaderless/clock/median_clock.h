@@ -8,10 +8,11 @@
  *
  * So each node keeps an offset from its monotonic clock, and sends the resulting time with every
  * message. Ten times a second it moves to the median of all nodes: forward at once, or backward by
- * no more than has elapsed. While the nodes agree, they slew towards cluster time by up to 0.5 %.
- * If a confirmed cluster time is ahead, the clock *steps* to it. If cluster time is behind, the
- * clock keeps the difference as its *lead*, by which times of day are converted. The lead is in
- * whole seconds, so that all nodes compute the same lead.
+ * no more than the time elapsed since the last adjustment. While the nodes agree, they slew towards
+ * cluster time by up to 0.5 %. If a confirmed cluster time is ahead, the clock *steps* to it. If
+ * cluster time is behind, the clock keeps the difference as its *lead*, which converts between
+ * times of day and leaderless time. The lead is in whole seconds, so that all nodes compute the
+ * same lead.
  *     IDLE -- first use --> LISTENING -- peers heard, or 2 s --> FOLLOWING <--> STEPPING
  *
  * An `offset_ms` is a time in ms since 1970, minus this node's monotonic clock. The caller owns all
@@ -28,8 +29,9 @@ enum median_phase {
     MEDIAN_IDLE,
     MEDIAN_LISTENING, /* Has only an estimate, and stamps nothing. */
     MEDIAN_FOLLOWING,
-    /* Has stepped, and asks its peers to follow until all have logged that. The wall clocks may be
-     * set back before the peers notice the step, and they would then refuse this node's writes. */
+    /* The clock has stepped, and asks its peers to follow until all have logged their own step.
+     * Without that request, the wall clocks could be set back before the peers notice the jump, and
+     * the peers would then refuse this node's writes as too far ahead. */
     MEDIAN_STEPPING
 };
 
@@ -82,7 +84,7 @@ struct median_view {
     bool has_replicas;
     bool is_cluster_settled;   /* The first vote on cluster time has ended. */
     bool is_cluster_confirmed; /* A majority of wall clocks agrees with cluster time. */
-    /* It also agrees in samples since `off_since_ms`, if that is set. */
+    /* A majority also agrees in samples taken since `off_since_ms`, if that is set. */
     bool is_cluster_reconfirmed;
 };
 
@@ -133,7 +135,8 @@ bool median_clock_stamp(struct median_clock *clock,
                         uint64_t time_ms,
                         hlc_time after,
                         hlc_time *out_time);
-/* This clock's offset, or the median of the peers' if that is less. Reads no clock of `view`. */
+/* Returns this clock's offset, or the median of the peers' offsets if that is less. Uses only the
+ * peers' samples, not the wall or cluster time in `view`. */
 int64_t median_clock_earliest(const struct median_clock *clock, const struct median_view *view);
 
 /* Returns the word that carries `time_ms` and the phase in each message. Pass `tells_volatile` if
@@ -150,7 +153,8 @@ bool median_clock_is_behind(const struct median_clock *clock,
 
 /* Whether a restart would undo at most ORIGIN_CLOCK_RESERVE_MS_MAX of the last step. */
 bool median_clock_is_step_durable(const struct median_clock *clock);
-/* Whether `saved` would mislead a restart, and is old enough to be replaced. */
+/* Whether `saved` should be renewed: the wall clock's error, the lead or the stepping phase has
+ * changed since, and the last save is not too recent. */
 bool median_clock_must_save(const struct median_clock *clock,
                             uint64_t now_ms,
                             int64_t wall_offset_ms);

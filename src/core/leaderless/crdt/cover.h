@@ -8,12 +8,13 @@
  * is void". crdt_merge applies covers to every entry that it handles, so the order of arrival does
  * not matter.
  *
- * A covered member, field or sibling becomes a tombstone under its own dot (write id), and so still
- * hides older writes of its name. An origin's count is one running sum, of which only the part up
- * to `until` is void. So each increment comes with a history entry: checkpoints (until, sum) that
- * give the sum before each increment that is not stable yet. Only the origin writes and thins its
- * history, so all replicas compute the same result. Where a checkpoint was dropped, the next one is
- * used: a removal is never ignored, but may also remove concurrent increments.
+ * A covered member, field or sibling becomes a tombstone that keeps its dot (write id), and so
+ * still hides older writes of the same member or field. A counter stores one running sum for each
+ * origin, and a cover voids only the part that was added up to `until`. So each increment comes
+ * with a history entry: checkpoints (until, sum) that give the sum before each increment that is
+ * not stable yet. Only the origin writes and thins its history, so all replicas compute the same
+ * result. Where a checkpoint was dropped, the next one is used: a removal is never ignored, but may
+ * also remove concurrent increments.
  *
  * A cover is dropped when its write is stable and the origin's history shows that the origin has
  * applied it. Cover and history entries need cluster version 2.

@@ -66,7 +66,7 @@
 /* Limit on the bytes of one key's siblings, so that one reply can hold them all. */
 #define CRDT_SIBLINGS_SIZE_MAX ((size_t)63 * 1024 * 1024)
 /* Limit on the bytes of tombstones in one value, because each write of the key rewrites them until
- * they are stable. */
+ * they are stable, that is, on all replicas. */
 #define CRDT_TOMBSTONES_SIZE_MAX ((size_t)16 * 1024 * 1024)
 
 enum crdt_entry_kind {

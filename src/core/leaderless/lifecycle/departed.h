@@ -27,8 +27,9 @@ void departed_reported(struct departed *departed,
 bool departed_all_agree(const struct departed *departed, const struct life_view *view);
 /* The latest time in V of an origin that is not among `holders`; 0 = there is none. */
 hlc_time departed_newest(const struct leaderless *core, const struct holders *holders);
-/* Returns false if a replica with the vector `applied` must free entries before the shard's leaving
- * replicas depart. The limit leaves a free entry for every replica of any later map. */
+/* Returns false if the vector `applied` would have too many entries of departed origins once the
+ * shard's leaving replicas are gone. The replica must then free entries first. The limit leaves a
+ * free entry for every replica of any later map. */
 bool departed_has_room(const struct cluster_shard *shard, const struct vector *applied);
 
 #endif

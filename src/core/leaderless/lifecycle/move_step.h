@@ -8,12 +8,13 @@
  *   drain   replicas {1,2,4}, abandoned {3}    3 accepts no writes, and hands over its last ones
  *
  * Both steps merge the version vectors of some replicas into a *goal*, and wait until the target
- * has reached it. The goal of a fill comes from half of the old replicas, which intersect every
- * write quorum. That of a drain also includes all leaving replicas. Lost replicas are not awaited.
- * A report counts only if its sender knew of the step, and so no longer used the old quorums.
+ * has reached it. The goal of a fill merges the vectors of half of the old replicas, because such a
+ * set intersects every write quorum. The goal of a drain also includes the vectors of all leaving
+ * replicas. Lost replicas are not awaited. A report counts only if its sender knew of the step, and
+ * so no longer used the old quorums.
  *
  * The goal is then fixed, or continuous writes would keep it out of reach. It is computed again
- * only if a part of it may no longer exist anywhere.
+ * only if a replica is lost that may have been the only one to hold some of the goal's writes.
  */
 #ifndef Q_CORE_LEADERLESS_LIFECYCLE_MOVE_STEP_H
 #define Q_CORE_LEADERLESS_LIFECYCLE_MOVE_STEP_H
@@ -35,7 +36,9 @@ struct move_step {
     struct move_report reports[REPLICAS_MAX]; /* The latest of each node. */
     struct vector goal;
     bool has_goal;
-    bool is_making_room; /* The resync has begun that must precede raising the vector's floor. */
+    /* A resync (replica_life.h) has begun, so that the vector's floor can be raised to free
+     * entries. */
+    bool is_making_room;
 };
 
 /* Identifies the step in which this replica has a part; 0 = there is none. */

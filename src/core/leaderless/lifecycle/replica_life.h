@@ -42,8 +42,9 @@ struct replica_life {
     enum life_phase phase;
     bool needs_resync;
     bool is_fetch_stale; /* A running state transfer may have begun before the resync. */
-    /* The replica has just started, so it cannot tell whether a departed origin had drained. The
-     * map that drops a lost replica is stored before `needs_resync` is. */
+    /* The replica has just started, so it cannot tell whether a departed origin had drained or was
+     * lost. A crash may have come after the map that drops a lost replica was stored, but before
+     * `needs_resync` was. */
     bool may_have_missed_loss;
     size_t resynced_count;
     node_id resynced[REPLICAS_MAX]; /* The peers whose state the last resync has fetched. */

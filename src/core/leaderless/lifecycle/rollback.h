@@ -2,8 +2,9 @@
  *
  * Such a replica would tell its peers that writes which it has forgotten were never made. Comparing
  * a peer's report with the current version vector is not enough, because one new write or heartbeat
- * hides the gap. So the replica remembers where its own stream ended at startup. A peer that
- * reports a time between that point and the process's first timestamp proves the rollback.
+ * advances the replica's own entry past the forgotten writes. So the replica remembers where its
+ * own stream ended at startup. A peer that reports a time between that point and the process's
+ * first timestamp proves the rollback.
  */
 #ifndef Q_CORE_LEADERLESS_LIFECYCLE_ROLLBACK_H
 #define Q_CORE_LEADERLESS_LIFECYCLE_ROLLBACK_H

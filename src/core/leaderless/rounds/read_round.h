@@ -17,8 +17,8 @@
  *
  * The newest version is chosen, unless a replica lacks it although its V covers it. That replica
  * has purged a later tombstone, so the version is dead. For a CRDT (crdt.h), the answer that
- * includes all others is chosen. While there is none, this node merges the others' answers and is
- * asked again.
+ * includes all others is chosen. While there is none, this node merges the other answers into its
+ * own replica, and then answers again itself.
  *
  * The caller owns the struct, and keeps each node's answered value until the end.
  */

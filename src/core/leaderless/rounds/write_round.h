@@ -55,9 +55,9 @@ int write_round_begin(struct write_round *round,
 /* Call once, when the write has been logged under `dot`. */
 void write_round_stamped(struct write_round *round, struct dot dot);
 /* True when every live replica that has not confirmed is to be asked now: at once, and again after
- * each WRITE_ROUND_RETRY_MS. Call it after WRITE_WAITS. At `one` and `causal`, others are asked
- * only if the write still waits once it is durable here, which means that this node has left the
- * shard. */
+ * each WRITE_ROUND_RETRY_MS. Call it after WRITE_WAITS. At `one` and `causal`, this node's own disk
+ * is normally enough. Others are asked only if this node has left the shard, so that its
+ * confirmation does not count. */
 bool write_round_is_due(struct write_round *round, uint64_t now_ms);
 bool write_round_has(const struct write_round *round, node_id node);
 /* Records that a replica, possibly this one, has the write durably. */

@@ -89,9 +89,10 @@ uint8_t *overlay_reserve(struct overlay *overlay, size_t size);
 /* Adds an operation whose key and value, if it has one, are from overlay_reserve. */
 void overlay_add(struct overlay *overlay, struct engine_operation operation);
 
-/* Puts the key's newest value again without copying it, if that value is large and consists of
- * `head_size` bytes followed by the very memory of `rest`. It still counts as a copy in `bytes`.
- * `key` is from overlay_reserve. Returns false, doing nothing, otherwise. */
+/* Writes the key again with its newest value, without copying that value. This works only if the
+ * value is large, and `rest` points at its bytes after the first `head_size`. Otherwise it does
+ * nothing and returns false. The value still counts as a copy in `bytes`. `key` is from
+ * overlay_reserve. */
 bool overlay_put_again(struct overlay *overlay,
                        struct bytes key,
                        size_t head_size,

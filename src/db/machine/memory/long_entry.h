@@ -44,8 +44,9 @@ struct page_range long_entry_pages(const struct machine *machine,
 /* Called by the entry after it has spilled `size` bytes; may suspend it. Returns Q_OK, or
  * Q_EUNAVAILABLE if the entry is cancelled and must write nothing more. */
 int long_entry_pause(struct long_entry *run, size_t size);
-/* Called by the entry after a spill has freed its pages. If the entry's memory grant has held back
- * a compaction, suspends the entry while that runs. Returns as long_entry_pause does. */
+/* Called by the entry after a spill has freed its pages. If a compaction of the engine has been
+ * waiting for the memory that was granted to the entry, suspends the entry while the compaction
+ * runs. Returns as long_entry_pause does. */
 int long_entry_yield_grant(struct long_entry *run);
 /* Unwinds the suspended entry. Its pages stay in the engine, as after a crash. */
 void long_entry_cancel(struct long_entry *run);

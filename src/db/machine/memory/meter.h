@@ -49,15 +49,18 @@ struct command_memory {
     struct memory_ledger *ledger; /* Borrowed; may be NULL. */
 };
 
-/* The claim of a script or transaction that cannot free its memory to wait for more. Its other
- * limits keep it below 1 GiB, so it need not empty a larger cache. */
+/* Returns the bytes to reserve for a script or transaction that cannot be undone to wait for more
+ * memory. Its other limits keep it below 1 GiB, so reserving more would only evict the node's cache
+ * for nothing. */
 static inline uint64_t meter_whole_claim(const struct command_memory *node)
 {
     return min_u64(node->limit, (uint64_t)1 << 30);
 }
 
-/* The claim of such a command once it holds `used` bytes, which is more than the ledger's room. It
- * first claims the largest room, so that a moderate command does not empty a full cache. */
+/* Returns the bytes to reserve for such a command once it holds `used` bytes, more than the
+ * ledger's `room` (what any command may take without a reservation). Up to the ledger's `room_max`
+ * it reserves only that much, so that a moderate command does not evict a full cache. Beyond it, it
+ * reserves meter_whole_claim. */
 static inline uint64_t meter_held_claim(const struct command_memory *node, uint64_t used)
 {
     const uint64_t room_max = node->ledger->room_max;

@@ -2,10 +2,10 @@
  * target shard. docs/formats/storage.md has the bytes.
  *
  * The entry's arguments are the reshard's plan, a struct migration_head, a struct copy_head and
- * records; the last part adds the source shard's log position (db/pubsub/logged_messages.h). `a`
- * and `b` are those of OP_TAKE. The reply is an integer: how many parts of this copy the target has
- * applied. If the target already owns slots from `from` on, it is instead the end of the owned
- * slots, negated.
+ * records; the last part adds the source shard's log position (db/pubsub/logged_messages.h). `a` is
+ * the source shard's timestamp and `b` its clock offset, as in OP_TAKE. The reply is an integer:
+ * how many parts of this copy the target has applied. If the target already owns the copy's first
+ * slot (copy_head.from), the reply is instead the end of the slots that it owns, negated.
  */
 #ifndef Q_DB_MACHINE_MIGRATION_COPY_FORMAT_H
 #define Q_DB_MACHINE_MIGRATION_COPY_FORMAT_H

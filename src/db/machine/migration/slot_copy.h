@@ -31,8 +31,9 @@ struct slot_copy_status {
     uint64_t dirty_size;
     /* Totals, in bytes. */
     uint64_t produced; /* All records. */
-    uint64_t resent;   /* Resent dirty rows, and collections that were scanned in vain. */
-    uint64_t dirtied;  /* Rows at the moment they became dirty. */
+    /* Resent dirty rows, and scanned pages of collections that were then dropped. */
+    uint64_t resent;
+    uint64_t dirtied; /* Rows at the moment they became dirty. */
 };
 
 /* Begins a copy from the shard's first slot that has not moved, up to `end`. If `end` is 0, the
@@ -54,8 +55,8 @@ int slot_copy_produce(struct slot_copy *copy, size_t size, bool is_frozen);
 /* Whether the copy's next rows may have to be read from disk, which is done with slot_copy_scan. */
 bool slot_copy_needs_scan(const struct slot_copy *copy);
 /* From this call until slot_copy_end_scan, another thread may run slot_copy_scan. Meanwhile the
- * status does not change, and of the functions that follow only slot_copy_track, slot_copy_throttle
- * and slot_copy_holds_back may be called besides. */
+ * status does not change, and of the functions below, the machine's own thread may call only
+ * slot_copy_track, slot_copy_throttle and slot_copy_holds_back. */
 void slot_copy_begin_scan(struct slot_copy *copy);
 /* Appends records until it has read about `size` bytes, or at most `keys_max` keys. `view` has the
  * shard's rows as of slot_copy_begin_scan. Q_OK or its error. */

@@ -55,7 +55,9 @@ struct slot_copy {
     struct list deferred;
     struct list unscanned;
     struct list orphans;
-    struct buf garbage;  /* The rows that list pages to delete, when tracking ended; each sized. */
+    /* Copies of the rows that list pages to delete, taken when tracking ended; each after its
+     * size. */
+    struct buf garbage;
     struct buf *records; /* Owned: by target. */
     bool *is_target;     /* Owned. */
     uint64_t work;       /* Bytes of work done so far. */

@@ -7,9 +7,9 @@
  *
  * Only a key's owner can report its expiry, because the source may still extend the time of a
  * staged key. So from cluster version 5 on, the purge of expired keys skips staged keys, and the
- * last part sends the purge back to the earliest of them. For the same reason the source does not
- * purge frozen keys, which the target may own already. An empty stage under the source's own index
- * records that.
+ * last part makes the purge restart at the earliest expiry time among them. For the same reason the
+ * source does not purge frozen keys, which the target may own already. The source records that rule
+ * by storing an empty staging record under its own shard index.
  */
 #ifndef Q_DB_MACHINE_MIGRATION_STAGING_H
 #define Q_DB_MACHINE_MIGRATION_STAGING_H
@@ -27,7 +27,8 @@ void staging_keep_frozen(struct machine *machine);
 /* Why a key must not be purged yet. */
 enum deferral { DEFERRAL_NONE, DEFERRAL_STAGED, DEFERRAL_FROZEN };
 
-/* What one purge has read of the stages, with a bit for each source. Zeroed = nothing. */
+/* Caches, during one purge of expired keys, which source shards' staging records were read and
+ * which of them defer expiry; one bit for each source. Zeroed = nothing was read. */
 struct deferral_cache {
     uint64_t is_read[CLUSTER_SHARDS_MAX / 64];
     uint64_t defers[CLUSTER_SHARDS_MAX / 64];

@@ -1,8 +1,9 @@
 /* The times of request ids that a shard may have evicted, as a few ranges.
  *
- * One watermark is enough while time only goes forward. After shard time is set back, the ids
- * evicted under a clock that was ahead lie in the future, and the times between them and the older
- * ones must be usable again. Ranges only ever grow: when there are too many, two are joined.
+ * One watermark is enough while time only goes forward. But when the shard's clock is set back
+ * after running ahead, some evicted ids have times in the future. A single watermark would then
+ * refuse all new ids until that time. Ranges only ever grow: when there are too many, two are
+ * joined.
  */
 #ifndef Q_DB_MACHINE_REQUEST_IDS_ID_RANGES_H
 #define Q_DB_MACHINE_REQUEST_IDS_ID_RANGES_H
@@ -27,7 +28,8 @@ struct id_ranges {
 /* The first range that ends at `ms` or later; NULL = none. */
 const struct id_range *id_ranges_next(const struct id_ranges *ranges, uint64_t ms);
 bool id_ranges_have(const struct id_ranges *ranges, uint64_t ms);
-/* `now_ms` is shard time: it decides which gap is given up when there are too many. Cannot fail. */
+/* Adds a range. If there are then too many, two neighbours are joined; `now_ms`, the shard time,
+ * decides which. Cannot fail. */
 void id_ranges_add(struct id_ranges *ranges, struct id_range range, uint64_t now_ms);
 
 /* Count u8, then from u64 and to u64 of each. Reading fails `r` unless the invariant holds. */

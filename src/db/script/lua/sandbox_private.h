@@ -85,7 +85,8 @@ bool interning_fits(lua_State *lua);
 /* Grows a nearly full string table, which each run from an image would otherwise do again. */
 void interning_make_room(lua_State *lua);
 
-/* constants.c: finds the objects that scripts do not write. Each `out` is a list for arena_save. */
+/* constants.c: finds the objects that scripts do not write, so that restoring an image can skip
+ * them. Each `out` is a list for arena_save. */
 /* Whether the linked Lua has the layouts that these functions rely on. Empties the stack. */
 bool constants_fit(lua_State *lua);
 /* Returns the collector's current white. Every object holds this value, and each cycle of the
@@ -93,7 +94,8 @@ bool constants_fit(lua_State *lua);
 uint8_t constants_color(lua_State *lua);
 /* Pops a table that no script can reach, and lists its entries. */
 void constants_add_table(lua_State *lua, struct buf *out);
-/* Right after a full collection: lists the strings and the code, and seals the state. */
+/* Call right after a full collection. Lists the strings and the code, and seals the state, so that
+ * constants_are_sealed can later tell whether Lua has written to them. */
 void constants_seal(lua_State *lua, bool has_run_code, struct buf *out);
 /* Whether Lua has written none of the listed objects since constants_seal. */
 bool constants_are_sealed(lua_State *lua);

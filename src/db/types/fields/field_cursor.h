@@ -4,8 +4,8 @@
  * Some clients keep a cursor in an int, so from cluster version 4 on it is the upper 31 bits of the
  * next hash. At version 3 it is bit 40 and the upper 40 bits, and before that the whole hash.
  * Fields whose hashes share those bits come in one page. Cursors of earlier versions are still
- * followed. A cursor of a later version reads as a hash near the start, which repeats fields and
- * skips none.
+ * followed. If a request of an earlier version gets a later version's cursor, it reads it as a hash
+ * near the start. The scan then repeats fields, but skips none.
  */
 #ifndef Q_DB_TYPES_FIELDS_FIELD_CURSOR_H
 #define Q_DB_TYPES_FIELDS_FIELD_CURSOR_H

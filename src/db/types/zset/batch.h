@@ -2,7 +2,8 @@
  * two trees (zset.h).
  *
  * Filling a tree in its own order changes only its last pages, which stay in the CPU cache. But it
- * also produces different pages, so log entries of cluster version 2 must not be applied this way.
+ * splits pages differently than unsorted insertion does. Replicas must store identical pages, so
+ * requests of cluster version 2 must still insert unsorted.
  */
 #ifndef Q_DB_TYPES_ZSET_BATCH_H
 #define Q_DB_TYPES_ZSET_BATCH_H

@@ -1,8 +1,9 @@
 /* The part of Redis Sentinel's protocol that client libraries use to find a server.
  *
- * Libraries that take only one host all take a list of sentinels. So every listener answers as a
- * sentinel, and names the leader of the first shard of keyspace 0 as the master. A listener of the
- * mode `sentinel` does nothing else, for libraries that check what they are talking to.
+ * Client libraries that accept only one server address still accept a list of sentinels, which lets
+ * them fail over. So every listener answers as a sentinel, and names the leader of the first shard
+ * of keyspace 0 as the master. A listener of the mode `sentinel` does nothing else, for libraries
+ * that check what they are talking to.
  */
 #ifndef Q_FRONT_RESP_CLUSTER_SENTINEL_H
 #define Q_FRONT_RESP_CLUSTER_SENTINEL_H
@@ -20,8 +21,8 @@ struct session;
 node_id sentinel_master(const struct front *front);
 /* Publishes the change of master recorded in front->failover to this node's subscribers. */
 void sentinel_announce(struct front *front);
-/* Returns whether clients are forbidden to publish to the channel, because libraries connect to the
- * address in its messages. */
+/* Returns whether clients are forbidden to publish to the channel. That is so for Sentinel's
+ * channel for changes of master, because libraries connect to the address in its messages. */
 bool sentinel_reserves(struct bytes channel);
 /* Whether a listener of the mode `sentinel` has the command. */
 bool sentinel_has_command(const struct command *command);

@@ -16,7 +16,8 @@
 #define FUNCTION_LEASE_MS 200
 /* The difference allows for clocks that run at different rates. */
 #define FUNCTION_LEASE_WAIT_MS 250
-/* A lease must outlast two reads, of up to three round trips each. */
+/* A lease must outlast two reads of the catalog, of up to three round trips each, so that it can be
+ * renewed before it ends. */
 #define FUNCTION_LONG_LEASE_MS      1200
 #define FUNCTION_LONG_LEASE_WAIT_MS 1500
 

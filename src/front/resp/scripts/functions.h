@@ -1,6 +1,6 @@
 /* The subcommands of FUNCTION. Each is one request to group 0 (db/script/function_store.h), and the
- * reply to a change waits for the leases of function_cache.h. FCALL is in scripts.h.
- */
+ * reply to a change is delayed until the nodes' cached copies of the old functions have expired
+ * (function_cache.h). FCALL is in scripts.h. */
 #ifndef Q_FRONT_RESP_SCRIPTS_FUNCTIONS_H
 #define Q_FRONT_RESP_SCRIPTS_FUNCTIONS_H
 

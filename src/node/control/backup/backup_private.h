@@ -17,9 +17,9 @@
 
 /* Which stored keys belong to a backup snapshot during a reshard. All zero = all keys. */
 struct backup_share {
-    /* Owned copy of the shard's slot ownership, with `received` as of the source shards' snapshots.
-     * If it has no tables, the shard has not heard of the reshard, so no key has left or
-     * arrived. */
+    /* Owned copy of the shard's record of which slots it owns. Its `received` is set to how far
+     * each source shard had migrated when that shard's backup snapshot was taken. If the copy has
+     * no tables, the shard has not heard of the reshard, so no key has left or arrived. */
     struct slot_ownership ownership;
     bool is_of_target;
 };
@@ -33,12 +33,12 @@ struct backup_stream {
     bool (*includes)(const void *context, struct bytes key); /* A further filter; may be NULL. */
     const void *includes_context;
     struct sort_limits sort_limits;
-    uint64_t spool_read_size; /* Out: grows with each slice. */
+    uint64_t spool_read_size; /* Out: bytes read from a sort's temporary file. */
     enum backup_content content;
     unsigned format;
-    uint64_t alive_ms;            /* Keys that expire by this time are skipped. In stored time. */
-    uint64_t lead_ms;             /* How far stored times are ahead of the times in records. */
-    struct engine_iterator *keys; /* Owned; NULL before the first slice. */
+    uint64_t alive_ms; /* Keys that expire by this time, on the shard's clock, are skipped. */
+    uint64_t lead_ms;  /* How far the shard's clock is ahead of the real times in records. */
+    struct engine_iterator *keys;     /* Owned; NULL before the first slice. */
     struct engine_iterator *elements; /* Owned: over the current list, hash or set; else NULL. */
     uint64_t elements_left;
     const struct type *holds; /* The type of that collection. */
@@ -56,11 +56,12 @@ struct backup_stream {
     uint64_t key_size;
     /* Totals of the current slot, and of all slots. */
     struct record slot;
-    uint64_t key_rows; /* All that were read, also of keys that have expired or are left out. */
+    uint64_t key_rows; /* All keys read, including expired and filtered ones. */
     uint64_t total_keys;
     uint64_t total_digest;
     unsigned needed_format;
-    /* Owned. One iterator covers the adjacent ranges [range_at, range_end). */
+    /* Owned: the ranges of places (positions in key order) to read. One iterator covers the
+     * adjacent ranges [range_at, range_end). */
     struct place_range *ranges;
     size_t range_count;
     size_t range_at;
@@ -74,12 +75,14 @@ void backup_stream_begin(struct backup_stream *stream, uint32_t slot_from, uint3
 void backup_stream_begin_ranges(struct backup_stream *stream,
                                 const struct place_range *ranges,
                                 size_t count);
-/* The places that the run covers. False if its ranges have gaps. */
+/* Gives the single range of places that all the stream's ranges form. Returns false if there are
+ * gaps between them. */
 bool backup_stream_span(const struct backup_stream *stream, struct place_range *out_span);
 void backup_stream_end(struct backup_stream *stream);
 /* Appends at most a slice, and stops at BACKUP_PAGE_SIZE. Q_OK or the engine's error. */
 int backup_stream_slice(struct backup_stream *stream, struct buf *out);
-/* Frees the memory of the stream's sort, which must exist. It writes to the disk. */
+/* Suspends the sort of the current collection's pages (collection_reader.h), which frees its
+ * memory. A sort must be in progress. Writes to the disk. */
 void backup_stream_suspend_sort(struct backup_stream *stream);
 
 #endif

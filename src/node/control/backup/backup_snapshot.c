@@ -50,7 +50,7 @@ struct backup_snapshot {
     struct backup_page *page; /* The page being built; NULL = none. */
     uint64_t page_until_ms;
     uint64_t sort_size;     /* Memory granted to its sort; 0 = no sort, or suspended. */
-    struct key_tally tally; /* It has read the keys below `tallied_to`. */
+    struct key_tally tally; /* Counts the keys read before position `tallied_to`. */
     uint64_t tallied_to;
     /* A running slice of the background job uses the fields below. */
     int (*work)(struct backup_snapshot *cut); /* The slice's work, chosen by begin_slice. */
@@ -229,7 +229,8 @@ static bool must_suspend(const struct backup_snapshot *cut)
     return !may_sort_with(cut->control->ctx->ledger, cut->sort_size);
 }
 
-/* A collection that fits into a third of the block cache is read from there. */
+/* Sets the sort's memory and disk limits. A collection that fits into a third of the block cache is
+ * not sorted, because the cache makes its reads cheap. */
 static void set_sort_limits(struct backup_snapshot *cut)
 {
     const struct node_context *ctx = cut->control->ctx;
@@ -262,8 +263,9 @@ static bool begin_slice(void *owner)
     return true;
 }
 
-/* Adds a run that has ended to the tally. An incremental backup covers the shard in several runs,
- * between which it reads parts again. True once the tally has all keys. */
+/* Adds the keys of a finished sequence of pages to the count of keys read, unless the sequence
+ * repeats or skips keys: an incremental backup reads the shard in several sequences, and rereads
+ * parts in between. Returns true once all keys are counted. */
 static bool tally_run(struct backup_snapshot *cut)
 {
     struct place_range span = {.to = KEY_PLACE_END};
@@ -748,8 +750,9 @@ bool backup_snapshots_follow_ledger(struct control *control)
         bulk_scan_request(sorter->scan, 0);
         return true;
     }
-    /* In these two states of the ledger, the tick that lowers the sort's limit could also grant the
-     * competing claim for memory. */
+    /* The ledger's next tick may lower the sort's limit, and grant a waiting command its memory
+     * before the sort has released any. Returning true prevents that. It can happen when a
+     * command's wait has yet to begin, or while a compaction is releasing its memory. */
     const struct memory_ledger *ledger = control->ctx->ledger;
     return ledger->draining_for == 0 || ledger->accounts[LEDGER_COMPACTION].is_draining;
 }

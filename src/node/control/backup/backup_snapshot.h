@@ -1,23 +1,26 @@
-/* Backup snapshots ("cuts"): a shard's state at one applied index (docs/internals/backup.md).
+/* Backup snapshots, called "cuts" in identifiers: a shard's state at one applied index
+ * (docs/internals/backup.md).
  *
  * A scan of live data would mix states, and a snapshot on a deposed leader would lack acknowledged
  * writes. So the leader confirms its leadership with a ReadIndex round, and then takes an engine
  * snapshot. That holds every write acknowledged before the request, and nothing uncommitted. From
- * then on the cut needs neither leadership nor the replica.
+ * then on the snapshot needs neither leadership nor the replica.
  *
- * A cut is read in pages of records (base/backup/record), in slot order; a page may end inside a
- * record. The node keeps the position, so pages are read in sequence, and only the first can be
- * read again. A page is built in the slices of a bulk scan.
+ * A snapshot is read in pages of records (base/backup/record), in slot order; a page may end inside
+ * a record. The node keeps the position, so pages are read in sequence, and only the first can be
+ * read again. A background job builds each page in bounded steps.
  *
- * Once runs have read all keys of a Raft shard, their number must be the shard's stored count. If
- * not, the last page fails, and the replica is repaired (node/raft/checksum/quarantine.h).
+ * The keys read from a Raft shard's snapshot are counted. Once all have been read, their number
+ * must equal the key count that the shard stores. If it does not, the last page fails, and the
+ * replica is repaired (node/raft/checksum/quarantine.h).
  *
- * A cut pins overwritten data in the engine, so it is dropped when it is not read for a while. It
- * also ends with the process. The reader then starts again, possibly at another node.
+ * A snapshot pins overwritten data in the engine, so it is dropped when it is not read for a while.
+ * It also ends with the process. The reader then starts again, possibly at another node.
  *
- * During a reshard a key may be stored in two shards, so a cut must say which keys it is for. That
- * of a source has the keys that it has not handed over, and tells how far it is. That of a target
- * has the keys that its sources had handed over at their cuts.
+ * During a reshard, keys migrate from source shards to target shards, and a key may be stored in
+ * both. To back up each key once, a source's snapshot has only the keys that it has not migrated,
+ * and reports its progress (`passed`). A target's snapshot has only the keys that its sources had
+ * migrated when their snapshots were taken.
  */
 #ifndef Q_NODE_CONTROL_BACKUP_BACKUP_SNAPSHOT_H
 #define Q_NODE_CONTROL_BACKUP_BACKUP_SNAPSHOT_H
@@ -47,7 +50,9 @@ struct node_backup {
     /* How far stored times are ahead of the wall-clock times in the snapshot's records
      * (time_lead.h). */
     uint64_t lead_ms;
-    /* The newest reshard that a Raft shard knows of, or 0, and its progress (slot_ownership.h). */
+    /* The newest reshard that a Raft shard knows of, or 0, and its progress (slot_ownership.h): the
+     * keys of the slots below `passed` have migrated, and those below `frozen` take no more writes
+     * here. */
     uint64_t reshard;
     uint16_t passed;
     uint16_t frozen;
@@ -130,7 +135,7 @@ struct backup_page {
      * - Q_EINVAL: the snapshot was not opened for that content. */
     int result;
     struct bytes bytes; /* Out: borrowed during `done`. The last page ends with the END record. */
-    struct key_tally tally; /* Out: if it differs, that is the reason of Q_ECORRUPT. */
+    struct key_tally tally; /* Out: keys read and expected. A mismatch causes Q_ECORRUPT. */
     /* Private. */
     struct backup_snapshot *of;
 };
@@ -155,9 +160,10 @@ uint64_t node_last_backup_ms(const struct control *control);
 /* Completes or times out waiting requests, and drops snapshots whose lease has expired. */
 void backup_snapshots_turn(struct control *control);
 uint64_t backup_snapshots_deadline(const struct control *control);
-/* Call before each tick of the memory ledger. Suspends a sort whose memory is needed elsewhere,
- * even if no client is reading its snapshot. Returns true if a claim for memory that does not fit
- * should wait for that. */
+/* Call before each tick of the memory ledger, which divides the node's memory budget. Reading a
+ * large collection may hold memory to sort its pages (collection_reader.h). This suspends such a
+ * sort if its memory is needed elsewhere, even if no client is reading its snapshot. Returns true
+ * if a command that is short of memory should wait for the sort to release its memory. */
 bool backup_snapshots_follow_ledger(struct control *control);
 /* Fails all pending requests, and drops all snapshots. */
 void backup_snapshots_stop(struct control *control);

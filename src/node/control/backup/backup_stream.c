@@ -15,7 +15,8 @@
 #include "node/control/backup/backup_private.h"
 #include "node/leaderless/time/time_lead.h"
 
-/* What a new iterator is charged in a slice's budget: it reads a block of each level. */
+/* Bytes charged to a slice's budget for a new iterator, which reads a block of each RocksDB
+ * level. */
 #define SEEK_BYTES ((size_t)4096)
 
 /* What is left of the present slice. */
@@ -138,7 +139,8 @@ static void end_run(struct backup_stream *stream, struct buf *out)
     stream->is_over = true;
 }
 
-/* Ends the ranges of the iterator that lie before `place`. */
+/* Ends those of the current iterator's ranges that lie before `place`, a position in key order
+ * (slot and hash). For BACKUP_DIGESTS, appends the digest of each. */
 static void end_ranges(struct backup_stream *stream, uint64_t place, struct buf *out)
 {
     while (stream->range_at < stream->range_end && stream->ranges[stream->range_at].to <= place) {
@@ -277,7 +279,8 @@ static int next_entry(struct backup_stream *stream, struct buf *out, struct budg
     return collection_reader_collection(stream->tree)->err;
 }
 
-/* A string in chunks is an ordinary string record. Q_OK, Q_ECORRUPT or the engine's error. */
+/* Starts a string that is stored in chunks, and writes it as an ordinary string record. Returns
+ * Q_OK, Q_ECORRUPT or the engine's error. */
 static int begin_chunked(struct backup_stream *stream,
                          const struct record *record,
                          struct reader *contents,
@@ -326,8 +329,9 @@ static void next_part(struct backup_stream *stream, struct buf *out, struct budg
     stream->is_in_parts = false;
 }
 
-/* Whether the key has expired. A CRDT expires by its entries instead: in a row written by 0.1.0, a
- * sibling may outlive the header's expiry. */
+/* Whether the key has expired. A CRDT value never counts as expired here; its entries are checked
+ * one by one instead. In a row written by release 0.1.0, one of its concurrent values may expire
+ * later than the row's header says. */
 static bool is_gone(const struct backup_stream *stream, const struct value_header *header)
 {
     return !value_is_merged(header->type) && header->expires_ms != 0 &&

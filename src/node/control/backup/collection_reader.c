@@ -115,8 +115,8 @@ static void reopen_collection(struct collection_reader *reader)
     }
 }
 
-/* Half of the memory is for the write buffers. The other half is first for `buckets`, and then for
- * the loaded bucket. */
+/* Half of a sort's memory is for the spool's write buffers. The other half holds the array
+ * `buckets` while pages are spooled, and the loaded bucket afterwards. */
 static uint64_t half_memory(const struct collection_reader *reader)
 {
     return reader->memory.wanted / 2;
@@ -156,7 +156,8 @@ static void evaluate_sample(struct collection_reader *reader, uint64_t rank)
     reader->sample = (struct sample){.rank = rank};
     const uint64_t size_left =
         minus_u64(tree_count(&trees[0]), rank) * sample.size / max_u64(rank - sample.rank, 1);
-    /* Estimates vary, and a collection near the limit is in the cache after a few samples. */
+    /* After the first sample, twice the minimum size is required. Estimates vary between samples,
+     * and a collection near the minimum is mostly in the block cache after a few of them. */
     const uint64_t size_min = reader->limits->size_min * (sample.rank == 0 ? 1 : 2);
     if (sample.jump_count * BLOCK_SIZE <= SCATTER_FACTOR_MIN * sample.size ||
         size_left < size_min || size_left > reader->limits->disk_max) {
@@ -197,8 +198,8 @@ static void begin_spooling(struct collection_reader *reader)
     }
 }
 
-/* Assigns the leaves of one parent page to the current bucket. Of the two trees, it takes the one
- * whose last listed key is lower. */
+/* Assigns the leaves of one parent page to the current bucket. A hash has two trees, for its
+ * entries and their expiry times; the tree whose last listed key is lower goes next. */
 static void list_leaves(struct collection_reader *reader)
 {
     const bool is_times_turn =
@@ -284,14 +285,16 @@ struct collection_reader *collection_reader_new(struct engine *engine,
 {
     struct collection_reader *reader = heap_alloc(sizeof *reader);
     reader->engine.ops = &reader->ops;
-    /* A spooled page has no pin, which every engine's value_release accepts. */
+    /* A page from the spool pins no engine memory. Every engine's value_release accepts such a
+     * value. */
     reader->ops = (struct engine_ops){.get = get_page, .value_release = engine->ops->value_release};
     reader->source = engine;
     reader->group = group;
     reader->tag = tag;
     reader->contents = contents;
     reader->limits = limits;
-    /* Streams and strings are not read by the ranks of their first tree. */
+    /* Sorting assumes that entries are read in the rank order of the collection's first tree. That
+     * is not so for streams and strings. */
     const bool may_sort = limits->files != NULL && type_of(tag)->dump_entry != NULL;
     reader->phase = may_sort ? PHASE_SAMPLING : PHASE_DIRECT;
     reopen_collection(reader);

@@ -1,9 +1,10 @@
 /* Reads a whole collection in the order of its entries, with bounded memory and few disk reads.
  *
- * Pages are stored by number, and one that splits gets the next free number. So in a collection
- * that was filled in random order, each leaf costs a whole block of the engine, about eight times
- * its size. When the first leaves show that, and the block cache cannot hold the rest, the reader
- * sorts the remaining pages through a temporary file (page_spool.h):
+ * A large collection is a tree of pages. Pages are stored by number, and a page created by a split
+ * gets the next free number. So if a collection was filled in random order, neighbouring leaves lie
+ * far apart on disk, and reading one costs a whole block of the engine, about eight times the
+ * leaf's size. When the first leaves read are that scattered, and the block cache cannot hold the
+ * rest, the reader sorts the remaining pages through a temporary file (page_spool.h):
  *
  *   1. It walks the inner pages, and assigns each run of leaves to a bucket.
  *   2. It reads the pages in stored order, and adds each to its bucket.

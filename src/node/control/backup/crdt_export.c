@@ -20,7 +20,8 @@ static uint64_t real_ms(const struct crdt_export *merged, hlc_time expires)
     return leaderless_time_to_real(hlc_to_ms(expires), merged->lead_ms);
 }
 
-/* What GET returns: the text or the newest sibling, with all counts added. */
+/* Returns the string as GET would show it: the text, or the newest sibling (concurrent value), with
+ * all increments added. */
 static struct record_part shown_string(struct crdt_export *merged)
 {
     return (struct record_part){.kind = RECORD_STRING,

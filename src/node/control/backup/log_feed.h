@@ -1,7 +1,9 @@
 /* Serves committed log entries to archivers (docs/internals/log-feed.md).
  *
- * A read confirms this node's leaderships while it fetches old entries from disk, and then builds
- * its page in one turn. Any replica serves what it knows to be committed.
+ * An archiver is a client that copies the Raft logs. Its read names a position in each group's log,
+ * and gets a page of the later entries. The node fetches old entries from disk, meanwhile confirms
+ * that it still leads its groups, and then builds the page in one turn. Followers also serve the
+ * entries that they know to be committed.
  */
 #ifndef Q_NODE_CONTROL_BACKUP_LOG_FEED_H
 #define Q_NODE_CONTROL_BACKUP_LOG_FEED_H

@@ -8,8 +8,8 @@
 #include "node/links/upgrade.h"
 #include "node/raft/log/log_tails.h"
 
-/* A page with more bytes than this from disk gets nothing from memory, because an entry can have 36
- * MiB and archivers refuse an answer above 64 MiB. */
+/* If a page already has more than this many bytes of entries from disk, no entries from memory are
+ * added. One more entry could have 36 MiB, and archivers refuse an answer above 64 MiB. */
 #define SHARED_SIZE_MAX ((size_t)20 * 1024 * 1024)
 
 /* What this node has of a group's log: a replica, or the tail left by a deleted replica. */
@@ -22,8 +22,9 @@ struct holding {
     bool is_diverged;
 };
 
-/* Whether the log holds the tail's last acknowledged entry. A replica that was deleted and added
- * again may have acknowledged more than its own log holds. */
+/* Whether the log on disk holds the last entry that the deleted replica acknowledged. It may not: a
+ * replica that was deleted and added again starts with an empty log, but inherits the
+ * acknowledgements of the earlier replica. */
 static bool has_last_entry(struct wal *wal, const struct log_tail *tail)
 {
     return wal_history_term(wal, tail->group, tail->state.promised_index) ==
@@ -75,8 +76,8 @@ bool feed_item_aim(const struct control *control, struct feed_item *item)
 }
 
 /* Returns the index of the group that is served first. Large entries can fill a page before the
- * last groups are reached, so multiplying by the golden ratio spreads the start evenly over the
- * reads, even if several archivers alternate. */
+ * last groups are reached, so each read starts at another group. Multiplying the read's id by the
+ * golden ratio spreads the starts evenly, even if several archivers alternate. */
 static size_t first_place(const struct feed_page *page)
 {
     const uint64_t fraction = (page->check.id * UINT64_C(0x9e3779b97f4a7c15)) >> 32;
@@ -222,8 +223,8 @@ void feed_page_write(const struct control *control, struct feed_page *page, stru
     for (size_t i = 0; i < page->count; i++) {
         page->items[i].memory_end = page->items[i].disk_end;
     }
-    /* The last entry from disk may overrun the disk's part of the page. It does not reduce the part
-     * for entries from memory. */
+    /* The last entry from disk may exceed the part of the page that is meant for entries from disk.
+     * The excess is not counted, so that entries from memory keep their whole part. */
     if (page->size > feed_page_disk_size(page) && page->size <= SHARED_SIZE_MAX) {
         page->size = feed_page_disk_size(page);
     }

@@ -108,7 +108,8 @@ struct page_spool *page_spool_new(struct files *files,
     Q_CHECK(bucket_count > 0 && chunk_size >= SPOOL_CHUNK_SIZE_MIN);
     struct file *file = NULL;
     const int err = files->open(files->context, FILE_NAME, true, &file);
-    (void)files->remove(files->context, FILE_NAME); /* A file that stays is removed next time. */
+    /* If this fails, the next spool removes the file. */
+    (void)files->remove(files->context, FILE_NAME);
     if (err != Q_OK) {
         return NULL;
     }
@@ -156,7 +157,8 @@ bool page_spool_add(struct page_spool *spool, size_t bucket, uint32_t number, st
     return true;
 }
 
-/* Fills `loaded` from its end. Each chunk's link lands where the pages of the previous one go. */
+/* Fills `loaded` from its end, newest chunk first. A chunk is read together with its leading link,
+ * which the pages of the next older chunk then overwrite. */
 size_t page_spool_load(struct page_spool *spool, size_t bucket)
 {
     const size_t link_size = sizeof(struct chunk_link);

@@ -1,8 +1,8 @@
 /* Confirms this node's leadership of many groups at once, without waking quiesced groups.
  *
- * As in ReadIndex, a leader whose quorum is still in its term after the check began had not been
- * replaced by then. Each peer gets one PEER_TERMS (docs/formats/log-feed.md), and answers from its
- * replicas' terms alone.
+ * The reasoning is that of ReadIndex: if a quorum answers that it is still in the leader's term, no
+ * other leader had been elected when the check began. Each peer gets one PEER_TERMS
+ * (docs/formats/log-feed.md), and answers from its replicas' terms alone.
  */
 #ifndef Q_NODE_CONTROL_BACKUP_TERM_CHECK_H
 #define Q_NODE_CONTROL_BACKUP_TERM_CHECK_H
@@ -12,7 +12,7 @@
 
 struct term_check {
     uint64_t id;
-    struct term_claim *claims; /* Owned: one for each position. */
+    struct term_claim *claims; /* Owned: one for each group asked about. */
     size_t count;
     size_t open_count; /* Groups that this node leads, and that are not confirmed yet. */
 };

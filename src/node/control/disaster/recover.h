@@ -54,7 +54,8 @@ struct recover_row {
     bool is_fenced; /* Its state is wrong: it is quarantined, or fails the count of its keys. */
     bool is_behind; /* An earlier replica on this node acknowledged more than this one has. */
     struct raft_configuration members; /* The configuration in force by this log. */
-    /* The count of its keys. These two are not part of a survey's bytes. */
+    /* The result of counting the replica's keys, and the error of that scan. recover_survey_write
+     * encodes neither. */
     struct key_tally tally;
     int scan_error;
 };
@@ -63,14 +64,15 @@ struct recover_row {
 struct recover_leaderless {
     group_id group;
     bool is_whole;         /* The replica has been filled with the complete state. */
-    uint64_t filled;       /* In a reshard: filled up to this seal (cluster_keyspace.filled). */
+    uint64_t filled;       /* In a reshard: the seal (write stop) up to which it has all writes. */
     raft_index last_index; /* In the replica's own log; not comparable with other replicas. */
     uint64_t last_ms;      /* Time of its newest write, in ms since 1970; 0 = none. */
 };
 
 struct recover_survey {
     node_id self;
-    bool is_removed; /* A removed node's set-aside data (map/removal.h); recovered alone. */
+    /* The data was set aside by a removed node (map/removal.h), and is recovered alone. */
+    bool is_removed;
     uint64_t nonce;
     uint64_t cluster_id;
     /* Owned. The newest map that the node has acted on, which was committed. */

@@ -24,8 +24,8 @@ bool node_may_answer(const struct control *control, node_id id);
 /* Whether node_may_answer is true of a majority of group 0's voters. Without that, a leader that
  * has lost its followers would accept a map change whose outcome stays unknown. */
 bool node_sees_majority(const struct control *control);
-/* Returns the cluster from which this node was forced to continue alone, or 0. What its clients
- * have seen in that cluster still counts. */
+/* Returns the id of the cluster that this node left when it was forced to continue alone, or 0. Its
+ * clients may still depend on writes that they saw in that cluster. */
 uint64_t node_former_cluster(const struct control *control);
 /* Whether the node can accept writes. Leaderless shards can do so only some time after startup. */
 bool node_takes_writes(struct control *control);
@@ -38,8 +38,9 @@ uint64_t peer_ping_deadline(const struct control *control);
 /* Returns the leader of a group, which may be group 0, or NODE_NONE if none is known here. */
 node_id node_group_leader(const struct control *control, group_id group);
 /* Gives the number of entries by which `member` trails this node's log, for the group at index
- * `place` of node_group_at. Unapplied entries count as in follower_position. Returns false if this
- * node does not lead the group, or `member` is not in it. */
+ * `place` of node_group_at. Entries that the member has stored but not applied count too, if that
+ * backlog makes it unfit to lead (follower_position). Returns false if this node does not lead the
+ * group, or `member` is not in it. */
 bool node_group_lag(const struct control *control, size_t place, node_id member, uint64_t *out_lag);
 /* Returns the age of the oldest entry that the member lacks; node_group_lag must be above 0. If
  * that entry has left the log, the result is a lower bound. A member that has not answered this

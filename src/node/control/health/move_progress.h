@@ -13,9 +13,9 @@
 /* All zero at first. */
 struct move_progress {
     struct buf copies;    /* Owned: the new replicas that are being filled, by group and node. */
-    uint64_t began_at_ms; /* Of the present series of moves. */
+    uint64_t began_at_ms; /* Start of the current series of moves. */
     uint64_t seen_at_ms;  /* When a new replica was last seen; 0 = there is no series. */
-    uint64_t mean_size;   /* Of this node's replicas, when the series began. */
+    uint64_t mean_size;   /* Mean size of this node's replicas when the series began. */
     uint64_t copied;      /* Bytes. */
     uint64_t left;        /* Bytes that `copies` still lack. */
 };
@@ -23,8 +23,8 @@ struct move_progress {
 struct moved_bytes {
     uint64_t copied;
     uint64_t rate;      /* Bytes a second since the series began; 0 = unknown. */
-    uint64_t left;      /* Of the moves that have begun. */
-    uint64_t mean_size; /* Of a shard whose move has not. */
+    uint64_t left;      /* Bytes that the moves in progress have yet to copy. */
+    uint64_t mean_size; /* Estimated size of a shard whose move has not begun. */
 };
 struct moved_bytes node_moved_bytes(const struct control *control);
 

@@ -1,16 +1,16 @@
-/* Readiness probes: an empty read of each shard, and a verdict on the shards that do not answer.
+/* Readiness probes: sends an empty read to each shard, and decides whether shards that do not
+ * answer make the probe fail.
  *
  * A keyspace probe passes only if every shard of that keyspace answers.
  *
  * A node probe fails only where another node could do better, because load balancers route by it.
- * It gives the shards half of its time, and skips those with too few running replicas. If a shard
- * is skipped or does not answer, the probe still passes unless:
- *
- *   - this node refused the read itself: it is overloaded, or its replica cannot be read;
- *   - other nodes reach a replica of that shard that this one cannot, and with it the shard has
- * enough replicas; or
- *   - it cannot read the cluster map from a majority in the other half of the time. Then it cannot
- * tell whether the other nodes are down or are serving without it.
+ * It gives the shards half of its timeout, and skips those with too few running replicas. If a
+ * shard is skipped or does not answer, the probe still passes unless:
+ * - This node refused the read itself: it is overloaded, or its replica cannot be read.
+ * - Other nodes reach a replica of that shard that this node cannot reach, and the shard has enough
+ *   replicas if that one is counted.
+ * - This node cannot read the cluster map from a majority in the other half of the timeout. It then
+ *   cannot tell whether the other nodes are down or are serving without it.
  */
 #ifndef Q_NODE_CONTROL_HEALTH_PROBE_H
 #define Q_NODE_CONTROL_HEALTH_PROBE_H

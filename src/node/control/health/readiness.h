@@ -1,5 +1,5 @@
-/* Whether the operator may stop the next node: the part of /readyz that a probe request cannot
- * show.
+/* Decides whether this node is ready enough that the operator may stop the next node in a rolling
+ * restart. /readyz checks this in addition to whether the node can serve requests.
  *
  * A node that holds nothing can serve every request by forwarding. It is ready only when it has
  * restored the fault tolerance that its predecessor, or its previous process, provided:
@@ -8,8 +8,8 @@
  *   - groups that shrank meanwhile (the map's, and keyspaces on all nodes) have grown back;
  *   - each of its replicas has caught up with its leader since the start.
  *
- * The last two are latched: later moves and failures of other nodes do not make it unready. No
- * condition waits for progress that needs a node that is down.
+ * Once met, the last two conditions stay met: later moves and failures of other nodes do not make
+ * the node unready. No condition waits for progress that needs a node that is down.
  */
 #ifndef Q_NODE_CONTROL_HEALTH_READINESS_H
 #define Q_NODE_CONTROL_HEALTH_READINESS_H

@@ -1,14 +1,16 @@
-/* Whether a replica can acknowledge writes, and how far its refill is, as any node can tell.
+/* Whether a replica can acknowledge writes, and how far it has got in catching up (its refill). Any
+ * node can answer this for any replica.
  *
- * Each node that watches its links sends its survey (survey.h) to all members: every second, and
- * when a replica's state or the cluster map changes. A replica is current if its own node has a
- * recent report, and no report of the shard's nodes lists it. So a missing report never raises the
- * fault tolerance that is shown.
+ * Each node that watches its links sends a report of the lagging replicas that it knows of
+ * (survey.h) to all members: every second, and when a replica's state or the cluster map changes. A
+ * replica is current if its own node has a recent report, and no report of the shard's nodes lists
+ * it. So a missing report never raises the fault tolerance that is shown.
  *
  * Reports go to every peer that supports cluster version 4, finalized or not, because a rolling
- * upgrade needs them. A node of an older release sends none, and only the others' reports judge it.
- * Leaderless requests avoid replicas that are catching up, and the planner waits longer for a
- * refill that has made progress (rebalance/refill_grace.h). No guarantee depends on any of this.
+ * upgrade needs them. A node of an older release sends none, so its replicas are judged by the
+ * other nodes' reports alone. Leaderless requests avoid replicas that are catching up, and the
+ * planner waits longer for a refill that has made progress (rebalance/refill_grace.h). No guarantee
+ * depends on any of this.
  */
 #ifndef Q_NODE_CONTROL_HEALTH_REPLICA_HEALTH_H
 #define Q_NODE_CONTROL_HEALTH_REPLICA_HEALTH_H

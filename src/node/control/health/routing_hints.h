@@ -49,8 +49,9 @@ bool node_shard_view_of(const struct control *control,
                         struct node_shard_view *out_view);
 /* True when `id` is among the replicas. */
 bool node_shard_view_has(const struct node_shard_view *view, node_id id);
-/* A shard's replicas, in the order in which the map wants them to lead: the pinned one first, and
- * those that evict leaders last. None if there is no such shard. */
+/* Returns a shard's replicas in the order in which the map wants them to lead. The replica that an
+ * operator has pinned as leader comes first, and replicas on nodes that are marked to give up their
+ * leaderships come last. Empty if there is no such shard. */
 struct cluster_members node_preferred_leaders(const struct node_context *ctx, group_id group);
 /* Whether clients should be sent to a node: it is up, by the rule that all nodes share, and its
  * process is not known to have ended. */
@@ -60,7 +61,8 @@ bool node_takes_clients(const struct control *control, node_id id);
 #define CLIENT_HOST_SIZE   256 /* A DNS name or a numeric address, and its terminator. */
 /* Most listeners of one node: eight for Redis clients and two for HTTP. */
 #define LISTENERS_MAX 10
-/* The listener of --listen: every node has it, so it stands in for one that a node lacks. */
+/* The name of the --listen listener. Every node has it, so its address is used when a node lacks
+ * the listener that was asked for. */
 #define LISTENER_DEFAULT "client"
 
 enum client_protocol { CLIENT_RESP = 1, CLIENT_HTTP = 2 };

@@ -1,8 +1,9 @@
 /* Computes how many nodes may fail, and whether a given node may stop. Only current replicas
  * (replica_health.h) count.
  *
- * A shard needs a majority of its replicas, or all of them if that is its keyspace's level. Lower
- * levels do not lower it, because any client may ask for a quorum.
+ * A shard needs a majority of its replicas, or all of them if its keyspace's default consistency
+ * level is `all`. A weaker default level does not reduce the number needed, because any client may
+ * ask for a quorum.
  */
 #ifndef Q_NODE_CONTROL_HEALTH_TOLERANCE_H
 #define Q_NODE_CONTROL_HEALTH_TOLERANCE_H

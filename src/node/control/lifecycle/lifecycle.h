@@ -53,7 +53,8 @@ void startup_free(struct startup *recovery);
 /* log_compaction.c */
 void log_compaction_tick(struct control *control);
 uint64_t log_compaction_deadline(const struct control *control);
-/* Compacts the logs toward a limit that the memory ledger has lowered. No shard waits for that. */
+/* Compacts the logs in memory when the memory ledger, which divides the node's memory budget, has
+ * lowered their limit. Shards keep applying entries meanwhile. */
 void log_compaction_follow_ledger(struct control *control);
 
 #endif

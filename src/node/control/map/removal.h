@@ -7,8 +7,9 @@
  * everything but that file, and starts the node again. The node finds the file, and founds no
  * cluster. Without starts_over, a node writes the file only if it keeps data, and stays stopped.
  *
- * A member whose other replicas are still needed cannot stop when a map drops a replica that it has
- * not handed over. It stores that map as `map.next`, and fails with Q_EAGAIN. The owner copies the
+ * A map may also drop just one of a member's replicas, before that replica has passed its writes
+ * on. The member must preserve that data, but cannot stay stopped, because its other replicas are
+ * still needed. So it stores that map as `map.next`, and fails with Q_EAGAIN. The owner copies the
  * directory, calls removal_take_next_map, and starts the node again (decision 0157).
  */
 #ifndef Q_NODE_CONTROL_MAP_REMOVAL_H
@@ -69,8 +70,8 @@ int removal_start(struct control *control, char *error, size_t error_size);
 /* Call before a newer map is stored. Returns true if the node has failed, and must not store that
  * map. */
 bool removal_follow_map(struct control *control);
-/* Stores the removal of a node that is out of its cluster and has handed nothing over. Does nothing
- * without starts_over. Returns Q_OK, Q_EIO or Q_ENOSPC. */
+/* Stores the removal of a node that finds itself out of its cluster without having passed its data
+ * to other nodes. Does nothing without starts_over. Returns Q_OK, Q_EIO or Q_ENOSPC. */
 int removal_note_expelled(struct node_context *ctx);
 /* Handles a whole map that reaches a node without a cluster. If the map shows that the node was
  * admitted and removed, its nonce can never join, so it stores its removal. Does nothing without

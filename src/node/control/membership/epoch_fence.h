@@ -2,8 +2,8 @@
  *
  * A rebuild keeps the cluster id, so the id does not keep out the old group 0 or a lost member that
  * returns. A node with a rebuilt map therefore ignores lost members and other epochs, and restarts
- * its replica of group 0 in the new epoch. Only a policy rebuilds a map, but every node follows
- * these rules.
+ * its replica of group 0 in the new epoch. Only nodes with an older system's profile (policy.h)
+ * rebuild a map, but every node follows these rules.
  */
 #ifndef Q_NODE_CONTROL_MEMBERSHIP_EPOCH_FENCE_H
 #define Q_NODE_CONTROL_MEMBERSHIP_EPOCH_FENCE_H

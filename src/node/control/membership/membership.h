@@ -36,7 +36,8 @@ void boot_driver_tick(struct control *control);
 void boot_driver_send(struct control *control, const struct cluster_address *to, struct bytes body);
 /* Handles a HELLO from any sender. */
 void boot_driver_receive(struct control *control, struct bytes body);
-/* Call when a member of `cluster` knows this node's address by another data directory. */
+/* Call when a member of `cluster` lists this node's address, but with the nonce of another data
+ * directory. */
 void boot_driver_claimed(struct control *control, const struct known_cluster *cluster);
 uint64_t boot_driver_deadline(const struct control *control);
 

@@ -23,7 +23,7 @@ struct joining {
     struct cluster_address referral; /* See joining_referral. */
     uint64_t referred_until_ms;
 
-    node_id knocked;    /* The peer that was asked last whether it knows this node. */
+    node_id knocked;    /* The peer last asked whether it still knows this node. */
     size_t next_listed; /* Index of the next address to ask among those in the options. */
     struct map_change ready;
     uint64_t report_at_ms;
@@ -36,17 +36,17 @@ struct split_brain {
     uint64_t founded_ms;
     struct foreign_clusters foreign;
     bool has_lost_age;    /* The file was damaged, so only a peer can tell the age. */
-    bool is_unstored;     /* The file lacks the age or a verdict. */
-    uint64_t send_at_ms;  /* The next round of claims; UINT64_MAX = none is needed. */
+    bool is_unstored;     /* The file lacks the current age or a verdict on a cluster. */
+    uint64_t send_at_ms;  /* When to tell peers of this cluster next; UINT64_MAX = never. */
     uint64_t stops_at_ms; /* When to stop, as the operator has kept another cluster; 0 = never. */
     uint64_t claimed_until_ms; /* See node_is_claimed. */
 };
 
 struct map_fork {
     struct cluster_map *other;      /* Owned: the diverged map that came last; NULL = none. */
-    struct cluster_address contact; /* The member that sent it, ... */
-    uint64_t heard_at_ms;           /* ... and when. */
-    size_t next;                    /* Counts through its members. */
+    struct cluster_address contact; /* The member that sent `other`. */
+    uint64_t heard_at_ms;           /* When `other` arrived. */
+    size_t next;                    /* Index of the next member of `other` to ask. */
     struct cluster_address suspect; /* To be asked for its map; empty = nobody. */
     uint64_t ask_at_ms;
 };

@@ -4,9 +4,11 @@
  * merely dropped the messages of other clusters, both would take writes unnoticed
  * (docs/internals/boot.md).
  *
- * From cluster version 3 on, a member sends a claim (core/cluster/boot/claim.h) over every new
- * connection to a peer, and again each second until it hears that peer. The effect depends on the
- * node at that address:
+ * From cluster version 3 on, a member sends a claim, a message which says that the receiver's
+ * address belongs to its cluster (core/cluster/boot/claim.h). The claim carries the cluster's age
+ * and its verdicts, which are its decisions on whether to yield to other clusters. It is sent over
+ * every new connection to a peer, and again each second until it hears that peer. The effect
+ * depends on the node at that address:
  * - The expected member takes the cluster's age and its verdicts on other clusters from the claim.
  * - An empty node founds no cluster, and asks to take the member's place.
  * - A node of another cluster answers, so that both sides report the conflict. If the claimant's

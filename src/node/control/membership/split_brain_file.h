@@ -1,5 +1,6 @@
-/* The file `clusters`: when this directory's cluster was founded, and its verdicts on other
- * clusters (core/cluster/boot/claim.h). Format: docs/formats/identity.md. */
+/* The file `clusters`: when this directory's cluster was founded, and for each other cluster that
+ * it has met, its verdict: which of the two may accept writes (core/cluster/boot/claim.h). Format:
+ * docs/formats/identity.md. */
 #ifndef Q_NODE_CONTROL_MEMBERSHIP_SPLIT_BRAIN_FILE_H
 #define Q_NODE_CONTROL_MEMBERSHIP_SPLIT_BRAIN_FILE_H
 

@@ -5,8 +5,9 @@
  *
  * Records are cut into numbered parts, several of which are in flight. A target applies them in
  * order and answers with their count, so after a loss the sender goes back to the first missing
- * part. The window grows until the answers take about twice their shortest time. That fills a long
- * link, and keeps the queue short in which the last changes wait while their keys are frozen.
+ * part. The window grows until the answers take about twice their shortest time. That makes full
+ * use of a link with high latency, but keeps its queue short. The queue matters because the last
+ * changes must pass through it while writes to their keys are blocked (frozen).
  *
  * If clients dirty rows faster than they are sent, their writes to the range are delayed, so that
  * the copy ends. A write that has waited for the delay is always admitted, so no client starves.

@@ -2,8 +2,9 @@
  *
  * The leader makes the replica a learner. Once that is committed, it grants the drop. Both steps
  * need a majority of the keyspace's replication factor to be current without that replica.
- * reconfiguration.h promotes the learner again when it has caught up. If another replica asks
- * before that, the two trade places, once the learner's grants have expired.
+ * reconfiguration.h promotes the learner again when it has caught up. If another replica asks to be
+ * dropped before then, it becomes the learner and the first learner becomes a voter again, but only
+ * after the grants to the first have expired.
  */
 #ifndef Q_NODE_CONTROL_REBALANCE_DEMOTION_H
 #define Q_NODE_CONTROL_REBALANCE_DEMOTION_H

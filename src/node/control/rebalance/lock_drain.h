@@ -1,10 +1,12 @@
 /* Lets the transactions in a range of slots finish before a reshard freezes it.
  *
- * A freeze cannot be undone, and frozen keys move only once they are unlocked, so one long lock
- * would stall the whole range. The leader therefore first stops new locks in the range
- * (router/cross_shard/lock_gate.h). If a lock outlasts an election timeout, only its slot stays
- * closed. Once the wait has taken as long as the copy did, the range is cut before that slot, which
- * then moves alone. So overlapping long transactions cannot starve a reshard.
+ * A freeze blocks writes to the range until its keys have migrated. It cannot be undone, and frozen
+ * keys move only once they are unlocked, so one long lock would stall the whole range. The leader
+ * therefore first stops new locks in the range (router/cross_shard/lock_gate.h). If a lock outlasts
+ * an election timeout, new locks are admitted again, except in that lock's slot. Once the wait for
+ * that lock has taken as long as copying the range's rows did, the range is shortened to end before
+ * that slot. The slot migrates alone afterwards. So overlapping long transactions cannot starve a
+ * reshard.
  */
 #ifndef Q_NODE_CONTROL_REBALANCE_LOCK_DRAIN_H
 #define Q_NODE_CONTROL_REBALANCE_LOCK_DRAIN_H

@@ -6,11 +6,11 @@
  * leader reports PLACED to group 0, which makes the target the shard's replicas. A cancelled move
  * is just another target, and group 0 is moved in the same way.
  *
- * A leader may have an older map than its predecessor, and would then undo a reported move. So it
- * takes no step before it has read the map's version, in its own term, from group 0's leader, and
- * has a map that is not older. It reports only after a majority has confirmed it as leader since it
- * learned of the target. The report names the version of the shard's entry in the map, and the
- * membership then stays unchanged until that entry changes.
+ * A leader may have an older map than its predecessor, and would then undo a reported move. So each
+ * new leader first asks group 0's leader for the map's current version, and takes no step until its
+ * own map is at least that new. Before it reports PLACED, a majority must confirm that it still
+ * leads, in a round that began after it learned of the target. The report names the version of the
+ * shard's entry in the map, and the membership then stays unchanged until that entry changes.
  *
  * A leader that is not the first of its shard's replicas transfers leadership to that replica, for
  * balance, when nothing else is to be done.

@@ -4,10 +4,11 @@
  * Blocking writes for the whole transfer would take too long, and a key must never be writable in
  * two shards. So slots move in batches, each in four steps:
  *
- *   copy      the rows go to the target shards while writes continue (copy_sender.h)
- *   freeze    an entry in the source's log stops writes to the slots, once they are unlocked
- * (lock_drain.h) give      the last changes go to the targets; before cluster version 4, all rows
- * do pass      an entry in the source's log gives the slots up, and their rows are deleted
+ * 1. Copy: the rows go to the target shards while writes continue (copy_sender.h).
+ * 2. Freeze: once the slots are unlocked (lock_drain.h), an entry in the source's log stops
+ *   writes to them.
+ * 3. Give: the last changes go to the targets. Before cluster version 4, all rows go now.
+ * 4. Pass: an entry in the source's log gives the slots up, and their rows are deleted.
  *
  * A node moves one batch at a time, with pauses for its clients (pacer.h). Progress is in the logs,
  * so a new leader continues. It is also reported to group 0, and the new shard count takes effect
@@ -29,7 +30,8 @@ struct replica;
 
 /* Bytes of rows in one entry of a target shard, unless a single row is larger. */
 #define RESHARDING_PART_SIZE ((size_t)1024 * 1024)
-/* For a source shard: its largest window, in parts, and the most deletion entries in flight. */
+/* The most entries that a source shard has in flight: parts (entries of copied rows for a target),
+ * and entries that delete migrated rows. */
 #define RESHARDING_WINDOW_PARTS_MAX 128
 #define RESHARDING_CLEANERS_MAX     8
 

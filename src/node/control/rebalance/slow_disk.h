@@ -5,12 +5,12 @@
  *
  * A sample is the mean time and size of the log writes of about a second. The log thread measures
  * them, so a busy event loop does not count. A node sends a sample that is slow to its peers, and
- * each answers with its own. Load that all replicas share slows all samples, and a larger write may
- * take longer in proportion.
+ * each answers with its own. Comparing with peers cancels out load that slows all replicas alike.
+ * The comparison allows a larger write to take longer in proportion to its size.
  *
  * A node that has transferred a leadership marks itself as slow and says so every second, so that
- * it is not given leaderships again. Only good samples clear the mark, and each relapse doubles how
- * many are needed.
+ * it is not given leaderships again. Only good samples clear the mark, and the number needed
+ * doubles each time the node is marked again.
  */
 #ifndef Q_NODE_CONTROL_REBALANCE_SLOW_DISK_H
 #define Q_NODE_CONTROL_REBALANCE_SLOW_DISK_H

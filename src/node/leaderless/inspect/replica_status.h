@@ -19,7 +19,8 @@ struct leaderless_backlog {
 struct leaderless_status {
     group_id group;
     bool is_whole; /* The replica has a complete state. */
-    /* In a reshard: the seal under which it had all writes (cluster_keyspace.filled). */
+    /* In a reshard: the seal (a stop of writes to the old shards) up to which this replica had all
+     * their writes (cluster_keyspace.filled). */
     uint64_t filled;
     uint64_t last_entry;  /* Index of the last entry of the replica's log. */
     uint64_t log_entries; /* Entries kept in the log for peers. */

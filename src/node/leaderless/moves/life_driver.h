@@ -25,8 +25,9 @@ void life_driver_stop(struct leaderless_replica *replica);
  * the replica resyncs with the other survivors. */
 void life_driver_on_recover(struct leaderless_replica *replica);
 /* During log replay, frees entries of the replica's version vector if the origins (writing
- * replicas) in `coming` would not fit otherwise. The log records when the vector's floor, which
- * covers all origins, rose, but not when entries were freed. */
+ * replicas) in `coming` would not fit otherwise. An entry can be freed once the vector's floor, a
+ * time that holds for all origins, covers it. The log records when the floor rose but not when
+ * entries were freed, so replay frees them on demand. */
 void life_driver_make_room(struct leaderless_replica *replica, const struct vector *coming);
 
 /* See replica_life_may_purge. */

@@ -6,9 +6,9 @@
  * shard for its keys, and then keeps fetching newer writes. Meanwhile it serves no request, and
  * keeps the stable time (below which tombstones are purged) from advancing.
  *
- *     following -- all have caught up --> sealed -- all have the last writes --> serving
- *         ^                                 |
- *         +------- after SEALED_MS ---------+
+ * When all new replicas have caught up, the keyspace is *sealed*: the old shards stop accepting
+ * writes. When all new replicas have the last writes, they start serving. If that takes longer than
+ * SEALED_MS, the seal is lifted and they go back to fetching.
  *
  * While the keyspace is sealed, writes wait. Quorum reads wait too, because a majority of an old
  * shard could miss a write to a new one. Clients' causal tokens stay valid, because the new shards'

@@ -16,8 +16,8 @@
 #include "node/background/bulk_scan.h"
 #include "node/leaderless/repair/state_page.h"
 
-/* The longest that a page waits for the pacer. Under write load the streams may not keep writes for
- * longer. */
+/* The longest that a page waits for the pacer, which limits the rate of background work. Under
+ * write load, the streams could drop writes that the page needs during a longer wait. */
 #define PAGE_WAIT_MS 40
 
 struct page_reader;

@@ -16,8 +16,9 @@
  * the shard's replicas, and a receiver ignores what its V covers. Writes of origins that have left
  * the shard are not sent, and a receiver ignores a sender that has missed a change of replicas.
  *
- * The lists are in memory. A paced scan of the shard finds the writes that they lack: those from a
- * state transfer, those past the size limit, and those that had left the log before a restart.
+ * The lists are in memory, and can be incomplete. They lack writes from a state transfer, writes
+ * that exceeded the lists' size limit, and writes that had left the log before a restart. A
+ * rate-limited scan of the shard finds those.
  */
 #ifndef Q_NODE_LEADERLESS_REPAIR_STRANDED_H
 #define Q_NODE_LEADERLESS_REPAIR_STRANDED_H

@@ -7,11 +7,11 @@
  * "stamp" (write_copy.h), so the write takes effect at most once. This node proposes the stamp. A
  * replica may replace it only while no other copy can exist.
  *
- * Some writes first hedge a request that has no effect:
- * - A query for the stamp, if this node cannot issue one, or if it forwards a quorum write, whose
- *   order must not depend on clocks.
- * - A read of the key, for `deletes_only_existing`. Once a copy has been sent, an absent key would
- *   no longer prove that nothing was done.
+ * Two kinds of write are preceded by a request without effects, which is hedged too. First, the
+ * stamp is queried from a replica if this node cannot issue one, or if it forwards a quorum write,
+ * whose order must not depend on clocks. Second, with `deletes_only_existing` the key is read
+ * before a DEL. Reading it later would not do: once a copy has been sent, the key may be absent
+ * because of that copy.
  *
  * Before cluster version 5 there are no copies. A write goes only to the replica that answers a
  * read of its key, and reaches a weaker level by read repair. It is repeated only if it was

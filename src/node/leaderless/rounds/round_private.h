@@ -40,7 +40,7 @@ struct round {
     bool is_streamed;  /* Writes: durable here, and the stream was sent early. */
     bool has_replaced; /* Writes: the key had a value. */
     int64_t answer;    /* The integer reply of an operation on a CRDT value. */
-    uint64_t sealed;   /* Copy of replica->life.sealed, made when the replica is freed. */
+    uint64_t sealed;   /* The replica's reshard seal (write stop), saved when it is freed. */
     struct write_copy copy;
     bool is_superseded; /* Retried writes: the replica has this write or a newer one. */
     struct token token;

@@ -48,9 +48,10 @@ void rounds_applied(struct leaderless_shards *shards,
 /* Advances the rounds that wait for a time, a newer map, or an overdue answer. */
 void rounds_turn(struct leaderless_shards *shards);
 uint64_t rounds_deadline(const struct leaderless_shards *shards);
-/* Called when the local replica of `group` is freed; `sealed` is its replica->life.sealed. Its
- * rounds are routed to other replicas, except that a logged write ends with an unknown outcome
- * unless a reshard has preserved it. */
+/* Called when the local replica of `group` is freed. Its rounds are routed to other replicas. A
+ * write that is already logged cannot be, and ends with an unknown outcome, unless a reshard has
+ * copied it to the new shards. `sealed`, the replica's life.sealed, identifies that reshard's stop
+ * of writes. */
 void rounds_leave(struct leaderless_shards *shards, group_id group, uint64_t sealed);
 /* Makes the next turn re-examine all rounds, after a change that many may be waiting for. */
 void rounds_wake(struct leaderless_shards *shards);

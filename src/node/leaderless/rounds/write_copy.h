@@ -19,9 +19,9 @@
 
 enum copy_kind {
     COPY_NONE,     /* An ordinary write. */
-    COPY_QUERY,    /* Only asks for a stamp above the key's versions that the level finds. */
+    COPY_QUERY,    /* Writes nothing; asks for a stamp above the versions that a read finds. */
     COPY_PROPOSED, /* The only copy so far. Its stamp must be above the key's versions. */
-    COPY_REPEATED, /* Another copy may have the proposed stamp, so a newer version wins. */
+    COPY_REPEATED, /* Another copy may have been logged; a newer version supersedes it. */
     COPY_ORDERED   /* The stamp came from a replica's reply, so a newer version is concurrent. */
 };
 

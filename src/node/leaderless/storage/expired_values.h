@@ -8,8 +8,8 @@
  *
  * The copy replicates like any write. Its stamp makes it replace the expired version and lose
  * against every later one, even one that this replica has not seen. Its expiry makes it read and
- * merge like the expired version. A replica that once had the expired version but no longer holds
- * it refuses the copy (core/leaderless/empty_copy.h).
+ * merge like the expired version. A replica that has already purged or replaced the expired version
+ * refuses the copy (core/leaderless/empty_copy.h).
  */
 #ifndef Q_NODE_LEADERLESS_STORAGE_EXPIRED_VALUES_H
 #define Q_NODE_LEADERLESS_STORAGE_EXPIRED_VALUES_H

@@ -49,13 +49,14 @@ struct leaderless_entry {
 
 /* The contents of a replica's STATE record in the WAL. */
 struct leaderless_state {
-    raft_index released;      /* Entries up to this index have been dropped. */
-    struct vector gone;       /* The last write of each replica among the dropped entries. */
-    bool is_new;              /* The replica has no complete state, unless a JUMP follows. */
-    bool is_retired;          /* The replica was removed; its rows may still exist. */
-    bool skips_stranded_scan; /* The result of stranded_are_in_log; from cluster version 4. */
-    bool needs_resync;        /* As in struct replica_life. */
-    uint64_t filled;          /* As in struct replica_life. */
+    raft_index released; /* Entries up to this index have been dropped. */
+    struct vector gone;  /* The last write of each replica among the dropped entries. */
+    bool is_new;         /* The replica has no complete state, unless a JUMP follows. */
+    bool is_retired;     /* The replica was removed; its rows may still exist. */
+    /* A restart needs no scan for stranded writes (repair/stranded.h); from cluster version 4. */
+    bool skips_stranded_scan;
+    bool needs_resync; /* The replica must resynchronize with its peers (struct replica_life). */
+    uint64_t filled;   /* The reshard seal up to which it was filled (struct replica_life). */
     /* Position of an unfinished state transfer; from cluster version 4. */
     struct scan_position resume;
 };

@@ -22,7 +22,8 @@ bool leaderless_clock_stamp(struct leaderless_shards *shards, hlc_time after, hl
  * timestamps and its entries in version vectors are in the future, and must not reach another
  * node's clock or the stable time. */
 bool leaderless_clock_awaits_ceiling(const struct leaderless_shards *shards);
-/* Returns the local time, or the peers' time if this node is ahead of them and waits for them. */
+/* Returns this node's leaderless time. If that is ahead of the peers' time, so that this node's
+ * clock is waiting for theirs to catch up, returns the peers' time instead. */
 uint64_t leaderless_clock_earliest_ms(struct leaderless_shards *shards);
 /* The first returns the encoded time for an outgoing message. The second takes that of an incoming
  * one. */

@@ -17,8 +17,9 @@ struct replay_shard {
     struct machine machine;
     struct replay_queue queue;
     hlc_time last_stamp; /* Timestamp of the last entry that was added. */
-    /* Entries up to this index count as within the time limit, whatever their timestamps say,
-     * because an OP_CLOCK entry here has set the shard's clock back into the limit. */
+    /* Entries up to this index count as within the replay's time limit, whatever their timestamps
+     * say. The shard's clock had run ahead, and the OP_CLOCK entry at this index set it back to a
+     * time within the limit. */
     raft_index rewind_index;
     uint64_t command_count;
     struct pending_stop *stops; /* Owned. Sorted descending, so the next stop is last. */

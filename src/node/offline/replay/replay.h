@@ -55,7 +55,8 @@ int replay_add(struct replay *replay,
                raft_index index,
                const struct raft_entry *entry);
 /* Ends the logs, and completes the transactions that are decided. Returns the errors of replay_add,
- * or Q_ESTALE if the cut precedes a slot migration that the base has partly seen. */
+ * or Q_ESTALE if the base backup holds only one shard's side of a slot migration, and the cut is
+ * too early to include the other side. */
 int replay_finish(struct replay *replay);
 
 /* ---- after replay_finish ---- */

@@ -2,7 +2,8 @@
  *
  * Nodes tell each other their limits for one command (db/machine/memory/meter.h). Before a write, a
  * leader logs the shard's limit if it has changed. It raises the limit only when it has heard from
- * every replica, so one that is down stays protected. Without budgets nothing is sent or logged.
+ * every replica, so that no entry needs more memory than a replica that is down has. If no node has
+ * a memory budget, nothing is sent or logged.
  */
 #ifndef Q_NODE_RAFT_APPLY_MEMORY_LIMITS_H
 #define Q_NODE_RAFT_APPLY_MEMORY_LIMITS_H
@@ -47,7 +48,7 @@ uint64_t memory_limit_of_shard(const struct groups *groups, group_id group);
 enum memory_verdict {
     MEMORY_FITS,
     MEMORY_REFUSED,
-    MEMORY_NEEDS_TRIAL /* No logged limit would stop it: ask speculation_fits. */
+    MEMORY_NEEDS_TRIAL /* The limit is not logged, so measure the write first (speculation_fits). */
 };
 
 /* Checks a write of `size` bytes that a leader is about to propose. Unless the result is

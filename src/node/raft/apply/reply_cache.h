@@ -36,8 +36,8 @@ enum outcome_kind {
     OUTCOME_APPLIED
 };
 
-/* Stands in for the timestamp of an OP_RESOLVE (the entry that ends a lost write's chance to
- * commit), which a removed shard cannot commit. */
+/* An OP_RESOLVE is a log entry after which a write whose reply was lost can no longer commit. A
+ * removed shard cannot commit one, so this value stands in for its timestamp. */
 #define OUTCOME_SHARD_GONE UINT64_MAX
 
 /* A question about one write, and its answer. */
@@ -67,9 +67,9 @@ void reply_cache_find(const struct replica *replica,
                       uint64_t process,
                       struct reply_lookup *questions,
                       size_t count);
-/* Like reply_cache_find, using any replica of the group that this node has or had. If they show
- * only that a write is absent up to an earlier timestamp, its `resolved` is lowered to that
- * timestamp. */
+/* Like reply_cache_find, but uses the cache of any replica of the group that this node has or had.
+ * Such a cache may end before a question's `resolved`. If the write is absent from it, `resolved`
+ * is lowered to the timestamp up to which the write is known to be absent. */
 void reply_cache_recall(const struct groups *groups,
                         group_id group,
                         uint64_t process,

@@ -36,8 +36,8 @@ hlc_time shard_clock_stamp(struct replica *replica);
 /* Whether the leader may serve the request now. If not, the request must wait: cluster time is not
  * settled, or the shard's offset is being changed, which this call may have begun. */
 bool shard_clock_admits(struct replica *replica, const struct request *request);
-/* Call it before stamping an OP_TAKE, which brings keys from another shard in a reshard. Its stamp
- * must be above the source shard's versions and time. */
+/* Call it before stamping an OP_TAKE, the entry that brings keys from another shard in a reshard.
+ * The entry's stamp must be later than those keys' versions and the source shard's time. */
 void shard_clock_observe_giver(struct replica *replica, const struct request *take);
 /* Whether the shard is ahead of a confirmed cluster time, and is about to be rewound. */
 bool shard_clock_is_ahead(const struct replica *replica);

@@ -3,9 +3,9 @@
  *
  * A speculation is a second state machine, whose writes stay in an in-memory layer
  * (db/machine/layers/layered_engine.h), and which applies the entries that the real machine has not
- * reached. The real machine may catch up meanwhile: a row that the layer lacks is unchanged by all
- * those entries. But the real machine must not get ahead, and the log must only grow, so a
- * speculation lasts for one term at most.
+ * reached. Rows that the layer lacks are read from the real state. That stays correct while the
+ * real machine catches up, because none of those entries changes such a row. But the real machine
+ * must not get ahead, and the log must only grow, so a speculation lasts for one term at most.
  */
 #ifndef Q_NODE_RAFT_APPLY_SPECULATION_H
 #define Q_NODE_RAFT_APPLY_SPECULATION_H

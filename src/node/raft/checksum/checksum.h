@@ -45,7 +45,7 @@ struct replica_checksums {
     raft_index proposed_index; /* The last step proposed here. */
     uint64_t applied_at_ms;    /* When step_index was applied. */
     bool round_is_whole;       /* All replicas have agreed so far in this round. */
-    uint32_t repeats;          /* Repeats of a round that some replica has missed. */
+    uint32_t repeats;          /* Rounds repeated because some replica missed a step. */
     bool is_hashing;           /* The replica has a job in groups->checksums. */
     struct checksum_result result;
     struct list report_link; /* In groups->reports: the result has no answer yet. */

@@ -15,9 +15,9 @@
  * A replica also detects a wrong state by itself, if a copy of the state has a different number of
  * keys than the replica has counted (db/machine/key_tally.h). No majority confirms that, and all
  * replicas may have the same fault. So the replica first transfers its leadership, and enters
- * quarantine only while another node leads: the leader of the highest term always stays in service.
- * If the replica knows of a quarantined peer, it only transfers leadership, so that a third replica
- * can rebuild that peer.
+ * quarantine only while another node leads. That way the group's newest leader is never quarantined
+ * for this reason, and the group keeps serving. If the replica knows of a quarantined peer, it only
+ * transfers leadership, so that a third replica can rebuild that peer.
  */
 #ifndef Q_NODE_RAFT_CHECKSUM_QUARANTINE_H
 #define Q_NODE_RAFT_CHECKSUM_QUARANTINE_H
@@ -43,16 +43,17 @@ struct quarantine {
     uint32_t count; /* Number of quarantines since `since_ms`. */
     uint64_t since_ms;
     enum miscount_step miscount;
-    uint64_t hand_over_at_ms; /* A wrong count moves the leadership no sooner. */
-    raft_index installed;     /* Of the last snapshot: earlier states have been replaced. */
-    node_id requester;        /* The quarantined peer that asked last for a snapshot, ... */
-    uint64_t requested_at_ms; /* ... and when. */
+    uint64_t hand_over_at_ms; /* Earliest next leadership transfer after a wrong count. */
+    raft_index installed;     /* Index of the last snapshot; wrong counts before it are ignored. */
+    node_id requester;        /* The quarantined peer that last asked for a snapshot. */
+    uint64_t requested_at_ms; /* When `requester` asked. */
 };
 
 void quarantine_init(struct quarantine *fence);
 /* Quarantines a replica whose state differs from the other replicas'. */
 void quarantine_raise(struct replica *replica);
-/* A `job` has read the state as of `index`, and its tally differs. */
+/* Reports that a background job, named by `job`, has read the state as of `index` and found a
+ * different number of keys than the replica has counted. */
 void quarantine_report_miscount(struct replica *replica,
                                 raft_index index,
                                 const struct key_tally *tally,

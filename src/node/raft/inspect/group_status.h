@@ -21,8 +21,9 @@ struct node_group_status {
     raft_index last_index;
     raft_index first_index;
     hlc_time shard_time;
-    uint64_t time_ms;       /* Shard time in ms: `shard_time`, less what rewinds have taken off. */
-    uint64_t rewound_by_ms; /* Size of the last rewind of shard time; 0 = there was none. */
+    /* Shard time in ms: `shard_time`, less all corrections of a clock that ran ahead. */
+    uint64_t time_ms;
+    uint64_t rewound_by_ms; /* Size of the last such correction (rewind); 0 = there was none. */
     uint64_t rewound_to_ms;
     /* The next range of times, from cluster time on, for which request ids are refused because a
      * clock that was ahead has already used them; 0 = none. */

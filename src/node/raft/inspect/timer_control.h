@@ -1,8 +1,10 @@
-/* Carries out the lab's orders for the timers of the recorded Raft group (trace.h).
+/* Lets a user of the console's lab, a demonstration of Raft, hold the election timers of a group or
+ * make them run out. These commands are called *orders*, and apply only to the group whose events
+ * are being recorded (trace.h). Only `quorate dev` starts such a recording; without one, none of
+ * this runs.
  *
- * The orders are read before each message of that group, not just once a turn. So of several nodes
- * that are told to time out at once, none hears of another's campaign before it has begun its own.
- * Without a record, which only `quorate dev` starts, none of this runs.
+ * The orders are read before each message of that group, not just once a turn. So if several nodes
+ * are told to time out at once, none hears of another's campaign before it has begun its own.
  */
 #ifndef Q_NODE_RAFT_INSPECT_TIMER_CONTROL_H
 #define Q_NODE_RAFT_INSPECT_TIMER_CONTROL_H
@@ -27,7 +29,7 @@ struct timer_order_source {
 struct timer_control {
     struct timer_order_source source;
     struct timer_orders done; /* The orders that were carried out last. */
-    bool has_fired;           /* The current tick's timeout is the lab's. */
+    bool has_fired;           /* The current tick's timeout was caused by an order. */
     /* The election deadline that replaced one that was due during the hold; 0 = none. */
     uint64_t postponed_to_ms;
 };

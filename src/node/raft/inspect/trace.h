@@ -45,7 +45,8 @@ struct trace_state {
 struct trace_event {
     uint64_t at_us; /* Strictly increasing, together with those of the timer. */
     enum trace_cause cause;
-    const char *outcome;         /* A static word of docs/reference/openapi/native.json, or NULL. */
+    /* The event's result, a static word from the HTTP API's schema; or NULL. */
+    const char *outcome;
     struct raft_message message; /* Sent or received. */
     node_id peers[REPLICAS_MAX]; /* The message's recipients, or its sender. */
     size_t peer_count;
@@ -60,7 +61,7 @@ struct trace_entry {
 enum trace_timer_state {
     TRACE_TIMER_OFF, /* A leader, or a replica that may not campaign. */
     TRACE_TIMER_RUNNING,
-    TRACE_TIMER_HELD, /* It has run out, and the lab holds it. */
+    TRACE_TIMER_HELD, /* It has run out, but the console's user holds it back. */
     TRACE_TIMER_QUIET
 };
 

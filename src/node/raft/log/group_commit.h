@@ -3,8 +3,8 @@
  *
  * Clients that wait for each reply tend to split into batches that take turns, each with its own
  * syncs. So a node that answers a small batch of writes holds its appends and its next log write
- * until those replies are out, and for as long as each poll of the sockets brings further writes.
- * It never sleeps to wait for writes.
+ * until those replies are out, and then for as long as each poll of the sockets brings further
+ * writes. It never sleeps to wait for writes.
  */
 #ifndef Q_NODE_RAFT_LOG_GROUP_COMMIT_H
 #define Q_NODE_RAFT_LOG_GROUP_COMMIT_H

@@ -25,8 +25,9 @@ bool log_sender_serves(const struct replica *replica);
 /* Tells Raft how far back the log on disk reaches. Call it before the log in memory is
  * truncated. */
 void log_sender_refresh(struct replica *replica);
-/* Returns a rejection's hint index, lowered past whole terms of the log on disk, as Raft does for
- * the log in memory. */
+/* A follower's rejection of an append has a hint: the index at which the leader should try next.
+ * Returns that index, lowered past whole terms that cannot match. This searches the log on disk, as
+ * Raft itself does for the log in memory. */
 raft_index log_sender_hint(const struct replica *replica, const struct raft_message *rejection);
 /* Sends what has been read for the replica's followers. Call it after Raft's effects. */
 void log_sender_send(struct replica *replica);

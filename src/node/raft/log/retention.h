@@ -2,10 +2,11 @@
  *
  * Entries that every member has are not retained, so a healthy cluster pays nothing. Followers
  * retain the same entries as their leader, because any of them may lead when the lagging member
- * returns. For a member that is down, the limit is the size of the data, past which a snapshot is
- * cheaper. For a member that is catching up, the limit is only the free space: dropping its log
- * would waste all that was sent. The log never takes the disk's reserve, so a stalled catch-up
- * cannot stop writes. Archives (archive_holds.h) may take half of the free space.
+ * returns. For a member that is down, the retained log may grow to the size of the data; beyond
+ * that, sending a snapshot is cheaper. For a member that is catching up, the limit is only the free
+ * space: dropping its log would waste all that was sent. The log never takes the disk's reserve, so
+ * a stalled catch-up cannot stop writes. Archives (archive_holds.h) may take half of the free
+ * space.
  */
 #ifndef Q_NODE_RAFT_LOG_RETENTION_H
 #define Q_NODE_RAFT_LOG_RETENTION_H

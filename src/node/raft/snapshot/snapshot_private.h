@@ -45,7 +45,8 @@ struct transfer_record {
     bool is_abandoned;    /* The transfer holds no log. */
     uint32_t failures;    /* Failed attempts by this node. */
     uint64_t retry_at_ms; /* This node makes no further attempt before this time. */
-    /* The snapshot's exact size after a refusal for space, and the estimate at that time. */
+    /* If the receiver has refused the snapshot for lack of space: its exact size, and the estimate
+     * of its size at that time. */
     uint64_t measured_size;
     uint64_t measured_estimate;
 };

@@ -20,7 +20,7 @@ struct snapshot_source_position {
     uint64_t offset;      /* Bytes of the preceding chunks, as sent. */
     uint64_t part_offset; /* The offset at which the chunk's part begins. */
     uint64_t checksum;    /* Checksum of the preceding chunks. */
-    uint64_t key_count;   /* In the chunks before it. */
+    uint64_t key_count;   /* Keys in the preceding chunks. */
     /* For the sender: when the preceding chunk was sent, and the bytes then in flight. */
     uint64_t sent_at_ms;
     uint64_t flight_size;
@@ -35,10 +35,11 @@ struct snapshot_source {
     struct list positions; /* Owned, ascending; never empty. */
     struct list ready;     /* Owned: chunks that are read and not yet taken. */
     struct source_chunk *taken; /* Owned: the chunk that was taken last, or NULL. */
-    int err;                    /* Of a read; Q_ECORRUPT with `is_miscounted`. */
-    struct key_tally tally;     /* Set by the owner, at the moment of the engine snapshot. */
-    bool is_miscounted;         /* The tally differs, so the last chunk is withheld. */
-    struct bulk_scan *scan;     /* Owned. */
+    int err;                    /* Error of a read; Q_ECORRUPT if `is_miscounted`. */
+    /* Keys read and expected. The owner sets it when the snapshot is taken. */
+    struct key_tally tally;
+    bool is_miscounted;     /* The number of keys is wrong, so the last chunk is withheld. */
+    struct bulk_scan *scan; /* Owned. */
     /* Only a running slice of the background scan uses the remaining fields. */
     struct chunk_reader reader;
     struct list slice; /* Owned chunks. */
@@ -66,7 +67,8 @@ bool snapshot_source_is_ready(const struct snapshot_source *source);
 void snapshot_source_next(struct snapshot_source *source, struct snapshot_data *chunk);
 /* Makes that chunk the next one. False if its position is not known. */
 bool snapshot_source_rewind(struct snapshot_source *source, uint32_t sequence);
-/* Forgets the positions before `acked`, except where a part begins at `durable` or later. */
+/* Forgets the positions before chunk `acked`. Those at which a part begins are kept from chunk
+ * `durable` on, because a restarted receiver resumes there. */
 void snapshot_source_forget(struct snapshot_source *source, uint32_t acked, uint32_t durable);
 /* Frees the last chunk and the iterator, so that the engine can delete files that compactions have
  * replaced. */

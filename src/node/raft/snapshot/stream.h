@@ -1,9 +1,10 @@
 /* Delivers the chunks of one snapshot to one node, with flow control and retransmission.
  *
- * The sender determines the snapshot's size, sends an offer, and then sends chunks. Without
- * progress it repeats the offer, which queues behind the chunks. So the receiver reports a gap only
- * if chunks were lost, and a slow link gets no duplicates. Before cluster version 4 there are no
- * offers, and a timer sends the chunks again.
+ * The sender determines the snapshot's size, sends an offer, and then sends chunks. If no
+ * acknowledgement comes, it repeats the offer instead of the chunks. The offer arrives after the
+ * chunks sent before it, and the receiver answers with its position. So the receiver reports a gap
+ * only if chunks were lost, and a slow link gets no duplicates. Before cluster version 4 there are
+ * no offers, and a timer sends the chunks again.
  */
 #ifndef Q_NODE_RAFT_SNAPSHOT_STREAM_H
 #define Q_NODE_RAFT_SNAPSHOT_STREAM_H

@@ -2,8 +2,9 @@
  * re-registering with it.
  *
  * A reader registers again after a reshard, an election or a lost session. It must still get an
- * entry that was added and deleted meanwhile. So for a while after such an event the leader notes
- * when it logs each log entry, and keeps what each one adds to streams. Needs cluster version 4.
+ * entry that was added and deleted meanwhile. So for a while after such an event the leader records
+ * the time at which it appends each log entry, and keeps the stream entries that each one adds.
+ * Needs cluster version 4.
  */
 #ifndef Q_NODE_ROUTER_BLOCKING_STREAM_HISTORY_H
 #define Q_NODE_ROUTER_BLOCKING_STREAM_HISTORY_H
@@ -36,7 +37,8 @@ void stream_history_capture(struct replica *replica,
                             const struct request *read,
                             struct buf *reply);
 
-/* An index after which all entries were logged within the last `age_ms` of another node's clock. */
+/* Returns a log index after which all entries were logged within the last `age_ms`, a duration that
+ * another node has measured with its own clock. */
 raft_index stream_history_index(struct router *router,
                                 const struct replica *replica,
                                 uint64_t age_ms);

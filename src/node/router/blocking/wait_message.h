@@ -31,9 +31,9 @@ enum wait_message_kind {
     WAIT_MOVED = 7, /* A key of the waiter is not in this shard; it is not registered. */
     WAIT_PONG = 8,
     WAIT_RESET = 9, /* The epoch is over. The message's `number` is ignored. */
-    /* To a stream reader: the entries that woke it. Sent as soon as the stream may have lost any,
-     * in place of QUEUED after an attempt that found nothing, before MOVED, and at the end of a
-     * session. */
+    /* To a stream reader: the stream entries that woke it, in case they are gone before its
+     * attempt. It is sent when the stream may have lost entries, after an attempt that found
+     * nothing (in place of QUEUED), before MOVED, and when the leader ends the epoch. */
     WAIT_MISSED = 10
 };
 

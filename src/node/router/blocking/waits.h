@@ -19,8 +19,8 @@ struct waits {
     struct hash_table channels; /* By group. */
     struct list all_channels;
     struct list unplaced; /* Waiters that have to find their shard again. */
-    /* The timeouts of waiters. The sorted list of request deadlines would not do: it relies on
-     * nearly all of them being equally long. */
+    /* The timeouts of waiters. The router's sorted list of deadlines would be slow for them,
+     * because it is efficient only if nearly all timeouts are equally long. */
     struct timer_heap timers;
     size_t memory;    /* Bytes of all waiters. */
     uint64_t last_id; /* The last id given to a waiter or an epoch. */
@@ -68,13 +68,13 @@ struct waiter {
     enum waiter_state state;
     uint32_t blocked_children;
     uint8_t deferrals; /* Grants that a parent has given back in favour of an earlier key. */
-    bool is_looking;   /* A parent that is TRYING reads the keys before the granted one. */
-    bool must_try_all; /* A parent that has tried its first key only. */
+    bool is_looking;   /* A parent checks its earlier keys before it tries the granted one. */
+    bool must_try_all; /* A parent has tried its first key, and must try all keys next. */
     bool is_new;       /* No leader has queued or granted it so far. */
     bool must_follow;  /* A stream reader that waits for its connection's earlier commands. */
     bool is_blocked;   /* The client's request, or a child's parent, was told that it blocks. */
     bool is_expired;   /* The timeout has passed. */
-    bool is_overdue;   /* Expired, but there was an element: it ends with its next attempt. */
+    bool is_overdue;   /* Timed out while an element was there; ends after one more attempt. */
 };
 
 /* This node's waiters of one shard, and their session with its leader. */

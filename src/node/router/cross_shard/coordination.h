@@ -69,7 +69,8 @@ struct coordination {
     uint32_t ahead;      /* Waiters ahead of it in its longest lock queue, in the last round. */
     uint32_t was_ahead;  /* `ahead` of the round before. */
     uint32_t idle_count; /* Rounds in which `ahead` has not changed. */
-    uint32_t key_rounds; /* Runs of this attempt that found new keys; each wait halves it. */
+    /* Runs of this attempt that found undeclared keys; each lock wait halves it. */
+    uint32_t key_rounds;
     uint32_t run_ms;
     struct request_times times;
     uint64_t waiting_since_ms; /* When its phase began. */
@@ -77,14 +78,14 @@ struct coordination {
     uint32_t renewed_round;    /* The last round that asked all shards. */
     uint64_t renewed_ms;       /* When that round began. */
     uint64_t moved_ms;         /* When its place in the lock queue last changed; 0 = not queued. */
-    uint64_t yields_at_ms;     /* When its memory grant yields to a waiting compaction; or 0. */
+    uint64_t yields_at_ms;     /* When it must give up its memory for a waiting compaction; or 0. */
     uint32_t renewal_delay_ms; /* Added to the time between its renewals, and to its patience. */
     uint32_t memory_wait_ms;   /* Time spent waiting for memory, added to its deadline. */
     bool awaits_memory;
     bool takes_locks;
     bool awaits_grants; /* This attempt sends ACQUIRE and AWAIT in place of LOCK. */
     bool may_hold_locks;
-    bool has_paused; /* A write pause was held; if it is lost, it cannot begin again. */
+    bool has_paused; /* Its write pause has ended, so the attempt must not be repeated. */
     bool may_be_decided;
     bool has_lost_answer; /* The answer to a DECIDE of this attempt was lost. */
 };

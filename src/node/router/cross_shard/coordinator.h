@@ -3,10 +3,10 @@
  *
  * The coordinator fetches the keys' rows into a workspace, and *runs* the request there. A
  * transaction with writes then commits with a DECIDE entry in its *home*, the shard of its first
- * key. Without writes the phases are READING, a run, and VALIDATING; after two conflicts the
- * transaction takes locks. With writes they are LOCKING, a run, DECIDING and COMMITTING. A run that
- * lacks something is repeated after more READING or LOCKING, FETCHING of pages or key listings, or
- * WATCHING.
+ * key. A read-only transaction reads the rows, runs, and validates that they have not changed;
+ * after two conflicts it takes locks. A transaction with writes locks the rows, runs, decides, and
+ * commits in each shard. If a run finds that it needs more keys, pages of a collection, a listing
+ * of keys or a check of WATCHed keys, the coordinator fetches those and repeats the run.
  *
  * Each step sends requests to some shards and waits for all their answers. An answer is only
  * recorded: the next step begins in coordinator_turn. Until DECIDE is sent, an attempt can be given

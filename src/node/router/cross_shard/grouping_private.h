@@ -38,7 +38,8 @@ struct member_queue {
     struct list link;     /* In grouping->queues. */
     struct list due_link; /* In grouping->due while it has waiting or answered members. */
     struct list waiting;
-    /* Kept so that their keys lead the clients' next requests to this queue. */
+    /* Members that have been answered. They are kept so that their keys still map to this queue
+     * when their clients send the next requests. */
     struct list answered;
     struct commit_group *newest; /* The last group that was started, while it runs. */
     size_t member_count;         /* Waiting, running and answered. */

@@ -1,8 +1,9 @@
 /* Stops new locks on the keys that a reshard is about to freeze.
  *
  * The gate is in the memory of a shard's leader, which answers MOVED instead of proposing the lock.
- * Commands, reservations and transactions that already have such a key pass. Correctness does not
- * depend on the gate: a frozen key is never migrated while it is locked.
+ * Plain commands and reservations (reservations.h) pass the gate, and so do transactions that
+ * already have one of the keys. Correctness does not depend on the gate: a frozen key is never
+ * migrated while it is locked.
  */
 #ifndef Q_NODE_ROUTER_CROSS_SHARD_LOCK_GATE_H
 #define Q_NODE_ROUTER_CROSS_SHARD_LOCK_GATE_H

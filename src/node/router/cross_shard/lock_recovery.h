@@ -1,10 +1,12 @@
 /* Finishes the transactions whose coordinator has gone silent, in the shards that a node leads.
  *
  * A transaction commits by a *decision* in its *home* shard, which then holds the writes
- * (*deliveries*) for the other shards. An idle lock is aborted at its home, and released if the
- * home had not committed it. An idle decision is delivered to its other shards, and forgotten when
- * its coordinator can no longer ask for it. An idle reservation (reservations.h) is simply
- * released. Acting too early costs an attempt, and never correctness.
+ * (*deliveries*) for the other shards. A lock or decision is *idle* when its coordinator has been
+ * silent for too long. For an idle lock, the home is asked to abort the transaction, and the lock
+ * is released unless the home had already committed it. An idle decision is delivered to its other
+ * shards, and forgotten when its coordinator can no longer ask for it. An idle reservation
+ * (reservations.h) is simply released. If the coordinator was only slow, the transaction merely has
+ * to be attempted again; correctness is not affected.
  */
 #ifndef Q_NODE_ROUTER_CROSS_SHARD_LOCK_RECOVERY_H
 #define Q_NODE_ROUTER_CROSS_SHARD_LOCK_RECOVERY_H

@@ -15,8 +15,9 @@ struct reply_redirect;
 /* The `reservation` of a request that has met a lock but has no reservation, and so only retries
  * after a delay. */
 #define RESERVATION_NONE UINT32_MAX
-/* A command with a reservation also retries after this long, which costs no log entry. It may need
- * less than the reservation does: a read passes shared locks and the write pause of a backup. */
+/* A command that waits for its reservation also retries after this long, which costs no log entry.
+ * The command may be able to run before the reservation is granted: a read is not blocked by shared
+ * locks or by the write pause of a backup. */
 #define RESERVED_RETRY_MS UINT64_C(128)
 
 struct reservations {

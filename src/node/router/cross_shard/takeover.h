@@ -1,10 +1,11 @@
 /* Limits takeovers: plain commands that become transactions in order to queue for a lock. Only a
  * cluster of version 3 has them.
  *
- * A takeover holds the lock itself and turns other commands away. Without a limit, one stall leaves
- * a hot key in a lasting convoy. So a gate admits one command, and stays closed until a gap after
- * that command has ended; the other commands retry during the gap. If they are still turned away
- * after it, the key is in constant use by transactions, and the gate admits them all as one batch.
+ * A takeover holds the lock itself and turns other commands away. Those would become takeovers too,
+ * so without a limit, one stall would leave a hot key with a queue of transactions that never
+ * empties. So a gate admits one command, and stays closed until a gap after that command has ended;
+ * the other commands retry during the gap. If they are still turned away after it, the key is in
+ * constant use by transactions, and the gate admits them all as one batch.
  */
 #ifndef Q_NODE_ROUTER_CROSS_SHARD_TAKEOVER_H
 #define Q_NODE_ROUTER_CROSS_SHARD_TAKEOVER_H

@@ -34,8 +34,9 @@ void outcome_lookup_note_attempt(const struct router *router,
                                  struct node_request *request);
 /* Records that a leader of the group has reported the entry with timestamp `time` as committed. */
 void outcome_lookup_note_committed(struct router *router, group_id group, hlc_time time);
-/* Whether the node knows of no recent commit in the group. A leader that has dropped old replies
- * could then not tell that a write sent now is absent. */
+/* Whether this node knows of no recent commit in the group. The timestamp that it gives as the
+ * lower bound of a new write would then be old. A leader that has dropped the replies from that
+ * time could not prove that the write was never applied. */
 bool outcome_lookup_lacks_recent_commit(const struct router *router, group_id group);
 
 /* Starts the lookup for a write (see outcome_lookup_covers) that was proposed or forwarded. A late

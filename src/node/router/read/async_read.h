@@ -15,7 +15,7 @@ struct replica;
 
 struct async_reads {
     struct list jobs; /* Owned: the fetches under way. */
-    /* Reads that wait for memory, each before its pipeline's later reads. */
+    /* Reads that wait for memory. The reads of one pipeline are kept in their order. */
     struct list for_memory;
     size_t size; /* Bytes of `jobs`. */
     bool is_trying;

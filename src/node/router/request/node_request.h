@@ -74,8 +74,8 @@ struct node_request {
     raft_index index;
     raft_term term;
     uint64_t read_context;
-    uint64_t confirms;      /* Causal read: the keyspace version that the leader confirms. */
-    uint32_t attempts;      /* Times that a node with a replica was guessed. */
+    uint64_t confirms;      /* Causal read: the keyspace's version when the leader was asked. */
+    uint32_t attempts;      /* How often it was sent to a guessed replica. */
     uint32_t turned_away;   /* Rejections because keys had moved or were locked. */
     uint64_t again_ms;      /* UNSETTLED: time of the next try. */
     uint64_t read_now_ms;   /* The leader's clock at the first try of a read; 0 = none. */

@@ -35,7 +35,7 @@ struct request_load {
     size_t bytes;
     /* The part of `bytes` that one large request, exempt from the limit, takes. */
     size_t large_bytes;
-    uint64_t served_total; /* Requests for clients' data that were ever submitted. */
+    uint64_t served_total; /* Total of the requests for user data submitted since the start. */
 };
 struct request_load requests_load(const struct router *router);
 /* Submits a request to one existing group, without the checks of router_submit. */
@@ -143,7 +143,7 @@ struct remote_request {
     node_id via; /* The node that relayed it and will relay the reply, or NODE_NONE. */
     uint64_t origin_incarnation;
     uint64_t origin_id;
-    bool is_ordered;    /* It may be proposed when it arrives, and never later. */
+    bool is_ordered;    /* It must be proposed on arrival or sent back; it cannot wait here. */
     bool has_reads;     /* Its origin has reads that wait for this write to be applied there. */
     uint16_t waited_ms; /* For an ordered write: request_waited_ms at its origin. */
     /* For a read: the term of the origin's replica when it was sent; 0 = none. */

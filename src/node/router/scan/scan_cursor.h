@@ -4,13 +4,14 @@
  * (db/machine/keys.h). That order does not depend on the shards, so a cursor, or the last key
  * listed, stays valid across reshards (docs/decisions/0052).
  *
- * Release 0.1.0 lists a keyspace that is not placed by slots shard by shard. While such a keyspace
- * is as it was created, these cursors are accepted, and are handed out until the cluster is
- * finalized. After any change such a scan starts over in the merged order. 0.1.0 refuses a merged
- * cursor, because it appears to name a shard that does not exist.
+ * If a keyspace is not placed by slots, its shards' keys are merged into that order. Release 0.1.0
+ * instead lists one shard after the other (SCAN_BY_SHARD). As long as the keyspace has not changed
+ * since its creation, cursors of that older order are accepted, and they are handed out until the
+ * cluster is finalized. Once the keyspace has changed, such a scan starts over in the merged order.
+ * 0.1.0 refuses a merged cursor, because it appears to name a shard that does not exist.
  *
- * These cursors have up to 63 bits. From cluster version 3 on clients get the short form of
- * db/keys/key_cursor.h instead, and may send either.
+ * The cursors defined here have up to 63 bits. From cluster version 3 on clients get the short form
+ * of db/keys/key_cursor.h instead, and may send either.
  */
 #ifndef Q_NODE_ROUTER_SCAN_SCAN_CURSOR_H
 #define Q_NODE_ROUTER_SCAN_SCAN_CURSOR_H

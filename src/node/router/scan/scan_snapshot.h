@@ -1,10 +1,11 @@
 /* Runs SCAN of a Raft keyspace on one snapshot of this node's engine, so that all pages show the
  * same state.
  *
- * DESIGN A barrier read of each shard, at the level asked for, tells the index that such a read
- * sees. When all local replicas have applied their index, one snapshot holds them all, whichever
- * nodes lead. (A backup snapshot, node/control/backup/backup_snapshot.h, is instead of one shard,
- * at its leader.) Keys expire by the time that their shard had when the snapshot was taken.
+ * DESIGN The node first reads each shard at the requested level, only to learn which log index such
+ * a read sees. Once each local replica has applied its shard's index, one engine snapshot is recent
+ * enough for all shards, whichever nodes lead them. (A backup snapshot,
+ * node/control/backup/backup_snapshot.h, is instead of one shard, at its leader.) Keys expire by
+ * the time that their shard had when the snapshot was taken.
  *
  * A snapshot keeps the engine from discarding overwritten data. So there are few, and the node
  * releases one when its time is up, whatever its reader does.

@@ -20,9 +20,9 @@ struct script_context {
 };
 
 struct script_limits script_limits_of(const struct node_context *ctx);
-/* A long script takes the node's sandbox, and other scripts get a new one meanwhile. When it
- * returns the sandbox, the node keeps whichever has compiled more: compiling may be all that made
- * the script long. */
+/* A long script takes the node's Lua sandbox, and other scripts get a new one meanwhile. When the
+ * long script returns its sandbox, the node keeps the one with more compiled code. The script may
+ * have been long only because it had to be compiled, and is then fast the next time. */
 struct sandbox *script_take_sandbox(struct router *router);
 void script_return_sandbox(struct router *router, struct sandbox *sandbox);
 /* The result borrows from the context and from the cluster map. */

@@ -21,8 +21,8 @@ struct archive_task {
     struct catalog_base base;
     uint64_t previous_base; /* A base with which to share leaderless data; 0 = none. */
     bool checks_previous;   /* Verify `previous_base` first, and do not use it if it is damaged. */
-    /* The cluster map's version at base.start. A base taken with an older map could lack a
-     * shard. */
+    /* The cluster map's version when the log ended at base.start. The base must be taken with at
+     * least this version, or it could lack a shard. */
     uint64_t map_version;
     uint64_t rate;            /* For rereading: bytes per second. */
     uint64_t known_replay_ns; /* The part of `replay_ns` that the archiver has counted. */

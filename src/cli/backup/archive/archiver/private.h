@@ -52,8 +52,9 @@ struct archiver {
     uint64_t last_read_ms; /* Cluster time at which the last entries were served. */
     /* The earliest time of a command since the logs were last read to their ends; 0 = none. */
     uint64_t earliest_entry_ms;
-    uint64_t resumed_ms;     /* The watermark from which the tracker resumed. */
-    uint64_t rewound_ms;     /* A later command's time that shows a clock step back; 0 = none. */
+    uint64_t resumed_ms; /* The watermark from which the tracker resumed. */
+    /* Time of a command that lies before `resumed_ms`, showing a clock step back; 0 = none. */
+    uint64_t rewound_ms;
     struct bytes *arguments; /* Owned: scratch for decoding an entry. */
     /* Encoded flush events, which get their keyspace names at the next commit. */
     struct buf flushes;

@@ -12,12 +12,13 @@
  * SCHEDULE_MISS_FACTOR times as much. */
 #define SCHEDULE_CACHED_SIZE (UINT64_C(32) * 1024 * 1024)
 #define SCHEDULE_MISS_FACTOR 4
-/* A full base is due when replaying the log since the last one costs more than the limit and, not
- * counting cache misses, this many times as much as loading a new base. The factor keeps large data
- * from being copied every few minutes. */
+/* A full base is due when two conditions hold. Replaying the log since the last base costs more
+ * than the configured limit. And that cost, without cache misses, is at least this many times the
+ * cost of loading a new base. The second condition keeps large data from being copied every few
+ * minutes. */
 #define SCHEDULE_LOG_FACTOR 4
-/* A base that is further in the future than this was taken under a wrong clock, and restores
- * nothing. */
+/* A base whose time is further in the future than this was taken under a wrong clock, and does not
+ * count as restoring any time. */
 #define SCHEDULE_FUTURE_MS (UINT64_C(60) * 1000)
 
 struct schedule_input {

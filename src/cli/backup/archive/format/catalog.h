@@ -112,9 +112,9 @@ void catalog_end_span(struct catalog *catalog, const char *reason);
 /* Writes the reason for a span's end when the cluster's clock has gone back, to `to_ms` or later.
  * Both formats store that time only in this text, from which it is parsed again. */
 void catalog_step_back_reason(uint64_t by_ms, uint64_t to_ms, char out[CATALOG_REASON_SIZE]);
-/* Returns the first time of the span that the cluster's clock may have shown again later, or
- * UINT64_MAX. A later span need not contain that time, because a span begins only with its first
- * base. */
+/* Returns the first time of the span that the cluster's clock may have shown again after stepping
+ * back, or UINT64_MAX. No later span need contain that time: a span's restorable times begin only
+ * with its first base. */
 uint64_t catalog_repeated_from(const struct catalog *catalog, const struct catalog_span *span);
 void catalog_add_base(struct catalog *catalog, const struct catalog_base *base);
 

@@ -53,7 +53,8 @@ struct replicas_node {
     atomic_uint member; /* Its number in the cluster map; 0 = not known yet. */
     bool is_failed;     /* A client has failed the node; it stays down until recovered. */
     bool is_empty;      /* It was started without data, and is not a member yet. */
-    /* It was started without data, and has not been seen with its keys. */
+    /* The node was started without data, and has not yet been seen to hold its share of the
+     * keys. */
     atomic_bool is_refilling;
     /* The node has not run since the manager abandoned the old cluster, so any data that it has is
      * from that cluster. */
@@ -153,9 +154,10 @@ void replicas_replace_lost(struct replicas *replicas);
 struct replicas_view {
     json_t *map; /* Owned. NULL: no node has answered. */
     bool has_keyspace;
-    bool is_default_everywhere; /* The first keyspace, which is unused, is on all nodes. */
-    uint32_t factor;            /* 0 = all nodes. */
-    uint32_t live[NODES_MAX];   /* Member numbers of the nodes that run and may hold keys. */
+    /* The cluster's first keyspace, which this profile does not use, is on all nodes. */
+    bool is_default_everywhere;
+    uint32_t factor;          /* 0 = all nodes. */
+    uint32_t live[NODES_MAX]; /* Member numbers of the nodes that run and may hold keys. */
     size_t live_count;
     uint32_t live_places; /* The live nodes as a bit set of places. */
     bool has_all;
@@ -169,7 +171,8 @@ uint32_t replicas_view_member_at(const struct replicas_view *view, const char *p
 bool replicas_view_has_quorum(const struct replicas_view *view);
 /* Every shard has enough live replicas to be moved. */
 bool replicas_view_can_move(const struct replicas_view *view);
-/* Every shard that can be moved has its replicas on live nodes, as far as there are enough. */
+/* Whether every shard that can be moved has as many of its replicas on live nodes as the number of
+ * live nodes allows. */
 bool replicas_view_is_placed(const struct replicas_view *view);
 /* Alive, and not waiting for its keys after a start without data. May ask the nodes. */
 bool replicas_is_restored(struct replicas *replicas, size_t place);

@@ -47,8 +47,8 @@ int founding_file_load_members(struct files *files, struct known_members *out_kn
 /* Durable when it returns Q_OK. Q_EIO, Q_ENOSPC. */
 int founding_file_store_members(struct files *files, const struct known_members *known);
 
-/* Removes `known-cluster`, best effort. If that fails, `known-members` is still there, so a restart
- * can find the cluster empty again. */
+/* Removes `known-cluster`, best effort. If that fails, a restarted node uses `known-members` to
+ * find out again that all nodes of that cluster are empty. */
 void founding_file_remove_known(struct files *files);
 /* Removes all three files, best effort: none is read once the identity names a cluster. */
 void founding_file_remove_all(struct files *files);

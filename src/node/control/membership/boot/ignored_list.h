@@ -9,8 +9,8 @@
 
 enum ignored_list {
     IGNORED_LIST_NONE,
-    IGNORED_LIST_OWN,  /* This node's list has more nonmembers than the cluster has former members.
-                        */
+    /* This node's list names more nonmembers than removals of members can explain. */
+    IGNORED_LIST_OWN,
     IGNORED_LIST_OTHER /* A nonmember lists this node, and wants to found a cluster with it. */
 };
 

@@ -1,9 +1,10 @@
-/* Sends and receives the reports of member addresses with which core/cluster/boot/empty_check.h
- * decides whether a former cluster is empty.
+/* Sends and receives reports that list the addresses of a cluster's members. An empty node needs
+ * those addresses to find out whether all members of its former cluster are empty too, so that it
+ * may found a new one (core/cluster/boot/empty_check.h).
  *
- * A member may stop right after it has told an empty node of its cluster. If the node had to ask
- * for the members then, it could never learn them. So a report precedes each claim, notice and
- * hello with a map, on the same connection.
+ * A member may stop right after it has told an empty node that the cluster exists. If the node had
+ * to ask for the addresses then, it could never learn them. So a report precedes every message that
+ * tells of a cluster (a claim, a notice, or a hello with a map), on the same connection.
  *
  * Without node_options.founds_anew, all of these functions do nothing.
  */
@@ -17,7 +18,8 @@
 void member_reports_start(struct control *control);
 /* Reports what this node knows. With `asks`, a node without a cluster wants an answer. */
 void member_reports_send(struct control *control, const struct cluster_address *to, bool asks);
-/* Asks some of the known members that are outside the list, and so get no hellos. */
+/* Asks some of the known members that are not in the bootstrap list for a report, because no hellos
+ * are sent to them. */
 void member_reports_ask_unlisted(struct control *control);
 /* Handles a HELLO body. Returns false if it is not a report. */
 bool member_reports_receive(struct control *control, struct bytes body);

@@ -22,8 +22,8 @@
 #define JOIN_HANDLER_WATCHED_MS 1000
 /* How long to wait for a member's answer to a probe. */
 #define JOIN_HANDLER_PROBE_MS UINT64_C(1000)
-/* A DISPLACE command times out after this long, as while group 0 is being rebuilt. The node then
- * asks again. */
+/* Timeout of a DISPLACE command, which gives a member's place to an empty node. It can expire while
+ * group 0 is being rebuilt; the node then asks again. */
 #define JOIN_HANDLER_DISPLACE_MS 1000
 
 struct join_handler;

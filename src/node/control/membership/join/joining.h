@@ -30,12 +30,14 @@
 /* For a node without a cluster that was told to join one. Returns Q_OK, or Q_EINVAL with a
  * message. */
 int joining_start(struct control *control, char *error, size_t error_size);
-/* For a node that was started to found a cluster: `member` knows its address by another data
- * directory. If node_options.rejoin allows, it joins as a new node. */
+/* For a node that was started to found a cluster. Call it when `member` lists this node's address
+ * with another data directory, which means that this node has lost its disk. If node_options.rejoin
+ * allows, the node joins as a new member. */
 void joining_lost_disk(struct control *control, const struct cluster_address *member);
 /* If the node wants to join, it asks that member once, besides its contacts. */
 void joining_ask_member(struct control *control, const struct cluster_address *member);
-/* Of a booted node. A member at that address whose map lacks this node answers with the map. */
+/* Sends PEER_JOIN to `address`; this node must already be a member. If the map of the member there
+ * lacks this node, it answers with that map. */
 void joining_ask_as_member(struct control *control, const struct cluster_address *address);
 /* Undoes joining_lost_disk: that cluster no longer exists. */
 void joining_cancel(struct control *control);
@@ -55,8 +57,8 @@ bool joining_was_removed_from(const struct control *control, uint64_t cluster_id
 void joining_refer(struct control *control,
                    uint64_t cluster_id,
                    const struct cluster_address *asker);
-/* Of a node that was removed: names every member of its stored removal. True if all have been sent,
- * so that they precede the next message to `asker`. */
+/* For a node that was removed: sends `asker` the address of every member in its stored removal.
+ * Returns true if all have been sent, so that they precede the next message to `asker`. */
 bool joining_refer_to_all(struct control *control, const struct cluster_address *asker);
 /* An address that a removed node has named within JOIN_REFERRAL_KEEP_MS, and that this node's map
  * lacked then. Borrowed; NULL = there is none. */
