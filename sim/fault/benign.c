@@ -103,8 +103,8 @@ void benign_step(struct world *world, struct prng *prng)
     if (world->benign.stuck_from != NODE_NONE) {
         check_stuck(world);
     }
-    /* Faults are rare enough that canary clients which start their own fault also find the cluster
-     * calm. */
+    /* Start faults rarely. The canary clients (sim/workload/canary.h) start faults too, and can do
+     * so only while no other fault is in progress. */
     if (benign_is_calm(world) && prng_chance(prng, 1, 100)) {
         const bool has_all = world->options.benign == BENIGN_LINKS;
         begin(world, has_all ? (enum benign_fault)prng_below(prng, BENIGN_FAULTS) : BENIGN_BREAK,

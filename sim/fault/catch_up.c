@@ -27,13 +27,14 @@ static void draw_limits(struct sim_options *out, struct prng *prng)
     out->wal_segment_size = 256 * KIB;
     out->log_retain_min = MIB;
     out->log_keep_bytes = draw_log_uniform(prng, 384 * KIB, 512 * KIB);
-    out->log_memory_max = 4 * out->log_keep_bytes; /* The server's ratio. */
+    out->log_memory_max = 4 * out->log_keep_bytes; /* The same ratio as in the real server. */
     out->table_memory = prng_chance(prng, 1, 2) ? (uint32_t)MIB : 0;
 }
 
 bool catch_up_is_drawn(uint64_t seed)
 {
-    return seed % 48 == 39; /* No run of sim/run/focused.c has this remainder. */
+    /* sim/run/focused.c reserves other seeds for its special runs, none with this remainder. */
+    return seed % 48 == 39;
 }
 
 void catch_up_draw(struct sim_options *out, enum catch_up_mode mode)

@@ -18,7 +18,8 @@ static void set_wrong(struct host *host, int64_t wrong_ms)
 static void step_all(struct world *world, bool is_brief)
 {
     if (!world_has_version_2(world) && world->options.rover_count > 0) {
-        return; /* Leaderless time follows such steps only from cluster version 2 on. */
+        /* Before cluster version 2, the clock of leaderless keyspaces cannot follow such a step. */
+        return;
     }
     struct prng *prng = &world->prng;
     const int64_t size_ms = (int64_t)draw_log_uniform(prng, 2000, HOUR_MS);

@@ -10,13 +10,17 @@
 #include <stdio.h>
 
 #define CHECKED_AFTER_US (2 * SECOND)
-#define PATIENCE         5 /* After this many waits of 200 ms, the other nodes' faults are ended. */
-#define PUT_OFF_MAX      100 /* After this many waits, the fault is abandoned. */
-#define STOPS_MAX        3   /* Starts of a node that stops itself as an old copy. */
-#define ENGINE_PARTS     8   /* One of this many parts of the keys becomes unreadable. */
-#define PATHS_MAX        64
-#define PATH_SIZE        128
-#define BACK_MAX         4
+/* A damaged node's start is postponed, 200 ms at a time, until the other nodes are ready. After
+ * this many waits, their faults are ended. */
+#define PATIENCE    5
+#define PUT_OFF_MAX 100 /* After this many waits, the fault is abandoned. */
+/* A node that finds its disk outdated stops itself. After this many such stops it is not
+ * restarted. */
+#define STOPS_MAX    3
+#define ENGINE_PARTS 8 /* One of this many parts of the keys becomes unreadable. */
+#define PATHS_MAX    64
+#define PATH_SIZE    128
+#define BACK_MAX     4
 
 static const char *const KINDS[] = {
     "nothing", "rot",      "a lost write",  "a misdirected write", "missing files",
@@ -54,7 +58,8 @@ void damage_undo(struct host *host)
     damage->own_engine = NULL;
     mark_repaired(host);
     host->map_least = 0;
-    host->said_incarnation = 0; /* That number came from the damaged disk. */
+    /* Forget the incarnation number that the node sent while it ran on the damaged disk. */
+    host->said_incarnation = 0;
 }
 
 static struct heard_promise durable_promise(const struct host *host, group_id group)
@@ -109,8 +114,9 @@ void damage_begin(struct host *host, enum damage_kind kind)
     host_crash(host, true, prng_between(&world->prng, 10, 2000) * MILLISECOND);
 }
 
-/* Condemns a machine that has rightly refused to run, and usually schedules the return of its own
- * disk, which it must accept. */
+/* Marks a machine that has rightly refused to run on its damaged disk as out of service
+ * (`is_condemned`). Usually also schedules the return of its undamaged disk, which it must
+ * accept. */
 static void schedule_replacement(struct host *host)
 {
     struct damage *damage = &host->damage;
@@ -372,7 +378,9 @@ void damage_before_start(struct host *host)
     }
     damage->watch = WATCH_NOTHING;
     if (damage->done != DAMAGE_NONE) {
-        host->said_before = 0; /* A start that ended as an old copy does not count. */
+        /* A checker requires each process to send a higher incarnation number than the earlier ones
+         * (`said_before`). A process on a damaged disk may repeat a number, so reset that bound. */
+        host->said_before = 0;
     }
     if (damage->next == DAMAGE_NONE) {
         return;
@@ -443,7 +451,8 @@ bool damage_start_failed(struct host *host, int err, const char *error)
     return false;
 }
 
-/* Whether the process lacks something that its disk had promised to the group. */
+/* Whether the process lacks a *promise* to the group: a term, vote or log entry that had been
+ * durable on its disk. */
 static bool has_forgotten_of(const struct host *host, group_id group)
 {
     struct violation violation = {0};
@@ -514,8 +523,8 @@ static bool holds_what_was_lost(const struct host *host)
     return false;
 }
 
-/* Whether the node has ever retired a replica. The record of that is read only when the group
- * returns, so its loss cannot be seen from outside. */
+/* Whether the node has ever removed one of its replicas. The stored record of that is read only
+ * when the node gets a replica of that group again, so its loss cannot be seen from outside. */
 static bool may_have_forgotten(const struct host *host)
 {
     bool found = false;
@@ -621,7 +630,8 @@ void damage_observe(struct host *host)
         return;
     }
     const bool is_late = host->world->now_us >= damage->check_due_us;
-    /* Peers remember an active start, so the kept disk is an old copy from then on. */
+    /* Once the node is active on the damaged disk, its peers remember this start. The saved
+     * undamaged disk (`own_disk`) is outdated from then on. */
     damage->has_taken_part |= host->node != NULL && node_is_active(host->node->groups);
     switch (damage->watch) {
     case WATCH_NONMEMBER: check_nonmember(host); return;
@@ -662,7 +672,7 @@ void damage_heard(struct host *host,
     case RAFT_MSG_APPEND_REPLY:
         said.index = message->index;
         if (message->reject || message->index == 0) {
-            return; /* Not a promise. */
+            return; /* This reply acknowledges no log entry. */
         }
         break;
     case RAFT_MSG_HEARTBEAT:
@@ -698,7 +708,8 @@ bool damage_stopped(struct host *host, int err, const char *error)
                          "node %u does not say what to do: \"%s\"", host->id, error);
     }
     damage->put_off = 0;
-    /* If the node has taken part, only the damaged disk has its promises since then. */
+    /* If the node has been active on the damaged disk, only that disk has its latest votes and log
+     * entries. */
     if (++damage->stops >= STOPS_MAX || damage->has_taken_part) {
         schedule_replacement(host);
     }

@@ -7,7 +7,8 @@
  * it. So a fault crashes its machine and records what the next start will find. The disk is changed
  * just before that start, and the undamaged disk is kept. The allowed outcomes are:
  * - The start fails and names a file. The machine stays down.
- * - The node starts with everything that it had promised. No harm was done.
+ * - The node starts with all its promises (durable Raft terms, votes and log entries). No harm was
+ *   done.
  * - The node has forgotten a promise that a running process (a "witness") has heard. At each start
  *   it must stay silent and stop itself within 2 s.
  * - The node has forgotten a promise, but no witness is left. That is undetectable, so the
@@ -71,7 +72,7 @@ struct damage {
     uint32_t put_off;      /* How often the start was postponed for the other nodes. */
     enum damage_watch watch;
     uint64_t check_due_us; /* Deadline for the watched node to stop, or to report the problem. */
-    uint32_t stops;        /* How often the node has stopped itself as an old copy. */
+    uint32_t stops;        /* How often the node has found its disk outdated and stopped itself. */
     bool forgot[SIM_GROUPS_MAX]; /* WATCH_STALE: groups with forgotten promises. */
     /* The node has been active on the damaged disk, so `own_disk` is outdated. */
     bool has_taken_part;

@@ -11,7 +11,8 @@ struct fault_kind {
 
 static const struct fault_kind KINDS[FAULT_CLASSES] = {
     [FAULT_PARTITION] = {fault_partition, fault_partition_end},
-    [FAULT_ONE_WAY] = {fault_one_way, NULL}, /* These end through FAULT_PARTITION. */
+    /* This and the next three are partitions, which fault_partition_end ends. */
+    [FAULT_ONE_WAY] = {fault_one_way, NULL},
     [FAULT_BRIDGE] = {fault_bridge, NULL},
     [FAULT_LINK] = {fault_link, NULL},
     [FAULT_FLAP] = {fault_flap, NULL},

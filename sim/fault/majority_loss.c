@@ -338,9 +338,9 @@ static void report_unsettled(const struct rest *rest, group_id group)
     buf_deinit(&text);
 }
 
-/* Returns how far the leaderless time of one survivor is ahead of another's. The leading time
- * stands still until the others have caught up, and they accept that node's writes only then (seed
- * 94004806). */
+/* Returns how far the leaderless time of one survivor is ahead of another's. That is the clock that
+ * timestamps leaderless writes. The clock that is ahead stands still until the others have caught
+ * up, and the other nodes accept that node's writes only then (seed 94004806). */
 static uint64_t times_apart_ms(const struct rest *rest)
 {
     uint64_t first_ms = UINT64_MAX;

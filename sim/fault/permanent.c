@@ -154,7 +154,7 @@ void faults_stay(struct world *world)
         stay_broken(&world->hosts[origin], FOREVER_CUT_OFF, 1);
         return;
     }
-    /* Like every fault, use a separate random source. */
+    /* Use a separate random source, so that the choice does not depend on the rest of the run. */
     const struct prng others = world->prng;
     prng_init(&world->prng, hash_bytes_seeded(bytes_of_text("permanent"), world->options.seed));
     const node_id chosen = choose(world);

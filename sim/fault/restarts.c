@@ -2,7 +2,9 @@
 #include "sim/fault/kinds.h"
 #include "sim/world/draw.h"
 
-#define DRAIN_US        (5 * SECOND) /* Half of it is for resigning, as in server/lifecycle.c. */
+/* Time limit of an orderly stop. Up to half of it is for handing over leadership, as in
+ * server/lifecycle.c. */
+#define DRAIN_US        (5 * SECOND)
 #define LOOK_US         (10 * MILLISECOND)
 #define STAY_HEARTBEATS 3
 #define ROLLING_WAIT_US (20 * SECOND) /* An operator waits no longer for a node to come back. */

@@ -89,5 +89,6 @@ bool rolling_upgrade_draw_finalize(struct host *host, struct cluster_command *ou
             install(world, id, true);
         }
     }
-    return host->node != NULL; /* The host may have shared a process with an upgraded machine. */
+    /* An upgrade above kills a process, which may also have run this host's node. */
+    return host->node != NULL;
 }

@@ -155,7 +155,7 @@ static void corrupt_copy(struct world *world, struct corruption_row *row, group_
         buf_clear(&row->key);
         buf_append(&row->key, storage_key_bytes(&deleted));
         return;
-    default: /* The row is lost, also for any replica that is given this one's state. */
+    default: /* Delete the row. A state transfer may spread the loss to any replica. */
         for (node_id id = 1; id <= world->options.node_count; id++) {
             world->hosts[id].copy_was_wrong = true;
         }
@@ -253,7 +253,8 @@ static void end_corruption(struct world *world, const char *how)
     struct host *host = &world->hosts[world->silent.node];
     world_trace(world, "node %u: the value that had changed %s", host->id, how);
     world->silent.node = NODE_NONE;
-    (void)host->engine->ops->flush(host->engine, true); /* A power loss must not revive it. */
+    /* A power loss must not bring the wrong value back. */
+    (void)host->engine->ops->flush(host->engine, true);
     budget_repaired(host);
 }
 
@@ -280,7 +281,9 @@ void corruption_observe(struct host *host)
                 has_inherited_loss(host, row)) {
                 put_right(host, row);
             }
-            continue; /* A lost row's return proves nothing: it may be only part of a value. */
+            /* This corruption deleted the row. A row that reappears may hold only part of the
+             * value, so corruption_compare decides when it is repaired. */
+            continue;
         }
         if (is_its_own && !is_wrong) {
             end_corruption(world, "is right again");
@@ -449,7 +452,8 @@ void corruption_speed_up_repair(struct world *world)
     if (world_is_leaderless(world, silent->group)) {
         struct host *host = &world->hosts[silent->node];
         overwrite_if_reported(world);
-        if (host->node != NULL && !host_is_paused(host)) { /* A start compares replicas. */
+        if (host->node != NULL && !host_is_paused(host)) {
+            /* A restart makes the node compare its leaderless replicas with its peers'. */
             host_crash(host, false, MILLISECOND);
         }
         return;

@@ -9,7 +9,9 @@
 #include "sim/fault/budget.h"
 #include "sim/world/world.h"
 
-/* Positions among the shard's replicas. Change feeds follow the first. */
+/* Roles, as positions in the shard's list of replicas: ORIGIN accepts the write, HOLDER gets it by
+ * read repair, and OTHER lacks it. HOLDER is first because change feeds read from the first
+ * replica. */
 enum { HOLDER, ORIGIN, OTHER };
 
 struct search {

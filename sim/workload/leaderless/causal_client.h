@@ -27,7 +27,9 @@
 #define CAUSAL_CLIENT_CLOSED (CAUSAL_CLIENT_KEYS + 2)
 /* Number of final reads, including the set and the counter that get deleted. */
 #define CAUSAL_CLIENT_ALL_CLOSED (CAUSAL_CLIENT_CLOSED + 2)
-#define CAUSAL_KEYSPACE          19 /* Database number; SELECT would create one below 16. */
+/* Database number of the leaderless keyspace. It is above 15, because SELECT of an unused number
+ * from 1 to 15 would create a Raft keyspace with that number. */
+#define CAUSAL_KEYSPACE 19
 /* Number of keys in the default Raft keyspace. They are numbered from CAUSAL_CLIENT_KEYS. */
 #define CAUSAL_ORDERED_KEYS 2
 

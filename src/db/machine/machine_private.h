@@ -76,7 +76,9 @@ uint64_t machine_key_place(const struct machine *machine, struct bytes key);
 /* The row must exist. */
 void key_row_delete(struct machine *machine, struct bytes key);
 
-/* A bounded walk over the stored keys, for an entry that has only deleted keys so far. */
+/* A bounded walk over the keys in the engine. It skips keys that the overlay deletes, but does not
+ * see the overlay's other writes. So the log entry being applied must not have written a key before
+ * the walk, except to delete it. */
 struct key_walk {
     const struct machine *machine;
     struct engine_iterator *iterator;
@@ -151,8 +153,10 @@ int machine_operate(struct machine *machine, const struct request *request, stru
 /* Returns the reply of TTL and related commands for an existing key; expires_ms 0 = never. */
 int64_t expiry_left(const struct request *request, uint64_t expires_ms, uint64_t now_ms);
 
-/* Whether `expires_ms` has passed in shard time; 0 = never. For machine_read_at, also records a
- * time that only the leader's clock has passed. */
+/* Whether `expires_ms` has passed in shard time; 0 = never. During machine_read_at, the leader's
+ * clock (`read_now_ms`) may have passed `expires_ms` although shard time has not. The result is
+ * then false, and `read_due_ms` is raised to `expires_ms`, so that the read can be repeated once
+ * shard time has reached it. */
 bool expiry_is_over(struct machine *machine, uint64_t expires_ms);
 /* Returns the absolute expiry time of a request with REQUEST_EXPIRES, or of OP_EXPIRE; it may have
  * passed. */

@@ -14,8 +14,9 @@
 #define SPARE_PART 32
 /* A pass is worthwhile if 1/WORTHWHILE_PART of the memory is free, or if all missing rows fit. */
 #define WORTHWHILE_PART 16
-/* Both parts are of at most this size. The limit of a large cache follows the host's free memory,
- * and stays only a little above the cache's size. */
+/* SPARE_PART and WORTHWHILE_PART divide the memory limit, or this size if it is smaller. The limit
+ * of a large cache follows the host's free memory, and stays only a little above the cache's
+ * size. */
 #define PARTS_BASE_MAX ((uint64_t)1024 * 1024 * 1024)
 /* A slice reads at most 1/SLICE_PART of the cache's memory limit. */
 #define SLICE_PART 16
@@ -62,8 +63,10 @@ struct load_slice {
 struct cache_loader {
     struct write_cache *cache;
     row_measure_fn measure;
-    struct key_range pass;     /* What is left of the present pass. */
-    struct key_range ingested; /* Covers all ingestions since the last pass began. */
+    struct key_range pass; /* What is left of the present pass. */
+    /* Spans all keys written directly to the engine below, bypassing the cache, since the last pass
+     * began. */
+    struct key_range ingested;
     bool has_read_all;         /* A pass over all keys has begun. */
     uint64_t evicted_before;   /* The count of evicted rows when that pass began. */
     struct row_total left_out; /* Rows skipped since then as too large to load. */

@@ -33,7 +33,8 @@ struct residency {
     /* Rows that are only on disk. This is an upper bound, unless the row_measure_fn gave an
      * estimate. It is exact after a pass during which nothing was evicted. */
     struct row_total missing;
-    /* Whether `missing` is valid. False after a start or an ingestion, until it is measured. */
+    /* Whether `missing` is valid. False after startup or cache_loader_note_ingestion, until
+     * `missing` is measured again. */
     bool is_known;
     bool wants_pass;        /* A pass is under way, or might find rows to load. */
     bool has_room;          /* Free memory holds all missing rows, or enough to be worth a pass. */

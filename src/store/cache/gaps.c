@@ -85,8 +85,8 @@ static void add_gap(struct gaps *gaps, struct bytes from, struct bytes to, uint6
         const struct gap *gap = gaps->sorted[end];
         merged.from = bytes_compare(gap->from, from) < 0 ? gap->from : merged.from;
         merged.to = bytes_compare(gap->to, to) > 0 ? gap->to : merged.to;
-        /* Not the sum over all gaps: a head and its tail each count all rows of the gap that was
-         * split. */
+        /* Take the maximum, not the sum: when a put splits a gap, both parts keep the row count of
+         * the whole gap. */
         merged.row_count = max_u64(merged.row_count, gap->row_count + row_count);
     }
     insert_at(gaps, end, &merged);

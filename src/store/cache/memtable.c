@@ -15,14 +15,15 @@ struct memtable {
     struct row_order ranges; /* Deleted, disjoint: a row's key is the end, its value the start. */
     struct buf retired;      /* Owned: pointers to its rows that are not in the cache's hash. */
     size_t retired_size;
-    size_t rows_size; /* Includes the retired rows. */
+    size_t rows_size; /* Includes the rows in `retired`. */
     size_t written_size;
     size_t rewritten_count;
     uint64_t first_epoch;
     uint64_t epoch;
-    struct order_position moved_to; /* Where memtable_move_rows goes on. */
-    size_t moved_count;             /* Rows that it has passed. */
-    size_t hold_count;              /* Includes the creator's hold. */
+    /* The next row for memtable_move_rows to copy into the row cache's slabs. */
+    struct order_position moved_to;
+    size_t moved_count; /* Rows before `moved_to`. */
+    size_t hold_count;  /* Reference count, including the creator's reference. */
     bool is_sealed;
 };
 

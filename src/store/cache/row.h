@@ -31,9 +31,11 @@ struct row {
     uint8_t kind : 2;          /* enum row_kind. */
     uint8_t slab_position : 6; /* Locates its slab (store/cache/row_slabs.h); 0 = from malloc. */
     uint8_t : 0;
-    uint8_t is_used : 1;      /* It was read or overwritten since eviction last passed it. */
+    /* Read or overwritten since the eviction scan (CLOCK) last visited the row. */
+    uint8_t is_used : 1;
     uint8_t is_rewritten : 1; /* Its key was written more than once in its layer. */
-    uint8_t is_orphan : 1;    /* The row was freed; its memory stays while it is pinned. */
+    /* Freed by the cache; the memory stays until no reader uses it (`pin_count` is 0). */
+    uint8_t is_orphan : 1;
     uint8_t pin_count : 5;
     uint8_t data[]; /* Key, then value. */
 };

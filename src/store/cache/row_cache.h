@@ -35,17 +35,18 @@ struct row_cache {
     size_t key_count;
     size_t disposable_count; /* Rows of deleted, absent and scan-only keys. */
     size_t large_size; /* Bytes of the large rows in the hash table, which are evicted sooner. */
-    size_t rows_size;  /* Bytes of all rows that are not freed, including the dead ones. */
+    size_t rows_size;  /* Bytes of all rows that are not freed, including those in `dead`. */
     struct buf dead;   /* Owned: pointers to rows that wait to be freed. */
     size_t dead_size;
     size_t hand; /* The hands of eviction: for small, large and disposable rows. */
     size_t large_hand;
     size_t disposable_hand;
-    uint64_t sweep_position; /* Only grows. Its low 32 bits are the next hash to be swept. */
+    /* Only grows. Its low 32 bits are the next hash that row_cache_sweep visits. */
+    uint64_t sweep_position;
     struct row_slabs slabs;
     /* The next three fields leave out disposable rows. store/cache/cache_loader.h reads them. */
     struct row_total values;  /* In the hash table. */
-    struct row_total missing; /* Only in the engine below. */
+    struct row_total missing; /* Not cached: only in the storage engine. */
     uint64_t evicted_count;
 };
 
@@ -91,7 +92,7 @@ void row_cache_free(struct row_cache *cache, struct row *row);
 /* Takes over rows, to be freed in steps. `rows` is an array of pointers, and `size` the sum of
  * their row_size. */
 void row_cache_bury(struct row_cache *cache, struct bytes rows, size_t size);
-/* Frees a few of the buried rows. */
+/* Frees a few of the rows given to row_cache_bury. */
 void row_cache_free_dead(struct row_cache *cache);
 /* Ends one pin of the row. */
 void row_unpin(struct row *row);

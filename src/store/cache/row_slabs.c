@@ -15,7 +15,9 @@
 #define LARGE_BLOCK_SIZE 4096
 
 struct row_slab {
-    struct list link; /* In its class's open slabs, unless it is full or draining. */
+    /* In its class's `open_slabs`, unless the slab is full or is being emptied (drained) in order
+     * to be freed. */
+    struct list link;
     struct row_slabs *slabs;
     struct row_slab_class *size_class;
     void *allocation;

@@ -23,7 +23,8 @@
 /* After write_cache_is_stalled has returned false, writes of 1/GRACE_PART of the memory do not
  * wait. */
 #define GRACE_PART 16
-/* Steps of a sweep in each call of write_cache_vacate. */
+/* Steps of the sweep, which removes the cached rows of deleted ranges, in each call of
+ * write_cache_vacate. */
 #define VACATE_SWEEPS 4
 
 _Static_assert(SHARES <= WRITE_CACHE_LAYERS_MAX, "a snapshot holds all unflushed layers");

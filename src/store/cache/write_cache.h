@@ -56,10 +56,11 @@ struct write_cache_options {
 };
 
 struct write_cache_stats {
-    size_t memory;            /* Bytes. */
-    uint64_t hits;            /* Reads that the cache answered. */
-    uint64_t misses;          /* Reads that went to the engine below. */
-    uint64_t put_off;         /* Misses that got Q_EAGAIN, and are repeated after a fetch. */
+    size_t memory;   /* Bytes. */
+    uint64_t hits;   /* Reads that the cache answered. */
+    uint64_t misses; /* Reads that went to the engine below. */
+    /* Misses that got Q_EAGAIN, to be repeated once another thread has read the row from disk. */
+    uint64_t put_off;
     uint64_t capacity_misses; /* Misses that found a row while the memory was full. */
     uint64_t written;         /* Bytes of the keys and values of all writes. */
     uint64_t evictions;       /* Times that rows were freed because the memory was full. */
@@ -92,8 +93,8 @@ uint64_t write_cache_below_version(struct engine *engine);
 void write_cache_offer(struct engine *engine, struct write_cache_offer row);
 /* Collects a flush that has ended and starts the next, as a write would. Does not wait. */
 void write_cache_poll(struct engine *engine);
-/* Makes one short step of the background work: sweeping deleted ranges, moving flushed rows into
- * slabs, and freeing sparse slabs. True if more is left. */
+/* Makes one short step of the background work: removing the cached rows of deleted ranges, moving
+ * flushed rows into slabs, and freeing sparse slabs. True if more is left. */
 bool write_cache_maintain(struct engine *engine);
 /* Changes `memory_max`. Frees flushed rows above the new limit at once, and does not wait for
  * unflushed ones. */

@@ -30,7 +30,7 @@
 #define MAINTAIN_SLABS        8
 #define MAINTAIN_DEAD_BATCHES 16
 
-/* Totals of the layers, including the flushed ones that are still held. */
+/* Totals of the layers, including the flushed ones that cannot be freed yet. */
 struct layer_sizes {
     size_t rows; /* Bytes of their rows. */
     size_t rest; /* Their other bytes. */

@@ -18,7 +18,7 @@
 /* A flushed layer whose deleted ranges may still hide cached rows. A sweep (write_cache_sweep.c)
  * goes over the hash table and removes those rows. */
 struct layer_sweep {
-    struct memtable *layer; /* Held, and so among the pinned layers. */
+    struct memtable *layer; /* Kept alive by memtable_hold; also listed in `pinned`. */
     uint64_t end_position;  /* The row cache's sweep_position at which no such row is left. */
 };
 
@@ -27,23 +27,29 @@ struct write_cache {
     struct engine *below;
     struct write_cache_options options;
     struct memtable
-        *layers[WRITE_CACHE_LAYERS_MAX]; /* Held; newest first. The first is the active layer. */
+        /* The unflushed layers (memtable.h), newest first. The first is the active layer, which
+         * takes the writes; the others are sealed (read-only). */
+        *layers[WRITE_CACHE_LAYERS_MAX];
     struct row_cache cache;
-    size_t sealed_count;       /* Sealed layers that are not flushed yet. Invariant: < SHARES. */
+    size_t sealed_count;       /* Sealed layers in `layers`; below SHARES (write_cache.c). */
     struct memtable *flushing; /* The oldest sealed layer, while it is being flushed. */
-    /* Owned array of held layers: flushed, but still read or moving rows. */
+    /* Owned array of the *pinned* layers, which are flushed but cannot be freed yet. Either a
+     * snapshot, a sweep or the loader still uses the layer, or its rows have yet to be copied into
+     * the row cache's slabs (row_slabs.h). */
     struct memtable **pinned;
     size_t pinned_count;
     size_t pinned_size;         /* Bytes of the pinned layers. */
     struct layer_sweep *sweeps; /* Owned array, oldest first. */
     size_t sweep_count;
-    uint64_t sweep_due_at;  /* The value of stats.written at which writes advance the sweep. */
+    /* When stats.written reaches this, a write runs the next step of the sweep. */
+    uint64_t sweep_due_at;
     struct buf vacant_from; /* Owned: start of the range of write_cache_vacate. */
     struct buf vacant_to;   /* Owned: end of that range; empty = no range. */
-    const struct memtable *vacating; /* The layer that deleted that range, until it is swept. */
-    bool wants_flush;                /* Flush the active layer as soon as the flusher is free. */
+    /* The layer that deleted that range; NULL once its sweep has ended. */
+    const struct memtable *vacating;
+    bool wants_flush; /* Flush the active layer as soon as the flusher is free. */
     bool is_stalled;
-    bool has_ranges;     /* False only if no unflushed or unswept layer has a range. */
+    bool has_ranges;     /* False only if no layer in `layers` or `sweeps` has a range deletion. */
     bool has_read_large; /* A large value was read since the last write. */
     int failure;
     size_t full_key_count; /* The number of keys at the last eviction; 0 = there was none. */

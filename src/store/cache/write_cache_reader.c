@@ -93,19 +93,19 @@ struct engine *write_cache_reader_new(struct write_cache_parts write_cache)
     reader->write_cache = write_cache;
     reader->below = engine_reader_new(write_cache.below);
     reader->scans.mutex = &write_cache.lock->mutex;
-    reader->ops = (struct engine_ops){
-        .value_release = reader->below->ops->value_release, /* A layer's value has no pin. */
-        .snapshot_new = reader_snapshot_new,
-        .snapshot_free = reader_snapshot_free,
-        .get_at = reader_get_at,
-        .iterator_new = reader_iterator_new,
-        .iterator_next = write_cache_iterator_next,
-        .iterator_key = write_cache_iterator_key,
-        .iterator_value = write_cache_iterator_value,
-        .iterator_error = write_cache_iterator_error,
-        .iterator_free = write_cache_iterator_free,
-        .error_text = reader_error_text,
-        .close = reader_close};
+    reader->ops = (struct engine_ops){/* Only values from the engine below need releasing. */
+                                      .value_release = reader->below->ops->value_release,
+                                      .snapshot_new = reader_snapshot_new,
+                                      .snapshot_free = reader_snapshot_free,
+                                      .get_at = reader_get_at,
+                                      .iterator_new = reader_iterator_new,
+                                      .iterator_next = write_cache_iterator_next,
+                                      .iterator_key = write_cache_iterator_key,
+                                      .iterator_value = write_cache_iterator_value,
+                                      .iterator_error = write_cache_iterator_error,
+                                      .iterator_free = write_cache_iterator_free,
+                                      .error_text = reader_error_text,
+                                      .close = reader_close};
     reader->engine.ops = &reader->ops;
     return &reader->engine;
 }

@@ -5,8 +5,9 @@
 #include "base/os/heap.h"
 
 struct engine_snapshot {
-    struct memtable *layers[WRITE_CACHE_LAYERS_MAX]; /* Held; newest first. */
-    uint64_t epochs[WRITE_CACHE_LAYERS_MAX];         /* The epoch at which each layer is read. */
+    /* Kept alive by memtable_hold; newest first. */
+    struct memtable *layers[WRITE_CACHE_LAYERS_MAX];
+    uint64_t epochs[WRITE_CACHE_LAYERS_MAX]; /* The epoch at which each layer is read. */
     bool has_ranges[WRITE_CACHE_LAYERS_MAX];
     size_t layer_count;
     struct engine *below;

@@ -16,7 +16,8 @@
  * never during I/O. */
 struct layer_lock {
     pthread_mutex_t mutex;
-    size_t snapshot_count; /* Used only by the cache's owner. */
+    /* Open snapshots of other threads. Only the cache's own thread uses this count. */
+    size_t snapshot_count;
 };
 
 /* The cache's owner calls these around each change of the active layer. */
@@ -59,8 +60,8 @@ struct engine_snapshot *write_cache_snapshot_new(struct engine *below,
                                                  struct memtable *const *layers,
                                                  size_t layer_count);
 void write_cache_snapshot_free(struct engine_snapshot *snapshot);
-/* Like the engine's `get`. The value is pinned in the engine below, or else has no pin and is
- * borrowed from the snapshot. */
+/* Like the engine's `get`. If the value's `pin` is set, the caller must release it to the engine
+ * below. Otherwise the value is borrowed from the snapshot. */
 int write_cache_snapshot_get(const struct engine_snapshot *snapshot,
                              struct bytes key,
                              struct engine_value *out_value);

@@ -50,7 +50,8 @@ struct ring_session {
     bool goes_on;    /* The node has answered, so that loop should take another step. */
 };
 
-/* The caller owns the result; it belongs to `session`. */
+/* Creates the Thrift state of the connection `session`, which must outlive it. The caller frees the
+ * result with ring_session_free. */
 struct ring_session *ring_session_new(struct session *session);
 /* Cancels the call in flight. `ring` may be NULL. */
 void ring_session_free(struct ring_session *ring);

@@ -135,9 +135,10 @@ void cover_write_history(const struct crdt *held,
 
 /* ---- merging ---- */
 
-/* Returns the end of the furthest cover that applies to the entry, or 0. A count is covered from
- * its start, because the removing replica had the increments before the cover, and has replaced
- * them explicitly. */
+/* Returns the end of the furthest cover that applies to the entry, or 0. For a counter entry, the
+ * start of the cover's time range is ignored, so all increments up to its end are void. That is
+ * safe: the replica that ran the SET or DEL had received the increments before that range, and its
+ * write removes them anyway. */
 static hlc_time covered_until(struct bytes covers, const struct crdt_entry *entry)
 {
     struct reader r = reader_of(covers);

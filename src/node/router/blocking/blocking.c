@@ -77,8 +77,9 @@ static void send_on_path(struct router *router,
 void waits_send(struct router *router, node_id to, const struct wait_message *message)
 {
     if (to == router->ctx->self) {
-        /* Deliver this at once, because the reply to a local attempt does not queue behind the
-         * loopback. */
+        /* WAIT_MISSED carries stream entries that a blocked XREAD might otherwise miss. Deliver it
+         * at once, because the reply to the reader's own read does not wait in `loopback` and would
+         * overtake it. */
         struct waiter *reader =
             message->kind == WAIT_MISSED ? waiter_find(router, message->waiter) : NULL;
         if (reader != NULL) {
@@ -102,11 +103,13 @@ void waits_send(struct router *router, node_id to, const struct wait_message *me
         forward_check_path(router, peer);
     }
     send_on_path(router, to, via, message);
-    /* The stream entries that a reader has missed must precede the reply to its attempt, which may
-     * take the other path. */
+    /* WAIT_MISSED must arrive before the reply to the reader's own read. That reply may travel
+     * directly or through a relay node, so send the message both ways. */
     if (message->kind == WAIT_MISSED && waits_may_be_relayed(router, to)) {
         struct wait_message copy = *message;
-        copy.epoch = 0; /* No channel has this epoch, so the copy is not counted in one. */
+        /* Epoch 0 matches no session, so the copy does not disturb the numbering of a session's
+         * messages. */
+        copy.epoch = 0;
         send_on_path(router, to, via == NODE_NONE ? peer->router->path.waits_relay : NODE_NONE,
                      &copy);
     }
@@ -136,7 +139,8 @@ void blocking_receive(struct router *router,
                                          waits_silence_ms(router->ctx);
         }
     }
-    /* Epochs restart in each process, so messages for an earlier incarnation are dropped. */
+    /* Session numbers (epochs) restart in each process, so messages for an earlier process of this
+     * node are dropped. */
     if (header->to_incarnation == router->ctx->identity.incarnation) {
         receive_message(router, from, r);
     }

@@ -14,8 +14,8 @@
 
 struct registration {
     struct node_request request;
-    struct timer timer;                  /* Set until the request is sent. */
-    void (*done)(struct waiter *waiter); /* NULL = the registration is not awaited. */
+    struct timer timer;                  /* When to send the request; unset once it is sent. */
+    void (*done)(struct waiter *waiter); /* Called when the request is answered; may be NULL. */
     bool is_done;
 };
 

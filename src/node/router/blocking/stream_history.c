@@ -141,8 +141,8 @@ static struct recording *find_recording(const struct stream_history *history, gr
     return at != NULL ? LIST_ITEM(at, struct recording, entry) : NULL;
 }
 
-/* Returns how long a recording lasts. A waiter that has found no leader for that long gets an
- * error. */
+/* Returns how long a leader keeps recording the entries added to a shard's streams. A blocked XREAD
+ * that has found no leader for that long gets an error. */
 static uint64_t duration_ms(const struct node_context *ctx)
 {
     return ctx->options.request_timeout_ms + waits_silence_ms(ctx);
@@ -278,7 +278,7 @@ void stream_history_capture(struct replica *replica,
     buf_clear(reply);
     const int err = stream_read_committed(&replica->machine, read, reply);
     if (err != Q_OK || buf_size(reply) > REPLY_SIZE_MAX) {
-        buf_clear(reply); /* The reader's own attempt reports the error. */
+        buf_clear(reply); /* The blocked XREAD reports the error when it reads the stream itself. */
     }
 }
 
@@ -296,7 +296,8 @@ raft_index stream_history_index(struct router *router,
     for (size_t low = 0, high = times.size / LOG_TIME_SIZE; low < high;) {
         const size_t middle = (low + high) / 2;
         struct reader r = reader_of(bytes_of(times.data + middle * LOG_TIME_SIZE, LOG_TIME_SIZE));
-        if (now_ms - read_u64(&r) + 1 < age_ms - age_ms / 16) { /* Clocks drift. */
+        if (now_ms - read_u64(&r) + 1 < age_ms - age_ms / 16) {
+            /* Subtracting 1/16 allows for clock drift between the nodes. */
             index = read_u64(&r);
             high = middle;
         } else {

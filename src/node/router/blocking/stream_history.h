@@ -16,7 +16,8 @@
 /* The least that a memory budget leaves for the history. */
 #define STREAM_HISTORY_BYTES_MIN ((size_t)512 * 1024)
 
-/* Begins or prolongs the recording of a group that this node leads. */
+/* Begins or prolongs a *recording*: the period in which this node, as the group's leader, keeps the
+ * added stream entries. */
 void stream_history_record(struct router *router, group_id group);
 /* Ends the recording of a group that this node no longer leads. */
 void stream_history_end(struct router *router, group_id group);

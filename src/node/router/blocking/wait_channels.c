@@ -105,7 +105,7 @@ static void attach_channel(struct wait_channel *channel, node_id leader)
     channel->heard_ms = router->ctx->now_ms;
     channel->pinged_ms = router->ctx->now_ms;
     for (struct list *link = channel->waiters.next; link != &channel->waiters; link = link->next) {
-        /* A waiter whose attempt is under way registers when that attempt has found nothing. */
+        /* A waiter that is trying to pop or read registers only if that attempt finds nothing. */
         if (waiter_at(link)->state != WAITER_TRYING) {
             Q_MARK(WAITER_REGISTERED_AGAIN);
             channel_register(waiter_at(link));
@@ -177,8 +177,8 @@ static void search(struct wait_channel *channel)
         channel->heard_ms = router->ctx->now_ms;
     }
     if (has_failed) {
-        /* The last search has failed, so waiters that no leader has answered yet count as blocked
-         * too. */
+        /* The last search for the leader has failed. Report all idle waiters to their connections
+         * as blocked, or fail them if no leader was heard for a request timeout. */
         const bool is_cut_off =
             router->ctx->now_ms >= channel->heard_ms + router->ctx->options.request_timeout_ms;
         each_idle_waiter(channel, is_cut_off ? waiter_cut_off : waiter_blocked);
@@ -251,7 +251,8 @@ static void take_grant(struct wait_channel *channel,
 
 void channels_receive(struct router *router, node_id from, const struct wait_message *message)
 {
-    /* Missed entries are valid in any epoch: a leader also sends them when it ends a session. */
+    /* WAIT_MISSED carries stream entries for a blocked XREAD. Accept it from any session, because a
+     * leader also sends it when it ends a session. */
     struct waiter *reader =
         message->kind == WAIT_MISSED ? waiter_find(router, message->waiter) : NULL;
     if (reader != NULL) {

@@ -46,7 +46,7 @@ struct wait_message {
     /* REGISTER. */
     uint64_t waited_ms;
     struct bytes condition; /* Borrowed. */
-    bool is_new;            /* No leader has queued or granted the waiter so far. */
+    bool is_new;            /* No leader has queued the waiter or granted it an attempt yet. */
     /* GRANT. */
     uint32_t key; /* The key's index in the condition, or WAIT_ALL_KEYS. */
     raft_term term;

@@ -17,7 +17,8 @@ struct wait_queue {
     struct list uncaptured_link;
     struct list places;
     struct list *last_added; /* Where the search for the next waiter's position begins. */
-    /* The session whose granted attempts have yet to arrive, if there are any. */
+    /* The session (client node) whose waiters were granted an attempt to pop, but have not
+     * confirmed sending it (WAIT_TRYING). Valid while `awaited_count` is above 0. */
     const struct wait_session *awaited;
     size_t awaited_count;
     int64_t demand;      /* Elements that all its waiters want. */
@@ -44,9 +45,9 @@ struct wait_entry {
     /* For a stream reader: the reply that it would have had when it was woken. One reference; NULL
      * = none. */
     struct payload *captured;
-    /* A log index from when the reader registered, or began to wait. Later entries were committed
-     * after its command began, so even a deposed leader may show them. UINT64_MAX = nothing is
-     * captured for this waiter. */
+    /* A log index from when the stream reader registered, or began to wait. Later entries were
+     * committed after its command began, so even a deposed leader may show them. UINT64_MAX =
+     * `captured` is never filled for this waiter. */
     raft_index since_index;
     uint64_t waiter;
     int64_t since_ms;
@@ -307,7 +308,7 @@ void queues_serve(struct router *router)
         struct wait_queue *queue = LIST_ITEM(changed->next, struct wait_queue, changed_link);
         list_remove(&queue->changed_link);
         struct replica *replica = groups_replica(router->groups, queue->group);
-        /* Otherwise the replica's sessions are about to end. */
+        /* A replica that fails this test is about to drop all its waiters, so it grants nothing. */
         if (replica != NULL && replica->raft.role == RAFT_LEADER &&
             !snapshot_is_installing(replica)) {
             serve_queue(replica, queue);

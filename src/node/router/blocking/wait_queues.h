@@ -44,8 +44,8 @@ void queues_trying(struct wait_session *session, uint64_t waiter);
 void queues_leave(struct wait_session *session, uint64_t waiter);
 /* Removes all waiters of the session. Needs no replica. */
 void queues_leave_all(struct wait_session *session);
-/* Sends readers the stream entries captured for them (queues_capture). Call it when keys begin to
- * migrate, because the new shard may remove those entries. */
+/* Sends blocked XREADs the stream entries that queues_capture has copied for them. Call it when
+ * keys begin to migrate, because the new shard may remove those entries. */
 void queues_send_captured(struct wait_session *session);
 /* Removes the waiters whose keys the shard no longer has, and sends them WAIT_MOVED. */
 void queues_drop_moved(struct wait_session *session);
@@ -55,8 +55,8 @@ void queues_entries_removed(struct waits *waits, group_id group, struct bytes ke
 /* Marks the key's queues for queues_serve. Returns whether an XREAD waits for the key. */
 bool queues_key_changed(struct waits *waits, group_id group, struct bytes key);
 void queues_all_changed(struct waits *waits, group_id group);
-/* Call it before entry `index` is applied. Captures the stream entries that have arrived for
- * blocked readers, in case they are deleted before the readers' attempts. */
+/* Call it before entry `index` is applied. Captures (copies) the stream entries that have arrived
+ * for blocked readers, in case they are deleted before the readers' attempts. */
 void queues_capture(struct router *router,
                     struct replica *replica,
                     raft_index index,

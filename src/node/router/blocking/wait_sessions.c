@@ -86,7 +86,9 @@ static void take_message(struct wait_session *session, const struct wait_message
 {
     session->received_count++;
     session->heard_ms = session->router->ctx->now_ms;
-    /* A return to the direct path may reorder messages, and so end the session. */
+    /* When a node stops sending through a relay node, its messages may be reordered, which ends the
+     * session. Keep new stream entries, so that its blocked XREADs miss none while they register
+     * again. */
     if (waits_may_be_relayed(session->router, session->origin)) {
         stream_history_record(session->router, session->group);
     }
@@ -101,7 +103,8 @@ static void take_message(struct wait_session *session, const struct wait_message
     }
 }
 
-/* Captures what the last entry has added for stream readers, without waiting for the next one. */
+/* Copies the stream entries that the last applied log entry has added, for blocked XREADs. Normally
+ * that happens only just before the next log entry is applied. */
 static void capture_applied(struct router *router, struct replica *replica)
 {
     if (can_serve(replica) && replica->machine.meter.long_entry == NULL) {

@@ -24,8 +24,8 @@
 #define KEY_MEMORY 160
 /* Pause before a waiter whose shard did not answer looks for the shard again. */
 #define PLACE_PAUSE_MS 50
-/* Limit on how often a grant is given back because an earlier key has an element for another
- * waiter. */
+/* Limit on how often a waiter leaves a grant unused because a key listed earlier in its command has
+ * an element. At the limit, the waiter tries all its keys. */
 #define DEFERRALS_MAX 64
 
 static size_t memory_of(const struct waiter *waiter)
@@ -285,7 +285,8 @@ static void resume_waiting(struct waiter *waiter)
     if (waiter->children == NULL) {
         take_place(waiter);
     } else if (node_keyspace(waiter->router->ctx, waiter->blocking.command.keyspace) == NULL) {
-        send_attempt(waiter, WAIT_ALL_KEYS); /* The attempt will be refused. */
+        /* The keyspace is gone, so this ends the waiter with an error. */
+        send_attempt(waiter, WAIT_ALL_KEYS);
         return;
     } else if (take_next_grant(waiter)) {
         return;
@@ -585,7 +586,7 @@ void waiter_cut_off(struct waiter *waiter)
 {
     waiter = root_of(waiter);
     if (waiter->state == WAITER_TRYING) {
-        return; /* The waiter ends with its attempt, or is cut off later. */
+        return; /* The attempt ends the waiter, or else a later call does. */
     }
     Q_MARK(WAITER_CUT_OFF);
     refuse_waiter(

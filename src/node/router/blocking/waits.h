@@ -23,16 +23,21 @@ struct waits {
      * because it is efficient only if nearly all timeouts are equally long. */
     struct timer_heap timers;
     size_t memory;    /* Bytes of all waiters. */
-    uint64_t last_id; /* The last id given to a waiter or an epoch. */
+    uint64_t last_id; /* The last number used as a waiter's id or a channel's epoch. */
 
     /* As a leader. */
     struct hash_table sessions; /* By group and node. */
     struct list all_sessions;
-    struct hash_table entries;      /* By session and waiter. */
-    struct hash_table queues;       /* By key. */
-    struct list changed;            /* Queues that may be able to grant. */
-    struct list uncaptured;         /* Queues of stream readers whose key has just changed. */
-    struct stream_history *history; /* Owned; NULL = no group is recorded. */
+    struct hash_table entries; /* The registered waiters, by session and waiter id. */
+    struct hash_table queues;  /* Queues of registered waiters, by key. */
+    /* Per-key queues of waiters, to be checked for attempts that can be granted. */
+    struct list changed;
+    /* Queues of XREAD waiters whose stream has just changed. The new stream entries must be copied
+     * before the next log entry is applied, which might delete them. */
+    struct list uncaptured;
+    /* Owned: copies of recently added stream entries, kept for XREAD waiters that register again
+     * (stream_history.h). NULL if this node is keeping none for any shard. */
+    struct stream_history *history;
 
     struct buf loopback; /* Messages to this node itself: size u32, message. */
     uint64_t tick_at_ms; /* Next check of channels and sessions; UINT64_MAX = there are none. */
@@ -50,8 +55,9 @@ struct waiter {
     struct router *router;
     struct node_request *request; /* Borrowed: the client's request. */
     struct blocking blocking;
-    struct node_request step;          /* The read or attempt that is under way. */
-    struct registration *registration; /* Owned; NULL until an XREADGROUP has blocked. */
+    struct node_request step; /* The read or attempt that is under way. */
+    /* Owned: the write that creates the consumer of a blocked XREADGROUP; NULL = none. */
+    struct registration *registration;
     struct hash_link id_link;
     struct list link;             /* In its channel, or in waits->unplaced. */
     struct wait_channel *channel; /* NULL = none. */
@@ -60,21 +66,28 @@ struct waiter {
     struct waiter *children; /* Owned: blocking.key_count, or NULL. */
     struct waiter *parent;
     struct waiter *granted; /* The child for which the attempt is under way; NULL = none. */
-    struct buf last_reply;  /* The reply from router_unblock, while an attempt is under way. */
-    struct buf missed;      /* The reply from the first WAIT_MISSED; empty = none has come. */
+    /* The reply given to router_unblock during an attempt; sent if the attempt finds nothing. */
+    struct buf last_reply;
+    /* An XREAD reply that the leader has sent (WAIT_MISSED) in case its stream entries are deleted
+     * before the attempt. Only the first is kept; empty = none has come. */
+    struct buf missed;
     uint64_t id;
     uint64_t began_ms;
     struct timer timer;
     enum waiter_state state;
     uint32_t blocked_children;
-    uint8_t deferrals; /* Grants that a parent has given back in favour of an earlier key. */
-    bool is_looking;   /* A parent checks its earlier keys before it tries the granted one. */
+    /* Grants that a parent has left unused because a key listed earlier in the command had an
+     * element. */
+    uint8_t deferrals;
+    /* A parent is reading the keys that the command lists before the granted key. */
+    bool is_looking;
     bool must_try_all; /* A parent has tried its first key, and must try all keys next. */
     bool is_new;       /* No leader has queued or granted it so far. */
-    bool must_follow;  /* A stream reader that waits for its connection's earlier commands. */
-    bool is_blocked;   /* The client's request, or a child's parent, was told that it blocks. */
-    bool is_expired;   /* The timeout has passed. */
-    bool is_overdue;   /* Timed out while an element was there; ends after one more attempt. */
+    /* An XREAD that must not register until its connection's earlier commands have run. */
+    bool must_follow;
+    bool is_blocked; /* The client's request, or a child's parent, was told that it blocks. */
+    bool is_expired; /* The timeout has passed. */
+    bool is_overdue; /* Timed out while an element was there; ends after one more attempt. */
 };
 
 /* This node's waiters of one shard, and their session with its leader. */
@@ -84,7 +97,7 @@ struct wait_channel {
     struct list link;
     struct list waiters;        /* In order of arrival. */
     struct node_request search; /* A read that finds the leader. */
-    uint64_t epoch;
+    uint64_t epoch;             /* Identifies the session; each new session has a higher one. */
     uint64_t sent_count;
     uint64_t received_count;
     uint64_t heard_ms;
@@ -96,9 +109,10 @@ struct wait_channel {
 
 /* blocking.c */
 struct waits *waits_of(struct router *router);
-/* Whether that node has lately reached this leader through a relay. */
+/* Whether `origin` has lately sent its waiters' messages to this leader through a third node. */
 bool waits_may_be_relayed(const struct router *router, node_id origin);
-/* Sends a message. If it cannot be sent, the receiver sees a gap and ends the epoch. */
+/* Sends a message. If it cannot be sent, the receiver sees a gap in the message numbers and ends
+ * the session. */
 void waits_send(struct router *router, node_id to, const struct wait_message *message);
 /* Schedules a check of channels and sessions within `delay_ms`. */
 void waits_tick_within(struct router *router, uint64_t delay_ms);
