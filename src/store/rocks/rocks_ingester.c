@@ -5,7 +5,6 @@
 #include "store/ingester.h"
 #include "store/rocks/rocks_layout.h"
 #include "store/rocks/rocks_load.h"
-#include "store/rocks/rocks_options.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -160,11 +159,11 @@ static int ingest_compacted(const struct rocks_handles *rocks, char **paths, uin
     const uint64_t base_size = rocksdb_options_get_max_bytes_for_level_base(rocks->options);
     const uint64_t lower_size = reclaimer_usage(rocks->reclaimer).size / 4 + 1;
     if (lower_size < base_size) {
-        rocks_set_option(rocks->db, "max_bytes_for_level_base", lower_size);
+        reclaimer_set_base_level_size(rocks->reclaimer, lower_size);
     }
     const int err = ingest_files(rocks->db, paths, count, true);
     if (lower_size < base_size) {
-        rocks_set_option(rocks->db, "max_bytes_for_level_base", base_size);
+        reclaimer_set_base_level_size(rocks->reclaimer, base_size);
     }
     return err;
 }

@@ -5,6 +5,7 @@
 #include "base/os/heap.h"
 #include "store/rocks/rocks_cursor.h"
 #include "store/rocks/rocks_ingester.h"
+#include "store/rocks/rocks_manifest.h"
 #include "store/rocks/rocks_properties.h"
 #include "store/rocks/rocks_space.h"
 
@@ -176,35 +177,15 @@ struct rocks_files rocks_files_in(const char *directory)
     return files;
 }
 
-/* RocksDB 7 takes a flag that would override other callers' requests, and RocksDB 9 does not. */
-static void enable_file_deletions(rocksdb_t *db, char **error)
-{
-    typedef void (*with_flag_fn)(rocksdb_t *, unsigned char, char **);
-    typedef void (*plain_fn)(rocksdb_t *, char **);
-    const with_flag_fn with_flag = _Generic(&rocksdb_enable_file_deletions, with_flag_fn
-                                            : rocksdb_enable_file_deletions, plain_fn
-                                            : NULL);
-    const plain_fn plain = _Generic(&rocksdb_enable_file_deletions, with_flag_fn
-                                    : NULL, plain_fn
-                                    : rocksdb_enable_file_deletions);
-    if (with_flag != NULL) {
-        with_flag(db, 0, error);
-    } else if (plain != NULL) {
-        plain(db, error);
-    }
-}
-
 void rocks_layout_delete_obsolete(rocksdb_t *db, const char *directory)
 {
     if (rocks_files_in(directory).tables <= rocks_number(db, ROCKS_LIVE_SIZE)) {
         return;
     }
     /* Enabling deletions makes RocksDB look for the files. The calls nest, so deletions stay off if
-     * RocksDB has disabled them after an error. */
-    char *error = NULL;
-    rocksdb_disable_file_deletions(db, &error);
-    enable_file_deletions(db, &error);
-    rocksdb_free(error); /* A later call tries again. */
+     * they were disabled after an error. */
+    rocks_disable_deletions(db);
+    rocks_enable_deletions(db);
 }
 
 void rocks_layout_await_space(rocksdb_t *db, const char *directory)

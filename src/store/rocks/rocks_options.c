@@ -138,7 +138,7 @@ size_t rocks_options_set_readahead(rocksdb_options_t *options)
     return READAHEAD_SIZE;
 }
 
-void rocks_set_options(rocksdb_t *db, const struct rocks_option *options, size_t count)
+bool rocks_set_options(rocksdb_t *db, const struct rocks_option *options, size_t count)
 {
     Q_CHECK(count <= ROCKS_OPTIONS_MAX);
     char texts[ROCKS_OPTIONS_MAX][24];
@@ -151,5 +151,7 @@ void rocks_set_options(rocksdb_t *db, const struct rocks_option *options, size_t
     }
     char *error = NULL;
     rocksdb_set_options(db, (int)count, names, values, &error);
-    rocksdb_free(error); /* The options apply anyway; only saving them to a file can fail. */
+    const bool is_stored = error == NULL;
+    rocksdb_free(error);
+    return is_stored;
 }

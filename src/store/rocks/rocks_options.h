@@ -26,12 +26,15 @@ struct rocks_option {
     uint64_t number; /* 0 or 1 for a boolean. */
 };
 #define ROCKS_OPTIONS_MAX 8
-/* Changes options of an open database, all at once. RocksDB writes and syncs a file meanwhile. */
-void rocks_set_options(rocksdb_t *db, const struct rocks_option *options, size_t count);
+/* Changes options of an open database, all at once. RocksDB writes and syncs its manifest and a
+ * file of options meanwhile. False if that failed: the options are in force, but the manifest may
+ * be at risk (store/rocks/rocks_manifest.h). So a node's database is configured by its reclaimer.
+ */
+bool rocks_set_options(rocksdb_t *db, const struct rocks_option *options, size_t count);
 
 static inline void rocks_set_option(rocksdb_t *db, const char *name, uint64_t number)
 {
-    rocks_set_options(db, &(struct rocks_option){name, number}, 1);
+    (void)rocks_set_options(db, &(struct rocks_option){name, number}, 1); /* They are in force. */
 }
 
 #endif

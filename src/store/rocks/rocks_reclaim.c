@@ -8,6 +8,7 @@
 #include "store/rocks/dead_bytes.h"
 #include "store/rocks/full_compaction_backoff.h"
 #include "store/rocks/rocks_layout.h"
+#include "store/rocks/rocks_manifest.h"
 #include "store/rocks/rocks_merge.h"
 #include "store/rocks/rocks_options.h"
 
@@ -83,6 +84,10 @@ struct reclaimer {
     atomic_bool is_ingesting;
     atomic_bool is_merge_cancelled;
     atomic_bool has_new_file; /* A flush has ended since the thread last began. */
+    /* `configuring` guards writes. Deletions of files are disabled until the options are set again,
+     * which is tried from `retry_at_ms` on. */
+    atomic_bool is_manifest_at_risk;
+    atomic_uint_fast64_t retry_at_ms;
     bool has_thread;
     bool is_paused;  /* RocksDB's automatic compactions are disabled, for lack of space. */
     char *directory; /* Owned. */
@@ -236,6 +241,23 @@ void reclaimer_loaded(struct reclaimer *reclaimer)
 
 /* ---- planning ---- */
 
+/* The caller holds `configuring`. Deletions are disabled beforehand, because any thread may search
+ * for obsolete files. Most failures leave CURRENT right, and must not keep a full disk from being
+ * freed. */
+static void configure(struct reclaimer *reclaimer, const struct rocks_option *options, size_t count)
+{
+    if (!atomic_load(&reclaimer->is_manifest_at_risk)) {
+        rocks_disable_deletions(reclaimer->db);
+    }
+    const bool is_safe = rocks_set_options(reclaimer->db, options, count) ||
+                         rocks_manifest_is_current(reclaimer->directory);
+    atomic_store(&reclaimer->retry_at_ms, clock_monotonic_ms() + LOOK_MS);
+    atomic_store(&reclaimer->is_manifest_at_risk, !is_safe);
+    if (is_safe) {
+        rocks_enable_deletions(reclaimer->db);
+    }
+}
+
 /* Sets RocksDB's options from the loader's plan for level 0, which writes and syncs a file. The
  * caller holds `configuring`. */
 static void set_options(struct reclaimer *reclaimer)
@@ -248,7 +270,7 @@ static void set_options(struct reclaimer *reclaimer)
         {"max_bytes_for_level_base",
          is_deferred ? DEFERRED_BASE_LEVEL_SIZE : ROCKS_BASE_LEVEL_SIZE},
     };
-    rocks_set_options(reclaimer->db, options, sizeof options / sizeof *options);
+    configure(reclaimer, options, sizeof options / sizeof *options);
 }
 
 /* Switches to `plan`. The caller holds `compacting`. */
@@ -619,6 +641,13 @@ void reclaimer_end_ingestion(struct reclaimer *reclaimer)
     atomic_store(&reclaimer->is_ingesting, false);
 }
 
+void reclaimer_set_base_level_size(struct reclaimer *reclaimer, uint64_t size)
+{
+    Q_CHECK(pthread_mutex_lock(&reclaimer->configuring) == 0);
+    configure(reclaimer, &(struct rocks_option){"max_bytes_for_level_base", size}, 1);
+    Q_CHECK(pthread_mutex_unlock(&reclaimer->configuring) == 0);
+}
+
 struct rocks_usage reclaimer_usage(struct reclaimer *reclaimer)
 {
     Q_CHECK(pthread_mutex_lock(&reclaimer->lock) == 0);
@@ -661,7 +690,9 @@ void reclaimer_run(struct reclaimer *reclaimer, struct reclaim_order order)
         return;
     }
     const bool is_short = order.free < order.need;
-    if (is_short != reclaimer->is_paused) {
+    const bool must_retry = atomic_load(&reclaimer->is_manifest_at_risk) &&
+                            clock_monotonic_ms() >= atomic_load(&reclaimer->retry_at_ms);
+    if (is_short != reclaimer->is_paused || must_retry) {
         Q_CHECK(pthread_mutex_lock(&reclaimer->configuring) == 0);
         reclaimer->is_paused = is_short;
         set_options(reclaimer);

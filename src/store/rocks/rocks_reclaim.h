@@ -36,6 +36,8 @@ bool reclaimer_purge(struct reclaimer *reclaimer,
                      struct bytes to,
                      uint64_t free);
 void reclaimer_end_ingestion(struct reclaimer *reclaimer);
+/* In any thread, and blocking: sets the target size of the level below level 0. */
+void reclaimer_set_base_level_size(struct reclaimer *reclaimer, uint64_t size);
 
 struct rocks_usage reclaimer_usage(struct reclaimer *reclaimer);
 uint64_t reclaimer_size_of(const struct reclaimer *reclaimer, struct bytes from, struct bytes to);

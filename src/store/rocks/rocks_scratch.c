@@ -105,7 +105,8 @@ void rocks_scratch_configure(struct engine *engine, struct scratch_sizes sizes)
         {"target_file_size_base", file_size_for(sizes)},
         {"max_compaction_bytes", COMPACTION_FILES * file_size_for(sizes)},
     };
-    rocks_set_options(rocks_handles_of(engine).db, options, sizeof options / sizeof *options);
+    /* A scratch database is never opened again, so it needs no manifest. */
+    (void)rocks_set_options(rocks_handles_of(engine).db, options, sizeof options / sizeof *options);
 }
 
 void rocks_scratch_await_compactions(struct engine *engine)

@@ -5,9 +5,12 @@
 #include "harness/test.h"
 #include "store/rocks/compaction_gate.h"
 #include "store/rocks/rocks_ingester.h"
+#include "store/rocks/rocks_manifest.h"
 #include "store/rocks/rocks_options.h"
 
 #include <dlfcn.h>
+#include <stdio.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
 #define MIB        ((uint64_t)1024 * 1024)
@@ -269,7 +272,68 @@ TEST(a_large_deletion_abandons_a_merge_and_is_compacted_without_rests)
     check_and_close(&bench);
 }
 
-TEST_MAIN(CASE(the_flush_of_a_range_deletion_drops_its_files_and_counts_only_the_rest_as_garbage),
+/* RocksDB writes CURRENT as NUMBER.dbtmp, and cannot if that is a directory. */
+static void block_current(const struct bench *bench, bool is_blocked)
+{
+    for (unsigned number = 1; number < 200; number++) {
+        char path[512];
+        (void)snprintf(path, sizeof path, "%s/%06u.dbtmp", bench->directory.path, number);
+        (void)(is_blocked ? mkdir(path, 0700) : rmdir(path));
+    }
+}
+
+/* A change of the free space around the need makes the reclaimer set options. */
+static void set_options_by_space(const struct bench *bench, bool is_short)
+{
+    rocks_reclaim(bench->rocks,
+                  (struct reclaim_order){.free = AMPLE, .need = is_short ? 2 * AMPLE : 0});
+}
+
+/* The manifest has each file's first and last key. Beyond 4 MiB, its next write begins a new one,
+ * which CURRENT then fails to name. */
+static void fail_manifest_switch(const struct bench *bench)
+{
+    uint8_t *key = calloc(3, MIB);
+    const struct engine_operation put = {ENGINE_PUT, bytes_of(key, 3 * MIB), bytes_of_text("v")};
+    REQUIRE(bench->rocks->ops->write(bench->rocks, &put, 1) == Q_OK);
+    free(key);
+    block_current(bench, true);
+    set_options_by_space(bench, false);
+    set_options_by_space(bench, true);
+}
+
+static bool deletes_files(const struct bench *bench)
+{
+    uint64_t is_enabled = 0;
+    REQUIRE(rocksdb_property_int(bench->db, "rocksdb.is-file-deletions-enabled", &is_enabled) == 0);
+    return is_enabled != 0;
+}
+
+TEST(a_failed_switch_of_the_manifest_keeps_the_old_one_until_a_switch_succeeds)
+{
+    for (int is_mended = 0; is_mended < 2; is_mended++) {
+        struct bench bench;
+        bench_open(&bench, 2048);
+        fail_manifest_switch(&bench);
+        block_current(&bench, false);
+        for (int ms = 0; is_mended && ms < PATIENT_MS && !deletes_files(&bench); ms++) {
+            set_options_by_space(&bench, true);
+            (void)usleep(1000);
+        }
+        EXPECT(!is_mended || deletes_files(&bench));
+        rocks_disable_deletions(bench.db);
+        rocks_enable_deletions(bench.db); /* Searches for obsolete files. */
+        reopen(&bench);
+        struct engine_value value;
+        REQUIRE(engine_get(bench.rocks, bytes_of(bench.keys[1], KEY_SIZE), &value) == Q_OK);
+        engine_value_release(bench.rocks, &value);
+        bench.rocks->ops->close(bench.rocks);
+        temporary_directory_remove(&bench.directory);
+    }
+}
+
+TEST_MAIN(CASE(a_failed_switch_of_the_manifest_keeps_the_old_one_until_a_switch_succeeds),
+          CASE(the_flush_of_a_range_deletion_drops_its_files_and_counts_only_the_rest_as_garbage),
           CASE(a_flush_that_lies_wholly_within_its_own_range_deletion_is_kept),
           CASE(no_file_is_dropped_while_an_older_snapshot_exists),
           CASE(rows_written_after_the_deletion_survive_the_compaction_that_their_flush_starts),
