@@ -21,6 +21,13 @@
 #define NAME_SIZE   16
 /* Without a sound replica, backups are tried so often. */
 #define FUTILE_BACKUPS 6
+/* Without a sound replica, the leadership may then move so often within this time. */
+#define SETTLING_MS       120000
+#define SETTLING_TERM_MAX 12
+/* With so many repairs, one of the nodes has three. */
+#define REPAIR_ROUNDS (2 * NODES + 1)
+/* Until then a leader counts a rebuilt peer as quarantined, and only hands over. */
+#define ROUND_PAUSE_MS 31000
 
 struct scenario {
     struct violation *violation; /* Borrowed. */
@@ -269,12 +276,39 @@ static void cut_power(struct scenario *scenario)
                      scenario->violation, CHECKER);
 }
 
-static void play(struct scenario *scenario, unsigned damaged_count)
+static raft_term highest_term(const struct scenario *scenario)
 {
-    for (unsigned number = 1; number <= KEY_COUNT; number++) {
-        write_key(scenario, number);
+    raft_term term = 0;
+    for (node_id id = 1; id <= NODES; id++) {
+        const struct raft *raft = node_raft(testnet_node(&scenario->testnet, id)->groups, GROUP);
+        term = raft != NULL && raft->hard.term > term ? raft->hard.term : term;
     }
-    await(scenario, have_all_keys, "the keys are not replicated");
+    return term;
+}
+
+static void pass_time(struct scenario *scenario, uint64_t ms)
+{
+    const uint64_t until_ms = scenario->testnet.now_ms + ms;
+    while (!scenario->violation->found && scenario->testnet.now_ms < until_ms) {
+        testnet_step(&scenario->testnet);
+    }
+    if (!scenario->violation->found) {
+        check_replicas(scenario);
+    }
+}
+
+static void expect_settled_leadership(struct scenario *scenario)
+{
+    const raft_term first_term = highest_term(scenario);
+    pass_time(scenario, SETTLING_MS);
+    if (highest_term(scenario) > first_term + SETTLING_TERM_MAX) {
+        violation_report(scenario->violation, CHECKER, "the leadership has moved %llu times",
+                         (unsigned long long)(highest_term(scenario) - first_term));
+    }
+}
+
+static void play_round(struct scenario *scenario, unsigned damaged_count)
+{
     await(scenario, has_leader, "the shard has no leader");
     const node_id leader = find_leader(scenario);
     for (unsigned i = 0; i < damaged_count && !scenario->violation->found; i++) {
@@ -303,6 +337,26 @@ static void play(struct scenario *scenario, unsigned damaged_count)
     write_key(scenario, KEY_COUNT + 1);
     if (damaged_count < NODES) {
         await(scenario, is_none_quarantined, "a replica is not rebuilt");
+    } else {
+        expect_settled_leadership(scenario);
+    }
+}
+
+static bool is_sound(const struct scenario *scenario)
+{
+    return !scenario->is_damaged[1] && !scenario->is_damaged[2] && !scenario->is_damaged[3];
+}
+
+static void play(struct scenario *scenario, unsigned damaged_count)
+{
+    for (unsigned number = 1; number <= KEY_COUNT; number++) {
+        write_key(scenario, number);
+    }
+    await(scenario, have_all_keys, "the keys are not replicated");
+    const unsigned rounds = damaged_count == 1 ? REPAIR_ROUNDS : 1;
+    for (unsigned i = 0; i < rounds && is_sound(scenario) && !scenario->violation->found; i++) {
+        play_round(scenario, damaged_count);
+        pass_time(scenario, rounds > 1 ? ROUND_PAUSE_MS : 0);
     }
 }
 

@@ -2,6 +2,7 @@
 
 #include "base/check.h"
 #include "base/mark.h"
+#include "base/min_max.h"
 #include "base/os/log.h"
 #include "db/machine/key_tally.h"
 #include "node/context/context.h"
@@ -20,6 +21,8 @@
 #define REQUEST_VALID_MS 30000
 /* Writes wait during a hand-over, also during one that fails. */
 #define HAND_OVER_EVERY_MS 10000
+/* The pause after a hand-over for a quarantined peer doubles at most so often, to 85 minutes. */
+#define DOUBLINGS_MAX 9
 /* If a replica is quarantined this many times within this period, the hardware is assumed to be
  * faulty, and the node stops. */
 #define RAISES_MAX       3
@@ -62,12 +65,13 @@ static bool count_raise(struct replica *replica)
     return fence->count >= RAISES_MAX;
 }
 
-void quarantine_raise(struct replica *replica)
+/* Returns false if the state that differed is already being replaced. */
+static bool begin_quarantine(struct replica *replica)
 {
     struct groups *groups = replica->groups;
     struct quarantine *fence = &replica->fence;
     if (fence->is_up || snapshot_is_installing(replica)) {
-        return; /* The state that differed is being replaced. */
+        return false;
     }
     Q_MARK(FENCE_RAISED);
     Q_MARK_IF(FENCE_RAISED_LEADER, replica->raft.role == RAFT_LEADER);
@@ -80,12 +84,17 @@ void quarantine_raise(struct replica *replica)
     snapshot_send_leave(replica);
     groups->events.replica_fenced(groups->events.owner, replica);
     replica_touch(replica);
-    if (count_raise(replica)) {
-        node_fail(groups->ctx, Q_ECORRUPT,
+    return true;
+}
+
+void quarantine_raise(struct replica *replica)
+{
+    if (begin_quarantine(replica) && count_raise(replica)) {
+        node_fail(replica->ctx, Q_ECORRUPT,
                   "the state of group %u in db/ came to differ from the other replicas' %u times "
                   "within an hour, each time after it had been rebuilt: the memory or the disk of "
                   "this machine is bad; have both tested before this node is started again",
-                  replica->group, fence->count);
+                  replica->group, replica->fence.count);
     }
 }
 
@@ -119,6 +128,10 @@ void quarantine_report_miscount(struct replica *replica,
     }
     fence->miscount =
         quarantined_peer(replica) == NODE_NONE ? MISCOUNT_QUARANTINE : MISCOUNT_HAND_OVER;
+    if (fence->miscount == MISCOUNT_QUARANTINE) { /* No peer waits any more, so no back-off. */
+        fence->hand_over_at_ms =
+            min_u64(fence->hand_over_at_ms, replica->ctx->now_ms + HAND_OVER_EVERY_MS);
+    }
     fence->ask_at_ms = replica->ctx->now_ms;
     list_remove(&fence->link);
     list_append(&replica->groups->fenced, &fence->link);
@@ -137,6 +150,15 @@ static void hand_over(struct replica *replica)
     }
 }
 
+/* If the new leader has the same wrong count, it hands the leadership back. So the pause before the
+ * next hand-over doubles with each wrong count that this node has found. */
+static void back_off(struct replica *replica)
+{
+    const uint64_t repeats = minus_u64(replica->ctx->counters.key_count_mismatches, 1);
+    replica->fence.hand_over_at_ms =
+        replica->ctx->now_ms + ((uint64_t)HAND_OVER_EVERY_MS << min_u64(repeats, DOUBLINGS_MAX));
+}
+
 static void act_on_miscount(struct replica *replica)
 {
     struct quarantine *fence = &replica->fence;
@@ -145,9 +167,11 @@ static void act_on_miscount(struct replica *replica)
     if (leader == NODE_NONE || leader == replica->ctx->self) {
         hand_over(replica);
     } else if (fence->miscount == MISCOUNT_QUARANTINE) {
-        quarantine_raise(replica);
+        /* It says nothing of the hardware: a leader of 0.5.0 can spread a wrong count. */
+        (void)begin_quarantine(replica);
     } else {
         end_miscount(fence);
+        back_off(replica);
     }
 }
 
@@ -245,6 +269,13 @@ void quarantine_request_receive(struct replica *replica,
     }
     replica->fence.requester = from;
     replica->fence.requested_at_ms = replica->ctx->now_ms;
+    if (replica->fence.miscount == MISCOUNT_QUARANTINE) {
+        replica->fence.miscount = MISCOUNT_HAND_OVER; /* One replica in quarantine is enough. */
+    }
+    if (replica->fence.miscount != MISCOUNT_NONE &&
+        replica->ctx->now_ms < replica->fence.hand_over_at_ms) {
+        return; /* The snapshot would read the whole shard, and fail again. */
+    }
     if (raft->applied_index > request->applied) {
         snapshot_send_rebuild(replica, from);
     } else if (raft->log.last_index == raft->applied_index) {
