@@ -100,23 +100,44 @@ def salvaged():
         equal(settled(nodes.resp(1), "DBSIZE"), KEY_COUNT - 1)
 
 
+def recover_pair(nodes):
+    """Recovers the cluster from nodes 1 and 2, and returns the plan's text."""
+    reports = [nodes.directory / f"{node}.json" for node in (1, 2)]
+    for node, path in enumerate(reports, 1):
+        path.write_text(plan_of(nodes, node)[0])
+    text = run([QUORATE, "recover", "plan", *reports])[1]
+    plan = nodes.directory / "plan.json"
+    plan.write_text(run([QUORATE, "recover", "plan", *reports, "-o", "json"])[1])
+    for node in (1, 2):
+        code, _, err = nodes.run_recover("apply", node, plan)
+        equal(code, 0, err)
+    for node in (1, 2):
+        nodes.start(node)
+    nodes.wait_ready([1, 2])
+    return text
+
+
+@case("recover salvages a survivor that lacks a key if the sound one lacks committed writes")
+def lagging_survivor():
+    with Serve(4, [*OPTIONS, "--replication", 4]) as nodes:
+        fill(nodes)
+        equal(nodes.processes[2].stop(limit_s=LIMIT_S), 0)
+        equal(settled(nodes.resp(1), "SET", "late", "v", limit_s=LIMIT_S), "OK")
+        wait_until(lambda: local(nodes, 1, "late") == b"v", LIMIT_S, "replication")
+        lose_key(nodes, [1])
+        text = recover_pair(nodes)
+        equal(settled(nodes.resp(1), "GET", "late", limit_s=LIMIT_S), b"v")
+        contains(text, "Node 2 is sound, but lacks committed entries")
+        wait_until(lambda: local(nodes, 2, "late") == b"v", LIMIT_S, "node 2 catches up")
+        equal(local(nodes, 2, "k1"), None, "the replicas agree")
+
+
 @case("recover goes on from the survivor that has all keys, and has the other one rebuilt")
 def sound_survivor():
     with Serve(4, [*OPTIONS, "--replication", 4]) as nodes:
         fill(nodes)
         lose_key(nodes, [1])
-        reports = [nodes.directory / f"{node}.json" for node in (1, 2)]
-        for node, path in enumerate(reports, 1):
-            path.write_text(plan_of(nodes, node)[0])
-        contains(run([QUORATE, "recover", "plan", *reports])[1], "its state is known to be wrong")
-        plan = nodes.directory / "plan.json"
-        plan.write_text(run([QUORATE, "recover", "plan", *reports, "-o", "json"])[1])
-        for node in (1, 2):
-            code, _, err = nodes.run_recover("apply", node, plan)
-            equal(code, 0, err)
-        for node in (1, 2):
-            nodes.start(node)
-        nodes.wait_ready([1, 2])
+        contains(recover_pair(nodes), "its state is known to be wrong")
         wait_until(lambda: local(nodes, 1, "k1") == b"v", LIMIT_S, "the replica is rebuilt")
 
 

@@ -253,6 +253,39 @@ static void print_map_group(const struct recover_case *all, FILE *out)
         CLUSTER_GROUP_ROOT, (unsigned long long)all->plan.old_map->version);
 }
 
+/* Warns of a source with a wrong state, and of the choice between a sound and a newer replica. */
+static void print_passed_over(const struct recover_case *all,
+                              const struct recover_group *group,
+                              FILE *out)
+{
+    const struct recover_row *source = source_row(all, group);
+    bool has_sound = false;
+    for (size_t i = 0; i < all->count; i++) {
+        const struct recover_row *row = recover_survey_row(&all->surveys[i], group->group);
+        if (row == NULL) {
+            continue;
+        }
+        has_sound = has_sound || !row->is_fenced;
+        if (source->is_fenced && !row->is_fenced) {
+            (void)fprintf(
+                out,
+                "  Node %u is sound, but lacks committed entries, and is rebuilt from node %u. "
+                "Older keys can then be\n  missing. To keep those and lose the later "
+                "writes instead, plan without node %u.\n",
+                all->surveys[i].self, group->source, group->source);
+        } else if (row->is_fenced && recover_compare_logs(row, source) > 0) {
+            (void)fprintf(out,
+                          "  Node %u has later entries, which may have been acknowledged. They are "
+                          "discarded with its wrong state.\n",
+                          all->surveys[i].self);
+        }
+    }
+    if (!has_sound) {
+        (void)fputs("  No sound replica is left, so older keys can be missing or wrong, too.\n",
+                    out);
+    }
+}
+
 static void print_forced(const struct recover_case *all,
                          const struct recover_group *group,
                          FILE *out)
@@ -271,10 +304,7 @@ static void print_forced(const struct recover_case *all,
         "can appear that never were.\n",
         group->group, keyspace_of(all, group->group), group->source,
         (unsigned long long)row->last_index, kept, (unsigned long long)group->certain_index, safe);
-    if (row->is_fenced) {
-        (void)fputs("  No sound replica is left, so older keys can be missing or wrong, too.\n",
-                    out);
-    }
+    print_passed_over(all, group, out);
 }
 
 /* Describes a leaderless shard, for which no log says which replica has which write. */

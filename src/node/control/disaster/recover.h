@@ -51,8 +51,9 @@ struct recover_row {
     /* Committed for certain, as far as this log and state can tell. */
     raft_index committed_index;
     uint64_t committed_ms;
-    bool is_fenced; /* Its state is wrong: it is quarantined, or fails the count of its keys. */
-    bool is_behind; /* An earlier replica on this node acknowledged more than this one has. */
+    bool is_fenced;     /* Its state is wrong: it is quarantined, or fails the count of its keys. */
+    bool is_miscounted; /* It is fenced only because the count of its keys fails. */
+    bool is_behind;     /* An earlier replica on this node acknowledged more than this one has. */
     struct raft_configuration members; /* The configuration in force by this log. */
     /* The result of counting the replica's keys, and the error of that scan. recover_survey_write
      * encodes neither. */

@@ -261,14 +261,28 @@ static void keep_leaderless_copy(const struct recover_job *rescue,
     life_driver_on_recover(replica);
 }
 
-/* The survey has found a wrong state that the node does not know of. The source will rebuild it. */
+static bool has_miscounted_source(const struct recover_plan *plan,
+                                  const struct recover_group *group)
+{
+    for (size_t i = 0; i < plan->survey_count; i++) {
+        const struct recover_row *row = recover_survey_row(&plan->surveys[i], group->group);
+        if (plan->surveys[i].self == group->source && row != NULL) {
+            return row->is_miscounted;
+        }
+    }
+    return false;
+}
+
+/* The survey has found a wrong state that the node does not know of, here or at the source. The two
+ * states would stay different, so the source will rebuild this one. */
 static void quarantine_if_wrong(const struct recover_job *rescue,
                                 const struct recover_group *group,
                                 const struct groups *groups)
 {
     const struct recover_row *row = recover_survey_row(rescue->survey, group->group);
     struct replica *replica = groups_replica(groups, group->group);
-    if (row != NULL && row->is_fenced && replica != NULL && !replica->fence.is_up) {
+    if (row != NULL && replica != NULL && !replica->fence.is_up &&
+        (row->is_fenced || has_miscounted_source(rescue->plan, group))) {
         replica->fence.at = replica->raft.applied_index;
         (void)replica_save_state(replica, replica->raft.hard);
     }

@@ -42,12 +42,37 @@ static bool can_lead(const struct recover_plan *plan, const struct recover_row *
            raft_configuration_agreed(&candidate->members, votes, count) > 0;
 }
 
-/* Whether `row` is a better source than `than`. A quarantined replica, whose state is known to be
- * wrong, is chosen only if there is no other. */
-static bool is_better(const struct recover_row *row, const struct recover_row *than)
+/* Whether the log of `row` is certain to have every entry that `other` knows to be committed. */
+static bool has_committed_of(const struct recover_row *row, const struct recover_row *other)
 {
-    if (row->is_fenced != than->is_fenced) {
-        return !row->is_fenced;
+    return recover_compare_logs(row, other) >= 0 ||
+           row->committed_index >= other->committed_index ||
+           (row->last_term == other->last_term && row->last_index >= other->committed_index);
+}
+
+/* Whether a replica is the source only if there is no other: if it is quarantined, or if it is
+ * miscounted and a sound replica has all its committed entries. */
+static bool is_last_resort(const struct recover_plan *plan, const struct recover_row *row)
+{
+    if (!row->is_miscounted) {
+        return row->is_fenced;
+    }
+    for (size_t i = 0; i < plan->survey_count; i++) {
+        const struct recover_row *other = recover_survey_row(&plan->surveys[i], row->group);
+        if (other != NULL && !other->is_fenced && has_committed_of(other, row)) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* Whether `row` is a better source than `than`. */
+static bool is_better(const struct recover_plan *plan,
+                      const struct recover_row *row,
+                      const struct recover_row *than)
+{
+    if (is_last_resort(plan, row) != is_last_resort(plan, than)) {
+        return is_last_resort(plan, than);
     }
     const int order = recover_compare_logs(row, than);
     return order > 0;
@@ -70,7 +95,7 @@ static void plan_group(const struct recover_plan *plan, struct recover_group *gr
         }
         const bool leads = can_lead(plan, row);
         if (best == NULL || (leads && !best_leads) ||
-            (leads == best_leads && is_better(row, best))) {
+            (leads == best_leads && is_better(plan, row, best))) {
             best = row;
             best_leads = leads;
             group->source = plan->surveys[i].self;

@@ -60,19 +60,21 @@ static struct recover_row survey_replica(const struct replica *replica)
     const raft_term last_term = raft_log_last_term(&raft->log);
     struct key_tally tally = {0};
     const int scan_error = key_tally_scan(&replica->machine, &tally);
-    return (struct recover_row){
-        .group = replica->group,
-        .term = raft->hard.term,
-        .last_term = last_term,
-        .last_index = raft->log.last_index,
-        .last_ms = time_of(replica, raft->log.last_index),
-        .committed_index = committed,
-        .committed_ms = time_of(replica, committed),
-        .is_fenced = replica->fence.is_up || scan_error != Q_OK || key_tally_differs(&tally),
-        .is_behind = !raft_keeps_promise(raft, last_term, raft->log.last_index),
-        .members = raft->configuration,
-        .tally = tally,
-        .scan_error = scan_error};
+    const bool fails_count = scan_error != Q_OK || key_tally_differs(&tally);
+    return (struct recover_row){.group = replica->group,
+                                .term = raft->hard.term,
+                                .last_term = last_term,
+                                .last_index = raft->log.last_index,
+                                .last_ms = time_of(replica, raft->log.last_index),
+                                .committed_index = committed,
+                                .committed_ms = time_of(replica, committed),
+                                .is_fenced = replica->fence.is_up || fails_count,
+                                .is_miscounted = !replica->fence.is_up && fails_count,
+                                .is_behind =
+                                    !raft_keeps_promise(raft, last_term, raft->log.last_index),
+                                .members = raft->configuration,
+                                .tally = tally,
+                                .scan_error = scan_error};
 }
 
 static struct recover_leaderless survey_leaderless_replica(const struct leaderless_status *status)
@@ -203,7 +205,7 @@ static void write_row(const struct recover_row *row, struct buf *out)
     write_u64(&w, row->last_ms);
     write_u64(&w, row->committed_index);
     write_u64(&w, row->committed_ms);
-    write_u8(&w, (uint8_t)(row->is_fenced | row->is_behind << 1));
+    write_u8(&w, (uint8_t)(row->is_fenced | row->is_behind << 1 | row->is_miscounted << 2));
     raft_configuration_encode(&row->members, &w);
     Q_CHECK(!w.failed);
     buf_added(out, writer_size(&w));
@@ -221,8 +223,10 @@ static bool read_row(struct reader *r, struct recover_row *out)
     const uint8_t flags = read_u8(r);
     out->is_fenced = (flags & 1) != 0;
     out->is_behind = (flags & 2) != 0;
-    return raft_configuration_decode(r, &out->members) == Q_OK && !r->failed && flags <= 3 &&
-           out->last_term <= out->term && out->committed_index <= out->last_index;
+    out->is_miscounted = (flags & 4) != 0;
+    return raft_configuration_decode(r, &out->members) == Q_OK && !r->failed && flags <= 7 &&
+           (out->is_fenced || !out->is_miscounted) && out->last_term <= out->term &&
+           out->committed_index <= out->last_index;
 }
 
 static void write_map(const struct cluster_map *map, struct buf *out)
