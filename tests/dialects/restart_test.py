@@ -310,7 +310,7 @@ def first_and_third():
         nodes.wipe(1, 3)
         nodes.start(1, 3)
         missing = f"with or without their data: {nodes.address(4, 10000)}"
-        nodes.wait_for_log(2, missing)
+        nodes.wait_for_log(2, f"{missing}. If one of them runs and was removed, empty its")
         nodes.wait_for_log(1, missing)
         for node in (1, 3):
             nodes.wait_for_refusal(node, "/kvs/get_partition_id", missing)

@@ -316,6 +316,8 @@ static void explain_missing(const struct cluster_map *map,
         text_word(text, i > 0 ? ", " : " ");
         text_bytes(text, cluster_address_bytes(&cluster_map_node(map, missing->ids[i])->peer));
     }
+    /* A removal that was stored before cluster version 5 leaves a node that runs, but is silent. */
+    text_word(text, ". If one of them runs and was removed, empty its directory");
 }
 
 static void explain_referral(const struct cluster_address *member, struct text *text)
