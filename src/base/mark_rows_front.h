@@ -12,13 +12,13 @@
     X(FRONT_OUTPUT_FULL, "a session takes no command because its output is full")                  \
     X(FRONT_CANCELLED, "a session ends with requests in flight")                                   \
     X(FRONT_UNKNOWN_COMMAND, "a command does not exist")                                           \
-    X(HANDOVER_ELSEWHERE, "a shard is asked for keys that it has handed over")                     \
-    X(HANDOVER_TAKEN_ALREADY, "a part of keys comes to a shard that has them")                     \
-    X(HANDOVER_CLEANS_LATER, "more keys have gone than one entry deletes")                         \
+    X(MIGRATION_REDIRECTS, "a shard is asked for keys that it has handed over")                    \
+    X(MIGRATION_TAKEN_ALREADY, "a part of keys comes to a shard that has them")                    \
+    X(MIGRATION_CLEANS_LATER, "more keys have gone than one entry deletes")                        \
     X(PRELOAD_AFTER_EVICTION, "evicted rows are loaded again when there is room")                  \
     X(PRELOAD_FULL, "loading pauses because the cache is full")                                    \
     X(PRELOAD_OVER_FLUSH, "loaded rows arrive after a flush that followed their snapshot")         \
-    X(HANDOVER_AWAITS_SCAN, "a follower delays a deletion until it has read the moved keys")       \
+    X(MIGRATION_AWAITS_SCAN, "a follower delays a deletion until it has read the moved keys")      \
     X(ID_HALF_DONE, "a repeated request was done for some of its keys")                            \
     X(ELSEWHERE_FOLLOWED, "a request follows its key to another shard")                            \
     X(ELSEWHERE_PARTED, "a request is parted because its keys were")                               \

@@ -205,7 +205,8 @@ static void on_housekeeping(uv_timer_t *timer)
         server->has_set_aside &&
         removed_data_report(server->config.data_directory, server->node->control);
     storage_watch_reclaim(server);
-    recent_misses_sample(&server->recent_misses, read_counts_of(write_cache_stats(server->table)),
+    recent_misses_sample(&server->recent_misses,
+                         read_counts_of(write_cache_stats(server->write_cache)),
                          uv_now(timer->loop));
     server_sample_links(server, uv_now(timer->loop));
     certificates_watch(&server->certificates);

@@ -119,7 +119,7 @@ static bool mark_damage(const struct server *server, int result, const char *rea
 
 static void pace_store(struct server *server)
 {
-    const struct write_cache_stats stats = write_cache_stats(server->table);
+    const struct write_cache_stats stats = write_cache_stats(server->write_cache);
     const struct rocks_foreground foreground = {
         .reads = read_counts_of(stats).reads,
         .written = stats.written,
@@ -351,13 +351,13 @@ static int open_engines(struct server *server, uint64_t hash_seed, char *error, 
                                                     .hash_seed = hash_seed,
                                                     .flusher =
                                                         flush_thread_init(&server->flush_thread)};
-        server->table = write_cache_new(server->rocks, &options);
+        server->write_cache = write_cache_new(server->rocks, &options);
         server->recent_misses = (struct recent_misses){0};
-        server->table->ingester =
-            rocks_ingester_new(server->table, server->rocks, server->config.data_directory,
+        server->write_cache->ingester =
+            rocks_ingester_new(server->write_cache, server->rocks, server->config.data_directory,
                                flush_thread_init(&server->ingest_thread));
         server->fetch_threads =
-            fetch_threads_new(server->loop, server->table, server->rocks, &server->node);
+            fetch_threads_new(server->loop, server->write_cache, server->rocks, &server->node);
     }
     return result;
 }
@@ -393,8 +393,8 @@ int server_start_node(struct server *server, char *error, size_t error_size)
     server->env = (struct env){
         .context = server,
         .files = server->files,
-        .engine = server->table,
-        .cache_loader = cache_loader_new(server->table, rocks_measure_rows),
+        .engine = server->write_cache,
+        .cache_loader = cache_loader_new(server->write_cache, rocks_measure_rows),
         .fetcher = fetch_threads_fetcher(server->fetch_threads),
         .monotonic_ms = monotonic_ms,
         .wall_ms = wall_ms,
@@ -407,7 +407,8 @@ int server_start_node(struct server *server, char *error, size_t error_size)
         .flush = flush,
         .ledger = &server->memory.ledger,
     };
-    const struct recover_disk disk = {server->files, server->table, options->wal_segment_size};
+    const struct recover_disk disk = {server->files, server->write_cache,
+                                      options->wal_segment_size};
     result = force_single_node_finish(&disk, error, error_size);
     if (result == Q_OK) {
         result = node_start(options, &server->env, &server->node, error, error_size);
@@ -433,15 +434,15 @@ void server_stop_node(struct server *server)
     front_stop(&server->front);
     node_free(server->node);
     server->node = NULL;
-    if (server->table != NULL) {
-        if (server->table->ops->flush(server->table, true) != Q_OK) {
+    if (server->write_cache != NULL) {
+        if (server->write_cache->ops->flush(server->write_cache, true) != Q_OK) {
             log_event(LOG_WARN, "flush_failed", "reason=\"%s\"",
                       "the log will be replayed at the next start");
         }
-        server->table->ingester->destroy(server->table->ingester);
-        server->table->ops->close(server->table);
+        server->write_cache->ingester->destroy(server->write_cache->ingester);
+        server->write_cache->ops->close(server->write_cache);
         server->rocks->ops->close(server->rocks);
-        server->table = NULL;
+        server->write_cache = NULL;
         server->rocks = NULL;
     }
     os_files_free(server->files);

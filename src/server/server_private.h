@@ -84,7 +84,7 @@ struct server {
     struct send_thread *send_thread; /* NULL unless it is configured. */
     struct files *files;
     struct engine *rocks;
-    struct engine *table; /* The write-back cache over `rocks`; the node uses this. */
+    struct engine *write_cache; /* The cache over `rocks`; the node uses this. */
     struct flush_thread flush_thread;
     struct flush_thread ingest_thread;
     struct fetch_threads *fetch_threads;

@@ -4,7 +4,7 @@
 
 #include <stdio.h>
 
-#define CELL_SIZE    32
+#define FIELD_SIZE   32
 #define LINE_SIZE    1024
 #define SHARDS_SHOWN 10 /* Limit when the height is unlimited. */
 
@@ -16,26 +16,26 @@
 /* ---- numbers ---- */
 
 /* Formats a number with 0 to 2 decimals, depending on its size; "-" if it is unknown. */
-static const char *short_number(double number, char out[CELL_SIZE])
+static const char *short_number(double number, char out[FIELD_SIZE])
 {
     const int digits = number < 0.9995 ? 2 : number < 9.995 ? 1 : 0;
     if (number < 0) {
-        (void)snprintf(out, CELL_SIZE, "-");
+        (void)snprintf(out, FIELD_SIZE, "-");
     } else if (number == 0) {
-        (void)snprintf(out, CELL_SIZE, "0");
+        (void)snprintf(out, FIELD_SIZE, "0");
     } else {
-        (void)snprintf(out, CELL_SIZE, "%.*f", digits, number);
+        (void)snprintf(out, FIELD_SIZE, "%.*f", digits, number);
     }
     return out;
 }
 
-static const char *format_integer(double number, char out[CELL_SIZE])
+static const char *format_integer(double number, char out[FIELD_SIZE])
 {
-    (void)snprintf(out, CELL_SIZE, number < 0 ? "-" : "%.0f", number);
+    (void)snprintf(out, FIELD_SIZE, number < 0 ? "-" : "%.0f", number);
     return out;
 }
 
-static const char *milliseconds(double seconds, char out[CELL_SIZE])
+static const char *milliseconds(double seconds, char out[FIELD_SIZE])
 {
     return short_number(seconds < 0 ? -1 : seconds * 1000, out);
 }
@@ -86,9 +86,9 @@ static void add_wrapped(struct screen *screen, const char *style, const char *te
 static void draw_total(struct screen *screen, const struct top_picture *picture)
 {
     char line[LINE_SIZE];
-    char a[CELL_SIZE];
-    char b[CELL_SIZE];
-    char c[CELL_SIZE];
+    char a[FIELD_SIZE];
+    char b[FIELD_SIZE];
+    char c[FIELD_SIZE];
     if (picture->requests < 0) {
         (void)snprintf(line, sizeof line, "counting ...");
     } else if (picture->half_s < 0) {
@@ -105,7 +105,7 @@ static void draw_total(struct screen *screen, const struct top_picture *picture)
 static void draw_node(struct screen *screen, const struct top_node *node)
 {
     char line[LINE_SIZE];
-    char cells[9][CELL_SIZE];
+    char fields[9][FIELD_SIZE];
     if (node->error[0] != '\0') {
         (void)snprintf(line, sizeof line, "%4u %-8s %s", node->number, node->state, node->error);
         add_line(screen, RED, line);
@@ -113,12 +113,13 @@ static void draw_node(struct screen *screen, const struct top_node *node)
     }
     (void)snprintf(
         line, sizeof line, "%4u %-8s %8s %7s %7s %5s %6s %7s %6s %5s %7s", node->number,
-        node->state, format_integer(node->requests, cells[0]), milliseconds(node->half_s, cells[1]),
-        milliseconds(node->most_s, cells[2]), format_integer(node->leads, cells[3]),
-        format_integer(node->lag, cells[4]), milliseconds(node->log_s, cells[5]),
-        format_integer(node->memory_bytes < 0 ? -1 : node->memory_bytes / 1048576, cells[6]),
-        format_integer(node->cpu < 0 ? -1 : node->cpu * 100, cells[7]),
-        format_integer(node->clients, cells[8]));
+        node->state, format_integer(node->requests, fields[0]),
+        milliseconds(node->half_s, fields[1]), milliseconds(node->most_s, fields[2]),
+        format_integer(node->leads, fields[3]), format_integer(node->lag, fields[4]),
+        milliseconds(node->log_s, fields[5]),
+        format_integer(node->memory_bytes < 0 ? -1 : node->memory_bytes / 1048576, fields[6]),
+        format_integer(node->cpu < 0 ? -1 : node->cpu * 100, fields[7]),
+        format_integer(node->clients, fields[8]));
     add_line(screen, strcmp(node->state, "up") == 0 ? "" : BOLD, line);
 }
 
@@ -132,9 +133,9 @@ static void draw_shards(struct screen *screen, const struct top_picture *picture
     for (size_t i = 0; i < picture->shard_count && has_room(screen, kept + 1); i++) {
         const struct top_shard *shard = &picture->shards[i];
         char line[LINE_SIZE];
-        char a[CELL_SIZE];
-        char b[CELL_SIZE];
-        char leader[CELL_SIZE];
+        char a[FIELD_SIZE];
+        char b[FIELD_SIZE];
+        char leader[FIELD_SIZE];
         if (screen->frame->height == 0 && i == SHARDS_SHOWN) {
             break;
         }
@@ -262,7 +263,7 @@ void top_picture_plain(const struct top_picture *picture, struct buf *out)
             in_us(node->log_s), node->memory_bytes,  in_percent(node->cpu), node->clients};
         buf_append_format(out, "node\t%u\t%s", node->number, node->state);
         for (size_t k = 0; k < sizeof numbers / sizeof numbers[0]; k++) {
-            char text[CELL_SIZE];
+            char text[FIELD_SIZE];
             buf_append_format(out, "\t%s", format_integer(numbers[k], text));
         }
         buf_append_text(out, "\n");

@@ -180,7 +180,7 @@ bool top_report_is_partial(const json_t *report)
     return percent != NULL && json_integer_value(percent) < 100;
 }
 
-/* ---- cells ---- */
+/* ---- fields ---- */
 
 static int hex_value(char digit)
 {
@@ -245,18 +245,18 @@ static void append_column(struct buf *out, const json_t *row, const char *field,
 /* Appends one table row, or the column titles if `row` is NULL. */
 static void append_row(struct buf *out, const struct section *section, const json_t *row)
 {
-    struct buf cell = {0};
+    struct buf text = {0};
     for (const struct column *column = section->columns; column->field != NULL; column++) {
-        buf_clear(&cell);
+        buf_clear(&text);
         if (row != NULL) {
-            append_column(&cell, row, column->field, false);
+            append_column(&text, row, column->field, false);
         }
-        buf_append(&cell, bytes_of("", 1));
+        buf_append(&text, bytes_of("", 1));
         buf_append_format(out, "%*s%c", column->width,
-                          row != NULL ? (const char *)buf_bytes(&cell).data : column->title,
+                          row != NULL ? (const char *)buf_bytes(&text).data : column->title,
                           column[1].field != NULL ? ' ' : '\n');
     }
-    buf_deinit(&cell);
+    buf_deinit(&text);
 }
 
 static void append_sections(const json_t *report, size_t rows_max, struct buf *out)

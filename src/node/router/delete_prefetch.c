@@ -204,7 +204,7 @@ bool delete_prefetch_holds(struct replica *replica, const struct raft_entry *ent
     }
     const uint64_t now_ms = replica->ctx->now_ms;
     if (ahead->holds_until_ms == 0) {
-        Q_MARK(HANDOVER_AWAITS_SCAN);
+        Q_MARK(MIGRATION_AWAITS_SCAN);
         ahead->holds_until_ms = now_ms + HOLD_MS_MAX;
         ahead->has_hold_expired = false;
     } else if (now_ms >= ahead->holds_until_ms && !ahead->has_hold_expired) {

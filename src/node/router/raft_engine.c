@@ -34,7 +34,7 @@ static void insert_proposed(struct replica *replica, struct node_request *reques
 bool request_keys_stay(const struct replica *replica)
 {
     return replica->machine.meta.applied_term == replica->raft.hard.term &&
-           replica->machine.meta.applied_index >= replica->requests->handover_index;
+           replica->machine.meta.applied_index >= replica->requests->migration_index;
 }
 
 /* Whether applying the write's entry may refuse it although a later attempt would succeed. The next
@@ -52,7 +52,7 @@ static bool may_be_refused(const struct replica *replica,
 Q_NOINLINE static void note_key_entry(struct replica *replica, const struct node_request *request)
 {
     if (op_has(request->request.op, COMMAND_MOVES_KEYS)) {
-        replica->requests->handover_index = request->index;
+        replica->requests->migration_index = request->index;
     } else {
         locks_note_proposed(&replica->machine, &request->request, request->index);
     }

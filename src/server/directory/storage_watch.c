@@ -100,7 +100,7 @@ static struct disk_usage measure(void *context)
     }
     watch->total = (uint64_t)status.f_blocks * status.f_frsize;
     watch->free = (uint64_t)status.f_bavail * status.f_frsize;
-    const struct write_cache_stats table = write_cache_stats(server->table);
+    const struct write_cache_stats table = write_cache_stats(server->write_cache);
     sample_engine_usage(server, table.flushes);
     const uint64_t need_max = compaction_need(server, UINT64_MAX);
     const uint64_t compacting = min_u64(compacting_size(server), need_max);
@@ -125,13 +125,13 @@ static uint64_t size_of(void *context, struct bytes from, struct bytes to)
 {
     const struct server *server = context;
     return rocks_size_of(server->rocks, from, to) +
-           write_cache_unflushed_size(server->table, from, to);
+           write_cache_unflushed_size(server->write_cache, from, to);
 }
 
 static bool is_stalled(void *context)
 {
     const struct server *server = context;
-    return write_cache_is_stalled(server->table);
+    return write_cache_is_stalled(server->write_cache);
 }
 
 static bool compactions_are_behind(void *context)
@@ -213,7 +213,7 @@ static void measure_deleted_ranges(struct server *server, struct write_cache_sta
     if (watch->measured_deletions != table.deleted_ranges + table.flushes) {
         watch->measured_deletions = table.deleted_ranges + table.flushes;
         const uint64_t size =
-            write_cache_deleted_size(server->table, stored_size_of, server->rocks);
+            write_cache_deleted_size(server->write_cache, stored_size_of, server->rocks);
         watch->deleted_size = min_u64(size, watch->rocks.size + 1);
     }
 }
@@ -248,12 +248,12 @@ void storage_watch_reclaim(struct server *server)
     const bool stays_small = needs_space || is_tight || has_short_peer;
     const bool is_short = is_short_here || (has_short_peer && status.is_idle);
     const bool is_eager = needs_space || status.is_idle;
-    write_cache_poll(server->table);
+    write_cache_poll(server->write_cache);
     const char *filter_error = rocks_take_filter_error(server->rocks);
     if (filter_error != NULL) {
         log_event(LOG_WARN, "key_filter_failed", "reason=\"%s\"", filter_error);
     }
-    const struct write_cache_stats table = write_cache_stats(server->table);
+    const struct write_cache_stats table = write_cache_stats(server->write_cache);
     const uint64_t now_ms = clock_monotonic_ms();
     if (!is_short) {
         watch->thorough_at_ms = now_ms + THOROUGH_AFTER_MS;
@@ -280,7 +280,7 @@ void storage_watch_reclaim(struct server *server)
         (frees || is_forced_flush_due(watch, is_short && table.unflushed > 0, now_ms))) {
         watch->flush_at_ms = now_ms + FLUSH_EVERY_MS;
         /* The next write reports a failure. */
-        (void)server->table->ops->flush(server->table, false);
+        (void)server->write_cache->ops->flush(server->write_cache, false);
     }
     if (watch->total > 0) {
         rocks_reclaim(server->rocks, order);
@@ -321,7 +321,7 @@ void storage_watch_print(const struct server *server, struct buf *out)
     const struct storage_watch *watch = &server->storage;
     const struct disk_status status = node_disk_status(server->node->groups);
     const uint64_t unflushed_garbage =
-        min_u64(watch->deleted_size + write_cache_stats(server->table).freed,
+        min_u64(watch->deleted_size + write_cache_stats(server->write_cache).freed,
                 minus_u64(watch->rocks.size, watch->rocks.garbage));
     metrics_number(out, "quorate_disk_size_bytes", "gauge",
                    "Size of the file system of the data directory.", (double)watch->total);

@@ -39,11 +39,12 @@ static bool drain_write_cache(struct server *server)
         !(is_over(ledger, LEDGER_WRITE_CACHE) || is_over(ledger, LEDGER_LOG))) {
         return false;
     }
-    const struct write_cache_stats stats = write_cache_stats(server->table);
+    const struct write_cache_stats stats = write_cache_stats(server->write_cache);
     if (host->flush_drain != ledger->drain_number) {
         host->flush_drain = ledger->drain_number;
         host->flush_goal = stats.flushes + stats.dirty_layers;
-        (void)server->table->ops->flush(server->table, false); /* A failure is reported later. */
+        (void)server->write_cache->ops->flush(server->write_cache,
+                                              false); /* A failure is reported later. */
     }
     atomic_store(&server->flush_thread.urgency.is_urgent, true);
     return stats.flushes < host->flush_goal && stats.dirty_layers > 0;
@@ -55,8 +56,10 @@ static void drain_for_start(struct server *server)
     const struct memory_ledger *ledger = &server->memory.ledger;
     compaction_gate_drain(rocks_compaction_gate(server->rocks),
                           ledger->accounts[LEDGER_COMPACTION].limit);
-    if (write_cache_stats(server->table).unflushed > ledger->accounts[LEDGER_WRITE_CACHE].limit) {
-        (void)server->table->ops->flush(server->table, true); /* A failure is reported later. */
+    if (write_cache_stats(server->write_cache).unflushed >
+        ledger->accounts[LEDGER_WRITE_CACHE].limit) {
+        (void)server->write_cache->ops->flush(server->write_cache,
+                                              true); /* A failure is reported later. */
     }
     allocator_release();
 }
@@ -80,7 +83,7 @@ static void sync_accounts(void *context)
     accounts[LEDGER_COMPACTION].used = compaction.held;
     ledger->compaction_wanted = compaction.wanted;
     row_limit_apply(server);
-    accounts[LEDGER_WRITE_CACHE].used = write_cache_stats(server->table).memory;
+    accounts[LEDGER_WRITE_CACHE].used = write_cache_stats(server->write_cache).memory;
     accounts[LEDGER_WRITE_CACHE].is_draining =
         drain_write_cache(server) ||
         (is_over(ledger, LEDGER_WRITE_CACHE) && server->row_limit.is_shrinking);
@@ -180,7 +183,7 @@ void memory_host_stop(struct server *server)
 {
     /* Requests that end during shutdown still call it. */
     server->memory.ledger.host.sync = sync_nothing;
-    if (server->table != NULL) {
+    if (server->write_cache != NULL) {
         release_compactions(server);
     }
 }

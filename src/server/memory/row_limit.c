@@ -23,7 +23,7 @@
 
 static uint64_t rows_size(const struct server *server)
 {
-    return write_cache_stats(server->table).memory;
+    return write_cache_stats(server->write_cache).memory;
 }
 
 /* Limits the cache by the memory that the host and the cgroups can spare. This limit is never below
@@ -95,7 +95,7 @@ void row_limit_apply(struct server *server)
     limit->applied_ms = now_ms;
     limit->current = max_u64(goal, minus_u64(min_u64(limit->current, before), step));
     limit->is_shrinking = limit->current > goal;
-    write_cache_resize(server->table, limit->current);
+    write_cache_resize(server->write_cache, limit->current);
     /* Freed pages that the allocator kept would look like memory that others use, and lower the
      * limit again. */
     if (before > limit->current && rows_size(server) + SHRINK_PER_MS / 2 <= before) {
@@ -111,7 +111,7 @@ void row_limit_turn(struct server *server, uint64_t now_ms)
         return;
     }
     limit->step_at_ms = now_ms + STEP_EVERY_MS;
-    limit->has_work = write_cache_maintain(server->table);
+    limit->has_work = write_cache_maintain(server->write_cache);
     if (now_ms >= limit->sample_at_ms) {
         limit->sample_at_ms = now_ms + SAMPLE_EVERY_MS;
         sample_pressure(server, rows_size(server));

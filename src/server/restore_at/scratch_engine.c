@@ -13,13 +13,14 @@
 #include <string.h>
 
 #define MIB ((size_t)1024 * 1024)
-/* The write-back cache (TABLE) gets 1/TABLE_PART of the expected data, within these limits. A
+/* The write-back cache (TABLE) gets 1/WRITE_CACHE_PART of the expected data, within these limits. A
  * larger cache means fewer compactions, but its larger flushes need more extra disk space. */
-#define TABLE_PART        16
-#define TABLE_SIZE_MIN    (32 * MIB)
-#define TABLE_SIZE_MAX    (96 * MIB)
-#define TABLE_SIZE_SHRUNK MIB
-#define FLUSH_PART        4 /* A flush is 1/FLUSH_PART of the cache (store/cache/write_cache.h). */
+#define WRITE_CACHE_PART        16
+#define WRITE_CACHE_SIZE_MIN    (32 * MIB)
+#define WRITE_CACHE_SIZE_MAX    (96 * MIB)
+#define WRITE_CACHE_SIZE_SHRUNK MIB
+/* A flush is 1/FLUSH_PART of the cache (store/cache/write_cache.h). */
+#define FLUSH_PART 4
 /* CACHE is RocksDB's block cache. The indexes and filters of small rows take about 1 % of the data.
  * If they do not fit into that cache, a lookup reads up to three blocks instead of one. */
 #define CACHE_PART     48
@@ -94,15 +95,16 @@ bool scratch_engine_open(struct scratch_engine *scratch,
         describe(parent, err == Q_ENOSPC, cause, error, error_size);
         return false;
     }
-    scratch->table_size = clamp_size(expected_size / TABLE_PART, TABLE_SIZE_MIN, TABLE_SIZE_MAX);
+    scratch->write_cache_size =
+        clamp_size(expected_size / WRITE_CACHE_PART, WRITE_CACHE_SIZE_MIN, WRITE_CACHE_SIZE_MAX);
     const struct scratch_sizes sizes = {.initial = input.base_size,
                                         .expected = expected_size,
-                                        .flush = scratch->table_size / FLUSH_PART};
+                                        .flush = scratch->write_cache_size / FLUSH_PART};
     rocks_scratch_configure(scratch->rocks, sizes);
     scratch->preload = rocks_preload_new(scratch->rocks, path, sizes);
     scratch->thread = flush_thread_init(&scratch->flush_thread);
     /* The path ends with random letters, so it serves as a seed. */
-    const struct write_cache_options options = {.memory_max = scratch->table_size,
+    const struct write_cache_options options = {.memory_max = scratch->write_cache_size,
                                                 .hash_seed =
                                                     hash_bytes_seeded(bytes_of_text(path), 0),
                                                 .flusher = {scratch, start_flush, finish_flush}};
@@ -137,15 +139,15 @@ uint64_t scratch_engine_new_size(struct scratch_engine *scratch)
 
 void scratch_engine_limit(struct scratch_engine *scratch)
 {
-    scratch->table_size = TABLE_SIZE_MIN;
-    write_cache_resize(scratch->engine, scratch->table_size);
+    scratch->write_cache_size = WRITE_CACHE_SIZE_MIN;
+    write_cache_resize(scratch->engine, scratch->write_cache_size);
 }
 
 int scratch_engine_shrink(struct scratch_engine *scratch)
 {
     const int err = scratch->engine->ops->flush(scratch->engine, true);
-    write_cache_resize(scratch->engine, TABLE_SIZE_SHRUNK);
-    write_cache_resize(scratch->engine, scratch->table_size);
+    write_cache_resize(scratch->engine, WRITE_CACHE_SIZE_SHRUNK);
+    write_cache_resize(scratch->engine, scratch->write_cache_size);
     allocator_release();
     rocks_scratch_await_compactions(scratch->rocks);
     allocator_release();

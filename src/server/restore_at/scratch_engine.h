@@ -16,7 +16,7 @@ struct scratch_engine {
     struct flusher thread;
     int (*flush)(void *argument); /* The write-back cache's flush job. */
     void *flush_argument;
-    size_t table_size;
+    size_t write_cache_size;
     uint64_t flush_count; /* At the last result of scratch_engine_new_size. */
 };
 

@@ -60,7 +60,7 @@ static void print_closed(struct server *server, struct buf *out)
 
 static void print_table(const struct server *server, struct buf *out)
 {
-    const struct write_cache_stats stats = write_cache_stats(server->table);
+    const struct write_cache_stats stats = write_cache_stats(server->write_cache);
     metrics_number(out, "quorate_table_bytes", "gauge", "Memory of the table.",
                    (double)stats.memory);
     metrics_number(out, "quorate_table_hits_total", "counter",

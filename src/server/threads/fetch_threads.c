@@ -26,7 +26,7 @@
 
 struct fetch_threads {
     struct fetcher fetcher;
-    struct engine *table;
+    struct engine *write_cache;
     struct engine *rocks;
     struct node *const *node;
     uv_async_t wakeup;
@@ -90,7 +90,7 @@ static void run_slice(struct fetch *fetch)
 /* Loads what a read has missed. False if another fetch would not help. */
 static bool load(struct fetch_threads *threads, const struct fetch *fetch)
 {
-    const uint64_t version = write_cache_below_version(threads->table);
+    const uint64_t version = write_cache_below_version(threads->write_cache);
     struct engine_value value;
     const bool is_read = rocks_fetch(threads->rocks, &fetch->miss, fetch->ahead, &value);
     bool is_offered = false;
@@ -151,7 +151,7 @@ static struct fetch *take_done(struct fetch_threads *threads)
     struct fetched_rows rows = threads->rows;
     threads->rows = (struct fetched_rows){0};
     (void)pthread_mutex_unlock(&threads->mutex);
-    fetched_rows_deliver(&rows, threads->table);
+    fetched_rows_deliver(&rows, threads->write_cache);
     return link != NULL ? LIST_ITEM(link, struct fetch, link) : NULL;
 }
 
@@ -225,13 +225,13 @@ static void on_closed(uv_handle_t *handle)
 }
 
 struct fetch_threads *fetch_threads_new(struct loop *loop,
-                                        struct engine *table,
+                                        struct engine *write_cache,
                                         struct engine *rocks,
                                         struct node *const *node)
 {
     struct fetch_threads *threads = heap_alloc(sizeof *threads);
     threads->fetcher = (struct fetcher){threads, is_slow, begin_try, end_try, start_fetch, cancel};
-    threads->table = table;
+    threads->write_cache = write_cache;
     threads->rocks = rocks;
     threads->node = node;
     list_init(&threads->waiting);

@@ -13,10 +13,10 @@
 
 struct fetch_threads;
 
-/* Borrows the write-back cache `table`, the engine `rocks` below it, and `node`, where the node's
- * pointer will be stored. The caller owns the result. */
+/* Borrows the write-back cache `write_cache`, the engine `rocks` below it, and `node`, where the
+ * node's pointer will be stored. The caller owns the result. */
 struct fetch_threads *fetch_threads_new(struct loop *loop,
-                                        struct engine *table,
+                                        struct engine *write_cache,
                                         struct engine *rocks,
                                         struct node *const *node);
 /* Borrowed until fetch_threads_close. */

@@ -17,13 +17,13 @@ static struct write_cache_reader *reader_of_engine(struct engine *engine)
 
 /* Keeps the reader's gaps (key ranges without live rows) in step with the cache's. A reader is not
  * told of writes, so it forgets its gaps whenever the version of the cache's gaps has changed. */
-static void follow_gaps(struct gaps *own, const struct gaps *of_table)
+static void follow_gaps(struct gaps *own, const struct gaps *of_cache)
 {
-    if (own->version != of_table->version) {
+    if (own->version != of_cache->version) {
         gaps_clear(own);
     }
-    own->version = of_table->version;
-    own->rows_min = of_table->rows_min;
+    own->version = of_cache->version;
+    own->rows_min = of_cache->rows_min;
 }
 
 static struct engine_snapshot *reader_snapshot_new(struct engine *engine)

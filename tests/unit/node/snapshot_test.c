@@ -552,7 +552,7 @@ static void expect_sent_once(struct scene *scene, struct traffic *traffic)
     expect_caught_up(scene);
     REQUIRE(traffic->rows_size < KEYS * VALUE_SIZE / 10 * 11);
     REQUIRE(!exists(scene, "snapshots/part-0"));
-    world_run_for(&scene->world, TRANSFER_HANDOVER_MS);
+    world_run_for(&scene->world, TRANSFER_GRACE_MS);
     for (node_id id = 1; id <= 3; id++) {
         REQUIRE(snapshot_transfer_count(groups_at(scene, id)) == 0);
         REQUIRE(held_at(scene, id) == UINT64_MAX);

@@ -134,7 +134,7 @@ bool machine_has_keys(const struct machine *machine,
     if (machine->ownership.tables == NULL || is_usable(machine, request)) {
         return true;
     }
-    Q_MARK(HANDOVER_ELSEWHERE);
+    Q_MARK(MIGRATION_REDIRECTS);
     reply_redirect(reply, (struct reply_redirect){.job = migration_job(&machine->ownership),
                                                   .passed = machine->ownership.passed});
     return false;
@@ -238,7 +238,7 @@ static int delete_moved_keys(struct machine *machine, int64_t flags)
         if ((removed >= most || visited >= CLEAN_VISITS_MAX >> halvings ||
              size >= CLEAN_SIZE_MAX >> halvings) &&
             place != last_place) {
-            Q_MARK(HANDOVER_CLEANS_LATER);
+            Q_MARK(MIGRATION_CLEANS_LATER);
             ownership->cleaned = place;
             break;
         }
@@ -501,7 +501,7 @@ int migration_take(struct machine *machine, const struct request *request, struc
     }
     reply_status(reply, "OK");
     if (head.end <= ownership->received[head.giver]) {
-        Q_MARK(HANDOVER_TAKEN_ALREADY);
+        Q_MARK(MIGRATION_TAKEN_ALREADY);
         return Q_OK;
     }
     migration_take_evicted(machine, &head);

@@ -32,7 +32,7 @@ struct read {
 /* ---- strings and keys ---- */
 
 /* Returns the record's CRDT value, which has no entries if the record is a plain version. */
-static struct crdt cells_in(const struct leaderless_record *found)
+static struct crdt decode_crdt(const struct leaderless_record *found)
 {
     struct crdt crdt = {0};
     if (found->is_merged) {
@@ -46,7 +46,7 @@ static struct crdt cells_in(const struct leaderless_record *found)
  * newest that fit are returned; once those are replaced, the next read shows the others. */
 static void reply_siblings(struct read *read, struct buf *reply)
 {
-    const struct crdt crdt = cells_in(read->found);
+    const struct crdt crdt = decode_crdt(read->found);
     struct crdt_context context;
     struct bytes texts[CRDT_SIBLINGS_MAX] = {{0}};
     char text[CRDT_CONTEXT_TEXT_MAX];
@@ -270,7 +270,7 @@ void round_reply(const struct round *round,
     char number[24];
     read.text = crdt_text(&read.view, number);
     if (op->kind == CRDT_SET || op->kind == CRDT_HASH) {
-        const struct crdt crdt = cells_in(found);
+        const struct crdt crdt = decode_crdt(found);
         read.elements = elements_of(crdt_parts_of(&crdt, &read.view, hlc_from_ms(now_ms)));
     }
     op->reply(&read, reply);

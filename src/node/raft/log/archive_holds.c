@@ -14,7 +14,7 @@
 #include <stdio.h>
 
 /* Retired archives are remembered too, or a node that was down would bring them back. */
-#define TABLE_MAX ((size_t)4 * ARCHIVES_MAX)
+#define HOLDS_MAX ((size_t)4 * ARCHIVES_MAX)
 #define TICK_MS   2000
 /* Storing blocks the event loop, so progress is stored only rarely, and when the archiver falls
  * silent. */
@@ -46,7 +46,7 @@ struct hold {
 };
 
 struct archive_holds {
-    struct hold *table; /* Owned. */
+    struct hold *holds; /* Owned. */
     size_t count;
     bool must_store;
     uint64_t tick_at_ms;
@@ -68,8 +68,8 @@ static bool is_held(const struct groups *groups, const struct hold *hold)
 static struct hold *find_hold(const struct archive_holds *all, const struct cluster_name *name)
 {
     for (size_t i = 0; i < all->count; i++) {
-        if (strcmp(all->table[i].name.text, name->text) == 0) {
-            return &all->table[i];
+        if (strcmp(all->holds[i].name.text, name->text) == 0) {
+            return &all->holds[i];
         }
     }
     return NULL;
@@ -88,14 +88,14 @@ static struct hold *place_for(struct archive_holds *all, const struct hold *news
     if (place != NULL) {
         return place->version < news->version ? place : NULL;
     }
-    if (all->count < TABLE_MAX) {
-        all->table = heap_realloc(all->table, (all->count + 1) * sizeof *all->table);
-        all->table[all->count] = (struct hold){0};
-        return &all->table[all->count++];
+    if (all->count < HOLDS_MAX) {
+        all->holds = heap_realloc(all->holds, (all->count + 1) * sizeof *all->holds);
+        all->holds[all->count] = (struct hold){0};
+        return &all->holds[all->count++];
     }
     for (size_t i = 0; i < all->count; i++) {
         place =
-            leaves_before(&all->table[i], place != NULL ? place : news) ? &all->table[i] : place;
+            leaves_before(&all->holds[i], place != NULL ? place : news) ? &all->holds[i] : place;
     }
     return place;
 }
@@ -167,7 +167,7 @@ static void note_stored(struct archive_holds *all)
 {
     all->must_store = false;
     for (size_t i = 0; i < all->count; i++) {
-        all->table[i].unstored_since_ms = 0;
+        all->holds[i].unstored_since_ms = 0;
     }
 }
 
@@ -176,7 +176,7 @@ static void store_holds(struct groups *groups)
     struct archive_holds *all = groups->archive_holds;
     struct buf body = {0};
     for (size_t i = 0; i < all->count; i++) {
-        write_hold(&body, &all->table[i]);
+        write_hold(&body, &all->holds[i]);
     }
     const int err = whole_file_store(&FILE_KIND, groups->ctx->files, buf_bytes(&body));
     buf_deinit(&body);
@@ -202,7 +202,7 @@ static void send_holds(struct groups *groups, node_id to, enum kind kind, const 
         write_hold(out, hold);
     }
     for (size_t i = 0; i < all->count && hold == NULL; i++) {
-        write_version(out, &all->table[i]);
+        write_version(out, &all->holds[i]);
     }
     links_send_end(groups->links, to);
 }
@@ -210,19 +210,19 @@ static void send_holds(struct groups *groups, node_id to, enum kind kind, const 
 static void receive_versions(struct groups *groups, node_id from, struct reader *r, bool may_ask)
 {
     const struct archive_holds *all = groups->archive_holds;
-    bool peer_has[TABLE_MAX] = {false};
+    bool peer_has[HOLDS_MAX] = {false};
     bool lacks = false;
     struct hold theirs = {0};
     while (read_version(r, &theirs)) {
         const struct hold *own = find_hold(all, &theirs.name);
         lacks |= own == NULL || own->version < theirs.version;
         if (own != NULL) {
-            peer_has[own - all->table] = theirs.version >= own->version;
+            peer_has[own - all->holds] = theirs.version >= own->version;
         }
     }
     for (size_t i = 0; i < all->count; i++) {
         if (!peer_has[i]) {
-            send_holds(groups, from, KIND_HOLDS, &all->table[i]);
+            send_holds(groups, from, KIND_HOLDS, &all->holds[i]);
         }
     }
     if (lacks && may_ask) {
@@ -294,7 +294,7 @@ bool node_archive_status(const struct groups *groups,
 {
     const struct archive_holds *all = groups->archive_holds;
     for (size_t i = 0, seen = 0; i < all->count; i++) {
-        const struct hold *hold = &all->table[i];
+        const struct hold *hold = &all->holds[i];
         if (hold->hold_ms == 0 || seen++ < place) {
             continue;
         }
@@ -325,7 +325,7 @@ raft_index archive_holds_recent_index(const struct groups *groups,
 {
     raft_index least = WAL_INDEX_NONE;
     for (size_t i = 0; i < groups->archive_holds->count; i++) {
-        const struct hold *hold = &groups->archive_holds->table[i];
+        const struct hold *hold = &groups->archive_holds->holds[i];
         struct archive_position position = {.index = 0};
         if (elapsed_since(hold->learnt_at_ms, groups->ctx->now_ms) < within_ms &&
             is_held(groups, hold) &&
@@ -346,9 +346,9 @@ void archive_holds_init(struct groups *groups)
 void archive_holds_deinit(struct groups *groups)
 {
     for (size_t i = 0; i < groups->archive_holds->count; i++) {
-        buf_deinit(&groups->archive_holds->table[i].encoded);
+        buf_deinit(&groups->archive_holds->holds[i].encoded);
     }
-    heap_free(groups->archive_holds->table);
+    heap_free(groups->archive_holds->holds);
     heap_free(groups->archive_holds);
 }
 
@@ -416,7 +416,7 @@ void archive_holds_tick(struct groups *groups)
     }
     all->tick_at_ms = groups->ctx->now_ms + TICK_MS;
     for (size_t i = 0; i < all->count; i++) {
-        age_hold(groups, &all->table[i]);
+        age_hold(groups, &all->holds[i]);
     }
     if (all->must_store) {
         store_holds(groups);

@@ -215,8 +215,7 @@ static void complete_stream(struct snapshot_sender *sender, raft_index index)
     const struct replica *replica = sender->stream.replica;
     const bool leads = replica->raft.role == RAFT_LEADER;
     Q_MARK_IF(SNAPSHOT_SENT_BY_FOLLOWER, !leads);
-    transfer_end(replica->groups, replica->group, sender->stream.to,
-                 leads ? 0 : TRANSFER_HANDOVER_MS);
+    transfer_end(replica->groups, replica->group, sender->stream.to, leads ? 0 : TRANSFER_GRACE_MS);
     finish_stream(sender, index);
 }
 

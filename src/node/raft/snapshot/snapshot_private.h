@@ -74,7 +74,7 @@ void transfer_notify(struct groups *groups, node_id to, const struct snapshot_tr
 /* Frees the records that expire by that time. */
 void transfers_expire(struct groups *groups, uint64_t now_ms);
 /* A leader that did not send a snapshot needs this long to learn that it is installed. */
-#define TRANSFER_HANDOVER_MS 3000
+#define TRANSFER_GRACE_MS 3000
 
 /* send.c */
 /* Ends the replica's outgoing streams with that failure. */

@@ -92,7 +92,7 @@ struct transfer_record *transfer_fail(struct groups *groups,
     transfer->failure = failure;
     record->expires_at_ms =
         groups->ctx->now_ms +
-        (failure != SNAPSHOT_FAILURE_NONE ? FAILURE_KEPT_MS : TRANSFER_HANDOVER_MS);
+        (failure != SNAPSHOT_FAILURE_NONE ? FAILURE_KEPT_MS : TRANSFER_GRACE_MS);
     return record;
 }
 
@@ -143,7 +143,7 @@ void snapshot_receive_notice(struct groups *groups, struct reader *r)
     if (notice.phase != SNAPSHOT_PHASE_WAITING) {
         transfer_update(groups, &notice)->expires_at_ms = groups->ctx->now_ms + NOTICE_VALID_MS;
     } else if (known != NULL && known->transfer.from == notice.from) {
-        transfer_end(groups, notice.group, notice.to, TRANSFER_HANDOVER_MS);
+        transfer_end(groups, notice.group, notice.to, TRANSFER_GRACE_MS);
     }
 }
 

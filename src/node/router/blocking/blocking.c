@@ -232,7 +232,7 @@ void blocking_entry_applied(struct router *router, struct replica *replica, raft
     if (machine_has_flushed(&replica->machine)) {
         queues_all_changed(waits, replica->group);
     }
-    if (index == replica->requests->handover_index) {
+    if (index == replica->requests->migration_index) {
         sessions_note_migration(router, replica->group);
     }
 }

@@ -1,4 +1,4 @@
-/* server/memory_budget and server/memory/cgroup: where the budget comes from, and how it is shared
+/* server/config/memory_budget and server/memory: where the budget comes from, and how it is shared
  * out. */
 #include "harness/temporary_directory.h"
 #include "harness/test.h"

@@ -21,7 +21,7 @@ TEST(no_request_holds_compactions_back_after_a_start_or_once_the_node_is_stoppin
             Q_OK);
     const struct write_cache_options options = {.memory_max = 4 * MIB,
                                                 .flusher = flush_thread_init(&server.flush_thread)};
-    server.table = write_cache_new(server.rocks, &options);
+    server.write_cache = write_cache_new(server.rocks, &options);
     server.config.cell_count = 1;
     server.config.table_memory = options.memory_max;
     server.config.memory =
@@ -41,7 +41,7 @@ TEST(no_request_holds_compactions_back_after_a_start_or_once_the_node_is_stoppin
     ledger_take(&server.memory.ledger, 40 * MIB);
     EXPECT(gate->terms.start_max == UINT64_MAX && gate->terms.growth_max == UINT64_MAX);
 
-    server.table->ops->close(server.table);
+    server.write_cache->ops->close(server.write_cache);
     server.rocks->ops->close(server.rocks);
     temporary_directory_remove(&directory);
 }
