@@ -206,8 +206,8 @@ static void keep_survivors(const struct recover_plan *plan, struct cluster_map *
     }
 }
 
-/* Cancels the reshards of leaderless keyspaces, because their new shards may hold writes that were
- * fetched only from lost nodes. */
+/* Cancels the reshards of leaderless keyspaces. Their new shards are only copies of the old ones,
+ * and may hold writes from lost nodes that the surviving replicas of the old shards never had. */
 static void cancel_reshards(struct cluster_map *map)
 {
     for (size_t i = map->keyspace_count; i > 0; i--) {
