@@ -170,11 +170,11 @@ TEST(a_large_cache_fills_the_room_for_commands_down_to_its_minimum)
     EXPECT(ledger_room(&ledger, 0) == LIMIT / LEDGER_ROOM_PART);
     table->max = CAPACITY;
     tick(3);
-    EXPECT(table->used > CAPACITY / 8 * 7 && ledger_room(&ledger, 0) < 100);
+    EXPECT(table->used > CAPACITY - CAPACITY / 8 && ledger_room(&ledger, 0) < 100);
     EXPECT(ledger_reserve(&ledger, 1, 400, 0) && table->used < CAPACITY - 500);
     ledger_release(&ledger, 1);
     tick(3);
-    EXPECT(table->used > CAPACITY / 8 * 7);
+    EXPECT(table->used > CAPACITY - CAPACITY / 8);
 }
 
 TEST_MAIN(
