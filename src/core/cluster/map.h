@@ -27,6 +27,7 @@
 #define Q_CORE_CLUSTER_MAP_H
 
 #include "core/cluster/choices.h"
+#include "core/cluster/eviction_policy.h"
 #include "core/cluster/genesis.h"
 #include "core/cluster/import_record.h"
 #include "core/cluster/map_limits.h"
@@ -116,6 +117,9 @@ struct cluster_keyspace {
     uint64_t filled;
     hlc_time since;
     uint64_t quota; /* Stored bytes from which writes that add data are refused; 0 = none. */
+    /* With a policy, `quota` counts the bytes of live keys and values, and keys are evicted to stay
+     * within it. Needs the Raft engine, a quota and cluster version 6. */
+    enum eviction_policy eviction;
     struct cluster_name leader_zone; /* leadership.h; empty = none. Cluster version 4. */
     uint64_t restore_id; /* Set by `restore --once`; opaque here. 0 = none. Cluster version 5. */
     struct prefix_rules prefixes;
