@@ -75,11 +75,11 @@ def prefixes():
     same(used, shown, "prefixes")
 
 
-@case("every limit of base/limits.h is on the page of limits, and every name there exists")
+@case("every limit of base/limits.h is on a page of limits, and every name there exists")
 def limits():
     names = {name for _, text in sources() for name in re.findall(r"\w+", text)}
     defined = set(re.findall(r"^#define (\w+) ", (ROOT / "src/base/limits.h").read_text(), re.M))
-    shown = set(rows("reference/limits.md", 3))
+    shown = {*rows("reference/limits.md", 3), *rows("internals/limits.md", 3)}
     expect(not defined - shown, f"not on the page: {sorted(defined - shown)}")
     expect(shown <= names, f"no such names in the source: {sorted(shown - names)}")
 
