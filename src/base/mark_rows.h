@@ -40,6 +40,8 @@
     X(MAP_CHANGE_IN_DOUBT, "a change of the map is in doubt when its time is up")                  \
     X(PLACING_LEARNERS, "a move begins: nodes become learners, or cease to be")                    \
     X(LEADER_FOLLOWS_OPERATOR, "a leader hands over because of a pin or an eviction")              \
+    X(MASTER_RECORDED, "a node that has taken over as master has that recorded in the map")        \
+    X(MASTER_CLEARED, "the record of a master is cleared, to give its shard back")                 \
     X(PLACING_JOINT, "a move goes on: the newcomers have caught up and are to vote")               \
     X(PLACING_WAITS_FOR_MAP, "a new leader waits for a map as new as its predecessor's")           \
     X(PLACING_REPORTED, "group 0 is told that a group is where it should be")                      \

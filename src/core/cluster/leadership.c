@@ -1,5 +1,12 @@
 #include "core/cluster/leadership.h"
 
+static void move_forward(node_id *nodes, size_t from, size_t to)
+{
+    const node_id id = nodes[from];
+    memmove(nodes + to + 1, nodes + to, (from - to) * sizeof id);
+    nodes[to] = id;
+}
+
 bool cluster_node_evicts_leaders(const struct cluster_map *map, node_id id)
 {
     const struct cluster_node *node = cluster_map_node(map, id);
@@ -22,10 +29,13 @@ size_t cluster_leader_order(const struct cluster_map *map,
     size_t in_zone = 0;
     *out_order = shard->replicas;
     for (size_t i = 0; i < out_order->count; i++) {
-        const node_id id = nodes[i];
-        if (cluster_is_in_leader_zone(map, keyspace, id)) {
-            memmove(nodes + in_zone + 1, nodes + in_zone, (i - in_zone) * sizeof id);
-            nodes[in_zone++] = id;
+        if (nodes[i] == shard->master) {
+            move_forward(nodes, i, 0);
+        }
+    }
+    for (size_t i = 0; i < out_order->count; i++) {
+        if (cluster_is_in_leader_zone(map, keyspace, nodes[i])) {
+            move_forward(nodes, i, in_zone++);
         }
     }
     return in_zone;

@@ -1,9 +1,10 @@
 /* Tells where the cluster map wants the leader of a Raft group (docs/decisions/0096).
  *
  * By default that is the group's first replica, or the first replica in its keyspace's leader zone.
- * An operator can pin a group to another replica, and evict leaders from a node; an eviction wins
- * over a pin. Neither restricts elections: a leader in the wrong place transfers leadership when it
- * can (node/control/rebalance/leader_transfer.h).
+ * A recorded master (masters.h) counts as the first replica. An operator can pin a group to another
+ * replica, and evict leaders from a node; an eviction wins over a pin. Neither restricts elections:
+ * a leader in the wrong place transfers leadership when it can
+ * (node/control/rebalance/leader_transfer.h).
  */
 #ifndef Q_CORE_CLUSTER_LEADERSHIP_H
 #define Q_CORE_CLUSTER_LEADERSHIP_H
@@ -15,8 +16,8 @@ bool cluster_node_evicts_leaders(const struct cluster_map *map, node_id id);
 /* Returns the node that the group is pinned to. Returns NODE_NONE if there is no pin, or while that
  * node evicts leaders or is not a replica of the group. */
 node_id cluster_pinned_leader(const struct cluster_map *map, const struct cluster_shard *shard);
-/* The replicas, with those in the keyspace's leader zone first. Returns how many are in that zone.
- */
+/* The replicas, with those in the keyspace's leader zone first, and the recorded master first in
+ * its part of the list. Returns how many are in that zone. */
 size_t cluster_leader_order(const struct cluster_map *map,
                             const struct cluster_shard *shard,
                             struct cluster_members *out_order);

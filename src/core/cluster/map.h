@@ -161,6 +161,11 @@ struct cluster_shard {
      * filled. */
     uint16_t passed;
     node_id pinned_leader; /* core/cluster/leadership.h; since cluster version 3. */
+    /* The replica that has taken over as master and stays one (masters.h), or NODE_NONE; since
+     * cluster version 6. It has its own version, 0 = never set, because a new `changed` restarts
+     * the shard's moves and outdates its health reports. Deltas consider both versions. */
+    node_id master;
+    uint64_t master_changed;
 };
 
 enum cluster_gone_kind {
@@ -200,7 +205,7 @@ struct cluster_map {
 };
 
 /* Encoded size of the largest whole map. A delta of one change is about 100 bytes to 2 KiB. */
-#define CLUSTER_MAP_ENCODED_MAX ((size_t)2281 * 1024)
+#define CLUSTER_MAP_ENCODED_MAX ((size_t)2330 * 1024)
 
 /* The initial map of a cluster: the nodes of `genesis`, all normal, and keyspace `default`, number
  * 0, in `shard_count` equal ranges of slots with min(replication, nodes) replicas each. Every node

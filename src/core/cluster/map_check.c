@@ -1,6 +1,7 @@
 /* Checks the invariants of a cluster map. */
 #include "core/cluster/epoch.h"
 #include "core/cluster/map.h"
+#include "core/cluster/masters.h"
 #include "core/cluster/placement.h"
 #include "core/cluster/processes.h"
 
@@ -169,7 +170,8 @@ static bool first_is_valid(const struct cluster_map *map, const struct cluster_s
 
 static bool shard_is_valid(const struct cluster_map *map, const struct cluster_shard *shard)
 {
-    return shard->epoch > 0 && shard->changed <= map->version && shard->replicas.count > 0 &&
+    return shard->epoch > 0 && cluster_shard_last_change(shard) <= map->version &&
+           (shard->master == NODE_NONE || shard->master_changed > 0) && shard->replicas.count > 0 &&
            shard->target.count > 0 && members_are_valid(map, &shard->replicas) &&
            members_are_valid(map, &shard->target) && members_are_valid(map, &shard->abandoned) &&
            cluster_members_are_apart(map, &shard->replicas) &&
@@ -304,7 +306,8 @@ static bool root_is_valid(const struct cluster_map *map)
 {
     return map->root.group == CLUSTER_GROUP_ROOT && map->root.keyspace == KEYSPACE_NONE &&
            map->root.index == 0 && map->root.split.size == 0 && !map->root.is_giving &&
-           map->root.passed == 0 && shard_is_valid(map, &map->root);
+           map->root.passed == 0 && map->root.master_changed == 0 &&
+           shard_is_valid(map, &map->root);
 }
 
 bool cluster_map_is_valid(const struct cluster_map *map)

@@ -6,6 +6,7 @@
 #include "core/cluster/change/map_edit.h"
 #include "core/cluster/epoch.h"
 #include "core/cluster/map.h"
+#include "core/cluster/masters.h"
 #include "core/cluster/placement.h"
 
 #define DELTA_FORMAT 3
@@ -19,8 +20,9 @@
 #define EVICTS_LEADERS 0x80U
 #define GIVEN_UP       0x40U
 /* Flags of a shard. */
-#define SHARD_IS_GIVING 1U
-#define SHARD_IS_PINNED 2U /* Since cluster version 3: the pinned node's id follows. */
+#define SHARD_IS_GIVING  1U
+#define SHARD_IS_PINNED  2U /* Since cluster version 3: the pinned node's id follows. */
+#define SHARD_HAS_MASTER 4U /* Since cluster version 6: the master and its version follow. */
 
 /* The header of a delta. */
 struct head {
@@ -168,11 +170,16 @@ static void write_shard(struct writer *w, const struct cluster_shard *shard)
     map_write_members(w, &shard->first);
     write_short(w, bytes_of(shard->split.bytes, shard->split.size));
     const bool is_pinned = shard->pinned_leader != NODE_NONE;
-    write_u8(
-        w, (uint8_t)((shard->is_giving ? SHARD_IS_GIVING : 0) | (is_pinned ? SHARD_IS_PINNED : 0)));
+    const bool has_master = shard->master_changed != 0;
+    write_u8(w, (uint8_t)((shard->is_giving ? SHARD_IS_GIVING : 0) |
+                          (is_pinned ? SHARD_IS_PINNED : 0) | (has_master ? SHARD_HAS_MASTER : 0)));
     write_u16(w, shard->passed);
     if (is_pinned) {
         write_u32(w, shard->pinned_leader);
+    }
+    if (has_master) {
+        write_u32(w, shard->master);
+        write_u64(w, shard->master_changed);
     }
 }
 
@@ -267,7 +274,7 @@ void cluster_map_delta(const struct cluster_map *map, uint64_t since, struct wri
     begin = begin_list(w);
     count = 0;
     for (size_t i = 0; i < map->shard_count; i++) {
-        if (map->shards[i].changed > from) {
+        if (cluster_shard_last_change(&map->shards[i]) > from) {
             write_shard(w, &map->shards[i]);
             count++;
         }
@@ -453,7 +460,12 @@ static void read_shard(struct reader *r, struct cluster_shard *out_shard)
         out_shard->pinned_leader = read_u32(r);
         r->failed = r->failed || out_shard->pinned_leader == NODE_NONE;
     }
-    r->failed = r->failed || flags > (SHARD_IS_GIVING | SHARD_IS_PINNED);
+    if ((flags & SHARD_HAS_MASTER) != 0) {
+        out_shard->master = read_u32(r);
+        out_shard->master_changed = read_u64(r);
+        r->failed = r->failed || out_shard->master_changed == 0;
+    }
+    r->failed = r->failed || flags > (SHARD_IS_GIVING | SHARD_IS_PINNED | SHARD_HAS_MASTER);
 }
 
 static void read_gone(struct reader *r, struct cluster_gone *out_gone)

@@ -190,6 +190,9 @@ int change_placed(struct change *change)
     shard->abandoned = who_must_drain(change, shard);
     shard->replicas = shard->target;
     shard->epoch++;
+    if (!cluster_members_have(&shard->replicas, shard->master)) {
+        shard->master = NODE_NONE;
+    }
     const struct cluster_keyspace *successor = cluster_map_successor(change->map, shard->keyspace);
     if (successor != NULL) {
         successor_note_drained(change->map, successor, &drained);
@@ -249,6 +252,7 @@ static int apply_command(struct change *change)
     case CLUSTER_COMMAND_UNSEAL: return change_unseal(change);
     case CLUSTER_COMMAND_PIN_LEADER: return change_pin_leader(change);
     case CLUSTER_COMMAND_EVICT_LEADERS: return change_evict_leaders(change);
+    case CLUSTER_COMMAND_MASTERS: return change_masters(change);
     case CLUSTER_COMMAND_SET_USER: return change_set_user(change);
     case CLUSTER_COMMAND_DELETE_USER: return change_delete_user(change);
     case CLUSTER_COMMAND_FINALIZE: return change_finalize(change);

@@ -79,7 +79,11 @@ enum cluster_command_kind {
      * versions. */
     CLUSTER_COMMAND_SWAP,
     /* Since cluster version 4. keyspace.id gets the record keyspace.import. */
-    CLUSTER_COMMAND_IMPORT
+    CLUSTER_COMMAND_IMPORT,
+    /* Since cluster version 6 (core/cluster/masters.h). Records or clears the masters of shards.
+     * `made_for` is the map's version. Shards that have changed since are skipped, and the command
+     * is stale only if it then changes nothing. */
+    CLUSTER_COMMAND_MASTERS
 };
 
 /* A command uses only the fields for its kind; the others are zero. Each field's comment names the
@@ -98,6 +102,8 @@ struct cluster_command {
     /* Create and reshard, with CLUSTER_RF_GIVEN: the replicas of each shard, see
      * cluster_command_add_seats. Borrowed. */
     struct bytes seats;
+    /* Masters: shards and their masters, see cluster_command_add_master. Borrowed. */
+    struct bytes masters;
     keyspace_id partner; /* Swap. */
     uint64_t key_count;  /* Drop: number of keys found in the keyspace. */
     uint64_t epoch;      /* Target, placed, filled: the shard's epoch. Passed: keyspace.reshard. */
@@ -120,9 +126,10 @@ struct cluster_command {
 #define CLUSTER_COMMAND_SPLIT_MAX  (1 + (size_t)CLUSTER_SPLIT_SIZE_MAX)
 #define CLUSTER_COMMAND_SPLITS_MAX (CLUSTER_COMMAND_SPLIT_MAX * (CLUSTER_SHARDS_MAX - 1))
 /* Encoded size of one shard's replicas: a count and the ids. */
-#define CLUSTER_COMMAND_SEATS_SIZE (1 + 4 * (size_t)CLUSTER_REPLICAS_MAX)
-#define CLUSTER_COMMAND_SEATS_MAX  (CLUSTER_COMMAND_SEATS_SIZE * CLUSTER_SHARDS_MAX)
-/* Encoded size of a command without `splits` and `seats`. */
+#define CLUSTER_COMMAND_SEATS_SIZE  (1 + 4 * (size_t)CLUSTER_REPLICAS_MAX)
+#define CLUSTER_COMMAND_SEATS_MAX   (CLUSTER_COMMAND_SEATS_SIZE * CLUSTER_SHARDS_MAX)
+#define CLUSTER_COMMAND_MASTERS_MAX ((size_t)8 * CLUSTER_SHARDS_MAX)
+/* Encoded size of a command without `splits`, `seats` and `masters`. */
 #define CLUSTER_COMMAND_HEAD_MAX (4096 + 2 * (size_t)USER_RULES_SIZE)
 #define CLUSTER_COMMAND_ENCODED_MAX                                                                \
     (CLUSTER_COMMAND_SPLITS_MAX + CLUSTER_COMMAND_SEATS_MAX + CLUSTER_COMMAND_HEAD_MAX)
@@ -156,5 +163,8 @@ bool cluster_command_add_split(struct writer *w, struct bytes key);
 /* Appends one shard's replicas to the `seats` of a create command. Call it for each shard in index
  * order. */
 void cluster_command_add_seats(struct writer *w, const struct cluster_members *members);
+/* Appends a shard to the `masters` of a command. Call it in ascending order of groups. NODE_NONE
+ * clears the shard's record. */
+void cluster_command_add_master(struct writer *w, group_id group, node_id master);
 
 #endif

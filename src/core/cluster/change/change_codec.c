@@ -24,6 +24,12 @@ void cluster_command_add_seats(struct writer *w, const struct cluster_members *m
     map_write_members(w, members);
 }
 
+void cluster_command_add_master(struct writer *w, group_id group, node_id master)
+{
+    write_u32(w, group);
+    write_u32(w, master);
+}
+
 static void write_create(struct writer *w, const struct cluster_command *command)
 {
     map_write_keyspace(w, &command->keyspace);
@@ -107,6 +113,7 @@ void cluster_command_write(struct writer *w, const struct cluster_command *comma
         write_u32(w, command->node.id);
         write_u8(w, command->node.evicts_leaders ? 2 : 1);
         break;
+    case CLUSTER_COMMAND_MASTERS: write_sized(w, command->masters); break;
     case CLUSTER_COMMAND_SET_USER: cluster_user_write(w, &command->user); break;
     case CLUSTER_COMMAND_DELETE_USER: cluster_user_write_name(w, &command->user); break;
     case CLUSTER_COMMAND_FINALIZE: write_u16(w, command->cluster_version); break;
@@ -196,9 +203,24 @@ static void read_shard(struct reader *r, struct cluster_command *out_command)
     }
 }
 
+/* The list must have at least one shard, in ascending order, and not group 0. */
+static void read_masters(struct reader *r, struct cluster_command *out_command)
+{
+    out_command->masters = read_sized(r);
+    struct reader list = reader_of(out_command->masters);
+    group_id last = CLUSTER_GROUP_ROOT;
+    do {
+        const group_id group = read_u32(&list);
+        (void)read_u32(&list); /* Any node id is well formed. */
+        list.failed = list.failed || group <= last;
+        last = group;
+    } while (!list.failed && reader_left(&list) > 0);
+    r->failed = r->failed || list.failed || out_command->masters.size > CLUSTER_COMMAND_MASTERS_MAX;
+}
+
 static enum cluster_command_kind read_kind(struct reader *r)
 {
-    const int kind = map_read_choice(r, CLUSTER_COMMAND_IMPORT);
+    const int kind = map_read_choice(r, CLUSTER_COMMAND_MASTERS);
     r->failed = r->failed || (kind > CLUSTER_COMMAND_USE && kind < CLUSTER_COMMAND_PIN_LEADER);
     return (enum cluster_command_kind)kind;
 }
@@ -255,6 +277,7 @@ int cluster_command_read(struct bytes bytes, struct cluster_command *out_command
         out_command->node.id = read_u32(&r);
         out_command->node.evicts_leaders = map_read_choice(&r, 2) == 2;
         break;
+    case CLUSTER_COMMAND_MASTERS: read_masters(&r, out_command); break;
     case CLUSTER_COMMAND_SET_USER: cluster_user_read(&r, &out_command->user); break;
     case CLUSTER_COMMAND_DELETE_USER: cluster_user_read_name(&r, &out_command->user); break;
     case CLUSTER_COMMAND_FINALIZE:

@@ -1,8 +1,10 @@
-/* Applies the map commands that pin leaders and evict them from nodes
- * (core/cluster/leadership.h). */
+/* Applies the map commands that pin leaders, evict them from nodes (core/cluster/leadership.h),
+ * and record masters (core/cluster/masters.h). */
 #include "base/err.h"
+#include "base/mark.h"
 #include "core/cluster/change/change_private.h"
 #include "core/cluster/change/map_edit.h"
+#include "core/cluster/masters.h"
 #include "core/cluster/processes.h"
 
 #define NEEDS_VERSION_3 "moving leaders needs cluster version 3: run quorate upgrade finalize first"
@@ -57,6 +59,9 @@ int change_pin_leader(struct change *change)
     }
     shard->changed = change_begin(change, shard->group);
     shard->pinned_leader = command->node.id;
+    if (shard->pinned_leader != NODE_NONE) {
+        shard->master = NODE_NONE; /* The end of the pin leads to the default, not to this node. */
+    }
     return Q_OK;
 }
 
@@ -95,4 +100,36 @@ int change_evict_leaders(struct change *change)
         }
     }
     return Q_OK;
+}
+
+int change_masters(struct change *change)
+{
+    struct cluster_map *map = change->map;
+    const uint64_t made_for = change->command->made_for;
+    if (map->cluster_version < CLUSTER_VERSION_6) {
+        return change_refuse(change, "recording masters needs cluster version 6: run quorate "
+                                     "upgrade finalize first");
+    }
+    uint64_t version = 0;
+    const struct cluster_shard *stale = NULL;
+    struct reader r = reader_of(change->command->masters);
+    while (reader_left(&r) > 0 && !r.failed) {
+        struct cluster_shard *shard = map_edit_shard(map, read_u32(&r));
+        const node_id master = read_u32(&r);
+        if (shard == NULL || shard->master == master) {
+            continue;
+        }
+        if (cluster_shard_last_change(shard) > made_for) {
+            stale = shard;
+        } else if (master == NODE_NONE || cluster_members_have(&shard->replicas, master)) {
+            version = version == 0 ? change_begin(change, 0) : version;
+            shard->master = master;
+            shard->master_changed = version;
+            Q_MARK_IF(MASTER_RECORDED, master != NODE_NONE);
+            Q_MARK_IF(MASTER_CLEARED, master == NODE_NONE);
+        }
+    }
+    return version == 0 && stale != NULL
+               ? change_stale(change, "shard", stale->group, cluster_shard_last_change(stale))
+               : Q_OK;
 }

@@ -95,6 +95,7 @@ int change_target(struct change *change);
 int change_placed(struct change *change);
 int change_pin_leader(struct change *change);
 int change_evict_leaders(struct change *change);
+int change_masters(struct change *change);
 int change_set_user(struct change *change);
 int change_delete_user(struct change *change);
 

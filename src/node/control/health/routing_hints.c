@@ -3,7 +3,7 @@
 #include "node/control/health/routing_hints.h"
 
 #include "base/check.h"
-#include "core/cluster/leadership.h"
+#include "core/cluster/masters.h"
 #include "node/context/context.h"
 #include "node/control/health/local_status.h"
 #include "node/control/health/reachability.h"
@@ -128,27 +128,8 @@ bool node_shard_view_has(const struct node_shard_view *view, node_id id)
 
 struct cluster_members node_preferred_leaders(const struct node_context *ctx, group_id group)
 {
-    const struct cluster_map *map = ctx->view.map;
-    const struct cluster_shard *shard = cluster_map_shard(map, group);
-    struct cluster_members preferred = {0};
-    if (shard == NULL) {
-        return preferred;
-    }
-    const node_id pinned = cluster_pinned_leader(map, shard);
-    if (pinned != NODE_NONE) {
-        preferred.nodes[preferred.count++] = pinned;
-    }
-    struct cluster_members order;
-    (void)cluster_leader_order(map, shard, &order); /* Only the order matters. */
-    for (int pass = 0; pass < 2; pass++) {
-        for (size_t i = 0; i < order.count; i++) {
-            const node_id id = order.nodes[i];
-            if (id != pinned && cluster_node_evicts_leaders(map, id) == (pass == 1)) {
-                preferred.nodes[preferred.count++] = id;
-            }
-        }
-    }
-    return preferred;
+    const struct cluster_shard *shard = cluster_map_shard(ctx->view.map, group);
+    return shard != NULL ? cluster_master_order(ctx->view.map, shard) : (struct cluster_members){0};
 }
 
 bool node_takes_clients(const struct control *control, node_id id)
