@@ -80,7 +80,9 @@ struct oldest_ids {
 struct machine {
     struct engine *engine;               /* Borrowed. */
     struct notifications *notifications; /* Borrowed (notify.h); NULL = none are collected. */
-    struct computed *computed;           /* Borrowed (db/script/computed.h); may be NULL. */
+    /* A reference (db/eviction/accesses.h); NULL = accesses to keys are not recorded. */
+    struct accesses *accesses;
+    struct computed *computed; /* Borrowed (db/script/computed.h); may be NULL. */
     group_id group;
     bool is_speculative;       /* Another machine will apply the same entries. */
     bool defers_own_rows;      /* Commits omit the rows of `meta`, `dependencies` and `time`. */
