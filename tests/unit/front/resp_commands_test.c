@@ -391,7 +391,7 @@ TEST(config_remembers_encodings_and_refuses_what_would_not_be_true)
     EXPECT(bench_says(bench, "config set HASH-max-ziplist-value 1kb\r\n", "+OK\r\n"));
     EXPECT(output_has(bench, "config get hash-max-listpack-value\r\n", "\r\n1024\r\n"));
     EXPECT(output_has(bench, "config set list-max-ziplist-size 5 maxmemory-policy allkeys-lru\r\n",
-                      "it stays 'noeviction': keys are never evicted"));
+                      "it stays 'noeviction': each database has its own policy"));
     EXPECT(output_has(bench, "config get list-max-ziplist-size\r\n", "\r\n-2\r\n"));
     EXPECT(output_has(bench, "config set set-max-intset-entries -1\r\n", "must be between 0"));
     EXPECT(output_has(bench, "config set hll-sparse-max-bytes 9999999999gb\r\n", "memory value"));

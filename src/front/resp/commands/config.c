@@ -14,6 +14,7 @@
 #include "front/stats/metrics.h"
 
 #include <inttypes.h>
+#include <stdio.h>
 
 /* The new values of one CONFIG SET, applied only if all are valid. */
 struct draft {
@@ -284,7 +285,6 @@ static const char *set_tracked_keys(struct draft *draft, struct bytes text)
 }
 
 static const char DURABLE[] = "every write is durable before it is acknowledged";
-static const char NO_EVICTION[] = "keys are never evicted";
 static const char NO_ROLES[] = "every node takes writes, and a majority stores them";
 static const char BY_FLAG[] = "it is a flag, environment variable or file of `quorate serve`";
 
@@ -305,7 +305,6 @@ static const struct setting {
     {"latency-monitor-threshold", .get = get_latency_threshold, .set = set_latency_threshold},
     {"maxclients", .get = get_maxclients, .why_fixed = BY_FLAG},
     {"maxmemory", .get = get_memory_max, .set = set_memory_max},
-    {"maxmemory-policy", .value = "noeviction", .why_fixed = NO_EVICTION},
     {"min-replicas-to-write", .value = "0", .why_fixed = NO_ROLES},
     {"notify-keyspace-events", .get = get_notify, .set = set_notify},
     {"port", .get = get_port, .why_fixed = BY_FLAG},
@@ -339,6 +338,20 @@ static struct setting cluster_enabled(const struct call *call)
         listener_mode_reported(call->resp->session->listener->mode) == LISTENER_CLUSTER;
     return (struct setting){"cluster-enabled", .value = is_cluster ? "yes" : "no",
                             .why_fixed = BY_FLAG};
+}
+
+static const char POLICY_SETTING[] = "maxmemory-policy";
+
+/* Returns NULL if the selected database has been dropped, or the node has no map yet. */
+static const struct cluster_keyspace *selected_keyspace(const struct call *call)
+{
+    return node_keyspace(call->resp->session->front->node->ctx, call->resp->keyspace);
+}
+
+static enum eviction_policy selected_policy(const struct call *call)
+{
+    const struct cluster_keyspace *keyspace = selected_keyspace(call);
+    return keyspace != NULL ? keyspace->eviction : EVICTION_NONE;
 }
 
 /* ---- CONFIG GET ---- */
@@ -378,6 +391,8 @@ void answer_config_get(struct call *call)
     }
     const struct setting mode = cluster_enabled(call);
     count += print_if_matched(call, mode.name, bytes_of_text(mode.value), &pairs);
+    count += print_if_matched(call, POLICY_SETTING,
+                              bytes_of_text(eviction_policy_name(selected_policy(call))), &pairs);
     for (const struct neutral_setting *row = neutral_settings; row->name != NULL; row++) {
         count += print_if_matched(call, row->name, bytes_of_text(row->value), &pairs);
     }
@@ -421,6 +436,29 @@ static bool keep_fixed(struct call *call, const struct setting *setting, struct 
     return is_same;
 }
 
+/* Accepts only the selected database's policy. An application's set-up code expects to configure
+ * a server of its own, and must not make a shared database lose keys. */
+static bool keep_policy(struct call *call, struct bytes text)
+{
+    const struct cluster_keyspace *keyspace = selected_keyspace(call);
+    enum eviction_policy wanted = EVICTION_NONE;
+    const bool is_policy = eviction_policy_parse(text, &wanted);
+    if (is_policy && wanted == selected_policy(call)) {
+        return true;
+    }
+    const bool needs_quota =
+        (!is_policy || wanted != EVICTION_NONE) && (keyspace == NULL || keyspace->quota == 0);
+    char why[256];
+    (void)snprintf(why, sizeof why,
+                   "it stays '%s': each database has its own policy; use `quorate keyspace alter "
+                   "%s%s --eviction %s`",
+                   eviction_policy_name(selected_policy(call)),
+                   keyspace != NULL ? keyspace->name.text : "NAME",
+                   needs_quota ? " --quota SIZE" : "",
+                   is_policy ? eviction_policy_name(wanted) : "POLICY");
+    return report_setting_error(call, POLICY_SETTING, why);
+}
+
 /* Returns why a security setting is refused even with its current value, or NULL for other
  * settings. An OK would wrongly claim that a protection was removed. */
 static const char *security_refusal(const char *name)
@@ -456,6 +494,9 @@ static bool set_one(struct call *call, struct draft *draft, struct bytes name, s
     const struct setting mode = cluster_enabled(call);
     if (is_named(name, mode.name)) {
         return keep_fixed(call, &mode, text);
+    }
+    if (is_named(name, POLICY_SETTING)) {
+        return keep_policy(call, text);
     }
     for (const struct neutral_setting *row = neutral_settings; row->name != NULL; row++) {
         if (is_named(name, row->name)) {

@@ -44,7 +44,8 @@ struct report {
     const struct key_count *counts;
     size_t count_count;
     const struct command_stats *stats;
-    uint32_t sections; /* A bit for each row of info_sections, and WITH_SETTINGS. */
+    keyspace_id selected; /* When INFO arrived; a pipelined SELECT may have run since. */
+    uint32_t sections;    /* A bit for each row of info_sections, and WITH_SETTINGS. */
     struct process_usage usage;
     struct client_traffic traffic;
     struct node_status status;
@@ -143,6 +144,14 @@ uint64_t info_client_memory(const struct front *front)
     return size;
 }
 
+static void info_eviction(struct buf *out, const struct report *report)
+{
+    const struct cluster_keyspace *keyspace =
+        node_keyspace(report->front->node->ctx, report->selected);
+    const enum eviction_policy policy = keyspace != NULL ? keyspace->eviction : EVICTION_NONE;
+    buf_append_format(out, "maxmemory_policy:%s\r\n", eviction_policy_name(policy));
+}
+
 static void info_memory(struct buf *out, const struct report *report)
 {
     buf_append_text(out, "# Memory\r\n");
@@ -178,7 +187,7 @@ static void info_memory(struct buf *out, const struct report *report)
                       preload.is_loading);
     print_size(out, "cache_needed", preload.residency.memory_needed);
     print_size(out, "maxmemory", report->front->settings.memory_max);
-    buf_append_text(out, "maxmemory_policy:noeviction\r\n");
+    info_eviction(out, report);
 }
 
 /* These values are constant: every acknowledged write is on disk, and a node that cannot write its
@@ -322,6 +331,9 @@ static void print_description(struct buf *out, const struct cluster_keyspace *ke
                       cluster_level_text(keyspace->level), cluster_level_text(keyspace->floor),
                       (unsigned)keyspace->value_size_max,
                       keyspace->is_fully_ordered ? ",order=full" : "");
+    if (keyspace->eviction != EVICTION_NONE) {
+        buf_append_format(out, ",eviction=%s", eviction_policy_name(keyspace->eviction));
+    }
 }
 
 /* Returns NULL if the count is not known. */
@@ -510,7 +522,7 @@ static void print_report(const struct session *session,
 
 void answer_info(struct call *call)
 {
-    struct report report = {.sections = sections_of(call)};
+    struct report report = {.selected = call->resp->keyspace, .sections = sections_of(call)};
     print_report(call->resp->session, &report, call->protocol, call->out);
 }
 
@@ -519,6 +531,7 @@ void answer_info(struct call *call)
 struct census {
     struct resp_task base;
     struct session *session;
+    keyspace_id selected;
     uint32_t sections;
     size_t open_count; /* Pending requests, plus one while they are being submitted. */
     size_t count;
@@ -530,8 +543,10 @@ static void close_one(struct census *census)
     if (--census->open_count > 0) {
         return;
     }
-    struct report report = {
-        .sections = census->sections, .counts = census->counts, .count_count = census->count};
+    struct report report = {.selected = census->selected,
+                            .sections = census->sections,
+                            .counts = census->counts,
+                            .count_count = census->count};
     struct buf out = {0};
     print_report(census->session, &report, census->base.slot->protocol, &out);
     resp_task_ended(&census->base, buf_bytes(&out));
@@ -601,6 +616,7 @@ struct resp_task *start_info(struct call *call)
     struct census *census = heap_alloc(sizeof *census + count * sizeof census->counts[0]);
     census->base = (struct resp_task){.run = run, .abandon = abandon};
     census->session = call->resp->session;
+    census->selected = call->resp->keyspace;
     census->sections = sections_of(call);
     for (size_t i = 0; i < count; i++) {
         const struct cluster_keyspace *keyspace = node_keyspace_at(ctx, i);
