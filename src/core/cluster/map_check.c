@@ -115,6 +115,15 @@ static bool succession_is_valid(const struct cluster_map *map,
            other->next_count == keyspace->shard_count && keyspace->sealed <= map->version;
 }
 
+static bool eviction_is_valid(const struct cluster_map *map,
+                              const struct cluster_keyspace *keyspace)
+{
+    return keyspace->eviction == EVICTION_NONE ||
+           (keyspace->eviction <= EVICTION_POLICY_MAX && keyspace->engine == CLUSTER_ENGINE_RAFT &&
+            keyspace->quota > 0 && !keyspace->is_provisional &&
+            map->cluster_version >= CLUSTER_VERSION_6);
+}
+
 static bool keyspace_is_valid(const struct cluster_map *map, size_t at)
 {
     const struct cluster_keyspace *keyspace = &map->keyspaces[at];
@@ -126,7 +135,8 @@ static bool keyspace_is_valid(const struct cluster_map *map, size_t at)
            (replication <= CLUSTER_REPLICAS_MAX || replication == CLUSTER_RF_ALL ||
             replication == CLUSTER_RF_GIVEN) &&
            keyspace->value_size_max > 0 && keyspace->value_size_max <= VALUE_SIZE_MAX &&
-           placement_fits(keyspace) && reshard_is_valid(keyspace) && keyspace_is_new(map, at);
+           placement_fits(keyspace) && reshard_is_valid(keyspace) &&
+           eviction_is_valid(map, keyspace) && keyspace_is_new(map, at);
 }
 
 static bool members_are_valid(const struct cluster_map *map, const struct cluster_members *members)

@@ -91,12 +91,34 @@ static void write_node(struct writer *w, const struct cluster_node *node)
 #define ENGINE_LEGACY_NUMBERS 0x20
 /* Added to the engine: the restore id follows; since cluster version 5. */
 #define ENGINE_RESTORE_ID 0x10
+/* Added to the engine: a byte of MORE_* flags follows, which is not 0; since cluster version 6. */
+#define ENGINE_MORE 0x08
+/* The eviction policy follows. */
+#define MORE_EVICTION 0x01U
+#define MORE_KNOWN    MORE_EVICTION
 /* Bits of the placement byte; since cluster version 2. */
 #define PLACEMENT_PROVISIONAL 0x80U
 #define PLACEMENT_CROSS_SLOT  0x40U
 #define PLACEMENT_QUOTA       0x20U /* A quota follows that byte. */
 #define PLACEMENT_ONE_SLOT    0x10U /* Since cluster version 3. */
 #define PLACEMENT_IMPORT      0x08U /* An import record follows. Since cluster version 4. */
+
+static unsigned more_flags_of(const struct cluster_keyspace *keyspace)
+{
+    return keyspace->eviction != EVICTION_NONE ? MORE_EVICTION : 0;
+}
+
+/* Writes the MORE_* flags and the fields that they announce, unless there are none. */
+static void write_more(struct writer *w, const struct cluster_keyspace *keyspace)
+{
+    const unsigned flags = more_flags_of(keyspace);
+    if (flags != 0) {
+        write_u8(w, (uint8_t)flags);
+    }
+    if ((flags & MORE_EVICTION) != 0) {
+        write_u8(w, (uint8_t)keyspace->eviction);
+    }
+}
 
 void map_write_keyspace(struct writer *w, const struct cluster_keyspace *keyspace)
 {
@@ -111,6 +133,7 @@ void map_write_keyspace(struct writer *w, const struct cluster_keyspace *keyspac
                           (zone.size > 0 ? ENGINE_LEADER_ZONE : 0) +
                           (keyspace->has_legacy_numbers ? ENGINE_LEGACY_NUMBERS : 0) +
                           (keyspace->restore_id != 0 ? ENGINE_RESTORE_ID : 0) +
+                          (more_flags_of(keyspace) != 0 ? ENGINE_MORE : 0) +
                           (placement_has_prefixes(keyspace) ? ENGINE_PREFIXES : 0)));
     if (zone.size > 0) {
         write_short(w, zone);
@@ -122,6 +145,7 @@ void map_write_keyspace(struct writer *w, const struct cluster_keyspace *keyspac
     if (keyspace->restore_id != 0) {
         write_u64(w, keyspace->restore_id);
     }
+    write_more(w, keyspace);
     write_u8(w, (uint8_t)((unsigned)keyspace->placement |
                           (keyspace->is_provisional ? PLACEMENT_PROVISIONAL : 0) |
                           (keyspace->has_cross_slot ? PLACEMENT_CROSS_SLOT : 0) |
@@ -369,6 +393,15 @@ static void read_placement(struct reader *r, struct cluster_keyspace *out_keyspa
     }
 }
 
+static void read_more(struct reader *r, struct cluster_keyspace *out_keyspace)
+{
+    const unsigned flags = read_u8(r);
+    r->failed = r->failed || flags == 0 || (flags & ~MORE_KNOWN) != 0;
+    if ((flags & MORE_EVICTION) != 0) {
+        out_keyspace->eviction = (enum eviction_policy)map_read_choice(r, EVICTION_POLICY_MAX);
+    }
+}
+
 void map_read_keyspace(struct reader *r, struct cluster_keyspace *out_keyspace)
 {
     memset(out_keyspace, 0, sizeof *out_keyspace);
@@ -395,6 +428,10 @@ void map_read_keyspace(struct reader *r, struct cluster_keyspace *out_keyspace)
         engine -= ENGINE_RESTORE_ID;
         out_keyspace->restore_id = read_u64(r);
         r->failed = r->failed || out_keyspace->restore_id == 0;
+    }
+    if (engine >= ENGINE_MORE) {
+        engine -= ENGINE_MORE;
+        read_more(r, out_keyspace);
     }
     r->failed = r->failed || engine < 1 || engine > ENGINE_WITH_SIBLINGS + ENGINE_FULL_ORDER;
     engine = r->failed ? 1 : engine;

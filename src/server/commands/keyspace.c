@@ -30,8 +30,16 @@
 #define QUOTA_OPTION                                                                               \
     {                                                                                              \
         "quota", OPTION_SIZE, false, "",                                                           \
-            "stored size from which writes that add data are refused; 0: none", 0,                 \
-            UINT64_C(1) << 50, NULL                                                                \
+            "stored size from which writes that add data are refused; with --eviction, the size "  \
+            "of keys and values to keep; 0: none",                                                 \
+            0, UINT64_C(1) << 50, NULL                                                             \
+    }
+#define EVICTION_OPTION                                                                            \
+    {                                                                                              \
+        "eviction", OPTION_CHOICE, false, "",                                                      \
+            "which keys a raft keyspace deletes to stay within its quota", 0, 0,                   \
+            "noeviction|allkeys-lru|allkeys-lfu|allkeys-random|volatile-lru|volatile-lfu|"         \
+            "volatile-random|volatile-ttl"                                                         \
     }
 
 static const struct option_spec list_specs[] = {SUBCOMMAND_OPTIONS};
@@ -60,6 +68,7 @@ static const struct option_spec create_specs[] = {
     ORDER_OPTION,
     CROSS_SHARD_OPTION,
     QUOTA_OPTION,
+    EVICTION_OPTION,
     LEADER_ZONE_OPTION,
     {"value-size-max", OPTION_SIZE, false, "", "largest value that the keyspace accepts", 1,
      16777216, NULL},
@@ -85,6 +94,7 @@ static const struct option_spec alter_specs[] = {
     ORDER_OPTION,
     CROSS_SHARD_OPTION,
     QUOTA_OPTION,
+    EVICTION_OPTION,
     LEADER_ZONE_OPTION,
     {"value-size-max", OPTION_SIZE, false, "", "largest value that the keyspace accepts", 1,
      16777216, NULL},
@@ -114,7 +124,8 @@ static const struct option_table create_options = {
     .purpose =
         "Creates a keyspace, by default with 16 shards, placement by hash slots and 3 replicas.",
     .examples = "  quorate keyspace create carts --rf 3 --shards 4 --number 1\n"
-                "  quorate keyspace create names --placement ranges --split h --split q\n",
+                "  quorate keyspace create names --placement ranges --split h --split q\n"
+                "  quorate keyspace create cache --number 2 --quota 1G --eviction allkeys-lru\n",
     .specs = create_specs,
     .count = COUNT(create_specs),
     .flags_only = true,
@@ -213,6 +224,7 @@ static json_t *make_body(const struct options *options)
     set_text(body, "cross_shard", options, "cross-shard");
     set_number(body, "value_size_max", options, "value-size-max");
     set_number(body, "quota", options, "quota");
+    set_text(body, "eviction", options, "eviction");
     if (options_is_set(options, "leader-zone")) {
         const char *zone = options_text(options, "leader-zone");
         /* Text that is not UTF-8 becomes a value that the node refuses. */

@@ -5,6 +5,8 @@
 
 #define LINE_WIDTH  80
 #define TEXT_COLUMN 29 /* Where descriptions begin. */
+/* Of choices that continue on another line. */
+#define CHOICES_INDENT 4
 
 struct paragraph {
     FILE *out;
@@ -82,12 +84,28 @@ static bool shows_default(const struct option_table *table, const struct option_
     return spec->fallback[0] != '\0';
 }
 
+/* Prints the leading choices of a name that is too long for one line, and returns the rest. */
+static const char *print_excess(char *name, FILE *out)
+{
+    while (strlen(name) + 2 > LINE_WIDTH) {
+        const char *bar = memrchr(name, '|', LINE_WIDTH - 2);
+        if (bar == NULL || bar - name < CHOICES_INDENT) {
+            break;
+        }
+        const size_t size = (size_t)(bar + 1 - name);
+        (void)fprintf(out, "  %.*s\n", (int)size, name);
+        name += size - CHOICES_INDENT;
+        memset(name, ' ', CHOICES_INDENT);
+    }
+    return name;
+}
+
 static void print_flag(const struct option_table *table, const struct option_spec *spec, FILE *out)
 {
     char name[2 * LINE_WIDTH];
     (void)snprintf(name, sizeof name, "--%s%s%s", spec->name, placeholder(spec),
                    spec->kind == OPTION_CHOICE ? spec->choices : "");
-    struct paragraph paragraph = begin_row(name, out);
+    struct paragraph paragraph = begin_row(print_excess(name, out), out);
     print_words(&paragraph, spec->help);
     if (shows_default(table, spec)) {
         begin_word(&paragraph, strlen("(default )") + strlen(spec->fallback));

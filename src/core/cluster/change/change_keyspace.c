@@ -204,6 +204,32 @@ static int check_leader_zone(struct change *change, keyspace_id self)
     return change_refuse(change, ": see quorate member list");
 }
 
+static int check_eviction(struct change *change, keyspace_id self)
+{
+    const struct cluster_keyspace *asked = &change->command->keyspace;
+    const struct cluster_keyspace *present = cluster_map_keyspace(change->map, self);
+    if (asked->eviction == EVICTION_NONE) {
+        return Q_OK;
+    }
+    if (change->map->cluster_version < CLUSTER_VERSION_6) {
+        return change_refuse(change, "an eviction policy needs cluster version 6: upgrade every "
+                                     "node, then run quorate upgrade finalize");
+    }
+    if (asked->engine != CLUSTER_ENGINE_RAFT) {
+        return change_refuse(change, "a leaderless keyspace cannot have an eviction policy: use a "
+                                     "raft keyspace for a cache");
+    }
+    if (asked->quota > 0) {
+        return Q_OK;
+    }
+    if (present == NULL || present->eviction == EVICTION_NONE) {
+        return change_refuse(change, "an eviction policy needs a quota: set one with --quota");
+    }
+    change_print_keyspace(change, present);
+    return change_refuse(change, " has an eviction policy, which needs a quota: add --eviction "
+                                 "noeviction to remove both");
+}
+
 /* The checks that create and alter share. `self` is KEYSPACE_NONE for a new keyspace. */
 static int check_description(struct change *change, keyspace_id self)
 {
@@ -219,6 +245,9 @@ static int check_description(struct change *change, keyspace_id self)
     }
     if (result == Q_OK) {
         result = check_levels(change);
+    }
+    if (result == Q_OK) {
+        result = check_eviction(change, self);
     }
     return result == Q_OK ? check_leader_zone(change, self) : result;
 }
@@ -355,7 +384,7 @@ static bool is_same(const struct cluster_keyspace *a, const struct cluster_keysp
            a->replication == b->replication && placement_is_same(a, b) &&
            a->is_fully_ordered == b->is_fully_ordered && a->virtual_nodes == b->virtual_nodes &&
            a->value_size_max == b->value_size_max && a->quota == b->quota &&
-           a->refuses_cross_shard == b->refuses_cross_shard &&
+           a->eviction == b->eviction && a->refuses_cross_shard == b->refuses_cross_shard &&
            memcmp(&a->leader_zone, &b->leader_zone, sizeof a->leader_zone) == 0 &&
            a->is_provisional == b->is_provisional;
 }
@@ -419,6 +448,7 @@ int change_create(struct change *change)
     }
     const struct cluster_keyspace *first = cluster_map_keyspace_by_number(change->map, 0);
     wanted.has_legacy_numbers = first != NULL && first->has_legacy_numbers;
+    wanted.is_provisional = wanted.is_provisional && wanted.eviction == EVICTION_NONE;
     wanted.has_cross_slot = false;
     wanted.restore_id = 0;
     wanted.import = (struct import_record){0};
@@ -543,6 +573,7 @@ int change_alter(struct change *change)
     keyspace->has_legacy_numbers = command->keyspace.has_legacy_numbers;
     keyspace->leader_zone = command->keyspace.leader_zone;
     keyspace->quota = command->keyspace.quota;
+    keyspace->eviction = command->keyspace.eviction;
     keyspace->restore_id = command->keyspace.restore_id;
     const struct cluster_keyspace *successor = cluster_map_successor(change->map, keyspace->id);
     if (successor != NULL) {
@@ -652,6 +683,9 @@ int change_swap(struct change *change)
     const struct cluster_keyspace newer = first->changed > second->changed ? *first : *second;
     if (newer.changed != command->made_for || second->number != command->keyspace.number) {
         return change_stale(change, "keyspace", newer.id, newer.changed);
+    }
+    if (first->eviction != second->eviction) {
+        return change_refuse(change, "SWAPDB needs two keyspaces with the same eviction policy");
     }
     const struct cluster_keyspace before = *first;
     first->changed = change_begin(change, first->id);

@@ -8,10 +8,9 @@
 #include "front/http/keys/options.h"
 #include "node/control/backup/backup_snapshot.h"
 
-/* --- What all changes have in common ---------------------------------------------------------- */
+#include <stdio.h>
 
-#define NEEDS_VERSION_5                                                                            \
-    " needs cluster version 5: upgrade every node, then run quorate upgrade finalize"
+/* --- What all changes have in common ---------------------------------------------------------- */
 
 bool http_cluster_is_known(struct http_session *http)
 {
@@ -216,6 +215,45 @@ static bool read_name(struct http_session *http, struct bytes word, struct clust
     return false;
 }
 
+/* Nodes of an earlier release could not decode a command with a later setting. Returns false, after
+ * answering 409, if the request has a setting that the cluster's version lacks. */
+static bool cluster_supports(struct http_session *http, const struct http_keyspace *wanted)
+{
+    const struct cluster_keyspace *said = &wanted->said;
+    const struct {
+        bool is_used;
+        uint16_t version;
+        const char *field;
+        const char *subject;
+    } gates[] = {
+        {said->is_fully_ordered, CLUSTER_VERSION_2, "order", "full order needs"},
+        {said->refuses_cross_shard, CLUSTER_VERSION_3, "cross_shard", "cross_shard needs"},
+        {said->leader_zone.text[0] != '\0', CLUSTER_VERSION_4, "leader_zone",
+         "a leader zone needs"},
+        {said->prefixes.size > 0, CLUSTER_VERSION_4, "prefixes", "prefix rules need"},
+        {said->restore_id != 0, CLUSTER_VERSION_5, "restore_id", "restore_id needs"},
+        {wanted->has_script_numbers, CLUSTER_VERSION_5, "script_numbers", "script_numbers needs"},
+        {said->eviction != EVICTION_NONE, CLUSTER_VERSION_6, "eviction",
+         "an eviction policy needs"},
+        {said->quota > 0, CLUSTER_VERSION_2, "quota", "a quota needs"},
+        {said->placement == CLUSTER_PLACEMENT_RENDEZVOUS, CLUSTER_VERSION_2, "placement",
+         "placement rendezvous needs"},
+    };
+    const struct cluster_map *map = node_map(http->session->front->node->ctx);
+    for (size_t i = 0; i < sizeof gates / sizeof gates[0]; i++) {
+        if (gates[i].is_used && map->cluster_version < gates[i].version) {
+            char message[128];
+            (void)snprintf(message, sizeof message,
+                           "%s cluster version %u: upgrade every node, then run quorate upgrade "
+                           "finalize",
+                           gates[i].subject, (unsigned)gates[i].version);
+            http_answer_error(http, 409, "refused", message, bytes_of_text(gates[i].field));
+            return false;
+        }
+    }
+    return true;
+}
+
 bool http_cluster_read_keyspace(struct http_session *http,
                                 bool is_new,
                                 struct http_keyspace *out_keyspace)
@@ -225,61 +263,7 @@ bool http_cluster_read_keyspace(struct http_session *http,
         answer_bad_field(http, &error);
         return false;
     }
-    const struct cluster_map *map = node_map(http->session->front->node->ctx);
-    if (out_keyspace->said.is_fully_ordered && map->cluster_version < CLUSTER_VERSION_2) {
-        http_answer_error(http, 409, "refused",
-                          "full order needs cluster version 2: upgrade every node, then run "
-                          "quorate upgrade finalize",
-                          bytes_of_text("order"));
-        return false;
-    }
-    if (out_keyspace->said.refuses_cross_shard && map->cluster_version < CLUSTER_VERSION_3) {
-        http_answer_error(http, 409, "refused",
-                          "cross_shard needs cluster version 3: upgrade every node, then run "
-                          "quorate upgrade finalize",
-                          bytes_of_text("cross_shard"));
-        return false;
-    }
-    if (out_keyspace->said.leader_zone.text[0] != '\0' &&
-        map->cluster_version < CLUSTER_VERSION_4) {
-        http_answer_error(http, 409, "refused",
-                          "a leader zone needs cluster version 4: upgrade every node, then run "
-                          "quorate upgrade finalize",
-                          bytes_of_text("leader_zone"));
-        return false;
-    }
-    if (out_keyspace->said.prefixes.size > 0 && map->cluster_version < CLUSTER_VERSION_4) {
-        http_answer_error(http, 409, "refused",
-                          "prefix rules need cluster version 4: upgrade every node, then run "
-                          "quorate upgrade finalize",
-                          bytes_of_text("prefixes"));
-        return false;
-    }
-    const bool has_restore_id = out_keyspace->said.restore_id != 0;
-    if ((out_keyspace->has_script_numbers || has_restore_id) &&
-        map->cluster_version < CLUSTER_VERSION_5) {
-        http_answer_error(http, 409, "refused",
-                          has_restore_id ? "restore_id" NEEDS_VERSION_5
-                                         : "script_numbers" NEEDS_VERSION_5,
-                          bytes_of_text(has_restore_id ? "restore_id" : "script_numbers"));
-        return false;
-    }
-    if (out_keyspace->said.quota > 0 && map->cluster_version < CLUSTER_VERSION_2) {
-        http_answer_error(http, 409, "refused",
-                          "a quota needs cluster version 2: upgrade every node, then run quorate "
-                          "upgrade finalize",
-                          bytes_of_text("quota"));
-        return false;
-    }
-    if (out_keyspace->said.placement == CLUSTER_PLACEMENT_RENDEZVOUS &&
-        map->cluster_version < CLUSTER_VERSION_2) {
-        http_answer_error(http, 409, "refused",
-                          "placement rendezvous needs cluster version 2: upgrade every node, then "
-                          "run quorate upgrade finalize",
-                          bytes_of_text("placement"));
-        return false;
-    }
-    return true;
+    return cluster_supports(http, out_keyspace);
 }
 
 void http_cluster_create_keyspace(struct http_session *http, const struct http_words *words)

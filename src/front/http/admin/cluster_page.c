@@ -137,6 +137,17 @@ static json_t *make_reshard(const struct control *control,
     return json;
 }
 
+static void set_quota(json_t *json, const struct cluster_keyspace *keyspace)
+{
+    if (keyspace->quota > 0) {
+        (void)json_object_set_new(json, "quota", http_json_of_count(keyspace->quota));
+    }
+    if (keyspace->eviction != EVICTION_NONE) {
+        (void)json_object_set_new(json, "eviction",
+                                  json_string(eviction_policy_name(keyspace->eviction)));
+    }
+}
+
 json_t *http_keyspace_json(const struct control *control,
                            const struct cluster_map *map,
                            const struct cluster_keyspace *keyspace)
@@ -191,9 +202,7 @@ json_t *http_keyspace_json(const struct control *control,
     if (keyspace->restore_id != 0) {
         (void)json_object_set_new(json, "restore_id", http_json_of_count(keyspace->restore_id));
     }
-    if (keyspace->quota > 0) {
-        (void)json_object_set_new(json, "quota", http_json_of_count(keyspace->quota));
-    }
+    set_quota(json, keyspace);
     set_prefixes(json, &keyspace->prefixes);
     (void)json_object_set_new(json, "reshard", make_reshard(control, map, keyspace));
     return json;

@@ -205,6 +205,15 @@ static bool take_quota(const json_t *value, void *out)
     return take_number(value, 0, QUOTA_MAX, &keyspace->said.quota);
 }
 
+static bool take_eviction(const json_t *value, void *out)
+{
+    struct http_keyspace *keyspace = out;
+    keyspace->has_eviction = true;
+    return json_is_string(value) &&
+           eviction_policy_parse(bytes_of_json(value), &keyspace->said.eviction) &&
+           is_word(value, eviction_policy_name(keyspace->said.eviction));
+}
+
 static bool take_splits(const json_t *value, void *out)
 {
     struct http_keyspace *keyspace = out;
@@ -260,6 +269,10 @@ static const struct http_field fields[] = {
     {"floor", LEVELS, take_floor},
     {"value_size_max", "a number of bytes from 1 to 16777216", take_value_size},
     {"quota", "a number of bytes up to 2^50, or 0 for none", take_quota},
+    {"eviction",
+     "\"noeviction\", \"volatile-ttl\", or \"allkeys-\" or \"volatile-\" followed by lru, lfu or "
+     "random",
+     take_eviction},
     {"leader_zone", "the name of a zone, or null for none", take_leader_zone},
     {"script_numbers", "\"shortest\" or \"legacy\"", take_script_numbers},
     {"restore_id", "a number from 1 to 2^53 - 1", take_restore_id},
@@ -291,7 +304,7 @@ static bool has_other_settings(const struct http_keyspace *wanted)
            wanted->has_virtual_nodes || wanted->has_level || wanted->has_floor ||
            wanted->has_value_size || wanted->has_order || wanted->has_quota ||
            wanted->has_cross_shard || wanted->has_leader_zone || wanted->has_script_numbers ||
-           wanted->said.restore_id != 0;
+           wanted->has_eviction || wanted->said.restore_id != 0;
 }
 
 bool http_keyspace_read(struct bytes body,
@@ -404,6 +417,7 @@ void http_keyspace_create(const struct http_keyspace *wanted,
     keyspace->refuses_cross_shard = said->refuses_cross_shard;
     keyspace->leader_zone = said->leader_zone;
     keyspace->quota = said->quota;
+    keyspace->eviction = said->eviction;
     keyspace->prefixes = said->prefixes;
     dead_nodes_name(front->node->control, map, out_command);
 }
@@ -437,6 +451,7 @@ void http_keyspace_alter(const struct http_keyspace *wanted,
     keyspace->has_legacy_numbers =
         wanted->has_script_numbers ? said->has_legacy_numbers : present->has_legacy_numbers;
     keyspace->quota = wanted->has_quota ? said->quota : present->quota;
+    keyspace->eviction = wanted->has_eviction ? said->eviction : present->eviction;
     keyspace->restore_id = said->restore_id != 0 ? said->restore_id : present->restore_id;
 }
 

@@ -24,6 +24,7 @@ struct http_keyspace {
     bool has_floor;
     bool has_value_size;
     bool has_quota;
+    bool has_eviction;
     bool has_leader_zone;
     bool has_script_numbers;
     bool has_cross_shard;

@@ -266,6 +266,13 @@ struct resp_task *start_swapdb(struct call *call)
         resp_print_status(call->out, bytes_of_text("OK"));
         return NULL;
     }
+    if (first->eviction != second->eviction) {
+        resp_print_error_format(
+            call->out, "ERR",
+            "SWAPDB needs two keyspaces with the same eviction policy, and these have %s and %s",
+            eviction_policy_name(first->eviction), eviction_policy_name(second->eviction));
+        return NULL;
+    }
     struct swap *swap = heap_alloc(sizeof *swap);
     *swap = (struct swap){.base = {.run = run, .abandon = abandon, .runs_alone = true},
                           .front = call->resp->session->front,
