@@ -1,13 +1,15 @@
 #!/usr/bin/python3
 """`make bench NAME=resident`: data that fits in memory, and data that does not, beside peers.
 
-usage: tests/bench/resident.py [--rounds N] [--scale X] [ROW...]
+usage: tests/bench/resident.py [--rounds N] [--write-rounds N] [--scale X] [ROW...]
 
-The rows are small, large, three, hashes, leases, bytes, growth and beyond; --scale multiplies their
-numbers of keys. Both sides sync every write, have a user with a password where they can, and take
-turns. A turn of reads lasts 3 s. A turn of writes overwrites as many keys as there are, which is
-one cycle of Quorate's merge and of Valkey's rewrite, and ends when the server is idle again.
-Prints Markdown, with the ratio of every round.
+The rows are small, large, three, failover, hashes, leases, bytes, growth and beyond; --scale
+multiplies their numbers of keys. Both sides sync every write, have a user with a password where
+they can, and take turns.
+
+A round of reads has four turns of 0.75 s for each side. A round of writes has one: it
+overwrites as many keys as there are, which is one cycle of Quorate's merge and of Valkey's rewrite,
+and ends when the server is idle again. Prints Markdown, with the ratio of every round.
 """
 import argparse
 import pathlib
@@ -21,7 +23,8 @@ import probes  # noqa: E402
 from generator import run_load  # noqa: E402
 from report.systems import Kvrocks, Latencies, Quorate, Redis  # noqa: E402
 
-READ_MS = 3000
+LOAD_MS = 3000
+READ_TURNS, READ_TURN_MS = 4, 750
 FIELDS = [word for field in range(5) for word in (f"field{field}", "v" * 20)]
 
 
@@ -29,7 +32,7 @@ def cpu_seconds(system):
     return sum(map(probes.cpu_seconds, system.pids().values()))
 
 
-def turn(system, count=0, duration_ms=READ_MS, **flags):
+def turn(system, count=0, duration_ms=LOAD_MS, **flags):
     """Runs loads until `count` requests are done. Returns their rate, and µs of CPU time for each.
     With a count, the time until the system is idle is part of the turn."""
     cpu, done, seconds = cpu_seconds(system), 0, 0
@@ -44,15 +47,22 @@ def turn(system, count=0, duration_ms=READ_MS, **flags):
     return done / seconds, (cpu_seconds(system) - cpu) * 1e6 / done
 
 
+def one_round(pair, order, **load):
+    """Returns the rate and the CPU time for a request, of each side."""
+    turns = {system: [] for system in pair}
+    if "count" not in load:
+        order, load = order * READ_TURNS, {**load, "duration_ms": READ_TURN_MS}
+    for system in order:
+        pair[0].stay_busy()
+        turns[system].append(turn(system, **load))
+    return [[statistics.mean(part) for part in zip(*turns[system])] for system in pair]
+
+
 def compare(options, title, pair, **load):
     rounds = []
-    for number in range(options.rounds):
-        order = pair if number % 2 == 0 else pair[::-1]
-        figures = {}
-        for system in order:
-            pair[0].stay_busy()
-            figures[system] = turn(system, **load)
-        rounds.append([figures[system] for system in pair])
+    for number in range(options.write_rounds if "count" in load else options.rounds):
+        rounds.append(one_round(pair, pair if number % 2 == 0 else pair[::-1], **load))
+        print(f"{title}: {rounds[-1]}", file=sys.stderr, flush=True)
     rates, costs = ([statistics.median(each[side][part] for each in rounds) for side in (0, 1)]
                     for part in (0, 1))
     ratios = ", ".join(f"{ours[0] / theirs[0]:.2f}" for ours, theirs in rounds)
@@ -102,6 +112,22 @@ def three(options):
         theirs.fill()
         compare(options, f"SET, {keys:,} keys, three nodes / three Valkeys", [ours, theirs],
                 reads=0, count=keys)
+
+
+def failover(options):
+    """Followers serve no reads, so only their writes and the background scan keep them warm."""
+    keys, ratios = options.count(3_000_000), []
+    with Quorate(3, keys, 200) as ours:
+        ours.fill()
+        for _ in range(options.rounds):
+            before, leader = turn(ours, reads=100)[0], ours.leader()
+            ours.processes.pop(leader).kill()
+            ours.leader()
+            ratios.append(turn(ours, reads=100)[0] / before)
+            ours.restart(leader)
+            ours.settle(window_s=1)
+        print(f"| GET after a failover / before, {keys:,} keys | | "
+              f"{', '.join(f'{ratio:.2f}' for ratio in ratios)} | | |", flush=True)
 
 
 def hashes(options):
@@ -175,13 +201,14 @@ def beyond(options):
                          [ours, theirs], keys // 4)
 
 
-ROWS = {"small": small, "large": large, "three": three, "hashes": hashes, "leases": leases,
-        "bytes": bytes_per_key, "growth": growth, "beyond": beyond}
+ROWS = {"small": small, "large": large, "three": three, "failover": failover, "hashes": hashes,
+        "leases": leases, "bytes": bytes_per_key, "growth": growth, "beyond": beyond}
 
 
 def main():
     parser = argparse.ArgumentParser(usage=__doc__)
     parser.add_argument("--rounds", type=int, default=3)
+    parser.add_argument("--write-rounds", type=int, default=2)
     parser.add_argument("--scale", type=float, default=1)
     parser.add_argument("rows", nargs="*", default=list(ROWS))
     options = parser.parse_args()
