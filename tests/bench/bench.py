@@ -19,6 +19,7 @@ from report import page, results, tables, targets, turns  # noqa: E402
 from report.rows import GROUPS, ROWS, SECTIONS  # noqa: E402
 
 MANUAL = ROOT / "docs/reference/performance.md"
+RUNS = ROOT / "tests/bench/published"
 
 
 def parse():
@@ -89,7 +90,7 @@ def measure(rows, options):
     began, has_failed = time.monotonic(), False
     for name, cells in turns.measure_rows(rows, options):
         row = {"title": rows[name].title, "setting": setting, "pool": pool, "cells": cells}
-        earlier = {**page.published(MANUAL), **results.load(options.out, [name])}
+        earlier = {**page.published(RUNS), **results.load(options.out, [name])}
         row = results.pooled(earlier.get(name, {}), row)
         results.save(options.out, name, row)
         has_failed |= any("failed" in cell for cell in cells.values())
@@ -116,7 +117,7 @@ def main():
         sys.exit(f"bench: {options.out} has no results; measure first")
     print(page.write(saved, options.out))
     if options.publish:
-        print(page.publish(saved, MANUAL, ROOT / "tests/bench/REPORT.md", ROOT / "README.md"))
+        print(page.publish(saved, MANUAL, ROOT / "tests/bench/REPORT.md", RUNS, ROOT / "README.md"))
     return int(has_failed)
 
 

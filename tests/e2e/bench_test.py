@@ -200,15 +200,17 @@ def row():
         setting = f"today, commit of-{name}; here"
         results.save(directory, name, {"title": "SET", "setting": setting, "cells": cells})
     path, report = directory / "page.md", directory / "REPORT.md"
-    for each in path, report:
+    runs = directory / "README.md"
+    for each in path, report, runs:
         each.write_text(f"by hand\n{page.BEGIN}stale\n{page.END}by hand too\n")
-    text = page.publish(results.load(directory, rows.ROWS), path, report).read_text()
+    text = page.publish(results.load(directory, rows.ROWS), path, report, directory).read_text()
     expect(text.startswith(f"by hand\n{page.BEGIN}\n| work |") and text.endswith("too\n"), text)
     expect("stale" not in text, text)
-    contains(text, "\n- today, commit of-set; here: `set`\n")
-    for part in ("(`set`) | floor | ", "(`set-c1`)", "one node | failed"):
-        contains(text, part)
-    expect("target" not in text and "verdict" not in text, text)
+    contains(text, "\n- here\n")
+    for part in ("\n- today, commit of-set; here: `set`\n", "(`set`) | floor | ", "(`set-c1`)",
+                 "one node | failed"):
+        contains(runs.read_text(), part)
+    expect(not any(word in text for word in ("target", "verdict", "commit")), text)
     contains(report.read_text(), "0 met, 0 missed")
 
 
@@ -258,7 +260,8 @@ def pooling():
                  measured("new", quorate=999), measured("new", quorate=90, redis=100)):
         row = results.pooled(row, each)
     equal(results.values(row["cells"]["quorate"]), [50, 999, 90])
-    contains(page.headline({"set": row}), "| SET | 70 | 0.70 (0.50 to 0.90) † |")
+    verdict = page.headline_verdicts({"set": row}, "redis")["SET"]
+    equal((verdict["ours"], verdict["value"], verdict["samples"]), (70, 0.7, [0.5, 0.9]))
 
 
 @case("turns are not pooled across a change of the benchmark's scripts")
@@ -285,21 +288,21 @@ def commits():
         runs = [{"ops_per_s": 10, "measured_us": 30 * 10**6}] * 2
         return {"title": "", "setting": f"today, commit {commit}; here; Quorate {release}, etcd 3",
                 "cells": {name: {"title": name, "runs": runs} for name in ("quorate", *names)}}
-    path, report, readme = (new_directory() / name for name in ("page.md", "report", "readme"))
-    for each in path, report, readme:
+    folder = new_directory()
+    path, report, readme = (folder / name for name in ("page.md", "report", "readme"))
+    for each in path, report, readme, folder / "README.md":
         each.write_text(page.BEGIN + page.END)
     for saved in ({"set": measured("0.9.0", "old", "replicated"),
                    "script": measured("0.9.0", "old", "redis")},
                   {"zadd": measured("0.10.0", "first", "replicated")},
                   {"sadd": measured("0.10.0", "second", "replicated")}):
-        page.publish(saved, path, report, readme)
-    equal(list(page.published(path)), ["zadd", "sadd", "script"])
+        page.publish(saved, path, report, folder, readme)
+    equal(list(page.published(folder)), ["zadd", "sadd", "script"])
     for part in ("| 0.10.0, first | ≥ 1 | met |", "| 0.10.0, second | ≥ 1 | met |",
                  "| SET / three Valkeys |  |  |  |  | ≥ 1.3 | not measured"):
         contains(report.read_text(), part)
-    contains(path.read_text(), "| 0.9.0, old |")
-    contains(readme.read_text(), "| 1.00 (1.00 to 1.00) |\n\nMedians and ranges of rounds, from "
-                                 "development builds of 0.10.0.")
+    contains(path.read_text(), "| 0.9.0 |")
+    contains(readme.read_text(), "| --- |\n| ZADD, pipeline 16 | 10 | 10 |\n\n")
 
 
 @case("capacity counts only the requests between its two samples")

@@ -1,4 +1,4 @@
-"""The report's two charts. Each is drawn only if its rows have results."""
+"""The charts of the report and the README. Each is drawn only if its rows have results."""
 import sys
 
 from . import capacity, deployed, tail
@@ -54,22 +54,53 @@ CHARTS = (("latency.svg", "p99 of SET against the offered load", tail.ROWS, draw
           ("capacity.svg", "Capacity and TCP segments against nodes", ["capacity"], draw_capacity))
 
 
-def draw(saved, directory, link):
-    """Writes the charts into the directory, and returns the Markdown that shows them."""
-    charts = [chart for chart in CHARTS if any("runs" in cell for row in chart[2] if row in saved
-                                               for cell in saved[row]["cells"].values())]
-    if not charts:
-        return ""
+def new_figure():
+    """None without matplotlib."""
     try:
         import matplotlib.figure
     except ImportError:
         print("bench: the charts need matplotlib; `make bench` installs it", file=sys.stderr)
-        return ""
+        return None
     matplotlib.rcParams.update({"svg.fonttype": "none", "svg.hashsalt": "bench", "font.size": 9,
                                 "axes.titlesize": 9, "axes.spines.top": False,
                                 "axes.spines.right": False})
-    for name, _, _, fill in charts:
-        figure = matplotlib.figure.Figure(figsize=(9, 3.6), layout="constrained")
-        fill(figure, saved)
-        figure.savefig(directory / name, metadata={"Date": None})
-    return "".join(f"![{text}]({link}{name})\n\n" for name, text, _, _ in charts)
+    return matplotlib.figure.Figure(figsize=(9, 3.6), layout="constrained")
+
+
+def save(figure, path):
+    figure.savefig(path, metadata={"Date": None})
+
+
+def draw(saved, directory, link):
+    """Writes the report's charts into the directory, and returns the Markdown that shows them."""
+    markdown = ""
+    for name, text, rows, fill in CHARTS:
+        cells = [cell for row in rows if row in saved for cell in saved[row]["cells"].values()]
+        if any("runs" in cell for cell in cells) and (figure := new_figure()):
+            fill(figure, saved)
+            save(figure, directory / name)
+            markdown += f"![{text}]({link}{name})\n\n"
+    return markdown
+
+
+def draw_ratios(by_peer, path):
+    """Draws a bar for each load and peer, from {peer: {load: verdict}}. Returns whether it did."""
+    loads = list(dict.fromkeys(load for verdicts in by_peer.values() for load in verdicts))
+    if not loads or not (figure := new_figure()):
+        return False
+    axes, height = figure.subplots(), 0.8 / len(by_peer)
+    for number, (peer, verdicts) in enumerate(by_peer.items()):
+        places = [loads.index(load) + (number + 0.5) * height - 0.4 for load in verdicts]
+        axes.barh(places, [each["value"] for each in verdicts.values()], height * 0.9,
+                  color=f"C{number}", label=f"beside {peer}")
+        for place, each in zip(places, verdicts.values()):
+            axes.plot(each["samples"], [place] * len(each["samples"]), "k.", markersize=3)
+            axes.annotate(f"{each['value']:.2f}", (max(each["samples"]), place), xytext=(5, 0),
+                          textcoords="offset points", va="center")
+    axes.axvline(1, color="grey", linewidth=0.8, zorder=0)
+    axes.set_yticks(range(len(loads)), loads)
+    axes.invert_yaxis()
+    axes.set_xlabel("Quorate's rate / Valkey's; bars are medians, and dots are rounds")
+    axes.legend(loc="lower right", frameon=False)
+    save(figure, path)
+    return True

@@ -7,6 +7,7 @@ from . import charts, deployed, results, tables, targets
 from .rows import ROWS, TARGET_ROWS
 
 HEADLINE_ROWS = ("set", "set-cloud", "get", "hset", "zadd", "bullmq")
+HEADLINE_CHART = "headline.svg"
 NOT_RUN = results.problem({"absent": "not run"})
 BEGIN = "<!-- begin: written by tests/bench/bench.py --publish -->\n"
 END = "<!-- end: written by tests/bench/bench.py --publish -->\n"
@@ -33,13 +34,12 @@ def judged(verdicts):
             f"{unmeasured}.")
 
 
-def details(saved, directory, link):
-    """What follows the comparisons. Charts go into the directory, whose path from the page is
-    `link`, as that of the JSON is."""
+def details(saved):
+    """Where each row was measured, and the rates and costs of its entries."""
     cells = saved.get("capacity", {}).get("cells")
     capacity = f"\n{tables.of_capacity(cells)}\n" if cells else ""
-    return (f"\n\n{settings(saved)}\n\n{charts.draw(saved, directory, link)}## Rates and costs\n\n"
-            f"CPU is in µs per operation. [report.json]({link}report.json) has every turn.\n\n"
+    return (f"{settings(saved)}\n\n## Rates and costs\n\n"
+            "CPU is in µs per operation. [report.json](report.json) has every turn.\n\n"
             f"{tables.of_cells(saved)}\n{capacity}")
 
 
@@ -48,33 +48,33 @@ def write(saved, directory):
     (directory / "report.json").write_text(results.to_json({"targets": verdicts, **saved}))
     path = directory / "report.md"
     path.write_text("# Bench\n\nThe method is in docs/reference/performance.md.\n\n"
-                    + judged(verdicts) + details(saved, directory, ""))
+                    + f"{judged(verdicts)}\n\n{charts.draw(saved, directory, '')}{details(saved)}")
     return path
 
 
-def headline(saved):
-    """The README's table: Quorate's rate, and its ratio to each peer that was measured."""
-    def ratio(name, peer):
-        each, cells = verdicts[name, peer], saved[name]["cells"]
-        is_short = min(targets.turn_s(cells[side])
-                       for side in ("quorate", peer)) < targets.HEADLINE_S
-        return (f"{each['value']:.2f} ({min(each['samples']):.2f} to {max(each['samples']):.2f})"
-                + " †" * is_short)
+def headline_verdicts(saved, peer):
+    """The comparisons with one peer that the README shows, by their row's title."""
+    verdicts = {each.row: each.judge(saved) for each in targets.COMPARISONS if each.theirs == peer}
+    return {ROWS[name].title: verdicts[name] for name in HEADLINE_ROWS
+            if "value" in verdicts.get(name, {})}
 
-    verdicts = {(each.row, each.theirs): verdict for each in targets.COMPARISONS
-                if each.row in HEADLINE_ROWS and each.theirs in deployed.TITLES
-                for verdict in [each.judge(saved)] if "value" in verdict}
-    names = [name for name in HEADLINE_ROWS if any(row == name for row, _ in verdicts)]
-    peers = [name for name in deployed.TITLES if any(peer == name for _, peer in verdicts)]
-    rates = {row: verdict["ours"] for (row, _), verdict in reversed(verdicts.items())}
-    lines = [[ROWS[name].title, tables.number(rates[name]),
-              *(ratio(name, peer) if (name, peer) in verdicts else "" for peer in peers)]
-             for name in names]
-    releases = sorted({release for name in names for release in results.build_of(saved[name])[:1]})
-    head = ["load", "Quorate, per second", *(f"ratio to {deployed.TITLES[peer]}" for peer in peers)]
-    return (f"{tables.table(head, lines)}\n\nMedians and ranges of rounds, from development builds "
-            f"of {' and '.join(releases)}. Turns last {targets.HEADLINE_S} s and include their "
-            "compactions, except that at † one side or both had short turns, which flatter writes.")
+
+def headline(saved, directory, link):
+    """The README's chart and table. The chart goes into the directory, whose path is `link`."""
+    by_peer = {deployed.TITLES[peer]: headline_verdicts(saved, peer)
+               for peer in ("replicated", "waitaof")}
+    peer, verdicts = next(iter(by_peer.items()))
+    chart = charts.draw_ratios(by_peer, directory / HEADLINE_CHART)
+    lines = [[title, tables.number(each["ours"]), tables.number(each["theirs"])]
+             for title, each in verdicts.items()]
+    return (f"![Quorate's rate as a multiple of Valkey's]({link}{HEADLINE_CHART})\n\n" * chart
+            + tables.table(["per second", "Quorate", peer], lines))
+
+
+def machines(rows):
+    """For the manual: each release that was measured, with its machine and its peers."""
+    return "\n".join(dict.fromkeys(f"- {'; '.join(row['setting'].split('; ')[1:3])}"
+                                   for row in rows.values()))
 
 
 def replace_block(path, text, begin=BEGIN, end=END):
@@ -85,9 +85,9 @@ def replace_block(path, text, begin=BEGIN, end=END):
     path.write_text(f"{before}{begin}\n{text.rstrip()}\n\n{end}{after}")
 
 
-def published(path):
-    """The rows of the manual's page at `path`, from the folder of the page's name."""
-    file = path.with_suffix("") / "report.json"
+def published(runs):
+    """The published rows, from the folder `runs`."""
+    file = runs / "report.json"
     return json.loads(file.read_text()) if file.exists() else {}
 
 
@@ -100,19 +100,21 @@ def without_outdated(rows):
             if name not in TARGET_ROWS or releases[name] == newest}
 
 
-def publish(saved, path, report, readme=None):
-    """Replaces what stands between the markers: the manual's page at `path` gets the figures, and
-    `report` the targets and verdicts. Published rows that were not measured again stay, unless they
-    are outdated."""
-    known = {**published(path), **saved}
+def publish(saved, path, report, runs, readme=None):
+    """Replaces what stands between the markers: the manual's page at `path` gets the results, and
+    `report` the targets and verdicts. The folder `runs` gets every turn, with its commit. Published
+    rows that were not measured again stay, unless they are outdated."""
+    known = {**published(runs), **saved}
     rows = without_outdated({name: known[name] for name in ROWS if name in known})
     verdicts = targets.judge(rows)
     folder = path.with_suffix("")
     folder.mkdir(exist_ok=True)
-    replace_block(path, tables.of_results([each for each in verdicts if each["verdict"] != NOT_RUN])
-                  + details(rows, folder, f"{path.stem}/"))
+    results_table = tables.of_results([each for each in verdicts if each["verdict"] != NOT_RUN])
+    replace_block(path, f"{results_table}\n\n{machines(rows)}\n\n"
+                  + charts.draw(rows, folder, f"{path.stem}/"))
     replace_block(report, judged([each for each in verdicts if each["goal"]]))
-    (folder / "report.json").write_text(results.to_json(rows))
+    replace_block(runs / "README.md", details(rows))
+    (runs / "report.json").write_text(results.to_json(rows))
     if readme:
-        replace_block(readme, headline(rows))
+        replace_block(readme, headline(rows, folder, f"{folder.relative_to(readme.parent)}/"))
     return path

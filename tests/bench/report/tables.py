@@ -28,29 +28,30 @@ def table(head, lines):
                      for line in [head, ["---"] * len(head), *lines])
 
 
-RESULT_HEAD = ["work", "medians", "result", "range of rounds", "release, commit"]
+RESULT_HEAD = ["work", "medians", "result", "range of rounds"]
 
 
 def result(each):
     if "value" not in each:
-        return [each["title"], "", "", "", ""]
+        return [each["title"], "", "", ""]
     samples, show = each["samples"], FORMATS.get(each["figure"])
     return [each["title"],
             f"{show(each['ours'])} : {show(each['theirs'])}" if "theirs" in each else "",
             f"**{number(each['value'])}**",
-            f"{number(min(samples))}-{number(max(samples))}" if len(set(samples)) > 1 else "",
-            each["build"]]
+            f"{number(min(samples))}-{number(max(samples))}" if len(set(samples)) > 1 else ""]
 
 
 def of_results(verdicts):
     """For the manual. A comparison without a result has the reason in place of a caveat."""
-    return table([*RESULT_HEAD, "remarks"],
-                 [[*result(each), each.get("caveat", each["verdict"])] for each in verdicts])
+    return table([*RESULT_HEAD, "release", "remarks"],
+                 [[*result(each), each.get("build", "").partition(",")[0],
+                   each.get("caveat", each["verdict"])] for each in verdicts])
 
 
 def of_verdicts(verdicts):
-    return table([*RESULT_HEAD, "target", "verdict"],
-                 [[*result(each), each["goal"], each["verdict"]] for each in verdicts])
+    return table([*RESULT_HEAD, "release, commit", "target", "verdict"],
+                 [[*result(each), each.get("build", ""), each["goal"], each["verdict"]]
+                  for each in verdicts])
 
 
 def remarks(cell):
