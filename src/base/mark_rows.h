@@ -226,6 +226,11 @@
     X(LAYOUT_COUNTS_LATER, "an entry leaves keys of an upgraded shard to be counted")              \
     X(LAYOUT_SWEEPS, "pages are deleted by an entry of their own")                                 \
     X(LAYOUT_CONVERTED, "a collection of the old layout becomes a tree")                           \
+    X(LIVE_BYTES_COUNTED_LATER, "an entry leaves keys whose bytes are yet to be counted")          \
+    X(LIVE_BYTES_MEASURED, "the pages of a collection are measured for the live bytes")            \
+    X(EVICTION_TAKES_KEY, "a key is evicted")                                                      \
+    X(EVICTION_SKIPS_CHANGED, "a key to be evicted has changed since it was chosen")               \
+    X(EVICTION_SKIPS_BUSY, "a key to be evicted is locked or moving")                              \
     X(MACHINE_FIELDS_PURGED, "expired fields are removed from a hash")                             \
     X(MACHINE_PURGED, "keys whose time has come are removed by an entry")                          \
     X(MACHINE_PURGE_STOPS, "an entry leaves keys whose time has come to the next")                 \

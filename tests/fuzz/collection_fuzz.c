@@ -41,6 +41,7 @@ static void check_collection(struct bytes in)
     struct reader r = reader_of(in);
     const struct bytes contents = read_bytes(&r, read_u8(&r));
     struct machine machine = {.engine = memory_engine_new(), .purge_max = 4};
+    machine.meta.layout.eviction_policy = in.size % 2; /* With a policy, removals read sizes. */
     for (uint64_t number = 1; number < 8 && !r.failed; number++) {
         uint8_t room[STORAGE_KEY_PAGE_SIZE];
         const struct bytes key =

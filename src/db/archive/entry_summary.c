@@ -1,7 +1,9 @@
 #include "db/archive/entry_summary.h"
 
 #include "base/err.h"
+#include "base/min_max.h"
 #include "db/cross_shard/messages.h"
+#include "db/machine/eviction.h"
 #include "db/script/effects.h"
 #include "db/transaction.h"
 #include "db/types/key/flush.h"
@@ -70,6 +72,9 @@ size_t entry_step_count(struct bytes payload, struct bytes *scratch)
     struct request request;
     if (request_decode(payload, &request, scratch) != Q_OK) {
         return 1;
+    }
+    if (request.op == OP_EVICT) {
+        return 1 + min_u64(eviction_victim_count(request.args[0]), EVICTION_VICTIMS_MAX);
     }
     const size_t count = request.op == OP_EXEC      ? transaction_command_count(&request)
                          : request.op == OP_EFFECTS ? effects_count(&request)

@@ -6,6 +6,7 @@
 #include "base/os/heap.h"
 #include "db/collection/private.h"
 #include "db/machine/caches.h"
+#include "db/machine/eviction.h"
 
 /* Page numbers of two bytes are skipped: an inner page is decoded faster when all its numbers have
  * one size (page.c), and in a large collection they would be mixed with longer ones. */
@@ -178,6 +179,19 @@ Q_FLATTEN Q_NOINLINE struct page *collection_child(struct collection *collection
     return page;
 }
 
+/* Reads the sizes that follow the roots. */
+Q_NOINLINE static void load_sizes(struct collection *collection, struct reader *r)
+{
+    for (size_t i = 0; i < COLLECTION_TREES_MAX; i++) {
+        struct tree *tree = &collection->trees[i];
+        if (!tree_is_in_key_row(tree)) {
+            tree->bytes = varint_read(r);
+            tree->unmeasured = varint_read(r);
+            r->failed = r->failed || tree->unmeasured > tree->count;
+        }
+    }
+}
+
 Q_FLATTEN Q_NOINLINE static void load(struct collection *collection, struct bytes contents)
 {
     struct reader r = reader_of(contents);
@@ -196,7 +210,15 @@ Q_FLATTEN Q_NOINLINE static void load(struct collection *collection, struct byte
             tree->count = page != NULL ? page->entries : 0;
             tree->root = page != NULL ? adopt_page(collection, page) : NULL;
             r.failed = page == NULL || tree->count >> PAGE_NUMBER_BITS != 0;
+            if (root.data[0] == 0) {
+                tree->bytes = root.size - PAGE_HEADER_SIZE;
+            } else {
+                tree->unmeasured = tree->count;
+            }
         }
+    }
+    if (!r.failed && reader_left(&r) > 0) {
+        load_sizes(collection, &r);
     }
     note_error(collection, reader_is_done(&r) ? Q_OK : Q_ECORRUPT);
 }
@@ -221,6 +243,7 @@ void collection_open_new(struct collection *collection,
     collection->key = key;
     collection->tag = tag;
     collection->replaces = true;
+    collection->keeps_sizes = machine_eviction_policy(machine) != EVICTION_NONE;
     collection->shares_pages = shares_pages(machine);
 }
 
@@ -279,6 +302,7 @@ void collection_open_contents(struct collection *collection,
 {
     collection_open_stored(collection, machine->engine, NULL, machine->group, contents);
     collection->machine = machine;
+    collection->keeps_sizes = machine_eviction_policy(machine) != EVICTION_NONE;
 }
 
 Q_FLATTEN Q_NOINLINE int collection_close(struct collection *collection)
@@ -422,7 +446,7 @@ static size_t write_rows(struct collection *collection)
         garbage_add(machine, collection->id, buf_bytes(&collection->freed));
         buf_clear(&collection->freed);
     }
-    size_t size = (2 + COLLECTION_TREES_MAX) * VARINT_SIZE_MAX + 1 + COLLECTION_HEADER_SIZE;
+    size_t size = (2 + 3 * COLLECTION_TREES_MAX) * VARINT_SIZE_MAX + 1 + COLLECTION_HEADER_SIZE;
     for (size_t i = 0; i < COLLECTION_TREES_MAX; i++) {
         size += collection->trees[i].root != NULL ? collection->trees[i].root->bytes.size : 0;
     }
@@ -443,6 +467,24 @@ static size_t header_size_of(const struct collection *collection)
     return 0;
 }
 
+/* Lists the trees from `listed` on as empty, and appends the sizes of those that have pages. Does
+ * nothing if no tree has pages. Returns the new end. */
+Q_NOINLINE static uint8_t *encode_sizes(const struct collection *collection,
+                                        size_t listed,
+                                        uint8_t *end)
+{
+    uint8_t *const first = end + (COLLECTION_TREES_MAX - listed);
+    uint8_t *at = first;
+    memset(end, 0, COLLECTION_TREES_MAX - listed);
+    for (size_t i = 0; i < COLLECTION_TREES_MAX; i++) {
+        const struct tree *tree = &collection->trees[i];
+        if (!tree_is_in_key_row(tree)) {
+            at = varint_put(varint_put(at, tree->bytes), tree->unmeasured);
+        }
+    }
+    return at > first ? at : end;
+}
+
 /* `room` has the size that write_rows has returned. */
 static struct bytes encode_contents(const struct collection *collection, uint8_t *room)
 {
@@ -459,6 +501,7 @@ static struct bytes encode_contents(const struct collection *collection, uint8_t
             at += root->bytes.size;
         }
     }
+    at = collection->keeps_sizes ? encode_sizes(collection, trees, at) : at;
     return bytes_of(room, (size_t)(at - room));
 }
 
@@ -530,12 +573,39 @@ uint64_t collection_id(struct bytes contents)
     return varint_read(&r);
 }
 
+/* Reads the contents up to the roots. */
+static struct bytes read_header(struct reader *r)
+{
+    (void)varint_read(r); /* Skips the id. */
+    (void)varint_read(r); /* Skips last_page. */
+    return read_bytes(r, read_u8(r));
+}
+
 struct bytes collection_stored_header(struct bytes contents)
 {
     struct reader r = reader_of(contents);
-    (void)varint_read(&r); /* Skips the id. */
-    (void)varint_read(&r); /* Skips last_page. */
-    return read_bytes(&r, read_u8(&r));
+    return read_header(&r);
+}
+
+void collection_stored_sizes(struct bytes contents,
+                             struct live_size out_sizes[COLLECTION_TREES_MAX])
+{
+    struct reader r = reader_of(contents);
+    (void)read_header(&r); /* Skips it. */
+    for (size_t i = 0; i < COLLECTION_TREES_MAX; i++) {
+        const struct bytes root = read_bytes(&r, reader_left(&r) > 0 ? varint_read(&r) : 0);
+        const bool has_entries = root.size > PAGE_HEADER_SIZE;
+        const bool has_pages = has_entries && root.data[0] > 0;
+        out_sizes[i] = (struct live_size){
+            .bytes = has_entries && !has_pages ? root.size - PAGE_HEADER_SIZE : 0,
+            .is_partial = has_pages};
+    }
+    for (size_t i = 0; i < COLLECTION_TREES_MAX && !r.failed && reader_left(&r) > 0; i++) {
+        if (out_sizes[i].is_partial) {
+            out_sizes[i].bytes = varint_read(&r);
+            out_sizes[i].is_partial = varint_read(&r) > 0;
+        }
+    }
 }
 
 void collection_change_id(struct bytes contents, uint64_t id, struct buf *out)

@@ -37,6 +37,9 @@ struct tree {
     size_t leaf_index;     /* Index in `leaf` where the last read ended. */
     struct page *lent;     /* The leaf read last, even after a change; entries borrow from it. */
     struct child *passing; /* A child loaded only for a read; unloaded when the next is loaded. */
+    /* The next two follow changes only if the collection keeps sizes (tree_size.c). */
+    uint64_t bytes; /* The size of all entries but the last `unmeasured`. */
+    uint64_t unmeasured;
 };
 
 /* Must not be copied or moved while it is open. */
@@ -52,6 +55,7 @@ struct collection {
 
     /* The rest is private. */
     bool replaces;
+    bool keeps_sizes;  /* The shard has an eviction policy. */
     bool shares_pages; /* Pages are shared with other commands of the batch (page_cache.c). */
     uint8_t tag;
     struct machine *machine; /* NULL = read-only, directly from `engine`. */

@@ -7,7 +7,6 @@
 
 #include <endian.h>
 
-#define HEADER_SIZE       2 /* The level and the number of items. */
 #define LEAF_ITEM_WEIGHT  2
 #define INNER_ITEM_WEIGHT 8
 #define ROOM_SPARE        128
@@ -123,7 +122,7 @@ static bool find_short_entries(struct page *page)
 {
     const int8_t *data = (const int8_t *)page->bytes.data;
     const size_t end = page->bytes.size;
-    size_t at = HEADER_SIZE;
+    size_t at = PAGE_HEADER_SIZE;
     const uint32_t *last = page->starts + page->count;
     for (uint32_t *start = page->starts; start < last; start++) {
         *start = (uint32_t)at;
@@ -147,7 +146,7 @@ static bool find_entries(struct page *page)
     }
     const uint8_t *data = page->bytes.data;
     const uint8_t *end = data + page->bytes.size;
-    const uint8_t *at = data + HEADER_SIZE;
+    const uint8_t *at = data + PAGE_HEADER_SIZE;
     for (size_t i = 0; i < page->count && at != NULL; i++) {
         page->starts[i] = (uint32_t)(at - data);
         at = skip_sized(at, end);
@@ -221,7 +220,7 @@ static uint64_t find_children(struct page *page)
 {
     const uint8_t *data = page->bytes.data;
     const uint8_t *end = data + page->bytes.size;
-    struct decoding decoding = {.at = HEADER_SIZE};
+    struct decoding decoding = {.at = PAGE_HEADER_SIZE};
     while (decoding.index < page->count) {
         uint64_t number = 0;
         uint64_t count = 0;
@@ -239,12 +238,12 @@ static uint64_t find_children(struct page *page)
             find_like_children(page, &decoding, count_at - number_at, next - count_at);
         }
     }
-    return data + decoding.at == end && data[HEADER_SIZE] == 0 ? decoding.entries : 0;
+    return data + decoding.at == end && data[PAGE_HEADER_SIZE] == 0 ? decoding.entries : 0;
 }
 
 struct page *page_new(uint8_t level)
 {
-    static const uint8_t header[HEADER_SIZE] = {0}; /* The first change copies and fills it. */
+    static const uint8_t header[PAGE_HEADER_SIZE] = {0}; /* The first change copies and fills it. */
     return allocate_page(level, 0, bytes_of(header, sizeof header));
 }
 
@@ -597,6 +596,11 @@ void page_update_child(struct page *page, size_t index)
 
 /* ---- sizes ---- */
 
+size_t page_entry_size(struct bytes key, struct bytes value)
+{
+    return sized_size(key) + sized_size(value);
+}
+
 size_t entry_weight(struct bytes key, struct bytes value)
 {
     return key.size + value.size + LEAF_ITEM_WEIGHT;
@@ -621,7 +625,7 @@ size_t page_weight(const struct page *page)
 bool page_has_room(const struct page *page, size_t weight)
 {
     /* An entry weighs no more than its bytes. */
-    return (page->level == 0 && page->bytes.size - HEADER_SIZE + weight <= PAGE_WEIGHT_MAX) ||
+    return (page->level == 0 && page->bytes.size - PAGE_HEADER_SIZE + weight <= PAGE_WEIGHT_MAX) ||
            page_weight(page) + weight <= PAGE_WEIGHT_MAX;
 }
 

@@ -15,8 +15,9 @@
 /* Every change rewrites a leaf, so pages are small. A page's weight (about its stored size) exceeds
  * the maximum only when the page cannot be split: a leaf with one entry, or an inner page with at
  * most three children. */
-#define PAGE_WEIGHT_MAX 1024
-#define PAGE_ITEMS_MAX  64
+#define PAGE_WEIGHT_MAX  1024
+#define PAGE_ITEMS_MAX   64
+#define PAGE_HEADER_SIZE 2 /* The level and the number of items. */
 /* The most items that a page holds just before it is split: a full page, one of whose children was
  * split into single items. */
 #define PAGE_ITEMS_ROOM (2 * PAGE_ITEMS_MAX + 1)
@@ -117,6 +118,9 @@ void page_append(struct page *page, const struct page *other, size_t index, stru
 void page_remove(struct page *page, size_t index, size_t count);
 /* Brings the bytes up to date with the number and count of a loaded child. */
 void page_update_child(struct page *page, size_t index);
+
+/* Returns the stored size of an entry in a leaf. */
+size_t page_entry_size(struct bytes key, struct bytes value);
 
 /* Weights approximate the stored size. They decide splits, so they are part of the replicated state
  * machine and must not change. */

@@ -80,6 +80,16 @@ bool tree_look_ahead_to_key(struct tree *tree, struct bytes key, struct path *ou
  * true if the key was found. */
 bool tree_look_ahead_to_change(struct tree *tree, struct bytes key, size_t value_size);
 
+/* The next four functions (tree_size.c) are called only if the collection keeps sizes, and the
+ * first three before the change that they describe. A size is that of page_entry_size. */
+void tree_size_insert(struct tree *tree, const struct path *path, size_t size);
+/* The entry where the path ends gets this size; 0 = it is removed. */
+void tree_size_replace(struct tree *tree, const struct path *path, size_t size);
+/* The ranks [from, end) are removed. Returns true if tree_size_rest is to be called afterwards. May
+ * give the collection an error. */
+bool tree_size_remove(struct tree *tree, uint64_t from, uint64_t end);
+void tree_size_rest(struct tree *tree);
+
 /* path_to_rank and path_to_key need a tree with a root, and return false after an error. */
 
 /* Finds the path to the entry with `rank`; a rank equal to the count leads past the last entry.

@@ -30,6 +30,24 @@ bool tree_is_in_key_row(const struct tree *tree);
 typedef void (*page_visit_fn)(void *context, uint64_t number, struct bytes row);
 uint64_t tree_visit_pages(struct tree *tree, uint64_t rank, page_visit_fn visit, void *context);
 
+/* Outputs the size of each tree's entries, as far as `contents` records it. Takes constant time. */
+void collection_stored_sizes(struct bytes contents,
+                             struct live_size out_sizes[COLLECTION_TREES_MAX]);
+
+/* How many more leaves may be read, and how many bytes of them. */
+struct leaf_budget {
+    size_t leaves;
+    size_t bytes;
+};
+
+static inline bool leaf_budget_is_spent(const struct leaf_budget *budget)
+{
+    return budget->leaves == 0 || budget->bytes == 0;
+}
+
+/* Adds unmeasured entries to the tree's size, until the budget is spent (tree_size.c). */
+void tree_measure(struct tree *tree, struct leaf_budget *budget);
+
 /* The cache of decoded pages (page_cache.c). Its functions accept NULL. */
 struct page_cache;
 size_t page_cache_size(const struct page_cache *cache);

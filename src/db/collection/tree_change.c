@@ -159,6 +159,9 @@ static void insert_entry(struct tree *tree, struct path *path, struct bytes key,
 {
     const struct step *last = &path->steps[path->depth - 1];
     struct page *leaf = last->page;
+    if (tree->collection->keeps_sizes) {
+        tree_size_insert(tree, path, page_entry_size(key, value));
+    }
     if (path->depth > 1 && (last->index == 0 || last->index == leaf->count) &&
         (leaf->count >= items_max(tree) || !page_has_room(leaf, entry_weight(key, value)))) {
         begin_leaf(tree, path, key, value);
@@ -336,6 +339,9 @@ static void replace_value(struct tree *tree, const struct path *path, struct byt
     if (bytes_equal(before, value)) {
         return;
     }
+    if (tree->collection->keeps_sizes) {
+        tree_size_replace(tree, path, page_entry_size(page_key(last->page, last->index), value));
+    }
     tree->collection->edits++;
     page_set_value(last->page, last->index, value);
     collection_charge(tree->collection, value.size);
@@ -360,6 +366,20 @@ static bool replace_last_read(struct tree *tree, struct bytes key, struct bytes 
         page_set_value(leaf, index, value);
     }
     return true;
+}
+
+static void remove_ranks(struct tree *tree, uint64_t from, uint64_t end)
+{
+    /* Without merges in between, each level is visited at most twice. */
+    struct path path;
+    for (uint64_t left = end - from; left > 0 && path_to_rank(&path, tree, from, left);) {
+        const uint64_t removed = remove_items(tree, &path, left);
+        if (removed == end - from && !needs_rebalance(tree, &path)) {
+            return;
+        }
+        left -= removed;
+    }
+    rebalance_tree(tree, from);
 }
 
 /* ---- the interface ---- */
@@ -395,6 +415,9 @@ bool tree_remove(struct tree *tree, struct bytes key)
         const uint64_t rank = path_rank(&path);
         tree_remove_range(tree, rank, rank + 1);
         return true;
+    }
+    if (tree->collection->keeps_sizes) {
+        tree_size_replace(tree, &path, 0);
     }
     (void)remove_items(tree, &path, 1);
     if (needs_rebalance(tree, &path)) {
@@ -433,14 +456,11 @@ void tree_remove_range(struct tree *tree, uint64_t from, uint64_t end)
     if (from >= end || !begin_change(tree)) {
         return;
     }
-    /* Without merges in between, each level is visited at most twice. */
-    struct path path;
-    for (uint64_t left = end - from; left > 0 && path_to_rank(&path, tree, from, left);) {
-        const uint64_t removed = remove_items(tree, &path, left);
-        if (removed == end - from && !needs_rebalance(tree, &path)) {
-            return;
-        }
-        left -= removed;
+    const bool measures_rest = tree->collection->keeps_sizes && tree_size_remove(tree, from, end);
+    if (tree->collection->err == Q_OK) {
+        remove_ranks(tree, from, end);
     }
-    rebalance_tree(tree, from);
+    if (measures_rest) {
+        tree_size_rest(tree);
+    }
 }

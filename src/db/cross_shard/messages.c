@@ -52,7 +52,7 @@ void shard_state_write(struct buf *out, const struct shard_state *state)
     buf_append_uint(out, state->reshard, 8);
     buf_append_uint(out, state->expiry_held_ms, 8);
     buf_append_uint(out, state->key_count, 8);
-    buf_append_uint(out, state->admits_id, 1);
+    buf_append_uint(out, (uint8_t)(state->eviction_policy << 1 | state->admits_id), 1);
 }
 
 struct shard_state shard_state_read(struct reader *r)
@@ -63,7 +63,9 @@ struct shard_state shard_state_read(struct reader *r)
     state.reshard = read_u64(r);
     state.expiry_held_ms = read_u64(r);
     state.key_count = read_u64(r);
-    state.admits_id = read_u8(r) != 0;
+    const uint8_t last = read_u8(r);
+    state.eviction_policy = last >> 1;
+    state.admits_id = (last & 1) != 0;
     return state;
 }
 

@@ -91,7 +91,8 @@ struct shard_state {
     uint64_t reshard;
     uint64_t expiry_held_ms;
     uint64_t key_count;
-    bool admits_id; /* The request id is within the window that the shard remembers. */
+    uint8_t eviction_policy; /* An enum eviction_policy. */
+    bool admits_id;          /* The request id is within the window that the shard remembers. */
 };
 
 /* The first byte of a write set. */

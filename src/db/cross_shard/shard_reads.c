@@ -290,6 +290,7 @@ int answer_rows(struct machine *machine,
                                                    .key_count = layout->counted_to == KEY_PLACE_END
                                                                     ? layout->key_count
                                                                     : KEY_COUNT_UNKNOWN,
+                                                   .eviction_policy = layout->eviction_policy,
                                                    .admits_id = ids_window_has(machine, &id)});
     const size_t first_row = buf_size(reply);
     int err = Q_OK;

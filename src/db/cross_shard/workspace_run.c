@@ -339,6 +339,10 @@ static void machine_begin(struct machine *machine,
         if (!workspace->shards[i]->state.admits_id) {
             machine->meta.id_evicted_ms = UINT64_MAX;
         }
+        /* With a policy, the rows of collections keep their sizes. */
+        if (workspace->shards[i]->state.eviction_policy != 0) {
+            machine->meta.layout.eviction_policy = workspace->shards[i]->state.eviction_policy;
+        }
     }
     if (workspace->has_all_shards) {
         count_keys(workspace, &machine->meta.layout);

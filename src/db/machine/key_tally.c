@@ -82,6 +82,7 @@ int key_tally_repair(struct machine *machine)
     Q_CHECK(key_tally_begin(machine).is_exact);
     clear_expiry_index(machine);
     machine->meta.list_count = 0;
+    machine->meta.layout.live = (struct live_bytes){0}; /* OP_MAINTAIN entries count them again. */
     uint64_t key_count = 0;
     int err = machine_commit(machine);
     for (uint64_t place = 0; err == Q_OK && place < KEY_PLACE_END;) {

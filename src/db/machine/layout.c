@@ -5,11 +5,35 @@
 #include "base/inline.h"
 #include "base/mark.h"
 #include "base/short_bytes.h"
+#include "core/cluster/eviction_policy.h"
 #include "db/collection/rows.h"
 #include "db/types/convert.h"
 
 /* The most expired keys that machine_count_keys looks at. */
 #define DUE_KEYS_MAX 10000
+
+static void write_eviction(const struct layout *layout, struct writer *w)
+{
+    write_u64(w, layout->eviction_map_version);
+    write_u8(w, layout->eviction_policy);
+    write_u64(w, layout->live.bytes);
+    write_u64(w, layout->live.counted_to);
+    write_u64(w, layout->live.unmeasured_keys);
+    write_u64(w, layout->live.measure_from);
+}
+
+static void read_eviction(struct reader *r, struct layout *layout)
+{
+    layout->eviction_map_version = read_u64(r);
+    layout->eviction_policy = read_u8(r);
+    layout->live.bytes = read_u64(r);
+    layout->live.counted_to = read_u64(r);
+    layout->live.unmeasured_keys = read_u64(r);
+    layout->live.measure_from = read_u64(r);
+    r->failed = r->failed || layout->eviction_policy > EVICTION_POLICY_MAX ||
+                layout->live.counted_to > KEY_PLACE_END ||
+                layout->live.measure_from >= KEY_PLACE_END;
+}
 
 void layout_write(const struct layout *layout, struct writer *w)
 {
@@ -23,8 +47,9 @@ void layout_write(const struct layout *layout, struct writer *w)
     write_u64(w, layout->convert_place);
     write_u64(w, layout->taken_job);
     write_u8(w, layout->is_converting);
+    const bool has_eviction = layout->eviction_map_version > 0 || layout->eviction_policy != 0;
     const bool has_later_fields =
-        layout->lock_rows > 0 || layout->aborted_to > 0 || layout->memory_limit > 0;
+        layout->lock_rows > 0 || layout->aborted_to > 0 || layout->memory_limit > 0 || has_eviction;
     if (layout->field_expiry_rows > 0 || layout->expiry_held_ms > 0 || has_later_fields) {
         write_u64(w, layout->field_expiry_rows);
     }
@@ -36,8 +61,11 @@ void layout_write(const struct layout *layout, struct writer *w)
         write_u64(w, layout->aborted_to);
         write_u64(w, layout->forgotten_to);
     }
-    if (layout->memory_limit > 0) {
+    if (layout->memory_limit > 0 || has_eviction) {
         write_u64(w, layout->memory_limit);
+    }
+    if (has_eviction) {
+        write_eviction(layout, w);
     }
 }
 
@@ -62,6 +90,9 @@ void layout_read(struct reader *r, struct layout *out_layout)
         out_layout->forgotten_to = read_u64(r);
     }
     out_layout->memory_limit = reader_left(r) > 0 ? read_u64(r) : 0;
+    if (reader_left(r) > 0) {
+        read_eviction(r, out_layout);
+    }
     r->failed = r->failed || out_layout->counted_to > KEY_PLACE_END ||
                 out_layout->convert_place >= KEY_PLACE_END;
 }
@@ -99,6 +130,7 @@ bool key_walk_next(struct key_walk *walk)
         walk->visits++;
         walk->bytes += value.size;
         if (overlay_get(&machine->overlay, row, &value) != OVERLAY_DELETED) {
+            walk->row = value;
             walk->tag = value.size > 0 ? value.data[0] : 0;
             return true;
         }
@@ -248,6 +280,12 @@ Q_FLATTEN bool key_row_put(struct machine *machine,
     const struct bytes row = reserve_key(machine, place, key);
     const bool is_new = layout->is_on && !is_stored(machine, key, place, row);
     layout->key_count += is_new && place < layout->counted_to;
+    if (place < layout->live.counted_to) {
+        if (!is_new) {
+            live_bytes_subtract(machine, key, row);
+        }
+        live_bytes_add(machine, place, live_size_of(key, header->type, contents));
+    }
     machine->met_key.is_known = false;
     put_value(&machine->overlay, row, header, contents);
     return is_new;
@@ -259,6 +297,9 @@ void key_row_delete(struct machine *machine, struct bytes key)
     const uint64_t place = machine_key_place(machine, key);
     const struct bytes row = reserve_key(machine, place, key);
     layout->key_count -= place < layout->counted_to;
+    if (place < layout->live.counted_to) {
+        live_bytes_subtract(machine, key, row);
+    }
     machine->met_key.is_known = false;
     overlay_add(&machine->overlay, (struct engine_operation){.kind = ENGINE_DELETE, .key = row});
 }
@@ -273,8 +314,8 @@ static bool may_convert(const struct machine *machine)
 bool machine_needs_maintenance(const struct machine *machine)
 {
     const struct layout *layout = &machine->meta.layout;
-    return layout->is_on &&
-           (layout->garbage_rows > 0 || layout->counted_to < KEY_PLACE_END || may_convert(machine));
+    return layout->is_on && (layout->garbage_rows > 0 || layout->counted_to < KEY_PLACE_END ||
+                             live_bytes_are_behind(machine) || may_convert(machine));
 }
 
 /* machine_apply has switched the layout on, and committed the earlier entries. */
@@ -289,6 +330,9 @@ int layout_maintain(struct machine *machine, const struct request *request, stru
     }
     if (machine->meta.layout.counted_to < KEY_PLACE_END) {
         return count_more(machine);
+    }
+    if (live_bytes_are_behind(machine)) {
+        return live_bytes_catch_up(machine);
     }
     return may_convert(machine) ? convert_step(machine) : Q_OK;
 }
@@ -314,6 +358,7 @@ void machine_remove_all_keys(struct machine *machine)
     meta->list_count = 0;
     meta->expiring_count = 0;
     meta->expiring_from_ms = 0;
+    const bool has_policy = meta->layout.eviction_policy != EVICTION_NONE;
     meta->layout = (struct layout){.counted_to = KEY_PLACE_END,
                                    .last_id = meta->layout.last_id,
                                    .taken_job = meta->layout.taken_job,
@@ -321,6 +366,9 @@ void machine_remove_all_keys(struct machine *machine)
                                    .aborted_to = meta->layout.aborted_to,
                                    .forgotten_to = meta->layout.forgotten_to,
                                    .memory_limit = meta->layout.memory_limit,
+                                   .eviction_map_version = meta->layout.eviction_map_version,
+                                   .live.counted_to = has_policy ? KEY_PLACE_END : 0,
+                                   .eviction_policy = meta->layout.eviction_policy,
                                    .is_on = true};
     machine->met_key.is_known = false;
 }

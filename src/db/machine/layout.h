@@ -4,14 +4,15 @@
  * The layout is switched on by the first log entry that has REQUEST_USE_TREES. Earlier entries do
  * what they did in release 0.1.0. The data stored by then is counted and converted by OP_MAINTAIN
  * entries, which the leader proposes one at a time, and which also delete the pages of removed
- * collections. Each does a bounded amount of work, and keeps its progress in the state. A *place*
- * is a key's position in scan order (keys.h).
+ * collections and count live bytes (live_bytes.h). Each does a bounded amount of work, and keeps
+ * its progress in the state. A *place* is a key's position in scan order (keys.h).
  */
 #ifndef Q_DB_MACHINE_LAYOUT_H
 #define Q_DB_MACHINE_LAYOUT_H
 
 #include "base/cursor.h"
 #include "base/os/buf.h"
+#include "db/machine/live_bytes.h"
 
 /* SWEEP_PER_ENTRY is the number of rows of removed collections that any entry deletes on the side.
  * The other two limit the rows and bytes that one OP_MAINTAIN works on. */
@@ -35,11 +36,15 @@ struct layout {
     uint64_t forgotten_to; /* An attempt up to this number may have committed and left no row. */
     uint64_t
         memory_limit; /* For one entry (db/machine/memory/meter.h); 0 = none. Cluster version 4. */
-    bool is_converting; /* A key at `convert_place` is partly converted. */
+    /* The next three are for eviction (eviction.h). Cluster version 6. */
+    uint64_t eviction_map_version;
+    struct live_bytes live;
+    uint8_t eviction_policy; /* An enum eviction_policy. */
+    bool is_converting;      /* A key at `convert_place` is partly converted. */
     bool is_on;
 };
 
-#define LAYOUT_SIZE (12 * 8 + 1)
+#define LAYOUT_SIZE (17 * 8 + 2)
 
 struct machine;
 struct request;

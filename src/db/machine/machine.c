@@ -382,7 +382,7 @@ static bool begins_layout(const struct machine *machine, const struct request *r
 {
     return !machine_has_trees(machine) &&
            ((request->flags & REQUEST_USE_TREES) != 0 || request->op == OP_MAINTAIN ||
-            request->op == OP_MEMORY_LIMIT);
+            request->op == OP_MEMORY_LIMIT || request->op == OP_EVICTION_POLICY);
 }
 
 /* Whether the entry walks the keys, or may walk rows that the batch has flushed. */
@@ -391,7 +391,7 @@ static bool walks_keys(const struct machine *machine, const struct request *requ
     return machine->overlay.hidden[0] > 0 ||
            (request != NULL &&
             ((op_only_moves_keys((uint16_t)request->op) && request->op != OP_TAKE) ||
-             begins_layout(machine, request) ||
+             begins_layout(machine, request) || request->op == OP_EVICTION_POLICY ||
              (machine->meta.list_count > 0 && op_has(request->op, COMMAND_LOCKS))));
 }
 

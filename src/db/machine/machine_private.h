@@ -66,7 +66,8 @@ static inline bool meter_take(struct machine *machine, uint64_t size)
 }
 
 /* Every write of a key's row goes through key_row_put or key_row_delete, which count keys
- * (layout.c). Returns true if the key is new; always false while the layout of layout.h is off. */
+ * and live bytes (layout.c). Returns true if the key is new; always false while the layout of
+ * layout.h is off. */
 bool key_row_put(struct machine *machine,
                  struct bytes key,
                  const struct value_header *header,
@@ -83,6 +84,7 @@ struct key_walk {
     const struct machine *machine;
     struct engine_iterator *iterator;
     struct bytes key; /* Borrowed until the next step. */
+    struct bytes row; /* The key's row, with the overlay's changes. Borrowed likewise. */
     /* The key's position in scan order. At the end: where to continue, or KEY_PLACE_END. */
     uint64_t place;
     size_t visits;

@@ -22,7 +22,8 @@ enum {
     EVENT_COPY_TO,
     EVENT_RESTORE,
     EVENT_MOVE_FROM = 63,
-    EVENT_MOVE_TO
+    EVENT_MOVE_TO,
+    EVENT_EVICTED
 };
 
 static const struct event {
@@ -95,6 +96,7 @@ static const struct event {
     {"hpersist", 'h', false},
     [EVENT_MOVE_FROM] = {"move_from", 'g', false},
     {"move_to", 'g', false},
+    {"evicted", 'e', false},
 };
 
 #define EVENT_COUNT (sizeof EVENTS / sizeof EVENTS[0])
@@ -151,7 +153,7 @@ static uint8_t default_of(size_t op)
 
 static event_list events_around(uint8_t event, bool is_gone)
 {
-    if (!is_gone || event == EVENT_MOVE_FROM) {
+    if (!is_gone || event == EVENT_MOVE_FROM || event == EVENT_EVICTED) {
         return event;
     }
     return EVENTS[event].precedes_del ? event | (event_list)EVENT_DEL << 8 : EVENT_DEL;

@@ -183,7 +183,8 @@ static const char *change_name(enum op op, bool is_gone)
 {
     if (is_gone) {
         const bool has_expired = op == OP_TICK || op_has(op, COMMAND_LOCKS);
-        return has_expired ? "expired" : op == OP_RENAME ? "rename_from" : "del";
+        const char *other = op == OP_EVICT ? "evicted" : op == OP_RENAME ? "rename_from" : "del";
+        return has_expired ? "expired" : other;
     }
     return op_infos[op].event != NULL ? op_infos[op].event : "changed";
 }
