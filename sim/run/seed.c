@@ -13,6 +13,7 @@
 #include "sim/scenario/leader_zones.h"
 #include "sim/scenario/missing_keys.h"
 #include "sim/scenario/new_addresses.h"
+#include "sim/scenario/returning_masters.h"
 #include "sim/scenario/small_disks.h"
 #include "sim/scenario/split_brain.h"
 #include "sim/scenario/spreading_damage.h"
@@ -39,6 +40,7 @@ static const struct scenario SCENARIOS[] = {
     {8, UINT64_C(0x4445504152540001), .run = departures_run},
     {8, UINT64_C(0x4449534B00000001), .run_and_count = disk_pressure_run},
     {8, UINT64_C(0x5A4F4E4553000001), .run = leader_zones_run},
+    {12, UINT64_C(0x4D41535445520001), .run = returning_masters_run},
     {8, UINT64_C(0x5350524541440001), .run = spreading_damage_run},
     {8, UINT64_C(0x4C41524745000001), .run = large_reads_run},
     {12, UINT64_C(0x534D414C4C000001), .run_and_count = small_disks_run},

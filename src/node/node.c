@@ -10,6 +10,7 @@
 #include "node/control/control.h"
 #include "node/control/membership/join/join_handler.h"
 #include "node/control/membership/join/joining.h"
+#include "node/control/membership/master_driver.h"
 #include "node/control/membership/policy.h"
 #include "node/events.h"
 #include "node/groups/groups.h"
@@ -58,6 +59,7 @@ void node_free(struct node *node)
     map_change_stop(node->router);
     policy_stop(node->control);
     planner_driver_stop(node->control);
+    master_driver_stop(node->control);
     backup_snapshots_stop(node->control);
     log_feed_stop(node->control);
     scan_snapshots_stop(node->router);

@@ -20,6 +20,7 @@
 #include "node/control/membership/join/join_handler.h"
 #include "node/control/membership/join/joining.h"
 #include "node/control/membership/map_fork.h"
+#include "node/control/membership/master_driver.h"
 #include "node/control/membership/membership.h"
 #include "node/control/membership/policy.h"
 #include "node/control/membership/set_aside.h"
@@ -119,6 +120,7 @@ static void start_groups(struct node *node)
     X(control, reconfig_turn, reconfig_deadline)                                                   \
     X(control, resharding_turn, resharding_deadline)                                               \
     X(control, planner_driver_turn, planner_driver_deadline)                                       \
+    X(control, master_driver_turn, master_driver_deadline)                                         \
     X(control, replica_drop_tick, replica_drop_deadline)                                           \
     X(control, retire_tick, retire_deadline)                                                       \
     X(links, pieces_turn, pieces_deadline)                                                         \

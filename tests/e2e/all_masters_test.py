@@ -132,6 +132,29 @@ def one_master():
         expect_libraries_see_each_key_once(cluster)
 
 
+@case("the master of a default cluster stays when its predecessor returns, and leads the shard")
+def master_stays():
+    def shard():
+        return json.loads(harness.http_get(cluster.http(3), "/v1/cluster")[2])["shards"][0]
+
+    with Cluster(harness.DEFAULT_SHARDS) as cluster:
+        cluster.fill()
+        cluster.masters(1)
+        equal(cluster.slots(3)[0][2], cluster.port(1))
+        cluster.processes[1].kill()
+        wait_until(lambda: shard().get("master") == 2, 30, "the new master is recorded")
+        cluster.start(1)
+        cluster.wait_ready()
+        cluster.processes[3].stop()
+        cluster.start(3)
+        cluster.wait_ready()
+        (master,) = cluster.masters(1)
+        equal(cluster.slots(1)[0][2], cluster.port(2))
+        wait_until(lambda: shard()["leader"] == 2, 60, "the master leads")
+        equal(cluster.at(cluster.port(1)).ok("ROLE")[:3], [b"slave", b"127.0.0.1", cluster.port(2)])
+        expect_each_key_once([master])
+
+
 @case("cluster libraries count, list and scan each key once, with TLS and a user")
 def libraries():
     with Cluster("--shards", 8, is_secure=True) as cluster:

@@ -54,7 +54,7 @@ def is_settled(http_ports, may_fail=0, balanced=False, tls=None):
                      *_node_obstacles(_page(port, "/status", tls), may_fail)]
         if balanced:
             obstacles += [f"the leadership has yet to move: {shard}" for shard in cluster["shards"]
-                          if shard["leader"] not in (None, shard["target"][0])]
+                          if shard["leader"] not in (None, shard.get("master", shard["target"][0]))]
         if obstacles:
             raise ValueError(f"node {cluster['self']}: {obstacles[0]}")
     if len(versions) > 1:

@@ -6,12 +6,33 @@
 #include "base/check.h"
 #include "base/err.h"
 #include "core/cluster/change/change.h"
+#include "core/cluster/masters.h"
 #include "core/cluster/planner/planner.h"
 #include "harness/cluster_maps.h"
 
 static struct cluster_map full;
 static struct cluster_map map;
 static struct cluster_map scratch;
+
+/* The first node is down, and the last one plans. */
+static void plan_masters(void)
+{
+    static struct masters_scratch memory;
+    static uint8_t list[CLUSTER_COMMAND_MASTERS_MAX];
+    struct masters_view view = {.self = map.nodes[map.node_count - 1].id, .is_used = {true}};
+    for (size_t i = 0; i < map.node_count; i++) {
+        view.nodes[i] = i == 0 ? MASTER_DOWN : MASTER_STEADY;
+    }
+    struct writer w = writer_of(list, sizeof list);
+    if (masters_plan(&map, &view, &memory, &w) > 0) {
+        const struct cluster_command command = {.kind = CLUSTER_COMMAND_MASTERS,
+                                                .made_for = map.version,
+                                                .masters = bytes_of(list, writer_size(&w))};
+        struct cluster_answer answer;
+        (void)cluster_map_apply(&map, &command, &answer);
+        Q_CHECK(answer.changed == (map.cluster_version >= CLUSTER_VERSION_6));
+    }
+}
 
 static void use(void)
 {
@@ -30,6 +51,7 @@ static void use(void)
         planner_target_command(&plan, i, &command);
         (void)cluster_map_apply(&map, &command, &answer);
     }
+    plan_masters();
     Q_CHECK(cluster_map_is_valid(&map));
 }
 
@@ -91,6 +113,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     if (data[0] % 3 == 1) {
         merge(input);
     } else {
+        map.cluster_version = data[0] > 2 ? CLUSTER_VERSION_MAX : map.cluster_version;
         change(input);
     }
     return 0;

@@ -26,6 +26,7 @@
 #include "node/control/health/readiness.h"
 #include "node/control/map/events.h"
 #include "node/control/membership/join/joining.h"
+#include "node/control/membership/master_driver.h"
 #include "node/control/rebalance/resharding.h"
 #include "node/leaderless/inspect/replica_status.h"
 #include "node/leaderless/storage/conflicts.h"
@@ -320,6 +321,13 @@ struct cluster_members node_preferred_leaders(const struct node_context *ctx, gr
     (void)ctx;
     (void)group;
     return (struct cluster_members){0};
+}
+
+void node_shows_masters(struct control *control, const char *listener, keyspace_id keyspace)
+{
+    (void)control;
+    (void)listener;
+    (void)keyspace;
 }
 
 bool node_takes_clients(const struct control *control, node_id id)

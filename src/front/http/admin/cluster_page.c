@@ -237,6 +237,9 @@ static json_t *make_shard(const struct cluster_shard *shard,
     if (shard->pinned_leader != NODE_NONE) {
         (void)json_object_set_new(json, "pinned", http_json_of_count(shard->pinned_leader));
     }
+    if (cluster_members_have(&shard->replicas, shard->master)) {
+        (void)json_object_set_new(json, "master", http_json_of_count(shard->master));
+    }
     return json;
 }
 

@@ -7,6 +7,7 @@
 #include "db/keys/slot_set.h"
 #include "front/resp/cluster/cluster.h"
 #include "node/control/health/routing_hints.h"
+#include "node/control/membership/master_driver.h"
 #include "node/links/upgrade.h"
 
 /* How often a topology checks which nodes are up. */
@@ -218,6 +219,7 @@ Q_NOINLINE static struct topology *add_topology(struct front *front,
     topology->front = front;
     topology->listener = listener;
     topology->keyspace = keyspace;
+    node_shows_masters(front->node->control, listener->name, keyspace);
     return topology;
 }
 

@@ -1,9 +1,10 @@
 /* The masters and replicas that a listener with mode=redis-cluster presents, and the slots that
  * this node answers for there (docs/decisions/0149-redis-cluster-listener.md).
  *
- * A shard's master is its preferred leader among the nodes that are up and have the listener. An
- * election therefore moves no slot. Every other node is a replica of one master, and answers for
- * that master's slots. The front keeps a topology for each listener and selected keyspace.
+ * A shard's master is its preferred leader among the nodes that are up and have the listener
+ * (core/cluster/masters.h). An election therefore moves no slot. Every other node is a replica of
+ * one master, and answers for that master's slots. The front keeps a topology for each listener and
+ * selected keyspace.
  */
 #ifndef Q_FRONT_RESP_CLUSTER_TOPOLOGY_H
 #define Q_FRONT_RESP_CLUSTER_TOPOLOGY_H

@@ -65,10 +65,12 @@ struct membership {
     struct split_brain claims;
     struct map_fork fork;
     struct set_asides set_asides;
-    struct join_handler *hosting; /* Owned. */
-    struct advertise_book *about; /* Owned. */
-    uint64_t announce_at_ms;      /* See auto_join.h. */
-    bool was_holding_raft;        /* In the last turn (epoch_fence.h). */
+    struct join_handler *hosting;  /* Owned. */
+    struct advertise_book *about;  /* Owned. */
+    uint64_t announce_at_ms;       /* See auto_join.h. */
+    bool was_holding_raft;         /* In the last turn (epoch_fence.h). */
+    struct master_driver *masters; /* Owned; NULL until the node needs it. */
+    uint64_t masters_version;      /* The map version at master_driver_turn's last call. */
 };
 
 #endif

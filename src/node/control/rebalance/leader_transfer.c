@@ -3,6 +3,7 @@
 #include "base/mark.h"
 #include "base/os/log.h"
 #include "core/cluster/leadership.h"
+#include "core/cluster/masters.h"
 #include "node/context/context.h"
 #include "node/control/health/replica_health.h"
 #include "node/control/rebalance/slow_disk.h"
@@ -158,8 +159,8 @@ static void forget_old_attempts(struct leader_transfer *transfer,
 {
     const struct cluster_node *self = cluster_map_node(ctx->view.map, ctx->self);
     const struct cluster_keyspace *keyspace = cluster_map_keyspace(ctx->view.map, shard->keyspace);
-    uint64_t version =
-        self != NULL && self->changed > shard->changed ? self->changed : shard->changed;
+    uint64_t version = cluster_shard_last_change(shard);
+    version = self != NULL && self->changed > version ? self->changed : version;
     version = keyspace != NULL && keyspace->changed > version ? keyspace->changed : version;
     if (version != transfer->map_version) {
         *transfer = (struct leader_transfer){.led_since_ms = transfer->led_since_ms,

@@ -1,0 +1,31 @@
+/* Keeps the cluster map's records of masters up to date (core/cluster/masters.h).
+ *
+ * The driver runs on each node that has a Redis Cluster port or a record. It watches which members
+ * are up, and proposes what masters_plan finds, one command at a time.
+ *
+ * A node that is cut off sees all others as down, and must not take their shards when it is back.
+ * So the driver acts only while it hears a majority of group 0. A member counts as down only if it
+ * has failed during that time, or has stayed away for its first seconds.
+ */
+#ifndef Q_NODE_CONTROL_MEMBERSHIP_MASTER_DRIVER_H
+#define Q_NODE_CONTROL_MEMBERSHIP_MASTER_DRIVER_H
+
+#include "core/cluster/map_limits.h"
+#include "node/parts.h"
+
+/* A node gets shards back after it has been up for the first time. If it fails again within
+ * MASTER_FLAP_MS after that, the time doubles, up to the second. */
+#define MASTER_RETURN_MS     3000
+#define MASTER_RETURN_MS_MAX 384000
+#define MASTER_FLAP_MS       60000
+
+/* Reports that this node shows the masters of a keyspace at the listener of that name. That holds
+ * until the process ends. */
+void node_shows_masters(struct control *control, const char *listener, keyspace_id keyspace);
+
+void master_driver_turn(struct control *control);
+uint64_t master_driver_deadline(const struct control *control);
+/* Call after map_change_stop. */
+void master_driver_stop(struct control *control);
+
+#endif
