@@ -370,8 +370,11 @@ int hash_hsetex(struct machine *machine, const struct request *request, struct b
     }
     if (edit.event == NULL) {
         edit.event = "hset";
-    } else {
-        notify_event(machine, "hset", request->args[0]);
+        return save_and_close(&edit, reply);
+    }
+    notify_event(machine, "hset", request->args[0]);
+    if (expiry_has_passed(machine, expiry_of_request(machine, &edit.times))) {
+        notify_event(machine, "hexpire", request->args[0]); /* As Valkey does, before hexpired. */
     }
     return save_and_close(&edit, reply);
 }

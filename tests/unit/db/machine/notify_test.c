@@ -128,7 +128,21 @@ TEST(a_key_is_new_when_it_is_created_and_not_when_it_is_overwritten)
     close_collecting(&bench);
 }
 
-TEST_MAIN(CASE(a_key_is_new_when_it_is_created_and_not_when_it_is_overwritten),
+TEST(a_time_in_the_past_gives_fields_the_events_of_valkey)
+{
+    struct bench bench;
+    open_collecting(&bench);
+    bench_use_trees(&bench);
+    EXPECT(causes(&bench, "hsetex h ex 100 fields 4 a 1 b 2 c 3 d 4", "new:h hset:h hexpire:h"));
+    EXPECT(causes(&bench, "hsetex h pxat 1 fields 1 a 5", "hset:h hexpire:h hexpired:h"));
+    EXPECT(causes(&bench, "hgetex h pxat 1 fields 1 b", "hexpired:h"));
+    EXPECT(causes(&bench, "hexpire h 0 fields 1 c", "hexpired:h"));
+    EXPECT(causes(&bench, "hsetex h ex 0 fields 1 d 5", "hset:h hexpire:h hexpired:h del:h"));
+    close_collecting(&bench);
+}
+
+TEST_MAIN(CASE(a_time_in_the_past_gives_fields_the_events_of_valkey),
+          CASE(a_key_is_new_when_it_is_created_and_not_when_it_is_overwritten),
           CASE(strings_and_expiry_have_the_events_of_redis),
           CASE(the_command_that_empties_a_collection_precedes_del),
           CASE(an_expired_key_is_announced_once_whoever_removes_it),
