@@ -448,11 +448,28 @@ void ledger_take(struct memory_ledger *ledger, uint64_t bytes)
     }
 }
 
-uint64_t ledger_unused(struct memory_ledger *ledger)
+static uint64_t unused_after_taking(struct memory_ledger *ledger, uint64_t bytes)
+{
+    ledger_take(ledger, min_u64(bytes, ledger->capacity));
+    return minus_u64(ledger->capacity, ledger->host.resident(ledger->host.context));
+}
+
+uint64_t ledger_unused(struct memory_ledger *ledger, uint64_t wanted)
 {
     if (ledger->host.resident == NULL) {
         return 0;
     }
-    ledger_take(ledger, ledger->capacity);
-    return minus_u64(ledger->capacity, ledger->host.resident(ledger->host.context));
+    /* Taking just more than the room makes the host return its free pages before it measures. */
+    uint64_t unused = unused_after_taking(ledger, ledger->room + 1);
+    const uint64_t shrinkable = used_from(ledger, 0) - used_from(ledger, LEDGER_WRITE_CACHE + 1);
+    if (wanted > unused + shrinkable) {
+        return unused;
+    }
+    /* One round is enough, unless the accounts understate the resident memory. */
+    for (uint64_t bytes = wanted;; bytes *= 2) {
+        unused = unused_after_taking(ledger, bytes);
+        if (unused >= wanted || bytes >= ledger->capacity) {
+            return unused;
+        }
+    }
 }

@@ -156,7 +156,9 @@ void ledger_note_spill(struct memory_ledger *ledger, ledger_claim_id id);
 void ledger_release(struct memory_ledger *ledger, ledger_claim_id id);
 /* Frees whatever memory can be freed immediately, for a step that needs `bytes` and cannot wait. */
 void ledger_take(struct memory_ledger *ledger, uint64_t bytes);
-/* Frees whatever memory can be freed immediately, and returns the capacity that is then unused. */
-uint64_t ledger_unused(struct memory_ledger *ledger);
+/* Frees memory immediately until `wanted` bytes of the capacity are unused, and returns how many
+ * are. The work depends on `wanted`, not on the size of the caches. They keep their contents if
+ * emptying them would not be enough. */
+uint64_t ledger_unused(struct memory_ledger *ledger, uint64_t wanted);
 
 #endif

@@ -83,9 +83,9 @@ struct memory_ledger *meter_ledger(const struct command_memory *node)
     return node != NULL ? node->ledger : NULL;
 }
 
-static uint64_t measure_unused(const struct command_memory *node)
+static uint64_t measure_unused(const struct command_memory *node, uint64_t wanted)
 {
-    return meter_ledger(node) != NULL ? ledger_unused(node->ledger) : 0;
+    return meter_ledger(node) != NULL ? ledger_unused(node->ledger, wanted) : 0;
 }
 
 bool meter_reserve(const struct command_memory *node,
@@ -106,7 +106,7 @@ bool meter_reserve(const struct command_memory *node,
 bool meter_affords(const struct command_memory *node, uint64_t bytes, uint64_t allocated)
 {
     const bool is_above = node->limit != 0 && bytes > node->limit;
-    return (!is_above || bytes - allocated <= measure_unused(node)) &&
+    return (!is_above || bytes - allocated <= measure_unused(node, bytes - allocated)) &&
            meter_reserve(node, 0, bytes, allocated);
 }
 
@@ -130,13 +130,17 @@ static bool reply_fits_unused(struct machine *machine, uint64_t used)
         meter->pages + meter->scratch > meter->limit / BESIDE_REPLY_PART) {
         return false;
     }
-    if (meter->reply_limit == 0) {
-        if (!reserve_memory(machine, 2 * meter->limit)) {
-            return false;
-        }
+    /* A read that can wait keeps other large commands out. One that cannot takes only what its
+     * reply needs. */
+    if (meter->reply_limit == 0 && meter->claim != 0 &&
+        !reserve_memory(machine, 2 * meter->limit)) {
+        return false;
+    }
+    if (used > meter->reply_limit) {
         /* One copy of the reply exists already. The caches may still grow while it is read. */
-        meter->reply_limit = used / meter->reply_copies - meter->limit / BESIDE_REPLY_PART +
-                             measure_unused(meter->node);
+        const uint64_t covered = used / meter->reply_copies - meter->limit / BESIDE_REPLY_PART;
+        meter->reply_limit = covered + measure_unused(meter->node, used - covered);
+        meter->check_above = max_u64(meter->check_above, meter->reply_limit);
     }
     return used <= meter->reply_limit;
 }

@@ -177,7 +177,25 @@ TEST(a_large_cache_fills_the_room_for_commands_down_to_its_minimum)
     EXPECT(table->used > CAPACITY - CAPACITY / 8);
 }
 
+TEST(a_step_that_cannot_wait_evicts_only_what_it_needs_and_nothing_in_vain)
+{
+    open_ledger(300);
+    ledger.room_min = 40;
+    table->max = CAPACITY;
+    tick(3);
+    const uint64_t full = table->used;
+    EXPECT(ledger_unused(&ledger, 400) >= 400 && table->used > full - 500);
+    tick(3);
+    EXPECT(ledger_unused(&ledger, CAPACITY - 200) < CAPACITY - 200 && table->used > full - 100);
+    tick(3);
+    resident = 600; /* The ledger has not measured this yet. */
+    EXPECT(ledger_unused(&ledger, 500) >= 500 && table->used > full / 2);
+    EXPECT(ledger_unused(&ledger, CAPACITY - 700) >= CAPACITY - 700);
+}
+
 TEST_MAIN(
+    CASE(a_step_that_cannot_wait_evicts_only_what_it_needs_and_nothing_in_vain),
+
     CASE(a_large_cache_fills_the_room_for_commands_down_to_its_minimum),
     CASE(without_a_budget_everything_is_granted),
     CASE(caches_shrink_for_a_command_and_for_unreported_memory_and_grow_again),
