@@ -126,6 +126,7 @@ void quarantine_report_miscount(struct replica *replica,
     if (fence->is_up || index < fence->installed || fence->miscount == MISCOUNT_QUARANTINE) {
         return;
     }
+    fence->miscount_count++;
     fence->miscount =
         quarantined_peer(replica) == NODE_NONE ? MISCOUNT_QUARANTINE : MISCOUNT_HAND_OVER;
     if (fence->miscount == MISCOUNT_QUARANTINE) { /* No peer waits any more, so no back-off. */
@@ -151,10 +152,10 @@ static void hand_over(struct replica *replica)
 }
 
 /* If the new leader has the same wrong count, it hands the leadership back. So the pause before the
- * next hand-over doubles with each wrong count that this node has found. */
+ * next hand-over doubles with each wrong count that this replica has found. */
 static void back_off(struct replica *replica)
 {
-    const uint64_t repeats = minus_u64(replica->ctx->counters.key_count_mismatches, 1);
+    const uint64_t repeats = minus_u64(replica->fence.miscount_count, 1);
     replica->fence.hand_over_at_ms =
         replica->ctx->now_ms + ((uint64_t)HAND_OVER_EVERY_MS << min_u64(repeats, DOUBLINGS_MAX));
 }
@@ -190,6 +191,7 @@ void quarantine_lift(struct replica *replica)
 {
     struct quarantine *fence = &replica->fence;
     fence->installed = replica->raft.applied_index;
+    fence->miscount_count = 0;
     end_miscount(fence);
     if (!fence->is_up) {
         return;

@@ -2,6 +2,7 @@
  * keeps its log and gets another state, whenever it crashes. */
 #include "base/os/heap.h"
 #include "core/cluster/slot.h"
+#include "db/machine/key_tally.h"
 #include "harness/node_inside.h"
 #include "harness/node_world.h"
 #include "harness/test.h"
@@ -547,7 +548,40 @@ TEST(requests_for_a_state_that_cannot_be_met_are_ignored)
     world_close(&scene.world);
 }
 
-TEST_MAIN(CASE(a_follower_with_a_wrong_state_is_fenced_and_rebuilt_and_keeps_its_log),
+/* Reports a wrong count at a follower that knows of a quarantined peer. Returns its back-off. */
+static uint64_t back_off_after_miscount(struct scene *scene, struct replica *replica)
+{
+    const struct key_tally tally = {.stored = 2, .read = 1, .is_exact = true};
+    const uint64_t now_ms = replica->ctx->now_ms;
+    replica->fence.requester = replica->raft.leader;
+    replica->fence.requested_at_ms = now_ms;
+    quarantine_report_miscount(replica, replica->raft.applied_index, &tally, "backup");
+    world_run_for(&scene->world, 100);
+    return replica->fence.hand_over_at_ms - now_ms;
+}
+
+TEST(wrong_counts_in_one_shard_do_not_lengthen_the_back_off_of_another)
+{
+    static struct scene scene;
+    scene_open_shards(&scene, 10, 2);
+    struct replica *first = NULL;
+    struct replica *second = NULL;
+    for (node_id id = 1; id <= 3 && first == NULL; id++) {
+        second = groups_replica(scene.world.places[id].node->groups, GROUP_FIRST + 1);
+        if (id != scene.leader && second->raft.role != RAFT_LEADER) {
+            first = replica_at(&scene, id);
+        }
+    }
+    REQUIRE(first != NULL);
+    for (unsigned i = 0; i < 4; i++) {
+        EXPECT(back_off_after_miscount(&scene, first) / 1000 == UINT64_C(10) << i);
+    }
+    EXPECT(back_off_after_miscount(&scene, second) / 1000 == 10);
+    world_close(&scene.world);
+}
+
+TEST_MAIN(CASE(wrong_counts_in_one_shard_do_not_lengthen_the_back_off_of_another),
+          CASE(a_follower_with_a_wrong_state_is_fenced_and_rebuilt_and_keeps_its_log),
           CASE(a_leader_with_a_wrong_state_hands_over_and_is_rebuilt),
           CASE(a_leader_with_a_wrong_state_steps_down_when_nobody_takes_over),
           CASE(a_fenced_replica_answers_no_local_read_and_passes_others_on),
