@@ -56,7 +56,9 @@ struct leaderless_state {
     /* A restart needs no scan for stranded writes (repair/stranded.h); from cluster version 4. */
     bool skips_stranded_scan;
     bool needs_resync; /* The replica must resynchronize with its peers (struct replica_life). */
-    uint64_t filled;   /* The reshard seal up to which it was filled (struct replica_life). */
+    /* For a new shard of a reshard. The old keyspace is sealed against writes in some map version;
+     * this is that version once the replica has copied all writes from before it, and else 0. */
+    uint64_t filled;
     /* Position of an unfinished state transfer; from cluster version 4. */
     struct scan_position resume;
 };
