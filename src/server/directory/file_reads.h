@@ -9,12 +9,13 @@
 
 /* Zeroed at the start of the cache. */
 struct file_reads {
-    uint64_t evictions; /* These three are the cache's totals at the last sample. */
+    uint64_t evictions; /* These four are the cache's totals at the last sample. */
     uint64_t seeks;
+    uint64_t misses;
     uint64_t written;
     uint64_t fits_from_ms; /* The rows count as fitting in memory from this time on. */
-    uint64_t scan_debt;    /* Cost of recent seeks that writes have not made up for, in bytes. */
-    bool is_scanning;
+    uint64_t read_debt;    /* Cost of recent reads that writes have not made up for, in bytes. */
+    bool are_frequent;
 };
 
 /* Call it about once a second, with the cache's running totals. True if reads are rare. */

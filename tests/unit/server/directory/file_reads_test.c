@@ -1,4 +1,4 @@
-/* server/directory/file_reads: evictions and frequent scans end the deferral of merges. */
+/* server/directory/file_reads: evictions, misses and frequent scans end the deferral of merges. */
 #include "harness/test.h"
 #include "server/directory/file_reads.h"
 
@@ -7,7 +7,7 @@
 TEST(rows_fit_again_half_a_minute_after_the_last_eviction)
 {
     struct file_reads reads = {0};
-    struct write_cache_stats stats = {.misses = 1000000}; /* Of a cold cache. */
+    struct write_cache_stats stats = {0};
     EXPECT(file_reads_are_rare(&reads, stats, 1000));
     stats.evictions++;
     EXPECT(!file_reads_are_rare(&reads, stats, 2000));
@@ -33,5 +33,18 @@ TEST(seeks_count_against_writes_and_a_short_burst_changes_nothing)
     EXPECT(file_reads_are_rare(&reads, stats, 0));
 }
 
-TEST_MAIN(CASE(rows_fit_again_half_a_minute_after_the_last_eviction),
+TEST(the_misses_of_a_cold_cache_count_although_it_evicts_nothing)
+{
+    struct file_reads reads = {0};
+    struct write_cache_stats stats = {.misses = 1000};
+    EXPECT(file_reads_are_rare(&reads, stats, 0));
+    stats.misses += 1000000;
+    stats.written += 64 * MIB;
+    EXPECT(!file_reads_are_rare(&reads, stats, 1000));
+    stats.written += 256 * MIB;
+    EXPECT(file_reads_are_rare(&reads, stats, 2000));
+}
+
+TEST_MAIN(CASE(the_misses_of_a_cold_cache_count_although_it_evicts_nothing),
+          CASE(rows_fit_again_half_a_minute_after_the_last_eviction),
           CASE(seeks_count_against_writes_and_a_short_burst_changes_nothing))
