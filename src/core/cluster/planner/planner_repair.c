@@ -287,6 +287,32 @@ static bool drop_dead_leavers(struct planner *planner, struct repair *repair)
     return true;
 }
 
+/* Where the keyspace's creator places the replicas, a node that it has taken out of a leaderless
+ * shard stays out when the rest of that move is given up. Otherwise the planner would add the node
+ * again, and then replace it by one that nobody has asked for. Returns whether any was left out. */
+static bool keep_removed_out(struct planner *planner, struct repair *repair)
+{
+    const struct cluster_shard *shard = repair->shard;
+    if (planner_may_place(planner, shard) || !cluster_shard_is_leaderless(planner->map, shard)) {
+        return false;
+    }
+    struct cluster_members staying = {0};
+    for (size_t i = 0; i < shard->replicas.count; i++) {
+        const node_id id = shard->replicas.nodes[i];
+        if (cluster_map_node(planner->map, id)->state != CLUSTER_NODE_REMOVING ||
+            cluster_members_have(&shard->target, id) ||
+            planner_replacer(planner, id) != SPREAD_NOBODY) {
+            staying.nodes[staying.count++] = id;
+        }
+    }
+    if (staying.count == shard->replicas.count || !can_end(planner, shard, &staying)) {
+        return false;
+    }
+    recount_loads(planner, &shard->replicas, &staying);
+    repair->members = staying;
+    return true;
+}
+
 static void repair_shard(struct planner *planner, size_t at)
 {
     const struct cluster_shard *shard = &planner->map->shards[at];
@@ -298,7 +324,9 @@ static void repair_shard(struct planner *planner, size_t at)
     if (is_lost) {
         /* Plan from the current replicas. */
         recount_loads(planner, &shard->target, &shard->replicas);
-        (void)plan_step(planner, &repair);
+        if (!keep_removed_out(planner, &repair)) {
+            (void)plan_step(planner, &repair);
+        }
     } else if (planner_cannot_reach(planner, shard)) {
         if (!drop_dead_leavers(planner, &repair)) {
             return;

@@ -59,5 +59,27 @@ TEST(a_shard_that_shrinks_drops_full_members_after_silent_ones)
     }
 }
 
-TEST_MAIN(CASE(a_repair_that_is_put_off_adds_no_load_to_its_node),
+TEST(a_cancelled_move_does_not_bring_back_a_node_that_the_keyspace_s_creator_has_removed)
+{
+    for (size_t node_count = 4; node_count <= 5; node_count++) {
+        maps_init(&map, node_count, 0, 1, 1);
+        map.keyspaces[0].engine = CLUSTER_ENGINE_LEADERLESS;
+        map.keyspaces[0].replication = CLUSTER_RF_GIVEN;
+        map.root.replicas = map.root.target = (struct cluster_members){1, {1}};
+        /* Node 3 was removed and node 4 added, which has died. Node 5 belongs to no shard. */
+        map.shards[0].replicas = (struct cluster_members){3, {1, 2, 3}};
+        map.shards[0].target = (struct cluster_members){3, {1, 2, 4}};
+        map.nodes[2].state = CLUSTER_NODE_REMOVING;
+        const struct planner_view view = {
+            .dead_after_ms = 10000, .moves_max = 16, .silent_ms = {[3] = 10000}};
+        planner_plan(&map, &view, &plan);
+        REQUIRE(plan.target_count > 0);
+        const struct planner_target *target = &plan.targets[plan.target_count - 1];
+        EXPECT(target->group == map.shards[0].group);
+        EXPECT(cluster_members_same(&target->members, &(struct cluster_members){2, {1, 2}}));
+    }
+}
+
+TEST_MAIN(CASE(a_cancelled_move_does_not_bring_back_a_node_that_the_keyspace_s_creator_has_removed),
+          CASE(a_repair_that_is_put_off_adds_no_load_to_its_node),
           CASE(a_shard_that_shrinks_drops_full_members_after_silent_ones))
