@@ -190,7 +190,8 @@ def damage_at_start():
         wait_until(lambda: "event=preload_failed" in process.stderr(), LIMIT_S, "it is logged")
         contains(process.stderr(), "Corruption")
         equal(ask(nodes, 1, [("GET", 51)]), [values[51]])
-        expect(metric(nodes, 1, "data_in_memory_ratio") < 1)
+        wait_until(lambda: 0.9 < metric(nodes, 1, "data_in_memory_ratio") < 1, LIMIT_S,
+                   "the rows after the damage are loaded")
 
 
 if __name__ == "__main__":

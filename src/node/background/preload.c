@@ -7,7 +7,8 @@
 #include "node/background/bulk_scan.h"
 #include "node/context/context.h"
 
-/* Between runs, the job looks at the cache this often. */
+/* Between runs, the job looks at the cache at most this often. It wakes an idle node only if it has
+ * work. */
 #define CHECK_EVERY_MS 250
 /* While rows are missing, the data files are measured this often. */
 #define MEASURE_EVERY_MS 30000
@@ -17,7 +18,9 @@
  * its last run, which bounds its cost under recurring memory pressure. */
 #define REST_FACTOR 4
 #define REST_MS_MAX 30000
-#define RETRY_MS    60000
+/* Keys that could not be read are tried again after a pause, which doubles up to the maximum. */
+#define RETRY_MS     60000
+#define RETRY_MS_MAX (64 * RETRY_MS)
 /* The event loop inserts such a slice in about a millisecond. */
 #define SLICE_SIZE  ((size_t)512 * 1024)
 #define SLICE_COUNT 2048
@@ -33,12 +36,13 @@ struct preload {
     struct cache_loader *loader; /* Borrowed; NULL = the engine has no cache. */
     struct bulk_scan *scan;      /* Owned. */
     uint64_t check_at_ms;
+    uint64_t wake_at_ms; /* When a check is known to find work; UINT64_MAX = not known. */
     uint64_t measure_at_ms;
     uint64_t evicted_count; /* At the last check. */
     uint64_t calm_at_ms;    /* No run begins earlier. */
     uint64_t rested_at_ms;  /* No run begins earlier after an eviction. */
-    bool has_failed;        /* The last slice that read rows has failed, and that was logged. */
-    bool is_measuring;      /* The present slice reads no rows. */
+    uint64_t retry_at_ms;   /* 0 = no keys wait for a retry. */
+    uint64_t retry_ms;      /* The last such pause; 0 = no read has failed since a complete pass. */
     /* Of the present run. */
     bool is_running;
     uint64_t began_ms;
@@ -77,12 +81,11 @@ static bool begin_slice(void *owner)
     const uint64_t now_ms = preload->ctx->now_ms;
     const struct residency residency = cache_loader_residency(preload->loader);
     struct load_order order = {.measures = is_measurement_due(preload, &residency)};
-    preload->is_measuring = order.measures;
     if (order.measures) {
         preload->measure_at_ms = now_ms + MEASURE_EVERY_MS;
     }
     /* A measurement has a slice to itself, so that damaged rows do not keep it from counting. */
-    if (preload->is_running && !order.measures) {
+    if (preload->is_running && !order.measures && residency.wants_pass) {
         const size_t steps =
             min_u64(1 + (now_ms - preload->slice_began_ms) / SLICE_STEP_MS, SLICE_STEPS_MAX);
         order.size_max = steps * SLICE_SIZE;
@@ -100,25 +103,35 @@ static int read_slice(void *owner, struct engine *view)
     return cache_loader_read(preload->loader, view);
 }
 
+/* Logs only the first of a series of failures. */
+static void note_failure(struct preload *preload)
+{
+    if (preload->retry_ms == 0) {
+        log_event(LOG_WARN, "preload_failed", "reason=\"%s\"", bulk_scan_error_text(preload->scan));
+    }
+    if (preload->retry_at_ms == 0) {
+        preload->retry_ms = min_u64(max_u64(2 * preload->retry_ms, RETRY_MS), RETRY_MS_MAX);
+        preload->retry_at_ms = preload->ctx->now_ms + preload->retry_ms;
+    }
+}
+
 static void end_slice(void *owner, int err)
 {
     struct preload *preload = owner;
-    const bool had_room = cache_loader_end(preload->loader, err == Q_OK);
+    const bool had_room = cache_loader_end(preload->loader, true);
     bulk_scan_reserve(preload->scan, 0);
     if (!preload->is_running) {
         return;
     }
     if (err != Q_OK) {
-        if (!preload->has_failed) {
-            log_event(LOG_WARN, "preload_failed", "reason=\"%s\"",
-                      bulk_scan_error_text(preload->scan));
-        }
-        preload->calm_at_ms = preload->ctx->now_ms + RETRY_MS;
+        note_failure(preload);
     }
-    preload->has_failed = err != Q_OK || (preload->has_failed && preload->is_measuring);
     const struct residency residency = cache_loader_residency(preload->loader);
-    if (err == Q_OK && had_room && residency.wants_pass &&
-        residency.evicted_count == preload->evicted_count) {
+    if (!residency.wants_pass && !cache_loader_has_skipped(preload->loader)) {
+        preload->retry_at_ms = 0;
+        preload->retry_ms = 0;
+    }
+    if (had_room && residency.wants_pass && residency.evicted_count == preload->evicted_count) {
         bulk_scan_request(preload->scan, BULK_SCAN_PATIENT);
     } else {
         end_run(preload, &residency);
@@ -156,6 +169,10 @@ void preload_turn(struct node_context *ctx)
         return;
     }
     preload->check_at_ms = ctx->now_ms + CHECK_EVERY_MS;
+    if (preload->retry_at_ms != 0 && ctx->now_ms >= preload->retry_at_ms) {
+        preload->retry_at_ms = 0;
+        cache_loader_retry(preload->loader);
+    }
     const struct residency residency = cache_loader_residency(preload->loader);
     if (residency.evicted_count != preload->evicted_count) {
         preload->evicted_count = residency.evicted_count;
@@ -171,14 +188,20 @@ void preload_turn(struct node_context *ctx)
     if (preload->is_running || is_measurement_due(preload, &residency)) {
         bulk_scan_request(preload->scan, BULK_SCAN_PATIENT);
     }
+    if (can_load(preload, &residency) || !residency.is_known) {
+        preload->wake_at_ms = max_u64(preload->check_at_ms, preload->calm_at_ms);
+    } else {
+        preload->wake_at_ms = preload->retry_at_ms != 0
+                                  ? max_u64(preload->check_at_ms, preload->retry_at_ms)
+                                  : UINT64_MAX;
+    }
 }
 
 uint64_t preload_deadline(const struct node_context *ctx)
 {
     const struct preload *preload = ctx->preload;
-    const bool is_waiting = preload->loader != NULL && bulk_scan_is_idle(preload->scan) &&
-                            cache_loader_wants_pass(preload->loader);
-    return is_waiting ? preload->check_at_ms : UINT64_MAX;
+    const bool is_waiting = preload->loader != NULL && bulk_scan_is_idle(preload->scan);
+    return is_waiting ? preload->wake_at_ms : UINT64_MAX;
 }
 
 struct preload_status preload_status(const struct node_context *ctx)
@@ -188,6 +211,5 @@ struct preload_status preload_status(const struct node_context *ctx)
         return (struct preload_status){.residency.is_known = true};
     }
     const struct residency residency = cache_loader_residency(preload->loader);
-    return (struct preload_status){
-        residency, preload->is_running || (!preload->has_failed && can_load(preload, &residency))};
+    return (struct preload_status){residency, preload->is_running || can_load(preload, &residency)};
 }

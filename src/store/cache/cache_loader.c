@@ -5,6 +5,7 @@
 #include "base/mark.h"
 #include "base/min_max.h"
 #include "base/os/heap.h"
+#include "store/cache/skip_damage.h"
 #include "store/cache/write_cache_private.h"
 
 /* The most flushed layers that a slice keeps in memory. If more are flushed while it is read, its
@@ -37,16 +38,18 @@ struct key_range {
     struct buf to;
 };
 
-/* Header of a row in a slice's buffer. The key follows, and then the value unless that is larger
- * than `value_size_max`. */
+/* Header of a row in a slice's buffer. The key follows, and then the value if it is to be
+ * loaded. */
 struct slice_row_head {
-    uint32_t key_size;
+    uint16_t key_size;
+    bool has_value;
     uint32_t value_size;
 };
 
 struct slice_row {
     struct bytes key;
-    struct bytes value; /* `data` is NULL if the value is too large to be loaded. */
+    struct bytes value;
+    bool has_value; /* False: the value is too large to be loaded, and only its size is known. */
 };
 
 /* State that belongs to the reading thread from cache_loader_begin to cache_loader_end. */
@@ -54,8 +57,9 @@ struct load_slice {
     struct load_order order;
     bool (*is_scan_only)(struct bytes key); /* Such rows are skipped. May be NULL. */
     size_t value_size_max;
-    struct buf rows;     /* Owned. */
-    struct buf next_key; /* Owned: where the next slice begins; empty = the pass is over. */
+    struct buf rows;          /* Owned. */
+    struct buf next_key;      /* Owned: where the next slice begins; empty = the pass is over. */
+    struct key_range skipped; /* The keys before `next_key` that could not be read. */
     struct row_total below;
     bool is_below_bound;
 };
@@ -64,12 +68,14 @@ struct cache_loader {
     struct write_cache *cache;
     row_measure_fn measure;
     struct key_range pass; /* What is left of the present pass. */
-    /* Spans all keys written directly to the engine below, bypassing the cache, since the last pass
-     * began. */
-    struct key_range ingested;
-    bool has_read_all;         /* A pass over all keys has begun. */
-    uint64_t evicted_before;   /* The count of evicted rows when that pass began. */
-    struct row_total left_out; /* Rows skipped since then as too large to load. */
+    /* Spans the keys for the next pass: those written directly to the engine below, bypassing the
+     * cache, since the last pass began, and those to be retried. */
+    struct key_range pending;
+    bool has_read_all;       /* A pass over all keys has begun. */
+    uint64_t evicted_before; /* The count of evicted rows when that pass began. */
+    /* Owned: the rows that passes have found too large to load, in the format of a slice. */
+    struct buf left_out;
+    struct key_range skipped; /* Spans all keys that could not be read. */
     bool is_missing_known;
     uint64_t loaded_count;
     uint64_t blocked_size; /* Memory of the row at which the pass has paused; 0 = it has not. */
@@ -84,6 +90,36 @@ struct cache_loader {
     uint64_t written;
     struct load_slice slice;
 };
+
+/* ---- lists of rows ---- */
+
+static void append_row(struct buf *rows, struct slice_row row)
+{
+    const struct slice_row_head head = {(uint16_t)row.key.size, row.has_value,
+                                        (uint32_t)row.value.size};
+    buf_append(rows, bytes_of(&head, sizeof head));
+    buf_append(rows, row.key);
+    if (row.has_value) {
+        buf_append(rows, row.value);
+    }
+}
+
+/* Takes a row from the front of `rows`. False at the end. */
+static bool take_row(struct bytes *rows, struct slice_row *out_row)
+{
+    struct slice_row_head head;
+    if (rows->size == 0) {
+        return false;
+    }
+    memcpy(&head, rows->data, sizeof head);
+    const uint8_t *key = rows->data + sizeof head;
+    *out_row = (struct slice_row){
+        bytes_of(key, head.key_size),
+        bytes_of(head.has_value ? key + head.key_size : NULL, head.value_size), head.has_value};
+    const size_t size = sizeof head + head.key_size + (head.has_value ? head.value_size : 0);
+    *rows = bytes_of(rows->data + size, rows->size - size);
+    return true;
+}
 
 /* ---- passes ---- */
 
@@ -100,36 +136,95 @@ static void key_range_clear(struct key_range *range)
     *range = (struct key_range){0};
 }
 
+static bool key_range_has(const struct key_range *range, struct bytes key)
+{
+    return bytes_compare(key, buf_bytes(&range->from)) >= 0 &&
+           (buf_size(&range->to) == 0 || bytes_compare(key, buf_bytes(&range->to)) < 0);
+}
+
+/* Extends the range so that it includes [from, to). */
+static void key_range_widen(struct key_range *range, struct bytes from, struct bytes to)
+{
+    if (!range->is_set || bytes_compare(from, buf_bytes(&range->from)) < 0) {
+        replace_bytes(&range->from, from);
+    }
+    if (!range->is_set || to.size == 0 ||
+        (buf_size(&range->to) > 0 && bytes_compare(to, buf_bytes(&range->to)) > 0)) {
+        replace_bytes(&range->to, to);
+    }
+    range->is_set = true;
+}
+
+/* Forgets the large rows that the pass is about to find again, if they still exist. */
+static void forget_left_out(struct cache_loader *loader)
+{
+    struct buf kept = {0};
+    struct slice_row row;
+    for (struct bytes rest = buf_bytes(&loader->left_out); take_row(&rest, &row);) {
+        if (!key_range_has(&loader->pass, row.key)) {
+            append_row(&kept, row);
+        }
+    }
+    buf_deinit(&loader->left_out);
+    loader->left_out = kept;
+}
+
+/* Sums the large rows that no read or write has brought into the cache since. */
+static struct row_total sum_left_out(const struct cache_loader *loader)
+{
+    const struct row_cache *cache = &loader->cache->cache;
+    struct row_total total = {0};
+    struct slice_row row;
+    for (struct bytes rest = buf_bytes(&loader->left_out); take_row(&rest, &row);) {
+        if (row_cache_find(cache, row_cache_hash(cache, row.key), row.key)->row == NULL) {
+            total.count++;
+            total.size += row.key.size + row.value.size;
+        }
+    }
+    return total;
+}
+
 static bool needs_whole_pass(const struct cache_loader *loader)
 {
     return !loader->has_read_all || loader->cache->cache.evicted_count != loader->evicted_before;
 }
 
-bool cache_loader_wants_pass(const struct cache_loader *loader)
+/* The rows that an ingestion has replaced stay in the hash table until the sweep removes them. A
+ * pass would skip their keys. */
+static bool has_replaced_rows(const struct cache_loader *loader)
 {
-    return loader->pass.is_set || loader->ingested.is_set || needs_whole_pass(loader);
+    return loader->cache->vacated_count > 0;
+}
+
+static bool wants_pass(const struct cache_loader *loader)
+{
+    return loader->pass.is_set || (loader->pending.is_set && !has_replaced_rows(loader)) ||
+           needs_whole_pass(loader);
 }
 
 static void begin_pass(struct cache_loader *loader)
 {
     if (needs_whole_pass(loader)) {
         Q_MARK_IF(PRELOAD_AFTER_EVICTION, loader->has_read_all);
-        key_range_clear(&loader->ingested);
+        if (!has_replaced_rows(loader)) {
+            key_range_clear(&loader->pending);
+        }
         loader->pass.is_set = true;
         loader->has_read_all = true;
         loader->evicted_before = loader->cache->cache.evicted_count;
-        loader->left_out = (struct row_total){0};
+        key_range_clear(&loader->skipped);
     } else {
-        loader->pass = loader->ingested;
-        loader->ingested = (struct key_range){0};
+        loader->pass = loader->pending;
+        loader->pending = (struct key_range){0};
     }
+    forget_left_out(loader);
 }
 
 static void end_pass(struct cache_loader *loader)
 {
     key_range_clear(&loader->pass);
-    if (!cache_loader_wants_pass(loader)) {
-        loader->cache->cache.missing = loader->left_out;
+    if (!loader->pending.is_set && !loader->skipped.is_set && !needs_whole_pass(loader)) {
+        loader->cache->cache.missing = sum_left_out(loader);
         loader->is_missing_known = true;
     }
 }
@@ -164,23 +259,6 @@ static uint64_t free_memory(const struct write_cache *cache)
 
 /* ---- inserting ---- */
 
-/* Takes a row from the front of `rows`. False at the end. */
-static bool take_row(const struct load_slice *slice, struct bytes *rows, struct slice_row *out_row)
-{
-    struct slice_row_head head;
-    if (rows->size == 0) {
-        return false;
-    }
-    memcpy(&head, rows->data, sizeof head);
-    const bool has_value = head.value_size <= slice->value_size_max;
-    const uint8_t *key = rows->data + sizeof head;
-    out_row->key = bytes_of(key, head.key_size);
-    out_row->value = bytes_of(has_value ? key + head.key_size : NULL, head.value_size);
-    const size_t size = sizeof head + head.key_size + (has_value ? head.value_size : 0);
-    *rows = bytes_of(rows->data + size, rows->size - size);
-    return true;
-}
-
 /* Whether a range deletion since the slice's snapshot may have removed the key, for which the cache
  * has no row. */
 static bool is_deleted(const struct cache_loader *loader, struct bytes key)
@@ -204,9 +282,8 @@ static bool insert_row(struct cache_loader *loader,
     if (row_cache_find(rows, hash, row->key)->row != NULL || is_deleted(loader, row->key)) {
         return true;
     }
-    if (row->value.data == NULL) {
-        loader->left_out.count++;
-        loader->left_out.size += row->key.size + row->value.size;
+    if (!row->has_value) {
+        append_row(&loader->left_out, *row);
         return true;
     }
     const size_t size = memory_of_row(loader->cache, row->key.size + row->value.size);
@@ -228,7 +305,7 @@ static bool insert_rows(struct cache_loader *loader)
         struct slice_row rows[GROUP_COUNT];
         uint64_t hashes[GROUP_COUNT];
         size_t count = 0;
-        for (; count < GROUP_COUNT && take_row(&loader->slice, &rest, &rows[count]); count++) {
+        for (; count < GROUP_COUNT && take_row(&rest, &rows[count]); count++) {
             hashes[count] = row_cache_hash(cache, rows[count].key);
         }
         (void)row_cache_prefetch(cache, hashes, count);
@@ -250,6 +327,10 @@ static bool advance_pass(struct cache_loader *loader)
     if (!insert_rows(loader)) {
         Q_MARK(PRELOAD_FULL);
         return false;
+    }
+    const struct key_range *skipped = &loader->slice.skipped;
+    if (skipped->is_set) {
+        key_range_widen(&loader->skipped, buf_bytes(&skipped->from), buf_bytes(&skipped->to));
     }
     if (buf_size(&loader->slice.next_key) > 0) {
         replace_bytes(&loader->pass.from, buf_bytes(&loader->slice.next_key));
@@ -290,14 +371,11 @@ static void bound_missing_rows(struct cache_loader *loader)
 
 /* ---- reading, in another thread ---- */
 
-static void append_row(struct load_slice *slice, struct bytes key, struct bytes value)
+/* A key with a zero byte appended is the smallest key after it. */
+static void set_key_after(struct buf *buf, struct bytes key)
 {
-    const struct slice_row_head head = {(uint32_t)key.size, (uint32_t)value.size};
-    buf_append(&slice->rows, bytes_of(&head, sizeof head));
-    buf_append(&slice->rows, key);
-    if (value.size <= slice->value_size_max) {
-        buf_append(&slice->rows, value);
-    }
+    replace_bytes(buf, key);
+    buf_append_uint(buf, 0, 1);
 }
 
 static int read_rows(struct load_slice *slice, const struct key_range *pass, struct engine *view)
@@ -307,22 +385,32 @@ static int read_rows(struct load_slice *slice, const struct key_range *pass, str
     struct engine_iterator *iterator =
         ops->iterator_new(view, NULL, buf_bytes(&pass->from), buf_bytes(&pass->to));
     struct row_total read = {0};
-    while (buf_size(&slice->next_key) == 0 && ops->iterator_next(iterator)) {
+    bool is_full = false;
+    replace_bytes(&slice->next_key, buf_bytes(&pass->from));
+    while (!is_full && ops->iterator_next(iterator)) {
         const struct bytes key = ops->iterator_key(iterator);
         const struct bytes value = ops->iterator_value(iterator);
         if (slice->is_scan_only == NULL || !slice->is_scan_only(key)) {
-            append_row(slice, key, value);
+            const bool is_loaded = value.size <= slice->value_size_max;
+            append_row(&slice->rows, (struct slice_row){key, value, is_loaded});
         }
         read.count++;
         read.size += key.size + value.size;
-        if (read.size >= order->size_max || read.count >= order->count_max) {
-            /* A key with a zero byte appended is the smallest key after it. */
-            buf_append(&slice->next_key, key);
-            buf_append_uint(&slice->next_key, 0, 1);
-        }
+        is_full = read.size >= order->size_max || read.count >= order->count_max;
+        set_key_after(&slice->next_key, key);
     }
     const int err = ops->iterator_error(iterator);
     ops->iterator_free(iterator);
+    if (err != Q_OK) {
+        struct key_range *skipped = &slice->skipped;
+        skipped->is_set = true;
+        replace_bytes(&skipped->from, buf_bytes(&slice->next_key));
+        skip_damage(view, buf_bytes(&skipped->from), buf_bytes(&pass->to), &slice->next_key);
+        replace_bytes(&skipped->to,
+                      buf_bytes(buf_size(&slice->next_key) > 0 ? &slice->next_key : &pass->to));
+    } else if (!is_full) {
+        buf_clear(&slice->next_key);
+    }
     return err;
 }
 
@@ -349,7 +437,7 @@ struct residency cache_loader_residency(const struct cache_loader *loader)
         .resident = rows->values,
         .missing = rows->missing,
         .is_known = loader->is_missing_known,
-        .wants_pass = cache_loader_wants_pass(loader),
+        .wants_pass = wants_pass(loader),
         .has_room = free_memory(loader->cache) > max_u64(worthwhile, loader->blocked_size),
         .memory_max = max,
         .memory_needed = memory_for(loader->cache, rows->values) + for_missing,
@@ -374,7 +462,7 @@ unsigned residency_percent(const struct residency *residency)
 void cache_loader_begin(struct cache_loader *loader, struct load_order order)
 {
     const struct write_cache *cache = loader->cache;
-    Q_CHECK(!loader->is_open && (order.size_max == 0 || cache_loader_wants_pass(loader)));
+    Q_CHECK(!loader->is_open && (order.size_max == 0 || wants_pass(loader)));
     if (order.size_max > 0 && !loader->pass.is_set) {
         begin_pass(loader);
     }
@@ -412,8 +500,24 @@ bool cache_loader_end(struct cache_loader *loader, bool is_read)
     }
     buf_deinit(&loader->slice.rows);
     buf_deinit(&loader->slice.next_key);
+    key_range_clear(&loader->slice.skipped);
     loader->is_open = false;
     return had_room;
+}
+
+bool cache_loader_has_skipped(const struct cache_loader *loader)
+{
+    return loader->skipped.is_set;
+}
+
+void cache_loader_retry(struct cache_loader *loader)
+{
+    struct key_range *skipped = &loader->skipped;
+    Q_CHECK(!loader->is_open);
+    if (skipped->is_set) {
+        key_range_widen(&loader->pending, buf_bytes(&skipped->from), buf_bytes(&skipped->to));
+        key_range_clear(skipped);
+    }
 }
 
 void cache_loader_free(struct cache_loader *loader)
@@ -421,7 +525,9 @@ void cache_loader_free(struct cache_loader *loader)
     if (loader != NULL) {
         Q_CHECK(!loader->is_open);
         key_range_clear(&loader->pass);
-        key_range_clear(&loader->ingested);
+        key_range_clear(&loader->pending);
+        key_range_clear(&loader->skipped);
+        buf_deinit(&loader->left_out);
         loader->cache->loader = NULL;
         heap_free(loader);
     }
@@ -445,14 +551,7 @@ void cache_loader_note_ingestion(struct cache_loader *loader, struct bytes from,
     if (loader == NULL || to.size == 0) {
         return;
     }
-    struct key_range *range = &loader->ingested;
-    if (!range->is_set || bytes_compare(from, buf_bytes(&range->from)) < 0) {
-        replace_bytes(&range->from, from);
-    }
-    if (!range->is_set || bytes_compare(to, buf_bytes(&range->to)) > 0) {
-        replace_bytes(&range->to, to);
-    }
-    range->is_set = true;
+    key_range_widen(&loader->pending, from, to);
     loader->is_outdated = true;
     loader->is_missing_known = false;
 }

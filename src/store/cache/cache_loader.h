@@ -11,7 +11,8 @@
  * flushed in memory. Each write since the snapshot is then still visible, as a cached row or as a
  * deleted range of a layer, and the loader skips those keys.
  *
- * The loader never evicts. A pass that finds no room pauses, and later resumes at the same key.
+ * The loader never evicts. A pass that finds no room pauses, and later resumes at the same key. It
+ * skips the keys that cannot be read, until cache_loader_retry.
  */
 #ifndef Q_STORE_CACHE_CACHE_LOADER_H
 #define Q_STORE_CACHE_CACHE_LOADER_H
@@ -54,8 +55,6 @@ struct load_order {
 /* Creates the loader of the write-back cache `cache`. The cache owns the result. */
 struct cache_loader *cache_loader_new(struct engine *cache, row_measure_fn measure);
 struct residency cache_loader_residency(const struct cache_loader *loader);
-/* Returns the residency's `wants_pass`, without computing its other fields. */
-bool cache_loader_wants_pass(const struct cache_loader *loader);
 /* The share of the keys' and values' bytes that is in memory; 0 while it is not known. */
 double residency_ratio(const struct residency *residency);
 /* residency_ratio in percent, rounded down: 100 only if nothing is missing. */
@@ -64,11 +63,16 @@ unsigned residency_percent(const struct residency *residency);
 /* Begins a slice. Call it right before taking the snapshot of the cache that the slice reads. */
 void cache_loader_begin(struct cache_loader *loader, struct load_order order);
 /* Reads the slice, in any thread. The iterators of `view` must read the slice's snapshot. Returns
- * the error of a read. */
+ * the error of a read; the slice then has the rows before the damage, and ends after it. */
 int cache_loader_read(struct cache_loader *loader, struct engine *view);
 /* Ends the slice, and inserts its rows if `is_read`; otherwise the next slice reads the same keys
  * again. Returns false if the cache had no room for a row. */
 bool cache_loader_end(struct cache_loader *loader, bool is_read);
+
+/* Whether a pass has skipped keys that could not be read. */
+bool cache_loader_has_skipped(const struct cache_loader *loader);
+/* Asks for a pass over those keys. No slice may be open. */
+void cache_loader_retry(struct cache_loader *loader);
 
 /* ---- for the write-back cache; `loader` may be NULL ---- */
 

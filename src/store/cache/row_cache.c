@@ -248,6 +248,13 @@ void row_cache_put(struct row_cache *cache, struct row_slot *slot, uint64_t hash
     }
 }
 
+void row_cache_remove(struct row_cache *cache, struct row_slot *slot, uint64_t hash)
+{
+    struct row_segment *segment =
+        row_directory_segment(&cache->directory, row_directory_index(&cache->directory, hash));
+    remove_at(cache, segment, (size_t)(slot - segment->slots));
+}
+
 uint32_t row_cache_prefetch(const struct row_cache *cache, const uint64_t *hashes, size_t count)
 {
     const size_t mask = cache->directory.slot_mask;

@@ -107,6 +107,8 @@ struct row *row_cache_find_to_read(const struct row_cache *cache, uint64_t hash,
 /* Puts a complete row into the slot of its key; also call it when the kind of the slot's row has
  * changed. The caller disposes of the row that was there. */
 void row_cache_put(struct row_cache *cache, struct row_slot *slot, uint64_t hash, struct row *row);
+/* Takes the key's row out of the hash table. The caller disposes of the row. */
+void row_cache_remove(struct row_cache *cache, struct row_slot *slot, uint64_t hash);
 /* Starts fetching the slots of these hashes from memory, and then their rows. Returns a bit for
  * each of the hashes, at most 32, that has no row. */
 uint32_t row_cache_prefetch(const struct row_cache *cache, const uint64_t *hashes, size_t count);

@@ -23,8 +23,9 @@
 /* After write_cache_is_stalled has returned false, writes of 1/GRACE_PART of the memory do not
  * wait. */
 #define GRACE_PART 16
-/* Steps of the sweep, which removes the cached rows of deleted ranges, in each call of
- * write_cache_vacate. */
+/* Each read checks the ranges whose cached rows the sweep has yet to remove. So beyond this many
+ * vacated ones, write_cache_vacate waits, and makes VACATE_SWEEPS steps of the sweep in a call. */
+#define VACATED_MAX   8
 #define VACATE_SWEEPS 4
 
 _Static_assert(SHARES <= WRITE_CACHE_LAYERS_MAX, "a snapshot holds all unflushed layers");
@@ -449,6 +450,11 @@ bool write_cache_is_stalled(struct engine *engine)
     return true;
 }
 
+static bool is_vacated(const struct write_cache *write_cache)
+{
+    return write_cache->vacating == NULL && write_cache->vacated_count <= VACATED_MAX;
+}
+
 int write_cache_vacate(struct engine *engine, struct bytes from, struct bytes to, bool wait)
 {
     struct write_cache *write_cache = write_cache_of(engine);
@@ -463,12 +469,12 @@ int write_cache_vacate(struct engine *engine, struct bytes from, struct bytes to
         write_cache->wants_flush = true;
     }
     int err = write_cache_advance(write_cache, false);
-    for (size_t i = 0; err == Q_OK && write_cache->vacating != NULL && (wait || i < VACATE_SWEEPS);
+    for (size_t i = 0; err == Q_OK && !is_vacated(write_cache) && (wait || i < VACATE_SWEEPS);
          i++) {
         write_cache_sweep(write_cache);
         err = write_cache_advance(write_cache, wait);
     }
-    return err == Q_OK && write_cache->vacating != NULL ? Q_EAGAIN : err;
+    return err == Q_OK && !is_vacated(write_cache) ? Q_EAGAIN : err;
 }
 
 void write_cache_end_vacancy(struct engine *engine)

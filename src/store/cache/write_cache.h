@@ -104,10 +104,10 @@ void write_cache_resize(struct engine *engine, size_t memory_max);
  * `unflushed_max` and the initial `memory_max`. */
 bool write_cache_is_stalled(struct engine *engine);
 /* Deletes the keys [from, to), so that new rows can be ingested directly into the engine below.
- * Returns Q_OK once the deletion has reached that engine and no row of the range is cached. Until
- * then it returns Q_EAGAIN, or blocks if `wait` is set. The range is *vacant* until
- * write_cache_end_vacancy, and must not be written through the cache. Only one range can be vacant
- * at a time. */
+ * Returns Q_OK once the deletion has reached that engine; the range's cached rows are removed in
+ * the background. Until then it returns Q_EAGAIN, or blocks if `wait` is set. The range is *vacant*
+ * until write_cache_end_vacancy, and must not be written through the cache. Only one range can be
+ * vacant at a time. */
 int write_cache_vacate(struct engine *engine, struct bytes from, struct bytes to, bool wait);
 /* Ends the vacancy that write_cache_vacate began: reads of the range are cached again. */
 void write_cache_end_vacancy(struct engine *engine);

@@ -101,6 +101,25 @@ Q_NOINLINE static int get_from_below(struct write_cache *write_cache,
     return Q_OK;
 }
 
+static bool must_ask_below(const struct write_cache *write_cache, struct bytes key)
+{
+    return engine_may_have(write_cache->below, key) && !write_cache_hides(write_cache, key, NULL);
+}
+
+/* For a key whose cached row has no value. If that row is from before an ingestion, the key may
+ * have a value below. */
+Q_NOINLINE static int get_if_replaced(struct write_cache *write_cache,
+                                      uint64_t hash,
+                                      struct bytes key,
+                                      struct engine_value *out_value)
+{
+    if (!write_cache_drop_replaced(write_cache, hash, key) || !must_ask_below(write_cache, key)) {
+        return Q_ENOTFOUND;
+    }
+    write_cache->stats.hits--;
+    return get_from_below(write_cache, hash, key, out_value);
+}
+
 Q_FLATTEN int write_cache_get(struct engine *engine,
                               struct bytes key,
                               struct engine_value *out_value)
@@ -108,8 +127,7 @@ Q_FLATTEN int write_cache_get(struct engine *engine,
     struct write_cache *write_cache = write_cache_of(engine);
     const uint64_t hash = row_cache_hash(&write_cache->cache, key);
     struct row *row = row_cache_find_to_read(&write_cache->cache, hash, key);
-    if (row == NULL && engine_may_have(write_cache->below, key) &&
-        !write_cache_hides(write_cache, key, NULL)) {
+    if (row == NULL && must_ask_below(write_cache, key)) {
         return get_from_below(write_cache, hash, key, out_value);
     }
     write_cache->stats.hits++;
@@ -118,7 +136,8 @@ Q_FLATTEN int write_cache_get(struct engine *engine,
     }
     row->is_used = true;
     if (!write_cache_has_value(write_cache, row)) {
-        return Q_ENOTFOUND;
+        return write_cache->vacated_count > 0 ? get_if_replaced(write_cache, hash, key, out_value)
+                                              : Q_ENOTFOUND;
     }
     write_cache->has_read_large |= row->value_size >= LARGE_SIZE;
     *out_value = row->pin_count < ROW_PINS_MAX ? pin(row) : copy_of(write_cache, row_value(row));

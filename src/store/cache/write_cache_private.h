@@ -20,6 +20,11 @@
 struct layer_sweep {
     struct memtable *layer; /* Kept alive by memtable_hold; also listed in `pinned`. */
     uint64_t end_position;  /* The row cache's sweep_position at which no such row is left. */
+    /* Owned: the range that the layer deleted for write_cache_vacate; `to` is empty otherwise.
+     * Cached rows there that are not newer than the layer are *replaced*: the engine below may have
+     * other rows for their keys, so they count as not cached. */
+    struct buf vacated_from;
+    struct buf vacated_to;
 };
 
 struct write_cache {
@@ -41,11 +46,12 @@ struct write_cache {
     size_t pinned_size;         /* Bytes of the pinned layers. */
     struct layer_sweep *sweeps; /* Owned array, oldest first. */
     size_t sweep_count;
+    size_t vacated_count; /* Sweeps with a vacated range. */
     /* When stats.written reaches this, a write runs the next step of the sweep. */
     uint64_t sweep_due_at;
     struct buf vacant_from; /* Owned: start of the range of write_cache_vacate. */
     struct buf vacant_to;   /* Owned: end of that range; empty = no range. */
-    /* The layer that deleted that range; NULL once its sweep has ended. */
+    /* The layer that deleted that range; NULL once it is flushed. */
     const struct memtable *vacating;
     bool wants_flush; /* Flush the active layer as soon as the flusher is free. */
     bool is_stalled;
@@ -93,6 +99,8 @@ size_t write_cache_memory(const struct write_cache *write_cache);
 void write_cache_begin_sweep(struct write_cache *write_cache, struct memtable *layer);
 /* Makes one step, if a layer is queued. */
 void write_cache_sweep(struct write_cache *write_cache);
+/* Removes the key's row if it is replaced (struct layer_sweep), and returns whether it was. */
+bool write_cache_drop_replaced(struct write_cache *write_cache, uint64_t hash, struct bytes key);
 /* Releases the queued layers, when the cache is closed. */
 void write_cache_end_sweeps(struct write_cache *write_cache);
 

@@ -13,40 +13,73 @@
 /* The sweep speeds up with the number of waiting layers, up to this many segments in a step. */
 #define SEGMENTS_PER_STEP_MAX 8
 
-static bool is_obsolete(const struct write_cache *write_cache, const struct row *row)
+static bool is_replaced(const struct write_cache *write_cache, const struct row *row)
 {
     for (size_t i = 0; i < write_cache->sweep_count; i++) {
-        const struct memtable *layer = write_cache->sweeps[i].layer;
-        if (memtable_hides(layer, row) ||
-            (layer == write_cache->vacating && write_cache_is_vacant(write_cache, row_key(row)))) {
+        const struct layer_sweep *sweep = &write_cache->sweeps[i];
+        if (buf_size(&sweep->vacated_to) > 0 && row_epoch(row) <= memtable_epoch(sweep->layer) &&
+            bytes_compare(row_key(row), buf_bytes(&sweep->vacated_to)) < 0 &&
+            bytes_compare(row_key(row), buf_bytes(&sweep->vacated_from)) >= 0) {
             return true;
         }
     }
     return false;
 }
 
-/* Disposes of an obsolete row, and returns true so that it is removed from the hash table. A row of
- * a layer may still be read by a snapshot, so it is freed only with that layer. */
-static bool take_obsolete_row(void *context, struct row *row)
+static bool is_deleted(const struct write_cache *write_cache, const struct row *row)
 {
-    struct write_cache *write_cache = context;
-    if (!is_obsolete(write_cache, row)) {
-        return false;
+    for (size_t i = 0; i < write_cache->sweep_count; i++) {
+        if (memtable_hides(write_cache->sweeps[i].layer, row)) {
+            return true;
+        }
     }
+    return false;
+}
+
+/* A row of a layer may still be read by a snapshot, so it is freed only with that layer. */
+static void dispose_of(struct write_cache *write_cache, struct row *row)
+{
     struct memtable *owner = write_cache_owner_of(write_cache, row);
     if (owner != NULL) {
         memtable_retire(owner, row);
     } else {
         row_cache_free(&write_cache->cache, row);
     }
+}
+
+/* A replaced row counted as resident when the missing rows were last measured. So it now counts as
+ * missing, which keeps that figure an upper bound. */
+static void dispose_of_replaced(struct write_cache *write_cache, struct row *row)
+{
+    if (row->kind == ROW_VALUE || row->kind == ROW_CACHED) {
+        write_cache->cache.missing.count++;
+        write_cache->cache.missing.size += (uint64_t)row->key_size + row->value_size;
+    }
+    dispose_of(write_cache, row);
+}
+
+/* Disposes of an obsolete row, and returns true so that it is removed from the hash table. */
+static bool take_obsolete_row(void *context, struct row *row)
+{
+    struct write_cache *write_cache = context;
+    if (is_replaced(write_cache, row)) {
+        dispose_of_replaced(write_cache, row);
+        return true;
+    }
+    if (!is_deleted(write_cache, row)) {
+        return false;
+    }
+    dispose_of(write_cache, row);
     return true;
 }
 
 static void end_oldest_sweep(struct write_cache *write_cache)
 {
-    struct memtable *layer = write_cache->sweeps[0].layer;
-    write_cache->vacating = write_cache->vacating == layer ? NULL : write_cache->vacating;
-    memtable_release(layer);
+    struct layer_sweep *oldest = &write_cache->sweeps[0];
+    write_cache->vacated_count -= buf_size(&oldest->vacated_to) > 0;
+    buf_deinit(&oldest->vacated_from);
+    buf_deinit(&oldest->vacated_to);
+    memtable_release(oldest->layer);
     write_cache->sweep_count--;
     memmove(write_cache->sweeps, write_cache->sweeps + 1,
             write_cache->sweep_count * sizeof *write_cache->sweeps);
@@ -61,8 +94,15 @@ void write_cache_begin_sweep(struct write_cache *write_cache, struct memtable *l
     (void)memtable_hold(layer);
     write_cache->sweeps = heap_realloc(write_cache->sweeps, (write_cache->sweep_count + 1) *
                                                                 sizeof *write_cache->sweeps);
-    write_cache->sweeps[write_cache->sweep_count++] =
-        (struct layer_sweep){layer, write_cache->cache.sweep_position + ROW_SWEEP_CYCLE};
+    struct layer_sweep *sweep = &write_cache->sweeps[write_cache->sweep_count++];
+    *sweep = (struct layer_sweep){
+        .layer = layer, .end_position = write_cache->cache.sweep_position + ROW_SWEEP_CYCLE};
+    if (layer == write_cache->vacating) {
+        buf_append(&sweep->vacated_from, buf_bytes(&write_cache->vacant_from));
+        buf_append(&sweep->vacated_to, buf_bytes(&write_cache->vacant_to));
+        write_cache->vacated_count++;
+        write_cache->vacating = NULL;
+    }
     write_cache->sweep_due_at = 0;
 }
 
@@ -78,6 +118,19 @@ void write_cache_sweep(struct write_cache *write_cache)
     }
     write_cache->sweep_due_at =
         write_cache->stats.written + write_cache_share(write_cache) / STEPS_PER_LAYER;
+}
+
+bool write_cache_drop_replaced(struct write_cache *write_cache, uint64_t hash, struct bytes key)
+{
+    struct row_slot *slot = row_cache_find(&write_cache->cache, hash, key);
+    struct row *row = slot->row;
+    if (row == NULL || !is_replaced(write_cache, row)) {
+        return false;
+    }
+    row_cache_uncount(&write_cache->cache, row_slot_total(slot));
+    row_cache_remove(&write_cache->cache, slot, hash);
+    dispose_of_replaced(write_cache, row);
+    return true;
 }
 
 void write_cache_end_sweeps(struct write_cache *write_cache)

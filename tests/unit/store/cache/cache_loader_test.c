@@ -442,7 +442,106 @@ TEST(under_any_writes_reads_are_right_and_the_missing_bytes_are_never_understate
     }
 }
 
-TEST_MAIN(CASE(a_pass_loads_every_row_and_the_share_follows),
+TEST(a_row_that_is_too_large_is_counted_once_however_often_its_range_is_replaced)
+{
+    static const uint8_t large[MEMORY / 2];
+    const struct bytes keys[] = {bytes_of_text("00100x"), bytes_of_text("00500x")};
+    struct bench bench;
+    bench_open(&bench, MEMORY);
+    for (size_t i = 0; i < 5; i++) {
+        const struct bytes key = keys[i > 0];
+        ingest(&bench, 490, 510, 2);
+        write_both(&bench, bench.below,
+                   (struct engine_operation){ENGINE_PUT, key, bytes_of(large, sizeof large)});
+        (void)load(&bench);
+        EXPECT(residency_of(&bench).missing.count == (i > 0 ? 2 : 1));
+    }
+    ingest(&bench, 490, 510, 3);
+    (void)load(&bench);
+    EXPECT(residency_of(&bench).missing.size == 6 + sizeof large);
+    bench_close(&bench);
+}
+
+#define MANY_KEYS 30000 /* The hash table has many segments, so its sweep takes many steps. */
+
+/* Replaces the keys [first, end) by every second one. Returns the calls that vacating took. */
+static size_t ingest_at_once(struct bench *bench, uint64_t first, uint64_t end, uint64_t version)
+{
+    char keys[2][KEY_SIZE];
+    const struct engine_operation deletion = {ENGINE_DELETE_RANGE, key_of(first, keys[0]),
+                                              key_of(end, keys[1])};
+    size_t calls = 1;
+    for (; write_cache_vacate(bench->cache, deletion.key, deletion.value, false) != Q_OK; calls++) {
+        REQUIRE(calls < 100 && bench->cache->ops->flush(bench->cache, true) == Q_OK);
+    }
+    REQUIRE(bench->model->ops->write(bench->model, &deletion, 1) == Q_OK);
+    for (uint64_t number = first + version % 2; number < end; number += 2) {
+        put(bench, bench->below, number, version);
+    }
+    write_cache_end_vacancy(bench->cache);
+    return calls;
+}
+
+static void open_with_many_keys(struct bench *bench)
+{
+    bench_open(bench, 64 * MEMORY);
+    for (uint64_t number = KEYS; number < MANY_KEYS; number++) {
+        put(bench, bench->below, number, 1);
+    }
+    (void)load(bench);
+}
+
+TEST(an_ingestion_does_not_wait_for_the_sweep_and_no_old_row_hides_its_rows)
+{
+    struct bench bench;
+    open_with_many_keys(&bench);
+    put(&bench, bench.cache, 100, 5);
+    delete_one(&bench, 102);
+    EXPECT(ingest_at_once(&bench, 0, 2000, 2) == 2);
+    EXPECT(residency_of(&bench).resident.count > MANY_KEYS - 1000);
+    (void)check_keys(&bench, 0, 1000);
+    flush(&bench);
+    (void)load(&bench);
+    EXPECT(residency_of(&bench).resident.count == MANY_KEYS - 1000);
+    EXPECT(residency_of(&bench).missing.size == 0);
+    for (uint64_t number = 1000; number < 2000; number += 2) {
+        EXPECT(check_keys(&bench, number, number + 1) == 0);
+    }
+    bench_close(&bench);
+}
+
+TEST(reads_are_right_while_the_rows_of_many_ingestions_wait_for_the_sweep)
+{
+    struct bench bench;
+    struct prng prng;
+    prng_init(&prng, 1);
+    open_with_many_keys(&bench);
+    for (uint64_t round = 2; round < 300; round++) {
+        const uint64_t first = prng_below(&prng, KEYS);
+        (void)ingest_at_once(&bench, first, first + prng_between(&prng, 1, 200), round);
+        put(&bench, bench.cache, first + prng_below(&prng, 20), prng_next(&prng) | 1);
+        delete_one(&bench, first + prng_below(&prng, 20));
+        if (prng_chance(&prng, 1, 4)) {
+            delete_range(&bench, first + 10, first + 15);
+        }
+        (void)check_keys(&bench, first, first + prng_below(&prng, 100));
+        if (prng_chance(&prng, 1, 20)) {
+            (void)load(&bench);
+        }
+    }
+    flush(&bench);
+    (void)load(&bench);
+    struct row_total all;
+    (void)sum_rows(bench.model, &all);
+    EXPECT(residency_of(&bench).resident.size == all.size);
+    (void)check_keys(&bench, 0, 2 * KEYS);
+    bench_close(&bench);
+}
+
+TEST_MAIN(CASE(a_row_that_is_too_large_is_counted_once_however_often_its_range_is_replaced),
+          CASE(an_ingestion_does_not_wait_for_the_sweep_and_no_old_row_hides_its_rows),
+          CASE(reads_are_right_while_the_rows_of_many_ingestions_wait_for_the_sweep),
+          CASE(a_pass_loads_every_row_and_the_share_follows),
           CASE(a_full_cache_pauses_the_pass_without_evicting_and_more_memory_resumes_it),
           CASE(evicted_rows_are_counted_and_loaded_again),
           CASE(a_pass_ends_although_a_flush_overtakes_each_slice),
