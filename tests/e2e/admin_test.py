@@ -2,9 +2,10 @@
 """Administration: `quorate keyspace` and `quorate member` on four real nodes, and refusals."""
 # time limit: 300 s
 import json
+import random
 import time
 
-from harness import (QUORATE, READY_LIMIT_S, Serve, case, contains, equal, expect, http_get,
+from harness import (QUORATE, READY_LIMIT_S, Resp, Serve, case, contains, equal, expect, http_get,
                      limits_case, main, record_limit, resp, run, settled, wait_until)
 
 cluster = Serve(4, options=["--shards", "4"])
@@ -71,6 +72,20 @@ def create():
     listed = [line.split("\t") for line in fine("keyspace", "list", "-o", "plain").splitlines()]
     equal([(line[0], line[4], line[5]) for line in listed],
           [("default", "slots", "4"), ("carts", "slots", "3"), ("names", "ranges", "3")])
+
+
+@case("keyspace list shows the size of writes at once, before any flush")
+def sizes():
+    def size():
+        words = ["keyspace", "list", "-o", "json", "--http", f"127.0.0.1:{alone.http(1)}"]
+        return json.loads(run([QUORATE, *words])[1])[0]["size_bytes"]
+
+    with Serve(1) as alone:
+        alone.start_all()
+        with Resp(alone.resp(1)) as client:
+            for count in 1, 2, 3:
+                client.ok("SET", count, random.randbytes(100000))
+                expect(any(size() >= count * 100000 for _ in range(10)), "the size is old")
 
 
 @case("alter accepts the flags that it cannot change, but does not offer them")

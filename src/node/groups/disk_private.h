@@ -27,6 +27,7 @@ struct disk_space {
     } sizes[CLUSTER_KEYSPACES_MAX];
     size_t size_count;
     bool has_new_sizes;
+    uint64_t sizes_at_ms; /* Earliest next node_measure_keyspaces. */
 };
 
 /* Returns the free space needed to leave a disk level that was entered below `threshold`. */

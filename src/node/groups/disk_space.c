@@ -151,7 +151,8 @@ uint64_t disk_space_shard_size(const struct groups *groups, group_id group)
     return groups->disk_space->probe.size_of != NULL ? measure_shard(groups, group) : 0;
 }
 
-static uint64_t measure_keyspace(struct groups *groups, keyspace_id id)
+/* Without `measures_all`, a shard whose measurement is not due counts with its last size. */
+static uint64_t measure_keyspace(struct groups *groups, keyspace_id id, bool measures_all)
 {
     const struct cluster_map *map = groups->ctx->view.map;
     uint64_t size = 0;
@@ -159,7 +160,7 @@ static uint64_t measure_keyspace(struct groups *groups, keyspace_id id)
         const struct cluster_shard *shard = &map->shards[i];
         struct route *route = shard->keyspace == id ? groups_route(groups, shard->group) : NULL;
         if (route != NULL && cluster_members_have(&shard->replicas, groups->ctx->self) &&
-            is_size_due(groups, shard)) {
+            (measures_all || is_size_due(groups, shard))) {
             route->stored_size = measure_shard(groups, shard->group);
         }
         size += route != NULL ? route->stored_size : 0;
@@ -179,7 +180,7 @@ static void measure_keyspaces(struct groups *groups)
         if (keyspace->quota > 0 || space->report_count % SIZES_EVERY == 0 ||
             space->sizes[i].id != keyspace->id) {
             space->sizes[i].id = keyspace->id;
-            space->sizes[i].size = measure_keyspace(groups, keyspace->id);
+            space->sizes[i].size = measure_keyspace(groups, keyspace->id, false);
             space->has_new_sizes = true;
         }
         space->status.is_over_quota |=
@@ -370,6 +371,21 @@ enum disk_level node_disk_level(const struct groups *groups, node_id id)
 bool disk_space_has_short_peer(const struct groups *groups)
 {
     return groups->ctx->now_ms < groups->disk_space->short_until_ms;
+}
+
+void node_measure_keyspaces(struct groups *groups)
+{
+    struct disk_space *space = groups->disk_space;
+    const struct cluster_map *map = groups->ctx->view.map;
+    if (space->probe.size_of == NULL || groups->ctx->now_ms < space->sizes_at_ms) {
+        return;
+    }
+    space->sizes_at_ms = groups->ctx->now_ms + map->shard_count;
+    space->size_count = map->keyspace_count;
+    for (size_t i = 0; i < map->keyspace_count; i++) {
+        space->sizes[i].id = map->keyspaces[i].id;
+        space->sizes[i].size = measure_keyspace(groups, map->keyspaces[i].id, true);
+    }
 }
 
 uint64_t node_keyspace_size(const struct groups *groups, keyspace_id id)

@@ -90,6 +90,9 @@ bool disk_space_has_short_peer(const struct groups *groups);
 /* Returns the bytes of a keyspace, counting one replica of each shard. For a keyspace without a
  * quota the value is up to 10 s old. */
 uint64_t node_keyspace_size(const struct groups *groups, keyspace_id id);
+/* Brings node_keyspace_size up to date for the shards that have a replica here. Does nothing within
+ * a millisecond for each shard after the last time, which bounds the cost of frequent calls. */
+void node_measure_keyspaces(struct groups *groups);
 
 void disk_space_init(struct groups *groups);
 void disk_space_deinit(struct groups *groups);

@@ -32,6 +32,11 @@ size_t node_running_scripts(const struct router *router, struct running_script *
     return 0;
 }
 
+void node_measure_keyspaces(struct groups *groups)
+{
+    (void)groups;
+}
+
 uint64_t node_keyspace_size(const struct groups *groups, keyspace_id id)
 {
     (void)groups;

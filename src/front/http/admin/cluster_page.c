@@ -273,6 +273,7 @@ void http_cluster_print(struct buf *out, const struct front *front)
     /* The backup tools of all releases start over when `keyspaces` changes, so the sizes are kept
      * outside it. */
     json_t *sizes = json_object();
+    node_measure_keyspaces(front->node->groups);
     for (size_t i = 0; i < map->keyspace_count; i++) {
         if (map->keyspaces[i].succeeds == KEYSPACE_NONE) {
             json_t *json = http_keyspace_json(front->node->control, map, &map->keyspaces[i]);
