@@ -10,6 +10,23 @@
 
 /* A flag that at least this many commands have in the same form is described only once. */
 #define SHARED_USES_MIN 3
+/* A section refers to the last one if they have at least this many other flags in common. */
+#define REPEATED_FLAGS_MIN 3
+
+/* Shared flags that commands take together. A command that has all of a set names only the set. */
+struct flag_set {
+    const char *name;
+    const char *flags[10]; /* Ends with NULL. */
+};
+
+static const struct flag_set flag_sets[] = {
+    {"connection", {"url", "tls", "tls-ca", "tls-cert", "tls-key"}},
+    {"administration", {"http", "output", "timeout-ms"}},
+    {"storage",
+     {"encryption-key-file", "s3-endpoint", "s3-region", "s3-addressing", "s3-ca-file",
+      "s3-credentials-file", "s3-profile", "s3-part-size", "s3-timeout-ms"}},
+};
+#define FLAG_SET_COUNT (sizeof flag_sets / sizeof flag_sets[0])
 
 static const char *const introduction =
     "# Configuration\n"
@@ -39,9 +56,8 @@ static const char *const introduction =
     "- A switch, listed without values, is true, yes, on or 1, or else false, no, off or 0. As a\n"
     "  flag its name alone means true; write `--scripts=false` for the opposite. Switches,\n"
     "  units and words take any case.\n"
-    "- In a path, `~/` is the home directory. A path that exists as it is written, with its "
-    "tilde,\n"
-    "  quotes or comment, is used with a warning, because release 0.1.0 may have put data there.\n"
+    "- In a path, `~/` is the home directory. If a path exists exactly as written, including a\n"
+    "  tilde, quotes or a comment, that one is used, with a warning.\n"
     "- An address is HOST:PORT, with brackets around an IPv6 number; without HOST it is 0.0.0.0. "
     "An\n"
     "  address that others can reach needs TLS and a password, or `insecure`. Port 0 lets the\n"
@@ -149,32 +165,134 @@ static bool is_shared(const struct option_spec *spec)
     return usual.uses >= SHARED_USES_MIN && is_same(usual.spec, spec);
 }
 
+static bool set_has_flag(const struct flag_set *set, const char *name)
+{
+    for (size_t i = 0; set->flags[i] != NULL; i++) {
+        if (strcmp(set->flags[i], name) == 0) {
+            return true;
+        }
+    }
+    return false;
+}
+
+static bool table_has_set(const struct option_table *table, const struct flag_set *set)
+{
+    size_t found = 0;
+    for (size_t i = 0; i < table->count; i++) {
+        found += set_has_flag(set, table->specs[i].name) && is_shared(&table->specs[i]) ? 1 : 0;
+    }
+    return set->flags[found] == NULL;
+}
+
+static bool is_named_by_set(const struct option_table *table, const struct option_spec *spec)
+{
+    for (size_t i = 0; i < FLAG_SET_COUNT; i++) {
+        if (set_has_flag(&flag_sets[i], spec->name) && table_has_set(table, &flag_sets[i])) {
+            return true;
+        }
+    }
+    return false;
+}
+
+static void write_shared_names(const struct option_table *table, FILE *out)
+{
+    static const char *const label = "\n[Shared](#shared-flags):";
+    size_t count = 0;
+    for (size_t i = 0; i < FLAG_SET_COUNT; i++) {
+        if (table_has_set(table, &flag_sets[i])) {
+            (void)fprintf(out, "%s %s", count++ == 0 ? label : ",", flag_sets[i].name);
+        }
+    }
+    for (size_t i = 0; i < table->count; i++) {
+        const struct option_spec *spec = &table->specs[i];
+        if (is_shared(spec) && !is_named_by_set(table, spec)) {
+            (void)fprintf(out, "%s `--%s`", count++ == 0 ? label : ",", spec->name);
+        }
+    }
+    (void)fputs(count > 0 ? ".\n" : "", out);
+}
+
+struct page {
+    FILE *out;
+    const struct option_table
+        *previous; /* The last section, which this one may refer to; or NULL. */
+};
+
+/* Whether the last section has the same flag, as `keyspace create` has those of `alter`. */
+static bool is_repeated(const struct page *page, const struct option_spec *spec)
+{
+    if (page->previous == NULL || !page->previous->flags_only || is_shared(spec)) {
+        return false;
+    }
+    for (size_t i = 0; i < page->previous->count; i++) {
+        if (is_same(spec, &page->previous->specs[i])) {
+            return option_is_listed(spec);
+        }
+    }
+    return false;
+}
+
+static size_t count_repeated(const struct page *page, const struct option_table *table)
+{
+    size_t count = 0;
+    for (size_t i = 0; i < table->count; i++) {
+        count += is_repeated(page, &table->specs[i]) ? 1 : 0;
+    }
+    return count;
+}
+
+static void write_repeated_names(const struct page *page, const struct option_table *table)
+{
+    size_t count = 0;
+    for (size_t i = 0; i < table->count; i++) {
+        if (is_repeated(page, &table->specs[i])) {
+            (void)fprintf(page->out, "%s `--%s`", count++ == 0 ? "\nAs above:" : ",",
+                          table->specs[i].name);
+        }
+    }
+    (void)fputs(count > 0 ? ".\n" : "", page->out);
+}
+
 static void write_table(void *context, const struct option_table *table)
 {
-    FILE *out = context;
+    struct page *page = context;
+    FILE *out = page->out;
     if (table->count == 0) {
         return;
     }
     (void)fprintf(out, "\n## quorate %s\n\n%s\n", table->command, table->purpose);
-    size_t shared = 0;
-    for (size_t i = 0; i < table->count; i++) {
-        if (is_shared(&table->specs[i])) {
-            (void)fprintf(out, "%s `--%s`", shared == 0 ? "\n[Shared](#shared-flags):" : ",",
-                          table->specs[i].name);
-            shared++;
-        }
+    write_shared_names(table, out);
+    if (count_repeated(page, table) < REPEATED_FLAGS_MIN) {
+        page->previous = NULL;
     }
-    (void)fprintf(out, "%s%s", shared > 0 ? ".\n" : "", shared < table->count ? "\n" : "");
+    write_repeated_names(page, table);
+    size_t row_count = 0;
     for (size_t i = 0; i < table->count; i++) {
-        const char *heading = options_heading(table, &table->specs[i]);
+        const struct option_spec *spec = &table->specs[i];
+        const char *heading = options_heading(table, spec);
         if (heading != NULL) {
-            (void)fprintf(out, "%s### %c%s\n\n", i > 0 ? "\n" : "", heading[0] - 'a' + 'A',
-                          heading + 1);
+            (void)fprintf(out, "\n### %c%s\n", heading[0] - 'a' + 'A', heading + 1);
+            row_count = 0;
         }
-        if (!is_shared(&table->specs[i])) {
-            write_row(&table->specs[i], !table->flags_only, out);
+        if (option_is_listed(spec) && !is_shared(spec) && !is_repeated(page, spec)) {
+            (void)fputs(row_count++ == 0 ? "\n" : "", out);
+            write_row(spec, !table->flags_only, out);
         }
     }
+    page->previous = table;
+}
+
+static void write_flag_sets(FILE *out)
+{
+    (void)fputs("| set | flags |\n|---|---|\n", out);
+    for (size_t i = 0; i < FLAG_SET_COUNT; i++) {
+        (void)fprintf(out, "| %s |", flag_sets[i].name);
+        for (size_t k = 0; flag_sets[i].flags[k] != NULL; k++) {
+            (void)fprintf(out, "%s `--%s`", k == 0 ? "" : ",", flag_sets[i].flags[k]);
+        }
+        (void)fputs(" |\n", out);
+    }
+    (void)fputc('\n', out);
 }
 
 struct shared_rows {
@@ -203,7 +321,8 @@ static void write_shared_rows(void *context, const struct option_table *table)
 void options_write_reference(FILE *out)
 {
     (void)fputs(introduction, out);
-    program_each_table(write_table, out);
+    program_each_table(write_table, &(struct page){.out = out});
     (void)fputs("\n## Shared flags\n\n", out);
+    write_flag_sets(out);
     program_each_table(write_shared_rows, &(struct shared_rows){.out = out});
 }
