@@ -35,6 +35,7 @@
 #include "node/raft/apply/memory_limits.h"
 #include "node/raft/checksum/checksum.h"
 #include "node/raft/checksum/quarantine.h"
+#include "node/raft/eviction/victims.h"
 #include "node/raft/leader_notices.h"
 #include "node/raft/liveness.h"
 #include "node/raft/log/archive_holds.h"
@@ -206,6 +207,7 @@ static void receive_by_type(struct node *node,
     case PEER_DISK_TIME: slow_disk_receive(node->control, from, r); return;
     case PEER_TERMS: log_feed_receive(node->control, from, r); return;
     case PEER_ARCHIVES: archive_holds_receive(node->groups, from, r); return;
+    case PEER_ACCESSES: victims_receive(node->groups, r); return;
     case PEER_LEADERS: leader_notices_receive(node->groups, from, r); return;
     case PEER_BUSY: stall_receive(node->groups, from, r); return;
     case PEER_CLOCK: cluster_clock_receive(node->links, from, r); return;

@@ -11,6 +11,7 @@
 #include "node/links/peers.h"
 #include "node/links/pieces.h"
 #include "node/node.h"
+#include "node/raft/eviction/victims.h"
 #include "node/raft/liveness.h"
 #include "node/router/blocking/blocking.h"
 #include "node/router/delete_prefetch.h"
@@ -136,6 +137,7 @@ static void batch_committed(void *owner, struct replica *replica)
 static void state_advanced(void *owner, struct replica *replica)
 {
     struct node *node = owner;
+    victims_follow(replica);
     requests_serve_ready(node->router, replica);
     time_tick_applied(node->router, replica);
     blocking_serve(node->router);
@@ -159,6 +161,7 @@ static void reads_confirmed(void *owner,
 static void role_changed(void *owner, struct replica *replica)
 {
     struct node *node = owner;
+    victims_follow(replica);
     requests_role_changed(node->router, replica);
     blocking_replica_changed(node->router, replica, false);
     reconfig_role_changed(node->control, replica);
@@ -174,6 +177,7 @@ static void replica_fenced(void *owner, struct replica *replica)
 static void snapshot_installed(void *owner, struct replica *replica, raft_index index)
 {
     struct node *node = owner;
+    victims_follow(replica);
     requests_on_snapshot(node->router, replica, index);
 }
 

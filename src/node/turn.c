@@ -45,6 +45,7 @@
 #include "node/raft/apply/memory_limits.h"
 #include "node/raft/checksum/checksum.h"
 #include "node/raft/checksum/quarantine.h"
+#include "node/raft/eviction/victims.h"
 #include "node/raft/leader_notices.h"
 #include "node/raft/liveness.h"
 #include "node/raft/log/append_batching.h"
@@ -115,6 +116,7 @@ static void start_groups(struct node *node)
     X(control, backup_snapshots_turn, backup_snapshots_deadline)                                   \
     X(router, scan_snapshots_turn, scan_snapshots_deadline)                                        \
     X(ctx, preload_turn, preload_deadline)                                                         \
+    X(groups, victims_turn, victims_deadline)                                                      \
     X(groups, checksum_turn, checksum_deadline)                                                    \
     X(groups, quarantine_turn, quarantine_deadline)                                                \
     X(control, reconfig_turn, reconfig_deadline)                                                   \

@@ -7,6 +7,7 @@
 #include "db/collection/page.h"
 #include "db/collection/rows.h"
 #include "db/cross_shard/participant.h"
+#include "db/eviction/accesses.h"
 #include "db/machine/contention.h"
 #include "db/types/string/chunks.h"
 
@@ -230,6 +231,9 @@ static int append_key(struct machine *machine,
     int err = value_read_stored(machine, key, &value);
     if (err != Q_OK) {
         return err;
+    }
+    if (machine->accesses != NULL) {
+        accesses_note_read(machine, &value);
     }
     size_t start = sized_begin(out);
     if (value.exists) {

@@ -7,6 +7,7 @@
 #include "base/short_bytes.h"
 #include "core/cluster/eviction_policy.h"
 #include "db/collection/rows.h"
+#include "db/eviction/accesses.h"
 #include "db/types/convert.h"
 
 /* The most expired keys that machine_count_keys looks at. */
@@ -285,6 +286,9 @@ Q_FLATTEN bool key_row_put(struct machine *machine,
             live_bytes_subtract(machine, key, row);
         }
         live_bytes_add(machine, place, live_size_of(key, header->type, contents));
+        if (machine->accesses != NULL) {
+            accesses_note_write(machine, (struct placed_key){key, place}, header);
+        }
     }
     machine->met_key.is_known = false;
     put_value(&machine->overlay, row, header, contents);
@@ -299,6 +303,9 @@ void key_row_delete(struct machine *machine, struct bytes key)
     layout->key_count -= place < layout->counted_to;
     if (place < layout->live.counted_to) {
         live_bytes_subtract(machine, key, row);
+        if (machine->accesses != NULL) {
+            accesses_note_delete(machine, place);
+        }
     }
     machine->met_key.is_known = false;
     overlay_add(&machine->overlay, (struct engine_operation){.kind = ENGINE_DELETE, .key = row});
@@ -355,6 +362,9 @@ void machine_remove_all_keys(struct machine *machine)
     }
     hide_spaces(machine, SPACE_KEY, SPACE_ID);
     hide_spaces(machine, SPACE_EXPIRY, SPACE_END);
+    if (machine->accesses != NULL) {
+        accesses_clear(machine->accesses);
+    }
     meta->list_count = 0;
     meta->expiring_count = 0;
     meta->expiring_from_ms = 0;

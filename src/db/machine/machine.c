@@ -7,6 +7,7 @@
 #include "base/os/pages.h"
 #include "db/collection/rows.h"
 #include "db/cross_shard/locks.h"
+#include "db/eviction/accesses.h"
 #include "db/machine/caches.h"
 #include "db/machine/machine_private.h"
 #include "db/machine/memory/long_entry.h"
@@ -143,6 +144,7 @@ void machine_deinit(struct machine *machine)
     heap_free(machine->dependencies);
     slot_ownership_deinit(&machine->ownership);
     locks_free(machine);
+    accesses_release(machine->accesses);
     if (machine->owns_args) {
         machine_caches_free(machine->caches);
         pages_free(machine->args, REQUEST_ARGS_MAX * sizeof *machine->args);
@@ -277,6 +279,9 @@ Q_FLATTEN int value_read(struct machine *machine, struct bytes key, struct value
     int err = value_read_stored(machine, key, out_value);
     if (err != Q_OK || !out_value->exists || !expiry_is_over(machine, out_value->expires_ms)) {
         machine->met_hlc = out_value->hlc;
+        if (machine->accesses != NULL) {
+            accesses_note_read(machine, out_value);
+        }
         return err;
     }
     machine->met_hlc = 0;

@@ -3,6 +3,7 @@
 #include "base/check.h"
 #include "base/inline.h"
 #include "base/short_bytes.h"
+#include "db/eviction/accesses.h"
 #include "db/machine/machine_private.h"
 
 /* Longer storage keys are not prefetched. */
@@ -34,6 +35,9 @@ Q_FLATTEN void machine_prefetch(const struct machine *machine,
     if (found > 1 && machine->engine->ops->prefetch != NULL) {
         overlay_prefetch(&machine->overlay, rows, found);
         engine_prefetch(machine->engine, rows, found);
+        if (machine->accesses != NULL) {
+            accesses_prefetch(machine->accesses, keys, count);
+        }
     }
 }
 

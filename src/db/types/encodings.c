@@ -40,13 +40,26 @@ void adapt_to_element(struct reply_item *head, struct reader *rest)
     }
 }
 
-/* OBJECT IDLETIME is always 0, because reads are not recorded. Reporting the time since the last
- * write would make a cleanup job delete keys that are in use. */
+void adapt_to_frequency(struct reply_item *head, struct reader *rest)
+{
+    adapt_zero_to_nil(head, rest);
+    if (head->kind == REPLY_INTEGER && head->integer >= EXISTS_NUMBER_BASE) {
+        head->integer -= EXISTS_NUMBER_BASE;
+    } else if (head->kind == REPLY_INTEGER) {
+        *head = (struct reply_item){
+            .kind = REPLY_ERROR,
+            .bytes = bytes_of_text("ERR access frequency is not tracked: it needs an LFU eviction "
+                                   "policy that covers the key, and a read at the leader")};
+    }
+}
+
+/* OBJECT IDLETIME is 0 where reads are not recorded. Reporting the time since the last write would
+ * make a cleanup job delete keys that are in use. */
 void adapt_to_idle_time(struct reply_item *head, struct reader *rest)
 {
     adapt_zero_to_nil(head, rest);
     if (head->kind == REPLY_INTEGER) {
-        head->integer = 0;
+        head->integer = head->integer > EXISTS_NUMBER_BASE ? head->integer - EXISTS_NUMBER_BASE : 0;
     }
 }
 
@@ -75,17 +88,6 @@ void adapt_to_set(struct reply_item *head, struct reader *rest)
     (void)rest;
     if (head->kind == REPLY_ARRAY) {
         head->kind = REPLY_SET;
-    }
-}
-
-void adapt_to_untracked(struct reply_item *head, struct reader *rest)
-{
-    adapt_zero_to_nil(head, rest);
-    if (head->kind == REPLY_INTEGER) {
-        *head = (struct reply_item){
-            .kind = REPLY_ERROR,
-            .bytes =
-                bytes_of_text("ERR keys are never evicted, so access frequency is not tracked")};
     }
 }
 

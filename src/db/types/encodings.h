@@ -57,12 +57,19 @@ bool parse_expiry_option(struct parse *parse, size_t *at, struct parsed_expiry *
 /* Puts the parsed option into the request. */
 bool parse_expiry_finish(struct parse *parse, const struct parsed_expiry *expiry);
 
+/* `a` of OP_EXISTS for TOUCH and OBJECT; only shards with an eviction policy heed it. For OBJECT,
+ * the reply is EXISTS_NUMBER_BASE plus the number that was asked for, if that is recorded. */
+#define EXISTS_TOUCH       1
+#define EXISTS_IDLE_TIME   2
+#define EXISTS_FREQUENCY   3
+#define EXISTS_NUMBER_BASE 2
+
 void adapt_nil_to_nil_array(struct reply_item *head, struct reader *rest);
 void adapt_ok_to_one(struct reply_item *head, struct reader *rest);  /* Also turns nil into 0. */
 void adapt_to_element(struct reply_item *head, struct reader *rest); /* Unwraps an array of one. */
+void adapt_to_frequency(struct reply_item *head, struct reader *rest);
 void adapt_to_idle_time(struct reply_item *head, struct reader *rest);
 void adapt_to_map(struct reply_item *head, struct reader *rest);
-void adapt_to_untracked(struct reply_item *head, struct reader *rest); /* Also turns 0 into nil. */
 void adapt_to_ok(struct reply_item *head, struct reader *rest);
 void adapt_to_set(struct reply_item *head, struct reader *rest);
 void adapt_type_to_encoding(struct reply_item *head, struct reader *rest);

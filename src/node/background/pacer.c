@@ -76,6 +76,7 @@ static uint64_t rate_of(const struct pacer *pacer, const struct pace *pace)
     case JOB_BACKUP:
     case JOB_COUNT:
     case JOB_PRELOAD:
+    case JOB_EVICTION:
     case JOB_FOLLOWER: break;
     }
     return 0;

@@ -27,6 +27,7 @@ enum background_job {
     JOB_SCRUB,
     JOB_COUNT,
     JOB_PRELOAD,
+    JOB_EVICTION,
     JOB_FOLLOWER /* A job that is paced by a job on another node. */
 };
 

@@ -12,6 +12,7 @@
 #include "node/groups/disk_space.h"
 #include "node/links/peers.h"
 #include "node/raft/checksum/checksum.h"
+#include "node/raft/eviction/victims.h"
 #include "node/raft/liveness.h"
 #include "node/raft/log/archive_holds.h"
 #include "node/raft/log/log_sender.h"
@@ -76,6 +77,7 @@ struct groups *groups_new(struct node_context *ctx,
     liveness_init(groups);
     log_sender_init(groups);
     archive_holds_init(groups);
+    victims_init(groups);
     list_init(&groups->message_memory.records);
     list_init(&groups->change_memory.blocks);
     groups->change_memory.notifications = notifications_new();
@@ -93,6 +95,7 @@ void groups_free(struct groups *groups)
     groups_free_routes(groups);
     log_sender_deinit(groups);
     archive_holds_deinit(groups);
+    victims_deinit(groups);
     heap_free(groups->log_tails.items);
     reply_cache_expire(groups, UINT64_MAX);
     timer_heap_deinit(&groups->timers);

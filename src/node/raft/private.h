@@ -60,6 +60,7 @@ struct groups {
     struct group_commit gathering;
     struct log_sender *log_sender;       /* Owned. */
     struct archive_holds *archive_holds; /* Owned. */
+    struct victims *victims;             /* Owned. */
     struct raft_trace *trace; /* Owned; NULL unless a group is traced (inspect/trace.h). */
     struct log_tails log_tails;
     struct memory_limits memory_limits;

@@ -4,6 +4,7 @@
 #include "base/mark.h"
 #include "base/text/glob.h"
 #include "db/collection/rows.h"
+#include "db/eviction/accesses.h"
 #include "db/inspection.h"
 #include "db/keys/key_cursor.h"
 #include "db/machine/prefetch.h"
@@ -63,6 +64,19 @@ int key_delete(struct machine *machine, const struct request *request, struct bu
     return Q_OK;
 }
 
+/* Returns what an existing key adds to the reply of OP_EXISTS, where accesses are recorded. */
+static int64_t count_recorded(struct machine *machine, int64_t mode, const struct value *value)
+{
+    if (mode == EXISTS_TOUCH) {
+        accesses_note_use(machine, value);
+    }
+    uint64_t number = 0;
+    return (mode == EXISTS_IDLE_TIME || mode == EXISTS_FREQUENCY) &&
+                   accesses_describe(machine, value, mode == EXISTS_FREQUENCY, &number)
+               ? EXISTS_NUMBER_BASE + (int64_t)number
+               : 1;
+}
+
 int key_exists(struct machine *machine, const struct request *request, struct buf *reply)
 {
     int64_t found = 0;
@@ -72,7 +86,9 @@ int key_exists(struct machine *machine, const struct request *request, struct bu
         if (err != Q_OK) {
             return err;
         }
-        found += value.exists;
+        found += value.exists && machine->accesses != NULL
+                     ? count_recorded(machine, request->a, &value)
+                     : value.exists;
         value_release(machine, &value);
     }
     reply_integer(reply, found);

@@ -359,7 +359,7 @@ static bool read_payload(struct restoring *restoring,
 
 /* ---- the command ---- */
 
-/* IDLETIME and FREQ are checked and ignored: accesses are not tracked. */
+/* IDLETIME and FREQ are checked and ignored: a restored key counts as new. */
 static bool parse_usage(struct bytes option, struct bytes text, struct buf *error)
 {
     int64_t number = 0;

@@ -4,6 +4,7 @@
 #include "node/context/context.h"
 #include "node/links/peers.h"
 #include "node/raft/apply/shard_clock.h"
+#include "node/raft/eviction/victims.h"
 #include "node/raft/private.h"
 #include "node/raft/snapshot/snapshot_private.h"
 
@@ -241,7 +242,7 @@ void memory_limits_fail(struct node_context *ctx, const struct machine *machine)
 
 uint64_t memory_of_histories(const struct groups *groups)
 {
-    return groups->change_memory.bytes + groups->message_memory.bytes;
+    return groups->change_memory.bytes + groups->message_memory.bytes + victims_memory(groups);
 }
 
 uint64_t memory_of_snapshots(const struct groups *groups)

@@ -1,6 +1,7 @@
 #include "node/raft/apply/speculation.h"
 
 #include "base/os/heap.h"
+#include "db/eviction/accesses.h"
 #include "db/machine/layers/layered_engine.h"
 #include "node/context/context.h"
 #include "node/groups/groups.h"
@@ -31,6 +32,7 @@ static int new_above(struct engine *below,
     machine_set_members(machine, &replica->machine.meta.members);
     machine->purge_max = replica->machine.purge_max;
     machine->computed = replica->machine.computed;
+    machine->accesses = accesses_share(replica->machine.accesses);
     machine->is_speculative = true;
     speculation->term = replica->raft.hard.term;
     speculation->base_index = machine->meta.applied_index;

@@ -2,6 +2,7 @@
  * each keeps its data stable, and what becomes of its result. */
 #include "base/check.h"
 #include "base/os/heap.h"
+#include "db/eviction/accesses.h"
 #include "db/machine/layers/pinned_engine.h"
 #include "node/context/context.h"
 #include "node/context/payload.h"
@@ -227,6 +228,7 @@ void long_scripts_take_read(struct router *router, const struct preempted_script
     struct machine *machine = heap_alloc(sizeof *machine);
     script->err = machine_init_with(machine, pinned_new(ctx->engine), script->group, &ctx->shared);
     machine->args = script->args;
+    machine->accesses = accesses_share(overrun->replica->machine.accesses);
     machine->purge_max = overrun->replica->machine.purge_max;
     script->evaluation.machine = machine;
     script->index = overrun->replica->raft.applied_index;

@@ -1,0 +1,337 @@
+#include "db/eviction/accesses.h"
+
+#include "base/check.h"
+#include "base/inline.h"
+#include "base/os/heap.h"
+#include "db/machine/eviction.h"
+#include "db/machine/machine_private.h"
+
+#define LISTINGS_MAX 3
+/* The least limit, which lets a shard with a few dozen keys list them. */
+#define SIZE_MIN ((uint64_t)8 * 1024)
+/* A queue is given up when it has more than twice as many keys as the shard, plus this many. */
+#define STALE_KEYS_MIN 256
+#define PREFETCH_AHEAD 16
+
+static bool is_leader(const struct accesses *accesses)
+{
+    return accesses->options.reporters == NULL;
+}
+
+static bool covers(const struct accesses *accesses, uint64_t own_expires_ms)
+{
+    const enum eviction_policy policy = accesses->options.policy;
+    return policy != EVICTION_NONE && (own_expires_ms != 0 || !eviction_policy_is_volatile(policy));
+}
+
+/* ---- life cycle and memory ---- */
+
+struct accesses *accesses_new(struct accesses_options options)
+{
+    struct accesses *accesses = heap_alloc(sizeof *accesses);
+    accesses->options = options;
+    if (is_leader(accesses)) {
+        heat_table_init(&accesses->table);
+    }
+    prng_init(&accesses->prng, options.seed);
+    list_init(&accesses->report_link);
+    accesses->began_at_ms = accesses_clock(accesses).now_ms;
+    accesses->least_expiry_ms = UINT64_MAX;
+    accesses->reference_count = 1;
+    return accesses;
+}
+
+struct accesses *accesses_share(struct accesses *accesses)
+{
+    if (accesses != NULL) {
+        accesses->reference_count++;
+    }
+    return accesses;
+}
+
+void accesses_release(struct accesses *accesses)
+{
+    if (accesses == NULL || --accesses->reference_count > 0) {
+        return;
+    }
+    list_remove(&accesses->report_link);
+    buf_deinit(&accesses->report);
+    key_fifo_deinit(&accesses->queue);
+    heat_table_deinit(&accesses->table);
+    heap_free(accesses);
+}
+
+void accesses_clear(struct accesses *accesses)
+{
+    if (is_leader(accesses)) {
+        heat_table_clear(&accesses->table);
+    }
+    key_fifo_clear(&accesses->queue);
+    list_remove(&accesses->report_link);
+    buf_deinit(&accesses->report);
+}
+
+void accesses_close(struct accesses *accesses)
+{
+    accesses_clear(accesses);
+    accesses->listing = 0;
+    accesses->options.policy = EVICTION_NONE;
+}
+
+uint64_t accesses_size(const struct accesses *accesses)
+{
+    return sizeof *accesses + heat_table_size(&accesses->table) + accesses->queue.size +
+           accesses->report.capacity;
+}
+
+void accesses_set_limit(struct accesses *accesses, uint64_t size_max)
+{
+    accesses->size_max = max_u64(size_max, SIZE_MIN);
+    accesses->table.size_max = accesses->size_max;
+    if (accesses->listing != 0 && accesses_size(accesses) > accesses->size_max) {
+        accesses_end_listing(accesses);
+    }
+}
+
+bool accesses_shrink(struct accesses *accesses)
+{
+    return is_leader(accesses) && (key_fifo_shrink(&accesses->queue) ||
+                                   heat_table_shrink(&accesses->table, accesses_clock(accesses)));
+}
+
+/* ---- the shard ---- */
+
+uint64_t accesses_covered_keys(const struct machine *machine)
+{
+    return eviction_policy_is_volatile(machine_eviction_policy(machine))
+               ? machine_expiring_keys(machine)
+               : machine->meta.layout.key_count;
+}
+
+uint64_t accesses_shard_ms(const struct machine *machine)
+{
+    const struct accesses *accesses = machine->accesses;
+    return max_u64(machine_ms(machine), *accesses->options.now_ms + accesses->wall_offset_ms);
+}
+
+uint64_t accesses_written_at_ms(const struct machine *machine, hlc_time version)
+{
+    const uint64_t age_ms =
+        minus_u64(accesses_shard_ms(machine), shard_time_at(&machine->time, version));
+    return accesses_clock(machine->accesses).now_ms - min_u64(age_ms, HEAT_EPOCH_MS / 2);
+}
+
+/* ---- listing ---- */
+
+void accesses_begin_listing(struct accesses *accesses)
+{
+    key_fifo_clear(&accesses->queue);
+    accesses->last_listing = accesses->last_listing % LISTINGS_MAX + 1;
+    accesses->listing = accesses->last_listing;
+}
+
+void accesses_end_listing(struct accesses *accesses)
+{
+    key_fifo_clear(&accesses->queue);
+    accesses->listing = 0;
+}
+
+/* Returns the key's entry, which may be NULL. The key gets the heat of a new one unless it has
+ * another. */
+static struct heat_entry *adopt(struct accesses *accesses, uint32_t hash, uint64_t written_at_ms)
+{
+    const struct heat_clock clock = accesses_clock(accesses);
+    const uint32_t heat = heat_of(clock, written_at_ms, FREQUENCY_INITIAL);
+    struct heat_entry *entry = heat_table_find(&accesses->table, hash);
+    if (entry == NULL) {
+        return heat_table_add(&accesses->table, clock,
+                              (struct heat_entry){hash, heat & HEAT_MASK, 0}, true);
+    }
+    if (entry->heat == 0) {
+        heat_table_set(&accesses->table, entry, heat);
+    }
+    return entry;
+}
+
+static void append_key(struct accesses *accesses, struct queued_key key, struct heat_entry *entry)
+{
+    key_fifo_append(&accesses->queue, key);
+    if (entry != NULL) {
+        entry->listing = accesses->listing & LISTINGS_MAX;
+    }
+}
+
+void accesses_list(struct accesses *accesses, struct queued_key key, uint64_t written_at_ms)
+{
+    if (accesses->listing != 0) {
+        append_key(accesses, key, adopt(accesses, key.hash, written_at_ms));
+    }
+}
+
+/* ---- accesses ---- */
+
+static unsigned raise_frequency(struct accesses *accesses, unsigned frequency)
+{
+    const uint64_t odds = minus_u64(frequency, FREQUENCY_INITIAL) * FREQUENCY_LOG_FACTOR + 1;
+    const bool rises = (prng_next(&accesses->prng) >> 32) * odds >> 32 == 0;
+    return frequency + (rises && frequency < FREQUENCY_MAX);
+}
+
+/* Records an access, and returns the key's entry. A write that creates a key does not raise its
+ * frequency, and a key without an entry is taken for new. */
+static struct heat_entry *touch(struct accesses *accesses, uint32_t hash, bool is_read)
+{
+    const struct heat_clock clock = accesses_clock(accesses);
+    struct heat_entry *entry = heat_table_find(&accesses->table, hash);
+    unsigned frequency = FREQUENCY_INITIAL;
+    if (clock.has_frequency) {
+        const bool is_known = entry != NULL && entry->heat != 0;
+        frequency = is_known ? score_frequency(heat_score(clock, entry->heat)) : frequency;
+        if (is_read || (is_known && hash != accesses->last_read)) {
+            frequency = raise_frequency(accesses, frequency);
+        }
+        accesses->last_read = is_read ? hash : 0;
+    }
+    const uint32_t heat = heat_of(clock, clock.now_ms, frequency);
+    if (entry == NULL) {
+        return heat_table_add(&accesses->table, clock,
+                              (struct heat_entry){hash, heat & HEAT_MASK, 0}, false);
+    }
+    heat_table_set(&accesses->table, entry, heat);
+    return entry;
+}
+
+void accesses_merge_report(struct accesses *accesses, struct bytes report)
+{
+    if (!is_leader(accesses) || accesses->options.policy == EVICTION_NONE) {
+        return;
+    }
+    struct reader r = reader_of(report);
+    struct reader ahead = r;
+    (void)read_bytes(&ahead, PREFETCH_AHEAD * sizeof(uint32_t));
+    while (reader_left(&r) >= sizeof(uint32_t)) {
+        __builtin_prefetch(heat_table_bucket(&accesses->table, read_u32(&ahead)));
+        (void)touch(accesses, heat_hash(read_u32(&r)), true);
+    }
+    accesses->last_read = 0;
+}
+
+/* Whether the operation reads keys without using them. As in Redis, asking for a key's existence,
+ * type or lifetime is no access. OP_EXEC itself reads only the watched keys. */
+static bool only_inspects(uint16_t op)
+{
+    return op == OP_EXISTS || op == OP_TYPE || op == OP_TTL || op == OP_MEMORY ||
+           op == OP_INSPECT || op == OP_VERSIONS || op == OP_EXEC || op == OP_PEEK ||
+           op == OP_SCAN || op == OP_SLOT_KEYS || op == OP_TICK || op_only_moves_keys(op);
+}
+
+Q_NOINLINE void accesses_note_read(struct machine *machine, const struct value *value)
+{
+    if (!only_inspects(machine->overlay.tag)) {
+        accesses_note_use(machine, value);
+    }
+}
+
+void accesses_note_use(struct machine *machine, const struct value *value)
+{
+    struct accesses *accesses = machine->accesses;
+    const bool is_counted_elsewhere =
+        machine->meter.is_in_entry && (machine->is_speculative || !is_leader(accesses));
+    if (!value->exists || is_counted_elsewhere ||
+        !covers(accesses, key_own_expiry(value->expires_ms, &value->field_times))) {
+        return;
+    }
+    const uint32_t hash = heat_hash(machine->met_key.place);
+    if (is_leader(accesses)) {
+        (void)touch(accesses, hash, true);
+    } else if (buf_size(&accesses->report) < ACCESS_REPORT_KEYS_MAX * sizeof hash) {
+        if (list_is_empty(&accesses->report_link)) {
+            list_append(accesses->options.reporters, &accesses->report_link);
+        }
+        buf_append_uint(&accesses->report, hash, sizeof hash);
+    }
+}
+
+/* A script's writes count when it runs, because its entry may reuse their rows. */
+static bool records_writes(const struct machine *machine)
+{
+    return is_leader(machine->accesses) && !(machine->meter.is_in_entry && machine->is_speculative);
+}
+
+Q_NOINLINE void accesses_note_write(struct machine *machine,
+                                    struct placed_key key,
+                                    const struct value_header *header)
+{
+    struct accesses *accesses = machine->accesses;
+    const uint64_t expires_ms = key_own_expiry(header->expires_ms, &header->field_times);
+    if (!records_writes(machine)) {
+        return;
+    }
+    if (!covers(accesses, expires_ms)) {
+        accesses_note_delete(machine, key.place);
+        return;
+    }
+    accesses->write_count++;
+    accesses->least_expiry_ms = min_u64(accesses->least_expiry_ms, expires_ms);
+    const uint32_t hash = heat_hash(key.place);
+    const uint16_t op = machine->overlay.tag;
+    struct heat_entry *entry =
+        op_only_moves_keys(op) || op == OP_EXPIRE_FIELDS
+            ? adopt(accesses, hash, accesses_written_at_ms(machine, header->hlc))
+            : touch(accesses, hash, false);
+    if (accesses->listing == 0 || (entry != NULL && entry->listing == accesses->listing)) {
+        return;
+    }
+    append_key(accesses, (struct queued_key){key.key, hash}, entry);
+    if (accesses->queue.count > 2 * accesses_covered_keys(machine) + STALE_KEYS_MIN) {
+        accesses_end_listing(accesses);
+    }
+}
+
+/* A listed key keeps its entry, so that it is not listed twice if it is written again. */
+Q_NOINLINE void accesses_note_delete(struct machine *machine, uint64_t place)
+{
+    struct accesses *accesses = machine->accesses;
+    if (!records_writes(machine)) {
+        return;
+    }
+    struct heat_entry *entry = heat_table_find(&accesses->table, heat_hash(place));
+    if (entry != NULL && accesses->listing != 0 && entry->listing == accesses->listing) {
+        heat_table_set(&accesses->table, entry, 0);
+    } else if (entry != NULL) {
+        heat_table_remove(&accesses->table, entry);
+    }
+}
+
+Q_NOINLINE void accesses_prefetch(const struct accesses *accesses,
+                                  const struct placed_key *keys,
+                                  size_t count)
+{
+    for (size_t i = 0; i < count && is_leader(accesses); i++) {
+        __builtin_prefetch(heat_table_bucket(&accesses->table, heat_hash(keys[i].place)));
+    }
+}
+
+bool accesses_describe(const struct machine *machine,
+                       const struct value *value,
+                       bool wants_frequency,
+                       uint64_t *out_number)
+{
+    const struct accesses *accesses = machine->accesses;
+    const struct heat_clock clock = accesses_clock(accesses);
+    if (machine->meter.is_in_entry || !is_leader(accesses) ||
+        (wants_frequency && !clock.has_frequency) ||
+        !covers(accesses, key_own_expiry(value->expires_ms, &value->field_times))) {
+        return false;
+    }
+    const struct heat_entry *entry =
+        heat_table_find(&accesses->table, heat_hash(machine->met_key.place));
+    const uint64_t score =
+        entry != NULL && entry->heat != 0
+            ? heat_score(clock, entry->heat)
+            : score_of(clock, accesses_written_at_ms(machine, value->hlc), FREQUENCY_INITIAL);
+    /* An earlier leader may have served reads of which this one knows nothing. */
+    const uint64_t used_at_ms = max_u64(score_time_ms(score), accesses->began_at_ms);
+    *out_number = wants_frequency ? score_frequency(score) : (clock.now_ms - used_at_ms) / 1000;
+    return true;
+}

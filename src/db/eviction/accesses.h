@@ -1,0 +1,119 @@
+/* A replica's record of the accesses to a shard's keys, for eviction (docs/internals/eviction.md).
+ * It is local and approximate, so nothing that a log entry does may depend on it.
+ *
+ * The leader keeps the heat of the keys that the policy covers. A key without an entry in the
+ * table counts as last used when it was written. A follower keeps only the hashes of the keys that
+ * it has read for clients, until the node reports them to the leader.
+ *
+ * While it evicts, and if memory allows, the leader also *lists* the covered keys in a queue, so
+ * that it finds them without reading the engine (picker.h). The queue can have deleted keys and
+ * duplicates, and can lack keys.
+ */
+#ifndef Q_DB_EVICTION_ACCESSES_H
+#define Q_DB_EVICTION_ACCESSES_H
+
+#include "base/list.h"
+#include "base/prng.h"
+#include "core/cluster/eviction_policy.h"
+#include "db/eviction/heat_table.h"
+#include "db/eviction/key_fifo.h"
+#include "db/machine/machine.h"
+
+/* A follower ignores further reads until it has reported these. */
+#define ACCESS_REPORT_KEYS_MAX 16384
+
+struct accesses_options {
+    enum eviction_policy policy;
+    const uint64_t *now_ms; /* Borrowed: a monotonic clock. */
+    uint64_t seed;
+    /* Borrowed; NULL at the leader. A follower's record joins this list when it has a report. */
+    struct list *reporters;
+};
+
+struct accesses {
+    struct heat_table table; /* Unused at a follower. */
+    struct key_fifo queue;
+    /* The number of the present listing, from 1 to 3; 0 = keys are not listed. A key is in the
+     * queue if its entry has that number, so a new listing need not visit the table. */
+    unsigned listing;
+    unsigned last_listing;
+    struct accesses_options options;
+    struct prng prng;
+    uint64_t began_at_ms;     /* On the heat_clock. */
+    uint64_t wall_offset_ms;  /* Shard time less the monotonic clock, modulo 2^64. */
+    uint64_t size_max;        /* Bytes for the table and the queue. */
+    uint32_t last_read;       /* A write of this hash is part of the same access. */
+    uint64_t write_count;     /* Writes of covered keys. */
+    uint64_t least_expiry_ms; /* The earliest expiry time written since the picker reset this. */
+    struct buf report;        /* Owned: hashes, u32 each. */
+    struct list report_link;
+    size_t reference_count;
+    void *owner; /* For the node. */
+};
+
+/* The caller has the one reference to the result. */
+struct accesses *accesses_new(struct accesses_options options);
+/* Adds a reference. Accepts NULL, and returns its argument. */
+struct accesses *accesses_share(struct accesses *accesses);
+/* Ends a reference; the last one frees the record. Accepts NULL. */
+void accesses_release(struct accesses *accesses);
+/* Forgets all keys, in constant time. accesses_shrink frees their memory. */
+void accesses_clear(struct accesses *accesses);
+/* Like accesses_clear, and records nothing from now on. */
+void accesses_close(struct accesses *accesses);
+
+uint64_t accesses_size(const struct accesses *accesses);
+/* Sets the most bytes that the record may take. It takes a few KiB in any case. */
+void accesses_set_limit(struct accesses *accesses, uint64_t size_max);
+/* Frees a few KiB of memory that is unused or above the limit. Returns whether there was any. */
+bool accesses_shrink(struct accesses *accesses);
+
+static inline struct heat_clock accesses_clock(const struct accesses *accesses)
+{
+    const enum eviction_policy policy = accesses->options.policy;
+    return (struct heat_clock){HEAT_EPOCH_MS + *accesses->options.now_ms,
+                               policy == EVICTION_ALLKEYS_LFU || policy == EVICTION_VOLATILE_LFU};
+}
+
+/* Returns the number of the machine's keys that its policy covers. */
+uint64_t accesses_covered_keys(const struct machine *machine);
+/* Returns the present time on the scale of shard time, which stands still without entries. */
+uint64_t accesses_shard_ms(const struct machine *machine);
+/* Returns the time on the heat_clock at which the machine wrote this version. */
+uint64_t accesses_written_at_ms(const struct machine *machine, hlc_time version);
+
+/* Starts a new listing with an empty queue. Keys are then listed when they are written. */
+void accesses_begin_listing(struct accesses *accesses);
+void accesses_end_listing(struct accesses *accesses);
+/* Appends a key that has not been accessed to the queue, unless `listing` is 0. A key without an
+ * entry gets one, as if it had been created at `written_at_ms`. */
+void accesses_list(struct accesses *accesses, struct queued_key key, uint64_t written_at_ms);
+
+/* Records the reads in a follower's `report`. */
+void accesses_merge_report(struct accesses *accesses, struct bytes report);
+
+/* ---- for the state machine, whose `accesses` must not be NULL ---- */
+
+struct value;
+
+/* The running operation has read `value` last. That counts as an access if the key exists, and the
+ * operation does more than inspect it. */
+void accesses_note_read(struct machine *machine, const struct value *value);
+/* As accesses_note_read, whatever the operation is. */
+void accesses_note_use(struct machine *machine, const struct value *value);
+void accesses_note_write(struct machine *machine,
+                         struct placed_key key,
+                         const struct value_header *header);
+void accesses_note_delete(struct machine *machine, uint64_t place);
+/* Hints that the keys are about to be accessed. */
+void accesses_prefetch(const struct accesses *accesses,
+                       const struct placed_key *keys,
+                       size_t count);
+/* Outputs the seconds for which the key that was read last is known to be unused or, with
+ * `wants_frequency`, its frequency. Returns false if that is not recorded here. */
+bool accesses_describe(const struct machine *machine,
+                       const struct value *value,
+                       bool wants_frequency,
+                       uint64_t *out_number);
+
+#endif
