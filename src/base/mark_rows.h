@@ -48,6 +48,11 @@
     X(ROOT_FOUNDED, "the first leader of group 0 proposes the first cluster map")                  \
     X(MAP_PULLED, "a newer cluster map comes from another node")                                   \
     X(GROUP_GONE, "a group leaves the cluster with its keyspace")                                  \
+    X(EVICTION_DELAYS_WRITE, "a write waits until keys have been evicted")                         \
+    X(EVICTION_OUT_OF_MEMORY, "a write gets OOM because no key may be evicted")                    \
+    X(EVICTION_LEFT_TO_OTHERS, "a node evicts nothing because another has colder keys")            \
+    X(EVICTION_PURGES_FIRST, "a leader removes expired keys instead of evicting")                  \
+    X(EVICTION_MAP_IS_STALE, "a leader leaves a shard's policy alone because its map is old")      \
     X(NODE_LOG_NO_SPACE, "a batch of the log meets a full disk")                                   \
     X(NODE_LOG_IO_ERROR, "a batch of the log meets an I/O error")                                  \
     X(NODE_NOBODY_TO_RESIGN_TO, "a leader asked to hand over finds nobody")                        \

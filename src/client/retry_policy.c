@@ -58,8 +58,8 @@ enum retry_action retry_after_reply(struct tries *tries, const struct quorate_re
     /* These errors do not reveal whether an earlier attempt of the write was applied. Any other
      * error would have refused that attempt, too. */
     const bool is_blind = reply_has_prefix(reply, "REQIDEXPIRED") ||
-                          reply_has_prefix(reply, "NOSPACE") || reply_has_prefix(reply, "NOPERM") ||
-                          reply_has_prefix(reply, "NOAUTH") ||
+                          reply_has_prefix(reply, "NOSPACE") || reply_has_prefix(reply, "OOM") ||
+                          reply_has_prefix(reply, "NOPERM") || reply_has_prefix(reply, "NOAUTH") ||
                           reply_has_prefix(reply, "ERR the keyspace was dropped");
     return is_blind && tries->is_in_doubt ? RETRY_UNKNOWN : RETRY_DONE;
 }

@@ -35,6 +35,7 @@
 #include "node/raft/apply/memory_limits.h"
 #include "node/raft/checksum/checksum.h"
 #include "node/raft/checksum/quarantine.h"
+#include "node/raft/eviction/usage_reports.h"
 #include "node/raft/eviction/victims.h"
 #include "node/raft/leader_notices.h"
 #include "node/raft/liveness.h"
@@ -200,6 +201,7 @@ static void receive_by_type(struct node *node,
     case PEER_ALIVE: liveness_heard(node->groups, from, r); return;
     case PEER_LINKS: reachability_receive(node->control, from, header, r); return;
     case PEER_SPACE: disk_space_receive(node->groups, from, r); return;
+    case PEER_USAGE: usage_reports_receive(node->groups, from, header->from_incarnation, r); return;
     case PEER_DROP: replica_drop_receive(node->control, from, r); return;
     case PEER_MEMORY:
         memory_limits_receive(node->groups, from, header->from_incarnation, r);

@@ -90,6 +90,12 @@ struct links_events node_links_events(struct node *node)
     };
 }
 
+static void room_made(void *owner, struct route *route)
+{
+    struct node *node = owner;
+    requests_retry_shard(node->router, route);
+}
+
 static bool entry_due(void *owner,
                       struct replica *replica,
                       raft_index index,
@@ -190,6 +196,7 @@ struct groups_events node_groups_events(struct node *node)
         .replica_freed = router_replica_freed,
         .owner = node,
         .time_settled = time_settled,
+        .room_made = room_made,
         .entry_due = entry_due,
         .entries_logged = entries_logged,
         .entry_suspended = entry_suspended,

@@ -45,6 +45,7 @@
 #include "node/raft/apply/memory_limits.h"
 #include "node/raft/checksum/checksum.h"
 #include "node/raft/checksum/quarantine.h"
+#include "node/raft/eviction/eviction.h"
 #include "node/raft/eviction/victims.h"
 #include "node/raft/leader_notices.h"
 #include "node/raft/liveness.h"
@@ -100,6 +101,7 @@ static void start_groups(struct node *node)
     X(control, reachability_tick, reachability_deadline)                                           \
     X(control, replica_health_tick, replica_health_deadline)                                       \
     X(groups, disk_space_tick, disk_space_deadline)                                                \
+    X(groups, eviction_turn, eviction_deadline)                                                    \
     X(groups, memory_limits_tick, memory_limits_deadline)                                          \
     X(groups, leader_notices_tick, leader_notices_deadline)                                        \
     X(groups, schedule_tick, schedule_deadline)                                                    \
@@ -220,6 +222,7 @@ static void collect_output(struct node *node)
         lease_read_turn(replica);
         requests_continue_reads(node->router, replica);
         in_time = replica_collect(replica) && !router_has_read_enough(node->router);
+        eviction_follow_replica(replica);
         replica_schedule(replica, replica_is_running(replica)
                                       ? proposal_deadline(node->router, replica)
                                       : UINT64_MAX);

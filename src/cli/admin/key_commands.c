@@ -158,8 +158,9 @@ static enum cli_exit run_request(struct key_request *request)
     while (may_repeat) {
         const enum outcome outcome = try_once(request, retry.until_ms);
         if (is_in_doubt && session->connection != NULL &&
-            resp_connection_failed(request->session.connection, "NOSPACE")) {
-            break; /* NOSPACE is checked before the request id, so the outcome stays unknown. */
+            (resp_connection_failed(session->connection, "NOSPACE") ||
+             resp_connection_failed(session->connection, "OOM"))) {
+            break; /* Both are checked before the request id, so the outcome stays unknown. */
         }
         if (outcome == OUTCOME_ANSWERED) {
             return check_answer(request);

@@ -254,8 +254,9 @@ static int check_error(struct attempt *attempt, size_t index)
     const struct resp_connection *reply = attempt->reader->connection;
     char problem[IMPORT_ERROR_SIZE];
     bytes_to_text(reply->items[0].bytes, problem, sizeof problem);
-    const bool may_pass =
-        resp_connection_may_retry(reply) || resp_connection_failed(reply, "NOSPACE");
+    const bool may_pass = resp_connection_may_retry(reply) ||
+                          resp_connection_failed(reply, "NOSPACE") ||
+                          resp_connection_failed(reply, "OOM");
     const bool is_alone = !halve_batch(lane);
     lane->timeout_count += is_alone && resp_connection_failed(reply, "TRYAGAIN fetching");
     const bool is_too_big =

@@ -102,6 +102,7 @@ struct workspace {
     struct long_script *long_script; /* The run that is under way, or NULL. */
     bool is_long;                    /* The last run was interrupted. */
     bool is_killed;
+    bool is_out_of_memory; /* Set before a run: requests that add data get OOM. */
 
     /* Private. */
     struct workspace_key **keys; /* Owned. */

@@ -7,6 +7,8 @@
 #include "db/cross_shard/workspace_group.h"
 #include "db/cross_shard/workspace_private.h"
 #include "db/machine/notify.h"
+#include "db/out_of_memory.h"
+#include "db/parse.h"
 #include "db/pubsub/logged_messages.h"
 #include "db/transaction.h"
 
@@ -261,6 +263,18 @@ static int run_request(struct workspace *workspace,
     return err;
 }
 
+/* Returns true after replying OOM. */
+static bool refuses_out_of_memory(struct workspace *workspace, const struct request *request)
+{
+    if (!workspace->is_out_of_memory ||
+        !request_is_denied_out_of_memory(request, workspace->args + request->arg_count,
+                                         REQUEST_ARGS_MAX - request->arg_count)) {
+        return false;
+    }
+    reply_error(&workspace->reply, "OOM", OUT_OF_MEMORY_TEXT);
+    return true;
+}
+
 int workspace_execute(struct workspace *workspace,
                       struct evaluation *evaluation,
                       const struct request *request)
@@ -269,17 +283,20 @@ int workspace_execute(struct workspace *workspace,
     struct buf *reply = &workspace->reply;
     machine->is_applying = op_writes(request->op);
     if (request->request_id.size == 0) {
-        return run_request(workspace, evaluation, request);
+        return refuses_out_of_memory(workspace, request)
+                   ? Q_OK
+                   : run_request(workspace, evaluation, request);
     }
     if (request->op == OP_OUTCOME) {
         return ids_reply_outcome(machine, request, reply);
     }
     if (ids_are_many(request)) {
-        return ids_apply_many(machine, request, reply);
+        return refuses_out_of_memory(workspace, request) ? Q_OK
+                                                         : ids_apply_many(machine, request, reply);
     }
     bool is_answered = false;
     int err = ids_look_up(machine, request, reply, &is_answered);
-    if (err != Q_OK || is_answered) {
+    if (err != Q_OK || is_answered || refuses_out_of_memory(workspace, request)) {
         return err;
     }
     err = run_request(workspace, evaluation, request);

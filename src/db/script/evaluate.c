@@ -168,7 +168,8 @@ static bool describe_run(struct calls *calls, struct script_run *run, struct buf
     }
     run->code = source.code;
     calls->is_read_only = script->op == OP_SCRIPT_RO || source.is_read_only;
-    calls->is_out_of_memory = (script->a & SCRIPT_OUT_OF_MEMORY) != 0 && !source.allows_oom;
+    calls->is_out_of_memory =
+        ((script->a & SCRIPT_OUT_OF_MEMORY) != 0 || host->is_out_of_memory) && !source.allows_oom;
     if (calls->is_out_of_memory && source.has_shebang && !calls->is_read_only) {
         reply_error(error, "OOM", OUT_OF_MEMORY_TEXT);
         return false;

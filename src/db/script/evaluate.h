@@ -59,6 +59,7 @@ struct evaluation_host {
     uint32_t bitmap_size_max;
     uint64_t value_size_max;
     uint64_t memory_max;   /* The lowest per-command memory limit among the replicas; 0 = none. */
+    bool is_out_of_memory; /* The keyspace is over its quota, and nothing may be evicted. */
     bool is_only_database; /* The cluster has no other keyspace. */
     const struct cluster_keyspace *keyspace; /* NULL = the keyspace was dropped. */
 };

@@ -27,6 +27,8 @@ static const struct {
     {"NOSNAPSHOT ",
      {503, "no_snapshot", "this node cannot scan from a snapshot now; see the detail"}},
     {"NOSPACE ", {507, "no_space", "nothing was done; a disk is full, or the quota is reached"}},
+    {"OOM ",
+     {507, "out_of_memory", "nothing was done; the quota is reached, and no key may be evicted"}},
     {"OUTCOMEUNKNOWN ",
      {504, "unknown",
       "the write may or may not take effect; try again with the same Idempotency-Key, or read"}},

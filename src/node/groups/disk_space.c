@@ -133,7 +133,7 @@ static bool is_size_due(const struct groups *groups, const struct cluster_shard 
     const struct cluster_map *map = groups->ctx->view.map;
     const struct cluster_keyspace *keyspace = cluster_map_keyspace(map, shard->keyspace);
     return keyspace != NULL &&
-           (keyspace->quota > 0 || groups->disk_space->report_count % SIZES_EVERY == 0);
+           (stored_quota_of(keyspace) > 0 || groups->disk_space->report_count % SIZES_EVERY == 0);
 }
 
 static uint64_t measure_shard(const struct groups *groups, group_id group)
@@ -177,14 +177,14 @@ static void measure_keyspaces(struct groups *groups)
     space->size_count = map->keyspace_count;
     for (size_t i = 0; i < map->keyspace_count; i++) {
         const struct cluster_keyspace *keyspace = &map->keyspaces[i];
-        if (keyspace->quota > 0 || space->report_count % SIZES_EVERY == 0 ||
+        const uint64_t quota = stored_quota_of(keyspace);
+        if (quota > 0 || space->report_count % SIZES_EVERY == 0 ||
             space->sizes[i].id != keyspace->id) {
             space->sizes[i].id = keyspace->id;
             space->sizes[i].size = measure_keyspace(groups, keyspace->id, false);
             space->has_new_sizes = true;
         }
-        space->status.is_over_quota |=
-            keyspace->quota > 0 && space->sizes[i].size >= keyspace->quota;
+        space->status.is_over_quota |= quota > 0 && space->sizes[i].size >= quota;
     }
 }
 
@@ -469,7 +469,8 @@ bool disk_space_is_short(const struct groups *groups,
     }
     const struct cluster_keyspace *keyspace =
         cluster_map_keyspace(groups->ctx->view.map, shard->keyspace);
-    if (keyspace->quota == 0 || node_keyspace_size(groups, keyspace->id) < keyspace->quota) {
+    if (stored_quota_of(keyspace) == 0 ||
+        node_keyspace_size(groups, keyspace->id) < keyspace->quota) {
         return false;
     }
     (void)snprintf(out_why, DISK_REFUSAL_SIZE,

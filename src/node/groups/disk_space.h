@@ -79,6 +79,13 @@ static inline bool disk_status_can_compact(const struct disk_status *status)
     return status->room >= status->usage.floor / 4 * 3;
 }
 
+/* The stored bytes from which a keyspace refuses writes; 0 = no limit. With an eviction policy the
+ * quota counts live bytes instead (node/raft/eviction/eviction.h). */
+static inline uint64_t stored_quota_of(const struct cluster_keyspace *keyspace)
+{
+    return keyspace->eviction == EVICTION_NONE ? keyspace->quota : 0;
+}
+
 /* Starts measuring the disk. Without this call a node treats its disk as unlimited, but still heeds
  * its peers' reports. */
 void node_watch_disk(struct groups *groups, const struct disk_probe *probe);

@@ -12,6 +12,7 @@
 #include "node/groups/disk_space.h"
 #include "node/links/peers.h"
 #include "node/raft/checksum/checksum.h"
+#include "node/raft/eviction/eviction.h"
 #include "node/raft/eviction/victims.h"
 #include "node/raft/liveness.h"
 #include "node/raft/log/archive_holds.h"
@@ -61,6 +62,7 @@ struct groups *groups_new(struct node_context *ctx,
     groups->ctx = ctx;
     groups->links = links;
     disk_space_init(groups);
+    eviction_init(groups);
     snapshots_init(groups);
     list_init(&groups->streams);
     list_init(&groups->streams_wanted);
@@ -91,6 +93,7 @@ void groups_free(struct groups *groups)
 {
     Q_CHECK(groups->replica_count == 0);
     disk_space_deinit(groups);
+    eviction_deinit(groups);
     snapshots_deinit(groups);
     groups_free_routes(groups);
     log_sender_deinit(groups);
@@ -253,6 +256,7 @@ void groups_detach_replica(struct groups *groups, struct replica *replica)
     snapshot_send_leave(replica);
     snapshot_receive_leave(replica);
     checksum_leave(replica);
+    eviction_leave(replica);
     list_remove(&replica->fence.link);
     liveness_leave(replica);
     log_sender_leave(replica);

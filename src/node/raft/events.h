@@ -19,6 +19,8 @@ struct groups_events {
     void *owner; /* The first argument of the handlers below. */
     /* Requests that waited for a shard's time may continue. */
     void (*time_settled)(void *owner);
+    /* Writes that waited for evictions may try again (eviction/write_gate.h). */
+    void (*room_made)(void *owner, struct route *route);
     /* Called before the entry is applied. The handler can postpone the entry by setting the
      * replica's `awaits_scan`. It may also serve a read that must precede the entry: it then
      * appends the reply to `replies`, returns true, and must be called again. */

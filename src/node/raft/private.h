@@ -47,6 +47,7 @@ struct groups {
     struct groups_events events;
 
     struct disk_space *disk_space; /* Owned. */
+    struct eviction *eviction;     /* Owned (eviction/usage.h). */
     struct route **routes;         /* Owned: one for each group of the cluster, sorted. */
     size_t route_count;
     struct replica **replicas; /* Owned array: the local replicas, sorted by group. */

@@ -151,7 +151,9 @@ Q_FLATTEN Q_NOINLINE static void propose(struct router *router,
         request_refuse(router, request, "ERR", "this request is malformed; nothing was done");
         return;
     }
-    if (!admission_takes_write(router, request) || !fits_in_memory(router, replica, request)) {
+    if (!admission_takes_write(router, request) ||
+        !admission_fits_quota(router, replica, request) ||
+        !fits_in_memory(router, replica, request)) {
         return;
     }
     if (op_has(request->request.op, COMMAND_LOCKS | COMMAND_MOVES_KEYS) &&

@@ -132,6 +132,11 @@ void requests_route_all(struct router *router, struct list *from)
     }
 }
 
+void requests_retry_shard(struct router *router, struct route *route)
+{
+    requests_route_all(router, &route->router->parked);
+}
+
 /* A write without a request id cannot leave its group: only its answer, or an outcome lookup, can
  * tell whether it took effect before its keys left. If its keyspace was dropped, no answer will
  * come, so it may leave. */

@@ -193,7 +193,7 @@ static bool is_near_quota(const struct server *server)
 {
     const struct cluster_map *map = node_map(server->node->ctx);
     for (size_t i = 0; map != NULL && i < map->keyspace_count; i++) {
-        const uint64_t quota = map->keyspaces[i].quota;
+        const uint64_t quota = stored_quota_of(&map->keyspaces[i]);
         if (quota > 0 &&
             node_keyspace_size(server->node->groups, map->keyspaces[i].id) >= quota / 2) {
             return true;

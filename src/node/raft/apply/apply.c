@@ -3,6 +3,7 @@
 
 #include "base/mark.h"
 #include "base/min_max.h"
+#include "db/machine/eviction.h"
 #include "db/machine/memory/entry_undo.h"
 #include "db/machine/memory/long_entry.h"
 #include "db/machine/prefetch.h"
@@ -10,6 +11,7 @@
 #include "node/groups/disk_admission.h"
 #include "node/groups/disk_space.h"
 #include "node/groups/groups.h"
+#include "node/raft/eviction/eviction.h"
 #include "node/raft/private.h"
 #include "node/raft/stall_keepalive.h"
 
@@ -203,6 +205,31 @@ static bool stop_at(struct replica *replica,
     return false;
 }
 
+/* What a shard's state was before an entry. */
+struct state_before {
+    hlc_time time;
+    uint64_t live_bytes;
+};
+
+/* Passes an applied entry, whose reply begins at `reply_start`, to all that keep track of it. */
+static void note_applied(struct replica *replica,
+                         raft_index index,
+                         const struct raft_entry *entry,
+                         struct state_before before,
+                         size_t reply_start)
+{
+    struct groups *groups = replica->groups;
+    changes_note(replica, index);
+    const struct bytes replies = buf_bytes(&groups->replies);
+    const struct bytes reply = bytes_of(replies.data + reply_start, replies.size - reply_start);
+    reply_cache_note(replica, index, entry, before.time, reply);
+    recent_messages_note(replica, entry, reply);
+    if (machine_eviction_policy(&replica->machine) != EVICTION_NONE) {
+        eviction_count_entry(replica, entry, reply, before.live_bytes);
+    }
+    groups->events.entry_applied(groups->events.owner, replica, index, entry->term, reply_start);
+}
+
 /* Applies entries [first, last], stopping early when the time is up. Returns false if the node has
  * failed. */
 static bool apply_entries(struct replica *replica, raft_index first, raft_index last)
@@ -234,7 +261,8 @@ static bool apply_entries(struct replica *replica, raft_index first, raft_index 
             began_us = apply_timer_begin(&groups->ctx->apply_timer);
         }
         const size_t start = buf_size(&groups->replies);
-        const hlc_time time_before = replica->machine.meta.shard_time;
+        const struct state_before before = {replica->machine.meta.shard_time,
+                                            machine_live_bytes(&replica->machine)};
         replica->machine.placed = keys[(i - first) % PREFETCH_REQUESTS_MAX];
         const int err = apply_entry(replica, i, &entry, is_long);
         replica->machine.placed = (struct placed_key){0};
@@ -242,12 +270,7 @@ static bool apply_entries(struct replica *replica, raft_index first, raft_index 
             return err == METER_WAITS ? finish_batch(replica, i - 1, began_us)
                                       : stop_at(replica, i, &entry, err);
         }
-        changes_note(replica, i);
-        const struct bytes replies = buf_bytes(&groups->replies);
-        const struct bytes reply = bytes_of(replies.data + start, replies.size - start);
-        reply_cache_note(replica, i, &entry, time_before, reply);
-        recent_messages_note(replica, &entry, reply);
-        groups->events.entry_applied(groups->events.owner, replica, i, entry.term, start);
+        note_applied(replica, i, &entry, before, start);
         if (is_long) {
             replica->machine.notifications = groups->change_memory.notifications;
         }

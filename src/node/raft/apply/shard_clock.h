@@ -41,8 +41,7 @@ bool shard_clock_admits(struct replica *replica, const struct request *request);
 void shard_clock_observe_giver(struct replica *replica, const struct request *take);
 /* Whether the shard is ahead of a confirmed cluster time, and is about to be rewound. */
 bool shard_clock_is_ahead(const struct replica *replica);
-/* Proposes an internal entry that has no arguments. Returns false if the log accepts no entry
- * now. */
+/* Proposes an internal entry. Returns false if the log accepts no entry now. */
 bool shard_clock_propose(struct replica *replica, const struct request *request);
 
 /* Call it after entries were applied. */

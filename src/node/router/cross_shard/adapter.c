@@ -10,12 +10,14 @@
 #include "node/context/payload.h"
 #include "node/groups/groups.h"
 #include "node/links/cluster_clock.h"
+#include "node/raft/eviction/write_gate.h"
 #include "node/raft/stall_keepalive.h"
 #include "node/router/cross_shard/grouping.h"
 #include "node/router/cross_shard/lock_recovery.h"
 #include "node/router/cross_shard/pause.h"
 #include "node/router/forward/outcome_lookup.h"
 #include "node/router/private.h"
+#include "node/router/request/admission.h"
 #include "node/router/request/request_body.h"
 #include "node/router/scripts/scripting.h"
 
@@ -201,6 +203,7 @@ static bool run(void *context, keyspace_id id, struct workspace *workspace, enum
                         memory_limit_of_shard(router->groups, workspace->shards[i]->group));
     }
     workspace->has_version_4 = node_has_version(router->ctx, CLUSTER_VERSION_4);
+    workspace->is_out_of_memory = write_gate_is_out_of_memory(router->groups, id);
     workspace->has_tiny_parts = router->ctx->options.purge_max > 0;
     if (!workspace->has_script) {
         struct evaluation evaluation = {0};
@@ -498,6 +501,7 @@ static void transaction_done(void *owner, const struct transaction_end *end)
     request->version = (struct dot){end->version, ORIGIN_RAFT};
     request->refused =
         is_lost_read || (end->outcome == TRANSACTION_REFUSED && !request->maybe_executed);
+    admission_note_reply(router, request->request.keyspace, reply);
     request_body_release(request);
     lanes_end_transaction(router, request, reply_outcome_of(reply));
     request->done(request, reply);

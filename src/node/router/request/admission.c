@@ -4,10 +4,14 @@
 #include "base/inline.h"
 #include "base/os/pages.h"
 #include "db/cross_shard/messages.h"
+#include "db/machine/eviction.h"
+#include "db/out_of_memory.h"
+#include "db/parse.h"
 #include "db/transaction.h"
 #include "node/context/context.h"
 #include "node/context/log_memory.h"
 #include "node/groups/disk_space.h"
+#include "node/raft/eviction/write_gate.h"
 #include "node/router/private.h"
 
 #include <stdio.h>
@@ -167,6 +171,73 @@ bool admission_takes_write(struct router *router, struct node_request *request)
         return false;
     }
     return true;
+}
+
+/* Whether an earlier write of the request's connection may be in the log, and not yet applied. */
+static bool follows_write(struct node_request *request)
+{
+    return request_is_remote(request)
+               ? LIST_ITEM(request, struct remote_request, base)->follows_write
+               : request->order.previous != NULL;
+}
+
+/* An ordered forward cannot wait at the leader, because later ones would pass it. */
+static void delay_write(struct router *router, struct node_request *request)
+{
+    (forward_is_ordered(request) ? forward_reply_retry : request_park)(router, request);
+}
+
+static bool takes_write_out_of_memory(struct router *router,
+                                      struct node_request *request,
+                                      keyspace_id keyspace)
+{
+    if (!request_is_denied_out_of_memory(&request->request, router->ctx->args, REQUEST_ARGS_MAX)) {
+        return true;
+    }
+    if (follows_write(request)) {
+        delay_write(router, request); /* That write may be a deletion that makes room. */
+    } else {
+        write_gate_count_refusal(router->groups, keyspace);
+        request_refuse(router, request, "OOM", OUT_OF_MEMORY_TEXT);
+    }
+    return false;
+}
+
+Q_NOINLINE static bool fits_cache(struct router *router,
+                                  struct replica *replica,
+                                  struct node_request *request)
+{
+    const struct cluster_shard *shard = cluster_map_shard(router->ctx->view.map, request->group);
+    if (shard == NULL || !is_client_write(request) ||
+        !disk_request_adds_data(&request->request, router->ctx->args, REQUEST_ARGS_MAX)) {
+        return true;
+    }
+    if (write_gate_is_out_of_memory(router->groups, shard->keyspace)) {
+        return takes_write_out_of_memory(router, request, shard->keyspace);
+    }
+    const struct gated_write write = {.size = request->body_size,
+                                      .waited_ms = request_waited_ms(router->ctx, request),
+                                      .waits_at_origin = forward_is_ordered(request)};
+    if (write_gate_admits(replica, &write)) {
+        return true;
+    }
+    delay_write(router, request);
+    return false;
+}
+
+bool admission_fits_quota(struct router *router,
+                          struct replica *replica,
+                          struct node_request *request)
+{
+    return machine_eviction_policy(&replica->machine) == EVICTION_NONE ||
+           fits_cache(router, replica, request);
+}
+
+void admission_note_reply(struct router *router, keyspace_id keyspace, struct bytes reply)
+{
+    if (reply_is_error(reply, "OOM") && write_gate_is_out_of_memory(router->groups, keyspace)) {
+        write_gate_count_refusal(router->groups, keyspace);
+    }
 }
 
 void admission_trim_arguments(struct node_context *ctx)

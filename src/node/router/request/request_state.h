@@ -9,7 +9,7 @@
  *   state        waits for                          entered by            list
  *   HELD         earlier requests of its pipeline   pipeline_lanes.c      lanes.ready, if due
  *   ATTACHED     the next write to be applied       attached_reads_add    attached.all
- *   PARKED       a leader; nothing was done         request_park          shard.parked
+ *   PARKED       a leader or room; nothing was done request_park          shard.parked
  *   UNSETTLED    its keys to move or be unlocked    request_regroup       unsettled
  *   FORWARDED    the reply of `forwarded_to`        forward_send          shard.forwarded
  *   PROPOSED     its entry to be applied            propose               replica.proposed

@@ -4,6 +4,7 @@
 #include "node/context/context.h"
 #include "node/groups/changes.h"
 #include "node/groups/groups.h"
+#include "node/raft/eviction/write_gate.h"
 #include "node/raft/replica.h"
 #include "node/raft/stall_keepalive.h"
 #include "node/router/blocking/blocking.h"
@@ -126,6 +127,14 @@ static bool waits_for_transfer(struct router *router, struct node_request *reque
     return true;
 }
 
+/* A write that waits for evictions is slowed, not refused, while they make room for others. */
+static bool waits_for_room(struct router *router, struct node_request *request)
+{
+    return (request->state == REQUEST_PARKED || request->state == REQUEST_FORWARDED) &&
+           request_is_write(request) && write_gate_is_moving(router->groups, request->group) &&
+           request_advance_in_queue(router, request) > 0;
+}
+
 static void end_poll(struct router *router, struct node_request *request)
 {
     if (request->request.op == OP_CHANGES) {
@@ -154,7 +163,8 @@ static void expire(struct router *router, struct node_request *request)
     if (request->state == REQUEST_HELD && lanes_extend_deadline(router, request)) {
         return;
     }
-    if (waits_for_busy_node(router, request) || waits_for_transfer(router, request)) {
+    if (waits_for_busy_node(router, request) || waits_for_transfer(router, request) ||
+        waits_for_room(router, request)) {
         return;
     }
     doubt_hint(router->groups, request);
@@ -203,6 +213,10 @@ static void expire(struct router *router, struct node_request *request)
                        "the cluster has not formed yet; see /status");
     } else if (is_behind_busy_leader(router, request)) {
         request_refuse(router, request, "TRYAGAIN", BUSY_SHARD_TEXT "; nothing was done");
+    } else if (request_is_write(request) &&
+               write_gate_is_delaying(router->groups, request->group)) {
+        request_refuse(router, request, "BUSY",
+                       "writes arrive faster than keys can be evicted; nothing was done");
     } else {
         Q_MARK(REQUEST_EXPIRED_WAITING);
         request_refuse(router, request, "CLUSTERDOWN", text);

@@ -50,6 +50,8 @@ void request_set_deadline(struct router *router,
 void request_route(struct router *router, struct node_request *request);
 /* Makes an unlisted request wait for a leader. */
 void request_park(struct router *router, struct node_request *request);
+/* Routes the parked requests of one shard again. */
+void requests_retry_shard(struct router *router, struct route *route);
 /* Call it when the group has left the map, by a reshard or with its keyspace, and its replica is
  * gone. Its requests go to their new groups. Returns false while writes wait for their outcome: the
  * route must then stay. */
@@ -144,6 +146,7 @@ struct remote_request {
     uint64_t origin_incarnation;
     uint64_t origin_id;
     bool is_ordered;    /* It must be proposed on arrival or sent back; it cannot wait here. */
+    bool follows_write; /* An earlier write of its connection was unanswered when it was sent. */
     bool has_reads;     /* Its origin has reads that wait for this write to be applied there. */
     uint16_t waited_ms; /* For an ordered write: request_waited_ms at its origin. */
     /* For a read: the term of the origin's replica when it was sent; 0 = none. */

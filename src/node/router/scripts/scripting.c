@@ -16,8 +16,10 @@
 #include "node/links/broadcast.h"
 #include "node/links/upgrade.h"
 #include "node/raft/apply/speculation.h"
+#include "node/raft/eviction/write_gate.h"
 #include "node/raft/stall_keepalive.h"
 #include "node/router/private.h"
+#include "node/router/request/admission.h"
 #include "node/router/request/timing.h"
 #include "node/router/scripts/script_texts.h"
 
@@ -297,6 +299,8 @@ static struct evaluation_host host_in(struct script_context *asking,
     if (keyspace != NULL && view_placement(&ctx->view, keyspace->id) != NULL) {
         asking->keyspace = keyspace->id;
         host.keyspace = keyspace;
+        host.is_out_of_memory = keyspace->eviction != EVICTION_NONE &&
+                                write_gate_is_out_of_memory(asking->router->groups, keyspace->id);
         host.is_only_database = node_keyspace_count(ctx) == 1;
         host.has_several_shards = keyspace_has_several_shards(keyspace);
         if (keyspace->value_size_max < host.value_size_max) {
@@ -642,6 +646,10 @@ struct payload *script_conclude_write(struct router *router,
     struct payload *payload =
         err == Q_OK && !is_turned_away ? encode_entry(router->ctx, entry) : NULL;
     script_note_keys(router, evaluation);
+    if (payload != NULL && evaluation->host->is_out_of_memory) {
+        const struct script_context *asking = evaluation->host->context;
+        admission_note_reply(router, asking->keyspace, buf_bytes(&evaluation->reply));
+    }
     if (request == NULL) {
         node_check_read(router->ctx, err);
     } else if (is_turned_away) {

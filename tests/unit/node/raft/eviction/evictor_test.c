@@ -1,0 +1,172 @@
+/* node/raft/eviction/evictor: the shards of a keyspace share one quota, and cold keys go first. */
+#include "cache_world.h"
+
+static struct cache cache;
+
+static void open_cache(size_t nodes, uint16_t shards, enum eviction_policy policy, uint64_t quota)
+{
+    cache_open(
+        &cache, nodes,
+        (struct cluster_keyspace){.shard_count = shards, .eviction = policy, .quota = quota});
+}
+
+TEST(every_policy_keeps_a_keyspace_within_a_tenth_of_its_quota)
+{
+    for (int policy = EVICTION_ALLKEYS_LRU; policy <= EVICTION_POLICY_MAX; policy++) {
+        open_cache(3, 4, (enum eviction_policy)policy, 100 * KIB);
+        (void)cache_write(&cache,
+                          (struct load){400 * KIB, 500, .writer_count = 24, .ttl_ms = 1000000});
+        EXPECT(cache.peak <= 110 * KIB);
+        EXPECT(cache_settles_at(&cache, 100 * KIB));
+        world_close(&cache.world);
+    }
+}
+
+TEST(nodes_without_a_replica_know_the_size_and_every_evicted_key)
+{
+    open_cache(5, 12, EVICTION_ALLKEYS_RANDOM, 200 * KIB);
+    cache.world.delay_max_ms = 3;
+    (void)cache_write(&cache, (struct load){800 * KIB, 1000, .writer_count = 40});
+    EXPECT(cache.peak <= 220 * KIB);
+    EXPECT(cache_settles_at(&cache, 200 * KIB));
+    const uint64_t left = cache_count(&cache, "key", 0, cache.key_count);
+    for (node_id id = 1; id <= 5; id++) {
+        EXPECT(cache_stats(&cache, id).live_bytes == cache_live_bytes(&cache));
+        EXPECT(cache_stats(&cache, id).evicted_keys == cache.key_count - left);
+    }
+    world_close(&cache.world);
+}
+
+TEST(one_shard_or_one_value_may_take_most_of_the_quota)
+{
+    open_cache(3, 16, EVICTION_ALLKEYS_LRU, 400 * KIB);
+    (void)cache_write(&cache, (struct load){200 * KIB, 200 * KIB, .writer_count = 1});
+    (void)cache_write(&cache,
+                      (struct load){170 * KIB, 1000, .writer_count = 12, .prefix = "{hot}"});
+    root_run_for(&cache.world, 1200);
+    EXPECT(cache_stats(&cache, 1).evicted_keys == 0 && cache_live_bytes(&cache) > 370 * KIB);
+    world_close(&cache.world);
+}
+
+TEST(shards_that_nobody_uses_give_way_to_one_that_is_written)
+{
+    open_cache(3, 6, EVICTION_ALLKEYS_LRU, 200 * KIB);
+    (void)cache_write(&cache, (struct load){190 * KIB, 1000, .writer_count = 12});
+    const uint64_t old_count = cache.key_count;
+    root_run_for(&cache.world, 10000);
+    (void)cache_write(&cache, (struct load){150 * KIB, 1000, .writer_count = 3, .prefix = "{hot}"});
+    EXPECT(cache_settles_at(&cache, 200 * KIB));
+    const uint64_t new_count = cache.key_count - old_count;
+    EXPECT(cache_count(&cache, "{hot}", old_count, cache.key_count) >= new_count * 9 / 10);
+    world_close(&cache.world);
+}
+
+TEST(shards_without_a_ttl_leave_a_volatile_policy_to_the_others)
+{
+    open_cache(3, 6, EVICTION_VOLATILE_RANDOM, 200 * KIB);
+    (void)cache_write(&cache, (struct load){120 * KIB, 1000, .writer_count = 12});
+    const uint64_t lasting = cache.key_count;
+    (void)cache_write(&cache, (struct load){400 * KIB, 1000, .writer_count = 12, .prefix = "{ttl}",
+                                            .ttl_ms = 1000000});
+    EXPECT(cache.peak <= 220 * KIB);
+    EXPECT(cache_settles_at(&cache, 200 * KIB));
+    EXPECT(cache_count(&cache, "key", 0, lasting) == lasting);
+    world_close(&cache.world);
+}
+
+TEST(a_quota_of_few_keys_loses_one_key_for_each_new_one)
+{
+    open_cache(3, 6, EVICTION_ALLKEYS_RANDOM, 105 * KIB);
+    for (int i = 0; i < 30; i++) {
+        (void)cache_write(&cache, (struct load){10 * KIB, 10 * KIB, .writer_count = 1});
+        root_run_for(&cache.world, 200);
+        EXPECT(cache_live_bytes(&cache) / (10 * KIB) == min_u64((uint64_t)i + 1, 10));
+    }
+    world_close(&cache.world);
+}
+
+TEST(expired_keys_are_removed_before_a_live_key_is_evicted)
+{
+    open_cache(3, 1, EVICTION_ALLKEYS_RANDOM, 200 * KIB);
+    (void)cache_write(
+        &cache, (struct load){80000, 20, .writer_count = 48, .prefix = "ttl", .ttl_ms = 5000});
+    const uint64_t first = cache.key_count;
+    /* No leader removes the keys while they expire. */
+    for (node_id id = 1; id <= 3; id++) {
+        world_cut(&cache.world, id, id % 3 + 1, true);
+    }
+    root_run_for(&cache.world, 6000);
+    for (node_id id = 1; id <= 3; id++) {
+        world_cut(&cache.world, id, id % 3 + 1, false);
+    }
+    (void)cache_write(&cache, (struct load){180 * KIB, 60 * KIB, .writer_count = 3});
+    root_run_for(&cache.world, 1200);
+    EXPECT(cache_count(&cache, "key", first, cache.key_count) == 3);
+    EXPECT(cache_stats(&cache, 1).evicted_keys == 0);
+    world_close(&cache.world);
+}
+
+TEST(a_lower_quota_is_reached_without_going_far_below_it)
+{
+    open_cache(3, 6, EVICTION_ALLKEYS_LRU, 2000 * KIB);
+    (void)cache_write(&cache, (struct load){1900 * KIB, 500, .writer_count = 48});
+    cache_alter(&cache, EVICTION_ALLKEYS_LRU, 200 * KIB);
+    EXPECT(cache_settles_at(&cache, 200 * KIB));
+    world_close(&cache.world);
+}
+
+TEST(a_new_leader_goes_on_evicting_and_a_restarted_node_learns_the_size)
+{
+    open_cache(5, 8, EVICTION_ALLKEYS_LFU, 200 * KIB);
+    (void)cache_write(&cache, (struct load){300 * KIB, 1000, .writer_count = 20});
+    world_crash(&cache.world, 2, SIZE_MAX);
+    (void)cache_write(&cache, (struct load){400 * KIB, 1000, .writer_count = 20});
+    EXPECT(cache_settles_at(&cache, 200 * KIB));
+    root_start(&cache.world, 2);
+    (void)cache_write(&cache, (struct load){400 * KIB, 1000, .writer_count = 20});
+    EXPECT(cache.peak <= 220 * KIB);
+    EXPECT(cache_settles_at(&cache, 200 * KIB));
+    EXPECT(cache_stats(&cache, 2).live_bytes == cache_live_bytes(&cache));
+    world_close(&cache.world);
+}
+
+static void reshard_to(uint16_t count)
+{
+    struct cluster_command command = {.kind = CLUSTER_COMMAND_RESHARD,
+                                      .made_for = cache_keyspace(&cache)->changed,
+                                      .keyspace = *cache_keyspace(&cache)};
+    command.keyspace.shard_count = count;
+    REQUIRE(root_change(&cache.world, root_leader(&cache.world), &command) == Q_OK);
+    for (int i = 0; i < 60000 && cache_keyspace(&cache)->shard_count != count; i++) {
+        cache_step(&cache);
+    }
+    REQUIRE(cache_keyspace(&cache)->shard_count == count);
+    root_run_for(&cache.world, 1200);
+}
+
+TEST(the_copies_of_a_reshard_evict_nothing_and_its_new_shards_evict)
+{
+    open_cache(3, 2, EVICTION_ALLKEYS_RANDOM, 400 * KIB);
+    (void)cache_write(&cache, (struct load){380 * KIB, 1000, .writer_count = 12});
+    const uint64_t bytes = cache_live_bytes(&cache);
+    reshard_to(5);
+    reshard_to(1);
+    reshard_to(4);
+    EXPECT(cache.peak > 400 * KIB && cache_live_bytes(&cache) == bytes);
+    cache.peak = 0;
+    (void)cache_write(&cache, (struct load){1200 * KIB, 1000, .writer_count = 12});
+    EXPECT(cache.peak <= 440 * KIB);
+    EXPECT(cache_settles_at(&cache, 400 * KIB));
+    world_close(&cache.world);
+}
+
+TEST_MAIN(CASE(every_policy_keeps_a_keyspace_within_a_tenth_of_its_quota),
+          CASE(nodes_without_a_replica_know_the_size_and_every_evicted_key),
+          CASE(one_shard_or_one_value_may_take_most_of_the_quota),
+          CASE(shards_that_nobody_uses_give_way_to_one_that_is_written),
+          CASE(shards_without_a_ttl_leave_a_volatile_policy_to_the_others),
+          CASE(a_quota_of_few_keys_loses_one_key_for_each_new_one),
+          CASE(expired_keys_are_removed_before_a_live_key_is_evicted),
+          CASE(a_lower_quota_is_reached_without_going_far_below_it),
+          CASE(a_new_leader_goes_on_evicting_and_a_restarted_node_learns_the_size),
+          CASE(the_copies_of_a_reshard_evict_nothing_and_its_new_shards_evict))
