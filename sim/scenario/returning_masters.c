@@ -302,12 +302,13 @@ static void restart(struct scenario *scenario, node_id victim)
     expect_no_needless_move(scenario, scenario->named);
 }
 
-/* Hangs the victim, or drops its messages, or breaks its connections. */
+/* Hangs the victim, or drops its messages, or makes a firewall refuse its connections. */
 static void set_silent(struct scenario *scenario, node_id victim, uint64_t kind, bool is_silent)
 {
     struct testnet_place *place = &scenario->testnet.places[victim];
     place->paused_until_ms = kind == 0 && is_silent ? UINT64_MAX : 0;
     place->is_isolated = kind == 1 && is_silent;
+    scenario->testnet.has_silent_cuts = kind != 2 || !is_silent;
     for (node_id id = 1; id <= scenario->node_count && kind == 2; id++) {
         if (id != victim) {
             testnet_cut(&scenario->testnet, victim, id, is_silent);
@@ -396,6 +397,7 @@ static void found_cluster(struct scenario *scenario)
     struct testnet *testnet = &scenario->testnet;
     testnet_init(testnet, &options, SIM_WALL_BASE_MS);
     testnet->is_event_driven = true;
+    testnet->has_silent_cuts = true; /* Or a node that redials a live peer would be refused. */
     testnet->redial_ms = (uint32_t)prng_between(&scenario->prng, 1, 1000);
     testnet->hooks = (struct testnet_hooks){scenario, after_turn, before_message};
     testnet_list_addresses(testnet);
