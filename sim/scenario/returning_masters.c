@@ -27,7 +27,7 @@
 /* Time for an election in group 0 and a proposal or two. */
 #define RECORD_MS 5000
 /* Longer than the wait of a node that has failed once. */
-#define REST_MS   (2 * MASTER_RETURN_MS)
+#define REST_MS   (UINT64_C(2) * MASTER_RETURN_MS)
 #define SETTLE_MS (MASTER_RETURN_MS_MAX + 30000)
 
 struct masters {

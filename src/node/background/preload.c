@@ -20,7 +20,7 @@
 #define REST_MS_MAX 30000
 /* Keys that could not be read are tried again after a pause, which doubles up to the maximum. */
 #define RETRY_MS     60000
-#define RETRY_MS_MAX (64 * RETRY_MS)
+#define RETRY_MS_MAX (UINT64_C(64) * RETRY_MS)
 /* The event loop inserts such a slice in about a millisecond. */
 #define SLICE_SIZE  ((size_t)512 * 1024)
 #define SLICE_COUNT 2048

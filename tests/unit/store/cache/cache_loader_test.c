@@ -534,7 +534,7 @@ TEST(reads_are_right_while_the_rows_of_many_ingestions_wait_for_the_sweep)
     struct row_total all;
     (void)sum_rows(bench.model, &all);
     EXPECT(residency_of(&bench).resident.size == all.size);
-    (void)check_keys(&bench, 0, 2 * KEYS);
+    (void)check_keys(&bench, 0, UINT64_C(2) * KEYS);
     bench_close(&bench);
 }
 
