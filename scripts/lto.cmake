@@ -35,6 +35,7 @@ if(QUORATE_LTO AND CMAKE_C_COMPILER_ID STREQUAL "GNU" AND CMAKE_BUILD_TYPE STREQ
     node/links/cluster_clock.c node/links/peer_health.c node/links/peers.c node/links/pieces.c
     node/links/upgrade.c node/raft/apply/apply.c node/raft/apply/layout_migration.c
     node/raft/apply/recent_messages.c node/raft/apply/reply_cache.c node/raft/apply/shard_clock.c
+    node/raft/eviction/eviction.c
     node/raft/replica.c node/raft/snapshot/receive.c node/router/blocking/blocking.c
     node/router/forward/forwarding.c node/router/forward/large_replies.c
     node/router/forward/outcome_lookup.c node/router/keyspaces.c node/router/pipeline*.c

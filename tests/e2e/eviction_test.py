@@ -83,11 +83,19 @@ class Cache:
                 equal([client.read() for _ in batch], ["OK"] * len(batch))
         return keys
 
-    def flood(self, size, **how):
-        """Writes through all nodes at once. Returns the most live bytes that were seen."""
+    def write_together(self, size, node, count):
+        """Writes new keys with MSET, `count` at a time."""
+        with self.connect(node) as client:
+            for _ in range(size // count // (KEY_SIZE + self.value_size)):
+                pairs = [(self.new_key(), b"x" * self.value_size) for _ in range(count)]
+                client.ok("MSET", *itertools.chain(*pairs))
+
+    def flood(self, size, write=None, clients=1, **how):
+        """Writes with that many clients at each node. Returns the most live bytes that it saw."""
         peak = 0
-        writers = [functools.partial(self.write, size // len(self.nodes), node, **how)
-                   for node in self.nodes]
+        nodes = self.nodes * clients
+        writers = [functools.partial(write or self.write, size // len(nodes), node, **how)
+                   for node in nodes]
         with in_background(*writers) as threads, self.connect() as client:
             while any(thread.is_alive() for thread in threads):
                 count = client.command("DBSIZE")
@@ -197,6 +205,12 @@ def _():
         cache.expect_full()
 
 
+@case("many large writes across shards at once are slowed by their size")
+def _():
+    with Cache("allkeys-lru", 2 * MIB, value_size=4 * KIB - KEY_SIZE) as cache:
+        cache.expect_to_hold(8 * MIB, write=cache.write_together, clients=6, count=5)
+
+
 @case("a lower quota, or a first policy, is reached while writes go on")
 def _():
     with Cache("noeviction", 1 << 30, value_size=112) as cache:
@@ -249,7 +263,7 @@ def _():
             with cache.connect(node) as client:
                 expect_oom_only_for_additions(client)
         status, _, body = harness.http_get(
-            cache.cluster.http(2), f"/v1/{cache.name}/kv/web", "PUT", body="1")
+            cache.cluster.http(2), f"/v1/{cache.name}/web", "PUT", body="1")
         equal((status, json.loads(body)["error"]), (507, "out_of_memory"))
         harness.contains("".join(each.stderr() for each in cache.cluster.processes.values()),
                          f"event=nothing_to_evict keyspace={cache.name}")

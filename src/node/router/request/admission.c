@@ -26,6 +26,10 @@
  * flight. An argument takes many times its size while it is applied. */
 #define BYTES_PER_ARGUMENT 56
 
+/* From this size on, a transaction's decision waits for evictions, for at most this long. */
+#define DECISION_LARGE   ((size_t)4096)
+#define DECISION_WAIT_MS 250
+
 static bool has_few_arguments(const struct node_context *ctx, const struct request *request)
 {
     return request->arg_count <= REQUEST_ARGS_FEW &&
@@ -203,13 +207,24 @@ static bool takes_write_out_of_memory(struct router *router,
     return false;
 }
 
-Q_NOINLINE static bool fits_cache(struct router *router,
+/* Whether the write may have to wait for evictions. The locks of a transaction across shards do not
+ * show its size, so a large decision waits too, but only briefly, because it holds those locks. */
+static bool needs_room(struct node_context *ctx, const struct node_request *request)
+{
+    if (request->request.op == OP_DECIDE) {
+        return request->body_size >= DECISION_LARGE &&
+               request_waited_ms(ctx, request) < DECISION_WAIT_MS;
+    }
+    return is_client_write(request) &&
+           disk_request_adds_data(&request->request, ctx->args, REQUEST_ARGS_MAX);
+}
+
+Q_NOINLINE static bool fits_quota(struct router *router,
                                   struct replica *replica,
                                   struct node_request *request)
 {
     const struct cluster_shard *shard = cluster_map_shard(router->ctx->view.map, request->group);
-    if (shard == NULL || !is_client_write(request) ||
-        !disk_request_adds_data(&request->request, router->ctx->args, REQUEST_ARGS_MAX)) {
+    if (shard == NULL || !needs_room(router->ctx, request)) {
         return true;
     }
     if (write_gate_is_out_of_memory(router->groups, shard->keyspace)) {
@@ -230,7 +245,7 @@ bool admission_fits_quota(struct router *router,
                           struct node_request *request)
 {
     return machine_eviction_policy(&replica->machine) == EVICTION_NONE ||
-           fits_cache(router, replica, request);
+           fits_quota(router, replica, request);
 }
 
 void admission_note_reply(struct router *router, keyspace_id keyspace, struct bytes reply)
