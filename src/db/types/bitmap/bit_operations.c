@@ -42,7 +42,9 @@ static bool parse_operator(const struct request *request, enum bit_operator *out
     return parse_syntax_error(error);
 }
 
-static uint64_t apply_operator(enum bit_operator kind, uint64_t result, uint64_t source)
+typedef uint64_t block __attribute__((vector_size(16)));
+
+static inline block apply_operator(enum bit_operator kind, block result, block source)
 {
     switch (kind) {
     case BIT_AND: return result & source;
@@ -53,18 +55,27 @@ static uint64_t apply_operator(enum bit_operator kind, uint64_t result, uint64_t
     return ~source;
 }
 
+/* `size` is at most that of a block. */
+static inline void operate_on_block(enum bit_operator kind,
+                                    uint8_t *result,
+                                    const uint8_t *source,
+                                    size_t size)
+{
+    block blocks[2] = {{0}};
+    memcpy(&blocks[0], result, size);
+    memcpy(&blocks[1], source, size);
+    blocks[0] = apply_operator(kind, blocks[0], blocks[1]);
+    memcpy(result, &blocks[0], size);
+}
+
 static void operate_on_bytes(enum bit_operator kind, uint8_t *result, struct bytes source)
 {
     size_t at = 0;
-    for (; at + 8 <= source.size; at += 8) {
-        uint64_t words[2];
-        memcpy(&words[0], result + at, 8);
-        memcpy(&words[1], source.data + at, 8);
-        words[0] = apply_operator(kind, words[0], words[1]);
-        memcpy(result + at, &words[0], 8);
+    for (; at + sizeof(block) <= source.size; at += sizeof(block)) {
+        operate_on_block(kind, result + at, source.data + at, sizeof(block));
     }
-    for (; at < source.size; at++) {
-        result[at] = (uint8_t)apply_operator(kind, result[at], source.data[at]);
+    if (at < source.size) {
+        operate_on_block(kind, result + at, source.data + at, source.size - at);
     }
 }
 

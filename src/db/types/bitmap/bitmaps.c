@@ -1,4 +1,5 @@
 /* Commands that treat a string as an array of bits. Bit 0 is the high bit of the first byte. */
+#include "base/bit_count.h"
 #include "base/err.h"
 #include "base/min_max.h"
 #include "db/parse.h"
@@ -109,24 +110,39 @@ static struct bit_range resolve_range(const struct bit_query *query, size_t size
                        : (struct bit_range){(size_t)start * unit, (size_t)(end + 1) * unit};
 }
 
-/* The eight bytes at `at` with the first bit highest, padded with zeros. */
-static uint64_t word_at(struct bytes window, size_t at)
+/* Returns which bits of the byte at `offset` are in the range, which must overlap it. */
+static uint8_t byte_mask(struct bit_range range, size_t offset)
 {
-    uint64_t word = 0;
-    if (window.size - at >= sizeof word) {
-        memcpy(&word, window.data + at, sizeof word);
-    } else {
-        memcpy(&word, window.data + at, window.size - at);
-    }
-    return __builtin_bswap64(word);
+    const size_t first = offset * 8;
+    const unsigned head = range.from > first ? 0xffU >> (range.from - first) : 0xffU;
+    return (uint8_t)(range.end - first < 8 ? head & ~(0xffU >> (range.end - first)) : head);
 }
 
-/* Returns which bits of the word that begins at bit `first` are in the range. The word must overlap
- * the range. */
-static uint64_t word_mask(struct bit_range range, size_t first)
+/* Counts the set bits of a piece that are in the range. Only its end bytes may have others. */
+static uint64_t count_in_piece(struct string_piece piece, struct bit_range range)
 {
-    const uint64_t head = range.from > first ? UINT64_MAX >> (range.from - first) : UINT64_MAX;
-    return range.end - first < 64 ? head & ~(UINT64_MAX >> (range.end - first)) : head;
+    const size_t last = piece.bytes.size - 1;
+    const uint8_t outside[2] = {
+        (uint8_t)(piece.bytes.data[0] & ~byte_mask(range, piece.offset)),
+        last > 0 ? (uint8_t)(piece.bytes.data[last] & ~byte_mask(range, piece.offset + last)) : 0};
+    const bool is_inside = (outside[0] | outside[1]) == 0;
+    return bit_count(piece.bytes) - (is_inside ? 0 : bit_count(bytes_of(outside, sizeof outside)));
+}
+
+/* Returns the first bit of a piece that is in the range and differs from the bits of `skipped`; -1
+ * if there is none. */
+static int64_t find_in_piece(struct string_piece piece, struct bit_range range, uint8_t skipped)
+{
+    for (size_t at = 0; at < piece.bytes.size; at++) {
+        at += bit_run_size(bytes_part(piece.bytes, at, SIZE_MAX), skipped);
+        const unsigned hits = at < piece.bytes.size ? (piece.bytes.data[at] ^ skipped) &
+                                                          byte_mask(range, piece.offset + at)
+                                                    : 0U;
+        if (hits != 0) {
+            return (int64_t)((piece.offset + at) * 8) + __builtin_clz(hits) - 24;
+        }
+    }
+    return -1;
 }
 
 struct bit_search {
@@ -157,7 +173,7 @@ static int next_window(struct string *string,
 static int search_bit(struct string *string, struct bit_range range, struct bit_search *found)
 {
     const size_t end = (range.end + 7) / 8;
-    for (size_t offset = range.from / 8; offset < end;) {
+    for (size_t offset = range.from / 8; offset < end && found->first < 0;) {
         struct string_piece piece;
         const int err = next_window(string, offset, end, &piece);
         if (err != Q_OK) {
@@ -167,19 +183,12 @@ static int search_bit(struct string *string, struct bit_range range, struct bit_
             found->first = (int64_t)max_u64(range.from, offset * 8);
             return Q_OK;
         }
-        const struct bytes window = piece.bytes;
-        offset = piece.offset + window.size;
-        const struct bit_range inside = {range.from, min_u64(range.end, offset * 8)};
-        work_add(string->machine, 0, window.size);
-        for (size_t at = 0; at < window.size; at += 8) {
-            const size_t first = (piece.offset + at) * 8;
-            const uint64_t word = word_at(window, at);
-            const uint64_t hits = (found->is_inverted ? ~word : word) & word_mask(inside, first);
-            if (hits != 0 && found->stops_at_one) {
-                found->first = (int64_t)first + __builtin_clzll(hits);
-                return Q_OK;
-            }
-            found->count += __builtin_popcountll(hits);
+        offset = piece.offset + piece.bytes.size;
+        work_add(string->machine, 0, piece.bytes.size);
+        if (found->stops_at_one) {
+            found->first = find_in_piece(piece, range, found->is_inverted ? UINT8_MAX : 0);
+        } else if (piece.bytes.size > 0) {
+            found->count += (int64_t)count_in_piece(piece, range);
         }
     }
     return Q_OK;
@@ -188,7 +197,7 @@ static int search_bit(struct string *string, struct bit_range range, struct bit_
 static int count_bits(struct string *string, const void *parsed, struct buf *reply)
 {
     const struct bit_query *query = parsed;
-    struct bit_search found = {0};
+    struct bit_search found = {.first = -1};
     /* As in GETRANGE, crossed negative ends are empty even where clamping would make them meet. */
     const bool is_crossed = query->start < 0 && query->start > query->end;
     const int err =
