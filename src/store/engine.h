@@ -89,6 +89,16 @@ struct engine_ops {
     bool (*may_have)(struct engine *engine, struct bytes key);
     /* May be NULL: use engine_reader_new. */
     struct engine *(*reader_new)(struct engine *engine);
+    /* As iterator_new, but the iterator ends early, without an error, once it has stepped over
+     * about `skips_max` deleted rows. May be NULL: use engine_iterator_new_limited. */
+    struct engine_iterator *(*iterator_new_limited)(struct engine *engine,
+                                                    struct engine_snapshot *snapshot,
+                                                    struct bytes from,
+                                                    struct bytes to,
+                                                    uint64_t skips_max);
+    /* For an iterator that has ended: the key from which another one can continue, or empty if it
+     * has not ended early. Borrowed until iterator_free. May be NULL: use engine_iterator_rest. */
+    struct bytes (*iterator_rest)(const struct engine_iterator *iterator);
 };
 
 /* The first member of every engine's own struct. */
@@ -138,6 +148,24 @@ static inline int engine_get_at(struct engine *engine,
 {
     return snapshot != NULL ? engine->ops->get_at(engine, snapshot, key, out_value)
                             : engine_get(engine, key, out_value);
+}
+
+/* A `skips_max` of 0 means no limit. */
+static inline struct engine_iterator *engine_iterator_new_limited(struct engine *engine,
+                                                                  struct engine_snapshot *snapshot,
+                                                                  struct bytes from,
+                                                                  struct bytes to,
+                                                                  uint64_t skips_max)
+{
+    return skips_max > 0 && engine->ops->iterator_new_limited != NULL
+               ? engine->ops->iterator_new_limited(engine, snapshot, from, to, skips_max)
+               : engine->ops->iterator_new(engine, snapshot, from, to);
+}
+
+static inline struct bytes engine_iterator_rest(const struct engine_ops *ops,
+                                                const struct engine_iterator *iterator)
+{
+    return ops->iterator_rest != NULL ? ops->iterator_rest(iterator) : (struct bytes){0};
 }
 
 #define ENGINE_PREFETCH_MAX 32

@@ -174,6 +174,8 @@ void fault_engine_init(struct fault_engine *fault, struct engine *real)
     fault->ops.iterator_value = fault_iterator_value;
     fault->ops.iterator_error = fault_iterator_error;
     fault->ops.iterator_take_skipped = NULL;
+    fault->ops.iterator_new_limited = NULL;
+    fault->ops.iterator_rest = NULL;
     fault->ops.reader_new = NULL;
     fault->ops.iterator_free = fault_iterator_free;
     fault->ops.error_text = fault_error_text;

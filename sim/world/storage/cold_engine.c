@@ -92,17 +92,32 @@ static const char *cold_error_text(const struct engine *engine)
     return inner->ops->error_text(inner);
 }
 
-static struct engine_iterator *cold_iterator_new(struct engine *engine,
-                                                 struct engine_snapshot *snapshot,
-                                                 struct bytes from,
-                                                 struct bytes to)
+static struct engine_iterator *cold_iterator_new_limited(struct engine *engine,
+                                                         struct engine_snapshot *snapshot,
+                                                         struct bytes from,
+                                                         struct bytes to,
+                                                         uint64_t skips_max)
 {
     struct engine *inner = cold_engine_of(engine)->wrapped.inner;
     struct engine_iterator *iterator = heap_alloc(sizeof *iterator);
     iterator->cold = cold_engine_of(engine);
     iterator->ops = inner->ops;
-    iterator->inner = inner->ops->iterator_new(inner, snapshot, from, to);
+    iterator->inner = engine_iterator_new_limited(inner, snapshot, from, to, skips_max);
     return iterator;
+}
+
+static struct engine_iterator *cold_iterator_new(struct engine *engine,
+                                                 struct engine_snapshot *snapshot,
+                                                 struct bytes from,
+                                                 struct bytes to)
+{
+    return cold_iterator_new_limited(engine, snapshot, from, to, 0);
+}
+
+static struct bytes cold_iterator_rest(const struct engine_iterator *iterator)
+{
+    return iterator->has_missed ? (struct bytes){0}
+                                : engine_iterator_rest(iterator->ops, iterator->inner);
 }
 
 static bool cold_iterator_next(struct engine_iterator *iterator)
@@ -247,6 +262,8 @@ void cold_engine_attach(struct host *host)
     ops->flush = cold_flush;
     ops->error_text = cold_error_text;
     ops->iterator_new = cold_iterator_new;
+    ops->iterator_new_limited = cold_iterator_new_limited;
+    ops->iterator_rest = cold_iterator_rest;
     ops->iterator_next = cold_iterator_next;
     ops->iterator_key = cold_iterator_key;
     ops->iterator_value = cold_iterator_value;

@@ -40,6 +40,15 @@ static struct engine_iterator *wrapped_iterator_new(struct engine *engine,
     return inner->ops->iterator_new(inner, snapshot, from, to);
 }
 
+static struct engine_iterator *wrapped_iterator_new_limited(struct engine *engine,
+                                                            struct engine_snapshot *snapshot,
+                                                            struct bytes from,
+                                                            struct bytes to,
+                                                            uint64_t skips_max)
+{
+    return engine_iterator_new_limited(inner_of(engine), snapshot, from, to, skips_max);
+}
+
 static void wrapped_prefetch(struct engine *engine, const struct bytes *keys, size_t count)
 {
     engine_prefetch(inner_of(engine), keys, count);
@@ -59,6 +68,7 @@ void wrapped_engine_init(struct wrapped_engine *wrapped, struct engine *inner)
     wrapped->ops.snapshot_new = wrapped_snapshot_new;
     wrapped->ops.snapshot_free = wrapped_snapshot_free;
     wrapped->ops.iterator_new = wrapped_iterator_new;
+    wrapped->ops.iterator_new_limited = wrapped_iterator_new_limited;
     wrapped->ops.prefetch = wrapped_prefetch;
     wrapped->ops.reader_new = inner->ops->reader_new != NULL ? wrapped_reader_new : NULL;
     wrapped->base.ops = &wrapped->ops;

@@ -339,16 +339,25 @@ static void free_snapshot(struct engine *engine, struct engine_snapshot *snapsho
     write_cache_snapshot_free(snapshot);
 }
 
+static struct engine_iterator *new_limited_iterator(struct engine *engine,
+                                                    struct engine_snapshot *snapshot,
+                                                    struct bytes from,
+                                                    struct bytes to,
+                                                    uint64_t skips_max)
+{
+    struct engine_snapshot *own = snapshot == NULL ? new_snapshot(engine) : NULL;
+    struct engine_iterator *iterator =
+        write_cache_iterator_new(own != NULL ? own : snapshot, from, to, skips_max);
+    write_cache_snapshot_free(own);
+    return iterator;
+}
+
 static struct engine_iterator *new_iterator(struct engine *engine,
                                             struct engine_snapshot *snapshot,
                                             struct bytes from,
                                             struct bytes to)
 {
-    struct engine_snapshot *own = snapshot == NULL ? new_snapshot(engine) : NULL;
-    struct engine_iterator *iterator =
-        write_cache_iterator_new(own != NULL ? own : snapshot, from, to);
-    write_cache_snapshot_free(own);
-    return iterator;
+    return new_limited_iterator(engine, snapshot, from, to, 0);
 }
 
 /* ---- lifecycle ---- */
@@ -392,6 +401,8 @@ struct engine *write_cache_new(struct engine *below, const struct write_cache_op
         .snapshot_free = free_snapshot,
         .get_at = write_cache_get_at,
         .iterator_new = new_iterator,
+        .iterator_new_limited = new_limited_iterator,
+        .iterator_rest = write_cache_iterator_rest,
         .iterator_next = write_cache_iterator_next,
         .iterator_key = write_cache_iterator_key,
         .iterator_value = write_cache_iterator_value,

@@ -69,7 +69,7 @@ static struct engine_iterator *reader_iterator_new(struct engine *engine,
                                                    struct bytes to)
 {
     (void)engine;
-    return write_cache_iterator_new(snapshot, from, to);
+    return write_cache_iterator_new(snapshot, from, to, 0);
 }
 
 static const char *reader_error_text(const struct engine *engine)

@@ -31,6 +31,9 @@ struct engine_iterator {
     struct gap_scan scan_below;
     struct buf below_until; /* Owned: start of the gap where `of_below` ends; empty = at `to`. */
     uint64_t below_skipped; /* Deleted rows that `of_below` crossed to reach its key. */
+    uint64_t skips_max;     /* 0 = no limit. */
+    uint64_t skip_count;    /* Deleted rows in the layers that were stepped over. */
+    struct buf rest;        /* Owned. Unless empty, the iterator ends early, before this key. */
     bool below_has_key;
     bool below_is_used; /* The key of `of_below` is consumed, but `key` may still borrow it. */
     struct bytes key;
@@ -84,7 +87,15 @@ static struct bytes hidden_until(const struct engine_snapshot *snapshot,
 
 static struct bytes bound_of(const struct engine_iterator *iterator)
 {
-    return bytes_of(iterator->to, iterator->to_size);
+    return buf_size(&iterator->rest) > 0 ? buf_bytes(&iterator->rest)
+                                         : bytes_of(iterator->to, iterator->to_size);
+}
+
+/* Lowers the iterator's bound. */
+static void end_before(struct engine_iterator *iterator, struct bytes key)
+{
+    buf_clear(&iterator->rest);
+    buf_append(&iterator->rest, key);
 }
 
 static void count_skipped_below(struct engine_iterator *iterator)
@@ -109,8 +120,9 @@ static void open_below(struct engine_iterator *iterator, struct bytes from)
     if (iterator->of_below != NULL) {
         iterator->below->iterator_free(iterator->of_below);
     }
-    iterator->of_below = iterator->below->iterator_new(snapshot->below, snapshot->of_below, start,
-                                                       ends_early ? next_gap : to);
+    iterator->of_below =
+        engine_iterator_new_limited(snapshot->below, snapshot->of_below, start,
+                                    ends_early ? next_gap : to, iterator->skips_max);
     snapshot->scans->seeks++;
     buf_clear(&iterator->below_until);
     if (ends_early) {
@@ -122,6 +134,16 @@ static void seek_below(struct engine_iterator *iterator, struct bytes from)
 {
     gap_scan_restart(&iterator->scan_below, from);
     open_below(iterator, from);
+}
+
+/* If `of_below` has ended early, makes the iterator end at the same key, and returns true. */
+static bool ends_with_below(struct engine_iterator *iterator)
+{
+    const struct bytes rest = engine_iterator_rest(iterator->below, iterator->of_below);
+    if (rest.size > 0) {
+        end_before(iterator, rest);
+    }
+    return rest.size > 0;
 }
 
 /* Advances the iterator of the engine below. Jumps over gaps, and over deleted ranges, which may be
@@ -142,7 +164,7 @@ static bool next_below(struct engine_iterator *iterator)
             seek_below(iterator, end);
         } else if (write_cache_iterator_error(iterator) != Q_OK) {
             return false;
-        } else if (buf_size(&iterator->below_until) > 0) {
+        } else if (!ends_with_below(iterator) && buf_size(&iterator->below_until) > 0) {
             open_below(iterator, buf_bytes(&iterator->below_until));
         } else {
             gap_scan_reach(&iterator->scan_below, bound_of(iterator));
@@ -316,9 +338,11 @@ static struct gap_scan choose_gaps(struct gaps *shared, uint64_t version, struct
 
 struct engine_iterator *write_cache_iterator_new(struct engine_snapshot *snapshot,
                                                  struct bytes from,
-                                                 struct bytes to)
+                                                 struct bytes to,
+                                                 uint64_t skips_max)
 {
     struct engine_iterator *iterator = heap_alloc(sizeof *iterator + to.size);
+    iterator->skips_max = skips_max;
     iterator->snapshot = snapshot;
     snapshot->user_count++;
     iterator->to_size = to.size;
@@ -346,6 +370,10 @@ bool write_cache_iterator_next(struct engine_iterator *iterator)
             return true;
         }
         iterator->snapshot->scans->skipped++;
+        if (iterator->skips_max > 0 && iterator->skip_count++ == iterator->skips_max) {
+            end_before(iterator, iterator->key);
+            break;
+        }
         const struct bytes gap_end = gap_scan_jump(&iterator->scan, iterator->key);
         if (gap_end.size > 0) {
             seek_iterator(iterator, gap_end);
@@ -376,6 +404,11 @@ int write_cache_iterator_error(const struct engine_iterator *iterator)
     return iterator->below->iterator_error(iterator->of_below);
 }
 
+struct bytes write_cache_iterator_rest(const struct engine_iterator *iterator)
+{
+    return buf_bytes(&iterator->rest);
+}
+
 void write_cache_iterator_free(struct engine_iterator *iterator)
 {
     if (iterator != NULL) {
@@ -384,6 +417,7 @@ void write_cache_iterator_free(struct engine_iterator *iterator)
         buf_deinit(&iterator->scan.since);
         buf_deinit(&iterator->scan_below.since);
         buf_deinit(&iterator->below_until);
+        buf_deinit(&iterator->rest);
         heap_free(iterator);
     }
 }

@@ -70,11 +70,13 @@ int write_cache_snapshot_get(const struct engine_snapshot *snapshot,
  * store/engine.h. */
 struct engine_iterator *write_cache_iterator_new(struct engine_snapshot *snapshot,
                                                  struct bytes from,
-                                                 struct bytes to);
+                                                 struct bytes to,
+                                                 uint64_t skips_max);
 bool write_cache_iterator_next(struct engine_iterator *iterator);
 struct bytes write_cache_iterator_key(const struct engine_iterator *iterator);
 struct bytes write_cache_iterator_value(const struct engine_iterator *iterator);
 int write_cache_iterator_error(const struct engine_iterator *iterator);
+struct bytes write_cache_iterator_rest(const struct engine_iterator *iterator);
 void write_cache_iterator_free(struct engine_iterator *iterator);
 
 #endif

@@ -13,7 +13,6 @@
 #include "store/rocks/compaction_gate.h"
 #include "store/rocks/disk_speed.h"
 #include "store/rocks/rocks_below_cache.h"
-#include "store/rocks/rocks_cursor.h"
 #include "store/rocks/rocks_fetch.h"
 #include "store/rocks/rocks_filter.h"
 #include "store/rocks/rocks_ingester.h"
@@ -21,6 +20,7 @@
 #include "store/rocks/rocks_options.h"
 #include "store/rocks/rocks_properties.h"
 #include "store/rocks/rocks_reclaim.h"
+#include "store/rocks/rocks_skip.h"
 
 #include <rocksdb/c.h>
 #include <stdatomic.h>
@@ -90,6 +90,7 @@ struct engine_iterator {
     size_t to_size;
     pthread_t thread; /* The thread that `counters` belongs to. */
     uint64_t skipped;
+    uint64_t skips_max; /* 0 = no limit. */
     bool may_miss;
     bool is_started;
     bool is_done;
@@ -365,10 +366,11 @@ static uint64_t skipped_by_thread(const struct engine_iterator *iterator)
     return rocksdb_perfcontext_metric(iterator->counters, rocksdb_internal_delete_skipped_count);
 }
 
-static struct engine_iterator *rocks_iterator_new(struct engine *engine,
-                                                  struct engine_snapshot *snapshot,
-                                                  struct bytes from,
-                                                  struct bytes to)
+static struct engine_iterator *rocks_iterator_new_limited(struct engine *engine,
+                                                          struct engine_snapshot *snapshot,
+                                                          struct bytes from,
+                                                          struct bytes to,
+                                                          uint64_t skips_max)
 {
     struct engine_iterator *iterator = heap_alloc(sizeof *iterator);
     iterator->rocks = rocks_of(engine);
@@ -383,6 +385,10 @@ static struct engine_iterator *rocks_iterator_new(struct engine *engine,
         iterator->to_size = to.size;
         memcpy(iterator->to, to.data, to.size);
         rocksdb_readoptions_set_iterate_upper_bound(iterator->read, iterator->to, to.size);
+    }
+    iterator->skips_max = skips_max;
+    if (skips_max > 0) {
+        rocks_skip_limit_moves(iterator->read);
     }
     iterator->may_miss = iterator->rocks->attempt.may_miss;
     if (iterator->may_miss) {
@@ -401,6 +407,14 @@ static struct engine_iterator *rocks_iterator_new(struct engine *engine,
         iterator->skipped = skipped_by_thread(iterator) - skipped_before;
     }
     return iterator;
+}
+
+static struct engine_iterator *rocks_iterator_new(struct engine *engine,
+                                                  struct engine_snapshot *snapshot,
+                                                  struct bytes from,
+                                                  struct bytes to)
+{
+    return rocks_iterator_new_limited(engine, snapshot, from, to, 0);
 }
 
 static struct bytes rocks_iterator_key(const struct engine_iterator *iterator)
@@ -432,6 +446,12 @@ static bool rocks_iterator_next(struct engine_iterator *iterator)
     } else if (iterator->is_started) {
         rocks_cursor_advance(&iterator->cursor);
     }
+    if (iterator->cursor.has_met_deleted_run) {
+        rocks_skip_deleted(&iterator->cursor,
+                           &(struct rocks_skip){rocks->db, iterator->read, iterator->counters,
+                                                bytes_of(iterator->to, iterator->to_size),
+                                                iterator->skips_max});
+    }
     iterator->skipped += skipped_by_thread(iterator) - skipped_before;
     iterator->is_started = true;
     iterator->is_done = !iterator->cursor.is_valid;
@@ -447,6 +467,12 @@ static bool rocks_iterator_next(struct engine_iterator *iterator)
 static struct bytes rocks_iterator_value(const struct engine_iterator *iterator)
 {
     return rocks_cursor_value(&iterator->cursor);
+}
+
+static struct bytes rocks_iterator_rest(const struct engine_iterator *iterator)
+{
+    const struct rocks_cursor *cursor = &iterator->cursor;
+    return cursor->has_met_deleted_run ? buf_bytes(&cursor->position) : (struct bytes){0};
 }
 
 static uint64_t rocks_iterator_take_skipped(struct engine_iterator *iterator)
@@ -517,36 +543,39 @@ struct open_mode {
     const struct rocks_settings *settings; /* Not NULL: below the write-back cache. */
 };
 
+static const struct engine_ops ENGINE_OPS = {
+    .get = rocks_get,
+    .value_release = rocks_value_release,
+    .write = rocks_write,
+    .get_persisted = rocks_get_persisted,
+    .flush = rocks_flush,
+    .snapshot_new = rocks_snapshot_new,
+    .snapshot_free = rocks_snapshot_free,
+    .get_at = rocks_get_at,
+    .iterator_new = rocks_iterator_new,
+    .iterator_new_limited = rocks_iterator_new_limited,
+    .iterator_rest = rocks_iterator_rest,
+    .iterator_next = rocks_iterator_next,
+    .iterator_key = rocks_iterator_key,
+    .iterator_value = rocks_iterator_value,
+    .iterator_error = rocks_iterator_error,
+    .iterator_take_skipped = rocks_iterator_take_skipped,
+    .iterator_free = rocks_iterator_free,
+    .error_text = rocks_error_text,
+    .close = rocks_close,
+    .prefetch = rocks_prefetch,
+    .may_have = rocks_may_have,
+    .reader_new = rocks_reader_new,
+};
+
 static int open_in(const char *directory,
                    struct open_mode mode,
                    struct engine **out_engine,
                    char *error,
                    size_t error_size)
 {
-    static const struct engine_ops ops = {
-        .get = rocks_get,
-        .value_release = rocks_value_release,
-        .write = rocks_write,
-        .get_persisted = rocks_get_persisted,
-        .flush = rocks_flush,
-        .snapshot_new = rocks_snapshot_new,
-        .snapshot_free = rocks_snapshot_free,
-        .get_at = rocks_get_at,
-        .iterator_new = rocks_iterator_new,
-        .iterator_next = rocks_iterator_next,
-        .iterator_key = rocks_iterator_key,
-        .iterator_value = rocks_iterator_value,
-        .iterator_error = rocks_iterator_error,
-        .iterator_take_skipped = rocks_iterator_take_skipped,
-        .iterator_free = rocks_iterator_free,
-        .error_text = rocks_error_text,
-        .close = rocks_close,
-        .prefetch = rocks_prefetch,
-        .may_have = rocks_may_have,
-        .reader_new = rocks_reader_new,
-    };
     struct rocks *rocks = heap_alloc(sizeof *rocks);
-    rocks->engine.ops = &ops;
+    rocks->engine.ops = &ENGINE_OPS;
     rocks->options = rocks_options_new(mode.cache_size);
     if (mode.settings != NULL) {
         rocksdb_options_set_disable_auto_compactions(rocks->options, mode.settings->starts_paused);

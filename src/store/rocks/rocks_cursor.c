@@ -4,11 +4,17 @@
 #include "store/rocks/rocks_status_hook.h"
 
 #include <stdio.h>
+#include <string.h>
 #include <strings.h>
 
 /* RocksDB raises and handles some errors by itself, for example while it opens a file or reads
  * ahead. Those do not recur when the move is repeated. */
 #define REPEATS_MAX 2
+
+static bool is_skip_limit(const char *message)
+{
+    return message != NULL && strstr(message, "Too many internal keys skipped") != NULL;
+}
 
 /* Updates the cursor from the iterator's state after a move. False if the move may have lost an
  * error. */
@@ -17,6 +23,12 @@ static bool accept_move(struct rocks_cursor *cursor)
     cursor->is_valid = rocksdb_iter_valid(cursor->iterator);
     if (!cursor->is_valid) {
         rocksdb_iter_get_error(cursor->iterator, &cursor->error);
+    }
+    if (is_skip_limit(cursor->error)) {
+        rocksdb_free(cursor->error);
+        cursor->error = NULL;
+        cursor->has_met_deleted_run = true;
+        return true; /* The rows are read again, so no lost error matters. */
     }
     return cursor->error != NULL || rocks_status_hook_message() == NULL;
 }
@@ -74,10 +86,16 @@ void rocks_cursor_advance(struct rocks_cursor *cursor)
     buf_append(&cursor->position, rocks_cursor_key(cursor));
     rocks_status_hook_clear();
     rocksdb_iter_next(cursor->iterator);
-    if (!accept_move(cursor)) {
-        /* A key with a zero byte appended is the smallest key after it. */
-        buf_append_uint(&cursor->position, 0, 1);
+    const bool is_accepted = accept_move(cursor);
+    if (is_accepted && !cursor->has_met_deleted_run) {
+        return;
+    }
+    /* A key with a zero byte appended is the smallest key after it. */
+    buf_append_uint(&cursor->position, 0, 1);
+    if (!is_accepted) {
         seek_to_position(cursor);
+    }
+    if (!cursor->has_met_deleted_run) {
         buf_chop_to(&cursor->position, buf_size(&cursor->position) - 1);
     }
 }

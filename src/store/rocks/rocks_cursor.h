@@ -22,6 +22,8 @@ struct rocks_cursor {
     struct buf position;
     char *error; /* Owned: why the cursor stopped, in the format of RocksDB's errors, or NULL. */
     bool is_cache_only;
+    /* The move has stopped among deleted rows from `position` on (store/rocks/rocks_skip.h). */
+    bool has_met_deleted_run;
     bool is_valid; /* The cursor is at a row. False at the end, and after an error. */
 };
 

@@ -47,6 +47,8 @@ struct layered_iterator {
     struct engine_iterator *below;
     const struct row *row;
     struct buf to;
+    uint64_t skips_max;
+    bool ends_early; /* `below` has ended early, and `to` was lowered to where it stopped. */
     bool below_has_row;
     bool below_is_due; /* `below` must advance before the next comparison. */
     bool is_at_row;    /* The current item is `row`, not that of `below`. */
@@ -264,8 +266,8 @@ static const struct engine_ops *ops_below(const struct layered_iterator *iterato
 
 static void open_below(struct layered_iterator *iterator, struct bytes from)
 {
-    iterator->below = ops_below(iterator)->iterator_new(iterator->layered->below, NULL, from,
-                                                        buf_bytes(&iterator->to));
+    iterator->below = engine_iterator_new_limited(iterator->layered->below, NULL, from,
+                                                  buf_bytes(&iterator->to), iterator->skips_max);
 }
 
 static bool is_before_end(const struct layered_iterator *iterator, struct bytes key)
@@ -286,7 +288,30 @@ static bool advance_below(struct layered_iterator *iterator)
         ops->iterator_free(iterator->below);
         open_below(iterator, range->to);
     }
+    const struct bytes rest = engine_iterator_rest(ops, iterator->below);
+    if (rest.size > 0) {
+        buf_clear(&iterator->to);
+        buf_append(&iterator->to, rest);
+        iterator->ends_early = true;
+    }
     return false;
+}
+
+static struct engine_iterator *iterator_new_limited(struct engine *engine,
+                                                    struct engine_snapshot *snapshot,
+                                                    struct bytes from,
+                                                    struct bytes to,
+                                                    uint64_t skips_max)
+{
+    Q_CHECK(snapshot == NULL);
+    struct layered_iterator *iterator = heap_alloc(sizeof *iterator);
+    iterator->layered = (struct layered *)engine;
+    iterator->row = begin_walk((struct layered *)engine, from);
+    iterator->below_is_due = true;
+    iterator->skips_max = skips_max;
+    buf_append(&iterator->to, to);
+    open_below(iterator, from);
+    return (struct engine_iterator *)iterator;
 }
 
 static struct engine_iterator *iterator_new(struct engine *engine,
@@ -294,14 +319,7 @@ static struct engine_iterator *iterator_new(struct engine *engine,
                                             struct bytes from,
                                             struct bytes to)
 {
-    Q_CHECK(snapshot == NULL);
-    struct layered_iterator *iterator = heap_alloc(sizeof *iterator);
-    iterator->layered = (struct layered *)engine;
-    iterator->row = begin_walk((struct layered *)engine, from);
-    iterator->below_is_due = true;
-    buf_append(&iterator->to, to);
-    open_below(iterator, from);
-    return (struct engine_iterator *)iterator;
+    return iterator_new_limited(engine, snapshot, from, to, 0);
 }
 
 static bool iterator_next(struct engine_iterator *handle)
@@ -347,6 +365,12 @@ static int iterator_error(const struct engine_iterator *handle)
     return ops_below(iterator)->iterator_error(iterator->below);
 }
 
+static struct bytes iterator_rest(const struct engine_iterator *handle)
+{
+    const struct layered_iterator *iterator = (const struct layered_iterator *)handle;
+    return iterator->ends_early ? buf_bytes(&iterator->to) : (struct bytes){0};
+}
+
 static void iterator_free(struct engine_iterator *handle)
 {
     struct layered_iterator *iterator = (struct layered_iterator *)handle;
@@ -387,6 +411,8 @@ struct engine *layered_new(struct engine *below)
                                           .value_release = value_release,
                                           .write = write_rows,
                                           .iterator_new = iterator_new,
+                                          .iterator_new_limited = iterator_new_limited,
+                                          .iterator_rest = iterator_rest,
                                           .iterator_next = iterator_next,
                                           .iterator_key = iterator_key,
                                           .iterator_value = iterator_value,

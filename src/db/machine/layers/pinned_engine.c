@@ -12,14 +12,23 @@ struct pinned {
     bool has_changed;
 };
 
+static struct engine_iterator *iterator_new_limited(struct engine *engine,
+                                                    struct engine_snapshot *snapshot,
+                                                    struct bytes from,
+                                                    struct bytes to,
+                                                    uint64_t skips_max)
+{
+    const struct pinned *pinned = (struct pinned *)engine;
+    Q_CHECK(snapshot == NULL);
+    return engine_iterator_new_limited(pinned->below, pinned->snapshot, from, to, skips_max);
+}
+
 static struct engine_iterator *iterator_new(struct engine *engine,
                                             struct engine_snapshot *snapshot,
                                             struct bytes from,
                                             struct bytes to)
 {
-    const struct pinned *pinned = (struct pinned *)engine;
-    Q_CHECK(snapshot == NULL);
-    return pinned->below->ops->iterator_new(pinned->below, pinned->snapshot, from, to);
+    return iterator_new_limited(engine, snapshot, from, to, 0);
 }
 
 static int get(struct engine *engine, struct bytes key, struct engine_value *out_value)
@@ -42,6 +51,8 @@ struct engine *pinned_new(struct engine *below)
     pinned->ops = (struct engine_ops){.get = get,
                                       .value_release = below->ops->value_release,
                                       .iterator_new = iterator_new,
+                                      .iterator_new_limited = iterator_new_limited,
+                                      .iterator_rest = below->ops->iterator_rest,
                                       .iterator_next = below->ops->iterator_next,
                                       .iterator_key = below->ops->iterator_key,
                                       .iterator_value = below->ops->iterator_value,
