@@ -60,6 +60,9 @@ void features_draw_functions_and_mover(struct sim_options *out, uint64_t seed)
     if (prng_chance(&prng, 1, 6)) {
         out->script_slice_steps = (uint32_t)draw_log_uniform(&prng, 200, 2000);
     }
+    if (prng_chance(&prng, 1, 4)) {
+        out->command_slice_steps = (uint32_t)draw_log_uniform(&prng, 50, 1000);
+    }
 }
 
 /* Order is most at risk where requests are forwarded, and where shards move. */
@@ -133,7 +136,7 @@ void features_draw_quiet(struct sim_options *out, uint64_t seed)
     struct prng prng;
     prng_init(&prng, hash_bytes_seeded(bytes_of_text("quiet"), seed));
     if (prng_chance(&prng, 3, 4)) {
-        out->quiet_after_ms = (uint32_t)draw_log_uniform(&prng, 100, 2000);
+        out->quiet_after_ms = (uint32_t)draw_log_uniform(&prng, 50, 1000);
     }
 }
 

@@ -226,7 +226,13 @@
     X(COLLECTION_SPILLS, "a new collection writes its pages before its entry ends")                \
     X(LEDGER_CLAIM_WAITS, "a large command has to wait for memory")                                \
     X(ENTRY_AWAITS_MEMORY, "an entry is undone until there is memory for it")                      \
-    X(ENTRY_SUSPENDED, "an entry that writes its pages early is suspended")                        \
+    X(ENTRY_SUSPENDED, "a long entry is suspended")                                                \
+    X(ENTRY_INTERRUPTED, "an entry is undone because its time slice has ended")                    \
+    X(ENTRY_CANCELLED, "the replica of a suspended entry is stopped or replaced")                  \
+    X(READ_SUSPENDED, "a long read is suspended")                                                  \
+    X(READ_DISCARDED, "the run of a suspended read is discarded")                                  \
+    X(ATTACHED_READ_IS_LONG, "a read between two writes of a pipeline continues on a snapshot")    \
+    X(ROW_SCAN_CONTINUES, "a scan opens a new iterator within a run of deleted rows")              \
     X(MACHINE_EXPIRED_MET, "an operation meets a key whose time has come")                         \
     X(LAYOUT_COUNTS_LATER, "an entry leaves keys of an upgraded shard to be counted")              \
     X(LAYOUT_SWEEPS, "pages are deleted by an entry of their own")                                 \

@@ -107,6 +107,7 @@ static void set_node_options(struct host *host, struct node_options *out)
         .apply_size_max = options->apply_size_max,
         .purge_max = options->purge_max,
         .script_slice_steps = options->script_slice_steps,
+        .command_slice_steps = options->command_slice_steps,
         .changes_bytes_max = options->changes_size,
         .parked_max = options->parked_max,
         .waiting_bytes_max = host_waiting_bytes_max(options),

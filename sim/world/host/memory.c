@@ -112,11 +112,8 @@ static void check_compaction(struct host *host, uint64_t granted)
 
 static bool is_at_long_entry(const struct replica *replica)
 {
-    const struct raft_entry *next =
-        raft_log_at(&replica->raft.log, replica->raft.applied_index + 1);
-    return next->kind == RAFT_ENTRY_COMMAND &&
-           meter_may_spill(request_peek_op(next->payload),
-                           replica->machine.meta.layout.memory_limit);
+    const raft_index next = replica->raft.applied_index + 1;
+    return replica_entry_is_long(replica, next, raft_log_at(&replica->raft.log, next));
 }
 
 /* Checks that a claim that waits for memory does not stall other shards. Skipped with limits on the

@@ -154,6 +154,9 @@ static struct page *load_page(struct collection *collection, uint64_t number)
     if (page == NULL) {
         return NULL;
     }
+    if (collection->machine != NULL) {
+        slice_charge(&collection->machine->slice, slice_cost_of_row(page->bytes.size));
+    }
     page->number = number;
     return adopt_page(collection, page);
 }
@@ -314,6 +317,9 @@ Q_FLATTEN Q_NOINLINE int collection_close(struct collection *collection)
     for (struct list *link = list_first(&collection->pages); link != NULL;
          link = list_first(&collection->pages)) {
         collection_drop_page(collection, LIST_ITEM(link, struct page, link));
+        if (collection->machine != NULL) {
+            (void)slice_spend(&collection->machine->slice, SLICE_COST_LOOKUP); /* Frees them all. */
+        }
     }
     collection_refund(collection, collection->charged);
     buf_deinit(&collection->freed);
@@ -358,7 +364,12 @@ static void write_page(struct collection *collection, struct page *page)
     Q_CHECK(page->count > 0 && page->count <= PAGE_ITEMS_MAX);
     page->is_dirty = false;
     if (collection->spill_count == 0 && meter_fits(machine, page->bytes.size)) {
-        put_page(collection, page);
+        /* An interrupted command is undone, so its pages need not be written. */
+        if (slice_spend(&machine->slice, slice_cost_of_row(page->bytes.size))) {
+            put_page(collection, page);
+        } else {
+            page->origin.mark.epoch = 0;
+        }
         return;
     }
     page->origin.mark.epoch = 0;
@@ -518,6 +529,7 @@ void collection_save(struct collection *collection)
         int64_t removed = 0;
         note_error(collection, key_delete_one(machine, collection->key, &removed));
         collection->replaces = false;
+        collection_spill_rest(collection);
     }
     if (collection->err != Q_OK) {
         return;

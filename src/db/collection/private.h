@@ -30,6 +30,9 @@ void collection_trim(struct collection *collection);
 
 /* Writes the changed pages below the roots. */
 void collection_write_trees(struct collection *collection);
+/* Called before a new collection is saved. If it is large, its pages will be written to the engine
+ * one by one, and not in the entry's batch, which cannot give way. Their numbers stay the same. */
+void collection_spill_rest(struct collection *collection);
 void collection_write_spilled(struct collection *collection, struct bytes key, struct bytes page);
 
 static inline void collection_charge(struct collection *collection, uint64_t bytes)
@@ -56,6 +59,16 @@ static inline bool collection_fits(struct collection *collection)
         collection->err = Q_ENOMEM;
     }
     return collection->err == Q_OK;
+}
+
+/* As collection_fits, after counting `steps` toward the command's time slice. */
+static inline bool collection_spend(struct collection *collection, uint64_t steps)
+{
+    if (collection->machine != NULL && !slice_spend(&collection->machine->slice, steps) &&
+        collection->err == Q_OK) {
+        collection->err = SLICE_INTERRUPTED;
+    }
+    return collection_fits(collection);
 }
 
 /* As page_read, but through the page cache. `name` should differ between pages. `caches` may be

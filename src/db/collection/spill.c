@@ -14,6 +14,8 @@
  * less. */
 #define SPILL_BYTES ((uint64_t)8 * 1024 * 1024)
 #define SPILL_PART  8
+/* Replaces SPILL_BYTES in collection_spill_rest when tests use tiny pages. */
+#define SPILL_BYTES_IN_TESTS 4096
 /* After a spill, a collection that is filled in order reloads only one path of each tree: at most
  * this many pages. */
 #define ORDERED_LOADS_MAX UINT64_C(32)
@@ -89,10 +91,22 @@ void collection_spill(struct collection *collection)
     }
 }
 
+void collection_spill_rest(struct collection *collection)
+{
+    const struct meter *meter = collection->meter;
+    const uint64_t least = collection->machine->purge_max > 0 ? SPILL_BYTES_IN_TESTS : SPILL_BYTES;
+    /* Under a memory limit the rows in the overlay count toward it, on every replica alike. */
+    if (meter != NULL && meter->may_spill && meter->long_entry != NULL &&
+        meter->shared_limit == 0 && collection->charged > least) {
+        collection->spill_count++;
+    }
+}
+
 void collection_write_spilled(struct collection *collection, struct bytes key, struct bytes page)
 {
     const struct engine_operation put = {ENGINE_PUT, key, page};
-    int err = collection->meter->engine_err;
+    int err = collection->machine->slice.is_interrupted ? SLICE_INTERRUPTED
+                                                        : collection->meter->engine_err;
     err = err == Q_OK ? collection->engine->ops->write(collection->engine, &put, 1) : err;
     collection->meter->spilled_id = collection->id;
     if (err == Q_OK && collection->meter->long_entry != NULL) {

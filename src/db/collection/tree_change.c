@@ -26,7 +26,7 @@ static bool begin_change(struct tree *tree)
     if (tree->collection->meter != NULL) {
         collection_trim(tree->collection);
     }
-    return collection_fits(tree->collection);
+    return collection_spend(tree->collection, SLICE_COST_LOOKUP);
 }
 
 /* Updates the counts along the path after its last page has gained entries (lost, if negative). */

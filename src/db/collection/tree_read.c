@@ -156,7 +156,8 @@ uint64_t tree_count(const struct tree *tree)
 Q_FLATTEN Q_NOINLINE static bool move_to_rank(struct tree *tree, uint64_t rank)
 {
     struct path path;
-    if (!path_to_rank(&path, tree, rank, 0)) {
+    if (!collection_spend(tree->collection, SLICE_COST_LOOKUP) ||
+        !path_to_rank(&path, tree, rank, 0)) {
         return false;
     }
     note_read(tree, &path, rank);
@@ -187,7 +188,7 @@ Q_FLATTEN Q_NOINLINE bool tree_find(struct tree *tree,
 {
     struct path path;
     const bool has_path =
-        tree->count > 0 && (collection_fits(tree->collection)
+        tree->count > 0 && (collection_spend(tree->collection, SLICE_COST_LOOKUP)
                                 ? path_to_key(&path, tree, key)
                                 : tree_look_ahead_to_key(tree, key, &path) && out_rank == NULL);
     if (out_rank != NULL) {

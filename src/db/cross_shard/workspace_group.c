@@ -41,18 +41,34 @@ void workspace_group_deinit(struct workspace_group *group)
     heap_free(group->members);
 }
 
+static bool command_hides_version(void *context, const struct request *command)
+{
+    (void)context;
+    return (command->flags & REQUEST_SAY_VERSION) == 0;
+}
+
+static bool takes_no_version(const struct request *request)
+{
+    const bool stores_version = request->request_id.size > 0 && request_takes_version(request);
+    return request->op != OP_OUTCOME && request->op != OP_VERSIONS && !stores_version;
+}
+
+bool request_hides_version(const struct request *request, struct bytes *spare, size_t spare_count)
+{
+    return takes_no_version(request) &&
+           request_all_commands(request, spare, spare_count, command_hides_version, NULL);
+}
+
 /* A group gives one version to all its writes of a key. A client that was told this version could
  * not detect that a later member has overwritten its value. */
 static bool command_may_join(void *context, const struct request *command)
 {
-    (void)context;
-    return (command->flags & REQUEST_SAY_VERSION) == 0 && !request_reaches_all_keys(command);
+    return command_hides_version(context, command) && !request_reaches_all_keys(command);
 }
 
 bool request_may_join_group(const struct request *request, struct bytes *spare)
 {
-    const bool stores_version = request->request_id.size > 0 && request_takes_version(request);
-    return request->op != OP_OUTCOME && request->op != OP_VERSIONS && !stores_version &&
+    return takes_no_version(request) &&
            request_all_commands(request, spare, REQUEST_ARGS_MAX, command_may_join, NULL);
 }
 

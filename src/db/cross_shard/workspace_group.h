@@ -54,6 +54,8 @@ void workspace_group_deinit(struct workspace_group *group);
 /* Whether a well-formed request may be a member. `spare` has room for REQUEST_ARGS_MAX
  * arguments. */
 bool request_may_join_group(const struct request *request, struct bytes *spare);
+/* Whether neither the reply nor the row of its request id shows the request's version. */
+bool request_hides_version(const struct request *request, struct bytes *spare, size_t spare_count);
 
 /* Builds the next LOOK_UP_IDS for the shard; start with *at = 0. The request borrows from `arg` and
  * `room`. Returns the first id that it asks for; NULL = there are no more. */

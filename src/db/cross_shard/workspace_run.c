@@ -233,11 +233,20 @@ static void resolve_watches(const struct workspace *workspace, const struct requ
 }
 
 static int operate_without_script(struct workspace *workspace,
-                                  struct machine *machine,
+                                  struct evaluation *evaluation,
                                   const struct request *request)
 {
+    struct machine *machine = evaluation->machine;
+    struct slice_plan plan;
+    /* Renewing the locks during a long run changes its version, so the reply must not show that. */
+    if (workspace->group != NULL ||
+        request_hides_version(request, workspace->args + request->arg_count,
+                              REQUEST_ARGS_MAX - request->arg_count)) {
+        evaluation_begin_slices(evaluation, &plan);
+    }
     machine->meter.claim = workspace->claim;
     const int err = machine_operate(machine, request, &workspace->reply);
+    (void)slice_end(&machine->slice); /* The evaluation knows of an interruption. */
     machine->meter.claim = 0;
     if (err == Q_OK && request->op == OP_EXEC) {
         fill_in_versions(workspace, request, machine->entry_hlc);
@@ -258,7 +267,7 @@ static int run_request(struct workspace *workspace,
     }
     const int err = request_has_script(request)
                         ? evaluate_in_place(evaluation, request, &workspace->reply)
-                        : operate_without_script(workspace, machine, request);
+                        : operate_without_script(workspace, evaluation, request);
     workspace->slowest = slowest_command_number(&machine->slowest);
     return err;
 }

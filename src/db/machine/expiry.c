@@ -20,6 +20,7 @@
 #include "db/machine/machine_private.h"
 #include "db/machine/migration/copy_format.h"
 #include "db/machine/migration/staging.h"
+#include "db/machine/row_scan.h"
 #include "db/types/fields/fields.h"
 
 /* How long the removal of fields waits while their hash moves to another shard. */
@@ -28,6 +29,8 @@
 #define LOCKED_KEYS_PASSED_MAX 256
 /* After this many staged keys, a purge stops at the next millisecond. */
 #define STAGED_KEYS_PASSED_MAX 256
+/* Outside a log entry, a search of the index steps over at most this many deleted rows. */
+#define SEARCH_SKIPS_MAX 16384
 
 uint64_t machine_ms(const struct machine *machine)
 {
@@ -169,14 +172,16 @@ bool expiry_is_due(const struct machine *machine, hlc_time shard_time)
                limit_by_hold(machine, shard_time_at(&machine->time, shard_time));
 }
 
-static struct engine_iterator *index_iterator(struct machine *machine, uint64_t from_ms)
-{
+/* The storage keys of the index from a time on. */
+struct index_range {
     struct storage_key from;
     struct storage_key to;
-    storage_key_expiry_from(&from, machine->group, from_ms);
-    storage_key_space(&to, machine->group, SPACE_PAGE);
-    return machine->engine->ops->iterator_new(machine->engine, NULL, storage_key_bytes(&from),
-                                              storage_key_bytes(&to));
+};
+
+static void index_range_init(struct index_range *range, group_id group, uint64_t from_ms)
+{
+    storage_key_expiry_from(&range->from, group, from_ms);
+    storage_key_space(&range->to, group, SPACE_PAGE);
 }
 
 /* Removes an expired key. A hash that expires with its last field raises the events of expired
@@ -259,11 +264,10 @@ static bool has_moved(const struct machine *machine, struct bytes row)
     return overlay_get(&machine->overlay, row, &value) != OVERLAY_UNKNOWN;
 }
 
-Q_NOINLINE int expiry_purge(struct machine *machine, size_t limit)
+/* Ends the scan. */
+static int purge_rows(struct machine *machine, struct row_scan *scan, size_t limit)
 {
-    const struct engine_ops *ops = machine->engine->ops;
     const uint64_t now_ms = machine_expiry_ms(machine);
-    struct engine_iterator *iterator = index_iterator(machine, machine->meta.expiring_from_ms);
     size_t purged = 0;
     uint64_t from_ms = UINT64_MAX;
     uint64_t locked_ms = UINT64_MAX; /* The next purge returns to locked and frozen keys. */
@@ -275,8 +279,8 @@ Q_NOINLINE int expiry_purge(struct machine *machine, size_t limit)
     /* A hash can have two rows, and removing the hash through either deletes both. */
     const bool has_hashes = machine->meta.layout.field_expiry_rows > 0;
     machine->meta.expiring_from_ms = 0; /* Becomes the earliest time of the new rows. */
-    while (err == Q_OK && from_ms == UINT64_MAX && ops->iterator_next(iterator)) {
-        const struct bytes row = ops->iterator_key(iterator);
+    while (err == Q_OK && from_ms == UINT64_MAX && row_scan_next(scan)) {
+        const struct bytes row = scan->key;
         uint64_t ms = 0;
         struct bytes key;
         if (has_hashes && has_moved(machine, row)) {
@@ -309,10 +313,8 @@ Q_NOINLINE int expiry_purge(struct machine *machine, size_t limit)
         }
         last_ms = ms;
     }
-    if (err == Q_OK) {
-        err = ops->iterator_error(iterator);
-    }
-    ops->iterator_free(iterator);
+    const int scan_err = row_scan_end(scan);
+    err = err == Q_OK ? scan_err : err;
     Q_MARK_IF(MACHINE_PURGED, purged > 0);
     const uint64_t added_ms = machine->meta.expiring_from_ms;
     from_ms = added_ms != 0 && added_ms < from_ms ? added_ms : from_ms;
@@ -329,17 +331,53 @@ Q_NOINLINE int expiry_purge(struct machine *machine, size_t limit)
     return err;
 }
 
-/* Finds the first time in the expiry index from `from_ms` on; UINT64_MAX = none. */
-static int first_row(struct machine *machine, uint64_t from_ms, uint64_t *out_ms)
+Q_NOINLINE int expiry_purge(struct machine *machine, size_t limit)
 {
-    *out_ms = UINT64_MAX;
-    const struct engine_ops *ops = machine->engine->ops;
-    struct engine_iterator *iterator = index_iterator(machine, from_ms);
+    struct index_range range;
+    struct row_scan scan;
+    index_range_init(&range, machine->group, machine->meta.expiring_from_ms);
+    row_scan_begin(&scan, machine, NULL, storage_key_bytes(&range.from),
+                   storage_key_bytes(&range.to));
+    machine->slice.op = OP_TICK;
+    const int err = purge_rows(machine, &scan, limit);
+    machine->slice.op = 0;
+    return machine->slice.is_interrupted ? SLICE_INTERRUPTED : err;
+}
+
+struct first_row {
+    uint64_t ms;         /* UINT64_MAX = none. */
+    bool is_lower_bound; /* The search has stopped at `ms`, among deleted rows. */
+};
+
+/* Returns the time at which a bound within the index lies. A bound may be shorter than any row. */
+static uint64_t time_of_bound(struct bytes bound)
+{
+    uint8_t padded[32] = {0};
+    memcpy(padded, bound.data, min_u64(bound.size, sizeof padded));
+    uint64_t ms = 0;
     struct bytes key;
+    Q_CHECK(storage_key_expiry_split(bytes_of(padded, sizeof padded), &ms, &key));
+    return ms;
+}
+
+/* Finds the first time in the expiry index from `from_ms` on. */
+static int find_first_row(struct machine *machine, uint64_t from_ms, struct first_row *out_first)
+{
+    const struct engine_ops *ops = machine->engine->ops;
+    struct index_range range;
+    index_range_init(&range, machine->group, from_ms);
+    struct engine_iterator *iterator =
+        engine_iterator_new_limited(machine->engine, NULL, storage_key_bytes(&range.from),
+                                    storage_key_bytes(&range.to), SEARCH_SKIPS_MAX);
     const bool found = ops->iterator_next(iterator);
+    const struct bytes rest = found ? (struct bytes){0} : engine_iterator_rest(ops, iterator);
     int err = ops->iterator_error(iterator);
-    if (found && !storage_key_expiry_split(ops->iterator_key(iterator), out_ms, &key)) {
+    struct bytes key;
+    *out_first = (struct first_row){UINT64_MAX, rest.size > 0};
+    if (found && !storage_key_expiry_split(ops->iterator_key(iterator), &out_first->ms, &key)) {
         err = Q_ECORRUPT;
+    } else if (rest.size > 0) {
+        out_first->ms = time_of_bound(rest);
     }
     ops->iterator_free(iterator);
     return err;
@@ -352,11 +390,12 @@ int machine_next_expiry(struct machine *machine, uint64_t *out_ms)
         return Q_OK;
     }
     if (machine->next_expiry_index != machine->meta.applied_index) {
-        const int err =
-            first_row(machine, machine->meta.expiring_from_ms, &machine->next_expiry_ms);
+        struct first_row first;
+        const int err = find_first_row(machine, machine->meta.expiring_from_ms, &first);
         if (err != Q_OK) {
             return err;
         }
+        machine->next_expiry_ms = first.ms;
         machine->next_expiry_index = machine->meta.applied_index;
     }
     const uint64_t next_ms = machine->next_expiry_ms;
@@ -372,8 +411,12 @@ int machine_last_due(struct machine *machine, uint64_t now_ms, uint64_t *out_due
         limit_by_hold(machine, now_ms) <= machine_ms(machine)) {
         return Q_OK;
     }
-    uint64_t first_ms = 0;
-    const int err = first_row(machine, machine_ms(machine) + 1, &first_ms);
-    *out_due_ms = err == Q_OK && first_ms <= now_ms ? now_ms : 0;
+    struct first_row first;
+    int err = find_first_row(machine, machine_ms(machine) + 1, &first);
+    if (err == Q_OK && first.is_lower_bound && first.ms <= now_ms) {
+        /* The caller may wait for a tick, which the leader proposes by this function's bound. */
+        err = machine_next_expiry(machine, &first.ms);
+    }
+    *out_due_ms = err == Q_OK && first.ms <= now_ms ? now_ms : 0;
     return err;
 }

@@ -245,9 +245,9 @@ Q_NOINLINE static int read_long_key(struct machine *machine,
 
 int value_read_stored(struct machine *machine, struct bytes key, struct value *out_value)
 {
-    if (!meter_fits(machine, 0)) {
+    if (!slice_spend(&machine->slice, slice_cost_of_row(key.size)) || !meter_fits(machine, 0)) {
         *out_value = (struct value){0};
-        return Q_ENOMEM;
+        return machine->slice.is_interrupted ? SLICE_INTERRUPTED : Q_ENOMEM;
     }
     uint8_t room[SHORT_KEY_SIZE_MAX];
     const uint64_t place = machine_key_place(machine, key);
@@ -259,6 +259,7 @@ int value_read_stored(struct machine *machine, struct bytes key, struct value *o
     if (err != Q_OK || !out_value->exists) {
         return err;
     }
+    slice_charge(&machine->slice, out_value->contents.size / 16);
     struct reader r = reader_of(out_value->contents);
     struct value_header header;
     value_header_read(&r, &header);
@@ -354,14 +355,17 @@ Q_FLATTEN int machine_operate(struct machine *machine,
 {
     machine->overlay.tag = (uint16_t)request->op;
     const size_t begun = notify_begin(machine);
+    const uint16_t outer_op = machine->slice.op;
+    machine->slice.op = outer_op != 0 ? outer_op : (uint16_t)request->op;
     machine->met_key.is_known = false;
     const int err = machine->meter.node != NULL || machine->meter.may_spill ||
                             (machine->meta.layout.memory_limit | machine->meter.caller_limit) != 0
                         ? meter_operate(machine, run_operation, request, reply)
                         : run_operation(machine, request, reply);
     machine->met_key.is_known = false;
+    machine->slice.op = outer_op;
     notify_end(machine, request, begun);
-    return err;
+    return machine->slice.is_interrupted ? SLICE_INTERRUPTED : err;
 }
 
 bool machine_admits(const struct machine *machine, const struct request *request, struct buf *reply)
@@ -424,6 +428,9 @@ static int prepare_engine_walk(struct machine *machine, const struct request *re
             return err;
         }
     }
+    if (request != NULL && request->request_id.size > 0) {
+        id_store_make_room(machine, request->request_id);
+    }
     overlay_recycle(&machine->overlay, 0);
     const int err =
         request != NULL && begins_layout(machine, request) ? layout_begin(machine) : Q_OK;
@@ -468,7 +475,10 @@ static void apply_as_entry(struct machine *machine,
 {
     machine->is_applying = true;
     machine->meter.is_in_entry = true;
-    machine->meter.may_spill = meter_may_spill(request->op, machine->meta.layout.memory_limit);
+    /* Without a memory limit, only an entry that gives way has a reason to spill. */
+    machine->meter.may_spill = meter_may_spill(
+        request->op,
+        machine->meter.long_entry != NULL ? UINT64_MAX : machine->meta.layout.memory_limit);
     machine->meter.held = entry_size;
     machine_fail(machine, apply_request(machine, request, reply));
     machine->meter.held = 0;

@@ -31,6 +31,7 @@
 #include "db/machine/request_ids/id_store.h"
 #include "db/machine/shard_meta.h"
 #include "db/machine/shard_time.h"
+#include "db/machine/slice.h"
 #include "db/machine/slowest_command.h"
 #include "db/reply.h"
 #include "db/request.h"
@@ -67,6 +68,7 @@ struct machine_shared {
     const struct key_history *history; /* Borrowed; may be NULL. */
     struct command_memory memory;
     struct machine_caches *caches; /* Borrowed; may be NULL. */
+    struct slice_plan first_slice; /* For a command's first try, which is not on a fiber. */
 };
 
 /* The first rows of ID_ORDER, read ahead (ids_evict.c). */
@@ -138,6 +140,7 @@ struct machine {
     raft_index next_expiry_index;
     uint64_t next_expiry_ms;
     struct meter meter;
+    struct time_slice slice;
 };
 
 /* Returns the number of stored keys that have an expiry time. */
@@ -186,7 +189,8 @@ void machine_scratch_deinit(struct machine_scratch *scratch);
  * - Q_OK;
  * - Q_EPROTO if this release cannot decode the entry: nothing has changed, and no later entry may
  *   be applied;
- * - Q_ENOMEM (meter.h) or the engine's error, after which the state is not to be trusted. */
+ * - Q_ENOMEM (meter.h), SLICE_INTERRUPTED or the engine's error, after which the state is not to be
+ *   trusted. */
 int machine_apply(struct machine *machine,
                   raft_index index,
                   const struct raft_entry *entry,
@@ -259,8 +263,9 @@ uint64_t machine_expiry_ms(const struct machine *machine);
  * expired by `now_ms`; 0 = there is no such key. Reads committed state. Returns Q_OK or the
  * engine's error. */
 int machine_last_due(struct machine *machine, uint64_t now_ms, uint64_t *out_due_ms);
-/* Finds the earliest expiry time of a stored key; UINT64_MAX = none. Reads committed state. Returns
- * Q_OK or the engine's error. */
+/* Finds the earliest expiry time of a stored key; UINT64_MAX = none. Behind many deleted rows of
+ * the index it finds only a lower bound. Reads committed state. Returns Q_OK or the engine's error.
+ */
 int machine_next_expiry(struct machine *machine, uint64_t *out_ms);
 
 /* The storage keys [from, to) of a hash slot. */

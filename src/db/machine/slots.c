@@ -3,6 +3,7 @@
 #include "base/err.h"
 #include "core/cluster/slot.h"
 #include "db/machine/machine_private.h"
+#include "db/machine/row_scan.h"
 #include "db/types/encodings.h"
 
 /* The most keys visited. Expired keys cost time as well, and one turn of the event loop must stay
@@ -37,23 +38,19 @@ int slot_keys(struct machine *machine, const struct request *request, struct buf
     struct storage_key to;
     slot_range(machine->group, (uint16_t)request->a, &from, &to);
     const int64_t count = request->b > SCAN_COUNT_MAX ? SCAN_COUNT_MAX : request->b;
-    const struct engine_ops *ops = machine->engine->ops;
-    struct engine_iterator *iterator =
-        ops->iterator_new(machine->engine, NULL, storage_key_bytes(&from), storage_key_bytes(&to));
+    struct row_scan scan;
+    row_scan_begin(&scan, machine, NULL, storage_key_bytes(&from), storage_key_bytes(&to));
     struct buf keys = {0};
     int64_t found = 0;
-    for (int visited = 0; visited < VISIT_MAX && found < count && ops->iterator_next(iterator);
-         visited++) {
+    for (int visited = 0; visited < VISIT_MAX && found < count && row_scan_next(&scan); visited++) {
         uint64_t place = 0;
         struct bytes key;
-        if (storage_key_split(ops->iterator_key(iterator), &place, &key) &&
-            is_there(machine, ops->iterator_value(iterator))) {
+        if (storage_key_split(scan.key, &place, &key) && is_there(machine, scan.value)) {
             reply_bulk(&keys, key);
             found++;
         }
     }
-    const int err = ops->iterator_error(iterator);
-    ops->iterator_free(iterator);
+    const int err = row_scan_end(&scan);
     reply_array(reply, (size_t)found);
     buf_append(reply, buf_bytes(&keys));
     buf_deinit(&keys);

@@ -342,6 +342,40 @@ static struct calls calls_of(struct evaluation *evaluation, const struct request
                           .has_home = !is_keyless_script};
 }
 
+static bool await_slice(void *context)
+{
+    struct evaluation *evaluation = context;
+    return sandbox_await_slice(evaluation->sandbox, &evaluation->usage);
+}
+
+void evaluation_begin_slices(struct evaluation *evaluation, struct slice_plan *plan)
+{
+    const struct script_slice *slice = evaluation->usage.slice;
+    if (slice != NULL && slice->commands != NULL) {
+        *plan = *slice->commands;
+        plan->ms = slice->extend != NULL ? LATER_SLICE_MS : 2 * FIRST_SLICE_MS;
+        plan->extend = await_slice;
+        plan->context = evaluation;
+        slice_begin(&evaluation->machine->slice, plan);
+    }
+}
+
+static bool run_in_slices(struct calls *calls, const struct request *request, struct buf *reply)
+{
+    struct machine *machine = calls->evaluation->machine;
+    struct slice_plan plan;
+    evaluation_begin_slices(calls->evaluation, &plan);
+    const bool is_kept =
+        (request->op == OP_EXEC ? run_transaction : run_script)(calls, request, reply);
+    if (!slice_end(&machine->slice)) {
+        return is_kept;
+    }
+    calls->err = Q_OK;
+    buf_clear(reply);
+    reply_error(reply, "ERR", SCRIPT_KILLED_TEXT);
+    return false;
+}
+
 /* Returns false if nothing is to be kept. A shard that turns the request away says so in
  * `reply`. */
 static bool run_request(struct calls *calls, const struct request *request, struct buf *reply)
@@ -353,8 +387,7 @@ static bool run_request(struct calls *calls, const struct request *request, stru
     if (evaluation->is_turned_away) {
         return false;
     }
-    const bool is_kept =
-        (request->op == OP_EXEC ? run_transaction : run_script)(calls, request, reply);
+    const bool is_kept = run_in_slices(calls, request, reply);
     if (evaluation->is_turned_away) {
         buf_clear(reply);
         buf_append(reply, buf_bytes(&calls->reply));

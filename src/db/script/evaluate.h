@@ -101,6 +101,10 @@ bool request_runs_lua(const struct request *request);
 /* Whether the leader must evaluate the request, instead of logging it as it is. */
 bool request_needs_evaluation(const struct request *request);
 
+/* Makes the machine's commands give way by the evaluation's slice, until slice_end. `plan` is
+ * borrowed until then. */
+void evaluation_begin_slices(struct evaluation *evaluation, struct slice_plan *plan);
+
 /* Evaluates a write as the log entry that follows the machine's last one, with the timestamp
  * `stamp`. *out_entry borrows from the evaluation and the request. Returns Q_OK or the engine's
  * error. */

@@ -9,6 +9,7 @@
 #include "base/err.h"
 #include "base/hash.h"
 #include "base/os/heap.h"
+#include "base/os/radix_sort.h"
 #include "db/machine/trial.h"
 #include "db/parse.h"
 
@@ -65,13 +66,6 @@ static void pick_from_rows(struct fields *fields, uint64_t seed, struct pick *pi
 
 /* ---- trees ---- */
 
-static int compare_ranks(const void *a, const void *b)
-{
-    const uint64_t left = *(const uint64_t *)a;
-    const uint64_t right = *(const uint64_t *)b;
-    return (left > right) - (left < right);
-}
-
 void pick_ranks(struct prng *prng, uint64_t total, bool repeats, uint64_t *ranks, size_t count)
 {
     size_t drawn = 0;
@@ -85,7 +79,7 @@ void pick_ranks(struct prng *prng, uint64_t total, bool repeats, uint64_t *ranks
         for (size_t i = drawn; i < count; i++) {
             ranks[i] = prng_below(prng, total);
         }
-        qsort(ranks, count, sizeof *ranks, compare_ranks);
+        radix_sort(ranks, count, sizeof *ranks, NULL);
         drawn = 1;
         for (size_t i = 1; i < count; i++) {
             if (repeats || ranks[i] != ranks[drawn - 1]) {

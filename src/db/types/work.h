@@ -1,5 +1,5 @@
 /* Limits the work of commands whose cost is bounded neither by their arguments nor by their reply:
- * searches, set algebra, SORT and COPY. A node serves nobody else while one runs.
+ * searches, set algebra, SORT and COPY. Counting work also lets them give way (db/machine/slice.h).
  *
  * Work is counted in steps of roughly equal cost, and not in time, because every replica must stop
  * at the same point. So the weights decide the results of log entries, and must not change.
@@ -32,9 +32,10 @@ static inline uint64_t work_steps_max(const struct machine *machine)
     return machine->follows_version_3 ? WORK_STEPS_MAX : WORK_STEPS_VERSION_2;
 }
 
+/* Also true for an interrupted command, whose reply is discarded. */
 static inline bool work_is_spent(const struct work *work)
 {
-    return work->steps > work_steps_max(work->machine);
+    return work->steps > work_steps_max(work->machine) || work->machine->slice.is_interrupted;
 }
 
 /* For a command that has limits of its own: counts only toward the limit of a transaction or
@@ -42,6 +43,7 @@ static inline bool work_is_spent(const struct work *work)
 static inline void work_add(struct machine *machine, uint64_t steps, size_t size)
 {
     machine->work_steps += steps + size / 16;
+    (void)slice_spend(&machine->slice, steps + size / 16); /* If not, the next read fails. */
 }
 
 /* Counts `steps`, and reading `size` bytes. Returns false if the limit is exceeded. */

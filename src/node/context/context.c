@@ -29,6 +29,10 @@ struct node_context *node_context_new(const struct node_options *options, const 
                                                  .ceiling = options->entry_memory_max,
                                                  .ledger = ctx->ledger};
     ctx->shared.caches = machine_caches_new(options->command_memory_max);
+    ctx->shared.first_slice = (struct slice_plan){.clock_ms = env->monotonic_ms,
+                                                  .clock_context = env->context,
+                                                  .ms = FIRST_SLICE_MS,
+                                                  .fixed_steps = options->command_slice_steps};
     list_init(&ctx->shared.tables);
     ctx->started_at_ms = ctx->now_ms;
     view_init(&ctx->view);

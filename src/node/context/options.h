@@ -172,10 +172,11 @@ struct node_options {
     uint16_t version_max;
     bool preloads;    /* Stored rows are loaded into free memory (node/background/preload.h). */
     bool scripts_off; /* The node neither accepts nor runs scripts. */
-    uint32_t script_time_ms;     /* 0 = SCRIPT_TIME_DEFAULT_MS. */
-    uint32_t script_slice_steps; /* For tests: steps between suspensions; 0 = by time. */
-    size_t script_memory_max;    /* 0 = SCRIPT_MEMORY_DEFAULT. */
-    uint64_t seed;               /* The node's only source of randomness. */
+    uint32_t script_time_ms;      /* 0 = SCRIPT_TIME_DEFAULT_MS. */
+    uint32_t script_slice_steps;  /* For tests: steps between suspensions; 0 = by time. */
+    uint32_t command_slice_steps; /* Likewise for commands (db/machine/slice.h). */
+    size_t script_memory_max;     /* 0 = SCRIPT_MEMORY_DEFAULT. */
+    uint64_t seed;                /* The node's only source of randomness. */
 };
 
 #define RESUME_SILENCE_MS 500

@@ -8,6 +8,7 @@
 #include "base/os/heap.h"
 #include "db/machine/memory/long_entry.h"
 #include "node/context/context.h"
+#include "node/context/payload.h"
 #include "node/groups/changes.h"
 #include "node/groups/disk_space.h"
 #include "node/links/peers.h"
@@ -104,6 +105,7 @@ void groups_free(struct groups *groups)
     timer_heap_deinit(&groups->timers);
     buf_deinit(&groups->replies);
     long_entry_free(groups->long_entry);
+    payload_unref(groups->long_entry_payload);
     notifications_free(groups->change_memory.notifications);
     heap_free(groups->replicas);
     heap_free(groups->routes);

@@ -65,7 +65,8 @@ struct groups {
     struct raft_trace *trace; /* Owned; NULL unless a group is traced (inspect/trace.h). */
     struct log_tails log_tails;
     struct memory_limits memory_limits;
-    struct long_entry *long_entry; /* Owned; NULL until an entry needs it. */
+    struct long_entry *long_entry;      /* Owned; NULL until an entry needs it. */
+    struct payload *long_entry_payload; /* One reference: the log may drop its own. May be NULL. */
     uint64_t long_entry_began_ms;
     uint64_t announce_at_ms;     /* stall_announce sends nothing before this time. */
     struct list lives;           /* Peers that quiesced replicas monitor. */

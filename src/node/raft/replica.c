@@ -100,11 +100,6 @@ wal_lsn replica_save_state(struct replica *replica, struct raft_hard_state hard)
 
 /* ---- payloads ---- */
 
-static struct payload **payload_slot(struct replica *replica, raft_index index)
-{
-    return &replica->payloads[index & (replica->capacity - 1)];
-}
-
 Q_NOINLINE static void resize_ring(struct replica *replica, size_t capacity)
 {
     struct raft_entry *slots = heap_alloc(capacity * sizeof *slots);
@@ -112,7 +107,7 @@ Q_NOINLINE static void resize_ring(struct replica *replica, size_t capacity)
     replica->slots = slots;
     struct payload **payloads = heap_alloc(capacity * sizeof *payloads);
     for (raft_index i = replica->payload_first; i <= replica->payload_last; i++) {
-        payloads[i & (capacity - 1)] = *payload_slot(replica, i);
+        payloads[i & (capacity - 1)] = *replica_payload_slot(replica, i);
     }
     heap_free(replica->payloads);
     replica->payloads = payloads;
@@ -147,12 +142,12 @@ void replica_sync_payloads(struct replica *replica)
     const struct raft_log *log = &replica->raft.log;
     while (replica->payload_last > log->last_index &&
            replica->payload_last >= replica->payload_first) {
-        payload_unref(*payload_slot(replica, replica->payload_last));
+        payload_unref(*replica_payload_slot(replica, replica->payload_last));
         replica->payload_last--;
     }
     while (replica->payload_first <= replica->payload_last &&
            replica->payload_first <= log->start_index) {
-        payload_unref(*payload_slot(replica, replica->payload_first));
+        payload_unref(*replica_payload_slot(replica, replica->payload_first));
         replica->payload_first++;
     }
     if (replica->payload_first > replica->payload_last) {
@@ -161,14 +156,14 @@ void replica_sync_payloads(struct replica *replica)
     }
     while (replica->payload_last < log->last_index) {
         replica->payload_last++;
-        *payload_slot(replica, replica->payload_last) = NULL;
+        *replica_payload_slot(replica, replica->payload_last) = NULL;
     }
 }
 
 void replica_set_payload(struct replica *replica, raft_index index, struct payload *payload)
 {
     Q_CHECK(index >= replica->payload_first && index <= replica->payload_last);
-    struct payload **slot = payload_slot(replica, index);
+    struct payload **slot = replica_payload_slot(replica, index);
     payload_unref(*slot);
     *slot = payload;
 }
@@ -747,7 +742,7 @@ struct replica *replica_new(struct groups *groups, group_id group)
 void replica_free(struct replica *replica)
 {
     for (raft_index i = replica->payload_first; i <= replica->payload_last; i++) {
-        payload_unref(*payload_slot(replica, i));
+        payload_unref(*replica_payload_slot(replica, i));
     }
     struct list *link = list_first(&replica->gated);
     while (link != NULL) {

@@ -82,6 +82,7 @@ struct replica {
     bool is_log_held;   /* A long script is running, and a new log entry would discard its work. */
     bool awaits_memory; /* The next entry, or a read before it, waits for memory. */
     bool awaits_scan;   /* A worker thread is reading the rows of the next entry. */
+    raft_index long_index; /* The last entry whose first try was interrupted. */
     bool is_stalled;    /* Applying waits for the engine to flush, for memory, or for that scan. */
     bool state_durable; /* A STATE record is on disk, so startup can detect a lost log. */
     raft_index noted_commit; /* The commit index in the last STATE record. */
@@ -166,6 +167,15 @@ void replica_shrink_ring(struct replica *replica);
  * that Raft added itself. */
 void replica_sync_payloads(struct replica *replica);
 void replica_set_payload(struct replica *replica, raft_index index, struct payload *payload);
+/* The log's reference to the memory of an entry's payload, which is NULL if it has none. */
+static inline struct payload **replica_payload_slot(struct replica *replica, raft_index index)
+{
+    return &replica->payloads[index & (replica->capacity - 1)];
+}
+/* Whether the entry is applied on a fiber (db/machine/memory/long_entry.h). */
+bool replica_entry_is_long(const struct replica *replica,
+                           raft_index index,
+                           const struct raft_entry *entry);
 void replica_receive(struct replica *replica, node_id from, struct bytes body);
 /* Advances Raft's clock. */
 void replica_tick(struct replica *replica);
@@ -190,12 +200,12 @@ wal_lsn replica_save_state(struct replica *replica, struct raft_hard_state hard)
  * UINT64_MAX if that is not known. */
 uint64_t replica_age_ms(const struct replica *replica);
 /* In apply/apply.c. While entries are applied, serves a read between the last applied entry and
- * `entry`, and appends its reply. Returns false, without a reply, if the node has failed or the
- * read waits for memory. */
-bool replica_read_before(struct replica *replica,
-                         const struct raft_entry *entry,
-                         const struct request *read,
-                         struct buf *reply);
+ * `entry`, and appends its reply. Returns Q_OK, or without a reply METER_WAITS,
+ * SLICE_INTERRUPTED or the error with which the node has failed. */
+int replica_read_before(struct replica *replica,
+                        const struct raft_entry *entry,
+                        const struct request *read,
+                        struct buf *reply);
 struct group_state {
     struct raft_hard_state hard;
     raft_index start_index;

@@ -1,43 +1,45 @@
 #include "db/machine/memory/entry_undo.h"
 
-#include "base/inline.h"
 #include "base/mark.h"
 #include "db/machine/notify.h"
 
-/* On METER_WAITS the memory meter has already undone the command. Before its command, an entry only
- * advances the shard's position and purges expired keys, which this function undoes. */
-Q_NOINLINE static int apply_with_claim(struct machine *machine,
-                                       raft_index index,
-                                       const struct raft_entry *entry,
-                                       struct buf *reply)
+/* Until its command has ended, an entry changes only the shard's metadata, the overlay and the
+ * notifications. */
+int machine_try_apply(struct machine *machine,
+                      raft_index index,
+                      const struct raft_entry *entry,
+                      const struct slice_plan *plan,
+                      struct buf *reply)
 {
+    /* The entry that switches a shard to the tree layout cannot be undone, only suspended. */
+    if (!machine_has_trees(machine)) {
+        slice_begin(&machine->slice, plan != NULL && plan->extend != NULL ? plan : NULL);
+        const int err = machine_apply(machine, index, entry, reply);
+        (void)slice_end(&machine->slice); /* Only a machine that is being freed is interrupted. */
+        return err;
+    }
     const struct shard_meta meta = machine->meta;
     const hlc_time entry_hlc = machine->entry_hlc;
+    const size_t reply_start = buf_size(reply);
     const uint64_t expired_count =
         machine->notifications != NULL ? notifications_expired_count(machine->notifications) : 0;
     machine->meter.claim = ledger_claim_of(CLAIM_ENTRY, machine->group);
+    slice_begin(&machine->slice, plan);
     const int err = machine_apply(machine, index, entry, reply);
+    const bool is_interrupted = slice_end(&machine->slice);
     machine->meter.claim = 0;
-    if (err != METER_WAITS) {
+    if (err != METER_WAITS && !is_interrupted) {
         return err;
     }
-    Q_MARK(ENTRY_AWAITS_MEMORY);
+    Q_MARK_IF(ENTRY_AWAITS_MEMORY, !is_interrupted);
+    Q_MARK_IF(ENTRY_INTERRUPTED, is_interrupted);
     if (machine->notifications != NULL) {
         notifications_discard(machine, expired_count);
     }
     overlay_rewind(&machine->overlay, machine->entry_start);
+    buf_chop_to(reply, reply_start);
     machine->meta = meta;
     machine->entry_hlc = entry_hlc;
-    return err;
-}
-
-int machine_try_apply(struct machine *machine,
-                      raft_index index,
-                      const struct raft_entry *entry,
-                      struct buf *reply)
-{
-    /* The entry that switches a shard to the tree layout cannot be undone. */
-    return machine->meter.node != NULL && machine_has_trees(machine)
-               ? apply_with_claim(machine, index, entry, reply)
-               : machine_apply(machine, index, entry, reply);
+    machine->failure = Q_OK;
+    return is_interrupted ? SLICE_INTERRUPTED : err;
 }

@@ -10,10 +10,10 @@
 #include "db/machine/memory/entry_undo.h"
 #include "db/machine/notify.h"
 
-/* Between two suspensions an entry spills at most SLICE_BYTES, or 1/SLICE_PART of the memory
+/* Between two suspensions an entry spills at most SPILL_BYTES, or 1/SPILL_PART of the memory
  * limit. */
-#define SLICE_BYTES ((uint64_t)4 * 1024 * 1024)
-#define SLICE_PART  8
+#define SPILL_BYTES ((uint64_t)4 * 1024 * 1024)
+#define SPILL_PART  8
 /* An entry yields its memory grant only while it uses at most 1/YIELDING_PART of the limit. */
 #define YIELDING_PART 4
 
@@ -28,9 +28,9 @@ struct long_entry {
     struct machine *machine; /* NULL = no entry is under way. */
     struct machine aside;    /* Only the fields that `swap_machine_state` names. */
     struct raft_entry entry;
-    struct buf payload; /* A copy of the entry's payload: the log may drop its own. */
+    struct slice_plan plan;
     struct buf reply;
-    uint64_t slice_bytes;
+    uint64_t spilled_bytes;
     int result;
     bool is_cancelled;
 };
@@ -50,6 +50,13 @@ static void swap_machine_state(struct long_entry *run)
     EXCHANGE(struct overlay, overlay);
     EXCHANGE(struct buf, value);
     EXCHANGE(struct meter, meter);
+    EXCHANGE(struct time_slice, slice);
+    EXCHANGE(struct slowest_command, slowest);
+    EXCHANGE(struct placed_key, placed);
+    EXCHANGE(hlc_time, entry_hlc);
+    EXCHANGE(size_t, entry_start);
+    EXCHANGE(uint64_t, work_steps);
+    EXCHANGE(size_t, rows_deleted);
     EXCHANGE(struct notifications *, notifications);
     EXCHANGE(struct bytes *, args);
     EXCHANGE(struct met_key, met_key);
@@ -63,22 +70,45 @@ static void swap_machine_state(struct long_entry *run)
     EXCHANGE(bool, follows_version_4);
 }
 
+static void suspend_entry(struct long_entry *run)
+{
+    Q_MARK(ENTRY_SUSPENDED);
+    swap_machine_state(run);
+    fiber_yield(run->fiber);
+    swap_machine_state(run);
+    run->machine->slice.ends_ms = 0;
+}
+
+static bool extend_slice(void *context)
+{
+    struct long_entry *run = context;
+    if (!run->is_cancelled) {
+        suspend_entry(run);
+    }
+    return !run->is_cancelled;
+}
+
 /* The fiber outlives its entries, most of which are too small to pay for a new stack. */
 static void run_fiber(void *context)
 {
     struct long_entry *run = context;
     while (run->machine != NULL) {
         run->result = machine_try_apply(run->machine, run->machine->meta.applied_index + 1,
-                                        &run->entry, &run->reply);
+                                        &run->entry, &run->plan, &run->reply);
         run->machine = NULL;
         fiber_yield(run->fiber);
     }
 }
 
-struct long_entry *long_entry_new(bool (*is_stalled)(void *context), void *context)
+struct long_entry *long_entry_new(struct slice_plan plan,
+                                  bool (*is_stalled)(void *context),
+                                  void *context)
 {
     struct long_entry *run = heap_alloc(sizeof *run);
     run->fiber = fiber_new(run_fiber, run);
+    run->plan = plan;
+    run->plan.extend = extend_slice;
+    run->plan.context = run;
     run->is_stalled = is_stalled;
     run->context = context;
     run->notifications = notifications_new();
@@ -107,10 +137,10 @@ static void begin_entry(struct long_entry *run,
     run->aside = (struct machine){.meta = machine->meta,
                                   .meter = machine->meter,
                                   .notifications = machine->notifications,
+                                  .entry_hlc = machine->entry_hlc,
+                                  .work_steps = machine->work_steps,
                                   .args = machine->args};
-    buf_append(&run->payload, entry->payload);
     run->entry = *entry;
-    run->entry.payload = buf_bytes(&run->payload);
     run->is_cancelled = false;
     machine->notifications = run->notifications;
     machine->args = run->args;
@@ -122,7 +152,6 @@ static void end_entry(struct long_entry *run, struct machine *machine)
     machine->args = run->aside.args;
     overlay_deinit(&run->aside.overlay);
     buf_deinit(&run->aside.value);
-    buf_deinit(&run->payload);
     buf_deinit(&run->reply);
 }
 
@@ -136,7 +165,7 @@ int long_entry_apply(struct long_entry *run,
         begin_entry(run, machine, entry);
     }
     Q_CHECK(run->machine == machine && run->entry.hlc == entry->hlc);
-    run->slice_bytes = 0;
+    run->spilled_bytes = 0;
     (void)fiber_resume(run->fiber); /* The fiber ends only in long_entry_free. */
     if (run->machine != NULL) {
         return Q_EAGAIN;
@@ -167,14 +196,6 @@ struct page_range long_entry_pages(const struct machine *machine,
                                storage_key_page(rooms[1], machine->group, id, UINT64_MAX)};
 }
 
-static void suspend_entry(struct long_entry *run)
-{
-    Q_MARK(ENTRY_SUSPENDED);
-    swap_machine_state(run);
-    fiber_yield(run->fiber);
-    swap_machine_state(run);
-}
-
 int long_entry_pause(struct long_entry *run, size_t size)
 {
     const uint64_t limit = run->machine->meter.shared_limit;
@@ -183,9 +204,9 @@ int long_entry_pause(struct long_entry *run, size_t size)
     if (ledger != NULL && ledger_room(ledger, meter->claim) < meter->limit) {
         ledger_note_spill(ledger, meter->claim);
     }
-    run->slice_bytes += size;
-    if (run->slice_bytes > min_nonzero(SLICE_BYTES, limit / SLICE_PART) ||
-        run->is_stalled(run->context)) {
+    run->spilled_bytes += size;
+    if (!run->is_cancelled && (run->spilled_bytes > min_nonzero(SPILL_BYTES, limit / SPILL_PART) ||
+                               run->is_stalled(run->context))) {
         suspend_entry(run);
     }
     return run->is_cancelled ? Q_EUNAVAILABLE : Q_OK;
@@ -213,6 +234,7 @@ int long_entry_yield_grant(struct long_entry *run)
 void long_entry_cancel(struct long_entry *run)
 {
     struct machine *machine = run->machine;
+    Q_MARK(ENTRY_CANCELLED);
     run->is_cancelled = true;
     (void)fiber_resume(run->fiber); /* The fiber ends only in long_entry_free. */
     Q_CHECK(run->machine == NULL);

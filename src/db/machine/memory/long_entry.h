@@ -1,5 +1,6 @@
-/* Applies a long log entry in a fiber, so that it can be suspended. Such an entry may *spill*:
- * write the pages of a large result to the engine early (db/collection/spill.c).
+/* Applies a long log entry in a fiber, so that it can be suspended at the end of each time slice
+ * (db/machine/slice.h). Such an entry may *spill*: write the pages of a large result to the engine
+ * early (db/collection/spill.c).
  *
  * A suspended entry has changed nothing in the engine but pages to which no key refers. Its changes
  * to the machine are set aside, so the machine can be read, and shows the state before the entry.
@@ -12,16 +13,18 @@
 
 struct long_entry;
 
-/* Creates a runner for one entry at a time. `is_stalled` says whether a write to the engine would
- * wait. The caller owns the result. */
-struct long_entry *long_entry_new(bool (*is_stalled)(void *context), void *context);
+/* Creates a runner for one entry at a time. `plan` has no `extend`. `is_stalled` says whether a
+ * write to the engine would wait. The caller owns the result. */
+struct long_entry *long_entry_new(struct slice_plan plan,
+                                  bool (*is_stalled)(void *context),
+                                  void *context);
 /* No entry may be suspended. Accepts NULL. */
 void long_entry_free(struct long_entry *run);
 
 /* As machine_try_apply, for a machine whose batch is committed. Returns Q_EAGAIN if the entry is
  * suspended; the next call, with the same machine and entry, resumes it, and machine_deinit cancels
- * it. Once the entry has ended, its notifications are in machine->notifications, which the caller
- * resets. */
+ * it. The payload is borrowed until then. Once the entry has ended, its notifications are in
+ * machine->notifications, which the caller resets. */
 int long_entry_apply(struct long_entry *run,
                      struct machine *machine,
                      const struct raft_entry *entry,

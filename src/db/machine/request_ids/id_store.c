@@ -188,6 +188,18 @@ void id_store_deinit(struct id_store *store)
     buf_deinit(&store->contents);
 }
 
+void id_store_make_room(struct machine *machine, struct bytes id)
+{
+    if (machine->ids.open == NULL) {
+        return;
+    }
+    const uint64_t ms = id_key_of(0, id).ms;
+    struct open_id_page *open = &machine->ids.open[ms % OPEN_PAGES];
+    if (open->ms != ms) {
+        close_page(machine, open);
+    }
+}
+
 void id_store_close_pages(struct machine *machine)
 {
     for (size_t i = 0; machine->ids.open != NULL && i < OPEN_PAGES; i++) {

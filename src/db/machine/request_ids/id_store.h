@@ -63,6 +63,9 @@ void id_store_weigh(struct bytes order,
 /* Turns some pages into rows, and sets *out_is_done when none is left. The engine must hold the ids
  * of all earlier entries. Returns Q_OK, Q_ECORRUPT or the engine's error. */
 int id_store_unpack(struct machine *machine, bool *out_is_done);
+/* Call it before an entry with this id. Closes the page that looking the id up would displace, so
+ * that undoing the entry does not drop the ids of earlier entries. */
+void id_store_make_room(struct machine *machine, struct bytes id);
 /* Puts the open pages into the overlay, before that is written. */
 void id_store_close_pages(struct machine *machine);
 

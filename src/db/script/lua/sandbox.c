@@ -115,6 +115,14 @@ bool sandbox_await_memory(struct sandbox *sandbox, struct script_usage *usage, s
            extend_slice(sandbox, usage, memory);
 }
 
+bool sandbox_await_slice(struct sandbox *sandbox, struct script_usage *usage)
+{
+    if (sandbox != NULL && sandbox->run != NULL) {
+        count_time(sandbox);
+    }
+    return extend_slice(sandbox, usage, 0);
+}
+
 /* Asks the node to extend the script's slice of time and memory. Does nothing while a deferred stop
  * is under way. */
 Q_NOINLINE static void end_slice(struct sandbox *sandbox, size_t memory)

@@ -35,7 +35,7 @@ struct script_limits {
     "Script killed by user with SCRIPT KILL or FUNCTION KILL; it wrote nothing"
 
 /* A slice says how much time and memory a request's scripts may use before the node must be asked
- * for more. They are never stopped inside a command. */
+ * for more. */
 struct script_slice {
     uint64_t until_ms; /* Compared with the fields of struct script_usage. */
     uint64_t until_steps;
@@ -44,6 +44,8 @@ struct script_slice {
      * script is about to hold, or 0 if its time is up. False or NULL interrupts the script. */
     bool (*extend)(void *context, size_t memory);
     void *context;
+    /* Borrowed: the slices of the scripts' commands, without their `extend`. May be NULL. */
+    const struct slice_plan *commands;
 };
 
 /* What one request has used. All scripts of a transaction share it. Zeroed at first. */
@@ -110,6 +112,8 @@ size_t sandbox_memory_used(const struct sandbox *sandbox);
 /* Suspends a request until its slice allows `memory` bytes. `sandbox` is the request's, and may be
  * NULL or idle. Returns false if the request is interrupted; the caller must then end it. */
 bool sandbox_await_memory(struct sandbox *sandbox, struct script_usage *usage, size_t memory);
+/* Suspends a request within one of its commands. The arguments and the result are as above. */
+bool sandbox_await_slice(struct sandbox *sandbox, struct script_usage *usage);
 /* Returns the memory of the cached compiled scripts. Accepts NULL. */
 size_t sandbox_compiled_size(const struct sandbox *sandbox);
 /* Runs a script and appends its reply, which may be an error that it raised. Returns false if it

@@ -2,10 +2,9 @@
 #include "base/err.h"
 #include "db/machine/notify.h"
 #include "db/parse.h"
+#include "db/text/double.h"
 #include "db/types/geo/geo.h"
 #include "db/types/geo/query.h"
-
-#include <stdlib.h>
 
 /* Steps of work for computing one distance. */
 #define WORK_DISTANCE 32
@@ -13,7 +12,7 @@
 #define HIT_COST 32
 
 struct hit {
-    double distance; /* In meters. */
+    uint64_t order; /* The encoded distance, inverted if the farthest come first. */
     uint64_t rank;
 };
 
@@ -30,6 +29,18 @@ static struct hit *hits_of(const struct search *search)
     return (struct hit *)(void *)search->hits.data;
 }
 
+static uint64_t order_mask(const struct search *search)
+{
+    const unsigned options = search->query.options & (GEO_ASCENDING | GEO_DESCENDING);
+    return options == GEO_DESCENDING ? UINT64_MAX : 0;
+}
+
+/* In meters. */
+static double distance_at(const struct search *search, size_t index)
+{
+    return double_decode_ordered(hits_of(search)[index].order ^ order_mask(search));
+}
+
 static void search_range(struct search *search, struct geo_range range)
 {
     const uint64_t most = (search->query.options & GEO_ANY) != 0 ? search->query.count : UINT64_MAX;
@@ -38,8 +49,9 @@ static void search_range(struct search *search, struct geo_range range)
          search->count < most && zset_at(&search->source, rank, &member) &&
          member.score < range.end && work_read(&search->work, WORK_DISTANCE, member.name.size);
          rank++) {
-        struct hit hit = {.rank = rank};
-        if (geo_shape_contains(&search->query.shape, geohash_point(member.score), &hit.distance)) {
+        double distance = 0;
+        if (geo_shape_contains(&search->query.shape, geohash_point(member.score), &distance)) {
+            const struct hit hit = {double_encode_ordered(distance) ^ order_mask(search), rank};
             buf_append(&search->hits, bytes_of(&hit, sizeof hit));
             search->count++;
             (void)meter_take(search->work.machine, HIT_COST); /* Checked by the next read. */
@@ -47,23 +59,12 @@ static void search_range(struct search *search, struct geo_range range)
     }
 }
 
-/* Ranks break ties, so that the order does not depend on the C library's algorithm. */
-static int compare_hits(const struct hit *left, const struct hit *right, int direction)
+/* Ranks break ties, so that the order does not depend on the algorithm. */
+static int compare_ranks(const void *a, const void *b)
 {
-    if (left->distance != right->distance) {
-        return left->distance < right->distance ? -direction : direction;
-    }
+    const struct hit *left = a;
+    const struct hit *right = b;
     return (left->rank > right->rank) - (left->rank < right->rank);
-}
-
-static int nearest_first(const void *left, const void *right)
-{
-    return compare_hits(left, right, 1);
-}
-
-static int farthest_first(const void *left, const void *right)
-{
-    return compare_hits(left, right, -1);
 }
 
 static void find_hits(struct search *search)
@@ -76,8 +77,8 @@ static void find_hits(struct search *search)
     }
     if ((query->options & (GEO_ASCENDING | GEO_DESCENDING)) != 0 && search->count > 1 &&
         work_read(&search->work, search->count * ZSET_WORK_MEMBER, 0)) {
-        qsort(hits_of(search), search->count, sizeof(struct hit),
-              (query->options & GEO_ASCENDING) != 0 ? nearest_first : farthest_first);
+        slice_sort(&search->work.machine->slice, hits_of(search), search->count, sizeof(struct hit),
+                   compare_ranks);
     }
     search->count = search->count < query->count ? search->count : query->count;
 }
@@ -111,7 +112,7 @@ static void reply_hits(struct search *search, size_t size_max, struct buf *reply
     for (size_t i = 0; i < search->count && buf_size(reply) - start <= size_max &&
                        zset_at(&search->source, hits_of(search)[i].rank, &member);
          i++) {
-        reply_hit(&search->query, member, hits_of(search)[i].distance, reply);
+        reply_hit(&search->query, member, distance_at(search, i), reply);
     }
     if (buf_size(reply) - start > size_max) {
         buf_chop_to(reply, start);
@@ -131,7 +132,7 @@ static int store_hits(struct search *search, const char *event, struct buf *repl
          zset_work_store(&search->work, member.name);
          i++) {
         if ((query->options & GEO_STORES_DISTANCE) != 0) {
-            member.score = hits_of(search)[i].distance / query->unit;
+            member.score = distance_at(search, i) / query->unit;
         }
         zset_add(&target, member);
         collection_spill(&target.collection);

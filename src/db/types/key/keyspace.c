@@ -8,6 +8,7 @@
 #include "db/inspection.h"
 #include "db/keys/key_cursor.h"
 #include "db/machine/prefetch.h"
+#include "db/machine/row_scan.h"
 #include "db/transaction.h"
 #include "db/types/elements.h"
 #include "db/types/encodings.h"
@@ -241,9 +242,8 @@ static int scan_in(struct machine *machine,
     struct storage_key to;
     storage_key_at_place(&from, machine->group, (uint64_t)request->a);
     storage_key_space(&to, machine->group, SPACE_ELEMENT);
-    const struct engine_ops *ops = machine->engine->ops;
-    struct engine_iterator *iterator = ops->iterator_new(
-        machine->engine, snapshot, storage_key_bytes(&from), storage_key_bytes(&to));
+    struct row_scan scan;
+    row_scan_begin(&scan, machine, snapshot, storage_key_bytes(&from), storage_key_bytes(&to));
     struct buf keys = {0};
     const bool has_values = (request->flags & REQUEST_SCAN_VALUES) != 0;
     size_t found = 0;
@@ -253,10 +253,10 @@ static int scan_in(struct machine *machine,
     uint64_t cursor = end < KEY_PLACE_END ? end : 0;
     uint64_t last_place = (uint64_t)request->a;
     int err = Q_OK;
-    while (err == Q_OK && ops->iterator_next(iterator)) {
+    while (err == Q_OK && row_scan_next(&scan)) {
         uint64_t place = 0;
         struct bytes key;
-        if (!storage_key_split(ops->iterator_key(iterator), &place, &key)) {
+        if (!storage_key_split(scan.key, &place, &key)) {
             continue;
         }
         if (place >= end) {
@@ -273,18 +273,18 @@ static int scan_in(struct machine *machine,
             break;
         }
         visited++;
-        met += ops->iterator_value(iterator).size;
+        met += scan.value.size;
         last_place = place;
-        if (scan_wants(machine, request, key, ops->iterator_value(iterator))) {
+        if (scan_wants(machine, request, key, scan.value)) {
             reply_bulk(&keys, key);
             found++;
             if (has_values) {
-                err = reply_scanned(machine, snapshot, ops->iterator_value(iterator), &keys);
+                err = reply_scanned(machine, snapshot, scan.value, &keys);
             }
         }
     }
-    err = err == Q_OK ? ops->iterator_error(iterator) : err;
-    ops->iterator_free(iterator);
+    const int scan_err = row_scan_end(&scan);
+    err = err == Q_OK ? scan_err : err;
     uint8_t text[20];
     reply_array(reply, 2);
     reply_bulk(reply, bytes_of(text, bytes_from_int64((int64_t)cursor, text)));

@@ -4,7 +4,6 @@
  * compares bytes, where Redis uses the server's locale.
  */
 #include "base/err.h"
-#include "base/os/radix_sort.h"
 #include "base/prefetch.h"
 #include "db/text/double.h"
 #include "db/types/encodings.h"
@@ -48,6 +47,7 @@ struct sort {
     struct buf gets;     /* Owned: struct bytes, the patterns of GET. */
     struct buf key;      /* Owned: scratch. */
     struct buf found;    /* Owned: scratch. */
+    size_t element_count;
     const char *refusal;
     int err;
 };
@@ -187,6 +187,7 @@ static bool take_element(void *context, struct bytes element, struct bytes value
     struct sort *sort = context;
     (void)value;
     reply_bulk(&sort->elements, element);
+    sort->element_count++;
     return work_read(&sort->work, WORK_SORT + element.size / 4, 0) &&
            meter_take(sort->work.machine, COPY_COST + ITEM_COST + element.size);
 }
@@ -277,11 +278,11 @@ static int compare_items(const void *a, const void *b)
 /* Computes the sort prefixes for ALPHA. An item with a weight arrives with the prefix 1, and gets 1
  * + the first seven bytes of its weight after the bytes that all weights share. An item without a
  * weight keeps 0. */
-static void prefix_weights(struct item *items, size_t count)
+static void prefix_weights(struct time_slice *slice, struct item *items, size_t count)
 {
     const struct item *first = NULL;
     size_t shared = SIZE_MAX;
-    for (const struct item *item = items; item < items + count; item++) {
+    for (const struct item *item = items; item < items + count && slice_spend(slice, 1); item++) {
         if (item->prefix != 0) {
             first = first != NULL ? first : item;
             const size_t most = shared < item->weight.size ? shared : item->weight.size;
@@ -291,7 +292,7 @@ static void prefix_weights(struct item *items, size_t count)
             }
         }
     }
-    for (struct item *item = items; item < items + count; item++) {
+    for (struct item *item = items; item < items + count && slice_spend(slice, 1); item++) {
         for (size_t i = 0; i < 7 && item->prefix != 0 && shared + i < item->weight.size; i++) {
             item->prefix += (uint64_t)item->weight.data[shared + i] << (8 * (6 - i));
         }
@@ -321,6 +322,10 @@ static void make_items(struct sort *sort)
     struct reader weights = reader_of(buf_bytes(has_weights ? &sort->weights : &sort->elements));
     struct reply_item element;
     struct reply_item weight;
+    if (goes_on(sort) && sort->element_count > 0) {
+        /* Growing the buffer would copy it, and could not give way. */
+        (void)buf_reserve(&sort->items, sort->element_count * sizeof(struct item));
+    }
     while (goes_on(sort) && reply_read(&elements, &element) && reply_read(&weights, &weight)) {
         struct item item = {.element = element.bytes};
         double score = 0;
@@ -352,9 +357,9 @@ static uint64_t print_items(struct sort *sort, struct buf *out)
     if (!options->keeps_order && total > 1 && goes_on(sort) &&
         meter_fits(sort->work.machine, ITEM_COST * total)) {
         if (options->is_alpha) {
-            prefix_weights(items, total);
+            prefix_weights(&sort->work.machine->slice, items, total);
         }
-        radix_sort(items, total, sizeof *items, compare_items);
+        slice_sort(&sort->work.machine->slice, items, total, sizeof *items, compare_items);
     }
     const struct window window = window_of(options, total);
     const size_t each = options->get_count > 0 ? options->get_count : 1;

@@ -2,7 +2,6 @@
 
 #include "base/check.h"
 #include "base/os/heap.h"
-#include "base/os/radix_sort.h"
 #include "base/prefetch.h"
 #include "db/text/double.h"
 #include "db/types/fields/fields.h"
@@ -43,22 +42,22 @@ static int compare_names(const void *left, const void *right)
     return order != 0 ? order : (a.data > b.data) - (a.data < b.data);
 }
 
-void zset_batch_sort_by_hash(struct zset_batch *batch)
+void zset_batch_sort_by_hash(struct zset_batch *batch, struct time_slice *slice)
 {
     const uint8_t *name = buf_bytes(&batch->names).data;
     for (size_t i = 0; i < batch->count; i++) {
         batch->items[i].member.name.data = name;
         name += batch->items[i].member.name.size + 1;
     }
-    radix_sort(batch->items, batch->count, sizeof *batch->items, compare_names);
+    slice_sort(slice, batch->items, batch->count, sizeof *batch->items, compare_names);
 }
 
-void zset_batch_sort_by_score(struct zset_batch *batch)
+void zset_batch_sort_by_score(struct zset_batch *batch, struct time_slice *slice)
 {
     for (size_t i = 0; i < batch->count; i++) {
         batch->items[i].prefix = double_encode_ordered(batch->items[i].member.score);
     }
-    radix_sort(batch->items, batch->count, sizeof *batch->items, compare_names);
+    slice_sort(slice, batch->items, batch->count, sizeof *batch->items, compare_names);
 }
 
 void zset_batch_fill(const struct zset_batch *batch,

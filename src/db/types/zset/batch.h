@@ -35,8 +35,8 @@ void zset_batch_deinit(struct zset_batch *batch);
 void zset_batch_add(struct zset_batch *batch, struct zset_member member);
 /* Call once, after the last zset_batch_add. Items with equal names stay in the order they were
  * added. */
-void zset_batch_sort_by_hash(struct zset_batch *batch);
-void zset_batch_sort_by_score(struct zset_batch *batch);
+void zset_batch_sort_by_hash(struct zset_batch *batch, struct time_slice *slice);
+void zset_batch_sort_by_score(struct zset_batch *batch, struct time_slice *slice);
 /* Calls `add` for each member in turn. `add` is zset_add, zset_add_to_index or
  * zset_add_to_order. */
 void zset_batch_fill(const struct zset_batch *batch,

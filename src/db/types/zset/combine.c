@@ -222,7 +222,7 @@ static int load_sources(struct combination *c, size_t source_count)
         zset_input_each(&input, load_item, c);
         err = zset_input_close(&input);
     }
-    zset_batch_sort_by_hash(&c->batch);
+    zset_batch_sort_by_hash(&c->batch, &c->machine->slice);
     return err;
 }
 
@@ -314,7 +314,7 @@ static int store_result(struct combination *c, struct bytes key)
     zset_open_new(&target, c->machine, key);
     if (c->machine->follows_version_3 && c->batch.count > 1) {
         zset_batch_fill(&c->batch, &target, zset_add_to_index);
-        zset_batch_sort_by_score(&c->batch);
+        zset_batch_sort_by_score(&c->batch, &c->machine->slice);
         zset_batch_fill(&c->batch, &target, zset_add_to_order);
     } else {
         zset_batch_fill(&c->batch, &target, zset_add);
@@ -342,7 +342,7 @@ static int deliver_result(struct combination *c, const struct request *request, 
         reply_integer(reply, (int64_t)c->batch.count);
         return c->output == OUTPUT_STORE ? store_result(c, request->args[0]) : Q_OK;
     }
-    zset_batch_sort_by_score(&c->batch);
+    zset_batch_sort_by_score(&c->batch, &c->machine->slice);
     zset_reply_head(reply, c->batch.count, c->with_scores);
     for (size_t i = 0; i < c->batch.count && meter_fits(c->machine, 0); i++) {
         zset_reply_member(c->machine, reply, c->batch.items[i].member, c->with_scores);

@@ -263,7 +263,7 @@ static int store_span(struct zset *source,
     if (!fits) {
         work_refuse(&work, reply);
     } else if (source->collection.err == Q_OK) {
-        zset_batch_sort_by_hash(&batch);
+        zset_batch_sort_by_hash(&batch, &source->machine->slice);
         zset_batch_fill(&batch, &target, zset_add_to_index);
         reply_integer(reply, (int64_t)zset_count(&target));
         zset_save(&target);

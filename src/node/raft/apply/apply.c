@@ -8,6 +8,7 @@
 #include "db/machine/memory/long_entry.h"
 #include "db/machine/prefetch.h"
 #include "node/context/context.h"
+#include "node/context/payload.h"
 #include "node/groups/disk_admission.h"
 #include "node/groups/disk_space.h"
 #include "node/groups/groups.h"
@@ -18,6 +19,9 @@
 #define APPLY_LARGE  ((size_t)16 * 1024) /* From this size on, queued messages are sent first. */
 #define APPLY_MS_MAX 10                  /* Time limit of a batch; the last entry may overrun it. */
 #define BUSY_MS      500                 /* An entry that takes longer is announced as a stall. */
+/* From this size on an entry gets no first try, which would go through all its arguments even after
+ * an interruption. */
+#define LONG_ENTRY_SIZE ((size_t)4 * 1024 * 1024)
 
 static bool is_large(const struct replica *replica, raft_index first, raft_index last)
 {
@@ -123,11 +127,15 @@ static bool serve_reads_before(struct replica *replica,
     return groups->ctx->failure == Q_OK && !replica->awaits_memory && !replica->awaits_scan;
 }
 
-static bool may_be_long(const struct replica *replica, const struct raft_entry *entry)
+bool replica_entry_is_long(const struct replica *replica,
+                           raft_index index,
+                           const struct raft_entry *entry)
 {
-    return entry->kind == RAFT_ENTRY_COMMAND &&
-           meter_may_spill(request_peek_op(entry->payload),
-                           replica->machine.meta.layout.memory_limit);
+    return index == replica->long_index ||
+           (entry->payload.size >= LONG_ENTRY_SIZE && replica->group != CLUSTER_GROUP_ROOT) ||
+           (entry->kind == RAFT_ENTRY_COMMAND &&
+            meter_may_spill(request_peek_op(entry->payload),
+                            replica->machine.meta.layout.memory_limit));
 }
 
 static bool engine_is_stalled(void *context)
@@ -135,20 +143,22 @@ static bool engine_is_stalled(void *context)
     return disk_is_stalled(context);
 }
 
-/* Applies the next slice of a long entry, one that may exceed the memory limit and spill to the
- * engine. A node suspends one such entry at a time. Long entries of other shards wait for it,
+/* Applies the next slice of a long entry, one that may spill to the engine or whose first try was
+ * interrupted. A node suspends one such entry at a time. Long entries of other shards wait for it,
  * unless its replica has stopped applying. */
 static int apply_long(struct replica *replica, raft_index index, const struct raft_entry *entry)
 {
     struct groups *groups = replica->groups;
     if (groups->long_entry == NULL) {
-        groups->long_entry = long_entry_new(engine_is_stalled, groups);
+        struct slice_plan plan = groups->ctx->shared.first_slice;
+        plan.ms = LATER_SLICE_MS;
+        groups->long_entry = long_entry_new(plan, engine_is_stalled, groups);
     }
     const struct machine *suspended = long_entry_machine(groups->long_entry);
     if (suspended != NULL && suspended != &replica->machine) {
         const struct replica *other = groups_replica(groups, suspended->group);
         if (other == NULL || !replica_is_running(other) || !other->is_stalled) {
-            return machine_try_apply(&replica->machine, index, entry, &groups->replies);
+            return machine_try_apply(&replica->machine, index, entry, NULL, &groups->replies);
         }
         /* The suspended entry may be waiting for the memory that this entry was granted. */
         ledger_release(replica->ctx->ledger, claim_for(replica));
@@ -156,8 +166,17 @@ static int apply_long(struct replica *replica, raft_index index, const struct ra
     }
     if (suspended == NULL) {
         groups->long_entry_began_ms = groups->ctx->now_ms;
+        payload_unref(groups->long_entry_payload); /* That of a cancelled entry. */
+        struct payload *payload = *replica_payload_slot(replica, index);
+        groups->long_entry_payload = payload != NULL ? payload_ref(payload) : NULL;
     }
-    return long_entry_apply(groups->long_entry, &replica->machine, entry, &groups->replies);
+    const int err =
+        long_entry_apply(groups->long_entry, &replica->machine, entry, &groups->replies);
+    if (err != Q_EAGAIN) {
+        payload_unref(groups->long_entry_payload);
+        groups->long_entry_payload = NULL;
+    }
+    return err;
 }
 
 /* Applies one entry. The memory of transaction and reshard steps is not metered, so an entry first
@@ -167,17 +186,19 @@ static int apply_entry(struct replica *replica,
                        const struct raft_entry *entry,
                        bool is_long)
 {
+    struct machine *machine = &replica->machine;
     struct memory_ledger *ledger = replica->ctx->ledger;
-    if (ledger->capacity == 0 || replica->group == CLUSTER_GROUP_ROOT) {
-        return is_long ? apply_long(replica, index, entry)
-                       : machine_apply(&replica->machine, index, entry, &replica->groups->replies);
+    struct buf *replies = &replica->groups->replies;
+    if (replica->group == CLUSTER_GROUP_ROOT) {
+        return machine_apply(machine, index, entry, replies);
     }
     const uint64_t bytes = METER_APPLY_COPIES * (uint64_t)entry->payload.size;
     int err = METER_WAITS;
-    if (is_long) {
-        err = apply_long(replica, index, entry);
-    } else if (bytes <= ledger->room || ledger_reserve(ledger, claim_for(replica), bytes, 0)) {
-        err = machine_try_apply(&replica->machine, index, entry, &replica->groups->replies);
+    if (ledger->capacity == 0 || bytes <= ledger->room || machine->meter.long_entry != NULL ||
+        ledger_reserve(ledger, claim_for(replica), bytes, 0)) {
+        err = is_long ? apply_long(replica, index, entry)
+                      : machine_try_apply(machine, index, entry, &replica->ctx->shared.first_slice,
+                                          replies);
     }
     update_memory_claim(replica, err);
     return err;
@@ -187,10 +208,18 @@ static int apply_entry(struct replica *replica,
 static bool stop_at(struct replica *replica,
                     raft_index index,
                     const struct raft_entry *entry,
-                    int err)
+                    int err,
+                    uint64_t began_us)
 {
     struct groups *groups = replica->groups;
-    if (err == Q_EAGAIN && may_be_long(replica, entry)) {
+    if (err == SLICE_INTERRUPTED) {
+        replica->long_index = index;
+        groups->events.entry_suspended(groups->events.owner, replica, index);
+    }
+    if (err == SLICE_INTERRUPTED || err == METER_WAITS) {
+        return finish_batch(replica, index - 1, began_us);
+    }
+    if (err == Q_EAGAIN && replica_entry_is_long(replica, index, entry)) {
         replica->is_stalled = true;
         groups->events.entry_suspended(groups->events.owner, replica, index);
         return true;
@@ -253,7 +282,7 @@ static bool apply_entries(struct replica *replica, raft_index first, raft_index 
         if (!serve_reads_before(replica, i, &entry, until_ms)) {
             return groups->ctx->failure == Q_OK && finish_batch(replica, i - 1, began_us);
         }
-        const bool is_long = may_be_long(replica, &entry);
+        const bool is_long = replica_entry_is_long(replica, i, &entry);
         if (is_long && (i > first || buf_size(&groups->replies) > 0)) {
             if (!finish_batch(replica, i - 1, began_us)) {
                 return false;
@@ -267,8 +296,7 @@ static bool apply_entries(struct replica *replica, raft_index first, raft_index 
         const int err = apply_entry(replica, i, &entry, is_long);
         replica->machine.placed = (struct placed_key){0};
         if (err != Q_OK) {
-            return err == METER_WAITS ? finish_batch(replica, i - 1, began_us)
-                                      : stop_at(replica, i, &entry, err);
+            return stop_at(replica, i, &entry, err, began_us);
         }
         note_applied(replica, i, &entry, before, start);
         if (is_long) {
@@ -297,33 +325,41 @@ static bool apply_entries(struct replica *replica, raft_index first, raft_index 
     return true;
 }
 
-/* With a `claim` of 0 the read cannot wait, and the shard's claim stays as it is. */
-static bool read_before(struct replica *replica,
-                        ledger_claim_id claim,
-                        const struct raft_entry *entry,
-                        const struct request *read,
-                        struct buf *reply)
+/* With a `claim` of 0 the read cannot wait or be interrupted, and the shard's claim stays as it is.
+ */
+static int read_before(struct replica *replica,
+                       ledger_claim_id claim,
+                       const struct raft_entry *entry,
+                       const struct request *read,
+                       struct buf *reply)
 {
     struct machine *machine = &replica->machine;
     const int err = machine->overlay.operation_count > 0 ? machine_commit(machine) : Q_OK;
     if (err != Q_OK) {
         node_fail_storage(replica->ctx, err, "writing applied entries to db/ failed");
-        return false;
+        return err;
     }
+    const size_t start = buf_size(reply);
     machine->meter.claim = claim;
+    slice_begin(&machine->slice, claim != 0 ? &replica->ctx->shared.first_slice : NULL);
     const int read_err = machine_read_before(machine, entry, read, reply);
+    const bool is_interrupted = slice_end(&machine->slice);
     machine->meter.claim = 0;
     if (claim != 0) {
         update_memory_claim(replica, read_err);
     }
+    if (is_interrupted) {
+        buf_chop_to(reply, start);
+        return SLICE_INTERRUPTED;
+    }
     node_check_read(replica->ctx, read_err);
-    return read_err != METER_WAITS;
+    return read_err == METER_WAITS ? METER_WAITS : Q_OK;
 }
 
-bool replica_read_before(struct replica *replica,
-                         const struct raft_entry *entry,
-                         const struct request *read,
-                         struct buf *reply)
+int replica_read_before(struct replica *replica,
+                        const struct raft_entry *entry,
+                        const struct request *read,
+                        struct buf *reply)
 {
     return read_before(replica, claim_for(replica), entry, read, reply);
 }
@@ -333,7 +369,7 @@ bool replica_capture_before(struct replica *replica,
                             const struct request *read,
                             struct buf *reply)
 {
-    return read_before(replica, 0, entry, read, reply);
+    return read_before(replica, 0, entry, read, reply) == Q_OK;
 }
 
 /* Extends the deadlines of the requests that wait for a suspended entry, also while the engine

@@ -104,9 +104,11 @@ int speculation_catch_up(struct speculation *speculation,
         const raft_index index = machine->meta.applied_index + 1;
         buf_clear(&reply);
         layered_set_label(machine->engine, index);
+        slice_begin(&machine->slice, &replica->ctx->shared.first_slice);
         err = apply_within(machine, raft_log_at(&replica->raft.log, index), share, &reply);
+        const bool is_long = slice_end(&machine->slice);
         err = err == Q_OK ? machine_commit(machine) : err;
-        if (err == Q_ENOMEM ||
+        if (is_long || err == Q_ENOMEM ||
             (err == Q_OK && share != 0 && layered_size(machine->engine) > share)) {
             speculation->awaited_index = index;
             err = Q_EAGAIN;

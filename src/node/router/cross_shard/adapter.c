@@ -205,10 +205,8 @@ static bool run(void *context, keyspace_id id, struct workspace *workspace, enum
     workspace->has_version_4 = node_has_version(router->ctx, CLUSTER_VERSION_4);
     workspace->is_out_of_memory = write_gate_is_out_of_memory(router->groups, id);
     workspace->has_tiny_parts = router->ctx->options.purge_max > 0;
-    if (!workspace->has_script) {
-        struct evaluation evaluation = {0};
-        *out = workspace_run(workspace, &evaluation, scratch);
-    } else if (!scripting_run_in(router, id, workspace, scratch, out)) {
+    if (!(workspace->has_script ? scripting_run_in : long_scripts_run_commands_in)(
+            router, id, workspace, scratch, out)) {
         return false;
     }
     if (workspace->group != NULL && workspace->group->must_rerun) {

@@ -172,8 +172,15 @@ bool attached_reads_serve(struct router *router,
     Q_MARK_IF(ATTACHED_READ_AT_FOLLOWER, read->term == TERM_OF_FORWARD);
     const struct request *asked = &read->request;
     const size_t start = buf_size(replies);
-    if (!replica_read_before(replica, entry, asked, replies)) {
-        return false;
+    const int err = replica_read_before(replica, entry, asked, replies);
+    if (err == SLICE_INTERRUPTED) {
+        Q_MARK(ATTACHED_READ_IS_LONG);
+        timing_end_long_command(router, read);
+        hash_link_remove(&read->id_link);
+        long_scripts_take_command(router, replica, read, entry->hlc);
+    }
+    if (err != Q_OK) {
+        return err == SLICE_INTERRUPTED;
     }
     struct reply_redirect elsewhere;
     const struct bytes all = buf_bytes(replies);
@@ -190,6 +197,11 @@ bool attached_reads_serve(struct router *router,
     return router->ctx->failure == Q_OK;
 }
 
+void attached_reads_refuse(struct router *router, struct node_request *read)
+{
+    request_refuse(router, read, "TRYAGAIN", LOST);
+}
+
 void attached_reads_fail(struct router *router, struct replica *replica)
 {
     struct list *all = &router->attached.all;
@@ -204,6 +216,6 @@ void attached_reads_fail(struct router *router, struct replica *replica)
         }
     }
     while (!list_is_empty(&lost)) {
-        request_refuse(router, LIST_ITEM(lost.next, struct node_request, link), "TRYAGAIN", LOST);
+        attached_reads_refuse(router, LIST_ITEM(lost.next, struct node_request, link));
     }
 }

@@ -34,13 +34,15 @@ bool attached_reads_add(struct router *router, struct node_request *write);
  * the first of them, or NULL. */
 struct node_request *attached_reads_release(struct router *router,
                                             const struct node_request *write);
-/* Serves one read that waits for this entry, into the batch's replies. Returns false if there is
- * none. */
+/* Serves one read that waits for this entry, into the batch's replies; a long read continues on a
+ * snapshot. Returns false if there is none. */
 bool attached_reads_serve(struct router *router,
                           struct replica *replica,
                           raft_index index,
                           const struct raft_entry *entry,
                           struct buf *replies);
+/* Fails a read that can no longer be served at its place. */
+void attached_reads_refuse(struct router *router, struct node_request *read);
 /* Fails the attached reads of a replica that will not apply the entries that they wait for. */
 void attached_reads_fail(struct router *router, struct replica *replica);
 

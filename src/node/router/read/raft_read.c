@@ -4,6 +4,7 @@
 #include "base/inline.h"
 #include "base/mark.h"
 #include "db/machine/prefetch.h"
+#include "db/transaction.h"
 #include "node/context/context.h"
 #include "node/context/payload.h"
 #include "node/groups/groups.h"
@@ -17,6 +18,9 @@
 #define SPARE_REPLY_MAX ((size_t)16 * 1024)
 /* The time that reads may take in one turn. READ_REPLIES_MAX limits their size. */
 #define READ_MS_MAX 4
+/* A read with this many arguments gets no first try, which would go through all of them even after
+ * an interruption. */
+#define LONG_READ_ARGS 100000
 
 bool request_divert_read(struct router *router,
                          struct replica *replica,
@@ -56,6 +60,40 @@ Q_NOINLINE static void serve_poll(struct router *router,
     }
 }
 
+static void read_data(struct router *router,
+                      struct replica *replica,
+                      struct node_request *request,
+                      struct buf *reply)
+{
+    struct machine *machine = &replica->machine;
+    const struct request *asked = &request->request;
+    const ledger_claim_id claim = ledger_claim_of(CLAIM_READ, request->id);
+    uint64_t due_ms = 0;
+    async_read_begin_read(router, request);
+    machine->placed = (struct placed_key){asked->args[0], request->key_place};
+    /* The state machine does not count the rows of a scan as work, so scans are always timed. */
+    router->timing.work_before =
+        machine_work(machine) - (asked->op == OP_SCAN ? TIMED_WORK_MIN : 0);
+    machine->meter.claim = claim;
+    slice_begin(&machine->slice, &router->ctx->shared.first_slice);
+    const int read_err = machine_read_at(machine, asked, request->read_now_ms, reply, &due_ms);
+    const bool is_long = slice_end(&machine->slice);
+    machine->meter.claim = 0;
+    machine->placed = (struct placed_key){0};
+    request->version = (struct dot){machine->met_hlc, ORIGIN_RAFT};
+    router->read_bytes += buf_size(reply);
+    timing_end_command(router, machine, request, buf_size(reply));
+    const bool waits = async_read_end_read(router, replica, request) ||
+                       (router->ctx->ledger->claim_count > 0 &&
+                        async_read_awaits_memory(router, replica, request, read_err));
+    if (!waits && is_long) {
+        long_scripts_take_command(router, replica, request, 0);
+    } else if (!waits && (read_err != Q_OK || !time_tick_wait(replica, request, due_ms))) {
+        request_finish(router, request, buf_bytes(reply));
+    }
+    node_check_read(router->ctx, read_err);
+}
+
 /* `reply` is an empty buffer to build the reply in. */
 static void serve_read(struct router *router,
                        struct replica *replica,
@@ -92,27 +130,11 @@ static void serve_read(struct router *router,
         }
         return;
     }
-    uint64_t due_ms = 0;
-    async_read_begin_read(router, request);
-    replica->machine.placed = (struct placed_key){asked->args[0], request->key_place};
-    /* The state machine does not count the rows of a scan as work, so scans are always timed. */
-    router->timing.work_before =
-        machine_work(&replica->machine) - (asked->op == OP_SCAN ? TIMED_WORK_MIN : 0);
-    replica->machine.meter.claim = ledger_claim_of(CLAIM_READ, request->id);
-    const int read_err =
-        machine_read_at(&replica->machine, asked, request->read_now_ms, reply, &due_ms);
-    replica->machine.meter.claim = 0;
-    replica->machine.placed = (struct placed_key){0};
-    request->version = (struct dot){replica->machine.met_hlc, ORIGIN_RAFT};
-    router->read_bytes += buf_size(reply);
-    timing_end_command(router, &replica->machine, request, buf_size(reply));
-    if (!async_read_end_read(router, replica, request) &&
-        (router->ctx->ledger->claim_count == 0 ||
-         !async_read_awaits_memory(router, replica, request, read_err)) &&
-        (read_err != Q_OK || !time_tick_wait(replica, request, due_ms))) {
-        request_finish(router, request, buf_bytes(reply));
+    if (asked->arg_count >= LONG_READ_ARGS && transaction_takes(asked->op)) {
+        long_scripts_take_command(router, replica, request, 0);
+    } else {
+        read_data(router, replica, request, reply);
     }
-    node_check_read(router->ctx, read_err);
 }
 
 /* Reads that are served one after the other share a buffer and their readings of the clock. */

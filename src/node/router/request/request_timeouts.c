@@ -190,7 +190,10 @@ static void expire(struct router *router, struct node_request *request)
             router, request, "TRYAGAIN",
             "reading from the disk took longer than the request may, or waiting for memory did");
     } else if (request->state == REQUEST_RUNNING) {
-        request_refuse(router, request, "TRYAGAIN", "the script took longer than the request may");
+        request_refuse(router, request, "TRYAGAIN",
+                       op_has(request->request.op, COMMAND_MAY_HAVE_SCRIPT)
+                           ? "the script took longer than the request may"
+                           : "the command took longer than the request may");
     } else if (request->state == REQUEST_COUNTING) {
         request_refuse(router, request, "TRYAGAIN",
                        "counting the keys took longer than the request may");

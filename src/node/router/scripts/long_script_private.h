@@ -1,4 +1,4 @@
-/* The state of a long script (long_scripts.h), shared by the scheduler, the three kinds of runs and
+/* The state of a long script (long_scripts.h), shared by the scheduler, the kinds of runs and
  * SCRIPT KILL. */
 #ifndef Q_NODE_ROUTER_SCRIPTS_LONG_SCRIPT_PRIVATE_H
 #define Q_NODE_ROUTER_SCRIPTS_LONG_SCRIPT_PRIVATE_H
@@ -6,7 +6,8 @@
 #include "node/router/scripts/long_scripts.h"
 #include "node/router/scripts/script_kill.h"
 
-/* The operations that differ between a write, a read and a transaction across shards. */
+/* The operations that differ between a write, a read, a read command and a transaction across
+ * shards. */
 struct long_script_kind {
     /* Called before the script continues. Returns false if the run must be discarded. */
     bool (*is_valid)(struct long_script *script);
@@ -38,20 +39,23 @@ struct long_script {
 
     struct fiber *fiber; /* Owned, like the evaluation's sandbox; NULL unless it is under way. */
     struct script_slice slice;
+    struct slice_plan plan; /* For a read command. */
+    uint64_t began_ms;
     uint64_t slice_number; /* Number of its last time slice. */
     unsigned kill_kinds;   /* KILL_SCRIPTS, KILL_FUNCTIONS or both. */
     int err;
     size_t wanted_memory; /* Memory wanted beyond its slice's limit; 0 = none. */
     ledger_claim_id claim;
+    bool is_command; /* The request has no script. */
     bool must_stop;
     bool has_returned;
     bool is_killed;
 
     /* For a write or a read: */
     raft_index index; /* The last entry that it sees, or the entry of a killed write. */
+    hlc_time stamp;   /* The timestamp of a write, or of the entry that follows an attached read. */
     /* For a write: */
     struct speculation *speculation; /* Owned. */
-    hlc_time stamp;
     struct request entry;
     enum { ENTRY_NONE, ENTRY_PROPOSED, ENTRY_SAYS_KILLED, ENTRY_SAYS_OTHER } entry_state;
     /* For a read: */
@@ -66,6 +70,17 @@ static inline struct long_script *long_script_at(struct list *link)
 {
     return LIST_ITEM(link, struct long_script, link);
 }
+
+/* long_script_runs.c: the parts that a script which only reads shares with a read command. */
+/* Takes over the request, and a snapshot of the replica's state. */
+struct long_script *long_read_new(struct router *router,
+                                  const struct long_script_kind *kind,
+                                  struct replica *replica,
+                                  struct node_request *request,
+                                  keyspace_id keyspace);
+bool long_read_is_valid(struct long_script *script);
+bool long_read_finish(struct long_script *script);
+void long_read_release(struct long_script *script);
 
 /* long_script_scheduler.c */
 /* Takes the reference to `payload`, the encoded request. The texts of its scripts must be ready. */

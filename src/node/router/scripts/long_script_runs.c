@@ -39,21 +39,26 @@ static bool has_sound_replica(struct long_script *script)
     const struct replica *replica = replica_of(script);
     script->context.replica = replica;
     return replica != NULL && !snapshot_is_installing(replica) && !replica->fence.is_up &&
-           has_keyspace(script);
+           (script->is_command || has_keyspace(script));
 }
 
 static struct long_script *take_request(struct router *router,
                                         const struct long_script_kind *kind,
-                                        const struct preempted_script *overrun)
+                                        const struct replica *replica,
+                                        struct node_request *request,
+                                        keyspace_id keyspace)
 {
-    const struct script_context *direct = overrun->evaluation->host->context;
-    struct payload *payload = payload_ref(request_body_payload(overrun->request));
-    struct long_script *script = long_script_new(router, kind, payload, direct->keyspace);
-    script->group = overrun->replica->group;
-    script->claim = ledger_claim_of(CLAIM_SCRIPT, overrun->request->id);
-    script->context.lines_to_skip = direct->line_count;
-    request_wait(overrun->request, REQUEST_RUNNING, &script->waiter);
+    struct payload *payload = payload_ref(request_body_payload(request));
+    struct long_script *script = long_script_new(router, kind, payload, keyspace);
+    script->group = replica->group;
+    script->claim = ledger_claim_of(CLAIM_SCRIPT, request->id);
+    request_wait(request, REQUEST_RUNNING, &script->waiter);
     return script;
+}
+
+static const struct script_context *direct_context(const struct preempted_script *overrun)
+{
+    return overrun->evaluation->host->context;
 }
 
 /* ---- a write ---- */
@@ -137,7 +142,10 @@ bool long_scripts_take_write(struct router *router,
         long_scripts_remember(router, &overrun->request->request);
         return false;
     }
-    struct long_script *script = take_request(router, &WRITE, overrun);
+    const struct script_context *direct = direct_context(overrun);
+    struct long_script *script =
+        take_request(router, &WRITE, replica, overrun->request, direct->keyspace);
+    script->context.lines_to_skip = direct->line_count;
     list_remove(&speculation->link);
     speculation->machine.args = script->args;
     speculation->machine.computed = NULL;
@@ -168,7 +176,7 @@ void long_scripts_note_applied(struct replica *replica, raft_index index, size_t
 
 /* ---- a read ---- */
 
-static bool read_is_valid(struct long_script *script)
+bool long_read_is_valid(struct long_script *script)
 {
     if (waiter_of(script) == NULL || !has_sound_replica(script)) {
         return false;
@@ -190,7 +198,7 @@ static void read_evaluate(struct long_script *script)
         evaluate_read(&script->evaluation, &script->request, script->now_ms, &script->due_ms);
 }
 
-static bool read_finish(struct long_script *script)
+bool long_read_finish(struct long_script *script)
 {
     struct router *router = script->router;
     struct replica *replica = replica_of(script);
@@ -210,7 +218,7 @@ static bool read_finish(struct long_script *script)
     return true;
 }
 
-static void read_release(struct long_script *script)
+void long_read_release(struct long_script *script)
 {
     struct machine *machine = script->evaluation.machine;
     struct engine *engine = machine->engine;
@@ -219,20 +227,33 @@ static void read_release(struct long_script *script)
     heap_free(machine);
 }
 
-void long_scripts_take_read(struct router *router, const struct preempted_script *overrun)
+struct long_script *long_read_new(struct router *router,
+                                  const struct long_script_kind *kind,
+                                  struct replica *replica,
+                                  struct node_request *request,
+                                  keyspace_id keyspace)
 {
-    static const struct long_script_kind READ = {read_is_valid, read_evaluate, read_finish,
-                                                 read_release};
     struct node_context *ctx = router->ctx;
-    struct long_script *script = take_request(router, &READ, overrun);
+    struct long_script *script = take_request(router, kind, replica, request, keyspace);
     struct machine *machine = heap_alloc(sizeof *machine);
     script->err = machine_init_with(machine, pinned_new(ctx->engine), script->group, &ctx->shared);
     machine->args = script->args;
-    machine->accesses = accesses_share(overrun->replica->machine.accesses);
-    machine->purge_max = overrun->replica->machine.purge_max;
+    machine->accesses = accesses_share(replica->machine.accesses);
+    machine->purge_max = replica->machine.purge_max;
     script->evaluation.machine = machine;
-    script->index = overrun->replica->raft.applied_index;
-    script->now_ms = overrun->request->read_now_ms;
+    script->index = replica->machine.meta.applied_index;
+    script->now_ms = request->read_now_ms;
+    return script;
+}
+
+void long_scripts_take_read(struct router *router, const struct preempted_script *overrun)
+{
+    static const struct long_script_kind READ = {long_read_is_valid, read_evaluate,
+                                                 long_read_finish, long_read_release};
+    const struct script_context *direct = direct_context(overrun);
+    struct long_script *script =
+        long_read_new(router, &READ, overrun->replica, overrun->request, direct->keyspace);
+    script->context.lines_to_skip = direct->line_count;
 }
 
 /* ---- across shards ---- */
@@ -272,6 +293,26 @@ void long_scripts_take_workspace(struct router *router,
         long_script_new(router, &WORKSPACE, payload, node_keyspace(router->ctx, keyspace)->id);
     workspace->long_script->workspace = workspace;
     workspace->long_script->claim = workspace->claim;
+}
+
+bool long_scripts_run_commands_in(struct router *router,
+                                  keyspace_id keyspace,
+                                  struct workspace *workspace,
+                                  struct workspace_scratch *scratch,
+                                  enum run_result *out_result)
+{
+    if (workspace->long_script != NULL) {
+        return long_scripts_collect(workspace, out_result);
+    }
+    if (workspace->is_long) {
+        long_scripts_take_workspace(router, keyspace, workspace);
+        return false;
+    }
+    const struct script_slice slice = {.commands = &router->ctx->shared.first_slice};
+    struct evaluation evaluation = {.usage.slice = &slice};
+    *out_result = workspace_run(workspace, &evaluation, scratch);
+    workspace->is_long = evaluation.usage.is_interrupted;
+    return !workspace->is_long;
 }
 
 bool long_scripts_collect(struct workspace *workspace, enum run_result *out_result)

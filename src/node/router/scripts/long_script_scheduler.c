@@ -20,11 +20,14 @@
 /* A slice is as long as the node's other work since the last one, within these bounds. */
 #define SLICE_MS_MIN 2
 #define SLICE_MS_MAX 20
-/* At most FIBERS_MAX scripts run at once. All but one hold at most 1/MEMORY_SHARE of the memory
- * limit. */
+/* At most FIBERS_MAX scripts run at once, and as many commands. All scripts but one hold at most
+ * 1/MEMORY_SHARE of the memory limit. */
 #define FIBERS_MAX   4
 #define MEMORY_SHARE 16
-#define ARGS_SIZE    (REQUEST_ARGS_MAX * sizeof(struct bytes))
+/* A command that takes longer gives the waiting requests more time, as any long script does.
+ */
+#define COMMAND_BUSY_MS 500
+#define ARGS_SIZE       (REQUEST_ARGS_MAX * sizeof(struct bytes))
 
 static uint64_t read_clock(const struct router *router)
 {
@@ -74,7 +77,8 @@ struct script_slice long_scripts_direct_slice(const struct router *router,
     return (struct script_slice){.until_ms = is_known_long ? 0 : DIRECT_MS,
                                  .until_steps = steps_in(router, DIRECT_MS),
                                  .memory = scripts->large != NULL ? small_memory(router)
-                                                                  : large_memory(router, claim)};
+                                                                  : large_memory(router, claim),
+                                 .commands = &router->ctx->shared.first_slice};
 }
 
 /* ---- the fiber ---- */
@@ -100,8 +104,9 @@ static void resume_script(struct long_script *script)
 {
     struct router *router = script->router;
     struct long_scripts *scripts = &router->long_scripts;
+    const bool has_sandbox = !script->is_command;
     if (script->fiber == NULL) {
-        script->evaluation.sandbox = script_take_sandbox(router);
+        script->evaluation.sandbox = has_sandbox ? script_take_sandbox(router) : NULL;
         script->fiber = fiber_new(run_fiber, script);
     }
     script->has_returned = fiber_resume(script->fiber);
@@ -112,8 +117,11 @@ static void resume_script(struct long_script *script)
         ledger_release(router->ctx->ledger, script->claim);
     }
     fiber_free(script->fiber);
-    script_return_sandbox(router, script->evaluation.sandbox);
     script->fiber = NULL;
+    if (!has_sandbox) {
+        return;
+    }
+    script_return_sandbox(router, script->evaluation.sandbox);
     script->evaluation.sandbox = NULL;
     scripts->large = scripts->large != script ? scripts->large : NULL;
     const struct script_usage *usage = &script->evaluation.usage;
@@ -149,11 +157,12 @@ static void run_slice(struct long_script *script, uint64_t ms)
     script->slice_number = ++scripts->slice_count;
     /* The host points into the cluster map, which may have been replaced. */
     script->host = script_host_of(&script->context, &script->request);
-    const uint64_t before_ms = script->evaluation.usage.ms;
+    script->plan.ms = (uint32_t)ms;
+    const uint64_t began_ms = read_clock(script->router);
     resume_script(script);
     if (!list_is_empty(&script->waiter)) {
         request_at(script->waiter.next)->times.ms[TIME_EXECUTION] +=
-            (uint32_t)(script->evaluation.usage.ms - before_ms);
+            (uint32_t)(read_clock(script->router) - began_ms);
     }
 }
 
@@ -195,17 +204,24 @@ struct long_script *long_script_new(struct router *router,
     script->args = pages_new(ARGS_SIZE);
     const int err = request_decode(payload_bytes(payload), &script->request, script->args);
     Q_CHECK(err == Q_OK);
+    script->is_command = !request_has_script(&script->request);
     script->context =
         (struct script_context){.router = router, .keyspace = keyspace, .texts = &script->texts};
-    script->slice = (struct script_slice){
-        .memory = small_memory(router), .extend = extend_slice, .context = script};
+    script->slice = (struct script_slice){.memory = small_memory(router),
+                                          .extend = extend_slice,
+                                          .context = script,
+                                          .commands = &router->ctx->shared.first_slice};
+    script->plan = router->ctx->shared.first_slice;
+    script->began_ms = router->ctx->now_ms;
     script->evaluation = (struct evaluation){.host = &script->host, .usage.slice = &script->slice};
     const size_t used = script->request.arg_count;
     (void)request_all_commands(&script->request, script->args + used, REQUEST_ARGS_MAX - used,
                                copy_text, script);
     list_init(&script->waiter);
     list_append(&router->long_scripts.all, &script->link);
-    long_scripts_remember(router, &script->request);
+    if (!script->is_command) {
+        long_scripts_remember(router, &script->request);
+    }
     return script;
 }
 
@@ -213,7 +229,7 @@ void long_script_free(struct long_script *script)
 {
     script->must_stop = true;
     if (script->fiber != NULL) {
-        Q_MARK(SCRIPT_DISCARDED);
+        Q_MARK_IF(SCRIPT_DISCARDED, !script->is_command);
         resume_script(script);
         Q_CHECK(script->has_returned);
     }
@@ -251,13 +267,19 @@ static bool may_start(const struct long_script *script,
                       struct long_script *const *active,
                       size_t count)
 {
+    size_t alike = 0;
     for (size_t i = 0; i < count; i++) {
+        if (active[i]->is_command != script->is_command) {
+            continue;
+        }
+        alike++;
         if (active[i]->kind == script->kind && active[i]->group == script->group &&
-            active[i]->context.keyspace == script->context.keyspace) {
+            (script->group != GROUP_SEVERAL ||
+             active[i]->context.keyspace == script->context.keyspace)) {
             return false;
         }
     }
-    return count < FIBERS_MAX;
+    return alike < FIBERS_MAX;
 }
 
 /* Whether the script can take a slice. Also renews the memory claim of a script that runs, or that
@@ -276,7 +298,7 @@ static bool may_continue(const struct long_scripts *scripts, const struct long_s
 /* The oldest script that may start, or else the one that has waited longest for a slice. */
 static struct long_script *choose_script(const struct long_scripts *scripts)
 {
-    struct long_script *active[FIBERS_MAX];
+    struct long_script *active[2 * FIBERS_MAX];
     struct long_script *chosen = NULL;
     size_t count = 0;
     for (struct list *link = scripts->all.next; link != &scripts->all; link = link->next) {
@@ -284,7 +306,7 @@ static struct long_script *choose_script(const struct long_scripts *scripts)
         if (script->fiber == NULL) {
             continue;
         }
-        Q_CHECK(count < FIBERS_MAX);
+        Q_CHECK(count < (size_t)2 * FIBERS_MAX);
         active[count++] = script;
         if (may_continue(scripts, script) &&
             (chosen == NULL || script->slice_number < chosen->slice_number)) {
@@ -321,6 +343,18 @@ static uint64_t slice_ms(const struct long_scripts *scripts, uint64_t now_ms)
     return other_ms < SLICE_MS_MAX ? other_ms : SLICE_MS_MAX;
 }
 
+static void announce_if_busy(struct router *router)
+{
+    const struct list *all = &router->long_scripts.all;
+    for (struct list *link = all->next; link != all; link = link->next) {
+        const struct long_script *script = long_script_at(link);
+        if (!script->is_command || router->ctx->now_ms >= script->began_ms + COMMAND_BUSY_MS) {
+            stall_announce(router->groups);
+            return;
+        }
+    }
+}
+
 void long_scripts_turn(struct router *router)
 {
     struct long_scripts *scripts = &router->long_scripts;
@@ -328,7 +362,7 @@ void long_scripts_turn(struct router *router)
         return;
     }
     const uint64_t now_ms = read_clock(router);
-    stall_announce(router->groups);
+    announce_if_busy(router);
     const struct long_script *chosen = choose_script(scripts);
     /* Answering a request may append scripts, but removes none. */
     for (struct list *link = scripts->all.next; link != &scripts->all;) {
@@ -354,6 +388,9 @@ size_t node_running_scripts(const struct router *router, struct running_script *
     size_t count = 0;
     for (struct list *link = all->next; link != all && count < room; link = link->next) {
         const struct long_script *script = long_script_at(link);
+        if (script->is_command) {
+            continue;
+        }
         out[count++] = (struct running_script){.keyspace = script->context.keyspace,
                                                .is_function = script->kill_kinds == KILL_FUNCTIONS,
                                                .name = script->name,

@@ -7,6 +7,8 @@
  *   a write        the leader appends nothing to the shard's log until it proposes the effects
  *   a read         a snapshot of the storage engine
  *   across shards  the transaction's workspace, whose locks the coordinator renews
+ *
+ * A long read command, and a long command across shards, continue in the same ways.
  */
 #ifndef Q_NODE_ROUTER_SCRIPTS_LONG_SCRIPTS_H
 #define Q_NODE_ROUTER_SCRIPTS_LONG_SCRIPTS_H
@@ -48,10 +50,22 @@ bool long_scripts_take_write(struct router *router,
                              struct speculation *speculation,
                              hlc_time stamp);
 void long_scripts_take_read(struct router *router, const struct preempted_script *overrun);
+/* Continues a read command on the replica's present state. `stamp` is the timestamp of
+ * the entry before which an attached read stands; 0 for other reads. */
+void long_scripts_take_command(struct router *router,
+                               struct replica *replica,
+                               struct node_request *request,
+                               hlc_time stamp);
 /* Starts workspace_run as a long script, and sets workspace->long_script. */
 void long_scripts_take_workspace(struct router *router,
                                  keyspace_id keyspace,
                                  struct workspace *workspace);
+/* As scripting_run_in, for a workspace without a script. */
+bool long_scripts_run_commands_in(struct router *router,
+                                  keyspace_id keyspace,
+                                  struct workspace *workspace,
+                                  struct workspace_scratch *scratch,
+                                  enum run_result *out_result);
 /* Collects the result of the workspace's run. Returns false while the run continues. */
 bool long_scripts_collect(struct workspace *workspace, enum run_result *out_result);
 /* Discards the run of a workspace, if it has one. */

@@ -63,7 +63,8 @@ void long_scripts_kill(struct router *router, struct node_request *request)
     for (struct list *link = scripts->all.next; link != &scripts->all; link = link->next) {
         struct long_script *script = long_script_at(link);
         if (!covers_script(request, script)) {
-            const bool is_first = result == KILL_FOUND_NONE && names_keyspace(request, script);
+            const bool is_first =
+                result == KILL_FOUND_NONE && !script->is_command && names_keyspace(request, script);
             result = is_first ? KILL_FOUND_OTHER_KIND : result;
             continue;
         }

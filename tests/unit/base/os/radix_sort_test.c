@@ -52,4 +52,40 @@ TEST(it_sorts_as_qsort_does_whichever_bits_of_the_prefixes_differ)
     }
 }
 
-TEST_MAIN(CASE(it_sorts_as_qsort_does_whichever_bits_of_the_prefixes_differ))
+struct watch {
+    size_t calls_left;
+    size_t largest_step;
+};
+
+static bool count_down(void *context, size_t count)
+{
+    struct watch *watch = context;
+    watch->largest_step = count > watch->largest_step ? count : watch->largest_step;
+    return --watch->calls_left > 0;
+}
+
+TEST(an_observed_sort_reports_small_steps_and_loses_no_item_when_abandoned)
+{
+    enum { COUNT = 30000 };
+    struct item *items = heap_alloc(COUNT * sizeof *items);
+    struct watch watch = {0};
+    for (size_t calls = 1; watch.calls_left == 0; calls += 3) {
+        for (size_t i = 0; i < COUNT; i++) {
+            items[i] = (struct item){.prefix = i % 5 == 0 ? i : 0, .tie = i * 7919 % COUNT};
+        }
+        watch.calls_left = calls;
+        radix_sort_observed(items, COUNT, sizeof *items, compare_ties,
+                            (struct sort_observer){count_down, &watch});
+        bool is_seen[COUNT] = {0};
+        for (size_t i = 0; i < COUNT; i++) {
+            REQUIRE(!is_seen[items[i].tie]);
+            REQUIRE(watch.calls_left == 0 || i == 0 || compare_items(&items[i - 1], &items[i]) < 0);
+            is_seen[items[i].tie] = true;
+        }
+    }
+    EXPECT(watch.largest_step <= 8192);
+    heap_free(items);
+}
+
+TEST_MAIN(CASE(it_sorts_as_qsort_does_whichever_bits_of_the_prefixes_differ),
+          CASE(an_observed_sort_reports_small_steps_and_loses_no_item_when_abandoned))

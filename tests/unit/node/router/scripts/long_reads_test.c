@@ -1,0 +1,152 @@
+/* Long commands at a node: others are served meanwhile, and a read sees one state to its end. */
+#include "node/router/private.h"
+#include "unit/node/router/caller.h"
+
+#define ELEMENTS    6000
+#define LAST_INDEX  "5999"
+#define SLICE_STEPS 300
+#define FIND_LAST   "LPOS list last"
+
+static struct world world;
+
+/* Starts three nodes whose slices are tiny, and stores the list. Returns the leader. */
+static node_id open_with_list(void)
+{
+    world_prepare(&world, 3);
+    world.options.replication = 3;
+    world.options.command_slice_steps = SLICE_STEPS;
+    world.dials = true;
+    for (node_id id = 1; id <= 3; id++) {
+        world_start(&world, id);
+    }
+    world_run_for(&world, 2000);
+    static struct bytes words[1 + ELEMENTS];
+    for (size_t i = 0; i <= ELEMENTS; i++) {
+        words[i] = bytes_of_text(i == 0 ? "list" : i < ELEMENTS ? "e" : "last");
+    }
+    struct answer push = {0};
+    REQUIRE(node_says(&world, 1, "SET short 1", "OK"));
+    answer_ask(&world, 1, &push,
+               (struct request){.op = OP_RPUSH, .args = words, .arg_count = 1 + ELEMENTS}, 0);
+    REQUIRE(answer_says(&world, &push, "6000"));
+    answer_deinit(&push);
+    world_run_for(&world, 1000);
+    return world_leader(&world);
+}
+
+static void await_running(const struct answer *answer)
+{
+    for (int i = 0; i < 100 && answer->request.state != REQUEST_RUNNING; i++) {
+        world_step(&world);
+    }
+    world_run_for(&world, 3);
+    REQUIRE(answer->request.state == REQUEST_RUNNING);
+}
+
+static bool has_long_runs(node_id id)
+{
+    return !list_is_empty(&world.places[id].node->router->long_scripts.all);
+}
+
+TEST(a_long_read_sees_its_first_state_while_the_key_is_read_changed_and_flushed)
+{
+    struct caller caller = {.world = &world, .node = open_with_list()};
+    const struct answer *read = caller_send(&caller, FIND_LAST);
+    await_running(read);
+    EXPECT(node_says(&world, caller.node, "GET short", "1"));
+    EXPECT(node_says(&world, caller.node, "LSET list -1 other", "OK"));
+    EXPECT(node_says(&world, caller.node, "FLUSHDB", "OK"));
+    EXPECT(node_says(&world, caller.node, "LLEN list", "0"));
+    EXPECT(read->count == 0 && answer_says(&world, read, LAST_INDEX));
+    caller_close(&caller);
+    world_close(&world);
+}
+
+TEST(a_long_read_ends_at_a_node_that_has_lost_its_peers)
+{
+    struct caller caller = {.world = &world, .node = open_with_list()};
+    const struct answer *read = caller_send(&caller, FIND_LAST);
+    await_running(read);
+    isolate(&world, caller.node, true);
+    EXPECT(answer_says(&world, read, LAST_INDEX));
+    caller_close(&caller);
+    world_close(&world);
+}
+
+TEST(a_forwarded_long_read_is_repeated_when_its_leader_dies)
+{
+    const node_id leader = open_with_list();
+    struct caller caller = {.world = &world, .node = node_beside(&world, leader, true)};
+    const struct answer *read = caller_send(&caller, FIND_LAST);
+    world_run_for(&world, 20);
+    REQUIRE(has_long_runs(leader));
+    world_crash(&world, leader, 0);
+    EXPECT(answer_says(&world, read, LAST_INDEX));
+    caller_close(&caller);
+    world_close(&world);
+}
+
+TEST(a_cancelled_long_read_is_freed_in_the_next_turn)
+{
+    struct caller caller = {.world = &world, .node = open_with_list()};
+    await_running(caller_send(&caller, FIND_LAST));
+    caller_close(&caller);
+    world_run_for(&world, 2);
+    EXPECT(!has_long_runs(caller.node));
+    world_close(&world);
+}
+
+TEST(long_reads_of_a_pipeline_keep_their_places_at_the_leader_and_at_a_follower)
+{
+    static const char *const STEPS[][2] = {{"SET short 2", "OK"},    {FIND_LAST, LAST_INDEX},
+                                           {"LPUSH list e", "6001"}, {FIND_LAST, "6000"},
+                                           {"GET short", "2"},       {"LPOP list", "e"},
+                                           {FIND_LAST, LAST_INDEX},  {"LLEN list", "6000"}};
+    const node_id leader = open_with_list();
+    for (int round = 0; round < 2; round++) {
+        struct caller caller = {.world = &world,
+                                .node = round == 0 ? leader : node_beside(&world, leader, true)};
+        for (size_t i = 0; i < CALLER_COMMANDS_MAX; i++) {
+            (void)caller_send(&caller, STEPS[i][0]);
+        }
+        REQUIRE(caller.answers[1].request.state == REQUEST_ATTACHED);
+        await_running(&caller.answers[1]);
+        EXPECT(node_says(&world, leader, "INCR other", round == 0 ? "1" : "2") &&
+               caller.answers[1].count == 0);
+        for (size_t i = 0; i < CALLER_COMMANDS_MAX; i++) {
+            EXPECT(answer_says(&world, &caller.answers[i], STEPS[i][1]));
+        }
+        caller_close(&caller);
+    }
+    world_close(&world);
+}
+
+TEST(a_long_entry_is_suspended_on_every_replica_and_survives_its_leader)
+{
+    const node_id leader = open_with_list();
+    struct caller caller = {.world = &world, .node = node_beside(&world, leader, true)};
+    const struct answer *removal = caller_send(&caller, "LREM list 1 last");
+    world_run_for(&world, 60);
+    for (node_id id = 1; id <= 3; id++) {
+        EXPECT(shard_at(&world, id)->machine.meter.long_entry != NULL);
+    }
+    const struct bytes key = bytes_of_text("list");
+    struct answer length = {0};
+    answer_ask(&world, leader, &length,
+               (struct request){.op = OP_LLEN, .level = LEVEL_LOCAL, .args = &key, .arg_count = 1},
+               0);
+    EXPECT(answer_says(&world, &length, "6000"));
+    answer_deinit(&length);
+    world_crash(&world, leader, 0);
+    EXPECT(answer_says(&world, removal, "1") &&
+           node_says(&world, caller.node, "LLEN list", "5999"));
+    caller_close(&caller);
+    world_close(&world);
+}
+
+TEST_MAIN(CASE(a_long_read_sees_its_first_state_while_the_key_is_read_changed_and_flushed),
+          CASE(a_long_read_ends_at_a_node_that_has_lost_its_peers),
+          CASE(a_forwarded_long_read_is_repeated_when_its_leader_dies),
+          CASE(a_cancelled_long_read_is_freed_in_the_next_turn),
+          CASE(long_reads_of_a_pipeline_keep_their_places_at_the_leader_and_at_a_follower),
+          CASE(a_long_entry_is_suspended_on_every_replica_and_survives_its_leader))
