@@ -70,6 +70,8 @@ steady        mass expiry, latency during each background job, a slow disk, 5,00
     tests/bench/steady.py test-all quorate loadgen
 tokens        size of causal tokens, also in a partitioned cluster of 30 nodes
     build/release/tools/tokens test-all tools
+turns         longest turn of the event loop for each command on its largest input
+    tests/bench/turns.py test-all quorate
 warm-start    time until 3,000,000 keys are in memory after a restart, and the rate of GET then
     tests/bench/warm_start.py test-all quorate loadgen"
 

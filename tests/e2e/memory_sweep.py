@@ -233,7 +233,7 @@ class Sweep:
         for i in range(80):
             self.must(["SET", f"{{a}}string{i}", VALUE])
         self.must(["RPUSH", "{a}numbers", *range(80)], ["SCRIPT", "LOAD", LOOP],
-                  ["SCRIPT", "LOAD", KEEP], ["FUNCTION", "LOAD", LIBRARY])
+                  ["SCRIPT", "LOAD", KEEP], ["FUNCTION", "LOAD", "REPLACE", LIBRARY])
         self.dump = self.must(["DUMP", "{a}string0"])
 
     def expand(self, word, target):
