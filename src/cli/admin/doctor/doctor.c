@@ -9,6 +9,7 @@
 #include "cli/admin/doctor/links.h"
 #include "cli/admin/doctor/load.h"
 #include "cli/admin/doctor/page.h"
+#include "cli/admin/doctor/quota.h"
 #include "cli/admin/status.h"
 #include "cli/admin/upgrade.h"
 #include "cli/admin/user.h"
@@ -48,6 +49,11 @@ struct doctor {
     struct doctor_backups backups;
     size_t wrong;
     size_t at_risk;
+};
+
+struct examined {
+    struct doctor *doctor;
+    int64_t node;
 };
 
 __attribute__((format(printf, 5, 6))) static void find(struct doctor *doctor,
@@ -127,24 +133,14 @@ static void check_space(struct doctor *doctor, int64_t node, const struct doctor
     }
 }
 
-static void check_quotas(struct doctor *doctor, int64_t node, const struct doctor_page *page)
+static void found_of_quota(void *context, enum doctor_quota_finding kind, const char *text)
 {
-    static const char QUOTA[] = "\nquorate_keyspace_quota_bytes{keyspace=\"";
-    for (const char *at = strstr(text_on(page), QUOTA); at != NULL; at = strstr(at + 1, QUOTA)) {
-        const char *name = at + strlen(QUOTA);
-        const int size = (int)strcspn(name, "\"\n");
-        char series[120];
-        (void)snprintf(series, sizeof series, "quorate_keyspace_size_bytes{keyspace=\"%.*s\"}",
-                       size, name);
-        const double quota = strtod(name + size + strspn(name + size, "\"}"), NULL);
-        if (metric(page, series) >= quota) {
-            find(doctor, node, "quota", WRONG,
-                 "keyspace %.*s has reached its quota of %.0f bytes and refuses writes with "
-                 "NOSPACE: "
-                 "delete keys, or raise it with quorate keyspace alter --quota",
-                 size, name, quota);
-        }
-    }
+    static const enum severity SEVERITIES[] = {[DOCTOR_QUOTA_REACHED] = WRONG,
+                                               [DOCTOR_QUEUE_AT_RISK] = AT_RISK,
+                                               [DOCTOR_QUEUE_UNCERTAIN] = WORTH_KNOWING};
+    const struct examined *examined = context;
+    find(examined->doctor, examined->node, kind == DOCTOR_QUOTA_REACHED ? "quota" : "eviction",
+         SEVERITIES[kind], "%s", text);
 }
 
 static void check_clock(struct doctor *doctor, int64_t node, const struct doctor_page *page)
@@ -383,7 +379,7 @@ static void check_page(struct doctor *doctor,
     check_crossing(doctor, number, page);
     check_disk(doctor, number, page);
     check_space(doctor, number, page);
-    check_quotas(doctor, number, page);
+    doctor_quota_check_node(text_on(page), found_of_quota, &(struct examined){doctor, number});
     if (doctor->client != NULL) {
         check_clock(doctor, number, page);
     }
@@ -397,11 +393,6 @@ static void check_page(struct doctor *doctor,
     doctor_backup_collect(text_on(page), &doctor->backups);
     doctor_expiry_collect(text_on(page), doctor->held);
 }
-
-struct examined {
-    struct doctor *doctor;
-    int64_t node;
-};
 
 static void found_wrong(void *context, const char *check, const char *text)
 {
@@ -652,7 +643,7 @@ static void check_sharding(struct doctor *doctor, const json_t *status)
     }
 }
 
-static void check_evictions(struct doctor *doctor, const json_t *status)
+static void check_evicted_leaders(struct doctor *doctor, const json_t *status)
 {
     const json_t *nodes = json_object_get(status, "nodes");
     for (size_t i = 0; i < json_array_size(nodes); i++) {
@@ -679,7 +670,7 @@ static void check_status(struct doctor *doctor, json_t *status)
     check_cluster(doctor, status);
     check_keyspaces(doctor, status);
     check_sharding(doctor, status);
-    check_evictions(doctor, status);
+    check_evicted_leaders(doctor, status);
     check_upgrade(doctor, status);
     char text[STATUS_SET_ASIDE_SIZE];
     for (size_t i = 0; status_describe_set_aside(status, i, text); i++) {
@@ -768,6 +759,7 @@ enum cli_exit doctor_run(const struct cluster_client *client)
     if (doctor_archive_problem(&doctor.backups, archive, sizeof archive)) {
         find(&doctor, 0, "archive", WRONG, "%s", archive);
     }
+    doctor_quota_check_groups(client, status, found_of_quota, &(struct examined){&doctor, 0});
     doctor_expiry_check(client, status, doctor.held, found_hold, &doctor);
     json_decref(doctor.held);
     char verdict[VERDICT_SIZE];
