@@ -161,6 +161,15 @@ static bool is_keyspace_supported(const struct restore *restore, const json_t *k
     char scratch[24];
     char error[OBJECT_ERROR_SIZE] = "";
     int result = Q_OK;
+    if (json_object_get(keyspace, "eviction") != NULL &&
+        cluster_number(restore->cluster, "cluster_version") < 6) {
+        cluster_error(&restore->request->client,
+                      "keyspace %s has an eviction policy, which needs cluster version 6. Nothing "
+                      "was changed: restore into a new cluster of this release, or run `quorate "
+                      "upgrade finalize`",
+                      cluster_field(keyspace, "name", scratch));
+        return false;
+    }
     const bool is_raft = strcmp(cluster_field(keyspace, "engine", scratch), "leaderless") != 0;
     if (cluster_number(restore->cluster, "cluster_version") >= 2 ||
         (is_raft && restore->record_format <= RECORD_FORMAT_1)) {

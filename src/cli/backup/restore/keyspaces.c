@@ -242,6 +242,16 @@ static bool reshard_first(const struct restore *restore, const json_t *wanted)
     return is_done;
 }
 
+/* If the existing keyspace `there` has an eviction policy, makes `body` remove it with its quota,
+ * so that nothing is evicted while the keyspace is filled and compared. */
+static void remove_policy(json_t *body, const json_t *there)
+{
+    if (json_object_get(there, "eviction") != NULL) {
+        (void)json_object_set_new(body, "eviction", json_string("noeviction"));
+        (void)json_object_set_new(body, "quota", json_integer(0));
+    }
+}
+
 /* The first keyspace always exists, so it is altered instead of created. It gets its temporary
  * name, and the settings for loading. */
 static bool take_first(struct restore *restore, const json_t *cluster, int64_t processes)
@@ -253,6 +263,14 @@ static bool take_first(struct restore *restore, const json_t *cluster, int64_t p
     if (wanted != NULL) {
         (void)json_object_set_new(body, "rf", choose_rf(restore, wanted, processes));
         (void)json_object_set_new(body, "value_size_max", json_integer(VALUE_SIZE_ANY));
+        remove_policy(body, there);
+        if (json_object_get(there, "eviction") != NULL &&
+            json_object_get(wanted, "eviction") == NULL) {
+            cluster_error(&restore->request->client,
+                          "warning: keyspace %s loses its eviction policy and quota, because the "
+                          "backup has no policy for it",
+                          name_of(there));
+        }
     }
     return restore_alter(restore, name_of(there), body) &&
            (wanted == NULL || reshard_first(restore, wanted));
@@ -326,10 +344,11 @@ static bool make_other(struct restore *restore, size_t place, int64_t processes)
                                                       : free_number(restore, cluster);
     if (there == NULL) {
         is_made = create(restore, keyspace, restore->numbers[place], processes);
-    } else if (!json_is_integer(
-                   number)) { /* An earlier attempt has removed its temporary number. */
-        is_made = restore_alter(restore, name_of(keyspace),
-                                json_pack("{s:i}", "number", (int)restore->numbers[place]));
+    } else if (!json_is_integer(number) || json_object_get(there, "eviction") != NULL) {
+        /* An earlier attempt has given the keyspace its final settings. */
+        json_t *body = json_pack("{s:i}", "number", (int)restore->numbers[place]);
+        remove_policy(body, there);
+        is_made = restore_alter(restore, name_of(keyspace), body);
     }
     json_decref(cluster);
     return is_made;
@@ -373,11 +392,11 @@ static json_t *unused_name(const json_t *keyspaces)
 /* Restrictions are set only after loading, because the restored data may violate them. */
 static void copy_restrictions(json_t *to, const json_t *from)
 {
-    if (json_object_get(from, "quota") != NULL) {
-        copy_field(to, from, "quota");
-    }
-    if (json_object_get(from, "cross_shard") != NULL) {
-        copy_field(to, from, "cross_shard");
+    static const char *const FIELDS[] = {"quota", "eviction", "cross_shard"};
+    for (size_t i = 0; i < sizeof FIELDS / sizeof FIELDS[0]; i++) {
+        if (json_object_get(from, FIELDS[i]) != NULL) {
+            copy_field(to, from, FIELDS[i]);
+        }
     }
 }
 
