@@ -17,6 +17,7 @@
 #include "cli/follow/lanes.h"
 #include "cli/follow/observer.h"
 #include "cli/follow/write_block.h"
+#include "cli/import/redis/traits.h"
 #include "cli/import/redis/write_digest.h"
 #include "cli/import/state.h"
 #include "cli/text/plural.h"
@@ -76,9 +77,13 @@ static int read_write_digest(struct cut_over *cut_over)
         if (masters_ask(masters, &masters->items[i], words, 2) != Q_OK) {
             return target_fail(&cut_over->observer->target, Q_EUNAVAILABLE, "%s", masters->error);
         }
+        const struct bytes info = redis_reply(masters->items[i].redis)->bytes;
         /* An export notices missing statistics by itself. */
-        (void)write_digest_add(&cut_over->write_digest,
-                               redis_reply(masters->items[i].redis)->bytes);
+        (void)write_digest_add(&cut_over->write_digest, info);
+        char eviction[IMPORT_ERROR_SIZE];
+        if (i == 0 && redis_describe_eviction(info, eviction)) {
+            cluster_error(cut_over->request->client, "%s", eviction);
+        }
     }
     return Q_OK;
 }

@@ -307,6 +307,21 @@ static enum cli_exit write_and_compare(struct import *imports, size_t count)
     return code;
 }
 
+/* Names the likely cause of missing keys, if the keyspace has an eviction policy. */
+static void explain_missing_keys(struct import *import)
+{
+    struct cluster_session *reader = &import->reader;
+    if (import->check.missing.count > 0 &&
+        cluster_session_ask(reader, bytes_of_text("INFO memory\r\n"), 1, NULL, NULL) == Q_OK &&
+        resp_info_field(reader->connection->items[0].bytes, "keyspace_quota").size > 0) {
+        cluster_error(&import->request->client,
+                      "keyspace %s has an eviction policy, which deletes keys above its quota. For "
+                      "a complete copy, first run `quorate keyspace alter %s --eviction noeviction "
+                      "--quota 0`",
+                      reader->label, reader->label);
+    }
+}
+
 static enum cli_exit report_all(const struct import_request *request,
                                 struct import *imports,
                                 size_t count)
@@ -315,6 +330,13 @@ static enum cli_exit report_all(const struct import_request *request,
     json_t *reports = json_array();
     for (struct import *import = imports; import < imports + count; import++) {
         code = import_report(import, reports) != CLI_OK ? CLI_ERROR : code;
+        explain_missing_keys(import);
+        /* The databases of one server have one policy. */
+        const char *eviction = import->source->eviction;
+        if (eviction[0] != '\0' &&
+            (import == imports || strcmp(eviction, import[-1].source->eviction) != 0)) {
+            cluster_error(&request->client, "%s", eviction);
+        }
     }
     if (request->client.output == CLI_JSON) {
         cluster_print_json(request->is_of_many ? reports : json_array_get(reports, 0),

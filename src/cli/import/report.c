@@ -152,6 +152,9 @@ static json_t *make_json(const struct import *import, const char *verdict)
     if (source->note[0] != '\0') {
         (void)json_object_set_new(json, "note", json_string(source->note));
     }
+    if (source->eviction[0] != '\0') {
+        (void)json_object_set_new(json, "eviction", json_string(source->eviction));
+    }
     return json;
 }
 

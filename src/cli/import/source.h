@@ -72,7 +72,8 @@ struct import_source {
                      enum import_presence *presences);
     void (*close)(struct import_source *source);
     char error[IMPORT_ERROR_SIZE];
-    char note[IMPORT_ERROR_SIZE]; /* An additional note for the user; empty = none. */
+    char note[IMPORT_ERROR_SIZE];     /* An additional note for the user; empty = none. */
+    char eviction[IMPORT_ERROR_SIZE]; /* Describes the source's eviction policy; empty = none. */
     /* Owned, or NULL: data that exists beside what was requested, as an array of {database, keys}
      * and {master}. */
     json_t *not_imported;

@@ -184,20 +184,13 @@ static int assess_settings(struct assessment *assessment)
         return result;
     }
     const struct bytes info = redis_reply(assessment->redis)->bytes;
-    const struct bytes policy = resp_info_field(info, "maxmemory_policy");
-    const int64_t evicted = redis_info_number(info, "evicted_keys");
     const int64_t backlog = redis_info_number(info, "repl_backlog_size");
     assessment->redis_release = redis_release(info, "redis_version");
     assessment->valkey_release = redis_release(info, "valkey_version");
     assessment->lets_scripts_write = redis_scripts_ignore_min_replicas(info);
-    if (evicted > 0 ||
-        (redis_info_number(info, "maxmemory") > 0 && !equals_text(policy, "noeviction"))) {
-        add_finding(
-            assessment, evicted > 0 ? BLOCKER : WARNING, "eviction",
-            "the policy is %.*s, and %lld keys were evicted. Quorate never evicts: give such keys "
-            "a "
-            "TTL",
-            (int)policy.size, (const char *)policy.data, (long long)evicted);
+    char eviction[IMPORT_ERROR_SIZE];
+    if (redis_describe_eviction(info, eviction)) {
+        add_finding(assessment, WARNING, "eviction", "%s", eviction);
     }
     if (backlog > 0 && backlog < BACKLOG_ADVISED) {
         add_finding(

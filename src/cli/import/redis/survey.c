@@ -258,6 +258,7 @@ int redis_survey(struct redis *redis)
         redis->is_surveyed = true;
         redis->is_in_cluster = !is_quorate && redis_info_number(info, "cluster_enabled") == 1;
         redis->run_digest = hash_bytes(resp_info_field(info, "run_id"));
+        (void)redis_describe_eviction(info, redis->source.eviction); /* Else it stays empty. */
         result = check_replication(redis, info);
         if (result == Q_OK && is_quorate && resp_info_field(info, "server_time_usec").size > 0) {
             /* From release 0.3.0 on, plain INFO on a stand-alone port omits the keyspaces whose

@@ -3,6 +3,7 @@
 #include "base/err.h"
 #include "cli/connect/resp_batch.h"
 #include "cli/follow/masters.h"
+#include "core/cluster/eviction_policy.h"
 
 #include <stdio.h>
 
@@ -100,4 +101,33 @@ int redis_find_sentinels(struct redis *redis, enum redis_sentinels *out_sentinel
             redis->connection->items[2].number > 0 ? REDIS_SENTINELS_FOUND : REDIS_SENTINELS_NONE;
     }
     return result;
+}
+
+bool redis_describe_eviction(struct bytes info, char out[IMPORT_ERROR_SIZE])
+{
+    const struct bytes name = resp_info_field(info, "maxmemory_policy");
+    /* A keyspace of Quorate has a limit and a count of its own. */
+    const bool is_quorate = resp_info_field(info, "quorate_version").size > 0;
+    const int64_t limit = redis_info_number(info, is_quorate ? "keyspace_quota" : "maxmemory");
+    const int64_t evicted =
+        redis_info_number(info, is_quorate ? "keyspace_evicted_keys" : "evicted_keys");
+    enum eviction_policy policy = EVICTION_NONE;
+    const bool is_known = eviction_policy_parse(name, &policy);
+    const bool evicts = limit > 0 && name.size > 0 && (!is_known || policy != EVICTION_NONE);
+    if (!evicts && evicted <= 0) {
+        return false;
+    }
+    char printed[IMPORT_EXAMPLE_SIZE];
+    char quota[24] = "SIZE";
+    import_print_key(name, printed);
+    if (limit > 0) {
+        (void)snprintf(quota, sizeof quota, "%lld", (long long)limit);
+    }
+    (void)snprintf(out, IMPORT_ERROR_SIZE,
+                   "the source's eviction policy is %s, and %lld keys were evicted. The policy is "
+                   "not imported: if a keyspace holds only a cache, run `quorate keyspace alter "
+                   "NAME --quota %s --eviction %s` after the import",
+                   printed, (long long)(evicted > 0 ? evicted : 0), quota,
+                   policy != EVICTION_NONE ? eviction_policy_name(policy) : "POLICY");
+    return true;
 }

@@ -44,4 +44,8 @@ enum redis_sentinels {
 /* Finds out whether Sentinel monitors the server. Needs INFO. Results are as for redis_ask. */
 int redis_find_sentinels(struct redis *redis, enum redis_sentinels *out_sentinels);
 
+/* Describes the server's eviction policy, and how to give it to a keyspace. Returns false if the
+ * server has never evicted and is not set up to. */
+bool redis_describe_eviction(struct bytes info, char out[IMPORT_ERROR_SIZE]);
+
 #endif
