@@ -95,6 +95,11 @@ secrets:
 #   shop: {rules: "on ~shop:* +@all -@admin", secret: shop-password}
 users: {}
 
+# Raft keyspaces to create or alter. Each needs its `number`. `shards` (default 16) applies only to
+# a new one. Removing an entry drops nothing. Needs an image of 0.6.0 or later:
+#   cache: {number: 1, quota: 2G, eviction: allkeys-lru}
+keyspaces: {}
+
 # Scheduled backups.
 backup:
   enabled: true

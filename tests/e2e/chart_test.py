@@ -7,7 +7,7 @@ import yaml
 
 from chart import PACKAGING, objects_of, pod_of, render, template
 from control_plane import installed
-from harness import QUORATE, ROOT, case, contains, equal, expect, main, new_directory, run
+from harness import QUORATE, ROOT, Serve, case, contains, equal, expect, main, new_directory, run
 from hosts import do
 from pod import expand, pod_environment, service_links
 
@@ -44,6 +44,10 @@ def refusals():
             ("backup: {user: nobody}", "backup.user is nobody, which is not in users"),
             ("metrics: {enabled: true}", "metrics.user is prometheus"),
             ("users: {admin: {rules: 'off', secret: s}}", "users.admin"),
+            ("keyspaces: {cache: {eviction: lru, quota: 1Gi}}", "'number'",
+             "/keyspaces/cache/eviction", "/keyspaces/cache/quota"),
+            ("keyspaces: {cache: {number: 1, eviction: allkeys-lru}}", "needs a quota"),
+            ("keyspaces: {a: {number: 1}, b: {number: 1}}", "the same number"),
             ("secrets: {generate: true, tls: mine}", "cannot be combined"),
             ("backup: {s3: 's3://b/p'}", "needs backup.s3Secret"),
             ("{backup: {s3: 's3://b/p', s3Secret: s}, restore: {s3: 's3://b/p/', s3Secret: s}}",
@@ -154,7 +158,8 @@ def pods_of(objects):
 
 
 EVERY_POD = {"archive": {"enabled": True, "rehearsal": "0 5 * * *"}, "restore": {"claim": "old"},
-             "users": {"shop": {"rules": "on", "secret": "shop"}}}
+             "users": {"shop": {"rules": "on", "secret": "shop"}},
+             "keyspaces": {"cache": {"number": 1}}}
 
 
 @case("the chart renders with only the values of 0.4.0, as after --reuse-values")
@@ -174,7 +179,7 @@ def pod_values():
         **EVERY_POD, "enabled": True, "podLabels": {"team": "a"}, "priorityClassName": "high",
         "serviceAccountName": "mine", "userId": 1000680000, "extraVolumes": [volume],
         "extraVolumeMounts": [mount], "extraEnv": [variable]})))
-    equal(len(pods), 10)
+    equal(len(pods), 11)
     for pod in pods:
         spec = pod["spec"]
         equal((pod["metadata"]["labels"]["team"], spec["priorityClassName"],
@@ -261,6 +266,26 @@ def restore_check():
         contains(output, message)
 
 
+@case("the keyspaces hook creates a cache, and later changes follow the values")
+def keyspaces_hook():
+    with Serve(1) as node:
+        node.start_all()
+        real = f'exec env -i "{QUORATE}" "$@" --url http://127.0.0.1:{node.http(1)}'
+
+        def apply(values):
+            code, output = run_hook("keyspaces", f"keyspaces: {values}", keyspace_list=real)
+            equal(code, 0, output)
+            return {each["name"]: (each["number"], each["shards"], each.get("quota"),
+                                   each.get("eviction")) for each in node.status(1)["keyspaces"]}
+
+        values = ("{cache: {number: 1, shards: 2, quota: 64M, eviction: allkeys-lru},"
+                  " default: {number: 0, quota: 5000000000}}")
+        for _ in range(2):
+            equal(apply(values), {"cache": (1, 2, 64 << 20, "allkeys-lru"),
+                                  "default": (0, 16, 5000000000, None)})
+        equal(apply("{cache: {number: 2}}")["cache"], (2, 2, None, None))
+
+
 @case("an installation drains like an upgrade, because it may take over running pods")
 def adoption():
     contains(render("")["Job", "quorate-drain"]["metadata"]["annotations"]["helm.sh/hook"],
@@ -274,7 +299,7 @@ def maintenance():
     equal(held["StatefulSet", "quorate"], usual["StatefulSet", "quorate"])
     equal(held["ConfigMap", "quorate-state"]["data"]["maintenance"], "quorate-0\nquorate-2")
     equal(sorted(name for _, name in set(usual) - set(held)),
-          ["quorate-members", "quorate-restore", "quorate-users"])
+          ["quorate-keyspaces", "quorate-members", "quorate-restore", "quorate-users"])
 
 
 if __name__ == "__main__":

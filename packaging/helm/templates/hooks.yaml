@@ -76,6 +76,25 @@
 {{- end }}
 {{- end }}
 
+{{- with .Values.keyspaces }}
+---
+{{ include "quorate.hook" (dict "root" $ "name" "keyspaces" "events" $events "weight" 2 "retries" 3) }}
+      containers:
+        - name: keyspaces
+          {{- include "quorate.script" (list $ "cluster" "keyspaces") | nindent 10 }}
+          args:
+            {{- range $keyspace, $settings := . }}
+            {{- $quota := $settings.quota | default 0 }}
+            - {{ quote $keyspace }}
+            - {{ int $settings.number | quote }}
+            - {{ ternary $quota (int64 $quota) (kindIs "string" $quota) | quote }}
+            - {{ $settings.eviction | default "noeviction" }}
+            - {{ $settings.shards | default 16 | int | quote }}
+            {{- end }}
+          {{- include "quorate.tool" (list $ (merge (dict "script" true) $tool)) | nindent 10 }}
+      {{- include "quorate.toolVolumes" (list $ $tool) | nindent 6 }}
+{{- end }}
+
 {{- with .Values.users }}
 {{- $names := keys . | sortAlpha }}
 ---

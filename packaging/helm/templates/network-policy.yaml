@@ -30,7 +30,7 @@ spec:
               - key: app.kubernetes.io/name
                 operator: In
                 values:
-                  {{- range list "check" "drain" "members" "restore" "users" "backup" "archive" "rehearsal" }}
+                  {{- range list "check" "drain" "members" "restore" "keyspaces" "users" "backup" "archive" "rehearsal" }}
                   - {{ $name }}-{{ . }}
                   {{- end }}
       {{- end }}

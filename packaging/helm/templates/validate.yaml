@@ -30,6 +30,18 @@
   {{- fail "podLabels cannot set app.kubernetes.io/name: the chart selects pods by it" }}
 {{- end }}
 
+{{- $numbers := dict }}
+{{- range $keyspace, $settings := .Values.keyspaces }}
+  {{- if and (ne ($settings.eviction | default "noeviction") "noeviction") (regexMatch "^0+[KMGT]?$" ($settings.quota | default 0 | toString)) }}
+    {{- fail (printf "keyspaces.%s.eviction needs a quota" $keyspace) }}
+  {{- end }}
+  {{- $number := toString (int $settings.number) }}
+  {{- if hasKey $numbers $number }}
+    {{- fail (printf "keyspaces.%s and keyspaces.%s have the same number" (get $numbers $number) $keyspace) }}
+  {{- end }}
+  {{- $_ := set $numbers $number $keyspace }}
+{{- end }}
+
 {{- if hasKey .Values.users "admin" }}
   {{- fail "users.admin cannot be set: its password is in the secret of secrets.admin" }}
 {{- end }}
