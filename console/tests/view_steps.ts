@@ -12,8 +12,10 @@ import {
   LIMIT_MS,
   PHONE,
   requested,
+  save,
   sees,
   show,
+  submit,
 } from "./browser";
 
 export async function open(url: string): Promise<void> {
@@ -33,6 +35,22 @@ export async function look({
 }) {
   if (view !== undefined) await show(view);
   await sees(where, new RegExp(text));
+}
+
+/** With `error`, the change is refused with that text. */
+export async function setEviction(step: {
+  keyspace: string;
+  quota: string;
+  policy: string;
+  error?: string;
+}): Promise<void> {
+  await show("usage");
+  await button(`Edit ${step.keyspace}`).click();
+  await choose("Eviction policy", step.policy, current().getByRole("dialog"));
+  if (step.error === undefined) return save("Save", { Quota: step.quota });
+  await submit("Save", { Quota: step.quota });
+  await sees("dialog [role=alert]", step.error);
+  await button("Cancel").click();
 }
 
 export async function audit(inBothThemes: boolean): Promise<void> {

@@ -97,6 +97,21 @@ def views():
     equal(browser.hosts_requested(), ["127.0.0.1"])
 
 
+@case("an administrator gives a keyspace a quota and an eviction policy, and removes them")
+def eviction():
+    def settings():
+        (keyspace,) = [each for each in dev.status(1)["keyspaces"] if each["name"] == "default"]
+        return keyspace.get("quota"), keyspace.get("eviction")
+
+    browser = start()
+    browser.set_eviction(keyspace="default", quota="much", policy="volatile-ttl", error="512M")
+    browser.set_eviction(keyspace="default", quota="1G", policy="volatile-ttl")
+    browser.look(text=r"Quotas and eviction.*default1 GiBvolatile-ttl [\d.]+ [KM]iB0")
+    equal(settings(), (1 << 30, "volatile-ttl"))
+    browser.set_eviction(keyspace="default", quota="0", policy="noeviction")
+    wait_until(lambda: settings() == (None, None), 30, "the policy is gone")
+
+
 @case("a search finds all keys, and every type is read to its end in pages", long_only=True)
 def paging():
     browser = start()

@@ -51,6 +51,15 @@ export interface Keyspace {
   placement: string;
   shards: number;
   reshard: { shards: number; percent: number; seconds_left: number | null } | null;
+  provisional?: boolean;
+  quota?: number;
+  eviction?: string;
+}
+
+export interface EvictionStatistics {
+  live_bytes: number;
+  evicted_keys: number;
+  out_of_memory: boolean;
 }
 
 export interface Shard {
@@ -74,6 +83,7 @@ export interface Status {
   verdict: string;
   nodes: NodeStatus[];
   keyspaces: Keyspace[];
+  keyspace_eviction?: Record<string, EvictionStatistics | undefined>;
   shards: Shard[];
   profile?: ProfileStatus;
   cluster_id?: string | null;

@@ -1,4 +1,4 @@
-// The busiest, most contended and largest keys of all nodes, and the sizes of the keyspaces.
+// The busiest, most contended and largest keys of all nodes, and the keyspaces' sizes and quotas.
 
 import { fromPercent } from "../../api/bytes";
 import type { RankedKey, TopKeys } from "../../api/types";
@@ -7,6 +7,7 @@ import { keyName } from "../../state/terms";
 import { count, numbers, size } from "../../ui/format";
 import { Card, Data, Empty, Notice, Table, usePages } from "../../ui/widgets";
 import type { ViewProps } from "../view";
+import { Eviction } from "./eviction";
 
 const UNITS = { requests_per_second: "Requests per second", conflicts: "Conflicts", bytes: "Size" };
 type Unit = keyof typeof UNITS;
@@ -57,7 +58,8 @@ function Ranking(props: { title: string; aside: string; rows: RankedKey[]; unit:
   );
 }
 
-export function Usage({ members }: ViewProps) {
+export function Usage(props: ViewProps) {
+  const { members } = props;
   const nodes = useEach<TopKeys>(members, "/v1/cluster/top-keys", 1500);
   const pages = members.flatMap(({ number }) => fresh(nodes[number]) ?? []);
   const failed = members.map(({ number }) => number).filter((number) => nodes[number]?.error);
@@ -94,6 +96,7 @@ export function Usage({ members }: ViewProps) {
           unit="bytes"
         />
       </div>
+      <Eviction {...props} />
     </>
   );
 }

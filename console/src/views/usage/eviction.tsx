@@ -1,0 +1,108 @@
+// The quota and eviction policy of each Raft keyspace, and the dialog that changes them.
+
+import { useState } from "preact/hooks";
+import { requestJson } from "../../api/http";
+import type { Keyspace } from "../../api/types";
+import { Dialog } from "../../ui/dialog";
+import { count, NONE, optional, size } from "../../ui/format";
+import { Badge, Button, Card, Notice, Select, Table, TextField, usePages } from "../../ui/widgets";
+import type { ViewProps } from "../view";
+
+const NO_POLICY = "noeviction";
+const POLICIES = [
+  NO_POLICY,
+  "allkeys-lru",
+  "allkeys-lfu",
+  "allkeys-random",
+  "volatile-lru",
+  "volatile-lfu",
+  "volatile-random",
+  "volatile-ttl",
+];
+const UNITS = ["", "K", "M", "G", "T"];
+
+/** As on the command line, and exact, so that saving the dialog does not round the quota. */
+function quotaText(bytes: number): string {
+  let power = 0;
+  while (bytes > 0 && power < UNITS.length - 1 && bytes % 1024 ** (power + 1) === 0) power++;
+  return `${bytes / 1024 ** power}${UNITS[power]}`;
+}
+
+function parseQuota(text: string): number {
+  const [, digits, unit = ""] = /^(\d+) ?(?:([KMGT])(?:i?B)?)?$/i.exec(text.trim()) ?? [];
+  if (digits === undefined)
+    throw new Error("The quota must be a size such as 512M, or 0 for none.");
+  return Number(digits) * 1024 ** UNITS.indexOf(unit.toUpperCase());
+}
+
+function Settings(props: { base: string; keyspace: Keyspace; onClose: () => void }) {
+  const { name, quota: oldQuota = 0, eviction: oldPolicy = NO_POLICY } = props.keyspace;
+  const [quota, setQuota] = useState(quotaText(oldQuota));
+  const [policy, setPolicy] = useState(oldPolicy);
+  const save = async () => {
+    await requestJson(props.base, `/v1/cluster/keyspaces/${encodeURIComponent(name)}`, {
+      method: "PATCH",
+      // Nodes before 0.6.0 refuse the field `eviction`.
+      json: { quota: parseQuota(quota), ...(policy !== oldPolicy && { eviction: policy }) },
+      timeoutMs: 15000,
+    });
+  };
+  const evicts = policy !== NO_POLICY;
+  return (
+    <Dialog
+      title={`Quota of ${name}`}
+      action="Save"
+      isDangerous={evicts}
+      onSubmit={save}
+      onClose={props.onClose}
+    >
+      <TextField label="Quota" value={quota} placeholder="512M" onInput={setQuota} />
+      <Select label="Eviction policy" value={policy} options={POLICIES} onChange={setPolicy} />
+      {evicts && (
+        <Notice tone="warn">
+          Above its quota, {name} deletes{" "}
+          {policy.startsWith("allkeys-") ? "keys of any kind" : "keys that have a TTL"}. Keep jobs,
+          locks and sessions in another keyspace.
+        </Notice>
+      )}
+    </Dialog>
+  );
+}
+
+export function Eviction({ session, status, base }: ViewProps) {
+  const [edited, setEdited] = useState<Keyspace>();
+  const keyspaces = status.keyspaces.filter((each) => each.engine === "raft" && !each.provisional);
+  const [shown, pager] = usePages(keyspaces, 10);
+  const head = ["Keyspace", "Quota", "Policy", "Live data", "Evicted keys"];
+  return (
+    <Card title="Quotas and eviction" aside="Of Raft keyspaces">
+      <Table label="Quotas and eviction" head={session.admin ? [...head, "Actions"] : head}>
+        {shown.map((keyspace) => {
+          const { name, eviction } = keyspace;
+          const statistics = eviction ? status.keyspace_eviction?.[name] : undefined;
+          return (
+            <tr key={name}>
+              <td>{name}</td>
+              <td>{optional(keyspace.quota, size)}</td>
+              <td>
+                {eviction ?? NONE}{" "}
+                {statistics?.out_of_memory && <Badge tone="bad">Nothing to evict</Badge>}
+              </td>
+              <td>{optional(statistics?.live_bytes, size)}</td>
+              <td>{optional(statistics?.evicted_keys, count)}</td>
+              {session.admin && (
+                <td>
+                  <Button label={`Edit ${name}`} onClick={() => setEdited(keyspace)}>
+                    Edit
+                  </Button>
+                </td>
+              )}
+            </tr>
+          );
+        })}
+      </Table>
+      {pager}
+      {edited && <Settings base={base} keyspace={edited} onClose={() => setEdited(undefined)} />}
+    </Card>
+  );
+}
