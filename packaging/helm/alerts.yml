@@ -58,9 +58,14 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} will reach its disk reserve within six hours."
       - alert: QuorateQuotaNearlyReached
-        expr: max by (job, keyspace) (quorate_keyspace_size_bytes / quorate_keyspace_quota_bytes) > 0.9
+        expr: max by (job, keyspace) (quorate_keyspace_size_bytes / quorate_keyspace_quota_bytes unless quorate_keyspace_live_bytes) > 0.9
         annotations:
           summary: "Keyspace {{ $labels.keyspace }} has used 90 % of its quota."
+      - alert: QuorateNothingToEvict
+        expr: max by (job, keyspace) (quorate_keyspace_out_of_memory) == 1
+        for: 1m
+        annotations:
+          summary: "Keyspace {{ $labels.keyspace }} is over its quota and may evict no key, so writes get OOM."
       - alert: QuorateDiskSlow
         expr: histogram_quantile(0.99, rate(quorate_log_write_seconds_bucket[5m])) > 0.05
         for: 5m

@@ -64,6 +64,18 @@ def jobs():
     expect_firing(files | node("kv", 1) | node("postgres", 1, DOWN, None), ("FilesRunOut", "kv"))
 
 
+@case("a full cache raises an alert only if it has nothing to evict")
+def quotas():
+    def keyspace(job, **values):
+        values |= {"size_bytes": 2, "quota_bytes": 1}
+        return {f'quorate_keyspace_{name}{{job="{job}", instance="db1", keyspace="k"}}':
+                f"{value}x30" for name, value in values.items()}
+
+    expect_firing(keyspace("plain") | keyspace("cache", live_bytes=1, out_of_memory=0) |
+                  keyspace("stuck", live_bytes=2, out_of_memory=1),
+                  ("QuotaNearlyReached", "plain"), ("NothingToEvict", "stuck"))
+
+
 @case("a keyspace raises an alert when no node can serve all of it")
 def keyspaces():
     expect_firing({f'quorate_keyspace_unavailable_shards{{job="{job}", instance="db{number}", '

@@ -166,6 +166,10 @@ def keyspaces():
     ask(409, "POST", create, JSON, json.dumps({"name": "carts"}))
     ask(200, "PATCH", carts, JSON, json.dumps({"value_size_max": 1000}))
     ask(409, "PATCH", carts, JSON, json.dumps({"placement": "ring"}))
+    ask(409, "PATCH", carts, JSON, json.dumps({"eviction": "volatile-ttl"}))
+    ask(200, "PATCH", carts, JSON, json.dumps({"quota": 1 << 30, "eviction": "volatile-ttl"}))
+    ask(200, "GET", "/v1/cluster")
+    ask(200, "GET", "/status")
     ask(404, "PATCH", create + "/nobody", JSON, json.dumps({"value_size_max": 1000}))
     for method, path in (("POST", create), ("PATCH", carts)):
         ask(400, method, path, JSON, json.dumps({"what": 1}))

@@ -80,19 +80,41 @@ static void print_reshard(const struct cluster_client *client, const json_t *key
     }
 }
 
-/* Adds each keyspace's size, if the node reports one, to `cluster` (the reply to GET /v1/cluster).
- * Returns the array of keyspaces. */
+/* Adds each keyspace's size and eviction statistics, if the node reports them, to `cluster` (the
+ * reply to GET /v1/cluster). Returns the array of keyspaces. */
 static const json_t *with_sizes(json_t *cluster)
 {
     json_t *keyspaces = json_object_get(cluster, "keyspaces");
     const json_t *sizes = json_object_get(cluster, "keyspace_sizes");
+    const json_t *statistics = json_object_get(cluster, "keyspace_eviction");
     for (size_t i = 0; i < json_array_size(keyspaces); i++) {
         char unused[24];
         json_t *keyspace = json_array_get(keyspaces, i);
-        json_t *size = json_object_get(sizes, cluster_field(keyspace, "name", unused));
-        (void)json_object_set(keyspace, "size_bytes", size); /* NULL sets nothing. */
+        const char *name = cluster_field(keyspace, "name", unused);
+        /* With NULL, these two do nothing. */
+        (void)json_object_set(keyspace, "size_bytes", json_object_get(sizes, name));
+        (void)json_object_update(keyspace, json_object_get(statistics, name));
     }
     return keyspaces;
+}
+
+void keyspace_print_eviction(const json_t *keyspace, const json_t *statistics, FILE *out)
+{
+    if (json_object_get(keyspace, "eviction") == NULL) {
+        return;
+    }
+    char scratch[24];
+    char live[SIZE_TEXT_SIZE];
+    char quota[SIZE_TEXT_SIZE];
+    const int64_t evicted = cluster_number(statistics, "evicted_keys");
+    (void)fprintf(
+        out, "keyspace %s evicts by %s: %s of %s used, %lld %s evicted%s\n",
+        cluster_field(keyspace, "name", scratch), cluster_field(keyspace, "eviction", scratch),
+        size_text(cluster_number(statistics, "live_bytes"), live),
+        size_text(cluster_number(keyspace, "quota"), quota), (long long)evicted,
+        plural((uint64_t)evicted, "key", "keys"),
+        cluster_truth(statistics, "out_of_memory") ? "; no key may be evicted, so writes get OOM"
+                                                   : "");
 }
 
 enum cli_exit keyspace_list(const struct cluster_client *client)
@@ -109,6 +131,10 @@ enum cli_exit keyspace_list(const struct cluster_client *client)
         for (size_t i = 0; i < json_array_size(keyspaces); i++) {
             print_row(client, keyspaces, json_array_get(keyspaces, i));
         }
+    }
+    for (size_t i = 0; i < json_array_size(keyspaces) && client->output == CLI_TABLE; i++) {
+        const json_t *keyspace = json_array_get(keyspaces, i);
+        keyspace_print_eviction(keyspace, keyspace, client->out);
     }
     json_decref(cluster);
     return CLI_OK;
@@ -135,6 +161,9 @@ static enum cli_exit show_keyspace(const struct cluster_client *client,
         }
         print_row(client, keyspaces, NULL);
         print_row(client, keyspaces, keyspace);
+        if (client->output == CLI_TABLE) {
+            keyspace_print_eviction(keyspace, keyspace, client->out);
+        }
         print_reshard(client, keyspace);
     }
     json_decref(cluster);

@@ -16,4 +16,8 @@ enum cli_exit keyspace_create(const struct keyspace_request *request);
 enum cli_exit keyspace_alter(const struct keyspace_request *request);
 enum cli_exit keyspace_drop(const struct keyspace_request *request);
 
+/* Prints a line on the keyspace's eviction policy, if it has one. `statistics` has the fields of
+ * the keyspace's entry in `keyspace_eviction`. */
+void keyspace_print_eviction(const json_t *keyspace, const json_t *statistics, FILE *out);
+
 #endif

@@ -1,5 +1,6 @@
 #include "cli/admin/status.h"
 
+#include "cli/admin/keyspace.h"
 #include "cli/admin/upgrade.h"
 #include "cli/script_numbers.h"
 
@@ -252,6 +253,18 @@ static void print_leader_zones(const json_t *status, FILE *out)
     }
 }
 
+static void print_eviction(const json_t *status, FILE *out)
+{
+    const json_t *keyspaces = json_object_get(status, "keyspaces");
+    const json_t *statistics = json_object_get(status, "keyspace_eviction");
+    for (size_t i = 0; i < json_array_size(keyspaces); i++) {
+        char scratch[24];
+        const json_t *keyspace = json_array_get(keyspaces, i);
+        keyspace_print_eviction(
+            keyspace, json_object_get(statistics, cluster_field(keyspace, "name", scratch)), out);
+    }
+}
+
 /* Of the node that has answered. Earlier releases do not tell. */
 static void print_memory(const json_t *status, FILE *out)
 {
@@ -301,6 +314,7 @@ static void print_table(const json_t *status, FILE *out)
     print_leader_settings(status, out);
     print_leader_zones(status, out);
     print_prefixes(status, out);
+    print_eviction(status, out);
     script_numbers_print_notice(json_object_get(status, "keyspaces"), out);
     print_progress(status, out);
     print_refills(status, out);

@@ -58,6 +58,7 @@ struct command_stats {
     /* The values, at the last reset, of counters that are kept elsewhere. */
     uint64_t connections_before;
     uint64_t expired_before;
+    uint64_t evicted_before;
     struct client_traffic traffic_before;
 };
 

@@ -3,6 +3,7 @@
 #include "db/reply.h"
 #include "front/http/admin/outdated_backup.h"
 #include "front/session/session.h"
+#include "front/stats/eviction_report.h"
 #include "front/stats/history.h"
 #include "front/stats/lagging_replicas.h"
 #include "front/stats/metrics_time.h"
@@ -464,6 +465,7 @@ void metrics_print(struct buf *out, const struct front *front)
     print_availability(out, front->node);
     lagging_replicas_print_metrics(out, front->node);
     metrics_print_time(out, front->node);
+    eviction_report_print_metrics(out, front);
     print_shard_requests(out, front);
     print_copies(out, front);
     if (front->metrics != NULL) {

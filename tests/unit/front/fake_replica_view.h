@@ -6,6 +6,7 @@
 #include "node/groups/disk_space.h"
 #include "node/leaderless/inspect/key_copy.h"
 #include "node/leaderless/inspect/replica_status.h"
+#include "node/raft/eviction/eviction_stats.h"
 #include "node/raft/inspect/replica_view.h"
 #include "node/raft/inspect/trace.h"
 #include "node/router/diagnosis.h"
@@ -42,6 +43,18 @@ uint64_t node_keyspace_size(const struct groups *groups, keyspace_id id)
     (void)groups;
     (void)id;
     return 0;
+}
+
+struct eviction_stats eviction_stats_of(const struct groups *groups, keyspace_id id)
+{
+    (void)groups;
+    (void)id;
+    return (struct eviction_stats){0};
+}
+
+struct eviction_stats eviction_stats_total(const struct groups *groups)
+{
+    return eviction_stats_of(groups, KEYSPACE_NONE);
 }
 
 enum shard_contact node_shard_contact(const struct router *router, group_id group)

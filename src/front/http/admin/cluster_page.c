@@ -2,6 +2,7 @@
  * /v1/cluster/events. */
 #include "front/http/admin/cluster.h"
 #include "front/http/answer.h"
+#include "front/stats/eviction_report.h"
 #include "node/control/map/events.h"
 #include "node/groups/disk_space.h"
 
@@ -270,8 +271,8 @@ void http_cluster_print(struct buf *out, const struct front *front)
         (void)json_array_append_new(nodes, make_node(front->node, map, i, &tally));
     }
     json_t *keyspaces = json_array();
-    /* The backup tools of all releases start over when `keyspaces` changes, so the sizes are kept
-     * outside it. */
+    /* The backup tools of all releases start over when `keyspaces` changes, so sizes and statistics
+     * are kept outside it. */
     json_t *sizes = json_object();
     node_measure_keyspaces(front->node->groups);
     for (size_t i = 0; i < map->keyspace_count; i++) {
@@ -293,6 +294,7 @@ void http_cluster_print(struct buf *out, const struct front *front)
     (void)json_object_set_new(root, "nodes", nodes);
     (void)json_object_set_new(root, "keyspaces", keyspaces);
     (void)json_object_set_new(root, "keyspace_sizes", sizes);
+    eviction_report_add_json(root, front);
     (void)json_object_set_new(root, "map_group", make_shard(&map->root, NULL, leader));
     (void)json_object_set_new(root, "shards", shards);
     http_print_json(out, root);

@@ -5,6 +5,7 @@
 #include "front/http/admin/upgrade.h"
 #include "front/http/answer.h"
 #include "front/http/console/profile.h"
+#include "front/stats/eviction_report.h"
 #include "front/stats/lagging_replicas.h"
 #include "node/background/preload.h"
 #include "node/control/health/availability.h"
@@ -607,6 +608,7 @@ void http_status_print(struct buf *out, const struct front *front)
     (void)json_object_set_new(root, "nodes", make_nodes(&overview));
     (void)json_object_set_new(root, "broken_links", make_broken_links(front->node->control));
     (void)json_object_set_new(root, "keyspaces", make_keyspaces(&overview));
+    eviction_report_add_json(root, front);
     (void)json_object_set_new(root, "shards", shards);
     console_profile_add_status(root, front);
     (void)json_object_set_new(root, "map_version", http_json_of_count(version));

@@ -12,6 +12,7 @@
 #include "front/resp/handlers.h"
 #include "front/resp/session.h"
 #include "front/stats/metrics.h"
+#include "node/raft/eviction/eviction_stats.h"
 
 #include <inttypes.h>
 #include <stdio.h>
@@ -548,6 +549,7 @@ void answer_config_resetstat(struct call *call)
         memset(stats, 0, sizeof *stats);
         stats->connections_before = front->next_session_id - 1;
         stats->expired_before = status.expired_keys;
+        stats->evicted_before = eviction_stats_total(front->node->groups).evicted_keys;
         if (front->metrics->client_traffic != NULL) {
             stats->traffic_before = front->metrics->client_traffic(front->metrics->context);
         }

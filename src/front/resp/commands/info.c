@@ -16,6 +16,7 @@
 #include "front/tracking/tracking.h"
 #include "node/background/preload.h"
 #include "node/control/health/placement_view.h"
+#include "node/raft/eviction/eviction_stats.h"
 
 #include <inttypes.h>
 
@@ -150,6 +151,13 @@ static void info_eviction(struct buf *out, const struct report *report)
         node_keyspace(report->front->node->ctx, report->selected);
     const enum eviction_policy policy = keyspace != NULL ? keyspace->eviction : EVICTION_NONE;
     buf_append_format(out, "maxmemory_policy:%s\r\n", eviction_policy_name(policy));
+    if (policy != EVICTION_NONE) {
+        const struct eviction_stats stats =
+            eviction_stats_of(report->front->node->groups, keyspace->id);
+        print_size(out, "keyspace_quota", keyspace->quota);
+        print_size(out, "keyspace_live_bytes", stats.live_bytes);
+        buf_append_format(out, "keyspace_evicted_keys:%" PRIu64 "\r\n", stats.evicted_keys);
+    }
 }
 
 static void info_memory(struct buf *out, const struct report *report)
@@ -211,8 +219,10 @@ static void info_stats(struct buf *out, const struct report *report)
                                            report->stats->connections_before),
                       (unsigned long long)report->front->commands_processed,
                       (unsigned long long)report->status.forwarded);
-    buf_append_format(out, "expired_keys:%" PRIu64 "\r\nevicted_keys:0\r\n",
-                      report->status.expired_keys - report->stats->expired_before);
+    buf_append_format(out, "expired_keys:%" PRIu64 "\r\nevicted_keys:%" PRIu64 "\r\n",
+                      report->status.expired_keys - report->stats->expired_before,
+                      eviction_stats_total(report->front->node->groups).evicted_keys -
+                          report->stats->evicted_before);
     buf_append_format(
         out, "pubsub_channels:%zu\r\npubsub_patterns:%zu\r\npubsubshard_channels:%zu\r\n",
         channels_count(report->front, TOPIC_CHANNEL), channels_count(report->front, TOPIC_PATTERN),
@@ -313,7 +323,9 @@ static void info_cluster(struct buf *out, const struct report *report)
                       listener_mode_reported(report->listener->mode) == LISTENER_CLUSTER ? 1 : 0);
 }
 
-static void print_description(struct buf *out, const struct cluster_keyspace *keyspace)
+static void print_description(struct buf *out,
+                              const struct node *node,
+                              const struct cluster_keyspace *keyspace)
 {
     buf_append_format(
         out, "db%u:name=%s,engine=%s,placement=%s,shards=%u,", (unsigned)keyspace->number,
@@ -332,7 +344,9 @@ static void print_description(struct buf *out, const struct cluster_keyspace *ke
                       (unsigned)keyspace->value_size_max,
                       keyspace->is_fully_ordered ? ",order=full" : "");
     if (keyspace->eviction != EVICTION_NONE) {
-        buf_append_format(out, ",eviction=%s", eviction_policy_name(keyspace->eviction));
+        buf_append_format(out, ",eviction=%s,quota=%" PRIu64 ",live_bytes=%" PRIu64,
+                          eviction_policy_name(keyspace->eviction), keyspace->quota,
+                          eviction_stats_of(node->groups, keyspace->id).live_bytes);
     }
 }
 
@@ -372,7 +386,7 @@ static void info_keyspace(struct buf *out, const struct report *report)
             buf_append_format(out, "db%u:keys=%" PRId64 ",expires=%" PRId64 "\r\n",
                               (unsigned)keyspace->number, count->keys, count->expiring);
         }
-        print_description(out, keyspace);
+        print_description(out, report->front->node, keyspace);
         if (count != NULL) {
             buf_append_format(out, ",keys=%" PRId64 ",expires=%" PRId64, count->keys,
                               count->expiring);
