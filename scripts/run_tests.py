@@ -381,7 +381,7 @@ def setup_suites(suites, is_long):
     if any("console" in suite.name for suite in suites):
         yield Suite("build", "tools of the console", ["scripts/console.sh", "install", "dev"],
                     judge_exit(), lane=Lane.FIRST)
-    if any(suite.name.startswith("applications_test.py") for suite in suites):
+    if any("applications_test.py" in suite.name for suite in suites):
         yield Suite("build", "Django", [PYTHON, "tests/e2e/django_package.py"], judge_exit(),
                     lane=Lane.FIRST)
 

@@ -63,3 +63,4 @@ class ApplicationCluster(tls_harness.TlsServe):
         code, out, err = run([QUORATE, *words], limit_s=180,
                              env={"QUORATE_URL": f"{scheme}127.0.0.1:{self.http(1)}", **trust})
         equal(code, 0, out + err)
+        return out

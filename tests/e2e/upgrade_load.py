@@ -155,6 +155,45 @@ class NewCommandWriter(Writer):
         equal([fault for fault in self.faults if not self.is_refusal(fault)], [], "errors")
 
 
+class Cache:
+    """A keyspace that an earlier release fills, and that gets an eviction policy (cluster version
+    6) afterwards."""
+
+    NUMBER = 9
+    QUOTA = 200_000
+    VALUE = "x" * 1000
+    CREATE = ("keyspace", "create", "cache", "--number", NUMBER, "--shards", 2)
+    SET_POLICY = ("keyspace", "alter", "cache", "--quota", QUOTA, "--eviction", "allkeys-lru")
+
+    def __init__(self, cluster):
+        self.cluster = cluster
+        self.count = 0
+
+    def ask(self, node, commands):
+        def attempt():
+            with Resp(self.cluster.resp(node)) as client:
+                if client.command("SELECT", self.NUMBER) != "OK":
+                    return None
+                client.send(b"".join(encode(*words) for words in commands))
+                replies = [client.read() for _ in commands]
+            errors = [str(reply) for reply in replies if isinstance(reply, Error)]
+            equal([error for error in errors if not error.startswith(TRANSIENT)], [], "errors")
+            return not errors and replies
+        return wait_until(attempt, 60, f"node {node} serves the cache")
+
+    def fill(self, node):
+        """Writes twice the quota."""
+        first, self.count = self.count, self.count + 2 * self.QUOTA // len(self.VALUE)
+        self.ask(node, [("SET", f"page:{i}", self.VALUE) for i in range(first, self.count)])
+
+    def key_count(self, node):
+        return self.ask(node, [("DBSIZE",)])[0]
+
+    def wait_within_quota(self, node):
+        wait_until(lambda: 0.8 < self.key_count(node) * len(self.VALUE) / self.QUOTA <= 1, 60,
+                   "the cache is within its quota")
+
+
 class Load:
     """One writer for each engine, and one of the newest commands."""
 
