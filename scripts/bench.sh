@@ -28,6 +28,8 @@ cross-shard   rates and CPU time of transactions across shards
     tests/bench/cross_shard.py test-all quorate
 disk-use      bytes written for each overwrite, and the time until deleted data is freed
     tests/bench/disk_use.py test-all quorate
+eviction      hit ratios of LRU and LFU beside Valkey, and the rate of SET while evicting
+    tests/bench/eviction.py bench quorate loadgen
 failover      job queues while the leader is killed, beside Sentinel (needs root)
     tests/bench/failover.py test-all quorate
 families      each command family at 1,000 and 1,000,000 elements, beside Redis

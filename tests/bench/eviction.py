@@ -1,0 +1,205 @@
+#!/usr/bin/python3
+"""`make bench NAME=eviction`: hit ratios beside Valkey, and the rate of SET while evicting.
+
+usage: tests/bench/eviction.py [--keys N] [--hit-keys N] [--rounds N] [--seconds N] [ROW...]
+
+The rows are hits, one and three. The cache holds --hit-keys keys in the first, else --keys.
+
+- hits: one client reads Zipf keys, and writes those that it misses. Both servers get the same
+  trace in step, and Valkey's `maxmemory` is adjusted until they hold equally many keys.
+- one, three: SET on that many nodes, in turns with a twin cluster that has no quota or policy.
+  The CPU time is that of all nodes, and includes the flush of what a turn has written.
+
+Prints Markdown.
+"""
+import argparse
+import collections
+import itertools
+import pathlib
+import random
+import re
+import statistics
+import sys
+
+ROOT = pathlib.Path(__file__).resolve().parent.parent.parent
+sys.path.insert(0, str(ROOT / "tests" / "e2e"))
+from harness import QUORATE, Error, encode, equal, expect, run, wait_until  # noqa: E402
+import probes  # noqa: E402
+from generator import run_load  # noqa: E402
+from report.systems import Quorate, Redis  # noqa: E402
+
+VALUE_SIZE = 100
+KEY_SIZE = len("bench:0000000000")
+ZIPF_EXPONENT = 0.99  # That of `quorate bench`.
+RANGE_FACTOR = 20  # Zipf keys are drawn from this many times the keys that fit.
+TRACE_FACTOR = 12  # Reads for each key that fits, in the warm-up and again in the measurement.
+READS_AT_ONCE = 200
+ADJUST_EVERY = 25  # Batches of reads.
+NEW_KEYS = 10**9  # A uniform draw from so many keys nearly always writes a new one.
+HIT_POINTS_MAX, RATE_RATIO_MIN = 2, 0.7
+
+
+def set_policy(system, policy, keys):
+    quota = keys * (KEY_SIZE + VALUE_SIZE)
+    code, _, err = run([QUORATE, "keyspace", "alter", "default", "--quota", quota, "--eviction",
+                        policy, "--http", f"127.0.0.1:{system.http(1)}"])
+    equal(code, 0, err)
+    with system.client(system.leader()) as client:
+        wait_until(lambda: policy.encode() in client.ok("INFO", "memory"), 30, "the policy is set")
+
+
+def info_number(client, name):
+    return int(re.search(rf"^{name}:(\d+)", client.ok("INFO").decode(), re.M)[1])
+
+
+def verdict(is_met):
+    return "met" if is_met else "missed"
+
+
+class VolatileValkey(Redis):
+    """Has no append-only file, whose buffers would take a varying part of `maxmemory`."""
+
+    def command(self, node):
+        return [*super().command(node), "--appendonly", "no"]
+
+
+def zipf_batches(key_count, read_count):
+    sums = list(itertools.accumulate(rank ** -ZIPF_EXPONENT for rank in range(1, key_count + 1)))
+    draw = random.Random(99)
+    for _ in range(read_count // READS_AT_ONCE):
+        yield [b"bench:%010d" % number
+               for number in draw.choices(range(key_count), cum_weights=sums, k=READS_AT_ONCE)]
+
+
+def read_through(client, keys):
+    """Returns how many of the keys were found."""
+    values = client.ok("MGET", *keys)
+    missed = dict.fromkeys(key for key, value in zip(keys, values) if value is None)
+    client.send(b"".join(encode("SET", key, b"v" * VALUE_SIZE) for key in missed))
+    for reply in [client.read() for _ in missed]:
+        expect(not isinstance(reply, Error), reply)
+    return len(keys) - values.count(None)
+
+
+def read_exactly(cache, capacity, keys):
+    """As read_through, in an exact LRU cache."""
+    hits = sum(key in cache for key in keys)
+    for key in keys:
+        cache[key] = None
+        cache.move_to_end(key)
+    while len(cache) > capacity:
+        cache.popitem(last=False)
+    return hits
+
+
+def match_key_count(valkey, wanted):
+    """Sets `maxmemory` to what that many keys take."""
+    used, count = info_number(valkey, "used_memory"), valkey.ok("DBSIZE")
+    key_size = valkey.ok("MEMORY", "USAGE", valkey.ok("RANDOMKEY"))
+    valkey.ok("CONFIG", "SET", "maxmemory", used + (wanted - count) * key_size)
+
+
+def compare_hits(options, policy):
+    reads = TRACE_FACTOR * options.hit_keys
+    batches = zipf_batches(RANGE_FACTOR * options.hit_keys, 2 * reads)
+    with Quorate(1, 0) as ours, VolatileValkey(1, 0) as theirs, \
+            ours.client(1) as client, theirs.client(1) as valkey:
+        set_policy(ours, policy, options.hit_keys)
+        valkey.ok("CONFIG", "SET", "maxmemory-policy", policy)
+        exact, hits, counts = collections.OrderedDict(), collections.Counter(), []
+        capacity = options.hit_keys
+        for number, keys in enumerate(batches, 1):
+            found = {"ours": read_through(client, keys), "theirs": read_through(valkey, keys),
+                     "exact": read_exactly(exact, capacity, keys)}
+            is_measured = number > reads // READS_AT_ONCE
+            hits.update(found if is_measured else {})
+            if number % ADJUST_EVERY == 0:
+                pair = client.ok("DBSIZE"), valkey.ok("DBSIZE")
+                counts += [pair] if is_measured else []
+                capacity = pair[0] if info_number(client, "evicted_keys") else options.hit_keys
+                match_key_count(valkey, capacity)
+    ratios = {side: 100 * count / reads for side, count in hits.items()}
+    held = [statistics.mean(side) for side in zip(*counts)]
+    expect(abs(held[0] / held[1] - 1) < 0.02, f"the servers held {held} keys")
+    print(f"| {policy} | {held[0]:,.0f} : {held[1]:,.0f} | {ratios['ours']:.1f} % | "
+          f"{ratios['theirs']:.1f} % | {ratios['exact']:.1f} % | "
+          f"{verdict(ratios['ours'] >= ratios['theirs'] - HIT_POINTS_MAX)} |", flush=True)
+
+
+def hit_rows(options):
+    print("\n| policy | keys held, Quorate : Valkey | hits | Valkey | exact LRU | "
+          f"at most {HIT_POINTS_MAX} points below Valkey |\n|---|---|---|---|---|---|")
+    for policy in ("allkeys-lru", "allkeys-lfu"):
+        compare_hits(options, policy)
+
+
+def cpu_seconds(system):
+    return sum(map(probes.cpu_seconds, system.pids().values()))
+
+
+def turn(system, options, load):
+    """Returns the rate, the µs of CPU time for a request, and the evictions for a request."""
+    with system.client(system.leader()) as client:
+        cpu, evicted = cpu_seconds(system), info_number(client, "evicted_keys")
+        figures = run_load(system.ports("leader"), **{**system.flags(), **load}, reads=0,
+                           warm_up_ms=0, duration_ms=options.seconds * 1000, timeout_ms=60000)
+        system.finish_work()
+        done = figures["all_operations"]
+        return (figures["ops_per_s"], (cpu_seconds(system) - cpu) * 1e6 / done,
+                (info_number(client, "evicted_keys") - evicted) / done)
+
+
+def compare_rates(options, title, pair, **load):
+    rounds = []
+    for number in range(options.rounds):
+        figures = {system: turn(system, options, load)
+                   for system in (pair if number % 2 == 0 else pair[::-1])}
+        rounds.append([figures[system] for system in pair])
+    rates, costs, evictions = (
+        [statistics.median(each[side][part] for each in rounds) for side in (0, 1)]
+        for part in range(3))
+    expect(evictions[0] > 0, "nothing was evicted")
+    ratios = [evicting[0] / plain[0] for evicting, plain in rounds]
+    print(f"| {title} | {evictions[0]:.2f} | {rates[0] / 1000:.1f}k : {rates[1] / 1000:.1f}k | "
+          f"{costs[0]:.1f} : {costs[1]:.1f} | {', '.join(f'{each:.2f}' for each in ratios)} | "
+          f"{verdict(statistics.median(ratios) >= RATE_RATIO_MIN)} |", flush=True)
+
+
+def rate_rows(options, nodes, loads):
+    print(f"\n| SET on {nodes} node{'s' * (nodes > 1)}, {options.keys:,} keys, allkeys-lru | "
+          "evictions for a SET | rate, evicting : not | µs of CPU time | ratios of the rounds | "
+          f"≥ {RATE_RATIO_MIN} |\n|---|---|---|---|---|---|")
+    flags = ["--prefer-leader-ms", 0]
+    with Quorate(nodes, options.keys, VALUE_SIZE, options=flags) as evicting, \
+            Quorate(nodes, options.keys, VALUE_SIZE, options=flags) as plain:
+        set_policy(evicting, "allkeys-lru", options.keys)
+        for system in (evicting, plain):
+            run_load(system.ports("leader"), **system.flags(), fill=True, clients=16, pipeline=64)
+            system.finish_work()
+        for title, load in loads.items():
+            compare_rates(options, title, [evicting, plain], **load)
+
+
+def main():
+    parser = argparse.ArgumentParser(usage=__doc__)
+    parser.add_argument("--keys", type=int, default=100000)
+    parser.add_argument("--hit-keys", type=int, default=20000)
+    parser.add_argument("--rounds", type=int, default=3)
+    parser.add_argument("--seconds", type=int, default=2)
+    parser.add_argument("rows", nargs="*", metavar="ROW")
+    options = parser.parse_args()
+    zipf = {"keys": RANGE_FACTOR * options.keys, "distribution": "zipf"}
+    zipf_loads = {"Zipf keys": zipf, "Zipf keys, pipeline 16": {**zipf, "pipeline": 16}}
+    worst = {"new keys, pipeline 16": {"keys": NEW_KEYS, "pipeline": 16}}
+    rows = {"hits": lambda: hit_rows(options),
+            "one": lambda: rate_rows(options, 1, {**zipf_loads, **worst}),
+            "three": lambda: rate_rows(options, 3, {**zipf_loads, **worst})}
+    if set(options.rows) - set(rows):
+        parser.error(f"the rows are {', '.join(rows)}")
+    print(f"# Eviction of values of {VALUE_SIZE} bytes\n\n- {probes.machine()}")
+    for name in options.rows or rows:
+        rows[name]()
+
+
+if __name__ == "__main__":
+    main()
