@@ -14,7 +14,7 @@ const struct option_table manual_options = {
 };
 
 /* Prints `text` escaped for roff: a dot or apostrophe at the start of a line, backslashes and
- * hyphens. */
+ * hyphens. Blanks around a bar let a long list of choices wrap. */
 static void print_text(const char *text, FILE *out)
 {
     bool begins = true;
@@ -27,6 +27,8 @@ static void print_text(const char *text, FILE *out)
             (void)fputs("\\e", out);
         } else if (*at == '-') {
             (void)fputs("\\-", out);
+        } else if (*at == '|') {
+            (void)fputs(" | ", out);
         } else {
             (void)fputc(*at, out);
         }
