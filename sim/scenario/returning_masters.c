@@ -4,6 +4,7 @@
 #include "base/err.h"
 #include "base/os/heap.h"
 #include "base/os/log.h"
+#include "core/cluster/masters.h"
 #include "front/session/session.h"
 #include "front/session/turn.h"
 #include "node/control/membership/master_driver.h"
@@ -26,6 +27,10 @@
 #define SILENCE_MS  9000
 /* Time for an election in group 0 and a proposal or two. */
 #define RECORD_MS 5000
+/* Time for both ends of a broken link to learn that the others still reach them. */
+#define WITNESS_MS 16000
+/* Until then each node may change the map this often. */
+#define DISPUTES_MAX 8
 /* Longer than the wait of a node that has failed once. */
 #define REST_MS   (UINT64_C(2) * MASTER_RETURN_MS)
 #define SETTLE_MS (MASTER_RETURN_MS_MAX + 30000)
@@ -363,6 +368,28 @@ static void flap(struct scenario *scenario, node_id victim)
     await_condition(scenario, all_agree, RECORD_MS, "the nodes disagree after a node has flapped");
 }
 
+/* Breaks the link between a master and its successor. Each takes the other for down, and both still
+ * hear a majority. */
+static void cut_link(struct scenario *scenario)
+{
+    const struct cluster_map *map = newest_map(scenario);
+    const struct cluster_members order = cluster_master_order(map, &map->shards[0]);
+    const uint64_t before = map->version;
+    testnet_cut(&scenario->testnet, order.nodes[0], order.nodes[1], true);
+    run_for(scenario, WITNESS_MS);
+    const uint64_t disputed = newest_map(scenario)->version;
+    run_for(scenario, WITNESS_MS);
+    const uint64_t later = newest_map(scenario)->version - disputed;
+    if (disputed - before > DISPUTES_MAX * (uint64_t)scenario->node_count || later > 0) {
+        violation_report(scenario->violation, CHECKER,
+                         "a broken link changes the map %" PRIu64 " times, and then %" PRIu64
+                         " times more",
+                         disputed - before, later);
+    }
+    testnet_cut(&scenario->testnet, order.nodes[0], order.nodes[1], false);
+    settle(scenario);
+}
+
 static void drop_port(struct scenario *scenario, node_id victim)
 {
     power_off(scenario, victim);
@@ -433,6 +460,8 @@ void returning_masters_run(uint64_t seed, struct violation *violation)
             KINDS[kind](scenario, victim);
         } else if (prng_chance(prng, 1, 2)) {
             flap(scenario, victim); /* Last, because the victim then has to wait for minutes. */
+        } else {
+            cut_link(scenario);
         }
     }
     for (node_id id = 1; id <= scenario->node_count; id++) {

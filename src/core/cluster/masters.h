@@ -21,7 +21,7 @@ struct cluster_members cluster_master_order(const struct cluster_map *map,
 
 /* What the planning node knows of a member. */
 enum master_presence {
-    MASTER_UNHEARD,     /* Seems down, but the planning node has only just joined the majority. */
+    MASTER_UNHEARD,     /* Seems down, but may be up for other nodes. */
     MASTER_DOWN,        /* Is down. */
     MASTER_NO_LISTENER, /* Is up, and cannot be a master. */
     MASTER_RETURNING,   /* Is up, but not for long enough to get shards back. */

@@ -2,10 +2,12 @@
 
 #include "base/check.h"
 #include "base/err.h"
+#include "base/min_max.h"
 #include "base/os/heap.h"
 #include "base/os/log.h"
 #include "core/cluster/masters.h"
 #include "node/context/context.h"
+#include "node/control/health/reachability.h"
 #include "node/control/health/routing_hints.h"
 #include "node/control/membership/private.h"
 #include "node/control/state.h"
@@ -22,8 +24,11 @@
 #define HEARD_MS 2500
 /* Time for all members to connect after this node has joined the majority. */
 #define CONNECT_MS 3000
-/* Pauses after a proposal that has succeeded, and after one that has failed. */
-#define PAUSE_MS 250
+/* The pause after a successful proposal doubles until a member changes its state. That slows down
+ * two nodes that disagree about who is up, and so undo each other's records. */
+#define PAUSE_MS     250
+#define PAUSE_MS_MAX 16000
+/* The pause after a failed proposal. */
 #define RETRY_MS 1000
 
 struct member {
@@ -46,6 +51,7 @@ struct master_driver {
     uint64_t majority_since_ms; /* 0 = this node does not hear a majority of group 0. */
     bool is_due;                /* Something has changed since the last plan. */
     uint64_t plan_at_ms;        /* Earliest next plan. */
+    uint64_t pause_ms; /* See PAUSE_MS; 0 = no proposal has succeeded since a member changed. */
     struct map_change change;
     bool is_proposing;
     uint64_t awaited_version; /* The map version with the last proposal. */
@@ -113,6 +119,10 @@ static enum master_presence watch_member(const struct master_driver *driver, str
         if (was_up && member->was_heard) {
             note_failure(member, now_ms);
         }
+        if (node_is_cut_off(control, member->id) ||
+            node_is_reached_by_others_only(control, member->id)) {
+            return MASTER_UNHEARD; /* It still runs, and would take its shards back. */
+        }
         const bool is_overdue = now_ms >= driver->majority_since_ms + CONNECT_MS;
         return member->was_heard || is_overdue ? MASTER_DOWN : MASTER_UNHEARD;
     }
@@ -152,7 +162,11 @@ static void check_members(struct master_driver *driver)
         const struct peer *peer = links_peer(control->links, member->id);
         const uint64_t addresses_hash = peer != NULL ? peer->control->about.hash : 0;
         const enum master_presence presence = watch_member(driver, member);
-        driver->is_due |= presence != member->presence || addresses_hash != member->addresses_hash;
+        if (presence != member->presence || addresses_hash != member->addresses_hash) {
+            driver->is_due = true;
+            driver->pause_ms = 0;
+            driver->plan_at_ms = min_u64(driver->plan_at_ms, now_ms + PAUSE_MS);
+        }
         member->presence = presence;
         member->addresses_hash = addresses_hash;
     }
@@ -215,8 +229,11 @@ static void on_change_done(struct map_change *change)
     driver->is_proposing = false;
     driver->is_due = true;
     driver->awaited_version = change->result == Q_OK ? change->version : 0;
+    if (change->result == Q_OK) {
+        driver->pause_ms = min_u64(max_u64(2 * driver->pause_ms, PAUSE_MS), PAUSE_MS_MAX);
+    }
     driver->plan_at_ms =
-        driver->control->ctx->now_ms + (change->result == Q_OK ? PAUSE_MS : RETRY_MS);
+        driver->control->ctx->now_ms + (change->result == Q_OK ? driver->pause_ms : RETRY_MS);
 }
 
 static void plan(struct master_driver *driver)

@@ -5,7 +5,8 @@
  *
  * A node that is cut off sees all others as down, and must not take their shards when it is back.
  * So the driver acts only while it hears a majority of group 0. A member counts as down only if it
- * has failed during that time, or has stayed away for its first seconds.
+ * has failed during that time, or has stayed away for its first seconds. A member that only has
+ * broken links does not: the nodes at both ends would take the same shards from each other.
  */
 #ifndef Q_NODE_CONTROL_MEMBERSHIP_MASTER_DRIVER_H
 #define Q_NODE_CONTROL_MEMBERSHIP_MASTER_DRIVER_H
@@ -13,8 +14,8 @@
 #include "core/cluster/map_limits.h"
 #include "node/parts.h"
 
-/* A node gets shards back after it has been up for the first time. If it fails again within
- * MASTER_FLAP_MS after that, the time doubles, up to the second. */
+/* A node gets shards back after it has been up for MASTER_RETURN_MS. If it fails again within
+ * MASTER_FLAP_MS after that, the wait doubles, up to MASTER_RETURN_MS_MAX. */
 #define MASTER_RETURN_MS     3000
 #define MASTER_RETURN_MS_MAX 384000
 #define MASTER_FLAP_MS       60000
