@@ -50,8 +50,8 @@ static uint64_t element_count(struct machine *machine, struct bytes key)
 static bool add_key(void *context, struct bytes key)
 {
     struct estimate *estimate = context;
-    estimate->bytes += DATA_COPIES * stored_size(estimate->machine, key) +
-                       ELEMENT_COST * element_count(estimate->machine, key);
+    estimate->bytes += DATA_COPIES * stored_size(estimate->machine, key);
+    estimate->bytes += ELEMENT_COST * element_count(estimate->machine, key);
     return estimate->bytes < ESTIMATE_MAX;
 }
 
