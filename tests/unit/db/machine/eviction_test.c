@@ -117,6 +117,27 @@ TEST(a_volatile_policy_takes_only_keys_with_a_ttl_of_their_own)
     }
 }
 
+TEST(locked_keys_stay_and_so_do_all_keys_while_writes_are_paused)
+{
+    for (int scope = LOCK_KEYS; scope <= LOCK_WRITES; scope++) {
+        struct bench b;
+        open_with(&b, EVICTION_ALLKEYS_LRU);
+        (void)line_run(&b, "mset k v other v");
+        struct buf head = {0};
+        lock_head_write(
+            &head,
+            &(struct lock_head){
+                .id = {1, 1}, .age = 1, .home = 1, .round = 1, .scope = (enum lock_scope)scope});
+        const struct bytes keys = bytes_of("\1\0\0\0k", scope == LOCK_KEYS ? 5 : 0);
+        const struct reply_item granted =
+            write_one(&b, (struct request){.op = OP_LOCK, ARGS(buf_bytes(&head), keys)});
+        EXPECT(granted.kind == REPLY_BULK && granted.bytes.data[0] == ANSWER_OK);
+        EXPECT(!evicts(&b, "k") && evicts(&b, "other") == (scope == LOCK_KEYS));
+        buf_deinit(&head);
+        bench_close(&b);
+    }
+}
+
 TEST(a_key_that_is_moving_to_another_shard_stays)
 {
     struct bench b;
@@ -237,6 +258,7 @@ TEST_MAIN(CASE(a_victim_is_taken_once_and_only_at_the_named_version),
           CASE(nothing_is_evicted_without_a_policy_or_under_a_hold),
           CASE(a_policy_from_an_older_map_is_ignored_even_after_a_restart_and_a_flush),
           CASE(a_volatile_policy_takes_only_keys_with_a_ttl_of_their_own),
+          CASE(locked_keys_stay_and_so_do_all_keys_while_writes_are_paused),
           CASE(a_key_that_is_moving_to_another_shard_stays),
           CASE(an_eviction_is_a_deletion_with_its_own_event_unless_the_key_has_expired),
           CASE(a_list_that_is_malformed_or_too_long_evicts_nothing),
