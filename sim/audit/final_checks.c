@@ -6,6 +6,7 @@
 #include "node/groups/groups.h"
 #include "node/leaderless/inspect/replica_status.h"
 #include "node/raft/replica.h"
+#include "sim/audit/live_bytes.h"
 #include "sim/fault/budget.h"
 #include "sim/workload/admin/archiver.h"
 #include "sim/workload/admin/leader_moves.h"
@@ -214,7 +215,7 @@ bool final_has_converged(struct world *world)
             return false;
         }
     }
-    return leader_moves_are_done(world);
+    return leader_moves_are_done(world) && live_bytes_unsettled(world) == NULL;
 }
 
 static void check_states(struct world *world)

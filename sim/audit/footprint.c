@@ -56,7 +56,8 @@ void footprint_of(const struct sim_options *options,
     const uint64_t data = options->data_size + (uint64_t)load->filler_size * load->filler_keys +
                           (uint64_t)options->keys_per_class * 4 * options->value_padding_max +
                           load->operations * 24 + options->model_client_count * MODEL_VALUES_SIZE +
-                          LARGE_LISTS * options->command_memory;
+                          LARGE_LISTS * options->command_memory +
+                          (options->evicts ? CACHE_DATA_SIZE : 0);
     /* The log that is kept for all groups together. */
     const uint64_t keep = options->log_keep_bytes << (options->log_keep_differs ? 4 : 0);
     const uint64_t batch = (entry / BATCH_ALIGN + 1) * BATCH_ALIGN;

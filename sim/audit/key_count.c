@@ -47,15 +47,15 @@ static void count_group(struct host *host, group_id group, struct key_audit_keys
     ops->iterator_free(iterator);
 }
 
-/* Whether the group is in a keyspace that is not counted: the model clients' or the SWAPDB
- * client's. */
+/* Whether the group is in a keyspace that is not counted: the model clients', the SWAPDB
+ * client's or the cache. */
 static bool is_of_database(const struct world *world, group_id group)
 {
     const struct cluster_map *map = world->maps.map;
     const struct cluster_shard *shard = map->version > 0 ? cluster_map_shard(map, group) : NULL;
     const uint16_t number = shard != NULL ? cluster_map_keyspace(map, shard->keyspace)->number : 0;
     return number != 0 && (number == world->options.database || number == SWAP_DB_DATABASE ||
-                           number == SWAP_DB_DATABASE + 1);
+                           number == SWAP_DB_DATABASE + 1 || number == CACHE_DATABASE);
 }
 
 /* Counts each group on the healthy node that has applied the most of its entries. */

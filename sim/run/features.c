@@ -1,6 +1,7 @@
 #include "sim/run/features.h"
 
 #include "base/hash.h"
+#include "base/min_max.h"
 #include "core/raft/configuration.h"
 #include "db/machine/memory/meter.h"
 #include "sim/workload/commands/swap_db.h"
@@ -177,6 +178,17 @@ void features_draw_command_memory(struct sim_options *out, uint64_t seed)
         const uint64_t drawn = prng_between(&prng, 500000, 700000);
         const uint64_t least = (uint64_t)(METER_ENTRY_COPIES + 1) * out->filler_size;
         out->command_memory = drawn > least ? drawn : least;
+    }
+}
+
+/* No pinned seed had one of these remainders when the option was added. */
+void features_draw_eviction(struct sim_options *out, uint64_t seed)
+{
+    out->evicts = seed % 48 == 33 || seed % 48 == 38 || seed % 48 == 41;
+    if (out->evicts) {
+        /* Writes and changes must be dense, so that they meet evictions in flight. */
+        out->duration_us = min_u64(out->duration_us, 30 * SECOND);
+        out->steward_every_us = min_nonzero(out->steward_every_us, out->duration_us / 100);
     }
 }
 

@@ -35,6 +35,8 @@ void features_draw_budget(struct sim_options *out, uint64_t seed);
 /* Memory limits for one command that differ between nodes. Even the lowest limit has room for a
  * request that writes one of the workload's large values. */
 void features_draw_command_memory(struct sim_options *out, uint64_t seed);
+/* A keyspace with eviction policies, and the admin client that it needs. */
+void features_draw_eviction(struct sim_options *out, uint64_t seed);
 /* Read leases. Most last longer than an election, because only then must a new leader wait for its
  * predecessor's lease to end. */
 void features_draw_leases(struct sim_options *out, uint64_t seed);

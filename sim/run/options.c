@@ -60,6 +60,8 @@ bool sim_options_fit(const struct sim_options *options, const char **out_error)
         *out_error = "nodes and joiners together are too many";
     } else if (options->benign != BENIGN_OFF && options->node_count < 3) {
         *out_error = "benign needs at least 3 nodes";
+    } else if (options->evicts && options->steward_every_us == 0) {
+        *out_error = "evicts needs steward_every_us";
     } else if (catch_up_misfit(options) != NULL) {
         *out_error = catch_up_misfit(options);
     } else if (!partition_fits(options)) {

@@ -100,6 +100,7 @@
     X(bool, expiry_hold, "expiry_hold", 0, 1, 0, "a client that holds and resumes expiry")         \
     X(uint64_t, memory_room, "memory_room", 0, 1073741824, 0, "larger commands reserve")           \
     X(uint64_t, command_memory, "command_memory", 0, 1073741824, 0, "lowest limit; 0 = none")      \
+    X(bool, evicts, "evicts", 0, 1, 0, "the steward runs a keyspace with eviction policies")       \
     X(bool, cachers, "cachers", 0, 1, 0, "clients that cache keys under CLIENT TRACKING")          \
     X(bool, mover, "mover", 0, 1, 0, "a client that MOVEs keys to `database`")                     \
     X(bool, swapper, "swapper", 0, 1, 0, "clients that swap databases 14 and 15, and read one")    \

@@ -415,6 +415,7 @@ void sim_options_draw(struct sim_options *out, uint64_t seed)
     features_draw_functions_and_mover(out, seed);
     features_draw_cross_shard(out, seed);
     features_draw_command_memory(out, seed);
+    features_draw_eviction(out, seed);
     add_missing_faults(out);
     make_room_for_feeds(out);
     /* With reordering, nearly all of hundreds of appends in flight are refused, and each refusal

@@ -166,8 +166,11 @@ void actor_wake(struct actor *actor, const struct event *event)
         world_trace(actor->world, "%s %u leaves node %u", actor->role->name, actor->number, host);
         disconnect(actor);
     }
+    const bool is_awaited = world->phase == PHASE_CONVERGE &&
+                            actor->role->blocks_convergence != NULL &&
+                            actor->role->blocks_convergence(actor);
     if (actor->replies_due == 0 &&
-        (has_faults || (world->phase == PHASE_CLOSING && has_work(actor)))) {
+        (has_faults || is_awaited || (world->phase == PHASE_CLOSING && has_work(actor)))) {
         send_batch(actor);
     }
     actor_wake_after(actor, draw_gap(actor));

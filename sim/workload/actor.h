@@ -9,7 +9,7 @@
 #include "sim/workload/connection.h"
 #include "sim/workload/resp_reader.h"
 
-#define ACTORS_MAX 40
+#define ACTORS_MAX 43
 /* Passed in place of a reply's number, for a pushed message. */
 #define ACTOR_PUSH UINT32_MAX
 
@@ -20,6 +20,8 @@ struct actor_role {
     /* Whether the actor has more to send after the faults. The run's closing phase waits until this
      * is false. NULL = never. */
     bool (*has_work)(const struct actor *actor);
+    /* Whether the cluster cannot converge until the actor has sent more. NULL = never. */
+    bool (*blocks_convergence)(const struct actor *actor);
     /* Fills the next batch with actor_send. The batch may stay empty. */
     void (*fill_batch)(struct actor *actor);
     /* Handles reply number `at` of the batch, counted from 0. */

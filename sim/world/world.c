@@ -7,6 +7,7 @@
 #include "node/groups/groups.h"
 #include "sim/audit/footprint.h"
 #include "sim/audit/heap_count.h"
+#include "sim/audit/live_bytes.h"
 #include "sim/fault/budget.h"
 #include "sim/fault/stranded_writes.h"
 #include "sim/workload/admin/archiver.h"
@@ -153,6 +154,9 @@ static void report_liveness(struct world *world)
     }
     buf_append_text(&text, archiver_is_done(world->archiver) ? "" : "; the archiver is behind");
     buf_append_text(&text, corruption_is_anywhere(world) ? "; a silent change remains" : "");
+    if (live_bytes_unsettled(world) != NULL) {
+        buf_append_format(&text, "; %s", live_bytes_unsettled(world));
+    }
     append_copies(&text, world);
     trace_moves(world->maps.map, &text);
     const struct bytes said = buf_bytes(&text);
@@ -625,6 +629,7 @@ struct world *world_new(const struct sim_options *options)
     move_key_init(world);
     swap_db_init(world);
     expiry_hold_init(world);
+    cache_writers_init(world);
     world->mixed = mixed_new(world);
     enter_phase(world, PHASE_FIRE, options->duration_us);
     wake_clients(world);
@@ -670,6 +675,7 @@ void world_free(struct world *world)
     workload_deinit(&world->workload);
     events_deinit(&world->events);
     corruption_deinit(&world->silent);
+    eviction_checker_deinit(&world->eviction_checker);
     map_book_deinit(&world->maps);
     for (group_id group = 0; group < SIM_GROUPS_MAX; group++) {
         oracle_deinit(&world->oracles[group]);

@@ -15,6 +15,7 @@
 
 #include "sim/audit/timekeeping.h"
 #include "sim/check/checks.h"
+#include "sim/check/eviction.h"
 #include "sim/check/history/history.h"
 #include "sim/check/lock_entries.h"
 #include "sim/check/maps.h"
@@ -29,9 +30,11 @@
 #include "sim/workload/actor.h"
 #include "sim/workload/admin/admin_client.h"
 #include "sim/workload/admin/backup_client.h"
+#include "sim/workload/admin/cache_admin.h"
 #include "sim/workload/admin/expiry_hold.h"
 #include "sim/workload/canary.h"
 #include "sim/workload/client.h"
+#include "sim/workload/commands/cache_writer.h"
 #include "sim/workload/commands/consumer.h"
 #include "sim/workload/commands/functions.h"
 #include "sim/workload/commands/large_commands.h"
@@ -140,6 +143,9 @@ struct world {
     struct move_key mover;
     struct swap_db swapper;
     struct expiry_hold expiry_hold;
+    struct cache_admin cache_admin;
+    struct cache_writers cache_writers;
+    struct eviction_checker eviction_checker;
     uint32_t operations_left;
     uint32_t operations_done;
     size_t request_size_max; /* Largest batch that a client has sent, in bytes. */

@@ -19,6 +19,7 @@ static void wake_later(struct world *world)
 void admin_client_init(struct world *world)
 {
     world->admin = (struct admin_client){.world = world};
+    cache_admin_init(world);
     if (world->options.steward_every_us > 0) {
         wake_later(world);
     }
@@ -216,6 +217,10 @@ static bool draw_command(struct world *world,
     if (leader_moves_draw(world, map, out)) {
         return true;
     }
+    if (cache_admin_draw(world, map, out)) {
+        return out->kind == CLUSTER_COMMAND_ALTER ||
+               has_room(world, map, out->keyspace.shard_count);
+    }
     const uint32_t user_percent = world->options.user_percent;
     if (user_percent > 0 && prng_chance(&world->prng, user_percent, 100)) {
         return draw_user(world, map, out);
@@ -252,13 +257,18 @@ static void on_changed(struct map_change *change)
     admin->unsure += change->result == Q_EUNKNOWN;
     world_trace(admin->world, "operator: %s%s%s", err_text(change->result),
                 change->text[0] == '\0' ? "" : ": ", change->text);
+    struct world *world = admin->world;
+    if (change->result == Q_OK && cache_admin_hurries(world)) {
+        admin->extra_wakes++;
+        events_push(&world->events, (struct event){.at_us = world->now_us, .kind = EVENT_ADMIN});
+    }
 }
 
 static const char *name_of(enum cluster_command_kind kind)
 {
     static const char *const NAMES[] = {[CLUSTER_COMMAND_STATE] = "a node's state",
                                         [CLUSTER_COMMAND_CREATE] = "a new keyspace",
-                                        [CLUSTER_COMMAND_ALTER] = "another number of replicas",
+                                        [CLUSTER_COMMAND_ALTER] = "other settings of a keyspace",
                                         [CLUSTER_COMMAND_DROP] = "a keyspace less",
                                         [CLUSTER_COMMAND_TARGET] = "a shard elsewhere",
                                         [CLUSTER_COMMAND_FINALIZE] = "finalizing the upgrade",
@@ -325,7 +335,11 @@ void admin_client_wake(struct world *world)
         request_change(world);
         rolling_upgrade_step(world);
     }
-    wake_later(world);
+    if (world->admin.extra_wakes > 0) {
+        world->admin.extra_wakes--;
+    } else {
+        wake_later(world);
+    }
 }
 
 bool admin_client_is_idle(const struct world *world)

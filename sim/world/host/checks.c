@@ -10,6 +10,7 @@
 #include "node/leaderless/shards.h"
 #include "node/router/request/requests.h"
 #include "sim/audit/digest.h"
+#include "sim/audit/live_bytes.h"
 #include "sim/world/host/process.h"
 #include "sim/world/world.h"
 
@@ -579,6 +580,7 @@ static void sample_group(struct host *host, group_id group)
     world_trace(world, "node %u%s: state %016llx after entry %llu", host->id,
                 world->group_names[group], (unsigned long long)hash, (unsigned long long)applied);
     check_state_hash(&world->oracles[group], host->id, applied, hash);
+    live_bytes_audit(host, group);
 }
 
 void host_sample(struct host *host)

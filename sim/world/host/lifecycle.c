@@ -242,6 +242,7 @@ static bool start_node(struct host *host)
         advertise(host);
         health_watch(host);
         host_limits_watch(host);
+        eviction_checker_watch(host);
         page_set_keys_max(host->node->leaderless, world->options.page_keys);
         return true;
     }

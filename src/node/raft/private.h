@@ -45,6 +45,9 @@ struct groups {
     struct node_context *ctx;
     struct links *links;
     struct groups_events events;
+    /* From apply_observe; may be NULL. */
+    void (*observe_entry)(void *context, const struct replica *replica, raft_index index);
+    void *observer;
 
     struct disk_space *disk_space; /* Owned. */
     struct eviction *eviction;     /* Owned (eviction/usage.h). */

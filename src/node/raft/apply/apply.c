@@ -249,6 +249,9 @@ static void note_applied(struct replica *replica,
 {
     struct groups *groups = replica->groups;
     changes_note(replica, index);
+    if (groups->observe_entry != NULL) {
+        groups->observe_entry(groups->observer, replica, index);
+    }
     const struct bytes replies = buf_bytes(&groups->replies);
     const struct bytes reply = bytes_of(replies.data + reply_start, replies.size - reply_start);
     reply_cache_note(replica, index, entry, before.time, reply);
@@ -419,4 +422,12 @@ void replica_apply(struct replica *replica, raft_index first, raft_index last)
     }
     checksum_schedule(replica);
     groups->events.state_advanced(groups->events.owner, replica);
+}
+
+void apply_observe(struct groups *groups,
+                   void (*observe)(void *context, const struct replica *replica, raft_index index),
+                   void *context)
+{
+    groups->observe_entry = observe;
+    groups->observer = context;
 }

@@ -1,4 +1,4 @@
-/* Serves a read between two log entries, when the read cannot be postponed. */
+/* Runs code between two log entries: a read that cannot be postponed, or a test's checks. */
 #ifndef Q_NODE_RAFT_APPLY_APPLY_H
 #define Q_NODE_RAFT_APPLY_APPLY_H
 
@@ -10,5 +10,11 @@ bool replica_capture_before(struct replica *replica,
                             const struct raft_entry *entry,
                             const struct request *read,
                             struct buf *reply);
+
+/* For tests. `observe` is called after each entry that a running replica has applied, before its
+ * batch is committed. */
+void apply_observe(struct groups *groups,
+                   void (*observe)(void *context, const struct replica *replica, raft_index index),
+                   void *context);
 
 #endif
