@@ -249,6 +249,15 @@ static void take_random_step(struct bench shards[2], struct prng *prng, bool is_
     }
 }
 
+static void commit_and_check(struct bench *bench, struct prng *prng)
+{
+    REQUIRE(machine_commit(&bench->machine) == Q_OK);
+    if (prng_chance(prng, 1, 50)) {
+        bench_restart(bench);
+    }
+    REQUIRE(count_is_right(&bench->machine));
+}
+
 TEST(the_count_equals_a_recount_after_random_commands_of_every_type)
 {
     size_t complete_count = 0;
@@ -268,11 +277,7 @@ TEST(the_count_equals_a_recount_after_random_commands_of_every_type)
             }
             take_random_step(shards, &prng, step < 150);
             if (prng_chance(&prng, 1, 3)) {
-                EXPECT(machine_commit(&shards[0].machine) == Q_OK);
-                if (prng_chance(&prng, 1, 50)) {
-                    bench_restart(&shards[0]);
-                }
-                EXPECT(count_is_right(&shards[0].machine));
+                commit_and_check(&shards[0], &prng);
                 complete_count += machine_live_bytes_are_complete(&shards[0].machine);
                 partial_count += shards[0].machine.meta.layout.live.unmeasured_keys > 0;
             }
