@@ -11,7 +11,7 @@ Meanwhile another process sends PING after PING. A turn is the CPU time that the
 while one PING waited, from the command's first byte until the node has answered a later write.
 
 Prints the turns above a quarter of the limit as Markdown, or with --all each one. Fails if a turn
-exceeds 100 ms, unless docs/reference/limits.md says why that command cannot give way.
+exceeds 100 ms, unless docs/reference/limits.md names the cause: the command, or a large message.
 """
 import argparse
 import functools
@@ -30,6 +30,8 @@ from probes import machine  # noqa: E402
 
 TURN_MAX_MS = 100
 MIB = 1 << 20
+LARGE_REQUEST = 4 * MIB
+LARGE_REPLY = 8 * MIB
 LIMIT_S = 300
 ARGUMENTS = 1_000_000
 # A reply of 64 MiB holds the list, and a command can just store the others within its work limit.
@@ -95,7 +97,8 @@ def probe(port, pid, longest, count):
 class Bench(memory_sweep.Sweep):
     def __init__(self, port, pid, scale):
         super().__init__(port)
-        self.pid, self.scale = pid, scale
+        self.pid = pid
+        self.has_large_message = False  # In the last measurement.
         self.counts = {kind: int(count * scale) for kind, count in COUNTS.items()}
         many = int(ARGUMENTS * scale)
         self.numbers = {"@many": many, "@half": many // 2, "@third": many // 3,
@@ -158,11 +161,12 @@ class Bench(memory_sweep.Sweep):
     def exchange(self, data):
         """Returns the first line of the replies, and skips the rest without parsing it."""
         self.client.send(data + encode("ECHO", END))
-        first, tail = self.client.line(), b""
+        first, tail, size = self.client.line(), b"", 0
         while not tail.endswith(END + b"\r\n"):
             received = self.client.file.read1(4 * MIB)
             expect(received, "the node closed the connection")
-            tail = (tail + received[-64:])[-64:]
+            tail, size = (tail + received[-64:])[-64:], size + len(received)
+        self.has_large_message |= len(data) >= LARGE_REQUEST or size >= LARGE_REPLY
         return first.decode(errors="replace")
 
     def await_probe(self):
@@ -176,6 +180,7 @@ class Bench(memory_sweep.Sweep):
         batches = [b"".join(self.encode_line(command.strip()) for command in batch.split("&")
                             if command.strip()) for batch in line.split("@wait")]
         self.await_probe()
+        self.has_large_message = False
         self.longest.value, before = 0, loop_cpu_ms(self.pid)
         for number, batch in enumerate(batches):
             time.sleep(0.05 if number > 0 else 0)
@@ -217,11 +222,12 @@ def run_part(part, bench, only):
     bench.must(["FLUSHDB"])
 
 
-def documented_commands():
+def is_documented(line):
     manual = (ROOT / "docs/reference/limits.md").read_text()
     section = manual.partition("\n## Long commands\n")[2].partition("\n## ")[0]
-    rows = [line for line in section.splitlines() if line.startswith("|")]
-    return {name.lower() for row in rows for name in re.findall(r"`([A-Z_.]+)`", row)}
+    rows = [row for row in section.splitlines() if row.startswith("|")]
+    name = "COPY ... DB" if re.match("copy .* DB ", line) else line.split()[0].upper()
+    return any(f"`{name}`" in row for row in rows)
 
 
 def main():
@@ -244,7 +250,7 @@ def main():
                 count += 1
                 if turn_ms > TURN_MAX_MS / 4 or arguments.all:
                     print(f"| `{line}` | {turn_ms:.0f} | {cpu_ms:.0f} | `{reply}` |", flush=True)
-                if turn_ms > TURN_MAX_MS and line.split()[0] not in documented_commands():
+                if turn_ms > TURN_MAX_MS and not (bench.has_large_message or is_documented(line)):
                     missed.append(line)
         bench.prober.terminate()
     expect(count > 0, "no recipe has such a command")

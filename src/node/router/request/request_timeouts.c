@@ -154,6 +154,13 @@ static bool is_behind_busy_leader(const struct router *router, const struct node
            (request->waits_for_script || stall_holds_up_leader(router->groups, request->group));
 }
 
+static const char *overrun_text(const struct node_request *request)
+{
+    return op_has(request->request.op, COMMAND_MAY_HAVE_SCRIPT)
+               ? "the script took longer than the request may"
+               : "the command took longer than the request may";
+}
+
 static void expire(struct router *router, struct node_request *request)
 {
     if (request->state == REQUEST_COORDINATED) {
@@ -190,10 +197,7 @@ static void expire(struct router *router, struct node_request *request)
             router, request, "TRYAGAIN",
             "reading from the disk took longer than the request may, or waiting for memory did");
     } else if (request->state == REQUEST_RUNNING) {
-        request_refuse(router, request, "TRYAGAIN",
-                       op_has(request->request.op, COMMAND_MAY_HAVE_SCRIPT)
-                           ? "the script took longer than the request may"
-                           : "the command took longer than the request may");
+        request_refuse(router, request, "TRYAGAIN", overrun_text(request));
     } else if (request->state == REQUEST_COUNTING) {
         request_refuse(router, request, "TRYAGAIN",
                        "counting the keys took longer than the request may");
