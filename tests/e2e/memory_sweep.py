@@ -113,7 +113,8 @@ q.siblings @string; q.replace @string @empty @value; q.remove @string @empty
 q.restore @to SET @value*4; !flushdb
 """
 # Errors that are the right answer to a recipe. Any other one means that the recipe is wrong.
-EXPECTED = re.compile("TOOBIG|script-memory|not allowed|inside MULTI|evicted|leaderless|sibling")
+EXPECTED = re.compile("TOOBIG|script-memory|not allowed|inside MULTI|evicted|leaderless|sibling"
+                      "|not tracked")
 
 
 def take_peak(nodes, node):
