@@ -214,6 +214,8 @@ static bool stop_at(struct replica *replica,
     struct groups *groups = replica->groups;
     if (err == SLICE_INTERRUPTED) {
         replica->long_index = index;
+        replica->is_stalled =
+            true; /* As for a suspended entry: the turn goes on to other shards. */
         groups->events.entry_suspended(groups->events.owner, replica, index);
     }
     if (err == SLICE_INTERRUPTED || err == METER_WAITS) {
