@@ -13,6 +13,7 @@
 #include "node/links/peers.h"
 #include "node/router/blocking/blocking.h"
 #include "node/router/forward/outcome_lookup.h"
+#include "node/router/forward/slowed_forwards.h"
 #include "node/router/private.h"
 #include "node/router/request/admission.h"
 #include "node/router/scripts/scripting.h"
@@ -233,7 +234,9 @@ Q_NOINLINE static void forward_to_leader(struct router *router,
             groups_guess_leader(router->groups, request->group, request->id + request->attempts++);
     }
     const bool is_other = leader != NODE_NONE && leader != router->ctx->self;
-    if (is_other && !lanes_may_send(request, leader, forward_term(router, request->group))) {
+    if (is_other &&
+        (!lanes_may_send(request, leader, forward_term(router, request->group)) ||
+         (forward_may_be_slowed(request) && slowed_forward_waits(router, route, request)))) {
         request_park(router, request);
         return;
     }

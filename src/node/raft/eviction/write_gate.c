@@ -21,15 +21,16 @@
 #define WARN_EVERY_MS   60000
 
 /* Whether a write fits into this node's part of the room below the ceiling. One that is larger than
- * that part goes alone, once none of the slack is in use. */
-static bool fits(const struct keyspace_usage *keyspace, uint64_t size)
+ * that part goes alone, once none of the slack is in use. Other nodes may always use some, so after
+ * a long wait half of it will do. */
+static bool fits(const struct keyspace_usage *keyspace, uint64_t size, uint64_t waited_ms)
 {
     const uint64_t staying = minus_u64(keyspace->live_bytes, keyspace->evicting);
     const uint64_t room = minus_u64(keyspace->ceiling, staying);
     const uint64_t slack = usage_slack(keyspace);
     const uint64_t usable = min_u64(room, slack) + minus_u64(room, slack) / UNHEARD_COMMITS;
     return keyspace->incoming + size < usable / keyspace->leader_count / keyspace->growth ||
-           (keyspace->incoming == 0 && room >= slack);
+           (keyspace->incoming == 0 && room >= (waited_ms > OVERTAKE_MS ? (slack + 1) / 2 : slack));
 }
 
 static void note_delay(struct shard_usage *shard, const struct gated_write *write, uint64_t now_ms)
@@ -55,7 +56,7 @@ bool write_gate_admits(struct replica *replica, const struct gated_write *write)
                             now_ms < keyspace->oldest_wait_seen_ms + WAIT_ENDED_MS;
     const bool is_oldest = !has_oldest || from_ms <= keyspace->oldest_wait_from_ms + SAME_WAIT_MS;
     const bool yields = has_oldest && from_ms > keyspace->oldest_wait_from_ms + OVERTAKE_MS;
-    if (!yields && fits(keyspace, write->size)) {
+    if (!yields && fits(keyspace, write->size, write->waited_ms)) {
         keyspace->oldest_wait_seen_ms = is_oldest ? 0 : keyspace->oldest_wait_seen_ms;
         shard->lead.admitted += write->size;
         keyspace->incoming += write->size;
@@ -85,7 +86,7 @@ bool write_gate_resume(struct groups *groups, struct keyspace_usage *keyspace)
 {
     /* Each attempt of a waiting write has a cost, so they are resumed only if many can pass. */
     if (!keyspace->has_waiting ||
-        !(fits(keyspace, keyspace->incoming) || usage_is_out_of_memory(keyspace))) {
+        !(fits(keyspace, keyspace->incoming, 0) || usage_is_out_of_memory(keyspace))) {
         return false;
     }
     keyspace->has_waiting = false;
@@ -138,6 +139,15 @@ bool write_gate_is_delaying(const struct groups *groups, group_id group)
 {
     const struct shard_usage *shard = usage_of_shard(groups->eviction, group);
     return shard != NULL && is_recent(groups, shard->keyspace->delayed_at_ms);
+}
+
+uint64_t write_gate_window(const struct groups *groups, group_id group)
+{
+    if (!write_gate_is_delaying(groups, group)) {
+        return 0;
+    }
+    const struct keyspace_usage *keyspace = usage_of_shard(groups->eviction, group)->keyspace;
+    return usage_slack(keyspace) / keyspace->shard_count + 1;
 }
 
 bool write_gate_is_moving(const struct groups *groups, group_id group)

@@ -33,6 +33,7 @@
 #include "node/router/forward/forward_window.h"
 #include "node/router/forward/large_replies.h"
 #include "node/router/forward/outcome_lookup.h"
+#include "node/router/forward/slowed_forwards.h"
 #include "node/router/pipeline_lanes.h"
 #include "node/router/private.h"
 #include "node/router/request/request_body.h"
@@ -257,7 +258,11 @@ static void forward_retried(struct router *router, struct node_request *request,
         }
     }
     request->hops = 0;
-    request_park(router, request);
+    if (forward_may_be_slowed(request)) {
+        slowed_forward_park(router, route, request);
+    } else {
+        request_park(router, request);
+    }
 }
 
 /* The leader has rejected the request and sent its term. Retries at once unless that leader is
@@ -337,7 +342,11 @@ static void take_answer(struct router *router,
     if (answer.size > SMALL_REPLY_MAX) {
         ledger_take(router->ctx->ledger, METER_REPLY_COPIES * answer.size);
     }
+    const bool may_be_slowed = forward_may_be_slowed(request);
     request_finish(router, request, answer);
+    if (may_be_slowed) {
+        slowed_forward_answered(router, route);
+    }
 }
 
 void forward_reply_receive(struct router *router, node_id from, struct reader *r)

@@ -52,6 +52,25 @@ TEST(slowed_writes_of_a_connection_keep_their_order_at_every_node)
     world_close(&cache.world);
 }
 
+static uint64_t forwarded_bytes;
+
+static enum world_verdict count_forwards(struct world *world, const struct world_message *message)
+{
+    (void)world;
+    forwarded_bytes += world_message_type(message) == PEER_FORWARD_ORDERED ? message->size : 0;
+    return WORLD_PASS;
+}
+
+TEST(large_writes_that_wait_are_not_all_forwarded_again_and_again)
+{
+    open_cache(1, EVICTION_ALLKEYS_RANDOM, 400 * KIB);
+    forwarded_bytes = 0;
+    cache.world.judge = count_forwards;
+    EXPECT(cache_write(&cache, (struct load){6000 * KIB, 10 * KIB, .writer_count = 48}) < 200);
+    EXPECT(forwarded_bytes < 12000 * KIB);
+    world_close(&cache.world);
+}
+
 TEST(small_writes_do_not_starve_a_large_one)
 {
     open_cache(1, EVICTION_ALLKEYS_RANDOM, 100 * KIB);
@@ -181,6 +200,7 @@ TEST(a_hold_of_expiry_evicts_nothing_and_gives_oom_until_it_ends)
 
 TEST_MAIN(CASE(writers_with_more_than_the_quota_in_flight_are_slowed),
           CASE(slowed_writes_of_a_connection_keep_their_order_at_every_node),
+          CASE(large_writes_that_wait_are_not_all_forwarded_again_and_again),
           CASE(small_writes_do_not_starve_a_large_one),
           CASE(writes_go_on_while_a_large_excess_is_evicted),
           CASE(commands_that_add_more_than_their_size_are_slowed_too),
