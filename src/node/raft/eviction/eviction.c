@@ -105,7 +105,8 @@ static void follow_shard(struct shard_usage *shard, struct replica *replica)
         return;
     }
     const struct shard_size before = shard->size;
-    const struct shard_size size = size_of(replica, shard->keyspace->policy);
+    struct shard_size size = size_of(replica, shard->keyspace->policy);
+    size.is_exhausted = before.is_exhausted && (!leads || usage_is_over_quota(shard->keyspace));
     const bool has_changed = usage_set_size(shard, &size, replica->ctx->now_ms);
     if (!leads) {
         return;

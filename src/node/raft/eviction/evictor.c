@@ -226,6 +226,17 @@ static void purge_expired(struct shard_usage *shard)
     (void)propose_step(shard, &(struct request){.op = OP_TICK}, 0); /* A later turn retries. */
 }
 
+/* A hash that expires with its last field counts among the keys with a TTL, but is no victim. */
+static void note_exhausted(struct shard_usage *shard, bool is_exhausted, uint64_t now_ms)
+{
+    struct shard_size size = shard->size;
+    size.is_exhausted = is_exhausted;
+    if (usage_set_size(shard, &size, now_ms)) {
+        shard->is_unreported = true;
+        shard->keyspace->has_unreported = true;
+    }
+}
+
 /* Returns the bytes of the victims that it has proposed. */
 static uint64_t evict_batch(struct groups *groups, struct shard_usage *shard, uint64_t wanted)
 {
@@ -247,6 +258,9 @@ static uint64_t evict_batch(struct groups *groups, struct shard_usage *shard, ui
     }
     if (is_proposed || groups->ctx->now_ms >= lead->stuck_until_ms) {
         lead->stuck_until_ms = is_proposed ? 0 : groups->ctx->now_ms + STUCK_END_MS;
+    }
+    if (choice.count > 0 || choice.status == VICTIMS_NONE) {
+        note_exhausted(shard, choice.count == 0, groups->ctx->now_ms);
     }
     lead->rank = choice.status == VICTIMS_NONE ? 0 : victims_rank(lead->replica);
     if (!is_proposed) {

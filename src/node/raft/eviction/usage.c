@@ -41,6 +41,11 @@ struct shard_usage *usage_of_shard(const struct eviction *eviction, group_id gro
 
 /* ---- sums ---- */
 
+static size_t count_exhausted(const struct shard_size *size)
+{
+    return size->has_victims && size->is_exhausted;
+}
+
 /* Computes the live bytes and the ceiling. The ceiling is normally the quota plus its slack. It is
  * higher only while an excess is evicted that writes have not caused, and then follows the live
  * bytes down. */
@@ -63,12 +68,13 @@ bool usage_set_size(struct shard_usage *shard, const struct shard_size *size, ui
     }
     shard->size = *size;
     if (size->bytes == before.bytes && size->has_victims == before.has_victims &&
-        size->is_complete == before.is_complete) {
+        size->is_complete == before.is_complete && size->is_exhausted == before.is_exhausted) {
         return false;
     }
     keyspace->stored_bytes += size->bytes - before.bytes;
     keyspace->led_bytes += shard->lead.replica != NULL ? size->bytes - before.bytes : 0;
     keyspace->with_victims += (size_t)size->has_victims - (size_t)before.has_victims;
+    keyspace->exhausted += count_exhausted(size) - count_exhausted(&before);
     if (size->bytes < before.bytes) {
         /* Writers get half of what is freed, so a large excess shrinks while they go on. */
         keyspace->ceiling = minus_u64(keyspace->ceiling, (before.bytes - size->bytes + 1) / 2);
@@ -98,6 +104,7 @@ static void sum_shards(struct keyspace_usage *keyspace)
     keyspace->stored_bytes = 0;
     keyspace->led_bytes = 0;
     keyspace->with_victims = 0;
+    keyspace->exhausted = 0;
     keyspace->incoming = 0;
     keyspace->evicting = 0;
     keyspace->led_count = 0;
@@ -105,6 +112,7 @@ static void sum_shards(struct keyspace_usage *keyspace)
         struct shard_usage *shard = keyspace->shards[i];
         keyspace->stored_bytes += shard->size.bytes;
         keyspace->with_victims += shard->size.has_victims;
+        keyspace->exhausted += count_exhausted(&shard->size);
         if (shard->lead.replica == NULL) {
             continue;
         }

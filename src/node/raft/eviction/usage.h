@@ -84,6 +84,7 @@ struct keyspace_usage {
     uint64_t stored_bytes;
     uint64_t led_bytes;
     size_t with_victims;
+    size_t exhausted;  /* The shards of `with_victims` that are exhausted. */
     uint64_t incoming; /* Includes `admitted`. */
     uint64_t evicting; /* The bytes of all steps in flight. */
 
@@ -105,6 +106,7 @@ struct keyspace_usage {
     uint64_t reported_all_at_ms;
     bool reported_over_quota;
     bool has_unreported;
+    bool owes_room; /* The next report resumes the writes that were sent back. */
 
     struct eviction_counts own_counts; /* Of the leaders on this node. */
     struct eviction_counts all_counts; /* Also of those on other nodes. */
@@ -151,7 +153,7 @@ static inline bool usage_is_over_quota(const struct keyspace_usage *keyspace)
 
 static inline bool usage_is_out_of_memory(const struct keyspace_usage *keyspace)
 {
-    return usage_is_over_quota(keyspace) && keyspace->with_victims == 0;
+    return usage_is_over_quota(keyspace) && keyspace->with_victims == keyspace->exhausted;
 }
 
 void eviction_counts_add(struct eviction_counts *sum, struct eviction_counts more);

@@ -1,6 +1,13 @@
 #include "node/raft/eviction/usage_message.h"
 
-enum { ROW_IS_COMPLETE = 1, ROW_HAS_VICTIMS = 2, ROW_HAS_ROOM = 4, ROW_FLAGS = 7 };
+enum {
+    ROW_IS_COMPLETE = 1,
+    ROW_HAS_VICTIMS = 2,
+    ROW_HAS_ROOM = 4,
+    ROW_IS_EXHAUSTED = 8,
+    ROW_IS_FROM_FOLLOWER = 16,
+    ROW_FLAGS = 31
+};
 
 void usage_head_write(struct buf *out, keyspace_id keyspace, const struct node_usage *usage)
 {
@@ -23,7 +30,9 @@ void usage_row_write(struct buf *out, const struct usage_row *row)
     buf_append_uint(out,
                     (row->size.is_complete ? ROW_IS_COMPLETE : 0) |
                         (row->size.has_victims ? ROW_HAS_VICTIMS : 0) |
-                        (row->has_room ? ROW_HAS_ROOM : 0),
+                        (row->has_room ? ROW_HAS_ROOM : 0) |
+                        (row->size.is_exhausted ? ROW_IS_EXHAUSTED : 0) |
+                        (row->is_from_follower ? ROW_IS_FROM_FOLLOWER : 0),
                     1);
 }
 
@@ -52,6 +61,8 @@ struct usage_row usage_row_read(struct reader *r)
     const uint8_t flags = read_u8(r);
     row.size.is_complete = (flags & ROW_IS_COMPLETE) != 0;
     row.size.has_victims = (flags & ROW_HAS_VICTIMS) != 0;
+    row.size.is_exhausted = (flags & ROW_IS_EXHAUSTED) != 0;
+    row.is_from_follower = (flags & ROW_IS_FROM_FOLLOWER) != 0;
     row.has_room = (flags & ROW_HAS_ROOM) != 0;
     r->failed |= flags > ROW_FLAGS || row.size.bytes > USAGE_BYTES_MAX;
     return row;

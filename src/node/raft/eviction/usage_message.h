@@ -32,12 +32,14 @@ struct shard_size {
     group_id group;
     uint64_t index; /* The last applied entry. */
     uint64_t bytes;
-    bool is_complete; /* All keys have been counted. */
-    bool has_victims; /* The policy covers some of its keys, and expiry is not held. */
+    bool is_complete;  /* All keys have been counted. */
+    bool has_victims;  /* The policy covers some of its keys, and expiry is not held. */
+    bool is_exhausted; /* Its leader has found no victim all the same. */
 };
 
 struct usage_row {
     struct shard_size size;
+    bool is_from_follower;
     bool has_room; /* Writes that the leader has sent back should be sent again now. */
 };
 

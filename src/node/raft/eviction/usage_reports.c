@@ -17,7 +17,7 @@
 /* The changes that all nodes have yet to report stay below 1/UNREPORTED_PART of the quota. */
 #define UNREPORTED_PART 100
 /* A node that has not reported for this long is assumed to lead no shard. */
-#define REPORT_VALID_MS (3 * ALL_MS)
+#define REPORT_VALID_MS ((uint64_t)3 * ALL_MS)
 
 static void count_leaders(struct keyspace_usage *keyspace, uint64_t now_ms)
 {
@@ -52,11 +52,16 @@ static uint64_t next_report_ms(const struct groups *groups,
                                const struct keyspace_usage *keyspace,
                                const struct node_usage *now)
 {
-    const uint64_t all_ms = now->leads ? keyspace->reported_all_at_ms + ALL_MS : UINT64_MAX;
+    const uint64_t all_ms =
+        keyspace->shard_count > 0 ? keyspace->reported_all_at_ms + ALL_MS : UINT64_MAX;
+    const uint64_t crowd_ms = links_peer_count(groups->links) / PEERS_PER_MS;
+    if (keyspace->owes_room) {
+        return keyspace->reported_at_ms + crowd_ms;
+    }
     if (!has_news(keyspace, now)) {
         return all_ms;
     }
-    const uint64_t urgent_ms = URGENT_MS + links_peer_count(groups->links) / PEERS_PER_MS;
+    const uint64_t urgent_ms = URGENT_MS + crowd_ms;
     return min_u64(all_ms,
                    keyspace->reported_at_ms + (is_urgent(keyspace, now) ? urgent_ms : CHANGES_MS));
 }
@@ -68,7 +73,8 @@ static void append_rows(struct keyspace_usage *keyspace,
 {
     for (size_t i = 0; i < keyspace->led_count; i++) {
         struct shard_usage *shard = keyspace->shards[i];
-        const struct usage_row row = {shard->size, has_room && shard->lead.has_sent_back};
+        const struct usage_row row = {.size = shard->size,
+                                      .has_room = has_room && shard->lead.has_sent_back};
         if (is_all || shard->is_unreported || row.has_room) {
             usage_row_write(out, &row);
         }
@@ -77,17 +83,33 @@ static void append_rows(struct keyspace_usage *keyspace,
     }
 }
 
+/* A node that cannot hear a shard's leader learns the size from its followers. */
+static void append_followed(const struct groups *groups,
+                            const struct keyspace_usage *keyspace,
+                            struct buf *out)
+{
+    for (size_t i = keyspace->led_count; i < keyspace->shard_count; i++) {
+        const struct shard_size *size = &keyspace->shards[i]->size;
+        if (groups_replica(groups, size->group) != NULL) {
+            usage_row_write(out, &(struct usage_row){.size = *size, .is_from_follower = true});
+        }
+    }
+}
+
 static void send_report(struct groups *groups,
                         struct keyspace_usage *keyspace,
-                        const struct node_usage *now,
-                        bool has_room)
+                        const struct node_usage *now)
 {
+    const bool has_room = keyspace->owes_room;
     const uint64_t now_ms = groups->ctx->now_ms;
     const bool is_all = now_ms >= keyspace->reported_all_at_ms + ALL_MS;
     struct buf *body = &groups->ctx->scratch;
     buf_clear(body);
     usage_head_write(body, keyspace->id, now);
     append_rows(keyspace, is_all, has_room, body);
+    if (is_all && keyspace->reshard == 0) {
+        append_followed(groups, keyspace, body);
+    }
     /* A report that resumes writes must not overtake the replies that sent them back. */
     const enum channel channel = has_room ? CHANNEL_DATA : CHANNEL_CONTROL;
     for (size_t i = 0; i < links_peer_count(groups->links); i++) {
@@ -103,6 +125,7 @@ static void send_report(struct groups *groups,
     keyspace->reported_all_at_ms = is_all ? now_ms : keyspace->reported_all_at_ms;
     keyspace->reported_over_quota = usage_is_over_quota(keyspace);
     keyspace->has_unreported = false;
+    keyspace->owes_room = false;
     count_leaders(keyspace, now_ms);
 }
 
@@ -115,8 +138,9 @@ uint64_t usage_reports_send(struct groups *groups,
                                    .led_bytes = keyspace->led_bytes,
                                    .rank = rank,
                                    .counts = keyspace->own_counts};
-    if (has_room || groups->ctx->now_ms >= next_report_ms(groups, keyspace, &now)) {
-        send_report(groups, keyspace, &now, has_room);
+    keyspace->owes_room |= has_room;
+    if (groups->ctx->now_ms >= next_report_ms(groups, keyspace, &now)) {
+        send_report(groups, keyspace, &now);
     }
     return next_report_ms(groups, keyspace, &now);
 }
@@ -203,7 +227,8 @@ void usage_reports_receive(struct groups *groups,
     while (reader_left(r) > 0) {
         const struct usage_row row = usage_row_read(r);
         struct shard_usage *shard = usage_of_shard(groups->eviction, row.size.group);
-        if (shard == NULL || shard->keyspace != keyspace) {
+        if (shard == NULL || shard->keyspace != keyspace ||
+            (row.is_from_follower && row.size.index <= shard->size.index)) {
             continue;
         }
         (void)usage_set_size(shard, &row.size, now_ms); /* The keyspace has work in any case. */

@@ -15,7 +15,7 @@
 struct keyspace_usage;
 
 /* Sends a report if one is due, and returns when the next may be. `rank` is this node's. With
- * `has_room` it sends one now, which resumes the writes that were sent back. */
+ * `has_room` one is due, and resumes the writes that were sent back. */
 uint64_t usage_reports_send(struct groups *groups,
                             struct keyspace_usage *keyspace,
                             uint64_t rank,

@@ -150,6 +150,14 @@ uint64_t write_gate_window(const struct groups *groups, group_id group)
     return usage_slack(keyspace) / keyspace->shard_count + 1;
 }
 
+void write_gate_note_moved(struct groups *groups, group_id group)
+{
+    struct shard_usage *shard = usage_of_shard(groups->eviction, group);
+    if (shard != NULL) {
+        shard->resumed_at_ms = groups->ctx->now_ms;
+    }
+}
+
 bool write_gate_is_moving(const struct groups *groups, group_id group)
 {
     const struct shard_usage *shard = usage_of_shard(groups->eviction, group);

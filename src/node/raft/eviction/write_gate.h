@@ -35,9 +35,11 @@ void write_gate_count_refusal(struct groups *groups, keyspace_id id);
 
 /* Whether writes to the shard's keyspace have had to wait in the last second. */
 bool write_gate_is_delaying(const struct groups *groups, group_id group);
-/* The bytes of writes that this node should have forwarded to the shard at a time; 0 = no limit.
+/* The bytes of writes that this node may have in flight to the shard; 0 = no limit.
  * More would only be sent back. */
 uint64_t write_gate_window(const struct groups *groups, group_id group);
+/* Records that a write which this node has forwarded to the shard has been answered. */
+void write_gate_note_moved(struct groups *groups, group_id group);
 /* Whether the shard's waiting writes have been resumed in the last second. */
 bool write_gate_is_moving(const struct groups *groups, group_id group);
 

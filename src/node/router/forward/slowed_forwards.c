@@ -30,7 +30,21 @@ void slowed_forward_park(struct router *router, struct route *route, struct node
 
 void slowed_forward_answered(struct router *router, struct route *route)
 {
-    if (write_gate_is_delaying(router->groups, route->group)) {
-        requests_retry_shard(router, route);
+    if (!write_gate_is_delaying(router->groups, route->group)) {
+        return;
+    }
+    write_gate_note_moved(router->groups, route->group);
+    struct list *parked = &route->router->parked;
+    while (!list_is_empty(parked)) {
+        struct node_request *request = request_at(parked->next);
+        if (forward_may_be_slowed(request) && slowed_forward_waits(router, route, request)) {
+            return;
+        }
+        const size_t parked_count = router->parked_count;
+        request_unlink_state(router, request);
+        request_route(router, request);
+        if (router->parked_count >= parked_count) {
+            return;
+        }
     }
 }

@@ -10,6 +10,7 @@
 #include "db/fingerprint.h"
 #include "node/context/context.h"
 #include "node/groups/groups.h"
+#include "node/raft/eviction/write_gate.h"
 #include "node/router/blocking/blocking.h"
 #include "node/router/cross_shard/adapter.h"
 #include "node/router/forward/outcome_lookup.h"
@@ -58,6 +59,19 @@ Q_NOINLINE static bool exceeds_bytes(struct router *router,
     return router->request_bytes - large_bytes(router) > bytes_max;
 }
 
+/* Writes that may have to wait for evictions leave a quarter of the node's limits to other
+ * requests. An ordered forward does not wait on this node. */
+Q_NOINLINE static bool crowds_out_others(const struct router *router,
+                                         const struct node_request *request,
+                                         size_t count,
+                                         size_t bytes_max)
+{
+    return (count > router->ctx->options.parked_max / 4 * 3 ||
+            router->request_bytes - large_bytes(router) > bytes_max / 4 * 3) &&
+           op_adds_data(request->request.op) && !forward_is_ordered(request) &&
+           write_gate_is_delaying(router->groups, request->group);
+}
+
 /* A lone request is never too large. Steps that release locks, and SCRIPT KILL, have a reserve: the
  * requests that fill the node may be waiting for them. Long polls count only against other polls,
  * because a change feed keeps one waiting for each shard all the time. */
@@ -71,8 +85,12 @@ static bool is_full(struct router *router, const struct node_request *request)
     const size_t bytes_max = router->ctx->options.waiting_bytes_max > 0
                                  ? router->ctx->options.waiting_bytes_max
                                  : WAITING_BYTES_MAX;
+    if (count <= router->ctx->options.parked_max / 2 && router->request_bytes <= bytes_max / 2) {
+        return false;
+    }
     return count > router->ctx->options.parked_max ||
-           (router->request_bytes > bytes_max / 2 && exceeds_bytes(router, request, bytes_max) &&
+           ((exceeds_bytes(router, request, bytes_max) ||
+             crowds_out_others(router, request, count, bytes_max)) &&
             count > 1);
 }
 

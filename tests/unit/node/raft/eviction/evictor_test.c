@@ -37,6 +37,24 @@ TEST(nodes_without_a_replica_know_the_size_and_every_evicted_key)
     world_close(&cache.world);
 }
 
+static enum world_verdict drop_usage_from_2_to_1(struct world *world,
+                                                 const struct world_message *message)
+{
+    (void)world;
+    const bool is_cut = message->from == 2 && message->to == 1;
+    return is_cut && world_message_type(message) == PEER_USAGE ? WORLD_DROP : WORLD_PASS;
+}
+
+TEST(a_node_that_cannot_hear_a_leader_learns_the_size_from_its_followers)
+{
+    open_cache(5, 12, EVICTION_ALLKEYS_RANDOM, 200 * KIB);
+    cache.world.judge = drop_usage_from_2_to_1;
+    (void)cache_write(&cache, (struct load){100 * KIB, 1000, .writer_count = 10});
+    root_run_for(&cache.world, 1500);
+    EXPECT(cache_stats(&cache, 1).live_bytes == cache_live_bytes(&cache));
+    world_close(&cache.world);
+}
+
 TEST(one_shard_or_one_value_may_take_most_of_the_quota)
 {
     open_cache(3, 16, EVICTION_ALLKEYS_LRU, 400 * KIB);
@@ -162,6 +180,7 @@ TEST(the_copies_of_a_reshard_evict_nothing_and_its_new_shards_evict)
 
 TEST_MAIN(CASE(every_policy_keeps_a_keyspace_within_a_tenth_of_its_quota),
           CASE(nodes_without_a_replica_know_the_size_and_every_evicted_key),
+          CASE(a_node_that_cannot_hear_a_leader_learns_the_size_from_its_followers),
           CASE(one_shard_or_one_value_may_take_most_of_the_quota),
           CASE(shards_that_nobody_uses_give_way_to_one_that_is_written),
           CASE(shards_without_a_ttl_leave_a_volatile_policy_to_the_others),

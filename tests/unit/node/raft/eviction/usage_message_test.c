@@ -28,6 +28,8 @@ static struct usage_row draw_row(struct prng *prng)
     row.size.bytes = prng_below(prng, USAGE_BYTES_MAX + 1);
     row.size.is_complete = prng_chance(prng, 1, 2);
     row.size.has_victims = prng_chance(prng, 1, 2);
+    row.size.is_exhausted = prng_chance(prng, 1, 2);
+    row.is_from_follower = prng_chance(prng, 1, 2);
     return row;
 }
 
@@ -60,6 +62,8 @@ TEST(a_message_is_read_as_it_was_written_and_no_shorter_one_is)
                memcmp(&head.counts, &usage.counts, sizeof head.counts) == 0);
         EXPECT(back.size.group == row.size.group && back.size.index == row.size.index &&
                back.size.bytes == row.size.bytes && back.has_room == row.has_room &&
+               back.size.is_exhausted == row.size.is_exhausted &&
+               back.is_from_follower == row.is_from_follower &&
                back.size.is_complete == row.size.is_complete &&
                back.size.has_victims == row.size.has_victims);
         EXPECT(!is_sound(bytes_of(buf_bytes(&out).data, prng_below(&prng, buf_size(&out)))));
@@ -73,7 +77,7 @@ TEST(unknown_flags_and_sizes_that_could_overflow_a_sum_are_malformed)
     for (size_t i = 0; i < sizeof places / sizeof places[0]; i++) {
         uint8_t message[HEAD_SIZE + ROW_SIZE] = {0};
         EXPECT(is_sound(bytes_of(message, sizeof message)));
-        message[places[i]] = 8;
+        message[places[i]] = 32;
         EXPECT(!is_sound(bytes_of(message, sizeof message)));
     }
 }

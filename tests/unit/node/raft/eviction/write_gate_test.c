@@ -40,7 +40,7 @@ TEST(slowed_writes_of_a_connection_keep_their_order_at_every_node)
         for (size_t i = 0; i < 200; i += 2) {
             answer_wait(&cache.world, &answers[i + 1]);
             EXPECT(answer_starts(&answers[i], "OK"));
-            EXPECT(answers[i + 1].item.integer == (int64_t)((id - 1) * 100 + i / 2 + 1));
+            EXPECT(answers[i + 1].item.integer == (int64_t)((size_t)(id - 1) * 100 + i / 2 + 1));
         }
         root_run_for(&cache.world, 200);
         EXPECT(cache_stats(&cache, id).slowed_writes > slowed);
@@ -165,6 +165,50 @@ TEST(without_victims_writes_get_oom_and_reads_and_deletions_go_on)
     world_close(&cache.world);
 }
 
+TEST(a_hash_that_expires_only_by_its_fields_does_not_prevent_oom)
+{
+    open_cache(3, EVICTION_VOLATILE_LRU, 50 * KIB);
+    EXPECT(cache_says(&cache, 1, "HSET hash field 1", "1"));
+    struct answer answer = {0};
+    cache_ask(&cache, 1, &answer, "HEXPIRE hash 1000 FIELDS 1 field");
+    answer_wait(&cache.world, &answer);
+    EXPECT(answer.item.kind == REPLY_ARRAY);
+    answer_deinit(&answer);
+    overfill();
+    for (node_id id = 1; id <= 3; id++) {
+        root_run_for(&cache.world, 700);
+        EXPECT(cache_says(&cache, id, "SET other 1", OOM));
+    }
+    EXPECT(cache_says(&cache, 1, "EXPIRE large0 1000", "1"));
+    root_run_for(&cache.world, 2000);
+    EXPECT(cache_says(&cache, 1, "SET other 1", "OK"));
+    world_close(&cache.world);
+}
+
+TEST(waiting_writes_leave_room_for_the_requests_of_other_keyspaces)
+{
+    open_cache(1, EVICTION_ALLKEYS_RANDOM, 20 * KIB);
+    (void)cache_write(&cache, (struct load){60 * KIB, 900, .writer_count = 24});
+    cache.world.places[1].node->ctx->options.parked_max = 40;
+    static struct answer answers[60];
+    struct pipeline pipeline = {0};
+    for (size_t i = 0; i < 60; i++) {
+        answers[i].request.pipeline = &pipeline;
+        cache_send_set(&cache, 1, &answers[i], &(struct load){.value_size = 900});
+    }
+    struct answer job = {0};
+    answer_set(&cache.world, 1, &job, "job", "1");
+    answer_wait(&cache.world, &job);
+    EXPECT(answer_starts(&job, "OK") && answer_starts(&answers[59], "BUSY"));
+    for (size_t i = 0; i < 60; i++) {
+        answer_wait(&cache.world, &answers[i]);
+        answer_deinit(&answers[i]);
+    }
+    answer_deinit(&job);
+    pipeline_deinit(&pipeline);
+    world_close(&cache.world);
+}
+
 TEST(a_write_behind_a_deletion_of_its_connection_finds_the_room)
 {
     open_cache(1, EVICTION_VOLATILE_LRU, 50 * KIB);
@@ -205,5 +249,7 @@ TEST_MAIN(CASE(writers_with_more_than_the_quota_in_flight_are_slowed),
           CASE(writes_go_on_while_a_large_excess_is_evicted),
           CASE(commands_that_add_more_than_their_size_are_slowed_too),
           CASE(without_victims_writes_get_oom_and_reads_and_deletions_go_on),
+          CASE(a_hash_that_expires_only_by_its_fields_does_not_prevent_oom),
+          CASE(waiting_writes_leave_room_for_the_requests_of_other_keyspaces),
           CASE(a_write_behind_a_deletion_of_its_connection_finds_the_room),
           CASE(a_hold_of_expiry_evicts_nothing_and_gives_oom_until_it_ends))
