@@ -9,7 +9,6 @@
 #include "base/err.h"
 #include "base/hash.h"
 #include "base/os/heap.h"
-#include "base/os/radix_sort.h"
 #include "db/machine/trial.h"
 #include "db/parse.h"
 
@@ -66,20 +65,27 @@ static void pick_from_rows(struct fields *fields, uint64_t seed, struct pick *pi
 
 /* ---- trees ---- */
 
-void pick_ranks(struct prng *prng, uint64_t total, bool repeats, uint64_t *ranks, size_t count)
+void pick_ranks(struct time_slice *slice,
+                struct prng *prng,
+                uint64_t total,
+                bool repeats,
+                uint64_t *ranks,
+                size_t count)
 {
     size_t drawn = 0;
     if (!repeats && count > 1 && count >= total / DENSE_ONE_IN) {
         for (uint64_t rank = 0; drawn < count; rank++) {
+            (void)slice_spend(slice, 1); /* The caller checks. */
             ranks[drawn] = rank;
             drawn += prng_chance(prng, count - drawn, total - rank) ? 1 : 0;
         }
     }
-    while (drawn < count) {
+    while (drawn < count && !slice->is_interrupted) {
         for (size_t i = drawn; i < count; i++) {
+            (void)slice_spend(slice, 1); /* The caller checks. */
             ranks[i] = prng_below(prng, total);
         }
-        radix_sort(ranks, count, sizeof *ranks, NULL);
+        slice_sort(slice, ranks, count, sizeof *ranks, NULL);
         drawn = 1;
         for (size_t i = 1; i < count; i++) {
             if (repeats || ranks[i] != ranks[drawn - 1]) {
@@ -99,7 +105,11 @@ static void pick_from_ranks(const struct pick_source *source, uint64_t seed, str
     struct prng prng;
     prng_init(&prng, seed);
     uint64_t *slots = heap_alloc_raw(count * sizeof *slots);
-    pick_ranks(&prng, source->total, pick->repeats, slots, count);
+    pick_ranks(&source->machine->slice, &prng, source->total, pick->repeats, slots, count);
+    if (source->machine->slice.is_interrupted) {
+        heap_free(slots); /* Not all ranks are drawn. */
+        return;
+    }
     struct buf items = {0};
     size_t read = 0;
     uint64_t offset = 0;

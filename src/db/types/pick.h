@@ -11,8 +11,13 @@
 #define PICKS_ROWS_MAX 10000
 
 /* Fills `ranks` with a uniform sample of `count` ranks below `total`, in ascending order. Unless
- * they may repeat, `count` is at most `total`. */
-void pick_ranks(struct prng *prng, uint64_t total, bool repeats, uint64_t *ranks, size_t count);
+ * they may repeat, `count` is at most `total`. An interrupted command leaves them undefined. */
+void pick_ranks(struct time_slice *slice,
+                struct prng *prng,
+                uint64_t total,
+                bool repeats,
+                uint64_t *ranks,
+                size_t count);
 /* Reads the count of SRANDMEMBER or HRANDFIELD. False after appending an error reply. */
 bool pick_read_count(struct bytes text, int64_t *out_count, struct buf *error);
 /* As pick_read_count, for the arguments "key [count [WORD]]", where `word` asks for values. Without

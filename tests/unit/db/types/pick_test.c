@@ -80,7 +80,7 @@ TEST(a_sparse_sample_has_distinct_ranks_from_everywhere)
     int hits[100] = {0};
     for (int round = 0; round < DRAWS; round++) {
         uint64_t ranks[10];
-        pick_ranks(&prng, 100, false, ranks, 10);
+        pick_ranks(&(struct time_slice){0}, &prng, 100, false, ranks, 10);
         for (size_t i = 0; i < 10; i++) {
             REQUIRE(ranks[i] < 100 && (i == 0 || ranks[i] > ranks[i - 1]));
             hits[ranks[i]]++;
