@@ -134,9 +134,9 @@ void answer_memory_doctor(struct call *call)
                                            ? metrics->process_usage()
                                            : (struct process_usage){0};
     struct buf text = {0};
-    buf_append_format(
-        &text, "This node has allocated %llu bytes, and %llu are resident. Its data is on disk.\n",
-        (unsigned long long)usage.allocated_bytes, (unsigned long long)usage.resident_bytes);
+    buf_append_format(&text, "This node has allocated %llu bytes, and %llu are resident.\n",
+                      (unsigned long long)usage.allocated_bytes,
+                      (unsigned long long)usage.resident_bytes);
     if (memory_limit_is_reached(front)) {
         buf_append_text(&text, "That is above maxmemory, so it refuses commands that add data.\n");
     }
