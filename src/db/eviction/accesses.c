@@ -6,7 +6,7 @@
 #include "db/machine/eviction.h"
 #include "db/machine/machine_private.h"
 
-#define LISTINGS_MAX 3
+#define LISTINGS_MAX 3 /* Also the mask of the two bits that hold a listing's number. */
 /* The least limit, which lets a shard with a few dozen keys list them. */
 #define SIZE_MIN ((uint64_t)8 * 1024)
 /* A queue is given up when it has more than twice as many keys as the shard, plus this many. */
@@ -285,6 +285,13 @@ Q_NOINLINE void accesses_note_write(struct machine *machine,
     append_key(accesses, (struct queued_key){key.key, hash}, entry);
     if (accesses->queue.count > 2 * accesses_covered_keys(machine) + STALE_KEYS_MIN) {
         accesses_end_listing(accesses);
+    }
+}
+
+void accesses_note_flush(struct machine *machine)
+{
+    if (records_writes(machine)) {
+        accesses_clear(machine->accesses);
     }
 }
 

@@ -105,6 +105,7 @@ void accesses_note_write(struct machine *machine,
                          struct placed_key key,
                          const struct value_header *header);
 void accesses_note_delete(struct machine *machine, uint64_t place);
+void accesses_note_flush(struct machine *machine);
 /* Hints that the keys are about to be accessed. */
 void accesses_prefetch(const struct accesses *accesses,
                        const struct placed_key *keys,

@@ -4,9 +4,9 @@
  *     otherwise   time in units of 4 ms, 30 bits
  *     LFU         frequency 8 bits | time in units of 512 ms, 22 bits
  *
- * Times wrap after 49 and 24 days. The frequency is the logarithmic counter that Redis documents,
- * with its default settings: it starts at 5, rises ever more rarely, and falls by one about every
- * minute.
+ * Times wrap after 49 and 24 days, so a key that is idle for longer looks recently used, as in
+ * Redis. The frequency is the logarithmic counter that Redis documents, with its default settings:
+ * it starts at 5, rises ever more rarely, and falls by one about every minute.
  *
  * A key's *score* orders it for eviction: the lowest goes first.
  */
@@ -25,7 +25,7 @@
 #define FREQUENCY_LOG_FACTOR  10
 #define FREQUENCY_DECAY_SHIFT 16 /* A frequency falls at each multiple of 2^16 ms. */
 
-/* Older accesses are recorded with this age, which keeps them far from wrapping. */
+/* An older access is recorded with this age, so that its time does not wrap at once. */
 #define HEAT_AGE_MS_MAX (UINT64_C(1) << 30)
 /* The start of a heat_clock. It exceeds every age, so times never fall below 0. */
 #define HEAT_EPOCH_MS   (UINT64_C(1) << 44)

@@ -2,6 +2,7 @@
 
 #include "base/check.h"
 #include "base/err.h"
+#include "db/cross_shard/locks.h"
 #include "db/machine/prefetch.h"
 
 #define STEP_KEYS 32
@@ -170,7 +171,7 @@ static int step_queue(struct picker *picker, struct machine *machine, struct pic
     machine->placed = (struct placed_key){0};
     key_fifo_trim(&accesses->queue, keys, done);
     pick->visits += done;
-    if (err != Q_OK) {
+    if (err != Q_OK) { /* Q_EAGAIN: the row is only on disk, so a scan replaces the queue. */
         picker->has_missed_row = true;
         accesses_end_listing(accesses);
     }
@@ -351,6 +352,11 @@ int picker_step(struct picker *picker,
         *out_status = PICK_NONE;
         return Q_OK;
     }
+    /* Visits that can take no key would raise the cutoff until it covers the hottest keys. */
+    if (locks_stop_all_writes(machine)) {
+        *out_status = PICK_WAITS;
+        return Q_OK;
+    }
     if (has_cutoff(machine)) {
         cutoff_update(&picker->cutoff, machine->accesses, key_count);
     }
@@ -371,7 +377,7 @@ int picker_step(struct picker *picker,
     }
     if (status == PICK_MORE && picker->busy_count >= min_u64(key_count, SLICE_KEYS_MAX)) {
         picker->busy_count = 0;
-        status = PICK_WAITS;
+        status = PICK_WAITS; /* For keys to be unlocked, instead of going round again. */
     }
     if (status == PICK_WAITS && has_found_none(picker, machine) && picker->pass_key_count == 0) {
         status = PICK_NONE; /* The answer stands while the scan is repeated. */
@@ -397,7 +403,8 @@ uint64_t picker_rank(struct picker *picker, struct machine *machine)
     if (is_random(machine)) {
         return 1;
     }
-    if (picker->scan.group == 0) {
+    const bool has_begun_a_pass = picker->scan.group != 0;
+    if (!has_begun_a_pass) {
         begin_pass(picker, machine); /* Only a scan tells of the keys that are not in the table. */
     }
     if (!has_cutoff(machine)) {

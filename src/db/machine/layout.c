@@ -363,7 +363,7 @@ void machine_remove_all_keys(struct machine *machine)
     hide_spaces(machine, SPACE_KEY, SPACE_ID);
     hide_spaces(machine, SPACE_EXPIRY, SPACE_END);
     if (machine->accesses != NULL) {
-        accesses_clear(machine->accesses);
+        accesses_note_flush(machine);
     }
     meta->list_count = 0;
     meta->expiring_count = 0;

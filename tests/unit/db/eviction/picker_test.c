@@ -114,6 +114,32 @@ TEST(locked_keys_mean_not_yet_and_held_expiry_means_none)
     cache_close(&c);
 }
 
+TEST(hot_keys_stay_after_a_pause_of_all_writes)
+{
+    struct cache c;
+    cache_open(&c, EVICTION_ALLKEYS_LRU, AMPLE_MEMORY);
+    cache_fill(&c, "k", 2000, 0);
+    c.bench.ms += 1000;
+    for (size_t number = 0; number < 1000; number++) {
+        EXPECT(cache_get(&c, numbered_key("k", number)));
+    }
+    struct buf head = {0};
+    lock_head_write(
+        &head,
+        &(struct lock_head){.id = {1, 1}, .age = 1, .home = 1, .round = 1, .scope = LOCK_WRITES});
+    const struct request lock = {.op = OP_LOCK, ARGS(buf_bytes(&head), T(""))};
+    EXPECT(write_one(&c.bench, lock).bytes.data[0] == ANSWER_OK);
+    for (int i = 0; i < 5; i++) {
+        EXPECT(cache_evict(&c, 1, 1) == 0 && c.status == PICK_WAITS);
+    }
+    buf_clear(&head);
+    attempt_id_write(&head, (struct attempt_id){1, 1});
+    (void)write_one(&c.bench, (struct request){.op = OP_ABORT, ARGS(buf_bytes(&head))});
+    buf_deinit(&head);
+    EXPECT(cache_evict(&c, 300, 50) == 300 && cache_count(&c, "k", 0, 1000) == 1000);
+    cache_close(&c);
+}
+
 TEST(a_hash_that_expires_only_by_its_fields_is_no_victim_of_a_volatile_policy)
 {
     struct cache c;
@@ -212,6 +238,7 @@ TEST_MAIN(CASE(a_new_leader_takes_old_writes_first_and_spares_what_it_has_read),
           CASE(volatile_ttl_takes_the_earliest_expiry_even_if_it_was_written_last),
           CASE(a_random_policy_ignores_age_and_use),
           CASE(locked_keys_mean_not_yet_and_held_expiry_means_none),
+          CASE(hot_keys_stay_after_a_pause_of_all_writes),
           CASE(a_hash_that_expires_only_by_its_fields_is_no_victim_of_a_volatile_policy),
           CASE(victims_that_were_never_proposed_are_found_again),
           CASE(keys_that_come_and_go_without_evictions_do_not_grow_the_queue),
