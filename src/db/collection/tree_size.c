@@ -62,6 +62,9 @@ static void enter_child(struct size_walk *walk, const struct page *parent, size_
     step->page = step->row.exists ? page_read(step->row.contents) : NULL;
     if (step->page != NULL && step->page->level + 1 == parent->level &&
         step->page->entries == child->count) {
+        if (!slice_spend(&collection->machine->slice, slice_cost_of_row(step->page->bytes.size))) {
+            collection->err = SLICE_INTERRUPTED;
+        }
         return;
     }
     const bool is_lost = err == Q_OK && !step->row.exists;

@@ -157,7 +157,7 @@ static int evict_key(struct eviction *eviction, struct eviction_victim victim)
     Q_MARK_IF(EVICTION_SKIPS_CHANGED, value.hlc != victim.version);
     if (expiry_is_over(machine, value.expires_ms)) {
         machine->overlay.tag = OP_TICK; /* The key is reported as expired. */
-        err = key_remove(machine, victim.key, &value);
+        err = expiry_remove_key(machine, victim.key, &value);
         machine->overlay.tag = OP_EVICT;
     } else if (value.hlc == victim.version &&
                policy_covers(machine, key_own_expiry(value.expires_ms, &value.field_times))) {
@@ -198,7 +198,8 @@ int eviction_apply(struct machine *machine, const struct request *request, struc
     struct eviction eviction = {.machine = machine};
     struct reader r = reader_of(request->args[0]);
     int err = Q_OK;
-    while (err == Q_OK && machine_may_evict(machine) && reader_left(&r) > 0) {
+    while (err == Q_OK && machine_may_evict(machine) && reader_left(&r) > 0 &&
+           eviction.read_size < EVICTION_READ_MAX) {
         err = evict_group(&eviction, &r);
     }
     reply_integer(reply, eviction.evicted_count);

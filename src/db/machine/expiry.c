@@ -184,9 +184,7 @@ static void index_range_init(struct index_range *range, group_id group, uint64_t
     storage_key_space(&range->to, group, SPACE_PAGE);
 }
 
-/* Removes an expired key. A hash that expires with its last field raises the events of expired
- * fields. */
-static int remove_expired(struct machine *machine, struct bytes key, const struct value *value)
+int expiry_remove_key(struct machine *machine, struct bytes key, const struct value *value)
 {
     const uint16_t tag = machine->overlay.tag;
     const uint64_t own_ms = key_own_expiry(value->expires_ms, &value->field_times);
@@ -228,7 +226,7 @@ static int purge_fields(
     if (!value.exists || value.field_times.due_ms != due_ms) {
         err = Q_ECORRUPT;
     } else if (expiry_is_over(machine, value.expires_ms)) {
-        err = remove_expired(machine, key, &value);
+        err = expiry_remove_key(machine, key, &value);
     } else if (!slot_ownership_may_change(machine, key)) {
         postpone_fields(machine, key, &value);
     } else {
@@ -252,7 +250,7 @@ static int purge_key(struct machine *machine, struct bytes key, uint64_t expires
         return err;
     }
     const bool matches = value.exists && value.expires_ms == expires_ms;
-    err = matches ? remove_expired(machine, key, &value) : Q_ECORRUPT;
+    err = matches ? expiry_remove_key(machine, key, &value) : Q_ECORRUPT;
     value_release(machine, &value);
     return err;
 }

@@ -96,6 +96,13 @@ static int measure_key(struct machine *machine, struct bytes key, struct leaf_bu
     if (err != Q_OK) {
         return err;
     }
+    /* This entry has purged fields of the key. Tracking and feeds see only an entry's last write of
+     * a key, so the next entry measures it. */
+    if (value.hlc == machine->entry_hlc) {
+        budget->leaves = 0;
+        value_release(machine, &value);
+        return Q_OK;
+    }
     struct collection collection;
     collection_open_contents(&collection, machine, value.contents);
     for (size_t i = 0; i < COLLECTION_TREES_MAX; i++) {

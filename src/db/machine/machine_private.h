@@ -167,6 +167,9 @@ int64_t expiry_of_request(const struct machine *machine, const struct request *r
 void expiry_move(struct machine *machine, struct bytes key, uint64_t from_ms, uint64_t to_ms);
 /* As expiry_move, for the row of a hash whose fields expire. */
 void field_expiry_move(struct machine *machine, struct bytes key, uint64_t from_ms, uint64_t to_ms);
+/* Removes an expired key. A hash that expires with its last field raises the events of expired
+ * fields. */
+int expiry_remove_key(struct machine *machine, struct bytes key, const struct value *value);
 /* Whether keys may be due at this shard time: expiry_purge is to be called. */
 bool expiry_is_due(const struct machine *machine, hlc_time shard_time);
 /* Removes up to `limit` expired keys, or PURGE_FIELDS_PER_KEY times as many fields. The engine must

@@ -350,6 +350,27 @@ TEST(a_large_collection_is_measured_in_steps_and_keeps_its_version)
     bench_close(&b);
 }
 
+TEST(measuring_a_hash_does_not_hide_the_expiry_of_its_fields)
+{
+    struct bench b;
+    bench_open(&b);
+    bench_use_trees(&b);
+    b.follows_version_3 = true;
+    for (int i = 0; i < 500; i++) {
+        char line[64];
+        (void)snprintf(line, sizeof line, "hset h field%d value", i);
+        (void)line_run(&b, line);
+    }
+    (void)line_run(&b, "hpexpire h 50 fields 1 field7");
+    set_policy(&b, EVICTION_ALLKEYS_LRU);
+    b.ms += 100;
+    (void)apply(&b, &(struct request){.op = OP_MAINTAIN});
+    struct machine_change change;
+    EXPECT(machine_next_change(&b.machine, &(size_t){0}, &change) && change.op == OP_EXPIRE_FIELDS);
+    EXPECT(catch_up(&b) > 0 && machine_live_bytes_are_complete(&b.machine));
+    bench_close(&b);
+}
+
 TEST(a_range_removal_reads_its_smaller_side_or_leaves_that_to_later_entries)
 {
     struct bench b;
@@ -413,6 +434,7 @@ TEST(a_salvaged_shard_is_counted_again_without_its_lost_keys_and_pages)
 TEST_MAIN(CASE(the_count_equals_a_recount_after_random_commands_of_every_type),
           CASE(a_new_policy_counts_keys_in_bounded_steps),
           CASE(a_large_collection_is_measured_in_steps_and_keeps_its_version),
+          CASE(measuring_a_hash_does_not_hide_the_expiry_of_its_fields),
           CASE(a_range_removal_reads_its_smaller_side_or_leaves_that_to_later_entries),
           CASE(a_key_that_is_written_without_a_policy_stores_no_size),
           CASE(a_salvaged_shard_is_counted_again_without_its_lost_keys_and_pages))
