@@ -127,12 +127,21 @@ static bool serve_reads_before(struct replica *replica,
     return groups->ctx->failure == Q_OK && !replica->awaits_memory && !replica->awaits_scan;
 }
 
+/* Whether another shard's entry is suspended. A long entry would then have to wait for it. */
+static bool is_fiber_taken(const struct replica *replica)
+{
+    const struct long_entry *run = replica->groups->long_entry;
+    const struct machine *suspended = run != NULL ? long_entry_machine(run) : NULL;
+    return suspended != NULL && suspended != &replica->machine;
+}
+
 bool replica_entry_is_long(const struct replica *replica,
                            raft_index index,
                            const struct raft_entry *entry)
 {
     return index == replica->long_index ||
-           (entry->payload.size >= LONG_ENTRY_SIZE && replica->group != CLUSTER_GROUP_ROOT) ||
+           (entry->payload.size >= LONG_ENTRY_SIZE && replica->group != CLUSTER_GROUP_ROOT &&
+            !is_fiber_taken(replica)) ||
            (entry->kind == RAFT_ENTRY_COMMAND &&
             meter_may_spill(request_peek_op(entry->payload),
                             replica->machine.meta.layout.memory_limit));
@@ -155,7 +164,7 @@ static int apply_long(struct replica *replica, raft_index index, const struct ra
         groups->long_entry = long_entry_new(plan, engine_is_stalled, groups);
     }
     const struct machine *suspended = long_entry_machine(groups->long_entry);
-    if (suspended != NULL && suspended != &replica->machine) {
+    if (is_fiber_taken(replica)) {
         const struct replica *other = groups_replica(groups, suspended->group);
         if (other == NULL || !replica_is_running(other) || !other->is_stalled) {
             return machine_try_apply(&replica->machine, index, entry, NULL, &groups->replies);
@@ -214,8 +223,8 @@ static bool stop_at(struct replica *replica,
     struct groups *groups = replica->groups;
     if (err == SLICE_INTERRUPTED) {
         replica->long_index = index;
-        replica->is_stalled =
-            true; /* As for a suspended entry: the turn goes on to other shards. */
+        /* As for a suspended entry, the turn goes on to other shards. */
+        replica->is_stalled = true;
         groups->events.entry_suspended(groups->events.owner, replica, index);
     }
     if (err == SLICE_INTERRUPTED || err == METER_WAITS) {
@@ -330,6 +339,15 @@ static bool apply_entries(struct replica *replica, raft_index first, raft_index 
     return true;
 }
 
+static int commit_for_read(struct replica *replica)
+{
+    const int err = machine_commit(&replica->machine);
+    if (err != Q_OK) {
+        node_fail_storage(replica->ctx, err, "writing applied entries to db/ failed");
+    }
+    return err;
+}
+
 /* With a `claim` of 0 the read cannot wait or be interrupted, and the shard's claim stays as it is.
  */
 static int read_before(struct replica *replica,
@@ -339,9 +357,8 @@ static int read_before(struct replica *replica,
                        struct buf *reply)
 {
     struct machine *machine = &replica->machine;
-    const int err = machine->overlay.operation_count > 0 ? machine_commit(machine) : Q_OK;
+    const int err = machine->overlay.operation_count > 0 ? commit_for_read(replica) : Q_OK;
     if (err != Q_OK) {
-        node_fail_storage(replica->ctx, err, "writing applied entries to db/ failed");
         return err;
     }
     const size_t start = buf_size(reply);
@@ -355,7 +372,9 @@ static int read_before(struct replica *replica,
     }
     if (is_interrupted) {
         buf_chop_to(reply, start);
-        return SLICE_INTERRUPTED;
+        /* The read continues on a snapshot, which must also have what entries without rows did. */
+        const int commit_err = commit_for_read(replica);
+        return commit_err != Q_OK ? commit_err : SLICE_INTERRUPTED;
     }
     node_check_read(replica->ctx, read_err);
     return read_err == METER_WAITS ? METER_WAITS : Q_OK;

@@ -144,9 +144,52 @@ TEST(a_long_entry_is_suspended_on_every_replica_and_survives_its_leader)
     world_close(&world);
 }
 
+TEST(an_interrupted_read_between_entries_commits_the_metadata_for_its_snapshot)
+{
+    struct replica *shard = shard_at(&world, open_with_list());
+    shard->machine.meta.layout.expiry_held_ms = 5; /* Q.HOLDEXPIRY writes no row. */
+    struct bytes words[] = {bytes_of_text("LPOS"), bytes_of_text("list"), bytes_of_text("last")};
+    struct request read = {0};
+    struct buf reply = {0};
+    REQUIRE(command_parse(&(struct parse){.command = commands_find_line(words, 3),
+                                          .args = words,
+                                          .arg_count = 3,
+                                          .request = &read,
+                                          .error = &reply}));
+    const struct raft_entry next = {.hlc = shard->machine.entry_hlc + 1};
+    EXPECT(replica_read_before(shard, &next, &read, &reply) == SLICE_INTERRUPTED);
+    struct machine stored;
+    REQUIRE(machine_init(&stored, shard->machine.engine, shard->group) == Q_OK);
+    EXPECT(stored.meta.layout.expiry_held_ms == 5);
+    machine_deinit(&stored);
+    buf_deinit(&reply);
+    world_close(&world);
+}
+
+TEST(a_large_entry_does_not_queue_behind_the_long_entry_of_another_shard)
+{
+    struct caller caller = {.world = &world, .node = open_with_list()};
+    const struct replica *shard = shard_at(&world, caller.node);
+    static struct replica other;
+    other.groups = shard->groups;
+    other.group = shard->group + 1;
+    static uint8_t payload[4 << 20];
+    const struct raft_entry large = {.payload = bytes_of(payload, sizeof payload)};
+    EXPECT(replica_entry_is_long(&other, 1, &large));
+    const struct answer *removal = caller_send(&caller, "LREM list 1 last");
+    world_run_for(&world, 60);
+    REQUIRE(shard->machine.meter.long_entry != NULL);
+    EXPECT(!replica_entry_is_long(&other, 1, &large) && replica_entry_is_long(shard, 1, &large));
+    EXPECT(answer_says(&world, removal, "1"));
+    caller_close(&caller);
+    world_close(&world);
+}
+
 TEST_MAIN(CASE(a_long_read_sees_its_first_state_while_the_key_is_read_changed_and_flushed),
           CASE(a_long_read_ends_at_a_node_that_has_lost_its_peers),
           CASE(a_forwarded_long_read_is_repeated_when_its_leader_dies),
           CASE(a_cancelled_long_read_is_freed_in_the_next_turn),
           CASE(long_reads_of_a_pipeline_keep_their_places_at_the_leader_and_at_a_follower),
-          CASE(a_long_entry_is_suspended_on_every_replica_and_survives_its_leader))
+          CASE(a_long_entry_is_suspended_on_every_replica_and_survives_its_leader),
+          CASE(an_interrupted_read_between_entries_commits_the_metadata_for_its_snapshot),
+          CASE(a_large_entry_does_not_queue_behind_the_long_entry_of_another_shard))
