@@ -241,8 +241,7 @@ def replay(nodes, start_first):
     start_first(1, **ROOMY)
     nodes.wait_ready()
     fill(nodes.resp(1), 40)
-    with Resp(nodes.resp(1), 100) as client:
-        equal(client.ok("COPY", "{k}queue", "{k}saved"), 1)
+    equal(copy_in_multi(nodes.resp(1)), [1])  # A lone COPY that gives way spills, and then fits.
     nodes.processes[1].kill()
     for _ in range(2):
         process = nodes.start(1, memory="80M")

@@ -82,8 +82,10 @@ class Counter:
         self.cliffs.append(f"{name}: {self.small[name]} steps, then {steps}")
 
     def once(self, lines):
-        for line in lines.split(";"):
-            self.count(line.strip(), lambda: self.node.send([line.split()]))
+        """A command that outlasts its time slice starts again, and so can do its work twice."""
+        for line in map(str.strip, lines.split(";")):
+            repeated = GROWTH_MAX * self.small[line] if self.small else 0
+            self.count(line, lambda: self.node.send([line.split()]), repeated)
 
     def often(self, state, lines, numbers, spare=0, per_key=None):
         calls = self.size // ROWS_PER_CALL
