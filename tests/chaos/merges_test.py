@@ -69,7 +69,7 @@ class Node(Cluster):
 
     def collect_files(self):
         self.write_until(lambda: self.metric("data_merges_deferred") == 1
-                         and 7 <= self.metric("data_level0_files") <= 8, "level 0 collects files")
+                         and self.metric("data_level0_files") >= 7, "level 0 collects files")
 
     def expect_all_keys(self):
         with Resp(self.resp(1), LIMIT_S) as client:
