@@ -112,7 +112,10 @@ def quota():
         node.collect_files()
         equal(run([QUORATE, "keyspace", "alter", "default", "--quota", "150M",
                    "--http", f"127.0.0.1:{node.http(1)}"])[0], 0)
-        node.write_until(lambda: node.metric("data_merges_deferred") == 0, "the deferral ends")
+        # These writes keep the node busy. They store nothing, so they cannot reach the quota.
+        with Resp(node.resp(1), LIMIT_S) as client:
+            wait_until(lambda: client.ok("SET", "absent", node.noise, "XX")
+                       or node.metric("data_merges_deferred") == 0, LIMIT_S, "the deferral ends")
 
 
 @case("a node compacts a deferred level 0 within its reserve when the rest of the disk is taken")
