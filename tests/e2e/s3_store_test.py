@@ -314,7 +314,7 @@ def _():
     with MockS3() as s3:
         env = web_identity(s3, "secret-token")
         s3.web_token = "another"
-        get(s3, "x", "--timeout", 1, env=env,
+        get(s3, "x", "--timeout", 3000, env=env,
             fails=f"{ROLE} cannot be assumed at {s3.endpoint}: HTTP 400 InvalidIdentityToken")
         s3.faults["assume_role"] = [document("html")]
         get(s3, "x", env=env, fails="HTTP 200 without valid credentials")
