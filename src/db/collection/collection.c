@@ -57,7 +57,7 @@ void collection_drop_page(struct collection *collection, struct page *page)
     /* The page may be cached if its bytes are current: the collection was not edited since the page
      * was read or saved. */
     if (page->cache_hash != 0 && page->saved_edits == collection->edits &&
-        collection->err == Q_OK) {
+        collection->err == Q_OK && collection->machine != NULL) {
         page_cache_put(collection->machine->caches, page);
     } else {
         page_free(page);

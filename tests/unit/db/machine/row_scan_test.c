@@ -170,28 +170,33 @@ static bool scans_agree(struct store *store, struct engine *engine, struct engin
     return row_scan_end(&scan) == Q_OK && is_whole;
 }
 
+static void compare_scans(uint64_t seed)
+{
+    struct store store;
+    struct prng prng;
+    store_open(&store);
+    prng_init(&prng, seed);
+    struct engine *model = memory_engine_new();
+    struct engine *engine = store.cache;
+    for (int round = 0; round < 16; round++) {
+        engine = round == 13 ? layered_new(store.cache) : engine;
+        write_run(&prng, engine, model, prng_chance(&prng, 1, 2));
+        if (prng_chance(&prng, 1, 2)) {
+            store_flush(&store);
+        }
+        if (round % 2 == 1) {
+            REQUIRE(scans_agree(&store, engine, model));
+        }
+    }
+    engine->ops->close(engine);
+    model->ops->close(model);
+    store_close(&store);
+}
+
 TEST(a_scan_in_slices_returns_the_live_rows_of_all_layers)
 {
     for (uint64_t seed = 0; seed < seeds_count(3, 60); seed++) {
-        struct store store;
-        struct prng prng;
-        store_open(&store);
-        prng_init(&prng, seed);
-        struct engine *model = memory_engine_new();
-        struct engine *engine = store.cache;
-        for (int round = 0; round < 16; round++) {
-            engine = round == 13 ? layered_new(store.cache) : engine;
-            write_run(&prng, engine, model, prng_chance(&prng, 1, 2));
-            if (prng_chance(&prng, 1, 2)) {
-                store_flush(&store);
-            }
-            if (round % 2 == 1) {
-                EXPECT(scans_agree(&store, engine, model));
-            }
-        }
-        engine->ops->close(engine);
-        model->ops->close(model);
-        store_close(&store);
+        compare_scans(seed);
     }
 }
 
