@@ -170,8 +170,9 @@ static bool scans_agree(struct store *store, struct engine *engine, struct engin
     return row_scan_end(&scan) == Q_OK && is_whole;
 }
 
-static void compare_scans(uint64_t seed)
+static bool all_scans_agree(uint64_t seed)
 {
+    bool agree = true;
     struct store store;
     struct prng prng;
     store_open(&store);
@@ -185,18 +186,19 @@ static void compare_scans(uint64_t seed)
             store_flush(&store);
         }
         if (round % 2 == 1) {
-            REQUIRE(scans_agree(&store, engine, model));
+            agree &= scans_agree(&store, engine, model);
         }
     }
     engine->ops->close(engine);
     model->ops->close(model);
     store_close(&store);
+    return agree;
 }
 
 TEST(a_scan_in_slices_returns_the_live_rows_of_all_layers)
 {
     for (uint64_t seed = 0; seed < seeds_count(3, 60); seed++) {
-        compare_scans(seed);
+        EXPECT(all_scans_agree(seed));
     }
 }
 
