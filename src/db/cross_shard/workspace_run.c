@@ -232,18 +232,38 @@ static void resolve_watches(const struct workspace *workspace, const struct requ
     }
 }
 
+/* Lets the request give way until slice_end, if it may. */
+static void begin_slices(struct workspace *workspace,
+                         struct evaluation *evaluation,
+                         const struct request *request,
+                         struct slice_plan *plan)
+{
+    /* Renewing the locks during a long run changes its version, so the reply must not show that. */
+    if (workspace->group != NULL ||
+        request_hides_version(request, workspace->args + request->arg_count,
+                              REQUEST_ARGS_MAX - request->arg_count)) {
+        evaluation_begin_slices(evaluation, plan);
+    }
+}
+
+static int apply_with_many_ids(struct workspace *workspace,
+                               struct evaluation *evaluation,
+                               const struct request *request)
+{
+    struct slice_plan plan;
+    begin_slices(workspace, evaluation, request, &plan);
+    const int err = ids_apply_many(evaluation->machine, request, &workspace->reply);
+    (void)slice_end(&evaluation->machine->slice); /* The evaluation knows of an interruption. */
+    return err;
+}
+
 static int operate_without_script(struct workspace *workspace,
                                   struct evaluation *evaluation,
                                   const struct request *request)
 {
     struct machine *machine = evaluation->machine;
     struct slice_plan plan;
-    /* Renewing the locks during a long run changes its version, so the reply must not show that. */
-    if (workspace->group != NULL ||
-        request_hides_version(request, workspace->args + request->arg_count,
-                              REQUEST_ARGS_MAX - request->arg_count)) {
-        evaluation_begin_slices(evaluation, &plan);
-    }
+    begin_slices(workspace, evaluation, request, &plan);
     machine->meter.claim = workspace->claim;
     const int err = machine_operate(machine, request, &workspace->reply);
     (void)slice_end(&machine->slice); /* The evaluation knows of an interruption. */
@@ -300,8 +320,9 @@ int workspace_execute(struct workspace *workspace,
         return ids_reply_outcome(machine, request, reply);
     }
     if (ids_are_many(request)) {
-        return refuses_out_of_memory(workspace, request) ? Q_OK
-                                                         : ids_apply_many(machine, request, reply);
+        return refuses_out_of_memory(workspace, request)
+                   ? Q_OK
+                   : apply_with_many_ids(workspace, evaluation, request);
     }
     bool is_answered = false;
     int err = ids_look_up(machine, request, reply, &is_answered);

@@ -94,35 +94,34 @@ static int find_earlier_tries(struct machine *machine,
     return Q_OK;
 }
 
-/* Adds `removed` (0 or 1) to the count in the row of the key's slot, creating the row if
- * necessary. */
-static int count_key(struct machine *machine,
-                     const struct request *request,
-                     struct bytes key,
-                     int64_t removed,
-                     struct tries *tries)
+/* Removes the keys that are left, and counts them by hash slot. Only the counts of their slots are
+ * written. The command may give way here, so no request id is stored yet. */
+static int delete_keys(struct machine *machine, const struct tries *tries, uint32_t *out_counts)
 {
-    struct buf count = {0};
-    struct value before = {0};
-    struct storage_key row_key;
-    const struct id_key id = id_key_of(slot_of_key(key), request->request_id);
-    storage_key_id(&row_key, machine->group, id.slot, id.id);
-    const bool has_row = has_slot(tries->done, id.slot);
-    const int err = has_row ? row_read(machine, storage_key_bytes(&row_key), &before) : Q_OK;
-    reply_integer(&count, count_in(id_row_read(before.contents).reply) + removed);
-    const struct id_row row = {.fingerprint = request->fingerprint, .reply = buf_bytes(&count)};
-    if (has_row) {
-        struct buf contents = {0};
-        id_row_write(&row, &contents);
-        overlay_put(&machine->overlay, storage_key_bytes(&row_key), buf_bytes(&contents));
-        buf_deinit(&contents);
-    } else {
-        ids_remember(machine, &id, &row, false);
-        add_slot(tries->done, id.slot);
+    for (size_t i = 0; i < tries->left_count; i++) {
+        out_counts[slot_of_key(tries->left[i])] = 0;
     }
-    value_release(machine, &before);
-    buf_deinit(&count);
-    return err;
+    int err = Q_OK;
+    machine->slice.op = OP_DEL;
+    for (size_t i = 0; i < tries->left_count && err == Q_OK; i++) {
+        int64_t removed = 0;
+        err = key_delete_one(machine, tries->left[i], &removed);
+        out_counts[slot_of_key(tries->left[i])] += (uint32_t)removed;
+    }
+    machine->slice.op = 0;
+    return machine->slice.is_interrupted ? SLICE_INTERRUPTED : err;
+}
+
+static void remember_in_slot(struct machine *machine,
+                             const struct request *request,
+                             uint16_t slot,
+                             struct bytes reply,
+                             struct tries *tries)
+{
+    const struct id_key id = id_key_of(slot, request->request_id);
+    const struct id_row row = {.fingerprint = request->fingerprint, .reply = reply};
+    ids_remember(machine, &id, &row, false);
+    add_slot(tries->done, slot);
 }
 
 static int delete_left(struct machine *machine,
@@ -130,16 +129,21 @@ static int delete_left(struct machine *machine,
                        struct tries *tries,
                        struct buf *reply)
 {
-    int err = Q_OK;
+    uint32_t *counts = heap_alloc_raw(SLOT_COUNT * sizeof *counts);
+    struct buf count = {0};
+    const int err = delete_keys(machine, tries, counts);
     for (size_t i = 0; i < tries->left_count && err == Q_OK; i++) {
-        int64_t removed = 0;
-        err = key_delete_one(machine, tries->left[i], &removed);
-        if (err == Q_OK) {
-            err = count_key(machine, request, tries->left[i], removed, tries);
+        const uint16_t slot = slot_of_key(tries->left[i]);
+        if (!has_slot(tries->done, slot)) {
+            buf_clear(&count);
+            reply_integer(&count, counts[slot]);
+            remember_in_slot(machine, request, slot, buf_bytes(&count), tries);
+            tries->removed += counts[slot];
         }
-        tries->removed += removed;
     }
     reply_integer(reply, tries->removed);
+    buf_deinit(&count);
+    heap_free(counts);
     return err;
 }
 
@@ -154,14 +158,11 @@ static int set_left(struct machine *machine,
     const size_t before = buf_size(reply);
     const int err = machine_operate(machine, &rest, reply);
     const struct bytes all = buf_bytes(reply);
-    const struct id_row row = {.fingerprint = request->fingerprint,
-                               .reply = bytes_of(all.data + before, all.size - before)};
+    const struct bytes answer = bytes_of(all.data + before, all.size - before);
     for (size_t i = 0; i < tries->left_count && err == Q_OK; i += 2) {
         const uint16_t slot = slot_of_key(tries->left[i]);
         if (!has_slot(tries->done, slot)) {
-            add_slot(tries->done, slot);
-            const struct id_key id = id_key_of(slot, request->request_id);
-            ids_remember(machine, &id, &row, false);
+            remember_in_slot(machine, request, slot, answer, tries);
         }
     }
     return err;
