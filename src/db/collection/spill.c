@@ -95,7 +95,8 @@ void collection_spill_rest(struct collection *collection)
 {
     const struct meter *meter = collection->meter;
     const uint64_t least = collection->machine->purge_max > 0 ? SPILL_BYTES_IN_TESTS : SPILL_BYTES;
-    /* Under a memory limit the rows in the overlay count toward it, on every replica alike. */
+    /* Under a memory limit the rows in the overlay count toward it. Spilling them would let a
+     * command pass that replicas of earlier releases refuse. */
     if (meter != NULL && meter->may_spill && meter->long_entry != NULL &&
         meter->shared_limit == 0 && collection->charged > least) {
         collection->spill_count++;

@@ -412,7 +412,7 @@ int machine_last_due(struct machine *machine, uint64_t now_ms, uint64_t *out_due
     struct first_row first;
     int err = find_first_row(machine, machine_ms(machine) + 1, &first);
     if (err == Q_OK && first.is_lower_bound && first.ms <= now_ms) {
-        /* The caller may wait for a tick, which the leader proposes by this function's bound. */
+        /* The caller may wait for a tick, which the leader proposes by machine_next_expiry. */
         err = machine_next_expiry(machine, &first.ms);
     }
     *out_due_ms = err == Q_OK && first.ms <= now_ms ? now_ms : 0;

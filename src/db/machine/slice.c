@@ -21,6 +21,10 @@ static bool is_over(struct time_slice *slice)
     }
     const uint64_t now_ms = plan->clock_ms(plan->clock_context);
     slice->ends_ms = slice->ends_ms != 0 ? slice->ends_ms : now_ms + plan->ms;
+    if (now_ms > slice->ends_ms && plan->extend == NULL && !slice->has_had_grace) {
+        slice->has_had_grace = true;
+        slice->ends_ms = now_ms + SLICE_GRACE_MS;
+    }
     return now_ms > slice->ends_ms;
 }
 
@@ -33,7 +37,7 @@ Q_NOINLINE bool slice_check(struct time_slice *slice)
     }
     if (!slice->is_interrupted && may_give_way((enum op)slice->op) && is_over(slice)) {
         slice->is_interrupted = plan->extend == NULL || !plan->extend(plan->context);
-        slice->ends_ms = 0;
+        slice_restart(slice);
     }
     slice->steps_left = slice->is_interrupted ? 0 : slice_steps_between_checks(plan);
     return !slice->is_interrupted;

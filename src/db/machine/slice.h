@@ -27,6 +27,8 @@
 /* A first try is repeated if it takes longer than its slice, so that slice is the longer one. */
 #define FIRST_SLICE_MS 25
 #define LATER_SLICE_MS 10
+/* A first try whose time is up gets this much more, once: the process may only have been paused. */
+#define SLICE_GRACE_MS 3
 
 struct slice_plan {
     uint64_t (*clock_ms)(void *context); /* Monotonic. */
@@ -45,6 +47,7 @@ struct time_slice {
     uint64_t ends_ms;              /* 0 = the clock was not read yet. */
     uint16_t op;                   /* The outermost running operation; 0 = none. */
     bool is_interrupted;
+    bool has_had_grace;
 };
 
 /* The steps for reading or writing a row of `size` bytes. */
@@ -72,6 +75,12 @@ static inline bool slice_end(struct time_slice *slice)
     slice->plan = NULL;
     slice->is_interrupted = false;
     return is_interrupted;
+}
+
+/* Call it when the command or its script is suspended: the next slice begins at the next check. */
+static inline void slice_restart(struct time_slice *slice)
+{
+    slice->ends_ms = 0;
 }
 
 /* radix_sort that gives way. The items of an interrupted command are left in some order. */

@@ -353,7 +353,7 @@ void evaluation_begin_slices(struct evaluation *evaluation, struct slice_plan *p
     const struct script_slice *slice = evaluation->usage.slice;
     if (slice != NULL && slice->commands != NULL) {
         *plan = *slice->commands;
-        plan->ms = slice->extend != NULL ? LATER_SLICE_MS : 2 * FIRST_SLICE_MS;
+        plan->ms = slice->extend != NULL ? LATER_SLICE_MS : SCRIPT_FIRST_SLICE_MS;
         plan->extend = await_slice;
         plan->context = evaluation;
         slice_begin(&evaluation->machine->slice, plan);

@@ -101,6 +101,9 @@ bool request_runs_lua(const struct request *request);
 /* Whether the leader must evaluate the request, instead of logging it as it is. */
 bool request_needs_evaluation(const struct request *request);
 
+/* A script's first try is interrupted at a command after this long. */
+#define SCRIPT_FIRST_SLICE_MS (2 * FIRST_SLICE_MS)
+
 /* Makes the machine's commands give way by the evaluation's slice, until slice_end. `plan` is
  * borrowed until then. */
 void evaluation_begin_slices(struct evaluation *evaluation, struct slice_plan *plan);

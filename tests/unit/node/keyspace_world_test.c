@@ -406,6 +406,29 @@ TEST(who_waits_for_a_keyspace_that_is_dropped_is_told)
     close_world();
 }
 
+TEST(a_suspended_read_is_told_that_its_keyspace_is_dropped)
+{
+    world_prepare(&world, 1);
+    world.options.command_slice_steps = 50;
+    root_open(&world);
+    settle();
+    const keyspace_id id = create(1, CLUSTER_PLACEMENT_FULL);
+    for (int i = 0; i < 500; i++) {
+        char text[96];
+        (void)snprintf(text, sizeof text, "set a%d b%d c%d d%d e%d f%d", i, i, i, i, i, i);
+        (void)run(1, id, OP_SADD, text);
+    }
+    struct answer read = {0};
+    ask(&read, 1, id, OP_SMEMBERS, "set");
+    root_run_for(&world, 3);
+    REQUIRE(read.request.state == REQUEST_RUNNING);
+    drop(id);
+    root_run_for(&world, 500);
+    EXPECT(answer_starts(&read, "ERR the keyspace was dropped; nothing was done"));
+    answer_deinit(&read);
+    close_world();
+}
+
 static enum world_verdict lose_forwards(struct world *of, const struct world_message *message)
 {
     (void)of;
@@ -620,6 +643,7 @@ TEST_MAIN(CASE(one_key_has_a_value_in_each_keyspace),
           CASE(a_transaction_is_done_in_its_keyspace),
           CASE(slots_are_those_of_a_keyspace),
           CASE(who_waits_for_a_keyspace_that_is_dropped_is_told),
+          CASE(a_suspended_read_is_told_that_its_keyspace_is_dropped),
           CASE(a_write_that_was_sent_on_is_in_doubt_when_its_keyspace_is_dropped),
           CASE(of_a_keyspace_that_is_made_anew_nothing_is_left),
           CASE(nodes_that_start_together_agree_on_what_came_and_went_while_one_was_down),

@@ -10,10 +10,10 @@
 #include "db/machine/memory/entry_undo.h"
 #include "db/machine/notify.h"
 
-/* Between two suspensions an entry spills at most SPILL_BYTES, or 1/SPILL_PART of the memory
- * limit. */
-#define SPILL_BYTES ((uint64_t)4 * 1024 * 1024)
-#define SPILL_PART  8
+/* Between two suspensions an entry spills at most SLICE_SPILL_MAX, or 1/SLICE_SPILL_PART of the
+ * memory limit. */
+#define SLICE_SPILL_MAX  ((uint64_t)4 * 1024 * 1024)
+#define SLICE_SPILL_PART 8
 /* An entry yields its memory grant only while it uses at most 1/YIELDING_PART of the limit. */
 #define YIELDING_PART 4
 
@@ -205,8 +205,9 @@ int long_entry_pause(struct long_entry *run, size_t size)
         ledger_note_spill(ledger, meter->claim);
     }
     run->spilled_bytes += size;
-    if (!run->is_cancelled && (run->spilled_bytes > min_nonzero(SPILL_BYTES, limit / SPILL_PART) ||
-                               run->is_stalled(run->context))) {
+    if (!run->is_cancelled &&
+        (run->spilled_bytes > min_nonzero(SLICE_SPILL_MAX, limit / SLICE_SPILL_PART) ||
+         run->is_stalled(run->context))) {
         suspend_entry(run);
     }
     return run->is_cancelled ? Q_EUNAVAILABLE : Q_OK;

@@ -24,8 +24,7 @@
  * 1/MEMORY_SHARE of the memory limit. */
 #define FIBERS_MAX   4
 #define MEMORY_SHARE 16
-/* A command that takes longer gives the waiting requests more time, as any long script does.
- */
+/* After a command has run this long, the deadlines of waiting requests are extended. */
 #define COMMAND_BUSY_MS 500
 #define ARGS_SIZE       (REQUEST_ARGS_MAX * sizeof(struct bytes))
 
@@ -89,6 +88,9 @@ static bool extend_slice(void *context, size_t memory)
     if (!script->must_stop) {
         Q_MARK(SCRIPT_SUSPENDED);
         script->wanted_memory = memory;
+        if (script->evaluation.machine != NULL) {
+            slice_restart(&script->evaluation.machine->slice);
+        }
         fiber_yield(script->fiber);
     }
     return !script->must_stop;
@@ -125,7 +127,7 @@ static void resume_script(struct long_script *script)
     script->evaluation.sandbox = NULL;
     scripts->large = scripts->large != script ? scripts->large : NULL;
     const struct script_usage *usage = &script->evaluation.usage;
-    if (usage->ms < DIRECT_MS && usage->steps < steps_in(router, DIRECT_MS)) {
+    if (usage->ms < SCRIPT_FIRST_SLICE_MS && usage->steps < steps_in(router, DIRECT_MS)) {
         scripts->last_name = 0;
     }
 }

@@ -7,8 +7,9 @@
 #define COUNT_OF(array) (sizeof(array) / sizeof *(array))
 
 static const char *const MORE_LINES[] = {
-    "BITOP AND to bits bits", "SORT list BY nosort GET # STORE to", "PFMERGE sketch a b c d e f",
-    "MSET a 1 b 2 c 3 d 4 e 5", "GEORADIUS zset 0 0 30000 km DESC STOREDIST to"};
+    "BITOP AND to bits bits",         "SORT list BY nosort GET # STORE to",
+    "PFMERGE sketch a b c d e f",     "MSET a 1 b 2 c 3 d 4 e 5",
+    "DEL list set zset bits a b c d", "GEORADIUS zset 0 0 30000 km DESC STOREDIST to"};
 static const char *const MORE_READS[] = {"BITCOUNT bits",
                                          "BITPOS bits 1",
                                          "SORT_RO list ALPHA",
@@ -202,6 +203,27 @@ static bool note_slice(void *context)
     return true;
 }
 
+static uint64_t read_counter(void *context)
+{
+    return *(const uint64_t *)context;
+}
+
+TEST(one_pause_of_the_process_does_not_interrupt_a_first_try)
+{
+    uint64_t now_ms = 1;
+    const struct slice_plan plan = {read_counter, &now_ms, FIRST_SLICE_MS, 0, NULL, NULL};
+    struct time_slice slice;
+    slice_begin(&slice, &plan);
+    slice.op = OP_DEL;
+    EXPECT(slice_spend(&slice, SLICE_CHECK_STEPS));
+    now_ms += 1000;
+    EXPECT(slice_spend(&slice, SLICE_CHECK_STEPS));
+    now_ms += SLICE_GRACE_MS;
+    EXPECT(slice_spend(&slice, SLICE_CHECK_STEPS));
+    now_ms++;
+    EXPECT(!slice_spend(&slice, SLICE_CHECK_STEPS) && slice_end(&slice));
+}
+
 TEST(commands_on_a_dense_bitmap_read_few_chunks_in_each_slice)
 {
     static const char *const COMMANDS[] = {"BITCOUNT dense",
@@ -232,4 +254,5 @@ TEST(commands_on_a_dense_bitmap_read_few_chunks_in_each_slice)
 TEST_MAIN(CASE(an_interrupted_entry_ends_in_slices_with_its_usual_reply_and_state),
           CASE(an_undone_entry_keeps_the_request_ids_of_its_batch),
           CASE(a_read_gives_way_and_is_interrupted_without_a_trace),
+          CASE(one_pause_of_the_process_does_not_interrupt_a_first_try),
           CASE(commands_on_a_dense_bitmap_read_few_chunks_in_each_slice))

@@ -15,6 +15,8 @@ static node_id open_with_list(void)
     world_prepare(&world, 3);
     world.options.replication = 3;
     world.options.command_slice_steps = SLICE_STEPS;
+    world.options.wal_segment_size = world.options.log_keep_bytes = (uint64_t)64 * 1024;
+    world.options.log_retain_min = 1;
     world.dials = true;
     for (node_id id = 1; id <= 3; id++) {
         world_start(&world, id);
@@ -32,6 +34,22 @@ static node_id open_with_list(void)
     answer_deinit(&push);
     world_run_for(&world, 1000);
     return world_leader(&world);
+}
+
+static struct request find_last(void)
+{
+    static struct bytes words[3];
+    words[0] = bytes_of_text("LPOS");
+    words[1] = bytes_of_text("list");
+    words[2] = bytes_of_text("last");
+    struct request read = {0};
+    struct buf error = {0};
+    REQUIRE(command_parse(&(struct parse){.command = commands_find_line(words, 3),
+                                          .args = words,
+                                          .arg_count = 3,
+                                          .request = &read,
+                                          .error = &error}));
+    return read;
 }
 
 static void await_running(const struct answer *answer)
@@ -70,6 +88,46 @@ TEST(a_long_read_ends_at_a_node_that_has_lost_its_peers)
     isolate(&world, caller.node, true);
     EXPECT(answer_says(&world, read, LAST_INDEX));
     caller_close(&caller);
+    world_close(&world);
+}
+
+/* Appends more than the nodes keep of their logs. */
+static void outrun_log(node_id leader)
+{
+    static char value[8192];
+    memset(value, 'v', sizeof value - 1);
+    struct answer set = {0};
+    for (int i = 0; i < 100; i++) {
+        answer_set(&world, leader, &set, "filler", value);
+        answer_wait(&world, &set);
+    }
+    answer_deinit(&set);
+    world_run_for(&world, 2000);
+}
+
+TEST(a_long_local_read_is_repeated_when_a_snapshot_replaces_its_replica)
+{
+    const node_id leader = open_with_list();
+    const node_id follower = node_beside(&world, leader, true);
+    isolate(&world, follower, true);
+    EXPECT(node_says(&world, leader, "LPUSH list e", "6001"));
+    outrun_log(leader);
+    isolate(&world, follower, false);
+    struct request find = find_last();
+    find.level = LEVEL_LOCAL;
+    struct answer read = {.count = 1};
+    bool is_hit = false;
+    for (int i = 0; i < 10000 && !is_hit; i++) {
+        if (read.count > 0) {
+            answer_ask(&world, follower, &read, find, 0);
+        }
+        const bool was_running = has_long_runs(follower);
+        world_step(&world);
+        is_hit = was_running && snapshot_is_installing(shard_at(&world, follower));
+    }
+    REQUIRE(is_hit && read.count == 0);
+    EXPECT(answer_says(&world, &read, "6000"));
+    answer_deinit(&read);
     world_close(&world);
 }
 
@@ -148,14 +206,8 @@ TEST(an_interrupted_read_between_entries_commits_the_metadata_for_its_snapshot)
 {
     struct replica *shard = shard_at(&world, open_with_list());
     shard->machine.meta.layout.expiry_held_ms = 5; /* Q.HOLDEXPIRY writes no row. */
-    struct bytes words[] = {bytes_of_text("LPOS"), bytes_of_text("list"), bytes_of_text("last")};
-    struct request read = {0};
+    const struct request read = find_last();
     struct buf reply = {0};
-    REQUIRE(command_parse(&(struct parse){.command = commands_find_line(words, 3),
-                                          .args = words,
-                                          .arg_count = 3,
-                                          .request = &read,
-                                          .error = &reply}));
     const struct raft_entry next = {.hlc = shard->machine.entry_hlc + 1};
     EXPECT(replica_read_before(shard, &next, &read, &reply) == SLICE_INTERRUPTED);
     struct machine stored;
@@ -187,6 +239,7 @@ TEST(a_large_entry_does_not_queue_behind_the_long_entry_of_another_shard)
 
 TEST_MAIN(CASE(a_long_read_sees_its_first_state_while_the_key_is_read_changed_and_flushed),
           CASE(a_long_read_ends_at_a_node_that_has_lost_its_peers),
+          CASE(a_long_local_read_is_repeated_when_a_snapshot_replaces_its_replica),
           CASE(a_forwarded_long_read_is_repeated_when_its_leader_dies),
           CASE(a_cancelled_long_read_is_freed_in_the_next_turn),
           CASE(long_reads_of_a_pipeline_keep_their_places_at_the_leader_and_at_a_follower),
