@@ -21,6 +21,7 @@ static void write_eviction(const struct layout *layout, struct writer *w)
     write_u64(w, layout->live.counted_to);
     write_u64(w, layout->live.unmeasured_keys);
     write_u64(w, layout->live.measure_from);
+    write_u8(w, layout->live.must_wrap);
 }
 
 static void read_eviction(struct reader *r, struct layout *layout)
@@ -31,7 +32,9 @@ static void read_eviction(struct reader *r, struct layout *layout)
     layout->live.counted_to = read_u64(r);
     layout->live.unmeasured_keys = read_u64(r);
     layout->live.measure_from = read_u64(r);
-    r->failed = r->failed || layout->eviction_policy > EVICTION_POLICY_MAX ||
+    const uint8_t must_wrap = read_u8(r);
+    layout->live.must_wrap = must_wrap != 0;
+    r->failed = r->failed || must_wrap > 1 || layout->eviction_policy > EVICTION_POLICY_MAX ||
                 layout->live.counted_to > KEY_PLACE_END ||
                 layout->live.measure_from >= KEY_PLACE_END;
 }

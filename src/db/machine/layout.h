@@ -44,7 +44,7 @@ struct layout {
     bool is_on;
 };
 
-#define LAYOUT_SIZE (17 * 8 + 2)
+#define LAYOUT_SIZE (17 * 8 + 3)
 
 struct machine;
 struct request;

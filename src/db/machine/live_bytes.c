@@ -53,7 +53,10 @@ Q_NOINLINE void live_bytes_add(struct machine *machine, uint64_t place, struct l
     struct live_bytes *live = &machine->meta.layout.live;
     live->bytes += size.bytes;
     if (size.is_partial) {
-        live->measure_from = live->unmeasured_keys > 0 ? min_u64(live->measure_from, place) : place;
+        /* Moving back would let repeated copies keep later keys from being measured. */
+        live->measure_from = live->unmeasured_keys > 0 ? live->measure_from : place;
+        live->must_wrap =
+            live->unmeasured_keys > 0 && (live->must_wrap || place < live->measure_from);
         live->unmeasured_keys++;
     }
 }
@@ -137,8 +140,11 @@ static int measure_more(struct machine *machine)
             err = measure_key(machine, walk.key, &budget);
         }
     }
-    live->measure_from = live->unmeasured_keys > 0 ? walk.place : 0;
-    if (live->measure_from == KEY_PLACE_END) {
+    live->measure_from = walk.place;
+    if (live->unmeasured_keys == 0 || (walk.place == KEY_PLACE_END && live->must_wrap)) {
+        live->measure_from = 0;
+        live->must_wrap = false;
+    } else if (walk.place == KEY_PLACE_END) {
         /* Only damage can have removed such a key unnoticed, so the count starts again. */
         *live = (struct live_bytes){0};
     }

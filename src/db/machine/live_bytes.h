@@ -23,7 +23,8 @@ struct live_bytes {
     uint64_t bytes;           /* The sizes of the keys below `counted_to`, expired or not. */
     uint64_t counted_to;      /* A place; KEY_PLACE_END = all keys are counted. */
     uint64_t unmeasured_keys; /* Counted keys whose size is partial. */
-    uint64_t measure_from;    /* No such key is below this place. */
+    uint64_t measure_from;    /* The place at which measuring goes on. */
+    bool must_wrap;           /* A key with a partial size has appeared below `measure_from`. */
 };
 
 struct live_size {

@@ -350,6 +350,31 @@ TEST(a_large_collection_is_measured_in_steps_and_keeps_its_version)
     bench_close(&b);
 }
 
+TEST(copies_of_an_unmeasured_collection_do_not_keep_it_from_being_measured)
+{
+    struct bench b;
+    bench_open(&b);
+    bench_use_trees(&b);
+    push_thousands(&b, 20);
+    set_policy(&b, EVICTION_ALLKEYS_LRU);
+    char name[] = "a";
+    while (key_place(T(name)) >= key_place(T("L"))) {
+        name[0]++;
+    }
+    char line[32];
+    (void)snprintf(line, sizeof line, "copy L %s replace", name);
+    for (int i = 0; i < 8; i++) {
+        (void)line_run(&b, line);
+        (void)apply(&b, &(struct request){.op = OP_MAINTAIN});
+    }
+    struct eviction_candidate candidate;
+    EXPECT(eviction_candidate_read(&b.machine, T("L"), &candidate) == Q_OK &&
+           candidate.size == 1 + 20000 * CELL_SIZE);
+    (void)catch_up(&b);
+    EXPECT(machine_live_bytes(&b.machine) == 2 * candidate.size);
+    bench_close(&b);
+}
+
 TEST(measuring_a_hash_does_not_hide_the_expiry_of_its_fields)
 {
     struct bench b;
@@ -434,6 +459,7 @@ TEST(a_salvaged_shard_is_counted_again_without_its_lost_keys_and_pages)
 TEST_MAIN(CASE(the_count_equals_a_recount_after_random_commands_of_every_type),
           CASE(a_new_policy_counts_keys_in_bounded_steps),
           CASE(a_large_collection_is_measured_in_steps_and_keeps_its_version),
+          CASE(copies_of_an_unmeasured_collection_do_not_keep_it_from_being_measured),
           CASE(measuring_a_hash_does_not_hide_the_expiry_of_its_fields),
           CASE(a_range_removal_reads_its_smaller_side_or_leaves_that_to_later_entries),
           CASE(a_key_that_is_written_without_a_policy_stores_no_size),
