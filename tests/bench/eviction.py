@@ -133,19 +133,15 @@ def hit_rows(options):
         compare_hits(options, policy)
 
 
-def cpu_seconds(system):
-    return sum(map(probes.cpu_seconds, system.pids().values()))
-
-
 def turn(system, options, load):
     """Returns the rate, the µs of CPU time for a request, and the evictions for a request."""
     with system.client(system.leader()) as client:
-        cpu, evicted = cpu_seconds(system), info_number(client, "evicted_keys")
+        cpu, evicted = system.cpu_seconds(), info_number(client, "evicted_keys")
         figures = run_load(system.ports("leader"), **{**system.flags(), **load}, reads=0,
                            warm_up_ms=0, duration_ms=options.seconds * 1000, timeout_ms=60000)
         system.finish_work()
         done = figures["all_operations"]
-        return (figures["ops_per_s"], (cpu_seconds(system) - cpu) * 1e6 / done,
+        return (figures["ops_per_s"], (system.cpu_seconds() - cpu) * 1e6 / done,
                 (info_number(client, "evicted_keys") - evicted) / done)
 
 

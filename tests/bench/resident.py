@@ -28,14 +28,10 @@ READ_TURNS, READ_TURN_MS = 4, 750
 FIELDS = [word for field in range(5) for word in (f"field{field}", "v" * 20)]
 
 
-def cpu_seconds(system):
-    return sum(map(probes.cpu_seconds, system.pids().values()))
-
-
 def turn(system, count=0, duration_ms=LOAD_MS, **flags):
     """Runs loads until `count` requests are done. Returns their rate, and µs of CPU time for each.
     With a count, the time until the system is idle is part of the turn."""
-    cpu, done, seconds = cpu_seconds(system), 0, 0
+    cpu, done, seconds = system.cpu_seconds(), 0, 0
     while done == 0 or done < count:
         figures = run_load(system.ports("leader"), **{**system.flags(), **flags}, warm_up_ms=0,
                            duration_ms=duration_ms, timeout_ms=60000)
@@ -44,7 +40,7 @@ def turn(system, count=0, duration_ms=LOAD_MS, **flags):
     ended = probes.now()
     system.settle()
     seconds += probes.now() - ended if count else 0
-    return done / seconds, (cpu_seconds(system) - cpu) * 1e6 / done
+    return done / seconds, (system.cpu_seconds() - cpu) * 1e6 / done
 
 
 def one_round(pair, order, **load):

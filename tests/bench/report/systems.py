@@ -113,6 +113,9 @@ class System(Serve):
     def pids(self):
         return {node: process.pid for node, process in self.processes.items()}
 
+    def cpu_seconds(self):
+        return sum(map(probes.cpu_seconds, self.pids().values()))
+
     def leaders(self):
         """The node that leads each shard; nothing while one has none."""
         return [1]
@@ -198,14 +201,11 @@ class System(Serve):
 
     def settle(self, window_s=0.03):
         """Waits for the work that a load left behind, so that it falls into nobody else's turn."""
-        def spent():
-            return sum(map(probes.cpu_seconds, self.pids().values()))
-
         def is_idle():
             expect(all(each.is_running() for each in self.processes.values()), "a node has ended")
-            before = spent()
+            before = self.cpu_seconds()
             time.sleep(window_s)
-            return (spent() - before < IDLE_SHARE * window_s and not self.has_hidden_work()
+            return (self.cpu_seconds() - before < IDLE_SHARE * window_s and not self.has_hidden_work()
                     and not any(map(probes.waits_for_disk, self.pids().values())))
         wait_until(is_idle, SETTLE_LIMIT_S, "background work ends")
 
