@@ -8,6 +8,7 @@
 #include "base/bytes.h"
 
 #include <stdbool.h>
+#include <stdint.h>
 
 /* These values are stored in the cluster map and in the logs of shards. */
 enum eviction_policy {
@@ -31,6 +32,12 @@ bool eviction_policy_parse(struct bytes name, enum eviction_policy *out_policy);
 static inline bool eviction_policy_is_volatile(enum eviction_policy policy)
 {
     return policy >= EVICTION_VOLATILE_LRU;
+}
+
+/* Whether the policy may evict a key that expires at `own_expires_ms`; 0 = never. */
+static inline bool eviction_policy_covers(enum eviction_policy policy, uint64_t own_expires_ms)
+{
+    return own_expires_ms != 0 || !eviction_policy_is_volatile(policy);
 }
 
 #endif

@@ -21,7 +21,7 @@ static bool is_leader(const struct accesses *accesses)
 static bool covers(const struct accesses *accesses, uint64_t own_expires_ms)
 {
     const enum eviction_policy policy = accesses->options.policy;
-    return policy != EVICTION_NONE && (own_expires_ms != 0 || !eviction_policy_is_volatile(policy));
+    return policy != EVICTION_NONE && eviction_policy_covers(policy, own_expires_ms);
 }
 
 /* ---- life cycle and memory ---- */

@@ -123,8 +123,7 @@ static int visit_listed(struct picker *picker,
     if (err != Q_OK && err != Q_ENOTFOUND) {
         return err;
     }
-    if (err == Q_OK &&
-        (visit.candidate.expires_ms != 0 || !eviction_policy_is_volatile(policy_of(machine)))) {
+    if (err == Q_OK && eviction_policy_covers(policy_of(machine), visit.candidate.expires_ms)) {
         if (visit.entry == NULL) {
             cutoff_offer(&picker->cutoff, machine->accesses,
                          accesses_written_at_ms(machine, visit.candidate.version), 0);

@@ -72,7 +72,7 @@ static bool is_writable(const struct machine *machine, struct bytes key)
 
 static bool policy_covers(const struct machine *machine, uint64_t own_expires_ms)
 {
-    return own_expires_ms != 0 || !eviction_policy_is_volatile(machine_eviction_policy(machine));
+    return eviction_policy_covers(machine_eviction_policy(machine), own_expires_ms);
 }
 
 bool eviction_may_take(const struct machine *machine,

@@ -6,7 +6,7 @@
 
 #include <inttypes.h>
 
-enum family { LIVE_BYTES, EVICTED, SLOWED, REFUSED, OUT_OF_MEMORY, CONSUMERS, FAMILY_COUNT };
+enum family { LIVE_BYTES, EVICTED, WAITS, REFUSED, OUT_OF_MEMORY, CONSUMERS, FAMILY_COUNT };
 
 static const struct {
     const char *name;
@@ -16,8 +16,8 @@ static const struct {
     [LIVE_BYTES] = {"quorate_keyspace_live_bytes", "gauge",
                     "Keys and values of a keyspace with an eviction policy."},
     [EVICTED] = {"quorate_keyspace_evicted_keys_total", "counter", "Keys that it has evicted."},
-    [SLOWED] = {"quorate_keyspace_slowed_writes_total", "counter",
-                "Its writes that waited for evictions."},
+    [WAITS] = {"quorate_keyspace_write_waits_total", "counter",
+               "Times that one of its writes had to wait for evictions."},
     [REFUSED] = {"quorate_keyspace_refused_writes_total", "counter", "Its writes that got OOM."},
     [OUT_OF_MEMORY] = {"quorate_keyspace_out_of_memory", "gauge",
                        "1 while it is over its quota and no key may be evicted."},
@@ -65,7 +65,7 @@ static size_t find_caches(const struct node *node, struct cache out_caches[CLUST
             out_caches[count++] = (struct cache){keyspace,
                                                  {[LIVE_BYTES] = stats.live_bytes,
                                                   [EVICTED] = stats.evicted_keys,
-                                                  [SLOWED] = stats.slowed_writes,
+                                                  [WAITS] = stats.write_waits,
                                                   [REFUSED] = stats.refused_writes,
                                                   [OUT_OF_MEMORY] = stats.is_out_of_memory}};
         }
@@ -109,8 +109,8 @@ void eviction_report_add_json(json_t *root, const struct front *front)
         (void)json_object_set_new(
             json, caches[i].keyspace->name.text,
             json_pack("{sI sI sI sI sb}", "live_bytes", (json_int_t)values[LIVE_BYTES],
-                      "evicted_keys", (json_int_t)values[EVICTED], "slowed_writes",
-                      (json_int_t)values[SLOWED], "refused_writes", (json_int_t)values[REFUSED],
+                      "evicted_keys", (json_int_t)values[EVICTED], "write_waits",
+                      (json_int_t)values[WAITS], "refused_writes", (json_int_t)values[REFUSED],
                       "out_of_memory", values[OUT_OF_MEMORY] != 0));
     }
     (void)json_object_set_new(root, "keyspace_eviction", json);

@@ -3,6 +3,7 @@
 #include "base/err.h"
 #include "base/inline.h"
 #include "base/min_max.h"
+#include "db/out_of_memory.h"
 #include "node/context/context.h"
 #include "node/groups/disk_private.h"
 #include "node/raft/private.h"
@@ -97,8 +98,8 @@ static bool entry_adds_data(struct node_context *ctx, const struct raft_entry *e
     struct request request;
     return entry->kind == RAFT_ENTRY_COMMAND &&
            (request_decode(entry->payload, &request, ctx->args) != Q_OK ||
-            disk_request_adds_data(&request, ctx->args + request.arg_count,
-                                   REQUEST_ARGS_MAX - request.arg_count));
+            request_adds_data(&request, ctx->args + request.arg_count,
+                              REQUEST_ARGS_MAX - request.arg_count));
 }
 
 static enum admission_kind kind_of_append(const struct replica *replica,

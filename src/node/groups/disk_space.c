@@ -3,7 +3,6 @@
 #include "base/inline.h"
 #include "base/os/heap.h"
 #include "base/os/log.h"
-#include "db/transaction.h"
 #include "node/context/context.h"
 #include "node/groups/disk_admission.h"
 #include "node/groups/disk_private.h"
@@ -483,18 +482,6 @@ bool disk_space_is_short(const struct groups *groups,
 void disk_space_count_refusal(struct groups *groups)
 {
     groups->disk_space->status.refusals++;
-}
-
-static bool adds_no_data(void *unused, const struct request *command)
-{
-    (void)unused;
-    const bool is_deletion = command->op == OP_REPLACE && command->arg_count < 3;
-    return is_deletion || !op_adds_data(command->op);
-}
-
-bool disk_request_adds_data(const struct request *request, struct bytes *spare, size_t spare_count)
-{
-    return !request_all_commands(request, spare, spare_count, adds_no_data, NULL);
 }
 
 void disk_space_charge(struct groups *groups, uint64_t size)

@@ -114,9 +114,6 @@ bool disk_space_is_short(const struct groups *groups,
                          uint64_t size,
                          char out_why[DISK_REFUSAL_SIZE]);
 void disk_space_count_refusal(struct groups *groups);
-/* False if all of the request's commands only remove or move data. `spare` is scratch space for
- * their arguments, as for request_all_commands. */
-bool disk_request_adds_data(const struct request *request, struct bytes *spare, size_t spare_count);
 /* Counts bytes that are being stored, and measures the disk early if they could change its level.
  */
 void disk_space_charge(struct groups *groups, uint64_t size);

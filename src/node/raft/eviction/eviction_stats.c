@@ -6,7 +6,7 @@
 static void add_counts(struct eviction_stats *stats, const struct eviction_counts *counts)
 {
     stats->evicted_keys += counts->evicted_keys;
-    stats->slowed_writes += counts->delayed_writes;
+    stats->write_waits += counts->delayed_writes;
     stats->refused_writes += counts->refused_writes;
 }
 

@@ -14,7 +14,7 @@
 struct eviction_stats {
     uint64_t live_bytes;     /* What the quota counts: keys and values, once for each shard. */
     uint64_t evicted_keys;   /* In all shards of the keyspace. */
-    uint64_t slowed_writes;  /* How often a write had to wait for evictions. */
+    uint64_t write_waits;    /* How often a write had to wait for evictions. */
     uint64_t refused_writes; /* Writes that got OOM. */
     bool is_out_of_memory;   /* The keyspace is over its quota, and no key may be evicted. */
 };

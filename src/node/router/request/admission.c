@@ -122,7 +122,7 @@ static bool has_space_in(struct router *router, struct node_request *request, gr
     char why[DISK_REFUSAL_SIZE];
     disk_space_charge(router->groups, request->body_size);
     if (!disk_space_is_short(router->groups, group, request->body_size, why) ||
-        !disk_request_adds_data(&request->request, router->ctx->args, REQUEST_ARGS_MAX)) {
+        !request_adds_data(&request->request, router->ctx->args, REQUEST_ARGS_MAX)) {
         return true;
     }
     disk_space_count_refusal(router->groups);
@@ -216,7 +216,7 @@ static bool needs_room(struct node_context *ctx, const struct node_request *requ
                request_waited_ms(ctx, request) < DECISION_WAIT_MS;
     }
     return is_client_write(request) &&
-           disk_request_adds_data(&request->request, ctx->args, REQUEST_ARGS_MAX);
+           request_adds_data(&request->request, ctx->args, REQUEST_ARGS_MAX);
 }
 
 Q_NOINLINE static bool fits_quota(struct router *router,

@@ -19,7 +19,7 @@ TEST(writers_with_more_than_the_quota_in_flight_are_slowed)
     EXPECT(cache_write(&cache, (struct load){1000 * KIB, 2500, .writer_count = 48}) < 200);
     EXPECT(cache.peak <= 110 * KIB);
     root_run_for(&cache.world, 200);
-    EXPECT(cache_stats(&cache, 1).slowed_writes > 0 && cache_stats(&cache, 1).refused_writes == 0);
+    EXPECT(cache_stats(&cache, 1).write_waits > 0 && cache_stats(&cache, 1).refused_writes == 0);
     world_close(&cache.world);
 }
 
@@ -30,7 +30,7 @@ TEST(slowed_writes_of_a_connection_keep_their_order_at_every_node)
     const struct load load = {.value_size = 900, .ttl_ms = 1000000};
     for (node_id id = 1; id <= 3; id++) {
         struct pipeline pipeline = {0};
-        const uint64_t slowed = cache_stats(&cache, id).slowed_writes;
+        const uint64_t slowed = cache_stats(&cache, id).write_waits;
         for (size_t i = 0; i < 200; i += 2) {
             answers[i].request.pipeline = &pipeline;
             answers[i + 1].request.pipeline = &pipeline;
@@ -43,7 +43,7 @@ TEST(slowed_writes_of_a_connection_keep_their_order_at_every_node)
             EXPECT(answers[i + 1].item.integer == (int64_t)((size_t)(id - 1) * 100 + i / 2 + 1));
         }
         root_run_for(&cache.world, 200);
-        EXPECT(cache_stats(&cache, id).slowed_writes > slowed);
+        EXPECT(cache_stats(&cache, id).write_waits > slowed);
         pipeline_deinit(&pipeline);
     }
     for (size_t i = 0; i < 200; i++) {
