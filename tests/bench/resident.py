@@ -12,6 +12,8 @@ overwrites as many keys as there are, which is one cycle of Quorate's merge and 
 and ends when the server is idle again. Prints Markdown, with the ratio of every round.
 """
 import argparse
+import contextlib
+import os
 import pathlib
 import statistics
 import sys
@@ -22,8 +24,10 @@ from harness import Error, encode, expect  # noqa: E402
 import probes  # noqa: E402
 from generator import run_load  # noqa: E402
 from report.systems import Kvrocks, Latencies, Quorate, Redis  # noqa: E402
+from report.turns import repeating  # noqa: E402
 
 LOAD_MS = 3000
+UNCACHE_EVERY_S = 0.1
 READ_TURNS, READ_TURN_MS = 4, 750
 FIELDS = [word for field in range(5) for word in (f"field{field}", "v" * 20)]
 
@@ -184,8 +188,16 @@ def growth(options):
               f"{probes.resident_bytes(pid) >> 20} |", flush=True)
 
 
+def uncache_files(*systems):
+    for system in systems:
+        for path in (*system.directory.rglob("*.sst"), *system.directory.rglob("*.blob")):
+            with contextlib.suppress(FileNotFoundError), path.open("rb") as file:
+                os.posix_fadvise(file.fileno(), 0, 0, os.POSIX_FADV_DONTNEED)
+
+
 def beyond(options):
-    """Quorate's budget is the resident size that Kvrocks has after reads."""
+    """Quorate's budget is the resident size that Kvrocks has after reads. Table files are evicted
+    from the page cache again and again, so reads reach the disk whatever memory the host has."""
     keys = options.count(1_500_000)
     with Kvrocks(1, keys, 1024, memory_mib=128) as theirs:
         theirs.prepare()
@@ -193,8 +205,9 @@ def beyond(options):
         budget = f"{max(probes.resident_bytes(theirs.pids()[1]) >> 20, 80)}M"
         with Quorate(1, keys, 1024, options=["--memory", budget]) as ours:
             ours.fill()
-            compare_both(options, f"{keys:,} keys of 1 KiB, `--memory {budget}` / Kvrocks",
-                         [ours, theirs], keys // 4)
+            with repeating(lambda: uncache_files(ours, theirs), UNCACHE_EVERY_S):
+                compare_both(options, f"{keys:,} keys of 1 KiB, `--memory {budget}` / Kvrocks",
+                             [ours, theirs], keys // 10)
 
 
 ROWS = {"small": small, "large": large, "three": three, "failover": failover, "hashes": hashes,

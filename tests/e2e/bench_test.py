@@ -232,8 +232,6 @@ def verdicts():
                       "replicated": runs("ops_per_s", 100, 100, **short)},
              "capacity": {"get-3": runs("capacity", 10), "get-12": runs("capacity", 29),
                           "get-24": runs("capacity", 60)},
-             "get-disk": {"quorate": runs("ops_per_s", *[2] * 3, more={"MiB of values": 390}),
-                          "kvrocks": runs("ops_per_s", *[1] * 3)},
              "set-setups": {"quorate": runs("ops_per_s", *[80] * 5),
                             "tls": runs("ops_per_s", *[40] * 5)},
              "compaction": {"quorate": {"runs": [work] * 4 + [{**work, "compaction_cpu_s": 1}]}},
@@ -244,10 +242,9 @@ def verdicts():
     equal([(round(each["value"], 2), each["verdict"]) for each in judged if "value" in each],
           [(1.3, "not established"), (0.5, "(turns of 30 s : 5 s)"), (1, "met (turns of 5 s)"),
            (2.9, "missed (only 1 of 2 rounds)"), (6, "not established (only 1 of 2 rounds)"),
-           (2, "met (with only 390 MiB of values)"),
            (0.5, ""), (90, "(a compaction in only 1 of 5 turns)"), (0.1, "(only 1 of 5 rounds)"),
            (0.36, ""), (348, "")])
-    equal(sum(bool(each["goal"]) for each in targets.judge({})), 17)
+    equal(sum(bool(each["goal"]) for each in targets.judge({})), 13)
 
 
 @case("runs of one build are pooled, and a ratio uses only those that measured both sides")
@@ -282,7 +279,7 @@ def late_failure():
     equal((results.values(cell), results.problem(cell)), ([7], "failed: pop from empty list"))
 
 
-@case("sections are published with their own commits, and an older release fills no target")
+@case("sections are published with their own commits, and rows of an older release are dropped")
 def commits():
     def measured(release, commit, *names):
         runs = [{"ops_per_s": 10, "measured_us": 30 * 10**6}] * 2
@@ -297,11 +294,11 @@ def commits():
                   {"zadd": measured("0.10.0", "first", "replicated")},
                   {"sadd": measured("0.10.0", "second", "replicated")}):
         page.publish(saved, path, report, folder, readme)
-    equal(list(page.published(folder)), ["zadd", "sadd", "script"])
+    equal(list(page.published(folder)), ["zadd", "sadd"])
     for part in ("| 0.10.0, first | ≥ 1 | met |", "| 0.10.0, second | ≥ 1 | met |",
                  "| SET / three Valkeys |  |  |  |  | ≥ 1.3 | not measured"):
         contains(report.read_text(), part)
-    contains(path.read_text(), "| 0.9.0 |")
+    expect("0.9.0" not in path.read_text())
     contains(readme.read_text(), "| --- |\n| ZADD, pipeline 16 | 10 | 10 |\n\n")
 
 
@@ -356,6 +353,19 @@ def main_rows():
     contains((out / "report.md").read_text(), "| SET / three Valkeys with WAITAOF |")
     err = run(line, limit_s=240, env={"QUORATE_BIN": QUORATE})[2]
     equal({name for name in names if f"\n{name}, after" in f"\n{err}"}, absent)
+
+
+@case("every row of the benchmarks of resident data and of eviction runs", long_only=True)
+def memory_rows():
+    need("valkey-server")
+    need("kvrocks")
+    for script, line_count, flags in (
+            ("resident.py", 15, ["--scale", 0.002, "--rounds", 1, "--write-rounds", 1]),
+            ("eviction.py", 8, ["--keys", 2000, "--hit-keys", 2000, "--rounds", 1, "--seconds", 1])):
+        code, out, err = run([ROOT / "tests/bench" / script, *flags], limit_s=900,
+                             env={"QUORATE_BIN": QUORATE})
+        equal(code, 0, err)
+        equal(out.count("\n| ") - 2 * out.count("\n| ---") - out.count("\n|---"), line_count, out)
 
 
 main()

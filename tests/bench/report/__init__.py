@@ -5,7 +5,7 @@ deployed                           the entries that most targets compare
 rows                               every row, by section
 background, failover, slow_disk,   rows that are more than a closed loop
 tail, growth, simulator,
-structures, on_disk, capacity
+structures, capacity
 results, targets                   what is saved, and what follows from it
 tables, charts, page               how it is shown
 """

@@ -4,7 +4,7 @@ import json
 import sys
 
 from . import charts, deployed, results, tables, targets
-from .rows import ROWS, TARGET_ROWS
+from .rows import ROWS
 
 HEADLINE_ROWS = ("set", "set-cloud", "get", "hset", "zadd", "bullmq")
 HEADLINE_CHART = "headline.svg"
@@ -72,7 +72,7 @@ def headline(saved, directory, link):
 
 
 def machines(rows):
-    """For the manual: each release that was measured, with its machine and its peers."""
+    """For the manual: the machine, the release and its peers."""
     return "\n".join(dict.fromkeys(f"- {'; '.join(row['setting'].split('; ')[1:3])}"
                                    for row in rows.values()))
 
@@ -92,12 +92,11 @@ def published(runs):
 
 
 def without_outdated(rows):
-    """The sections with targets show the newest release alone, though of any of its commits."""
+    """Keeps the rows of the newest release, though of any of its commits."""
     releases = {name: [int(part) for release in results.build_of(row)[:1]
                        for part in release.split(".")] for name, row in rows.items()}
-    newest = max((releases[name] for name in TARGET_ROWS & set(rows)), default=[])
-    return {name: row for name, row in rows.items()
-            if name not in TARGET_ROWS or releases[name] == newest}
+    newest = max(releases.values(), default=[])
+    return {name: row for name, row in rows.items() if releases[name] == newest}
 
 
 def publish(saved, path, report, runs, readme=None):

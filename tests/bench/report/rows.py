@@ -1,8 +1,8 @@
 """Every row, by section. What a target compares is in one row, so that it takes turns."""
 import functools
 
-from . import (background, capacity, deployed, failover, growth, loads, on_disk, simulator,
-               slow_disk, structures, tail)
+from . import (background, capacity, deployed, failover, growth, loads, simulator, slow_disk,
+               structures, tail)
 from .systems import Cells, Echo, Floor, Latencies, Quorate, ReadFloor, TlsQuorate, TlsRedis
 from .turns import (ETCD_3, KVROCKS, QUORATE_1, QUORATE_3, REDIS, Entry, Row, headline, short,
                     target_row, under)
@@ -77,7 +77,7 @@ WRITE, READ, PAIRS = "SET {key} {value}", "GET {key}", loads.PIPELINE_PAIRS
 
 CLOUD = deployed.CLOUD_TITLE
 
-# With the default options, these take about 30 minutes on two cores. Rows that share their
+# With the default options, these take about 25 minutes on two cores. Rows that share their
 # systems follow each other, so that those are filled once.
 TARGET_SECTIONS = {
     "strings": {"set": target_row("SET", deployed.sets(headline) +
@@ -95,8 +95,6 @@ TARGET_SECTIONS = {
     "hashes": {"hset": structures.HSET},
     "sets": {"zadd": structures.ZADD, "sadd": structures.SADD},
     "lists": {"lpush": structures.LPUSH, "rpop": structures.RPOP},
-    "in-memory": on_disk.IN_MEMORY_ROWS,
-    "on-disk": on_disk.ON_DISK_ROWS,
     "cloud": {"set-cloud": target_row(f"SET, {CLOUD}", deployed.sets(short, deployed.IN_A_CLOUD)),
               "get-cloud": target_row(f"GET, {CLOUD}", deployed.gets(short, deployed.IN_A_CLOUD))},
 }

@@ -43,9 +43,8 @@ def result(each):
 
 def of_results(verdicts):
     """For the manual. A comparison without a result has the reason in place of a caveat."""
-    return table([*RESULT_HEAD, "release", "remarks"],
-                 [[*result(each), each.get("build", "").partition(",")[0],
-                   each.get("caveat", each["verdict"])] for each in verdicts])
+    return table([*RESULT_HEAD, "remarks"],
+                 [[*result(each), each.get("caveat", each["verdict"])] for each in verdicts])
 
 
 def of_verdicts(verdicts):

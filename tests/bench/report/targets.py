@@ -2,14 +2,13 @@
 import dataclasses
 import operator
 
-from . import capacity, deployed, on_disk, rows
+from . import capacity, deployed, rows
 from .results import build_of, in_common, median, problem, values
 from .turns import TARGET_ROUNDS
 
 ROUNDS_MIN = 5
 MEMORY_KEYS = 20000000
 HEADLINE_S = 30
-VALUES_MIB_MIN = 10 * on_disk.MEMORY_MIB  # For the rows with 1 GB of data.
 HOLDS = {"≥": operator.ge, "≤": operator.le, "<": operator.lt}
 
 
@@ -37,9 +36,6 @@ class Comparison:
         rounds = min(ROUNDS_MIN, rows.ROWS[self.row].rounds_max)
         if count < rounds:
             return f"only {count} of {rounds} rounds"
-        values_mib = cell["runs"][0].get("more", {}).get("MiB of values", VALUES_MIB_MIN)
-        if values_mib < VALUES_MIB_MIN:
-            return f"with only {values_mib:.0f} MiB of values"
         if self.row in rows.TARGET_ROWS and min(lengths) < HEADLINE_S:
             return f"turns of {' : '.join(f'{each:g} s' for each in dict.fromkeys(lengths))}"
         if keys != MEMORY_KEYS:
@@ -128,10 +124,6 @@ COMPARISONS = [
                  "separate machines", "capacity", f"{command}-{nodes}", f"{command}-3", goal,
                  "capacity")
       for command in capacity.READS for nodes, goal in ((12, "≥ 3"), (24, "≥ 5.5"))),
-    *(Comparison(f"{rows.ROWS[row].title}, one node with equal memory / one Valkey", row, "quorate",
-                 "redis", goal) for row, goal in (("set-1g", "≥ 0.7"), ("get-1g", "≥ 0.9"))),
-    *(Comparison(f"{row.title} / Kvrocks", name, "quorate", "kvrocks", "≥ 1.3")
-      for name, row in on_disk.ON_DISK_ROWS.items()),
 
     *(each for row in ("set-p16", "redis-benchmark", "script", "sidekiq", "pfadd", "limiter")
       for each in beside_valkey(row)),

@@ -171,12 +171,11 @@ class Row:
     entries: list
     value_size: int = 128
     keys: int = 0  # 0: as --keys, or fewer of large values.
-    keys_factor: float = 0  # If not 0: so many times --keys, whatever the size of values.
     turns_per_round: int = 1
     rounds_max: int = 1000
 
     def pool_key(self, entry, options):
-        keys = self.keys or max(1, int(options.keys * (self.keys_factor or 128 / self.value_size)))
+        keys = self.keys or max(1, int(options.keys * 128 / self.value_size))
         return entry.kind, keys, self.value_size
 
     def only(self, names):
