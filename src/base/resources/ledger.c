@@ -318,7 +318,7 @@ void ledger_tick(struct memory_ledger *ledger, uint64_t now_ms)
         ledger->measure_at_ms = now_ms + MEASURE_EVERY_MS;
         measure_resident(ledger, 0);
     }
-    ledger->taken = 0;
+    ledger->taken = ledger->urgent = 0;
     set_room(ledger);
     rebalance_accounts(ledger, ledger->room_min);
     if (waiter != NULL) {
@@ -442,8 +442,9 @@ void ledger_release(struct memory_ledger *ledger, ledger_claim_id id)
 
 void ledger_take(struct memory_ledger *ledger, uint64_t bytes)
 {
-    if (bytes > ledger_room(ledger, 0) && bytes > ledger->taken) {
-        ledger->taken = bytes;
+    if (bytes > ledger_room(ledger, 0) && bytes > ledger->urgent) {
+        ledger->urgent = bytes;
+        ledger->taken = max_u64(ledger->taken, bytes);
         rebalance_accounts(ledger, 0);
     }
 }

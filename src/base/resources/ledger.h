@@ -102,6 +102,7 @@ struct memory_ledger {
     struct ledger_claim claims[LEDGER_CLAIMS_MAX]; /* Oldest first. */
     size_t claim_count;
     uint64_t taken; /* Bytes held until the next tick by commands that cannot wait or have ended. */
+    uint64_t urgent; /* Of those, what a command that cannot wait needs evicted at once. */
     ledger_claim_id draining_for; /* The claim that only waits for accounts to drain; 0 = none. */
     uint64_t drain_number;        /* Counts the waits for accounts to drain. */
     uint64_t drain_from_ms;       /* When the last such wait began. */

@@ -177,6 +177,18 @@ TEST(a_large_cache_fills_the_room_for_commands_down_to_its_minimum)
     EXPECT(table->used > CAPACITY - CAPACITY / 8);
 }
 
+TEST(only_a_command_that_cannot_wait_makes_eviction_urgent)
+{
+    open_ledger(300);
+    EXPECT(ledger_reserve(&ledger, 1, LIMIT, 0));
+    ledger_release(&ledger, 1);
+    EXPECT(ledger.taken > 0 && ledger.urgent == 0);
+    ledger_take(&ledger, LIMIT / 2);
+    EXPECT(ledger.urgent == LIMIT / 2 && ledger.taken >= LIMIT);
+    tick(1);
+    EXPECT(ledger.taken == 0 && ledger.urgent == 0);
+}
+
 TEST(a_step_that_cannot_wait_evicts_only_what_it_needs_and_nothing_in_vain)
 {
     open_ledger(300);
@@ -195,7 +207,7 @@ TEST(a_step_that_cannot_wait_evicts_only_what_it_needs_and_nothing_in_vain)
 
 TEST_MAIN(
     CASE(a_step_that_cannot_wait_evicts_only_what_it_needs_and_nothing_in_vain),
-
+    CASE(only_a_command_that_cannot_wait_makes_eviction_urgent),
     CASE(a_large_cache_fills_the_room_for_commands_down_to_its_minimum),
     CASE(without_a_budget_everything_is_granted),
     CASE(caches_shrink_for_a_command_and_for_unreported_memory_and_grow_again),
