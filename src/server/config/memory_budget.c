@@ -181,11 +181,13 @@ bool memory_budget_plan(struct options *options,
                         size_t error_size)
 {
     const uint64_t size = budget_size(options, cgroup_limit);
+    const uint64_t split = options_number(options, "memory-split");
     const uint64_t cells = options_number(options, "cells");
     const bool is_table_set =
         !options_is_default(options, options_find(options->table, "table-memory"));
     if (size == 0) {
         *out_budget = (struct memory_budget){.source = "none",
+                                             .split = split,
                                              .rows = plan_rows(options, 0, is_table_set),
                                              .block_cache = cells * BLOCK_CACHE_DEFAULT};
         return true;
@@ -215,6 +217,7 @@ bool memory_budget_plan(struct options *options,
     const uint64_t for_kept = LOG_PER_KEPT * options_number(options, "log-keep-bytes");
     *out_budget = (struct memory_budget){
         .size = size,
+        .split = split,
         .source = is_explicit(options) ? "setting" : "cgroup",
         .rows = plan_rows(options, size, is_table_set),
         .block_cache =

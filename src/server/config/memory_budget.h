@@ -19,6 +19,7 @@
 struct memory_budget {
     uint64_t size;      /* For the whole process; 0 = there is no budget. */
     const char *source; /* "setting", "cgroup" or "none". */
+    uint64_t split;     /* The setting memory-split: --memory is so many times `size`. */
     size_t block_cache; /* Never 0. */
     size_t rows;        /* The write-back cache with its flushed rows; at least table-memory. */
     size_t log;         /* Hard limit of the logs in memory. */

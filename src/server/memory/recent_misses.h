@@ -1,5 +1,5 @@
 /* How often a cell's reads have missed a full write-back cache in the last five to six minutes.
- * `quorate doctor` sees one page of metrics, so it cannot take such rates itself. */
+ * It serves two metrics, for readers that see one page of metrics and cannot take rates. */
 #ifndef Q_SERVER_MEMORY_RECENT_MISSES_H
 #define Q_SERVER_MEMORY_RECENT_MISSES_H
 

@@ -79,19 +79,24 @@ void row_limit_init(struct server *server)
     cgroup_find("", &limit->cgroups);
 }
 
+uint64_t row_limit_by_budget(const struct server *server)
+{
+    return ledger_limit(&server->memory.ledger, LEDGER_WRITE_CACHE, server->config.memory.rows);
+}
+
 void row_limit_apply(struct server *server)
 {
     struct row_limit *limit = &server->row_limit;
     const struct memory_ledger *ledger = &server->memory.ledger;
     const uint64_t planned = server->config.memory.rows;
-    const uint64_t goal = min_u64(ledger_limit(ledger, LEDGER_WRITE_CACHE, planned),
-                                  min_u64(limit->by_pressure, limit->by_maxmemory));
+    const uint64_t goal =
+        min_u64(row_limit_by_budget(server), min_u64(limit->by_pressure, limit->by_maxmemory));
     const uint64_t before = rows_size(server);
     /* A command that cannot wait gets its memory at once, and so does a node that is starting. */
     const bool takes_steps = planned >= ROW_LIMIT_LARGE && server->node != NULL;
     const uint64_t now_ms = clock_monotonic_ms();
     const uint64_t due = min_u64((now_ms - limit->applied_ms) * SHRINK_PER_MS, STEP_SIZE_MAX);
-    const uint64_t step = takes_steps ? due + ledger->taken + ledger->taken / 4 : UINT64_MAX;
+    const uint64_t step = takes_steps ? due + ledger->urgent + ledger->urgent / 4 : UINT64_MAX;
     limit->applied_ms = now_ms;
     limit->current = max_u64(goal, minus_u64(min_u64(limit->current, before), step));
     limit->is_shrinking = limit->current > goal;

@@ -44,6 +44,8 @@ struct row_limit {
 
 /* Call it when the engines are open. */
 void row_limit_init(struct server *server);
+/* The limit that the cache would have without maxmemory, on a host with memory to spare. */
+uint64_t row_limit_by_budget(const struct server *server);
 /* Resizes the cache, or makes one step towards a lower limit. */
 void row_limit_apply(struct server *server);
 /* Call it after each turn of the node. */

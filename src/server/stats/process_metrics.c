@@ -108,17 +108,22 @@ static void print_table(const struct server *server, struct buf *out)
                    (double)scans.expired_holds);
 }
 
-/* Estimates the memory budget with which the write-back cache would hold all data. From
+/* Estimates the --memory with which the write-back cache would hold all data. From
  * LARGE_BUDGET_SIZE up, the cache may take three quarters of a budget. Below that, its share grows
  * with the budget, so scaling the present budget in proportion is enough. */
 static double budget_for_rows(const struct server *server, const struct residency *residency)
 {
+    const double cells = (double)server->config.cell_count;
     const double needed = (double)residency->memory_needed;
-    const double large =
-        fmax(LARGE_BUDGET_SIZE, needed * (double)server->config.cell_count * 4 / 3);
+    const double allowed = fmax(1, (double)row_limit_by_budget(server));
     const double present = (double)server->config.memory.size;
-    const double scaled = present * fmax(1, needed / (double)max_u64(1, residency->memory_max));
-    return present > 0 && scaled < LARGE_BUDGET_SIZE ? scaled : large;
+    const double scaled = present * fmax(1, needed / allowed);
+    /* Others may be using more than a quarter of the present budget. */
+    const double raised =
+        needed > allowed && present > 0 ? present + (needed - allowed) * cells : 0;
+    const double large = fmax(LARGE_BUDGET_SIZE, fmax(needed * cells * 4 / 3, raised));
+    return (present > 0 && scaled < LARGE_BUDGET_SIZE ? scaled : large) *
+           (double)server->config.memory.split;
 }
 
 static void print_residency(const struct server *server, struct buf *out)
@@ -130,11 +135,14 @@ static void print_residency(const struct server *server, struct buf *out)
                    residency_ratio(residency));
     metrics_number(out, "quorate_table_max_bytes", "gauge", "Memory that the table may take now.",
                    (double)residency->memory_max);
+    metrics_number(out, "quorate_table_budget_bytes", "gauge",
+                   "Its limit without maxmemory, on a host with memory to spare.",
+                   (double)row_limit_by_budget(server));
     metrics_number(out, "quorate_table_needed_bytes", "gauge",
                    "Estimate of the memory that it needs to hold all data.",
                    (double)residency->memory_needed);
     metrics_number(out, "quorate_memory_budget_needed_bytes", "gauge",
-                   "A memory budget for the process that would give it so much.",
+                   "A value of --memory that would give it so much.",
                    budget_for_rows(server, residency));
     metrics_number(out, "quorate_preload_active", "gauge",
                    "1 while stored rows are being loaded into free memory.", status.is_loading);

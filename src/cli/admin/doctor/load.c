@@ -53,11 +53,18 @@ bool doctor_load_check_cache(const char *metrics, struct doctor_cache *out_cache
     const double needed = value_of(page, "quorate_table_needed_bytes");
     const bool is_loading = value_of(page, "quorate_preload_active") > 0;
     out_cache->is_too_small = ratio < 1 && needed > max && !is_loading;
-    if (out_cache->is_too_small) {
+    if (out_cache->is_too_small && needed <= value_of(page, "quorate_table_budget_bytes")) {
+        (void)snprintf(
+            out_cache->text, sizeof out_cache->text,
+            "%.0f %% of its data is in memory, and the rest is read from disk: its budget "
+            "would hold it all, but maxmemory or the host's free memory keeps its cache "
+            "at %.0f MiB",
+            floor(ratio * 100), max / MIB);
+    } else if (out_cache->is_too_small) {
         (void)snprintf(out_cache->text, sizeof out_cache->text,
                        "%.0f %% of its data fits into its cache of %.0f MiB, and the rest is read "
                        "from disk: if the host has memory to spare, "
-                       "raise --memory to %.0fM for this process, and leave --table-memory unset",
+                       "raise --memory to %.0fM, and leave --table-memory unset",
                        floor(ratio * 100), max / MIB,
                        advised_mib(value_of(page, "quorate_memory_budget_needed_bytes")));
     } else {

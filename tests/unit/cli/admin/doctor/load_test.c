@@ -34,6 +34,10 @@ TEST(a_budget_is_advised_only_for_data_that_does_not_fit)
     EXPECT(doctor_load_check_cache(CACHE(0.079, 1500000000, 0), &cache) && cache.is_too_small);
     EXPECT(strstr(cache.text, "7 % of its data") == cache.text &&
            strstr(cache.text, "--memory to 1920M") != NULL);
+    EXPECT(doctor_load_check_cache(CACHE(0.079, 1500000000, 0) "quorate_table_budget_bytes 6e9\n",
+                                   &cache) &&
+           cache.is_too_small && strstr(cache.text, "maxmemory") != NULL &&
+           strstr(cache.text, "raise") == NULL);
     EXPECT(doctor_load_check_cache(CACHE(0.079, 1500000000, 1), &cache) && !cache.is_too_small);
     EXPECT(doctor_load_check_cache(CACHE(1, 110000000, 0), &cache) && !cache.is_too_small);
     EXPECT(doctor_load_check_cache(CACHE(0.999, 1000, 0), &cache) && !cache.is_too_small);
