@@ -126,6 +126,20 @@ def room_again():
         expect_served_from_memory(nodes, 1)
 
 
+@case("the rows of a reshard and of a restore are served from memory")
+def moved_rows():
+    with Serve(1, OPTIONS) as nodes, Serve(1, OPTIONS) as restored:
+        nodes.start_all()
+        fill(nodes)
+        tool(nodes, "backup", nodes.directory / "backup")
+        tool(nodes, "reshard", "default", "--shards", 3, "--force")
+        restored.start_all()
+        tool(restored, "restore", nodes.directory / "backup")
+        for each in (nodes, restored):
+            wait_until_warm(each, 1)
+            expect_served_from_memory(each, 1)
+
+
 @case("a follower loads the rows of a snapshot")
 def snapshot():
     with Serve(3, [*OPTIONS, "--log-keep-bytes", "64K", "--wal-segment-size", "64K"]) as nodes:

@@ -7,14 +7,14 @@
  *
  *     the active layer | sealed layers, the oldest being flushed | the engine below
  *
- * Writes go to the active layer. That layer is sealed when it has a quarter of the memory (five
- * eighths if its rows keep being overwritten), or when a flush is asked for. The flusher then
- * writes it below as one sorted batch, so a key that was written a thousand times is written below
- * once. A layer is sealed only between two write batches, so the persistent state always consists
- * of all batches up to some point. Flushed rows stay in the hash table, beside the rows that reads
- * have found below, until they are evicted one by one.
+ * Writes go to the active layer. That layer is sealed when it has a quarter of the memory for
+ * unflushed rows (five eighths if its rows keep being overwritten), or when a flush is asked for.
+ * The flusher then writes it below as one sorted batch, so a key that was written a thousand times
+ * is written below once. A layer is sealed only between two write batches, so the persistent state
+ * always consists of all batches up to some point. Flushed rows stay in the hash table, beside the
+ * rows that reads have found below, until they are evicted one by one.
  *
- * When all memory is in layers that are not flushed yet, a write waits for the flusher. After a
+ * When the layers have `unflushed_max` bytes, or all memory, a write waits for the flusher. After a
  * flush has failed, every later write and flush returns its error.
  */
 #ifndef Q_STORE_CACHE_WRITE_CACHE_H
