@@ -26,6 +26,7 @@
 #include "node/links/peers.h"
 #include "node/links/pieces.h"
 #include "node/links/relay.h"
+#include "node/raft/eviction/write_gate.h"
 #include "node/raft/log/group_commit.h"
 #include "node/raft/replica.h"
 #include "node/router/blocking/blocking.h"
@@ -249,8 +250,10 @@ static void forward_retried(struct router *router, struct node_request *request,
         request_regroup(router, request); /* The keyspace has other shards now. */
         return;
     }
+    const bool is_slowed = hint == request->forwarded_to && forward_may_be_slowed(request) &&
+                           write_gate_is_delaying(router->groups, request->group);
     /* The limit stops a loop between two nodes that name each other as leader. */
-    if (is_useful && request->hops < HOPS_MAX) {
+    if (is_useful && !is_slowed && request->hops < HOPS_MAX) {
         request->hops++;
         if (forward_send(router, request, hint)) {
             Q_MARK(FORWARD_HINTED);
