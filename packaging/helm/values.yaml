@@ -96,7 +96,8 @@ secrets:
 users: {}
 
 # Raft keyspaces to create or alter. Each needs its `number`. `shards` (default 16) applies only to
-# a new one. Removing an entry drops nothing. Needs an image of 0.6.0 or later:
+# a new one. A number that is in use needs its keyspace's name. An omitted quota or policy is
+# removed, but removing an entry drops nothing. A policy needs a finalized upgrade to 0.6.0:
 #   cache: {number: 1, quota: 2G, eviction: allkeys-lru}
 keyspaces: {}
 

@@ -69,7 +69,8 @@ static int await_small_lag(struct cut_over *cut_over)
     }
 }
 
-static int read_write_digest(struct cut_over *cut_over)
+/* Records the digest of the source's writes, and reports its eviction policy. */
+static int read_source_info(struct cut_over *cut_over)
 {
     const struct bytes words[] = {bytes_of_text("INFO"), bytes_of_text("ALL")};
     struct masters *masters = &cut_over->observer->masters;
@@ -264,7 +265,7 @@ static int drain_and_check(struct cut_over *cut_over)
     observer->target.limit_ms = IMPORT_LOCK_WAIT_MS;
     result =
         result == Q_OK ? result_of(cut_over, write_block_complete(&cut_over->write_block)) : result;
-    result = result == Q_OK ? read_write_digest(cut_over) : result;
+    result = result == Q_OK ? read_source_info(cut_over) : result;
     /* The first pause may have ended or been lifted, and let writes in. */
     result = result == Q_OK ? observer_catch_up(observer, clock_monotonic_ms() + pause_ms) : result;
     result = result == Q_OK ? check_copy(cut_over) : result;
@@ -316,7 +317,7 @@ static int close_source_again(struct cut_over *cut_over)
     cut_over->closed_at_ms = clock_monotonic_ms();
     int result = result_of(cut_over, write_block_plan(&cut_over->write_block) &&
                                          write_block_complete(&cut_over->write_block));
-    result = result == Q_OK ? read_write_digest(cut_over) : result;
+    result = result == Q_OK ? read_source_info(cut_over) : result;
     if (result == Q_OK && masters_refresh(masters) != Q_OK) {
         return target_fail(&observer->target, Q_EUNAVAILABLE, "%s", masters->error);
     }

@@ -290,7 +290,8 @@ Q_NOINLINE void accesses_note_write(struct machine *machine,
 
 void accesses_note_flush(struct machine *machine)
 {
-    if (records_writes(machine)) {
+    /* A script's flush may yet be undone, so only that of its entry counts. */
+    if (is_leader(machine->accesses) && !machine->is_speculative) {
         accesses_clear(machine->accesses);
     }
 }

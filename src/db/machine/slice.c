@@ -21,7 +21,7 @@ static bool is_over(struct time_slice *slice)
     }
     const uint64_t now_ms = plan->clock_ms(plan->clock_context);
     slice->ends_ms = slice->ends_ms != 0 ? slice->ends_ms : now_ms + plan->ms;
-    if (now_ms > slice->ends_ms && plan->extend == NULL && !slice->has_had_grace) {
+    if (now_ms > slice->ends_ms && plan->ms >= FIRST_SLICE_MS && !slice->has_had_grace) {
         slice->has_had_grace = true;
         slice->ends_ms = now_ms + SLICE_GRACE_MS;
     }

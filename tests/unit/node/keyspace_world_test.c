@@ -429,6 +429,39 @@ TEST(a_suspended_read_is_told_that_its_keyspace_is_dropped)
     close_world();
 }
 
+TEST(a_write_across_shards_with_a_request_id_gives_way_and_happens_once)
+{
+    world_prepare(&world, 1);
+    world.options.shard_count = 2;
+    world.options.command_slice_steps = 50;
+    root_open(&world);
+    settle();
+    fill(1, id_of(0), "v");
+    char names[KEYS][8];
+    struct bytes keys[KEYS];
+    for (int i = 0; i < KEYS; i++) {
+        (void)snprintf(names[i], sizeof names[i], "%d", i);
+        keys[i] = bytes_of_text(names[i]);
+    }
+    char id[32];
+    (void)snprintf(id, sizeof id, "%llu-once", (unsigned long long)world_wall(&world.places[1]));
+    const struct request del = {.op = OP_DEL,
+                                .keyspace = id_of(0),
+                                .args = keys,
+                                .arg_count = KEYS,
+                                .request_id = bytes_of_text(id)};
+    bool was_long = false;
+    for (int tries = 0; tries < 2; tries++) {
+        answer_ask(&world, 1, &answer, del, 0);
+        for (int i = 0; i < PATIENCE_MS && answer.count == 0; i++) {
+            root_step(&world);
+            was_long |= !list_is_empty(&world.places[1].node->router->long_scripts.all);
+        }
+        EXPECT(was_long && answer.item.kind == REPLY_INTEGER && answer.item.integer == KEYS);
+    }
+    close_world();
+}
+
 static enum world_verdict lose_forwards(struct world *of, const struct world_message *message)
 {
     (void)of;
@@ -644,6 +677,7 @@ TEST_MAIN(CASE(one_key_has_a_value_in_each_keyspace),
           CASE(slots_are_those_of_a_keyspace),
           CASE(who_waits_for_a_keyspace_that_is_dropped_is_told),
           CASE(a_suspended_read_is_told_that_its_keyspace_is_dropped),
+          CASE(a_write_across_shards_with_a_request_id_gives_way_and_happens_once),
           CASE(a_write_that_was_sent_on_is_in_doubt_when_its_keyspace_is_dropped),
           CASE(of_a_keyspace_that_is_made_anew_nothing_is_left),
           CASE(nodes_that_start_together_agree_on_what_came_and_went_while_one_was_down),

@@ -76,7 +76,7 @@ static void suspend_entry(struct long_entry *run)
     swap_machine_state(run);
     fiber_yield(run->fiber);
     swap_machine_state(run);
-    run->machine->slice.ends_ms = 0;
+    slice_restart(&run->machine->slice);
 }
 
 static bool extend_slice(void *context)

@@ -148,6 +148,23 @@ TEST(an_undone_entry_keeps_the_request_ids_of_its_batch)
     bench_close(&origin);
 }
 
+TEST(a_del_with_a_request_id_gives_way)
+{
+    struct bench origin;
+    struct bench b;
+    struct buf payload = {0};
+    open_filled(&origin);
+    open_in_batch(&b, &origin, 0);
+    b.ms -= 10; /* A purge would give way too. */
+    const struct raft_entry del = entry_of(&b, "DEL a b c d e f", "1700000000000-del", &payload);
+    EXPECT(machine_try_apply(&b.machine, b.index + 1, &del,
+                             &(struct slice_plan){.fixed_steps = 200},
+                             &b.reply) == SLICE_INTERRUPTED);
+    buf_deinit(&payload);
+    bench_close(&b);
+    bench_close(&origin);
+}
+
 static bool count_slice(void *context)
 {
     ++*(size_t *)context;
@@ -253,6 +270,7 @@ TEST(commands_on_a_dense_bitmap_read_few_chunks_in_each_slice)
 
 TEST_MAIN(CASE(an_interrupted_entry_ends_in_slices_with_its_usual_reply_and_state),
           CASE(an_undone_entry_keeps_the_request_ids_of_its_batch),
+          CASE(a_del_with_a_request_id_gives_way),
           CASE(a_read_gives_way_and_is_interrupted_without_a_trace),
           CASE(one_pause_of_the_process_does_not_interrupt_a_first_try),
           CASE(commands_on_a_dense_bitmap_read_few_chunks_in_each_slice))
