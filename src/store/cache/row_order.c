@@ -184,8 +184,14 @@ static void merge_items(struct order_item *items,
 {
     for (; added_count > 0; added_count--) {
         const struct order_item item = added[added_count - 1];
-        for (; count > 0 && compare_items(&items[count - 1], &item) > 0; count--) {
+        for (; count > 0 && compare_prefixes(&items[count - 1], &item) > 0; count--) {
             items[count + added_count - 1] = items[count - 1];
+        }
+        /* Keys with one deadline share a prefix in the expiry index. A search reads fewer rows. */
+        if (count > 0 && compare_prefixes(&items[count - 1], &item) == 0) {
+            const size_t below = count_below(items, count, &item, row_key(item.row));
+            memmove(&items[below + added_count], &items[below], (count - below) * sizeof item);
+            count = below;
         }
         items[count + added_count - 1] = item;
     }
