@@ -227,6 +227,7 @@ def is_documented(line):
     section = manual.partition("\n## Long commands\n")[2].partition("\n## ")[0]
     rows = [row for row in section.splitlines() if row.startswith("|")]
     name = "COPY ... DB" if re.match("copy .* DB ", line) else line.split()[0].upper()
+    name = "...STORE" if re.match(r"\w+store {b}", line) else name
     return any(f"`{name}`" in row for row in rows)
 
 

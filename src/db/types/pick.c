@@ -126,7 +126,7 @@ static void pick_from_ranks(const struct pick_source *source, uint64_t seed, str
             break;
         }
     }
-    for (; read > 0; read--) {
+    for (; read > 0 && slice_spend(&source->machine->slice, SLICE_COST_LOOKUP); read--) {
         uint64_t *slot = &slots[prng_below(&prng, read)];
         buf_append(pick->out, bytes_of(buf_bytes(&items).data + (*slot >> 32), (uint32_t)*slot));
         *slot = slots[read - 1];
