@@ -1,9 +1,10 @@
 #!/usr/bin/python3
 """`make bench NAME=soak`: do memory, disk and CPU time level off under a steady load?
 
-Three nodes with TLS, users and small caches serve BullMQ, Sidekiq and redis-py (soak_load.py) on
-both engines, and an archiver follows them. Nodes 2 and 3 are restarted in turn, by SIGTERM and by
-SIGKILL. Node 1 never is, and the archiver only during the warm-up, so that their leaks show.
+Three nodes with TLS and users serve BullMQ, Sidekiq and redis-py (soak_load.py) on both engines and
+in a keyspace that evicts, and an archiver follows them. The data fits in memory, unless
+--small-caches is given. Nodes 2 and 3 are restarted in turn, by SIGTERM and by SIGKILL. Node 1
+never is, and the archiver only during the warm-up, so that their leaks show.
 
 The first third of the run is the warm-up. A measurement has levelled off if its median in the last
 third exceeds that in the middle third by at most its limit in levelling.py. At the end, no
@@ -20,6 +21,7 @@ import ctypes
 import itertools
 import os
 import pathlib
+import re
 import shutil
 import signal
 import sys
@@ -36,13 +38,15 @@ from archiver import Archiver, now_ms, url_of
 from harness import Resp, Serve, Skip, equal, expect, http_get
 from hosts import CLONE_NEWNET, do
 from report.systems import metric
-from soak_load import LEADERLESS, LIMIT_S, RAFT, start_applications
+from soak_load import CACHE, CACHE_QUOTA, LEADERLESS, LIMIT_S, RAFT, TABLE, start_applications
 
 SAMPLE_S = 10
 DOWN_S = 5
-NODE_FLAGS = ("--shards", 3, "--memory", "128M", "--table-memory", "4M", "--log-keep-bytes", "2M",
-              "--wal-segment-size", "1M", "--heartbeat-ms", 200, "--election-min-ms", 2000,
-              "--election-max-ms", 3000, "--request-timeout-ms", 30000)
+NODE_FLAGS = ("--shards", 3, "--log-keep-bytes", "2M", "--wal-segment-size", "1M",
+              "--heartbeat-ms", 200, "--election-min-ms", 2000, "--election-max-ms", 3000,
+              "--request-timeout-ms", 30000)
+SMALL_CACHES = ("--memory", "128M", "--table-memory", "4M")
+TABLE_KEYS = 100_000
 ARCHIVER_FLAGS = ("--retain-s", 120, "--base-interval-s", 60, "--leaderless-interval-s", 60)
 RESTARTS = [(2, signal.SIGTERM), (3, signal.SIGKILL), (2, signal.SIGKILL), (3, signal.SIGTERM)]
 
@@ -58,7 +62,7 @@ def metrics_page(cluster, node):
 def read_all(client):
     """The deadline and value of each key, by keyspace and name."""
     found = {}
-    for keyspace in (RAFT, LEADERLESS):
+    for keyspace in (RAFT, LEADERLESS, CACHE):
         client.ok("SELECT", keyspace)
         for key in client.ok("KEYS", "*"):
             deadline_ms = client.ok("PEXPIRETIME", key)
@@ -141,7 +145,7 @@ class Soak:
         self.is_interrupted = True
 
     def run_load(self, table):
-        self.applications = start_applications(self.cluster, self.options.output)
+        self.applications = start_applications(self.cluster, self.options.output, TABLE_KEYS)
         signal.signal(signal.SIGINT, self.interrupt)
         self.began = restarted = time.monotonic()
         restarts = itertools.cycle(RESTARTS)
@@ -157,6 +161,11 @@ class Soak:
         table.row("node1: flushes; MiB logged",
                   f"{metric(page, 'quorate_table_flushes_total'):.0f}; "
                   f"{metric(page, 'quorate_log_written_bytes_total') / MIB:.0f}")
+        evicted = re.search(r"^quorate_keyspace_evicted_keys_total\S* (\S+)", page, re.M)[1]
+        table.row("keys evicted", evicted, "some", float(evicted) > 0)
+        if not self.options.small_caches:
+            ratio = metric(page, "quorate_data_in_memory_ratio")
+            table.row("node1: share of its data in memory", ratio, "1", ratio == 1)
 
     def judge_growth(self, table):
         expect(len(self.samples) >= levelling.SAMPLES_MIN, "the run was too short to judge")
@@ -205,6 +214,9 @@ class Soak:
     def run(self, table):
         self.cluster.cli("keyspace", "create", "loose", "--number", LEADERLESS, "--shards", 2,
                          "--engine", "leaderless", "--level", "quorum")
+        self.cluster.cli("keyspace", "create", "cache", "--number", CACHE, "--shards", 3,
+                         "--quota", CACHE_QUOTA, "--eviction", "allkeys-lru")
+        self.cluster.cli("keyspace", "create", "table", "--number", TABLE, "--shards", 1)
         stages = {"load": self.run_load, "growth": self.judge_growth,
                   "writes": self.check_applications, "restore": self.check_restore}
         with self.archiver:
@@ -227,6 +239,7 @@ def parse_options():
     parser.add_argument("--minutes", type=float, default=120, help="of load (default: %(default)s)")
     parser.add_argument("--restart-s", type=float, default=120,
                         help="time between restarts (default: %(default)s)")
+    parser.add_argument("--small-caches", action="store_true", help="most data is only on disk")
     parser.add_argument("--output", type=pathlib.Path,
                         default=ROOT / "build" / "bench" / time.strftime("soak-%Y%m%d-%H%M%S"),
                         help="a new directory for samples.csv, the logs and, after a miss, the "
@@ -249,7 +262,8 @@ def main():
         options.output.mkdir(parents=True)
         print(f"{probes.machine()}. Samples and logs: {options.output}\n")
         table = Table()
-        with ApplicationCluster("standalone", NODE_FLAGS, is_secure=True) as cluster:
+        flags = NODE_FLAGS + SMALL_CACHES * options.small_caches
+        with ApplicationCluster("standalone", flags, is_secure=True) as cluster:
             Soak(options, cluster).run(table)
     except Skip as why:
         sys.exit(str(why))

@@ -15,7 +15,8 @@ import node_packages
 from harness import Process, equal, expect, need, wait_until
 
 QUEUES = pathlib.Path(__file__).resolve().parent / "queues"
-RAFT, LEADERLESS = 0, 1  # Numbers of the keyspaces.
+RAFT, LEADERLESS, CACHE, TABLE = range(4)  # Numbers of the keyspaces.
+CACHE_QUOTA = 4 << 20
 LIMIT_S = 180
 INTERVAL_S = 1
 BATCH = 20
@@ -189,10 +190,64 @@ class Events(Application):
                     raise TimeoutError(f"no message on {channel}")
 
 
-def start_applications(cluster, directory):
+class Cache(Application):
+    """Writes new keys without end into a keyspace that evicts, and keeps reading a few old ones."""
+
+    def step(self, client, number):
+        hot = Records.batch(-1)
+        found = dict(zip(hot, client.mget(list(hot))))
+        expect(all(found[key] in (None, hot[key]) for key in hot), "a cached value is wrong")
+        missed = {key: value for key, value in hot.items() if found[key] is None}
+        try:
+            client.mset({**missed, **Records.batch(number)})
+        except redis.ResponseError as error:
+            expect("OOM" not in str(error) and "NOSPACE" not in str(error), f"no room: {error}")
+            raise
+        size = client.dbsize() * len(next(iter(hot.values())))
+        expect(size < 1.1 * CACHE_QUOTA, f"the cache has {size} bytes")
+
+
+class Rows(Application):
+    """Loads many keys, and then overwrites some and reads others, all over their range."""
+    LOADED_AT_ONCE = 1000
+
+    def __init__(self, name, cluster, key_count):
+        self.versions = [0] * key_count
+        super().__init__(name, cluster, TABLE)
+
+    def value(self, key):
+        return random.Random(f"{key}:{self.versions[key]}").randbytes(600)
+
+    def write(self, client, keys):
+        client.mset({key: self.value(key) for key in keys})
+
+    def check(self, client, keys):
+        for key, found in zip(keys, client.mget(keys)):
+            expect(found == self.value(key), f"row {key} is lost or wrong")
+
+    def batches(self):
+        keys, size = range(len(self.versions)), self.LOADED_AT_ONCE
+        return [list(keys[first:first + size]) for first in keys[::size]]
+
+    def step(self, client, number):
+        for keys in self.batches() if number == 0 else []:
+            self.retry(self.write, keys)
+        keys = random.Random(number).sample(range(len(self.versions)), 10 * BATCH)
+        for key in keys[:BATCH]:
+            self.versions[key] = number
+        self.write(client, keys[:BATCH])
+        self.check(client, keys)
+
+    def check_at_end(self):
+        for keys in self.batches():
+            self.retry(self.check, keys)
+
+
+def start_applications(cluster, directory, table_keys):
     return [JobQueue("BullMQ", [need("node"), QUEUES / "bullmq_soak.js"], cluster, directory),
             JobQueue("Sidekiq", [need("sidekiq"), "-c", 2, "-r", QUEUES / "sidekiq_soak.rb"],
                      cluster, directory),
             Records("Raft records", cluster, RAFT),
             Records("leaderless records", cluster, LEADERLESS),
-            Locks("locks", cluster, RAFT), Events("events", cluster, RAFT)]
+            Locks("locks", cluster, RAFT), Events("events", cluster, RAFT),
+            Cache("cache", cluster, CACHE), Rows("rows", cluster, table_keys)]
