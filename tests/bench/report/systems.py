@@ -205,7 +205,8 @@ class System(Serve):
             expect(all(each.is_running() for each in self.processes.values()), "a node has ended")
             before = self.cpu_seconds()
             time.sleep(window_s)
-            return (self.cpu_seconds() - before < IDLE_SHARE * window_s and not self.has_hidden_work()
+            spent = self.cpu_seconds() - before
+            return (spent < IDLE_SHARE * window_s and not self.has_hidden_work()
                     and not any(map(probes.waits_for_disk, self.pids().values())))
         wait_until(is_idle, SETTLE_LIMIT_S, "background work ends")
 
