@@ -14,8 +14,6 @@
 #include <stdio.h>
 #include <string.h>
 
-#define EVICTION_VERSION 6 /* The first cluster version with eviction policies. */
-
 /* Data that expires within this time is left out. The margin grows if querying the cluster takes
  * longer. */
 #define SOON_MS   (UINT64_C(10) * 60 * 1000)
@@ -164,7 +162,7 @@ static bool is_keyspace_supported(const struct restore *restore, const json_t *k
     char error[OBJECT_ERROR_SIZE] = "";
     int result = Q_OK;
     if (json_object_get(keyspace, "eviction") != NULL &&
-        cluster_number(restore->cluster, "cluster_version") < EVICTION_VERSION) {
+        cluster_number(restore->cluster, "cluster_version") < 6) {
         cluster_error(&restore->request->client,
                       "keyspace %s has an eviction policy, which needs cluster version 6. Nothing "
                       "was changed: restore into a new cluster of this release, or run `quorate "
