@@ -59,6 +59,8 @@ struct long_script {
     struct request entry;
     enum { ENTRY_NONE, ENTRY_PROPOSED, ENTRY_SAYS_KILLED, ENTRY_SAYS_OTHER } entry_state;
     /* For a read: */
+    /* Owned. While a script is suspended within KEYS or SCAN, its machine has another engine. */
+    struct engine *pinned;
     uint64_t now_ms;
     uint64_t due_ms;
     /* For a transaction across shards: */

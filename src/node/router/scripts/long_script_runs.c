@@ -183,7 +183,7 @@ bool long_read_is_valid(struct long_script *script)
     }
     const struct raft *raft = &replica_of(script)->raft;
     if (raft->commit_index != script->index) {
-        pinned_note_change(script->evaluation.machine->engine);
+        pinned_note_change(script->pinned);
     }
     return raft->applied_index >= script->index;
 }
@@ -221,9 +221,8 @@ bool long_read_finish(struct long_script *script)
 void long_read_release(struct long_script *script)
 {
     struct machine *machine = script->evaluation.machine;
-    struct engine *engine = machine->engine;
     machine_deinit(machine);
-    engine->ops->close(engine);
+    script->pinned->ops->close(script->pinned);
     heap_free(machine);
 }
 
@@ -236,7 +235,8 @@ struct long_script *long_read_new(struct router *router,
     struct node_context *ctx = router->ctx;
     struct long_script *script = take_request(router, kind, replica, request, keyspace);
     struct machine *machine = heap_alloc(sizeof *machine);
-    script->err = machine_init_with(machine, pinned_new(ctx->engine), script->group, &ctx->shared);
+    script->pinned = pinned_new(ctx->engine);
+    script->err = machine_init_with(machine, script->pinned, script->group, &ctx->shared);
     machine->args = script->args;
     machine->accesses = accesses_share(replica->machine.accesses);
     machine->purge_max = replica->machine.purge_max;

@@ -1,4 +1,5 @@
 /* Long commands at a node: others are served meanwhile, and a read sees one state to its end. */
+#include "db/script/evaluate.h"
 #include "node/router/private.h"
 #include "unit/node/router/caller.h"
 
@@ -77,6 +78,29 @@ TEST(a_long_read_sees_its_first_state_while_the_key_is_read_changed_and_flushed)
     EXPECT(node_says(&world, caller.node, "LLEN list", "0"));
     EXPECT(read->count == 0 && answer_says(&world, read, LAST_INDEX));
     caller_close(&caller);
+    world_close(&world);
+}
+
+TEST(a_script_that_is_suspended_within_keys_sees_no_later_write)
+{
+    const node_id leader = open_with_list();
+    for (int i = 0; i < 300; i++) {
+        char line[32];
+        (void)snprintf(line, sizeof line, "SET key%d 1", i);
+        REQUIRE(node_says(&world, leader, line, "OK"));
+    }
+    const struct bytes code =
+        bytes_of_text("return #redis.call('keys', '*') + redis.call('get', KEYS[1])");
+    const struct script_sha sha = script_sha_of(code);
+    const struct bytes args[] = {script_sha_bytes(&sha), code, {0}, {0}, {0}, bytes_of_text("1"),
+                                 bytes_of_text("short")};
+    struct answer read = {0};
+    answer_ask(&world, leader, &read,
+               (struct request){.op = OP_SCRIPT_RO, .args = args, .arg_count = 7}, 0);
+    await_running(&read);
+    EXPECT(node_says(&world, leader, "SET short 1000", "OK") && read.count == 0);
+    EXPECT(answer_says(&world, &read, "303"));
+    answer_deinit(&read);
     world_close(&world);
 }
 
@@ -238,6 +262,7 @@ TEST(a_large_entry_does_not_queue_behind_the_long_entry_of_another_shard)
 }
 
 TEST_MAIN(CASE(a_long_read_sees_its_first_state_while_the_key_is_read_changed_and_flushed),
+          CASE(a_script_that_is_suspended_within_keys_sees_no_later_write),
           CASE(a_long_read_ends_at_a_node_that_has_lost_its_peers),
           CASE(a_long_local_read_is_repeated_when_a_snapshot_replaces_its_replica),
           CASE(a_forwarded_long_read_is_repeated_when_its_leader_dies),
