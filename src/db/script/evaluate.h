@@ -102,7 +102,7 @@ bool request_runs_lua(const struct request *request);
 bool request_needs_evaluation(const struct request *request);
 
 /* A script's first try is interrupted at a command after this long. */
-#define SCRIPT_FIRST_SLICE_MS (2 * FIRST_SLICE_MS)
+#define SCRIPT_FIRST_SLICE_MS 50
 
 /* Makes the machine's commands give way by the evaluation's slice, until slice_end. `plan` is
  * borrowed until then. */
