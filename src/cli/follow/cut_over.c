@@ -39,6 +39,7 @@ struct cut_over {
     json_t *left_out;      /* Owned: the databases that have keys and were not imported. */
     uint64_t closed_at_ms; /* When the source was asked to close; 0 = not yet. */
     uint32_t write_digest; /* A digest of the closed source's write counts. */
+    char eviction[IMPORT_ERROR_SIZE]; /* Advice on the source's eviction policy; may be empty. */
 };
 
 /* ---- closing the source ---- */
@@ -81,9 +82,8 @@ static int read_source_info(struct cut_over *cut_over)
         const struct bytes info = redis_reply(masters->items[i].redis)->bytes;
         /* An export notices missing statistics by itself. */
         (void)write_digest_add(&cut_over->write_digest, info);
-        char eviction[IMPORT_ERROR_SIZE];
-        if (i == 0 && redis_describe_eviction(info, eviction)) {
-            cluster_error(cut_over->request->client, "%s", eviction);
+        if (i == 0) {
+            (void)redis_describe_eviction(info, cut_over->eviction); /* Else it stays empty. */
         }
     }
     return Q_OK;
@@ -334,6 +334,9 @@ static void warn_of_exceptions(const struct cut_over *cut_over)
     for (size_t i = 0; i < json_array_size(cut_over->left_out); i++) {
         cluster_error(client, "warning: database %lld was not imported, and is closed too",
                       json_integer_value(json_array_get(cut_over->left_out, i)));
+    }
+    if (cut_over->eviction[0] != '\0') {
+        cluster_error(client, "%s", cut_over->eviction);
     }
     if (cut_over->write_block.skips_replicas) {
         cluster_error(client,
