@@ -336,10 +336,8 @@ Q_NOINLINE int expiry_purge(struct machine *machine, size_t limit)
     index_range_init(&range, machine->group, machine->meta.expiring_from_ms);
     row_scan_begin(&scan, machine, NULL, storage_key_bytes(&range.from),
                    storage_key_bytes(&range.to));
-    machine->slice.op = OP_TICK;
-    const int err = purge_rows(machine, &scan, limit);
-    machine->slice.op = 0;
-    return machine->slice.is_interrupted ? SLICE_INTERRUPTED : err;
+    const uint16_t outer_op = slice_enter(&machine->slice, OP_TICK);
+    return slice_leave(&machine->slice, outer_op, purge_rows(machine, &scan, limit));
 }
 
 struct first_row {

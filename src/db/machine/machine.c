@@ -355,17 +355,16 @@ Q_FLATTEN int machine_operate(struct machine *machine,
 {
     machine->overlay.tag = (uint16_t)request->op;
     const size_t begun = notify_begin(machine);
-    const uint16_t outer_op = machine->slice.op;
-    machine->slice.op = outer_op != 0 ? outer_op : (uint16_t)request->op;
+    const uint16_t outer_op = slice_enter(&machine->slice, (uint16_t)request->op);
     machine->met_key.is_known = false;
     const int err = machine->meter.node != NULL || machine->meter.may_spill ||
                             (machine->meta.layout.memory_limit | machine->meter.caller_limit) != 0
                         ? meter_operate(machine, run_operation, request, reply)
                         : run_operation(machine, request, reply);
     machine->met_key.is_known = false;
-    machine->slice.op = outer_op;
+    const int result = slice_leave(&machine->slice, outer_op, err);
     notify_end(machine, request, begun);
-    return machine->slice.is_interrupted ? SLICE_INTERRUPTED : err;
+    return result;
 }
 
 bool machine_admits(const struct machine *machine, const struct request *request, struct buf *reply)

@@ -38,6 +38,7 @@ struct slice_plan {
     /* Suspends the command, and returns true when it may go on. False or NULL interrupts it. */
     bool (*extend)(void *context);
     void *context;
+    uint32_t grace_ms; /* Added once to a slice whose time is up. */
 };
 
 /* Zeroed: commands run to their end. */
@@ -61,6 +62,14 @@ static inline int64_t slice_steps_between_checks(const struct slice_plan *plan)
     return plan->fixed_steps > 0 ? plan->fixed_steps : SLICE_CHECK_STEPS;
 }
 
+/* The plan for a command on a fiber, whose clock is that of `first_try`. */
+static inline struct slice_plan slice_plan_on_fiber(struct slice_plan first_try)
+{
+    first_try.ms = LATER_SLICE_MS;
+    first_try.grace_ms = 0;
+    return first_try;
+}
+
 /* Limits the following commands by `plan`, which may be NULL. */
 static inline void slice_begin(struct time_slice *slice, const struct slice_plan *plan)
 {
@@ -75,6 +84,22 @@ static inline bool slice_end(struct time_slice *slice)
     slice->plan = NULL;
     slice->is_interrupted = false;
     return is_interrupted;
+}
+
+/* Notes that operation `op` begins. The outermost one decides whether the command may give way.
+ * Returns the argument for slice_leave. */
+static inline uint16_t slice_enter(struct time_slice *slice, uint16_t op)
+{
+    const uint16_t outer_op = slice->op;
+    slice->op = outer_op != 0 ? outer_op : op;
+    return outer_op;
+}
+
+/* Returns `err`, the operation's result, unless it was interrupted. */
+static inline int slice_leave(struct time_slice *slice, uint16_t outer_op, int err)
+{
+    slice->op = outer_op;
+    return slice->is_interrupted ? SLICE_INTERRUPTED : err;
 }
 
 /* Call it when the command or its script is suspended: the next slice begins at the next check. */

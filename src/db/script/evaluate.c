@@ -353,7 +353,10 @@ void evaluation_begin_slices(struct evaluation *evaluation, struct slice_plan *p
     const struct script_slice *slice = evaluation->usage.slice;
     if (slice != NULL && slice->commands != NULL) {
         *plan = *slice->commands;
-        plan->ms = slice->extend != NULL ? LATER_SLICE_MS : SCRIPT_FIRST_SLICE_MS;
+        plan->ms = SCRIPT_FIRST_SLICE_MS;
+        if (slice->extend != NULL) {
+            *plan = slice_plan_on_fiber(*plan);
+        }
         plan->extend = await_slice;
         plan->context = evaluation;
         slice_begin(&evaluation->machine->slice, plan);

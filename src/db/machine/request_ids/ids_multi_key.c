@@ -20,6 +20,7 @@ struct tries {
     int64_t removed;              /* DEL: keys removed by all tries. */
     struct buf reply;             /* MSET: the reply in the first row found. */
     struct bytes *left;           /* The arguments for slots that have no row. */
+    uint16_t *left_slots;         /* The hash slot of each of those arguments. */
     size_t left_count;
 };
 
@@ -53,14 +54,14 @@ static int64_t count_in(struct bytes row)
 
 static int find_try_in_slot(struct machine *machine,
                             const struct request *request,
-                            struct bytes key,
+                            uint16_t slot,
                             struct tries *tries)
 {
-    const struct id_key id = id_key_of(slot_of_key(key), request->request_id);
+    const struct id_key id = id_key_of(slot, request->request_id);
     struct value row;
     const int err = id_store_find(machine, &id, &row);
     if (err == Q_OK && row.exists) {
-        add_slot(tries->done, slot_of_key(key));
+        add_slot(tries->done, slot);
         const struct id_row first = id_row_read(row.contents);
         tries->is_withdrawn |= ids_is_withdrawn(first.reply);
         tries->is_reused |= ids_is_reused(&first, request);
@@ -82,12 +83,13 @@ static int find_earlier_tries(struct machine *machine,
         const uint16_t slot = slot_of_key(request->args[i]);
         if (!has_slot(tries->seen, slot)) {
             add_slot(tries->seen, slot);
-            const int err = find_try_in_slot(machine, request, request->args[i], tries);
+            const int err = find_try_in_slot(machine, request, slot, tries);
             if (err != Q_OK) {
                 return err;
             }
         }
         for (size_t part = 0; part < stride && !has_slot(tries->done, slot); part++) {
+            tries->left_slots[tries->left_count] = slot;
             tries->left[tries->left_count++] = request->args[i + part];
         }
     }
@@ -99,17 +101,16 @@ static int find_earlier_tries(struct machine *machine,
 static int delete_keys(struct machine *machine, const struct tries *tries, uint32_t *out_counts)
 {
     for (size_t i = 0; i < tries->left_count; i++) {
-        out_counts[slot_of_key(tries->left[i])] = 0;
+        out_counts[tries->left_slots[i]] = 0;
     }
     int err = Q_OK;
-    machine->slice.op = OP_DEL;
+    const uint16_t outer_op = slice_enter(&machine->slice, OP_DEL);
     for (size_t i = 0; i < tries->left_count && err == Q_OK; i++) {
         int64_t removed = 0;
         err = key_delete_one(machine, tries->left[i], &removed);
-        out_counts[slot_of_key(tries->left[i])] += (uint32_t)removed;
+        out_counts[tries->left_slots[i]] += (uint32_t)removed;
     }
-    machine->slice.op = 0;
-    return machine->slice.is_interrupted ? SLICE_INTERRUPTED : err;
+    return slice_leave(&machine->slice, outer_op, err);
 }
 
 static void remember_in_slot(struct machine *machine,
@@ -133,7 +134,7 @@ static int delete_left(struct machine *machine,
     struct buf count = {0};
     const int err = delete_keys(machine, tries, counts);
     for (size_t i = 0; i < tries->left_count && err == Q_OK; i++) {
-        const uint16_t slot = slot_of_key(tries->left[i]);
+        const uint16_t slot = tries->left_slots[i];
         if (!has_slot(tries->done, slot)) {
             buf_clear(&count);
             reply_integer(&count, counts[slot]);
@@ -160,7 +161,7 @@ static int set_left(struct machine *machine,
     const struct bytes all = buf_bytes(reply);
     const struct bytes answer = bytes_of(all.data + before, all.size - before);
     for (size_t i = 0; i < tries->left_count && err == Q_OK; i += 2) {
-        const uint16_t slot = slot_of_key(tries->left[i]);
+        const uint16_t slot = tries->left_slots[i];
         if (!has_slot(tries->done, slot)) {
             remember_in_slot(machine, request, slot, answer, tries);
         }
@@ -195,7 +196,8 @@ static int do_left(struct machine *machine,
 
 int ids_apply_many(struct machine *machine, const struct request *request, struct buf *reply)
 {
-    struct tries tries = {.left = heap_alloc_raw(request->arg_count * sizeof *tries.left)};
+    struct tries tries = {.left = heap_alloc_raw(request->arg_count * sizeof *tries.left),
+                          .left_slots = heap_alloc_raw(request->arg_count * sizeof(uint16_t))};
     int err = find_earlier_tries(machine, request, &tries);
     if (tries.is_withdrawn) {
         ids_reply_withdrawn(reply);
@@ -205,6 +207,7 @@ int ids_apply_many(struct machine *machine, const struct request *request, struc
         err = do_left(machine, request, &tries, reply);
     }
     heap_free(tries.left);
+    heap_free(tries.left_slots);
     buf_deinit(&tries.reply);
     return err;
 }

@@ -228,7 +228,10 @@ static uint64_t read_counter(void *context)
 TEST(one_pause_of_the_process_does_not_interrupt_a_first_try)
 {
     uint64_t now_ms = 1;
-    const struct slice_plan plan = {read_counter, &now_ms, FIRST_SLICE_MS, 0, NULL, NULL};
+    const struct slice_plan plan = {.clock_ms = read_counter,
+                                    .clock_context = &now_ms,
+                                    .ms = FIRST_SLICE_MS,
+                                    .grace_ms = SLICE_GRACE_MS};
     struct time_slice slice;
     slice_begin(&slice, &plan);
     slice.op = OP_DEL;
@@ -259,7 +262,7 @@ TEST(commands_on_a_dense_bitmap_read_few_chunks_in_each_slice)
     for (size_t i = 0; i < COUNT_OF(COMMANDS); i++) {
         const uint64_t began_ms = 1 + b.machine.rows_read;
         struct work_clock clock = {.machine = &b.machine, .slice_began_ms = began_ms};
-        const struct slice_plan plan = {read_work_clock, &clock, 100, 0, note_slice, &clock};
+        const struct slice_plan plan = {read_work_clock, &clock, 100, 0, note_slice, &clock, 0};
         slice_begin(&b.machine.slice, &plan);
         (void)line_run(&b, COMMANDS[i]);
         EXPECT(!slice_end(&b.machine.slice) && note_slice(&clock));
