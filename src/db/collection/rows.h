@@ -54,7 +54,7 @@ size_t page_cache_size(const struct page_cache *cache);
 void page_cache_free(struct page_cache *cache);
 
 /* Deletes the pages that a discarded collection has written to the engine early (spill.c). Returns
- * Q_OK or the engine's error. */
+ * Q_OK, the engine's error, or SLICE_INTERRUPTED. */
 int collection_delete_spilled(struct machine *machine, uint64_t id);
 /* Call after loading the shard's state: deletes the spilled pages of a log entry that a crash
  * interrupted. Returns Q_OK, or the error of the read that looks for them. */

@@ -118,6 +118,10 @@ void collection_write_spilled(struct collection *collection, struct bytes key, s
 
 int collection_delete_spilled(struct machine *machine, uint64_t id)
 {
+    /* The entry was cancelled, perhaps for a snapshot that has a collection of this id. */
+    if (machine->slice.is_interrupted) {
+        return SLICE_INTERRUPTED;
+    }
     uint8_t rooms[2][STORAGE_KEY_PAGE_SIZE];
     const struct engine_operation deletion = {
         ENGINE_DELETE_RANGE, storage_key_page(rooms[0], machine->group, id, 0),

@@ -133,6 +133,12 @@ static bool always(void *context)
     return true;
 }
 
+static bool never(void *context)
+{
+    (void)context;
+    return false;
+}
+
 /* Applies the line, and reads all keys at each suspension. Returns their number, at most `most`. */
 static size_t apply_in_slices(
     struct bench *b, struct long_entry *run, const char *text, hlc_time hlc, size_t most)
@@ -191,6 +197,39 @@ TEST(a_suspended_entry_is_invisible_and_ends_as_usual_or_is_cancelled_without_a_
         bench_close(&whole);
         bench_close(&b);
     }
+    long_entry_free(run);
+    bench_close(&origin);
+}
+
+/* When an entry is cancelled, the engine may already hold a snapshot that has its pages. */
+TEST(an_entry_that_is_cancelled_at_the_end_of_a_time_slice_writes_nothing)
+{
+    static const char *const STORES[] = {"COPY list to REPLACE", "SUNIONSTORE to set odd",
+                                         "ZRANGESTORE to zset 0 -1"};
+    struct bench origin;
+    open_filled(&origin);
+    struct long_entry *run = long_entry_new((struct slice_plan){.fixed_steps = 2000}, never, NULL);
+    size_t spilled_count = 0;
+    for (size_t i = 0; i < sizeof STORES / sizeof *STORES; i++) {
+        bool is_suspended = true;
+        for (size_t slices = 1; is_suspended; slices += 1 + slices / 2) {
+            struct bench b;
+            open_limited(&b, &origin, 300000);
+            const hlc_time hlc = b.machine.meta.shard_time + 1;
+            is_suspended = apply_in_slices(&b, run, STORES[i], hlc, slices) == slices;
+            struct machine with_pages = {.engine = b.engine, .group = 1};
+            const uint64_t before = machine_hash(&with_pages);
+            spilled_count += is_suspended && before != machine_hash(&b.machine);
+            if (!is_suspended) {
+                (void)notifications_take(&b.machine);
+            }
+            machine_deinit(&b.machine);
+            REQUIRE(machine_init(&b.machine, b.engine, 1) == Q_OK);
+            EXPECT(machine_hash(&b.machine) == before);
+            bench_close(&b);
+        }
+    }
+    EXPECT(spilled_count >= sizeof STORES / sizeof *STORES);
     long_entry_free(run);
     bench_close(&origin);
 }
@@ -314,7 +353,8 @@ TEST(a_spilling_entry_lets_a_compaction_run_between_two_spills)
     bench_close(&origin);
 }
 
-TEST_MAIN(CASE(a_spilling_entry_lets_a_compaction_run_between_two_spills),
+TEST_MAIN(CASE(an_entry_that_is_cancelled_at_the_end_of_a_time_slice_writes_nothing),
+          CASE(a_spilling_entry_lets_a_compaction_run_between_two_spills),
           CASE(under_any_limit_a_write_has_its_usual_result_or_leaves_no_trace),
           CASE(under_any_limit_a_read_has_its_usual_reply_or_is_refused),
           CASE(replicas_with_other_budgets_and_other_batches_agree),
