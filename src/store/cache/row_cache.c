@@ -27,16 +27,29 @@ static bool is_large(const struct row_slot *slot)
     return slot->size >= LARGE_ROW_SIZE;
 }
 
-static size_t large_size_of(const struct row_slot *slot)
+/* Adds the slot's row to the totals of large and of disposable rows. */
+static void count_slot(struct row_cache *cache, const struct row_slot *slot)
 {
-    return is_large(slot) ? slot->size : 0;
+    cache->large_size += is_large(slot) ? slot->size : 0;
+    if (slot->is_disposable) {
+        cache->disposable.count++;
+        cache->disposable.size += slot->size;
+    }
+}
+
+static void uncount_slot(struct row_cache *cache, const struct row_slot *slot)
+{
+    cache->large_size -= is_large(slot) ? slot->size : 0;
+    if (slot->is_disposable) {
+        cache->disposable.count--;
+        cache->disposable.size -= slot->size;
+    }
 }
 
 static void remove_at(struct row_cache *cache, struct row_segment *segment, size_t at)
 {
     cache->key_count--;
-    cache->disposable_count -= segment->slots[at].is_disposable;
-    cache->large_size -= large_size_of(&segment->slots[at]);
+    uncount_slot(cache, &segment->slots[at]);
     row_directory_remove(&cache->directory, segment, at);
 }
 
@@ -232,14 +245,12 @@ static bool is_disposable(const struct row_cache *cache, const struct row *row)
 void row_cache_put(struct row_cache *cache, struct row_slot *slot, uint64_t hash, struct row *row)
 {
     const bool is_new = slot->row == NULL;
-    cache->large_size -= large_size_of(slot);
-    cache->disposable_count -= slot->is_disposable;
+    uncount_slot(cache, slot);
     *slot = (struct row_slot){.hash = (uint32_t)hash,
                               .size = row_size(row) & INT32_MAX,
                               .is_disposable = is_disposable(cache, row),
                               .row = row};
-    cache->large_size += large_size_of(slot);
-    cache->disposable_count += slot->is_disposable;
+    count_slot(cache, slot);
     cache->values.count += row_slot_total(slot).count;
     cache->values.size += row_slot_total(slot).size;
     if (is_new) {
@@ -379,9 +390,9 @@ size_t row_cache_move_rows(struct row_cache *cache, const struct row *const *row
         slot->row = row_cache_new_row(cache, row_key(old), old->value_size);
         row_set(slot->row, has_value ? ROW_CACHED : ROW_ABSENT, row_value(old), row_epoch(old));
         slot->row->is_used = old->is_used;
-        cache->large_size -= large_size_of(slot);
+        uncount_slot(cache, slot);
         slot->size = row_size(slot->row) & INT32_MAX;
-        cache->large_size += large_size_of(slot);
+        count_slot(cache, slot);
         freed += row_size(old);
         row_cache_free(cache, old);
     }

@@ -33,7 +33,7 @@ struct row_cache {
     struct row_cache_options options;
     struct row_directory directory;
     size_t key_count;
-    size_t disposable_count; /* Rows of deleted, absent and scan-only keys. */
+    struct row_total disposable; /* Rows of deleted, absent and scan-only keys. */
     size_t large_size; /* Bytes of the large rows in the hash table, which are evicted sooner. */
     size_t rows_size;  /* Bytes of all rows that are not freed, including those in `dead`. */
     struct buf dead;   /* Owned: pointers to rows that wait to be freed. */

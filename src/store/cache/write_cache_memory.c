@@ -22,7 +22,8 @@
 #define SPARSE_PART 8
 /* Disposable rows, such as those that mark a key as deleted or absent, save reads of the engine
  * below. But they must not fill the memory of a node with little data. So the cache keeps one per
- * DISPOSABLE_PART keys, or one per DISPOSABLE_BYTES of `unflushed_max` if that is more. */
+ * DISPOSABLE_PART keys, or one per DISPOSABLE_BYTES of `unflushed_max` if that is more. Keys may be
+ * long, so their bytes are limited too: to 1/DISPOSABLE_PART of all rows, or to `unflushed_max`. */
 #define DISPOSABLE_PART  16
 #define DISPOSABLE_BYTES 512
 /* The work of one call of write_cache_maintain. */
@@ -62,12 +63,19 @@ static bool has_evictable_rows(const struct write_cache *write_cache, struct lay
            layers.rows + write_cache->options.memory_max / EVICTABLE_PART;
 }
 
-static void evict_disposable(struct write_cache *write_cache, size_t layer_keys, size_t steps)
+static void evict_disposable(struct write_cache *write_cache,
+                             struct layer_sizes layers,
+                             size_t steps)
 {
     struct row_cache *cache = &write_cache->cache;
-    const size_t kept = max_u64(write_cache->options.unflushed_max / DISPOSABLE_BYTES,
-                                cache->key_count / DISPOSABLE_PART);
-    for (size_t i = 0; i < steps && cache->disposable_count > layer_keys + kept; i++) {
+    const size_t unflushed_max = write_cache->options.unflushed_max;
+    const size_t count_max = layers.key_count + max_u64(unflushed_max / DISPOSABLE_BYTES,
+                                                        cache->key_count / DISPOSABLE_PART);
+    const size_t size_max =
+        layers.rows + max_u64(unflushed_max, cache->rows_size / DISPOSABLE_PART);
+    for (size_t i = 0;
+         i < steps && (cache->disposable.count > count_max || cache->disposable.size > size_max);
+         i++) {
         row_cache_evict_disposable(cache, is_in_layer, write_cache);
     }
 }
@@ -98,7 +106,7 @@ Q_NOINLINE void write_cache_evict(struct write_cache *write_cache, size_t more)
     const size_t used_max = minus_u64(
         rows_max, cache->options.uses_slabs ? min_u64(max / FREE_SLOTS_PART, FREE_SLOTS_MAX) : 0);
     row_cache_free_dead(cache);
-    evict_disposable(write_cache, layers.key_count, more);
+    evict_disposable(write_cache, layers, more);
     while (has_evictable_rows(write_cache, layers) &&
            row_cache_size(cache) - cache->slabs.free_size > used_max) {
         if (cache->dead_size > 0) {

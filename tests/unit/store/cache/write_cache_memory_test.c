@@ -263,6 +263,18 @@ TEST(deleted_absent_and_scan_only_keys_do_not_fill_the_memory)
     fixture_free(fixture);
 }
 
+TEST(long_absent_keys_do_not_fill_the_memory)
+{
+    struct fixture *fixture = fixture_new(64 * MIB);
+    static uint32_t key[2048];
+    for (key[0] = 0; key[0] < 10000; key[0]++) {
+        struct engine_value value;
+        EXPECT(engine_get(fixture->cache, bytes_of(key, sizeof key), &value) == Q_ENOTFOUND);
+        REQUIRE(memory_of(fixture) < 4 * MIB);
+    }
+    fixture_free(fixture);
+}
+
 static void take_random_step(struct fixture *fixture, struct prng *prng)
 {
     const uint32_t number = (uint32_t)prng_below(prng, KEYS);
@@ -311,7 +323,8 @@ TEST(values_pins_and_snapshots_are_right_while_rows_move)
     fixture_free(fixture);
 }
 
-TEST_MAIN(CASE(no_write_adds_more_than_one_segment_to_the_hash_table),
+TEST_MAIN(CASE(long_absent_keys_do_not_fill_the_memory),
+          CASE(no_write_adds_more_than_one_segment_to_the_hash_table),
           CASE(deleted_ranges_are_swept_in_steps_and_their_memory_is_given_back),
           CASE(a_lower_limit_frees_slabs_and_keeps_as_many_rows_as_fit),
           CASE(a_snapshot_of_scattered_overwrites_does_not_keep_the_cache_from_shrinking),
