@@ -109,6 +109,7 @@ static node_id quarantined_peer(const struct replica *replica)
 static void end_miscount(struct quarantine *fence)
 {
     fence->miscount = MISCOUNT_NONE;
+    fence->hand_over_count = 0;
     list_remove(&fence->link);
 }
 
@@ -138,6 +139,11 @@ void quarantine_report_miscount(struct replica *replica,
     list_append(&replica->groups->fenced, &fence->link);
 }
 
+static uint64_t pause_ms(uint64_t doublings)
+{
+    return (uint64_t)HAND_OVER_EVERY_MS << min_u64(doublings, DOUBLINGS_MAX);
+}
+
 static void hand_over(struct replica *replica)
 {
     struct quarantine *fence = &replica->fence;
@@ -146,7 +152,10 @@ static void hand_over(struct replica *replica)
     }
     const node_id successor = follower_best_except(replica, quarantined_peer(replica));
     if (successor != NODE_NONE) {
-        fence->hand_over_at_ms = replica->ctx->now_ms + HAND_OVER_EVERY_MS;
+        /* The successor may be quarantined too, and then no transfer ever succeeds. */
+        const uint64_t repeats =
+            fence->miscount == MISCOUNT_HAND_OVER ? fence->hand_over_count++ : 0;
+        fence->hand_over_at_ms = replica->ctx->now_ms + pause_ms(repeats);
         node_transfer(replica->groups, replica->group, successor);
     }
 }
@@ -156,8 +165,7 @@ static void hand_over(struct replica *replica)
 static void back_off(struct replica *replica)
 {
     const uint64_t repeats = minus_u64(replica->fence.miscount_count, 1);
-    replica->fence.hand_over_at_ms =
-        replica->ctx->now_ms + ((uint64_t)HAND_OVER_EVERY_MS << min_u64(repeats, DOUBLINGS_MAX));
+    replica->fence.hand_over_at_ms = replica->ctx->now_ms + pause_ms(repeats);
 }
 
 static void act_on_miscount(struct replica *replica)

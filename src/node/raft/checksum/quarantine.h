@@ -44,6 +44,7 @@ struct quarantine {
     uint64_t since_ms;
     enum miscount_step miscount;
     uint64_t miscount_count; /* Wrong counts that this replica has found since its last snapshot. */
+    uint64_t hand_over_count; /* Transfers for a quarantined peer since `miscount` was set. */
     uint64_t hand_over_at_ms; /* Earliest next leadership transfer after a wrong count. */
     raft_index installed;     /* Index of the last snapshot; wrong counts before it are ignored. */
     node_id requester;        /* The quarantined peer that last asked for a snapshot. */

@@ -548,7 +548,7 @@ TEST(requests_for_a_state_that_cannot_be_met_are_ignored)
     world_close(&scene.world);
 }
 
-/* Reports a wrong count at a follower that knows of a quarantined peer. Returns its back-off. */
+/* Reports a wrong count at a replica that knows of a quarantined peer. Returns its back-off. */
 static uint64_t back_off_after_miscount(struct scene *scene, struct replica *replica)
 {
     const struct key_tally tally = {.stored = 2, .read = 1, .is_exact = true};
@@ -580,7 +580,28 @@ TEST(wrong_counts_in_one_shard_do_not_lengthen_the_back_off_of_another)
     world_close(&scene.world);
 }
 
-TEST_MAIN(CASE(wrong_counts_in_one_shard_do_not_lengthen_the_back_off_of_another),
+TEST(a_leader_with_a_wrong_count_rarely_tries_to_hand_over_to_quarantined_followers)
+{
+    static struct scene scene;
+    scene_open(&scene, 10);
+    scene.holds_requests = true;
+    quarantine_raise(replica_at(&scene, scene.victim));
+    quarantine_raise(replica_at(&scene, scene.other));
+    struct replica *leader = replica_at(&scene, scene.leader);
+    (void)back_off_after_miscount(&scene, leader);
+    size_t attempts = 1;
+    for (int second = 0; second < 100; second++) {
+        const uint64_t next_ms = leader->fence.hand_over_at_ms;
+        world_run_for(&scene.world, 1000);
+        attempts += leader->fence.hand_over_at_ms != next_ms;
+    }
+    EXPECT(attempts == 4); /* After 0, 10, 30 and 70 s. */
+    EXPECT(world_leader(&scene.world) == scene.leader);
+    world_close(&scene.world);
+}
+
+TEST_MAIN(CASE(a_leader_with_a_wrong_count_rarely_tries_to_hand_over_to_quarantined_followers),
+          CASE(wrong_counts_in_one_shard_do_not_lengthen_the_back_off_of_another),
           CASE(a_follower_with_a_wrong_state_is_fenced_and_rebuilt_and_keeps_its_log),
           CASE(a_leader_with_a_wrong_state_hands_over_and_is_rebuilt),
           CASE(a_leader_with_a_wrong_state_steps_down_when_nobody_takes_over),
