@@ -72,18 +72,23 @@ static uint64_t read_number(const char *directory,
 
 static const char *const WHOLE_LINE[] = {"", NULL};
 
-static uint64_t limit_of_group(const char *directory, bool is_v2, bool is_topmost)
+static uint64_t limit_of_group(const char *directory, bool is_v2)
 {
     if (is_v2) {
         /* Above memory.high the kernel throttles the process almost to a standstill. */
         return min_u64(read_number(directory, "memory.max", WHOLE_LINE, CGROUP_NO_LIMIT),
                        read_number(directory, "memory.high", WHOLE_LINE, CGROUP_NO_LIMIT));
     }
-    /* This limit includes the ancestors that are not mounted here. */
+    return read_number(directory, "memory.limit_in_bytes", WHOLE_LINE, CGROUP_NO_LIMIT);
+}
+
+/* The limit that a version 1 hierarchy inherits from the ancestors of its mount point; 0 = none. */
+static uint64_t read_inherited_limit(struct cgroup_path path)
+{
     static const char *const INHERITED[] = {"hierarchical_memory_limit ", NULL};
-    return min_u64(read_number(directory, "memory.limit_in_bytes", WHOLE_LINE, CGROUP_NO_LIMIT),
-                   is_topmost ? read_number(directory, "memory.stat", INHERITED, CGROUP_NO_LIMIT)
-                              : CGROUP_NO_LIMIT);
+    path.directory[path.mount_size] = '\0';
+    const uint64_t limit = read_number(path.directory, "memory.stat", INHERITED, CGROUP_NO_LIMIT);
+    return limit < limit_of_group(path.directory, false) ? limit : 0;
 }
 
 /* Bytes of the group and its descendants, without the page cache. */
@@ -203,6 +208,9 @@ void cgroup_find(const char *root, struct cgroup_paths *out_paths)
         }
     }
     close_file(file);
+    if (out_paths->v1.directory[0] != '\0') {
+        out_paths->v1.inherited_limit = read_inherited_limit(out_paths->v1);
+    }
 }
 
 static void visit_hierarchy(struct cgroup_path path,
@@ -212,7 +220,8 @@ static void visit_hierarchy(struct cgroup_path path,
 {
     for (bool has_group = path.directory[0] != '\0'; has_group;) {
         char *slash = strrchr(path.directory + path.mount_size, '/');
-        const uint64_t limit = limit_of_group(path.directory, is_v2, slash == NULL);
+        const uint64_t limit = min_nonzero(limit_of_group(path.directory, is_v2),
+                                           slash == NULL ? path.inherited_limit : 0);
         if (limit != CGROUP_NO_LIMIT) {
             const uint64_t usage = usage_of_group(path.directory, is_v2);
             visit(context,

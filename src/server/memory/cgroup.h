@@ -16,6 +16,9 @@
 struct cgroup_path {
     char directory[PATH_MAX]; /* Empty = the hierarchy is not mounted. */
     size_t mount_size;        /* The length of the mount point, with which `directory` begins. */
+    /* Of the groups above the mount point; 0 = none. It is read only once, because an old kernel
+     * visits all groups of the host for that. */
+    uint64_t inherited_limit;
 };
 
 struct cgroup_paths {

@@ -242,7 +242,20 @@ TEST(the_headroom_is_that_of_the_tightest_group_or_of_the_host)
     temporary_directory_remove(&root);
 }
 
-TEST_MAIN(CASE(a_percentage_is_of_the_host_or_of_a_lower_limit_and_at_least_the_minimum),
+/* To write that file, an old kernel visits all groups of the host. */
+TEST(samples_do_not_read_the_statistics_of_the_root_group)
+{
+    make_system(V1_MOUNT, "4:memory:/a\n");
+    struct cgroup_paths paths;
+    cgroup_find(root.path, &paths);
+    put("sys/fs/cgroup/memory/memory.stat", "hierarchical_memory_limit 268435456\n");
+    EXPECT(memory_headroom(root.path, &paths) == INT64_MAX);
+    EXPECT(headroom_in_mib() == 256 - 96);
+    temporary_directory_remove(&root);
+}
+
+TEST_MAIN(CASE(samples_do_not_read_the_statistics_of_the_root_group),
+          CASE(a_percentage_is_of_the_host_or_of_a_lower_limit_and_at_least_the_minimum),
           CASE(rows_take_three_quarters_of_a_large_budget_or_half_of_the_host),
           CASE(the_headroom_is_that_of_the_tightest_group_or_of_the_host),
           CASE(version_2_has_the_lowest_limit_of_a_group_and_its_ancestors),
