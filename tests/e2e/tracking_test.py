@@ -191,6 +191,28 @@ def across_nodes():
             wait_until(lambda: client.invalidated() is None, LIMIT_S, "the flush")
 
 
+@case("a client's own FLUSHDB, FLUSHALL, MOVE and COPY to a database invalidate with their reply")
+def own_writes_between_keyspaces():
+    writes = ((3, "FLUSHDB"), (4, "FLUSHALL"), (4, "MULTI; FLUSHALL; EXEC"), (3, "MOVE own 4"),
+              (4, "SET own 5; COPY own 3 DB 3 REPLACE"))
+    for node in cluster.all_nodes():
+        for database, lines in writes * 3:
+            with connect(node, "on") as client:
+                client.ok("SELECT", 4)
+                client.ok("DEL", "own")
+                client.ok("SELECT", 3)
+                key = "3" if "COPY" in lines else "own"
+                client.ok("SET", key, 1)
+                client.ok("PING")
+                client.ok("GET", key)
+                client.pushes.clear()
+                client.ok("SELECT", database)
+                for line in lines.split("; "):
+                    client.ok(*line.split())
+                client.ok("ECHO", "is not held")
+                expect(client.pushes, f"no invalidation after {lines} at node {node}")
+
+
 @case("invalidations are redirected to a RESP2 subscriber of another node, until it has gone")
 def redirect():
     with connect(1, protocol=2) as target, connect(3) as writer:

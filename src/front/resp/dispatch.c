@@ -417,6 +417,9 @@ void resp_task_ended(struct resp_task *task, struct bytes printed)
 {
     struct slot *slot = task->slot;
     struct resp_session *resp = slot->resp;
+    if (task->writes_keys && resp->tracker != NULL) {
+        tracking_note_task_write(slot);
+    }
     if (deferred_task_ended(task, printed)) {
         return;
     }
@@ -431,6 +434,9 @@ void resp_task_ended(struct resp_task *task, struct bytes printed)
     }
     if (!slot->is_silent) {
         buf_append(slot_reply(slot), printed);
+    }
+    if (slot->tracked != NULL) {
+        tracking_answered(slot, bytes_has_prefix(printed, bytes_of_text("-")));
     }
     slot_finish(slot);
     session_wake(resp->session);

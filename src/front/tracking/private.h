@@ -52,10 +52,12 @@ struct registration;
 /* The tracking state of one request in a session's reply queue (struct slot). */
 struct tracked_request {
     struct slot *slot;
-    struct list link;  /* In followed->writes while the reply is held; else empty. */
+    struct list link;  /* In followed->writes or tracking->task_writes while the reply is held. */
     uint64_t pass;     /* The feed pass that the reply waits for. */
+    uint64_t ping;     /* For a task's write: the number under which it waits like a PING. */
     struct buf stamps; /* Owned. For a cross-shard write: pairs of shard u32 and version u64. */
     bool writes;
+    bool has_task_write;
     bool is_error;
     bool is_cacheable;
     size_t count;
@@ -86,7 +88,8 @@ struct tracking {
     struct front *front;
     struct list trackers;
     struct list broadcasters;
-    struct list followed; /* Owned. */
+    struct list followed;    /* Owned. */
+    struct list task_writes; /* Held replies that wait for all feeds, the oldest first. */
     struct hash_table keys;
     struct hash_table registrations;
     struct list by_age; /* Registrations, oldest first. */

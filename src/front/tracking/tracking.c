@@ -18,6 +18,7 @@ struct tracking *tracking_need(struct front *front)
         list_init(&tracking->trackers);
         list_init(&tracking->broadcasters);
         list_init(&tracking->followed);
+        list_init(&tracking->task_writes);
         list_init(&tracking->by_age);
         tracking->seed = hash_bytes_seeded(bytes_of_text(front->run_id), front->started_at_ms);
         front->tracking = tracking;
@@ -126,6 +127,15 @@ static void on_stamped(struct node_request *request, group_id shard, hlc_time ve
     }
 }
 
+static struct tracked_request *new_request(struct slot *slot, size_t count)
+{
+    struct tracked_request *request =
+        heap_alloc(sizeof *request + count * sizeof(struct registration *));
+    request->slot = slot;
+    list_init(&request->link);
+    return request;
+}
+
 void tracking_submit(struct slot *slot, const struct call *call)
 {
     struct tracker *tracker = slot->resp->tracker;
@@ -136,10 +146,7 @@ void tracking_submit(struct slot *slot, const struct call *call)
         return;
     }
     const struct followed *followed = followed_find(tracking_of(tracker), call->keyspace->id);
-    struct tracked_request *request =
-        heap_alloc(sizeof *request + count * sizeof(struct registration *));
-    request->slot = slot;
-    list_init(&request->link);
+    struct tracked_request *request = new_request(slot, count);
     request->writes = writes;
     const bool is_level_enough =
         is_exec || slot->level == CLUSTER_LEVEL_LINEARIZABLE ||
@@ -156,6 +163,12 @@ void tracking_submit(struct slot *slot, const struct call *call)
     slot->node_request.stamped = writes ? on_stamped : NULL;
 }
 
+void tracking_note_task_write(struct slot *slot)
+{
+    slot->tracked = slot->tracked != NULL ? slot->tracked : new_request(slot, 0);
+    slot->tracked->has_task_write = true;
+}
+
 static void end_reads(struct tracked_request *request, uint64_t version)
 {
     for (size_t i = 0; i < request->count; i++) {
@@ -164,19 +177,34 @@ static void end_reads(struct tracked_request *request, uint64_t version)
     request->count = 0;
 }
 
+/* Queues a write behind the feeds that will report it. Returns false if there is none. */
+static bool queue_write(struct tracking *tracking, struct tracked_request *request)
+{
+    if (request->has_task_write) {
+        request->ping = ++tracking->ping_count;
+        list_append(&tracking->task_writes, &request->link);
+        return true;
+    }
+    const struct node_request *asked = &request->slot->node_request;
+    struct followed *followed = followed_find(tracking, asked->request.keyspace);
+    if (!request->writes || followed == NULL || followed->is_lost) {
+        return false;
+    }
+    request->pass = followed->pass + 1;
+    list_append(&followed->writes, &request->link);
+    token_merge(&followed->writes_past, asked->token);
+    return true;
+}
+
 void tracking_answered(struct slot *slot, bool is_error)
 {
     struct resp_session *resp = slot->resp;
     struct tracked_request *request = slot->tracked;
     struct tracking *tracking = tracking_of(resp->tracker);
-    struct followed *followed = followed_find(tracking, slot->node_request.request.keyspace);
     request->is_error = is_error;
-    if (!request->writes || is_error || followed == NULL || followed->is_lost) {
+    if (is_error || !queue_write(tracking, request)) {
         return;
     }
-    request->pass = followed->pass + 1;
-    list_append(&followed->writes, &request->link);
-    token_merge(&followed->writes_past, slot->node_request.token);
     resp->tracker->last_write = slot;
     if (resp->tracker->is_broadcast && slot == slot_at(resp, 0)) {
         end_reads(request, VERSION_UNKNOWN); /* Later invalidations follow this reply. */
@@ -274,6 +302,18 @@ static void run_relays(const struct list *trackers, uint64_t now_ms)
     }
 }
 
+static void release_task_writes(struct tracking *tracking)
+{
+    while (!list_is_empty(&tracking->task_writes)) {
+        struct tracked_request *write =
+            LIST_ITEM(list_first(&tracking->task_writes), struct tracked_request, link);
+        if (!followed_have_served(tracking, write->ping)) {
+            return;
+        }
+        tracked_request_release(write);
+    }
+}
+
 void tracking_turn(struct front *front, uint64_t now_ms)
 {
     struct tracking *tracking = front->tracking;
@@ -289,6 +329,7 @@ void tracking_turn(struct front *front, uint64_t now_ms)
     tracking->has_work = false;
     tracking->check_at_ms = now_ms + CHECK_EVERY_MS;
     followed_turn(tracking, now_ms);
+    release_task_writes(tracking);
     tracked_keys_trim(tracking); /* The limit may have been lowered. */
     if (tracking->has_relays) {
         tracking->has_relays = false;

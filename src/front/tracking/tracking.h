@@ -12,7 +12,8 @@
  * - The reply to a tracking client's write is held until the feed has passed that write, so that
  *   the client reads its own writes, as on Redis.
  * - A tracking client's PING is held until the feed has been read from the leaders, so that the
- *   invalidations of all acknowledged writes precede its reply.
+ *   invalidations of all acknowledged writes precede its reply. So is the reply to a write that
+ *   takes several requests, such as FLUSHALL or MOVE.
  * - When a feed has a gap, fails, or is silent for TRACKING_SILENCE_MS, all caches are flushed.
  */
 #ifndef Q_FRONT_TRACKING_TRACKING_H
@@ -39,9 +40,11 @@ struct slot;
 bool tracking_holds_command(const struct call *call);
 /* Call when a tracking session starts to serve a command, before its arguments are parsed. */
 void tracking_begin_command(const struct call *call);
-/* Call just before submitting the command's request. May set slot->tracked; call the next three
- * functions only for slots that have it set. */
+/* Call just before submitting the command's request. May set slot->tracked; call
+ * tracking_answered and the two functions after it only for slots that have it set. */
 void tracking_submit(struct slot *slot, const struct call *call);
+/* Call when a task (front/resp/task.h) has written keys, in any keyspaces. Sets slot->tracked. */
+void tracking_note_task_write(struct slot *slot);
 /* Call when the reply has been printed into the slot. */
 void tracking_answered(struct slot *slot, bool is_error);
 /* Whether the reply must be held back. A held reply counts as in flight. */

@@ -195,7 +195,8 @@ static struct resp_task *new_flush_task(struct call *call, bool is_rest)
         }
         flushing->keyspaces[flushing->count++] = keyspace->id;
     }
-    flushing->base = (struct resp_task){.run = run, .abandon = abandon, .runs_alone = true};
+    flushing->base =
+        (struct resp_task){.run = run, .abandon = abandon, .runs_alone = true, .writes_keys = true};
     flushing->node = node;
     flushing->has_erased = is_rest;
     flushing->token = resp_causal_token(call->resp);

@@ -452,19 +452,20 @@ struct resp_task *start_transfer(struct call *call)
         return NULL;
     }
     struct transfer *transfer = heap_alloc(sizeof *transfer);
-    *transfer = (struct transfer){.base = {.run = run, .abandon = abandon, .runs_alone = true},
-                                  .front = front,
-                                  .random = resp_session_random(call->resp),
-                                  .began_ms = front->env->monotonic_ms(front->env->context),
-                                  .has_client = true,
-                                  .router = front->node->router,
-                                  .env = front->env,
-                                  .token = resp_causal_token(call->resp),
-                                  .source = call->keyspace->id,
-                                  .target = target->id,
-                                  .value_size_max = target->value_size_max,
-                                  .moves = moves,
-                                  .replaces = destination.replaces};
+    *transfer = (struct transfer){
+        .base = {.run = run, .abandon = abandon, .runs_alone = true, .writes_keys = true},
+        .front = front,
+        .random = resp_session_random(call->resp),
+        .began_ms = front->env->monotonic_ms(front->env->context),
+        .has_client = true,
+        .router = front->node->router,
+        .env = front->env,
+        .token = resp_causal_token(call->resp),
+        .source = call->keyspace->id,
+        .target = target->id,
+        .value_size_max = target->value_size_max,
+        .moves = moves,
+        .replaces = destination.replaces};
     buf_append(&transfer->from, call->args[1]);
     buf_append(&transfer->to, to);
     return &transfer->base;
