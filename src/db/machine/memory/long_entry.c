@@ -33,6 +33,7 @@ struct long_entry {
     uint64_t spilled_bytes;
     int result;
     bool is_cancelled;
+    bool awaits_grant;
 };
 
 #define EXCHANGE(type, field)                                                                      \
@@ -226,10 +227,17 @@ int long_entry_yield_grant(struct long_entry *run)
         const uint64_t granted = ledger_room(ledger, claim);
         const bool has_yielded = ledger_yield(ledger, claim);
         while (has_yielded && !run->is_cancelled && !ledger_reserve(ledger, claim, granted, 0)) {
+            run->awaits_grant = true;
             suspend_entry(run);
+            run->awaits_grant = false;
         }
     }
     return run->is_cancelled ? Q_EUNAVAILABLE : Q_OK;
+}
+
+bool long_entry_awaits_grant(const struct long_entry *run)
+{
+    return run->awaits_grant;
 }
 
 void long_entry_cancel(struct long_entry *run)

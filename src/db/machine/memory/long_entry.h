@@ -51,6 +51,8 @@ int long_entry_pause(struct long_entry *run, size_t size);
  * waiting for the memory that was granted to the entry, suspends the entry while the compaction
  * runs. Returns as long_entry_pause does. */
 int long_entry_yield_grant(struct long_entry *run);
+/* Whether the entry is suspended in long_entry_yield_grant. */
+bool long_entry_awaits_grant(const struct long_entry *run);
 /* Unwinds the suspended entry. Its pages stay in the engine, as after a crash. */
 void long_entry_cancel(struct long_entry *run);
 

@@ -168,8 +168,12 @@ static int apply_long(struct replica *replica, raft_index index, const struct ra
         if (other == NULL || !replica_is_running(other) || !other->is_stalled) {
             return machine_try_apply(&replica->machine, index, entry, NULL, &groups->replies);
         }
-        /* The suspended entry may be waiting for the memory that this entry was granted. */
-        ledger_release(replica->ctx->ledger, claim_for(replica));
+        /* This entry keeps its grant, or it might never have the grant and the fiber together.
+         * But the suspended entry may wait for that memory, or for a compaction that needs it. */
+        if (long_entry_awaits_grant(groups->long_entry) ||
+            node_disk_status(groups).level == DISK_EXHAUSTED) {
+            ledger_release(replica->ctx->ledger, claim_for(replica));
+        }
         return Q_EAGAIN;
     }
     if (suspended == NULL) {
