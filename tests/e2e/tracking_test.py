@@ -213,6 +213,31 @@ def own_writes_between_keyspaces():
                 expect(client.pushes, f"no invalidation after {lines} at node {node}")
 
 
+@case("a BCAST client's own flush of a leaderless keyspace invalidates with its reply")
+def own_leaderless_flush():
+    def keyspace(*words):
+        code, _, err = run([QUORATE, "keyspace", *words, "--http",
+                            f"127.0.0.1:{cluster.http(1)}"])
+        equal(code, 0, err)
+
+    connect(1).close()
+    keyspace("create", "carts", "--number", 20, "--engine", "leaderless", "--shards", 4)
+    try:
+        for node in cluster.all_nodes():
+            with connect(node) as client:
+                wait_until(lambda: client.command("SELECT", 20) == "OK", LIMIT_S, "the keyspace")
+                client.ok("CLIENT", "TRACKING", "on", "BCAST")
+                for number in range(50):
+                    client.ok("SET", f"cart:{number}", 1)
+                    client.ok("GET", f"cart:{number}")
+                    client.pushes.clear()
+                    client.ok("FLUSHDB")
+                    client.ok("ECHO", "is not held")
+                    expect(client.pushes, f"no invalidation after flush {number} at node {node}")
+    finally:
+        keyspace("drop", "carts", "--force")
+
+
 @case("invalidations are redirected to a RESP2 subscriber of another node, until it has gone")
 def redirect():
     with connect(1, protocol=2) as target, connect(3) as writer:

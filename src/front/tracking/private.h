@@ -1,4 +1,8 @@
-/* Types and functions shared by the files of front/tracking. */
+/* Types and functions shared by the files of front/tracking.
+ *
+ * Each held write or PING takes the next *ticket*. A pass of a feed serves the tickets that were
+ * taken before it began.
+ */
 #ifndef Q_FRONT_TRACKING_PRIVATE_H
 #define Q_FRONT_TRACKING_PRIVATE_H
 
@@ -38,7 +42,7 @@ struct tracker {
     bool skips_own;   /* NOLOOP. */
     bool has_caching; /* CLIENT CACHING was the last command, or preceded MULTI. */
     bool is_redirect_broken;
-    uint64_t ping;             /* The number of the PING that is held; 0 = none. */
+    uint64_t ping;             /* The ticket of the PING that is held; 0 = none. */
     uint64_t redirect;         /* A client id; 0 = none. */
     struct key_list prefixes;  /* Owned. */
     struct key_list read_keys; /* Owned: keys read by the current command or transaction. */
@@ -52,9 +56,8 @@ struct registration;
 /* The tracking state of one request in a session's reply queue (struct slot). */
 struct tracked_request {
     struct slot *slot;
-    struct list link;  /* In followed->writes or tracking->task_writes while the reply is held. */
-    uint64_t pass;     /* The feed pass that the reply waits for. */
-    uint64_t ping;     /* For a task's write: the number under which it waits like a PING. */
+    struct list link; /* In followed->writes or tracking->task_writes while the reply is held. */
+    uint64_t ticket;
     struct buf stamps; /* Owned. For a cross-shard write: pairs of shard u32 and version u64. */
     bool writes;
     bool has_task_write;
@@ -68,15 +71,17 @@ struct tracked_request {
 struct followed {
     struct list link;
     struct feed feed;
-    uint64_t pass;        /* The number of the last pass that was begun. */
-    uint64_t pass_ping;   /* The last PING before the current pass began. */
-    uint64_t served_ping; /* The last PING whose invalidations have been sent. */
+    uint64_t pass_ticket;   /* The last ticket before the current pass began. */
+    uint64_t served_ticket; /* The last ticket whose invalidations have been sent. */
+    uint64_t write_ticket;  /* The last ticket that waits for `writes_past`. */
+    uint64_t leader_ticket; /* The last ticket that waits for a pass through the leaders. */
     uint64_t confirmed_at_ms;
     uint64_t flushed_at_ms; /* While `is_lost`: the last flush of all BCAST clients. */
     uint64_t retry_at_ms;
     struct list writes;       /* Held replies, the oldest first. */
-    struct token writes_past; /* A token that covers those writes. */
+    struct token writes_past; /* A token that covers the held writes. */
     struct token pass_past;   /* A token for the writes that the current pass must see. */
+    bool is_raft;
     bool is_reading;
     bool has_result; /* A pass has ended; the next turn handles its result. */
     bool has_failed;
@@ -95,7 +100,7 @@ struct tracking {
     struct list by_age; /* Registrations, oldest first. */
     size_t memory;
     uint64_t seed; /* Clients choose the keys, so they must not know the hashes. */
-    uint64_t ping_count;
+    uint64_t last_ticket;
     uint64_t map_version;
     uint64_t used_at_ms; /* When there was last a tracker, or a command waiting to create one. */
     uint64_t check_at_ms;
@@ -137,8 +142,14 @@ struct followed *followed_need(struct tracking *tracking, const struct cluster_k
 struct followed *followed_find(const struct tracking *tracking, keyspace_id keyspace);
 /* Follows all keyspaces. Returns true when all their feeds have started. */
 bool followed_need_all(struct tracking *tracking);
-/* Whether all writes that were acknowledged before PING number `ping` have been reported. */
-bool followed_have_served(const struct tracking *tracking, uint64_t ping);
+/* Returns a ticket that the feed serves when it has reported the writes that `past` covers. */
+uint64_t followed_await_write(struct followed *followed, const struct token *past);
+/* Returns a ticket that each Raft keyspace's feed serves when it has reported all acknowledged
+ * writes. With `past`, which may be NULL, each leaderless feed reports the writes that it covers.
+ */
+uint64_t followed_await_all(struct tracking *tracking, const struct token *past);
+/* Whether the feeds of all Raft keyspaces have served the ticket. */
+bool followed_have_served(const struct tracking *tracking, uint64_t ticket);
 void followed_turn(struct tracking *tracking, uint64_t now_ms);
 void followed_free_all(struct tracking *tracking);
 /* Returns the tracker's own write that made the change, or NULL. A write within one shard is

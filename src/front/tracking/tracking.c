@@ -2,6 +2,7 @@
 
 #include "base/hash.h"
 #include "base/os/heap.h"
+#include "front/resp/causal.h"
 #include "front/resp/reply_queue.h"
 #include "front/tracking/private.h"
 
@@ -45,7 +46,7 @@ static bool holds_ping(struct tracker *tracker)
 {
     struct tracking *tracking = tracking_of(tracker);
     if (tracker->ping == 0) {
-        tracker->ping = ++tracking->ping_count;
+        tracker->ping = followed_await_all(tracking, NULL);
         tracking->has_work = true;
     }
     return !followed_have_served(tracking, tracker->ping);
@@ -181,7 +182,7 @@ static void end_reads(struct tracked_request *request, uint64_t version)
 static bool queue_write(struct tracking *tracking, struct tracked_request *request)
 {
     if (request->has_task_write) {
-        request->ping = ++tracking->ping_count;
+        request->ticket = followed_await_all(tracking, resp_causal_token(request->slot->resp));
         list_append(&tracking->task_writes, &request->link);
         return true;
     }
@@ -190,9 +191,8 @@ static bool queue_write(struct tracking *tracking, struct tracked_request *reque
     if (!request->writes || followed == NULL || followed->is_lost) {
         return false;
     }
-    request->pass = followed->pass + 1;
+    request->ticket = followed_await_write(followed, asked->token);
     list_append(&followed->writes, &request->link);
-    token_merge(&followed->writes_past, asked->token);
     return true;
 }
 
@@ -302,18 +302,6 @@ static void run_relays(const struct list *trackers, uint64_t now_ms)
     }
 }
 
-static void release_task_writes(struct tracking *tracking)
-{
-    while (!list_is_empty(&tracking->task_writes)) {
-        struct tracked_request *write =
-            LIST_ITEM(list_first(&tracking->task_writes), struct tracked_request, link);
-        if (!followed_have_served(tracking, write->ping)) {
-            return;
-        }
-        tracked_request_release(write);
-    }
-}
-
 void tracking_turn(struct front *front, uint64_t now_ms)
 {
     struct tracking *tracking = front->tracking;
@@ -329,7 +317,6 @@ void tracking_turn(struct front *front, uint64_t now_ms)
     tracking->has_work = false;
     tracking->check_at_ms = now_ms + CHECK_EVERY_MS;
     followed_turn(tracking, now_ms);
-    release_task_writes(tracking);
     tracked_keys_trim(tracking); /* The limit may have been lowered. */
     if (tracking->has_relays) {
         tracking->has_relays = false;

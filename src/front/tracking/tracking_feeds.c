@@ -1,5 +1,6 @@
 /* Reads the change feeds of the keyspaces that tracking clients use, and detects when a feed
  * fails. */
+#include "base/min_max.h"
 #include "base/os/heap.h"
 #include "front/acl/directory.h"
 #include "front/acl/selectors.h"
@@ -169,24 +170,41 @@ static void flush_all(struct tracking *tracking, bool is_gap)
 
 /* ---- passes ---- */
 
-static void release_writes(struct followed *followed, uint64_t up_to_pass)
+static bool has_waiting_writes(const struct followed *followed)
 {
-    while (!list_is_empty(&followed->writes)) {
-        struct tracked_request *write =
-            LIST_ITEM(list_first(&followed->writes), struct tracked_request, link);
-        if (write->pass > up_to_pass) {
+    return followed->write_ticket > followed->served_ticket;
+}
+
+static bool needs_leaders(const struct followed *followed)
+{
+    return followed->leader_ticket > followed->served_ticket;
+}
+
+static bool is_awaited(const struct followed *followed)
+{
+    return has_waiting_writes(followed) || needs_leaders(followed);
+}
+
+static void release_writes(struct list *writes, uint64_t up_to_ticket)
+{
+    while (!list_is_empty(writes)) {
+        struct tracked_request *write = LIST_ITEM(list_first(writes), struct tracked_request, link);
+        if (write->ticket > up_to_ticket) {
             return;
         }
         tracked_request_release(write);
     }
 }
 
-static void release_pings(struct tracking *tracking, struct followed *followed, uint64_t up_to)
+/* Releases the feed's writes up to this ticket, and wakes the sessions whose PING is held. */
+static void serve_tickets(struct tracking *tracking, struct followed *followed, uint64_t up_to)
 {
-    if (up_to <= followed->served_ping) {
+    const bool may_hold_pings = needs_leaders(followed);
+    followed->served_ticket = max_u64(followed->served_ticket, up_to);
+    release_writes(&followed->writes, up_to);
+    if (!may_hold_pings) {
         return;
     }
-    followed->served_ping = up_to;
     const struct list *const lists[] = {&tracking->trackers, &tracking->broadcasters};
     for (size_t i = 0; i < sizeof lists / sizeof lists[0]; i++) {
         for (struct list *at = lists[i]->next; at != lists[i]; at = at->next) {
@@ -218,14 +236,14 @@ static void flush_broadcasters_again(struct tracking *tracking,
                                      uint64_t now_ms)
 {
     const bool is_due = now_ms >= followed->flushed_at_ms + TRACKING_SILENCE_MS;
-    if (!is_due && tracking->ping_count <= followed->served_ping) {
+    if (!is_due && !needs_leaders(followed)) {
         return;
     }
     followed->flushed_at_ms = is_due ? now_ms : followed->flushed_at_ms;
     const struct list *end = &tracking->broadcasters;
     for (struct list *at = end->next; at != end; at = at->next) {
         struct tracker *tracker = LIST_ITEM(at, struct tracker, link);
-        if ((is_due || tracker->ping > followed->served_ping) && may_read(tracker, followed)) {
+        if ((is_due || tracker->ping > followed->served_ticket) && may_read(tracker, followed)) {
             tracker_flush(tracker, NULL);
         }
     }
@@ -233,8 +251,7 @@ static void flush_broadcasters_again(struct tracking *tracking,
 
 static void release_waiters(struct tracking *tracking, struct followed *followed)
 {
-    release_writes(followed, UINT64_MAX);
-    release_pings(tracking, followed, tracking->ping_count);
+    serve_tickets(tracking, followed, tracking->last_ticket);
     note_started(followed);
 }
 
@@ -265,14 +282,12 @@ static void on_done(struct feed *feed, struct bytes error)
 
 static void begin_pass(struct followed *followed)
 {
-    const bool has_writes = !list_is_empty(&followed->writes);
-    followed->pass++;
-    followed->pass_ping = followed->feed.front->tracking->ping_count;
-    followed->feed.is_linearizable = followed->pass_ping > followed->served_ping;
+    const bool has_writes = has_waiting_writes(followed);
+    followed->pass_ticket = followed->feed.front->tracking->last_ticket;
+    followed->feed.is_linearizable = needs_leaders(followed);
     followed->pass_past = followed->writes_past;
     followed->feed.token = has_writes ? &followed->pass_past : NULL;
-    followed->feed.wait_ms =
-        has_writes || followed->feed.is_linearizable || !followed->is_started ? 0 : WAIT_MS;
+    followed->feed.wait_ms = is_awaited(followed) || !followed->is_started ? 0 : WAIT_MS;
     followed->is_reading = true;
     if (!has_writes) {
         followed->writes_past = (struct token){0};
@@ -313,8 +328,7 @@ static void take_result(struct tracking *tracking, struct followed *followed, ui
         return;
     }
     if (feed->found_count < feed->count_max && buf_size(&feed->found) < PAGE_SIZE_WHOLE) {
-        release_writes(followed, followed->pass);
-        release_pings(tracking, followed, followed->pass_ping);
+        serve_tickets(tracking, followed, followed->pass_ticket);
     }
     if (now_ms >= followed->confirmed_at_ms + WAIT_MS / 2 && is_in_contact(feed)) {
         followed->confirmed_at_ms = now_ms;
@@ -327,7 +341,7 @@ static void take_result(struct tracking *tracking, struct followed *followed, ui
 
 static void unfollow(struct followed *followed)
 {
-    release_writes(followed, UINT64_MAX);
+    release_writes(&followed->writes, UINT64_MAX);
     list_remove(&followed->link);
     feed_deinit(&followed->feed);
     heap_free(followed);
@@ -335,8 +349,7 @@ static void unfollow(struct followed *followed)
 
 static void advance_feed(struct tracking *tracking, struct followed *followed, uint64_t now_ms)
 {
-    if (followed->is_reading &&
-        (!list_is_empty(&followed->writes) || tracking->ping_count > followed->served_ping)) {
+    if (followed->is_reading && is_awaited(followed)) {
         feed_stop_waiting(&followed->feed);
     }
     /* Loop twice, so that a pass which the local replica answers at once releases its writes in
@@ -380,10 +393,9 @@ static struct followed *follow_keyspace(struct tracking *tracking,
                                    .owner = followed};
     (void)feed_init(&followed->feed, (struct bytes){0}, (struct bytes){0});
     followed->confirmed_at_ms = now_of(tracking->front);
-    /* Reads of a leaderless keyspace are never cached, so no PING waits for its feed. */
-    const bool is_raft =
+    followed->is_raft =
         node_keyspace(tracking->front->node->ctx, keyspace)->engine == CLUSTER_ENGINE_RAFT;
-    followed->served_ping = is_raft ? tracking->ping_count : UINT64_MAX;
+    followed->served_ticket = tracking->last_ticket;
     list_init(&followed->writes);
     list_append(&tracking->followed, &followed->link);
     begin_pass(followed);
@@ -415,10 +427,36 @@ bool followed_need_all(struct tracking *tracking)
     return are_started;
 }
 
-bool followed_have_served(const struct tracking *tracking, uint64_t ping)
+static void await_write(struct followed *followed, uint64_t ticket, const struct token *past)
+{
+    followed->write_ticket = ticket;
+    token_merge(&followed->writes_past, past);
+}
+
+uint64_t followed_await_write(struct followed *followed, const struct token *past)
+{
+    await_write(followed, ++followed->feed.front->tracking->last_ticket, past);
+    return followed->write_ticket;
+}
+
+uint64_t followed_await_all(struct tracking *tracking, const struct token *past)
+{
+    const uint64_t ticket = ++tracking->last_ticket;
+    for (struct list *at = tracking->followed.next; at != &tracking->followed; at = at->next) {
+        struct followed *followed = followed_at(at);
+        if (followed->is_raft) {
+            followed->leader_ticket = ticket;
+        } else if (past != NULL) {
+            await_write(followed, ticket, past);
+        }
+    }
+    return ticket;
+}
+
+bool followed_have_served(const struct tracking *tracking, uint64_t ticket)
 {
     for (struct list *at = tracking->followed.next; at != &tracking->followed; at = at->next) {
-        if (followed_at(at)->served_ping < ping) {
+        if (followed_at(at)->is_raft && followed_at(at)->served_ticket < ticket) {
             return false;
         }
     }
@@ -429,15 +467,18 @@ void followed_turn(struct tracking *tracking, uint64_t now_ms)
 {
     const struct node_context *ctx = tracking->front->node->ctx;
     const struct list *end = &tracking->followed;
+    uint64_t served_by_all = tracking->last_ticket;
     for (struct list *at = end->next, *next = at->next; at != end; at = next, next = at->next) {
         if (node_keyspace(ctx, followed_at(at)->feed.keyspace) != NULL) {
             advance_feed(tracking, followed_at(at), now_ms);
+            served_by_all = min_u64(served_by_all, followed_at(at)->served_ticket);
         } else {
             flush_all(tracking, false);
             release_waiters(tracking, followed_at(at));
             unfollow(followed_at(at));
         }
     }
+    release_writes(&tracking->task_writes, served_by_all);
     const struct cluster_map *map = node_map(ctx);
     if (map != NULL && map->version != tracking->map_version &&
         !list_is_empty(&tracking->broadcasters)) {
