@@ -21,9 +21,9 @@ static bool is_over(struct time_slice *slice)
     }
     const uint64_t now_ms = plan->clock_ms(plan->clock_context);
     slice->ends_ms = slice->ends_ms != 0 ? slice->ends_ms : now_ms + plan->ms;
-    if (now_ms > slice->ends_ms && plan->grace_ms > 0 && !slice->has_had_grace) {
-        slice->has_had_grace = true;
-        slice->ends_ms = now_ms + plan->grace_ms;
+    if (now_ms > slice->ends_ms && slice->has_grace) {
+        slice->has_grace = false;
+        slice->ends_ms = now_ms + SLICE_GRACE_MS;
     }
     return now_ms > slice->ends_ms;
 }

@@ -38,7 +38,6 @@ struct slice_plan {
     /* Suspends the command, and returns true when it may go on. False or NULL interrupts it. */
     bool (*extend)(void *context);
     void *context;
-    uint32_t grace_ms; /* Added once to a slice whose time is up. */
 };
 
 /* Zeroed: commands run to their end. */
@@ -48,7 +47,7 @@ struct time_slice {
     uint64_t ends_ms;              /* 0 = the clock was not read yet. */
     uint16_t op;                   /* The outermost running operation; 0 = none. */
     bool is_interrupted;
-    bool has_had_grace;
+    bool has_grace; /* This is a first try, and has not used SLICE_GRACE_MS yet. */
 };
 
 /* The steps for reading or writing a row of `size` bytes. */
@@ -62,19 +61,12 @@ static inline int64_t slice_steps_between_checks(const struct slice_plan *plan)
     return plan->fixed_steps > 0 ? plan->fixed_steps : SLICE_CHECK_STEPS;
 }
 
-/* The plan for a command on a fiber, whose clock is that of `first_try`. */
-static inline struct slice_plan slice_plan_on_fiber(struct slice_plan first_try)
-{
-    first_try.ms = LATER_SLICE_MS;
-    first_try.grace_ms = 0;
-    return first_try;
-}
-
 /* Limits the following commands by `plan`, which may be NULL. */
 static inline void slice_begin(struct time_slice *slice, const struct slice_plan *plan)
 {
     *slice = (struct time_slice){.plan = plan,
-                                 .steps_left = plan != NULL ? slice_steps_between_checks(plan) : 0};
+                                 .steps_left = plan != NULL ? slice_steps_between_checks(plan) : 0,
+                                 .has_grace = plan != NULL && plan->extend == NULL};
 }
 
 /* Lifts the limit. Returns whether a command was interrupted. */

@@ -352,14 +352,13 @@ void evaluation_begin_slices(struct evaluation *evaluation, struct slice_plan *p
 {
     const struct script_slice *slice = evaluation->usage.slice;
     if (slice != NULL && slice->commands != NULL) {
+        const bool is_first_try = slice->extend == NULL;
         *plan = *slice->commands;
-        plan->ms = SCRIPT_FIRST_SLICE_MS;
-        if (slice->extend != NULL) {
-            *plan = slice_plan_on_fiber(*plan);
-        }
+        plan->ms = is_first_try ? SCRIPT_FIRST_SLICE_MS : LATER_SLICE_MS;
         plan->extend = await_slice;
         plan->context = evaluation;
         slice_begin(&evaluation->machine->slice, plan);
+        evaluation->machine->slice.has_grace = is_first_try;
     }
 }
 

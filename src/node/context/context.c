@@ -32,7 +32,6 @@ struct node_context *node_context_new(const struct node_options *options, const 
     ctx->shared.first_slice = (struct slice_plan){.clock_ms = env->monotonic_ms,
                                                   .clock_context = env->context,
                                                   .ms = FIRST_SLICE_MS,
-                                                  .grace_ms = SLICE_GRACE_MS,
                                                   .fixed_steps = options->command_slice_steps};
     list_init(&ctx->shared.tables);
     ctx->started_at_ms = ctx->now_ms;

@@ -108,6 +108,7 @@ struct long_entry *long_entry_new(struct slice_plan plan,
     struct long_entry *run = heap_alloc(sizeof *run);
     run->fiber = fiber_new(run_fiber, run);
     run->plan = plan;
+    run->plan.ms = LATER_SLICE_MS;
     run->plan.extend = extend_slice;
     run->plan.context = run;
     run->is_stalled = is_stalled;

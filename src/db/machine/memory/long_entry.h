@@ -13,8 +13,8 @@
 
 struct long_entry;
 
-/* Creates a runner for one entry at a time. `plan` has no `extend`. `is_stalled` says whether a
- * write to the engine would wait. The caller owns the result. */
+/* Creates a runner for one entry at a time. `plan` is that of a first try. `is_stalled` says
+ * whether a write to the engine would wait. The caller owns the result. */
 struct long_entry *long_entry_new(struct slice_plan plan,
                                   bool (*is_stalled)(void *context),
                                   void *context);

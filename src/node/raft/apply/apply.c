@@ -159,8 +159,8 @@ static int apply_long(struct replica *replica, raft_index index, const struct ra
 {
     struct groups *groups = replica->groups;
     if (groups->long_entry == NULL) {
-        const struct slice_plan plan = slice_plan_on_fiber(groups->ctx->shared.first_slice);
-        groups->long_entry = long_entry_new(plan, engine_is_stalled, groups);
+        groups->long_entry =
+            long_entry_new(groups->ctx->shared.first_slice, engine_is_stalled, groups);
     }
     const struct machine *suspended = long_entry_machine(groups->long_entry);
     if (is_fiber_taken(replica)) {

@@ -33,6 +33,12 @@ static const char *const READS[] = {
 /* clang-format on */
 static const char *const KEYS[] = {"to", "list", "set", "odd", "hash", "zset", "stream", "bits"};
 
+static inline bool never(void *context)
+{
+    (void)context;
+    return false;
+}
+
 static inline void open_filled(struct bench *b)
 {
     bench_open(b);

@@ -111,7 +111,7 @@ static uint64_t expire_lock_after_renewals(int flushes)
             next_ms <= MS0 + 2000000);
     store.skipped = write_cache_stats(store.cache).skipped;
     REQUIRE(store.skipped < SESSIONS);
-    const struct slice_plan plan = {read_fast_clock, &store, 10, 0, end_slice, &store, 0};
+    const struct slice_plan plan = {read_fast_clock, &store, 10, 0, end_slice, &store};
     for (int lock = 0; lock < 2; lock++) {
         const uint64_t before = store.skipped;
         (void)line_run(&b, "SET lock 1 PX 20");

@@ -18,12 +18,6 @@ static const char *const MORE_READS[] = {"BITCOUNT bits",
                                          "MGET a b c d e f bits",
                                          "GEOSEARCH zset FROMLONLAT 0 0 BYRADIUS 30000 km ASC"};
 
-static bool never(void *context)
-{
-    (void)context;
-    return false;
-}
-
 /* The entry that follows the bench's last one. It borrows `payload`. */
 static struct raft_entry entry_of(struct bench *b,
                                   const char *text,
@@ -228,10 +222,8 @@ static uint64_t read_counter(void *context)
 TEST(one_pause_of_the_process_does_not_interrupt_a_first_try)
 {
     uint64_t now_ms = 1;
-    const struct slice_plan plan = {.clock_ms = read_counter,
-                                    .clock_context = &now_ms,
-                                    .ms = FIRST_SLICE_MS,
-                                    .grace_ms = SLICE_GRACE_MS};
+    const struct slice_plan plan = {
+        .clock_ms = read_counter, .clock_context = &now_ms, .ms = FIRST_SLICE_MS};
     struct time_slice slice;
     slice_begin(&slice, &plan);
     slice.op = OP_DEL;
@@ -242,6 +234,19 @@ TEST(one_pause_of_the_process_does_not_interrupt_a_first_try)
     EXPECT(slice_spend(&slice, SLICE_CHECK_STEPS));
     now_ms++;
     EXPECT(!slice_spend(&slice, SLICE_CHECK_STEPS) && slice_end(&slice));
+}
+
+TEST(a_command_on_a_fiber_gives_way_as_soon_as_its_time_is_up)
+{
+    uint64_t now_ms = 1;
+    const struct slice_plan plan = {
+        .clock_ms = read_counter, .clock_context = &now_ms, .ms = LATER_SLICE_MS, .extend = never};
+    struct time_slice slice;
+    slice_begin(&slice, &plan);
+    slice.op = OP_DEL;
+    EXPECT(slice_spend(&slice, SLICE_CHECK_STEPS));
+    now_ms += LATER_SLICE_MS + 1;
+    EXPECT(!slice_spend(&slice, SLICE_CHECK_STEPS));
 }
 
 TEST(commands_on_a_dense_bitmap_read_few_chunks_in_each_slice)
@@ -262,7 +267,7 @@ TEST(commands_on_a_dense_bitmap_read_few_chunks_in_each_slice)
     for (size_t i = 0; i < COUNT_OF(COMMANDS); i++) {
         const uint64_t began_ms = 1 + b.machine.rows_read;
         struct work_clock clock = {.machine = &b.machine, .slice_began_ms = began_ms};
-        const struct slice_plan plan = {read_work_clock, &clock, 100, 0, note_slice, &clock, 0};
+        const struct slice_plan plan = {read_work_clock, &clock, 100, 0, note_slice, &clock};
         slice_begin(&b.machine.slice, &plan);
         (void)line_run(&b, COMMANDS[i]);
         EXPECT(!slice_end(&b.machine.slice) && note_slice(&clock));
@@ -276,4 +281,5 @@ TEST_MAIN(CASE(an_interrupted_entry_ends_in_slices_with_its_usual_reply_and_stat
           CASE(a_del_with_a_request_id_gives_way),
           CASE(a_read_gives_way_and_is_interrupted_without_a_trace),
           CASE(one_pause_of_the_process_does_not_interrupt_a_first_try),
+          CASE(a_command_on_a_fiber_gives_way_as_soon_as_its_time_is_up),
           CASE(commands_on_a_dense_bitmap_read_few_chunks_in_each_slice))

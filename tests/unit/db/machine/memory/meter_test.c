@@ -133,12 +133,6 @@ static bool always(void *context)
     return true;
 }
 
-static bool never(void *context)
-{
-    (void)context;
-    return false;
-}
-
 /* Applies the line, and reads all keys at each suspension. Returns their number, at most `most`. */
 static size_t apply_in_slices(
     struct bench *b, struct long_entry *run, const char *text, hlc_time hlc, size_t most)
