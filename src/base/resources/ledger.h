@@ -9,7 +9,7 @@
  *
  * Waiting cannot deadlock. A claim waits for flushes, compactions and slow clients, none of which
  * needs a claim to finish. It also waits for commands that have a grant, and a grant expires unless
- * its command keeps running.
+ * its command keeps running, or waits for a log entry that does (node/raft/apply/apply.c).
  */
 #ifndef Q_BASE_RESOURCES_LEDGER_H
 #define Q_BASE_RESOURCES_LEDGER_H

@@ -82,6 +82,7 @@ struct replica {
     raft_index long_index; /* The last entry whose first try was interrupted. */
     bool is_log_held;   /* A long script is running, and a new log entry would discard its work. */
     bool awaits_memory; /* The next entry, or a read before it, waits for memory. */
+    bool awaits_disk;   /* Applying waits for disk space. */
     bool awaits_scan;   /* A worker thread is reading the rows of the next entry. */
     bool is_stalled;    /* Applying waits for the engine to flush, for memory, or for that scan. */
     bool state_durable; /* A STATE record is on disk, so startup can detect a lost log. */

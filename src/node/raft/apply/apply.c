@@ -152,6 +152,18 @@ static bool engine_is_stalled(void *context)
     return disk_is_stalled(context);
 }
 
+/* Lets a long entry wait for the suspended entry of `holder`. It keeps its memory claim, or it
+ * might never have the grant and the fiber together. The claim yields to compactions, and ends if
+ * the suspended entry waits for memory or for disk space. */
+static int await_fiber(struct replica *replica, const struct replica *holder)
+{
+    struct memory_ledger *ledger = replica->ctx->ledger;
+    if (long_entry_awaits_grant(replica->groups->long_entry) || holder->awaits_disk) {
+        ledger_release(ledger, claim_for(replica));
+    }
+    return ledger_yield(ledger, claim_for(replica)) ? METER_WAITS : Q_EAGAIN;
+}
+
 /* Applies the next slice of a long entry, one that may spill to the engine or whose first try was
  * interrupted. A node suspends one such entry at a time. Long entries of other shards wait for it,
  * unless its replica has stopped applying. */
@@ -168,13 +180,7 @@ static int apply_long(struct replica *replica, raft_index index, const struct ra
         if (other == NULL || !replica_is_running(other) || !other->is_stalled) {
             return machine_try_apply(&replica->machine, index, entry, NULL, &groups->replies);
         }
-        /* This entry keeps its grant, or it might never have the grant and the fiber together.
-         * But the suspended entry may wait for that memory, or for a compaction that needs it. */
-        if (long_entry_awaits_grant(groups->long_entry) ||
-            node_disk_status(groups).level == DISK_EXHAUSTED) {
-            ledger_release(replica->ctx->ledger, claim_for(replica));
-        }
-        return Q_EAGAIN;
+        return await_fiber(replica, other);
     }
     if (suspended == NULL) {
         groups->long_entry_began_ms = groups->ctx->now_ms;
@@ -418,12 +424,14 @@ void replica_apply(struct replica *replica, raft_index first, raft_index last)
     }
     last = disk_admission_applicable(replica, first, last);
     replica->awaits_scan = false;
-    if (last >= first) {
+    replica->awaits_disk = last < first;
+    if (!replica->awaits_disk) {
         announce_long_entry(replica);
     }
     /* A shard that waits for disk space lets its memory claim lapse, since a compaction may need
      * that memory. */
-    replica->is_stalled = last < first || still_awaits_memory(replica) || disk_is_stalled(groups) ||
+    replica->is_stalled = replica->awaits_disk || still_awaits_memory(replica) ||
+                          disk_is_stalled(groups) ||
                           (groups->ctx->log_awaits_flush && replica->group != CLUSTER_GROUP_ROOT);
     if (replica->is_stalled) {
         return; /* Blocking on the flush would delay heartbeats. */
