@@ -521,17 +521,20 @@ def sim_suites(is_quick, is_long, debug):
                     LONG_LIMIT_S, is_long_only=True)
 
 
+def in_own_network(command):
+    """Without root it takes a user namespace, whose capabilities the command does not keep."""
+    unshare = ["unshare", "--net"]
+    if os.geteuid() != 0:
+        unshare += ["--map-current-user", "--keep-caps"]
+        command = ["setpriv", "--inh-caps=-all", "--ambient-caps=-all", *command]
+    return [*unshare, "sh", "-c", 'ip link set lo up && exec "$@"', "sh", *command]
+
+
 @functools.cache
 def has_own_networks():
     """May scripts have ports that nobody else sees?"""
-    done = subprocess.run(["unshare", "--net", "ip", "link", "set", "lo", "up"],
-                          capture_output=True, check=False) if shutil.which("unshare") else None
-    return done is not None and done.returncode == 0
-
-
-def in_own_network(command):
-    up = 'ip link set lo up && exec "$@"'
-    return ["unshare", "--net", "sh", "-c", up, "sh", *command]
+    return shutil.which("unshare") is not None and subprocess.run(
+        in_own_network(["true"]), capture_output=True, check=False).returncode == 0
 
 
 def script_suite(group, path, is_long, release_builds):
