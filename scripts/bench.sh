@@ -70,6 +70,8 @@ soak          two hours of libraries, an archiver and restarts; fails unless cos
     tests/bench/soak.py test-all quorate
 steady        mass expiry, latency during each background job, a slow disk, 5,000 TLS clients
     tests/bench/steady.py test-all quorate loadgen
+stored-size   size of six kinds of data in Redis's memory, in its dump and on a node's disk
+    tests/bench/stored_size.py test quorate
 tokens        size of causal tokens, also in a partitioned cluster of 30 nodes
     build/release/tools/tokens test-all tools
 turns         longest turn of the event loop for each command on its largest input
