@@ -206,9 +206,9 @@ def table(rows):
 
 
 def without_verdicts(text):
-    """The manual's table lacks the two columns before the last. A failed row says so there."""
+    """The manual's table lacks the three columns before the last. A failed row says so there."""
     text = re.sub(r"\| failed \| \d+ \|$", "| | some failed |", text, flags=re.M)
-    return re.sub(r"(\|[^|\n]*){2}(\|[^|\n]*\|)$", r"\2", text, flags=re.M)
+    return re.sub(r"(\|[^|\n]*){3}(\|[^|\n]*\|)$", r"\2", text, flags=re.M)
 
 
 def publish(rows):
