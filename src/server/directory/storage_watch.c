@@ -340,7 +340,8 @@ void storage_watch_print(const struct server *server, struct buf *out)
                    "Share of the time in which background work may use the disk.",
                    pacer_disk_percent(node_pacer(server->node->ctx), clock_monotonic_ms()) / 100.0);
     metrics_number(out, "quorate_log_retained_bytes", "gauge",
-                   "Log kept on disk only for replicas that lag.", (double)status.retained_bytes);
+                   "Log kept on disk only for lagging replicas and archivers.",
+                   (double)status.retained_bytes);
     metrics_number(out, "quorate_catch_up_bytes_total", "counter",
                    "Entries read from the log on disk and sent to replicas that lag.",
                    (double)log_sender_sent_bytes(server->node->groups));
