@@ -2,11 +2,10 @@
 """packaging/alerts.yml and the dashboard's headline figures, evaluated by promtool."""
 # long only: needs promtool, which comes with Debian's prometheus package
 import json
-import re
 
 import yaml
 
-from harness import ROOT, case, equal, expect, main, need, new_directory, run
+from harness import ROOT, case, equal, main, need, new_directory, run
 
 ALERTS = ROOT / "packaging" / "alerts.yml"
 DOWN = "1x4 0x30"   # Of `up`, a sample a minute, ...
@@ -218,13 +217,6 @@ def dashboard():
             series = {name: values for name in ("quorate_info", 'quorate_peer_alive{node="2"}',
                                                 'quorate_shard_leader{shard="1"}')}
             check(series, panel["targets"][0]["expr"], wanted)
-
-
-@case("every metric of an alert is in the reference")
-def documented():
-    reference = (ROOT / "docs" / "reference" / "metrics.md").read_text()
-    for name in re.findall(r"\bquorate_\w+", ALERTS.read_text()):
-        expect(f"`{name.removesuffix('_bucket')}`" in reference, name)
 
 
 if __name__ == "__main__":

@@ -187,6 +187,13 @@ def samples(heading):
     return [json.loads(block) for block in re.findall(r"```json\n(.*?)```", section, re.S)]
 
 
+@case("every metric of an alert is in the reference")
+def alert_metrics():
+    reference = (DOCS / "reference" / "metrics.md").read_text()
+    for name in re.findall(r"\bquorate_\w+", (ROOT / "packaging" / "alerts.yml").read_text()):
+        expect(f"`{name.removesuffix('_bucket')}`" in reference, name)
+
+
 @case("the HTTP pages answer as documented, member by member")
 def http():
     text = (ROOT / "src/front/http/native.c").read_text()
