@@ -16,6 +16,7 @@ from harness import LONG, equal, expect, wait_until
 
 KEYS = 12
 REPLICAS_MAX = 7  # Of a shard.
+VOTER_COUNTS = 3, 5  # Of the map, in clusters that have so many members.
 STEPS = 8 if LONG else 2
 RETRY_AFTER_S = 0.25  # A node repeats a forwarded request that has had no answer for so long.
 SKIPPED_AFTER_S = 1  # A view change does not wait for a node that is silent for so long.
@@ -174,8 +175,10 @@ class Model:
         return set()
 
     def wait_for_return(self):
-        # A removed node keeps its replica of `default` while no live node is free to take it.
-        lacks_spare = len(self.running()) < REPLICAS_MAX <= len(self.members)
+        # A removed node keeps its vote on the map, and its replica of `default`, while no live node
+        # is free to take them.
+        lacks_spare = any(len(self.running()) < seats <= len(self.members)
+                          for seats in (*VOTER_COUNTS, REPLICAS_MAX))
         leaving = self.outsiders() if lacks_spare else self.leaving()
         self.cluster.wait_until_stable(self.running(), self.members, leaving, lacks_spare)
         self.check_groups(is_at_once=False)
