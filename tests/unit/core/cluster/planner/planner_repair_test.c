@@ -59,27 +59,59 @@ TEST(a_shard_that_shrinks_drops_full_members_after_silent_ones)
     }
 }
 
-TEST(a_cancelled_move_does_not_bring_back_a_node_that_the_keyspace_s_creator_has_removed)
+/* A shard whose creator places its replicas moves from node 3, which is being removed, to node 4.
+ * Further nodes belong to no shard. */
+static void begin_exchange(size_t node_count)
+{
+    maps_init(&map, node_count, 0, 1, 1);
+    map.keyspaces[0].engine = CLUSTER_ENGINE_LEADERLESS;
+    map.keyspaces[0].replication = CLUSTER_RF_GIVEN;
+    map.root.replicas = map.root.target = (struct cluster_members){1, {1}};
+    map.shards[0].replicas = (struct cluster_members){3, {1, 2, 3}};
+    map.shards[0].target = (struct cluster_members){3, {1, 2, 4}};
+    map.nodes[2].state = CLUSTER_NODE_REMOVING;
+}
+
+/* Whether that shard's target is nodes 1, 2 and `third` after node 4 has died. */
+static bool goes_to(node_id third)
+{
+    const struct planner_view view = {
+        .dead_after_ms = 10000, .moves_max = 16, .silent_ms = {[3] = 10000}};
+    planner_plan(&map, &view, &plan);
+    const struct cluster_members *target = &map.shards[0].target;
+    for (size_t i = 0; i < plan.target_count; i++) {
+        target = plan.targets[i].group == map.shards[0].group ? &plan.targets[i].members : target;
+    }
+    return cluster_members_same(target, &(struct cluster_members){3, {1, 2, third}});
+}
+
+TEST(a_dead_new_member_neither_shrinks_a_placed_shard_nor_brings_a_removed_node_back)
 {
     for (size_t node_count = 4; node_count <= 5; node_count++) {
-        maps_init(&map, node_count, 0, 1, 1);
-        map.keyspaces[0].engine = CLUSTER_ENGINE_LEADERLESS;
-        map.keyspaces[0].replication = CLUSTER_RF_GIVEN;
-        map.root.replicas = map.root.target = (struct cluster_members){1, {1}};
-        /* Node 3 was removed and node 4 added, which has died. Node 5 belongs to no shard. */
-        map.shards[0].replicas = (struct cluster_members){3, {1, 2, 3}};
-        map.shards[0].target = (struct cluster_members){3, {1, 2, 4}};
-        map.nodes[2].state = CLUSTER_NODE_REMOVING;
-        const struct planner_view view = {
-            .dead_after_ms = 10000, .moves_max = 16, .silent_ms = {[3] = 10000}};
-        planner_plan(&map, &view, &plan);
-        REQUIRE(plan.target_count > 0);
-        const struct planner_target *target = &plan.targets[plan.target_count - 1];
-        EXPECT(target->group == map.shards[0].group);
-        EXPECT(cluster_members_same(&target->members, &(struct cluster_members){2, {1, 2}}));
+        begin_exchange(node_count);
+        EXPECT(goes_to(4));
     }
 }
 
-TEST_MAIN(CASE(a_cancelled_move_does_not_bring_back_a_node_that_the_keyspace_s_creator_has_removed),
+TEST(the_replacement_of_that_member_takes_its_place_once_it_has_joined)
+{
+    begin_exchange(6);
+    map.nodes[3].state = CLUSTER_NODE_REMOVING;
+    map.nodes[5].replaces = 4;
+    EXPECT(goes_to(6));
+    map.nodes[5].state = CLUSTER_NODE_JOINING;
+    EXPECT(goes_to(4));
+}
+
+TEST(any_node_takes_its_place_if_an_operator_removes_it)
+{
+    begin_exchange(5);
+    map.nodes[3].state = CLUSTER_NODE_REMOVING;
+    EXPECT(goes_to(5));
+}
+
+TEST_MAIN(CASE(a_dead_new_member_neither_shrinks_a_placed_shard_nor_brings_a_removed_node_back),
+          CASE(the_replacement_of_that_member_takes_its_place_once_it_has_joined),
+          CASE(any_node_takes_its_place_if_an_operator_removes_it),
           CASE(a_repair_that_is_put_off_adds_no_load_to_its_node),
           CASE(a_shard_that_shrinks_drops_full_members_after_silent_ones))
