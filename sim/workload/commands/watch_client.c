@@ -120,6 +120,7 @@ static void on_done(struct feed *feed, struct bytes error)
     struct watch_client *watcher = feed->owner;
     watcher->is_reading = false;
     if (error.size > 0) {
+        world_trace(watcher->world, "onlooker: %.*s", (int)error.size, (const char *)error.data);
         return; /* The next read retries from the same position. */
     }
     if (feed->has_missed) {

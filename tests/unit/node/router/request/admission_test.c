@@ -235,6 +235,18 @@ TEST(long_polls_are_limited_and_leave_room_for_commands)
     EXPECT(answer_starts(&polls[LIMIT], "BUSY"));
     EXPECT(node_says(&world, 1, "SET k v", "OK"));
     EXPECT(node_says(&world, 1, "DBSIZE", "1"));
+    struct answer page = {.request.only_group = GROUP_FIRST};
+    const struct bytes prefix = bytes_of_text("k");
+    answer_ask(&world, 1, &page,
+               (struct request){.op = OP_CHANGES,
+                                .level = LEVEL_LOCAL,
+                                .a = 1,
+                                .b = 10,
+                                .args = &prefix,
+                                .arg_count = 1},
+               0);
+    EXPECT(page.count == 1 && !answer_starts(&page, "BUSY"));
+    answer_deinit(&page);
     for (size_t i = 0; i <= LIMIT; i++) {
         EXPECT(polls[i].count == (i == LIMIT));
         router_cancel(world.places[1].node->router, &polls[i].request);
