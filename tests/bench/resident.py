@@ -32,6 +32,11 @@ READ_TURNS, READ_TURN_MS = 4, 750
 FIELDS = [word for field in range(5) for word in (f"field{field}", "v" * 20)]
 
 
+def budget_beside(peer, factor=1):
+    """A value for --memory: a multiple of the peer's resident size, or a node's minimum."""
+    return f"{max(int(probes.resident_bytes(peer.pids()[1]) * factor) >> 20, 80)}M"
+
+
 def turn(system, count=0, duration_ms=LOAD_MS, **flags):
     """Runs loads until `count` requests are done. Returns their rate, and µs of CPU time for each.
     With a count, the time until the system is idle is part of the turn."""
@@ -98,7 +103,7 @@ def large(options):
     keys = options.count(1_000_000)
     with Redis(1, keys, 1024) as theirs:
         theirs.fill()
-        budget = f"{int(probes.resident_bytes(theirs.pids()[1]) * 1.6) >> 20}M"
+        budget = budget_beside(theirs, 1.6)
         with Quorate(1, keys, 1024, options=["--memory", budget]) as ours:
             ours.fill()
             compare_both(options, f"{keys:,} keys of 1 KiB, `--memory {budget}` / one Valkey",
@@ -202,7 +207,7 @@ def beyond(options):
     with Kvrocks(1, keys, 1024, memory_mib=128) as theirs:
         theirs.prepare()
         turn(theirs, reads=100)
-        budget = f"{max(probes.resident_bytes(theirs.pids()[1]) >> 20, 80)}M"
+        budget = budget_beside(theirs)
         with Quorate(1, keys, 1024, options=["--memory", budget]) as ours:
             ours.fill()
             with repeating(lambda: uncache_files(ours, theirs), UNCACHE_EVERY_S):
