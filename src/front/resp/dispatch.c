@@ -418,7 +418,7 @@ void resp_task_ended(struct resp_task *task, struct bytes printed)
     struct slot *slot = task->slot;
     struct resp_session *resp = slot->resp;
     if (task->writes_keys && resp->tracker != NULL) {
-        tracking_note_task_write(slot);
+        tracking_note_task_write(slot, task->writes_leaderless);
     }
     if (deferred_task_ended(task, printed)) {
         return;

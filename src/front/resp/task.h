@@ -17,8 +17,9 @@ struct resp_task {
     struct slot *slot; /* Owned by the session. */
     size_t weight;     /* Bytes that the task holds, for back pressure; 0 = unknown. */
     bool has_yielded;
-    bool runs_alone;  /* The task writes, so later commands wait for it. */
-    bool writes_keys; /* Client tracking holds its reply until those keys are invalidated. */
+    bool runs_alone;        /* The task writes, so later commands wait for it. */
+    bool writes_keys;       /* Client tracking holds its reply until those keys are invalidated. */
+    bool writes_leaderless; /* Some of those keys are in a leaderless keyspace. */
     /* The task waits for future changes, so it is ended if its user loses permissions. */
     bool watches_keys;
 };

@@ -61,6 +61,7 @@ struct tracked_request {
     struct buf stamps; /* Owned. For a cross-shard write: pairs of shard u32 and version u64. */
     bool writes;
     bool has_task_write;
+    bool has_leaderless_task_write;
     bool is_error;
     bool is_cacheable;
     size_t count;
@@ -81,7 +82,7 @@ struct followed {
     struct list writes;       /* Held replies, the oldest first. */
     struct token writes_past; /* A token that covers the held writes. */
     struct token pass_past;   /* A token for the writes that the current pass must see. */
-    bool is_raft;
+    bool is_raft;             /* No PING waits for a leaderless feed, which has no leader to ask. */
     bool is_reading;
     bool has_result; /* A pass has ended; the next turn handles its result. */
     bool has_failed;

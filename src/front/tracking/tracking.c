@@ -164,10 +164,11 @@ void tracking_submit(struct slot *slot, const struct call *call)
     slot->node_request.stamped = writes ? on_stamped : NULL;
 }
 
-void tracking_note_task_write(struct slot *slot)
+void tracking_note_task_write(struct slot *slot, bool is_leaderless)
 {
     slot->tracked = slot->tracked != NULL ? slot->tracked : new_request(slot, 0);
     slot->tracked->has_task_write = true;
+    slot->tracked->has_leaderless_task_write |= is_leaderless;
 }
 
 static void end_reads(struct tracked_request *request, uint64_t version)
@@ -182,7 +183,9 @@ static void end_reads(struct tracked_request *request, uint64_t version)
 static bool queue_write(struct tracking *tracking, struct tracked_request *request)
 {
     if (request->has_task_write) {
-        request->ticket = followed_await_all(tracking, resp_causal_token(request->slot->resp));
+        const struct token *past =
+            request->has_leaderless_task_write ? resp_causal_token(request->slot->resp) : NULL;
+        request->ticket = followed_await_all(tracking, past);
         list_append(&tracking->task_writes, &request->link);
         return true;
     }

@@ -44,7 +44,7 @@ void tracking_begin_command(const struct call *call);
  * tracking_answered and the two functions after it only for slots that have it set. */
 void tracking_submit(struct slot *slot, const struct call *call);
 /* Call when a task (front/resp/task.h) has written keys, in any keyspaces. Sets slot->tracked. */
-void tracking_note_task_write(struct slot *slot);
+void tracking_note_task_write(struct slot *slot, bool is_leaderless);
 /* Call when the reply has been printed into the slot. */
 void tracking_answered(struct slot *slot, bool is_error);
 /* Whether the reply must be held back. A held reply counts as in flight. */

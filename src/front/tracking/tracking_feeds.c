@@ -471,7 +471,9 @@ void followed_turn(struct tracking *tracking, uint64_t now_ms)
     for (struct list *at = end->next, *next = at->next; at != end; at = next, next = at->next) {
         if (node_keyspace(ctx, followed_at(at)->feed.keyspace) != NULL) {
             advance_feed(tracking, followed_at(at), now_ms);
-            served_by_all = min_u64(served_by_all, followed_at(at)->served_ticket);
+            if (is_awaited(followed_at(at))) {
+                served_by_all = min_u64(served_by_all, followed_at(at)->served_ticket);
+            }
         } else {
             flush_all(tracking, false);
             release_waiters(tracking, followed_at(at));

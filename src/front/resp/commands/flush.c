@@ -87,6 +87,7 @@ static bool delete_page(struct flushing *flushing, struct bytes page)
     while (count < count_max && reply_read(&r, &item)) {
         keys[count++] = item.bytes;
     }
+    flushing->base.writes_leaderless = true;
     submit_request(
         flushing,
         (struct request){.op = OP_DEL, .level = LEVEL_ALL, .args = keys, .arg_count = count});
