@@ -358,6 +358,7 @@ void evaluation_begin_slices(struct evaluation *evaluation, struct slice_plan *p
         plan->extend = await_slice;
         plan->context = evaluation;
         slice_begin(&evaluation->machine->slice, plan);
+        /* Unlike a command's first try, a script's has an `extend`. */
         evaluation->machine->slice.has_grace = is_first_try;
     }
 }

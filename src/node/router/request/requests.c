@@ -73,9 +73,9 @@ Q_NOINLINE static bool crowds_out_others(const struct router *router,
            write_gate_is_delaying(router->groups, request->group);
 }
 
-/* The polls that do not count against this request. Long polls count only against each other,
- * because a change feed keeps one waiting for each shard all the time. `poll_count` includes the
- * reads of changes that do not wait, so beyond the limit it counts against every request. */
+/* The polls that do not count against this request. They count only against requests that wait too,
+ * because a change feed keeps one waiting for each shard all the time. `poll_count` includes reads
+ * of changes that do not wait, which the cap keeps from growing without bound. */
 static size_t polls_left_out(const struct router *router, const struct request *request)
 {
     const bool waits = op_has(request->op, COMMAND_POLLS) &&
