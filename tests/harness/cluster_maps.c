@@ -2,6 +2,7 @@
 
 #include "base/check.h"
 #include "base/err.h"
+#include "core/cluster/change/change.h"
 #include "core/cluster/change/map_edit.h"
 
 #include <stdio.h>
@@ -160,4 +161,18 @@ void maps_placement_free(struct placement *placement)
 {
     free(placement->points);
     *placement = (struct placement){0};
+}
+
+int maps_set_state(struct cluster_map *map, const struct cluster_node *asked)
+{
+    struct cluster_command command = {.kind = CLUSTER_COMMAND_STATE,
+                                      .made_for = cluster_map_node(map, asked->id)->changed,
+                                      .node = *asked};
+    uint8_t bytes[64];
+    struct writer w = writer_of(bytes, sizeof bytes);
+    cluster_command_write(&w, &command);
+    const int err = cluster_command_read(bytes_of(bytes, writer_size(&w)), &command);
+    Q_CHECK(err == Q_OK);
+    struct cluster_answer answer;
+    return cluster_map_apply(map, &command, &answer);
 }

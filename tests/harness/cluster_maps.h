@@ -40,4 +40,7 @@ struct placement maps_placement(const struct cluster_map *map,
                                 const struct cluster_keyspace *keyspace);
 void maps_placement_free(struct placement *placement);
 
+/* Applies a STATE command, through its encoding. */
+int maps_set_state(struct cluster_map *map, const struct cluster_node *asked);
+
 #endif

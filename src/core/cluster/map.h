@@ -69,7 +69,8 @@ struct cluster_node {
     node_id replaces;    /* The removing node whose replicas this node takes over. */
     bool evicts_leaders; /* core/cluster/leadership.h; since cluster version 3. */
     bool is_given_up;    /* May leave with data loss (planner/last_replica.h); cluster version 5. */
-    struct cluster_name zone; /* May be empty: all such nodes are in one zone. */
+    bool is_removed_by_client; /* Through a dialect, not by an operator; cluster version 6. */
+    struct cluster_name zone;  /* May be empty: all such nodes are in one zone. */
     struct cluster_address peer;
     uint8_t listener_count;
     struct cluster_listener listeners[CLUSTER_LISTENERS_MAX];

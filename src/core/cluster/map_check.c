@@ -51,7 +51,9 @@ static bool node_is_valid(const struct cluster_map *map, size_t at)
     if (node->id == NODE_NONE || node->id >= map->next_node || node->nonce == 0 ||
         node->changed > map->version || node->state < CLUSTER_NODE_JOINING ||
         node->state > CLUSTER_NODE_REMOVING || !listeners_are_valid(node) ||
-        !node_is_new(map, at) || (node->is_given_up && node->state != CLUSTER_NODE_REMOVING)) {
+        !node_is_new(map, at) ||
+        ((node->is_given_up || node->is_removed_by_client) &&
+         node->state != CLUSTER_NODE_REMOVING)) {
         return false;
     }
     if (node->replaces == NODE_NONE) {

@@ -19,6 +19,7 @@
 /* Flags in a node's state byte; since cluster version 3. */
 #define EVICTS_LEADERS 0x80U
 #define GIVEN_UP       0x40U
+#define BY_CLIENT      0x20U
 /* Flags of a shard. */
 #define SHARD_IS_GIVING  1U
 #define SHARD_IS_PINNED  2U /* Since cluster version 3: the pinned node's id follows. */
@@ -72,7 +73,8 @@ static void write_node(struct writer *w, const struct cluster_node *node)
 {
     write_u32(w, node->id);
     write_u8(w, (uint8_t)((unsigned)node->state | (node->evicts_leaders ? EVICTS_LEADERS : 0) |
-                          (node->is_given_up ? GIVEN_UP : 0)));
+                          (node->is_given_up ? GIVEN_UP : 0) |
+                          (node->is_removed_by_client ? BY_CLIENT : 0)));
     write_u64(w, node->changed);
     write_u64(w, node->nonce);
     write_u32(w, node->replaces);
@@ -362,11 +364,12 @@ static void read_node(struct reader *r, struct cluster_node *out_node)
     memset(out_node, 0, sizeof *out_node);
     out_node->id = read_u32(r);
     const unsigned byte = read_u8(r);
-    const unsigned state = byte & ~(EVICTS_LEADERS | GIVEN_UP);
+    const unsigned state = byte & ~(EVICTS_LEADERS | GIVEN_UP | BY_CLIENT);
     r->failed = r->failed || state < 1 || state > CLUSTER_NODE_REMOVING;
     out_node->state = (enum cluster_node_state)(r->failed ? 1 : state);
     out_node->evicts_leaders = (byte & EVICTS_LEADERS) != 0;
     out_node->is_given_up = (byte & GIVEN_UP) != 0;
+    out_node->is_removed_by_client = (byte & BY_CLIENT) != 0;
     out_node->changed = read_u64(r);
     out_node->nonce = read_u64(r);
     out_node->replaces = read_u32(r);

@@ -338,7 +338,10 @@ static bool has_let_go(struct manual_placement *seating)
         const struct cluster_command command = {
             .kind = CLUSTER_COMMAND_STATE,
             .made_for = node->changed,
-            .node = {.id = node->id, .state = is_empty ? CLUSTER_NODE_LEFT : CLUSTER_NODE_REMOVING},
+            .node = {.id = node->id,
+                     .state = is_empty ? CLUSTER_NODE_LEFT : CLUSTER_NODE_REMOVING,
+                     .is_removed_by_client =
+                         !is_empty && node_has_version(seating->control->ctx, CLUSTER_VERSION_6)},
         };
         propose_change(seating, TELLS_LEAVE, &command);
         return false;

@@ -6,8 +6,9 @@
 #include "core/cluster/slot.h"
 
 #define COMMAND_FORMAT 3
-/* State byte of a STATE command for a removing node with is_given_up. */
-#define STATE_GIVEN_UP (CLUSTER_NODE_LEFT + 1)
+/* State bytes of a STATE command for a removing node with is_given_up or is_removed_by_client. */
+#define STATE_GIVEN_UP  (CLUSTER_NODE_LEFT + 1)
+#define STATE_BY_CLIENT (CLUSTER_NODE_LEFT + 2)
 
 bool cluster_command_add_split(struct writer *w, struct bytes key)
 {
@@ -49,6 +50,14 @@ static void write_import(struct writer *w, const struct cluster_command *command
     import_record_write(w, &command->keyspace.import);
 }
 
+static uint8_t state_byte(const struct cluster_node *node)
+{
+    if (node->is_given_up) {
+        return STATE_GIVEN_UP;
+    }
+    return node->is_removed_by_client ? STATE_BY_CLIENT : (uint8_t)node->state;
+}
+
 void cluster_command_write(struct writer *w, const struct cluster_command *command)
 {
     write_u8(w, COMMAND_FORMAT);
@@ -66,7 +75,7 @@ void cluster_command_write(struct writer *w, const struct cluster_command *comma
         break;
     case CLUSTER_COMMAND_STATE:
         write_u32(w, command->node.id);
-        write_u8(w, command->node.is_given_up ? STATE_GIVEN_UP : (uint8_t)command->node.state);
+        write_u8(w, state_byte(&command->node));
         break;
     case CLUSTER_COMMAND_RESHARD:
     case CLUSTER_COMMAND_CREATE: write_create(w, command); break;
@@ -146,10 +155,11 @@ static void read_node(struct reader *r, struct cluster_command *out_command)
 static void read_state(struct reader *r, struct cluster_node *out_node)
 {
     out_node->id = read_u32(r);
-    const int state = map_read_choice(r, STATE_GIVEN_UP);
+    const int state = map_read_choice(r, STATE_BY_CLIENT);
     out_node->is_given_up = state == STATE_GIVEN_UP;
+    out_node->is_removed_by_client = state == STATE_BY_CLIENT;
     out_node->state =
-        out_node->is_given_up ? CLUSTER_NODE_REMOVING : (enum cluster_node_state)state;
+        state > CLUSTER_NODE_LEFT ? CLUSTER_NODE_REMOVING : (enum cluster_node_state)state;
 }
 
 static void read_create(struct reader *r, struct cluster_command *out_command)

@@ -276,6 +276,9 @@ static int set_state(struct change *change,
     node->changed = change_begin(change, node->id);
     node->state = state;
     node->is_given_up = change->command->node.is_given_up;
+    node->is_removed_by_client =
+        state == CLUSTER_NODE_REMOVING &&
+        (node->is_removed_by_client || change->command->node.is_removed_by_client);
     return Q_OK;
 }
 

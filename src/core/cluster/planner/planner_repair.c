@@ -287,52 +287,29 @@ static bool drop_dead_leavers(struct planner *planner, struct repair *repair)
     return true;
 }
 
-/* Whether the move takes a removed node out of a leaderless shard whose replicas the keyspace's
- * creator places. If it were cancelled, the planner would add that node again, and then replace it
- * by one that nobody has asked for. */
-static bool moves_removed_node_out(const struct planner *planner, const struct cluster_shard *shard)
+/* Where the keyspace's creator places the replicas, a node that it has taken out of a leaderless
+ * shard stays out when the rest of that move is given up. Otherwise the planner would add the node
+ * again, and then replace it by one that nobody has asked for. Returns whether any was left out. */
+static bool keep_removed_out(struct planner *planner, struct repair *repair)
 {
+    const struct cluster_shard *shard = repair->shard;
     if (planner_may_place(planner, shard) || !cluster_shard_is_leaderless(planner->map, shard)) {
         return false;
     }
+    struct cluster_members staying = {0};
     for (size_t i = 0; i < shard->replicas.count; i++) {
         const node_id id = shard->replicas.nodes[i];
-        if (cluster_map_node(planner->map, id)->state == CLUSTER_NODE_REMOVING &&
-            !cluster_members_have(&shard->target, id) &&
-            planner_replacer(planner, id) == SPREAD_NOBODY) {
-            return true;
+        if (!cluster_map_node(planner->map, id)->is_removed_by_client ||
+            cluster_members_have(&shard->target, id) ||
+            planner_replacer(planner, id) != SPREAD_NOBODY) {
+            staying.nodes[staying.count++] = id;
         }
     }
-    return false;
-}
-
-/* Plans to go on with a move whose new members have failed. Each stays in the target, like a dead
- * replica, until its replacement can take over. Returns false if the move must be cancelled. */
-static bool continue_move(struct planner *planner, struct repair *repair)
-{
-    const struct cluster_shard *shard = repair->shard;
-    struct cluster_members next = shard->target;
-    bool awaits_heir = false;
-    for (size_t i = 0; i < next.count; i++) {
-        if (planner->spread.nodes[planner_place(planner, &next, i)].may_keep ||
-            cluster_members_have(&shard->replicas, next.nodes[i])) {
-            continue;
-        }
-        const size_t heir = heir_of(planner, repair, &next, next.nodes[i]);
-        if (heir == SPREAD_NOBODY) {
-            return false;
-        }
-        if (planner->spread.nodes[heir].may_take) {
-            next.nodes[i] = planner->map->nodes[heir].id;
-        } else {
-            awaits_heir = true;
-        }
-    }
-    if (!awaits_heir && !can_end(planner, shard, &next)) {
+    if (staying.count == shard->replicas.count || !can_end(planner, shard, &staying)) {
         return false;
     }
-    recount_loads(planner, &shard->target, &next);
-    repair->members = next;
+    recount_loads(planner, &shard->replicas, &staying);
+    repair->members = staying;
     return true;
 }
 
@@ -344,14 +321,12 @@ static void repair_shard(struct planner *planner, size_t at)
         (planner_target_is_lost(planner, shard) || !can_end(planner, shard, &shard->target));
     struct repair repair = {
         .shard = shard, .wanted = planner_replicas(planner, shard), .members = shard->replicas};
-    if (is_lost && moves_removed_node_out(planner, shard) && continue_move(planner, &repair)) {
-        if (cluster_members_same(&repair.members, &shard->target)) {
-            return;
-        }
-    } else if (is_lost) {
+    if (is_lost) {
         /* Plan from the current replicas. */
         recount_loads(planner, &shard->target, &shard->replicas);
-        (void)plan_step(planner, &repair);
+        if (!keep_removed_out(planner, &repair)) {
+            (void)plan_step(planner, &repair);
+        }
     } else if (planner_cannot_reach(planner, shard)) {
         if (!drop_dead_leavers(planner, &repair)) {
             return;

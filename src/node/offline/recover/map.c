@@ -201,6 +201,7 @@ static void keep_survivors(const struct recover_plan *plan, struct cluster_map *
             node->state = CLUSTER_NODE_NORMAL;
         }
         node->is_given_up = false;
+        node->is_removed_by_client = false;
         node->replaces = NODE_NONE;
         node->changed = map->version;
     }

@@ -1,6 +1,5 @@
 /* Which replicas count as complete, and when the last one is given up. */
 #include "base/err.h"
-#include "core/cluster/change/change.h"
 #include "core/cluster/planner/last_replica.h"
 #include "harness/cluster_maps.h"
 #include "harness/test.h"
@@ -27,19 +26,10 @@ static void begin(uint16_t cluster_version)
     shard->target = (struct cluster_members){3, {1, 2, 3}};
 }
 
-/* Through the command's encoding. */
 static int set_state(node_id id, enum cluster_node_state state, bool is_given_up)
 {
-    struct cluster_command command = {
-        .kind = CLUSTER_COMMAND_STATE,
-        .made_for = cluster_map_node(&map, id)->changed,
-        .node = {.id = id, .state = state, .is_given_up = is_given_up}};
-    uint8_t bytes[64];
-    struct writer w = writer_of(bytes, sizeof bytes);
-    cluster_command_write(&w, &command);
-    REQUIRE(cluster_command_read(bytes_of(bytes, writer_size(&w)), &command) == Q_OK);
-    struct cluster_answer answer;
-    return cluster_map_apply(&map, &command, &answer);
+    return maps_set_state(
+        &map, &(struct cluster_node){.id = id, .state = state, .is_given_up = is_given_up});
 }
 
 static bool holds_last(node_id id)

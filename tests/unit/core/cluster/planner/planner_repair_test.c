@@ -1,4 +1,5 @@
 /* core/cluster/planner: single repairs of shards with abandoned, silent or full nodes. */
+#include "base/err.h"
 #include "core/cluster/planner/planner.h"
 #include "harness/cluster_maps.h"
 #include "harness/test.h"
@@ -59,59 +60,56 @@ TEST(a_shard_that_shrinks_drops_full_members_after_silent_ones)
     }
 }
 
-/* A shard whose creator places its replicas moves from node 3, which is being removed, to node 4.
- * Further nodes belong to no shard. */
-static void begin_exchange(size_t node_count)
+/* Removes node 3, through the encodings of the command and of the map. */
+static void remove_third(bool is_by_client)
 {
-    maps_init(&map, node_count, 0, 1, 1);
-    map.keyspaces[0].engine = CLUSTER_ENGINE_LEADERLESS;
-    map.keyspaces[0].replication = CLUSTER_RF_GIVEN;
-    map.root.replicas = map.root.target = (struct cluster_members){1, {1}};
-    map.shards[0].replicas = (struct cluster_members){3, {1, 2, 3}};
-    map.shards[0].target = (struct cluster_members){3, {1, 2, 4}};
-    map.nodes[2].state = CLUSTER_NODE_REMOVING;
+    static struct cluster_map copy;
+    static struct cluster_map scratch;
+    const struct cluster_node asked = {
+        .id = 3, .state = CLUSTER_NODE_REMOVING, .is_removed_by_client = is_by_client};
+    REQUIRE(maps_set_state(&map, &asked) == Q_OK);
+    const struct bytes delta = maps_delta(&map, 0);
+    memset(&copy, 0, sizeof copy);
+    REQUIRE(cluster_map_merge(&copy, delta, &scratch) == Q_OK);
+    maps_delta_free(delta);
+    map = copy;
 }
 
-/* Whether that shard's target is nodes 1, 2 and `third` after node 4 has died. */
-static bool goes_to(node_id third)
+/* A shard whose creator places its replicas moves from the removed node 3 to node 4, which dies.
+ * Node 5, if there is one, belongs to no shard. Returns whether the shard then goes to `wanted`. */
+static bool failed_move_goes_to(size_t node_count, bool is_by_client, struct cluster_members wanted)
 {
+    maps_init(&map, node_count, 0, 1, 1);
+    map.cluster_version = CLUSTER_VERSION_6;
+    map.keyspaces[0].engine = CLUSTER_ENGINE_LEADERLESS;
+    map.keyspaces[0].level = map.keyspaces[0].floor = CLUSTER_LEVEL_ONE;
+    map.keyspaces[0].replication = CLUSTER_RF_GIVEN;
+    map.root.first = map.root.replicas = map.root.target = (struct cluster_members){1, {1}};
+    map.shards[0].replicas = (struct cluster_members){3, {1, 2, 3}};
+    map.shards[0].first = map.shards[0].replicas;
+    map.shards[0].target = (struct cluster_members){3, {1, 2, 4}};
+    remove_third(is_by_client);
     const struct planner_view view = {
         .dead_after_ms = 10000, .moves_max = 16, .silent_ms = {[3] = 10000}};
     planner_plan(&map, &view, &plan);
-    const struct cluster_members *target = &map.shards[0].target;
-    for (size_t i = 0; i < plan.target_count; i++) {
-        target = plan.targets[i].group == map.shards[0].group ? &plan.targets[i].members : target;
-    }
-    return cluster_members_same(target, &(struct cluster_members){3, {1, 2, third}});
+    REQUIRE(plan.target_count > 0);
+    const struct planner_target *target = &plan.targets[plan.target_count - 1];
+    return target->group == map.shards[0].group && cluster_members_same(&target->members, &wanted);
 }
 
-TEST(a_dead_new_member_neither_shrinks_a_placed_shard_nor_brings_a_removed_node_back)
+TEST(a_cancelled_move_does_not_bring_back_a_node_that_a_client_has_removed)
 {
-    for (size_t node_count = 4; node_count <= 5; node_count++) {
-        begin_exchange(node_count);
-        EXPECT(goes_to(4));
-    }
+    EXPECT(failed_move_goes_to(4, true, (struct cluster_members){2, {1, 2}}));
+    EXPECT(failed_move_goes_to(5, true, (struct cluster_members){2, {1, 2}}));
 }
 
-TEST(the_replacement_of_that_member_takes_its_place_once_it_has_joined)
+TEST(a_cancelled_move_keeps_the_shard_s_size_if_an_operator_has_removed_the_node)
 {
-    begin_exchange(6);
-    map.nodes[3].state = CLUSTER_NODE_REMOVING;
-    map.nodes[5].replaces = 4;
-    EXPECT(goes_to(6));
-    map.nodes[5].state = CLUSTER_NODE_JOINING;
-    EXPECT(goes_to(4));
+    EXPECT(failed_move_goes_to(4, false, (struct cluster_members){3, {1, 2, 3}}));
+    EXPECT(failed_move_goes_to(5, false, (struct cluster_members){3, {1, 2, 5}}));
 }
 
-TEST(any_node_takes_its_place_if_an_operator_removes_it)
-{
-    begin_exchange(5);
-    map.nodes[3].state = CLUSTER_NODE_REMOVING;
-    EXPECT(goes_to(5));
-}
-
-TEST_MAIN(CASE(a_dead_new_member_neither_shrinks_a_placed_shard_nor_brings_a_removed_node_back),
-          CASE(the_replacement_of_that_member_takes_its_place_once_it_has_joined),
-          CASE(any_node_takes_its_place_if_an_operator_removes_it),
+TEST_MAIN(CASE(a_cancelled_move_does_not_bring_back_a_node_that_a_client_has_removed),
+          CASE(a_cancelled_move_keeps_the_shard_s_size_if_an_operator_has_removed_the_node),
           CASE(a_repair_that_is_put_off_adds_no_load_to_its_node),
           CASE(a_shard_that_shrinks_drops_full_members_after_silent_ones))
