@@ -329,7 +329,9 @@ uint32_t hosts_without_shard(const struct cluster_map *map)
     uint32_t hosts = hosts_in_map(map);
     for (size_t i = 0; i < map->shard_count; i++) {
         const struct cluster_shard *shard = &map->shards[i];
-        if (cluster_shard_is_leaderless(map, shard)) {
+        /* The new shards of an unfinished reshard are not in the view yet. */
+        if (cluster_shard_is_leaderless(map, shard) &&
+            cluster_map_keyspace(map, shard->keyspace)->succeeds == KEYSPACE_NONE) {
             hosts &= ~hosts_of_members(map, &shard->target);
         }
     }
