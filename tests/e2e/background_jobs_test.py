@@ -86,6 +86,10 @@ def one_large_set(size):
 RANDOM_FILLS = (one_large_hash, one_large_hash_with_expiring_fields, one_large_set)
 
 
+def steps_in(metrics):
+    return sum(metrics[f"storage_{kind}"] for kind in ("seeks", "scanned_rows", "skipped_rows"))
+
+
 class Shard:
     """Two nodes, one of which holds the only shard of keyspace 1."""
 
@@ -153,8 +157,7 @@ class Shard:
                 loop=metrics["storage_loop_read_bytes"],
                 expired_holds=metrics["background_expired_holds"],
                 loop_disk=int((loop / "io").read_text().split("\nread_bytes:")[1].split()[0]),
-                steps=sum(metrics[f"storage_{kind}"]
-                          for kind in ("seeks", "scanned_rows", "skipped_rows")),
+                steps=steps_in(metrics),
                 cpu_s=(int((loop / "schedstat").read_text().split()[0]) / 1e9 +
                        metrics["background_cpu_seconds"]))
         return dict(work)
@@ -266,7 +269,9 @@ def check_jobs(engine, shape, size):
         for job in JOBS[engine]:
             work = run_job(shard, job)
             check_job(engine, shape, size, job, work)
-            steps[job.__name__] = work["steps"]
+            # A checksum is awaited only at the holder: the other replica may not have begun.
+            steps[job.__name__] = (steps_in(shard.metrics(shard.holder)) if job is checksum
+                                   else work["steps"])
     return steps
 
 
