@@ -16,10 +16,10 @@
 #define HAS_CLUSTER_VERSION 0x100
 /* Flag in a node's listener count: the node's `first_cell` follows. */
 #define HAS_FIRST_CELL 0x80
-/* Flags in a node's state byte; since cluster version 3. */
-#define EVICTS_LEADERS 0x80U
-#define GIVEN_UP       0x40U
-#define BY_CLIENT      0x20U
+/* Flags in a node's state byte. */
+#define EVICTS_LEADERS 0x80U /* Since cluster version 3. */
+#define GIVEN_UP       0x40U /* Since cluster version 5. */
+#define BY_CLIENT      0x20U /* Since cluster version 6. */
 /* Flags of a shard. */
 #define SHARD_IS_GIVING  1U
 #define SHARD_IS_PINNED  2U /* Since cluster version 3: the pinned node's id follows. */

@@ -341,7 +341,7 @@ static bool has_let_go(struct manual_placement *seating)
             .node = {.id = node->id,
                      .state = is_empty ? CLUSTER_NODE_LEFT : CLUSTER_NODE_REMOVING,
                      .is_removed_by_client =
-                         !is_empty && node_has_version(seating->control->ctx, CLUSTER_VERSION_6)},
+                         node_has_version(seating->control->ctx, CLUSTER_VERSION_6)},
         };
         propose_change(seating, TELLS_LEAVE, &command);
         return false;

@@ -52,10 +52,13 @@ static void write_import(struct writer *w, const struct cluster_command *command
 
 static uint8_t state_byte(const struct cluster_node *node)
 {
+    if (node->state != CLUSTER_NODE_REMOVING) {
+        return (uint8_t)node->state;
+    }
     if (node->is_given_up) {
         return STATE_GIVEN_UP;
     }
-    return node->is_removed_by_client ? STATE_BY_CLIENT : (uint8_t)node->state;
+    return node->is_removed_by_client ? STATE_BY_CLIENT : CLUSTER_NODE_REMOVING;
 }
 
 void cluster_command_write(struct writer *w, const struct cluster_command *command)

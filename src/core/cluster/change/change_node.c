@@ -276,6 +276,7 @@ static int set_state(struct change *change,
     node->changed = change_begin(change, node->id);
     node->state = state;
     node->is_given_up = change->command->node.is_given_up;
+    /* A later command that gives the node up does not say who removed it. */
     node->is_removed_by_client =
         state == CLUSTER_NODE_REMOVING &&
         (node->is_removed_by_client || change->command->node.is_removed_by_client);
@@ -395,6 +396,9 @@ int change_state(struct change *change)
     }
     if (command->node.is_given_up && change->map->cluster_version < CLUSTER_VERSION_5) {
         return change_refuse(change, "giving up a node needs quorate upgrade finalize");
+    }
+    if (command->node.is_removed_by_client && change->map->cluster_version < CLUSTER_VERSION_6) {
+        return change_refuse(change, "recording who removed a node needs quorate upgrade finalize");
     }
     if (node->state == wanted && (node->is_given_up || !command->node.is_given_up)) {
         return change_none(change, id);

@@ -287,9 +287,10 @@ static bool drop_dead_leavers(struct planner *planner, struct repair *repair)
     return true;
 }
 
-/* Where the keyspace's creator places the replicas, a node that it has taken out of a leaderless
- * shard stays out when the rest of that move is given up. Otherwise the planner would add the node
- * again, and then replace it by one that nobody has asked for. Returns whether any was left out. */
+/* A node that a dialect's client has removed stays out of its leaderless shard when the rest of
+ * that move is given up. Otherwise the planner would add the node again, and then replace it by one
+ * that nobody has asked for. An operator's removal keeps the shard's size. Returns whether any node
+ * was left out. */
 static bool keep_removed_out(struct planner *planner, struct repair *repair)
 {
     const struct cluster_shard *shard = repair->shard;

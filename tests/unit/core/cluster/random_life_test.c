@@ -108,6 +108,8 @@ static struct cluster_command draw_node(void)
         command.made_for = seen(changed);
         command.node.id = id;
         command.node.state = (enum cluster_node_state)(1 + below(CLUSTER_NODE_LEFT));
+        command.node.is_given_up = below(4) == 0;
+        command.node.is_removed_by_client = below(3) == 0;
         break;
     }
     return command;
@@ -236,6 +238,8 @@ static void judge(int result, const struct cluster_answer *answer)
         const struct cluster_node *node = &life.map.nodes[i];
         const struct cluster_node *same = cluster_map_node(was, node->id);
         REQUIRE(same != NULL ? same->nonce == node->nonce : node->id >= was->next_node);
+        REQUIRE(!node->is_given_up || life.map.cluster_version >= CLUSTER_VERSION_5);
+        REQUIRE(!node->is_removed_by_client || life.map.cluster_version >= CLUSTER_VERSION_6);
     }
     judge_shard(&was->root);
     for (size_t i = 0; i < was->shard_count; i++) {
@@ -259,6 +263,7 @@ static void apply(const struct cluster_command *command)
     if (cluster_command_read(bytes_of(memory, writer_size(&w)), &read) != Q_OK) {
         return; /* Absurd: it would not have come into the log. */
     }
+    REQUIRE(read.kind != CLUSTER_COMMAND_STATE || read.node.state == command->node.state);
     struct cluster_answer answer;
     struct cluster_answer twin;
     cluster_map_copy(&life.before, &life.map);
@@ -304,6 +309,9 @@ static void live(uint64_t seed)
     prng_init(&life.prng, seed);
     const size_t nodes = 1 + below(7);
     maps_init(&life.map, nodes, below(3), (uint16_t)(1 + below(8)), 1);
+    if (seed % 2 == 0) {
+        life.map.cluster_version = (uint16_t)(CLUSTER_VERSION_4 + below(3));
+    }
     cluster_map_copy(&life.twin, &life.map);
     for (size_t step = 0; step < STEPS; step++) {
         struct cluster_command command = {0};

@@ -109,7 +109,22 @@ TEST(a_cancelled_move_keeps_the_shard_s_size_if_an_operator_has_removed_the_node
     EXPECT(failed_move_goes_to(5, false, (struct cluster_members){3, {1, 2, 5}}));
 }
 
-TEST_MAIN(CASE(a_cancelled_move_does_not_bring_back_a_node_that_a_client_has_removed),
+TEST(a_client_s_removal_is_remembered_until_it_is_undone)
+{
+    maps_init(&map, 4, 0, 1, 1);
+    map.cluster_version = CLUSTER_VERSION_6;
+    remove_third(true);
+    struct cluster_node asked = {.id = 3, .state = CLUSTER_NODE_REMOVING, .is_given_up = true};
+    REQUIRE(maps_set_state(&map, &asked) == Q_OK);
+    EXPECT(map.nodes[2].is_given_up && map.nodes[2].is_removed_by_client);
+    asked = map.nodes[2];
+    asked.state = CLUSTER_NODE_NORMAL;
+    REQUIRE(maps_set_state(&map, &asked) == Q_OK);
+    EXPECT(map.nodes[2].state == CLUSTER_NODE_NORMAL && !map.nodes[2].is_removed_by_client);
+}
+
+TEST_MAIN(CASE(a_client_s_removal_is_remembered_until_it_is_undone),
+          CASE(a_cancelled_move_does_not_bring_back_a_node_that_a_client_has_removed),
           CASE(a_cancelled_move_keeps_the_shard_s_size_if_an_operator_has_removed_the_node),
           CASE(a_repair_that_is_put_off_adds_no_load_to_its_node),
           CASE(a_shard_that_shrinks_drops_full_members_after_silent_ones))
