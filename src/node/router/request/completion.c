@@ -40,7 +40,7 @@ static void uncount_request(struct router *router, const struct node_request *re
     Q_CHECK(router->request_count > 0 && router->request_bytes >= request->body_size);
     router->request_bytes -= request->body_size;
     router->request_count--;
-    router->poll_count -= op_has(request->request.op, COMMAND_POLLS);
+    router->poll_count -= is_long_poll(request);
     if (router->large_request == request) {
         router->large_request = NULL;
     }

@@ -125,7 +125,7 @@ void requests_check(const struct router *router)
         count++;
         bytes += request->body_size;
         parked_count += request->state == REQUEST_PARKED;
-        poll_count += op_has(request->request.op, COMMAND_POLLS);
+        poll_count += is_long_poll(request);
     }
     Q_CHECK(count == router->request_count && bytes == router->request_bytes);
     Q_CHECK(parked_count == router->parked_count && poll_count == router->poll_count);

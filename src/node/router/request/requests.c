@@ -5,7 +5,6 @@
 #include "base/check.h"
 #include "base/inline.h"
 #include "base/mark.h"
-#include "base/min_max.h"
 #include "db/blocking.h"
 #include "db/command.h"
 #include "db/fingerprint.h"
@@ -73,21 +72,12 @@ Q_NOINLINE static bool crowds_out_others(const struct router *router,
            write_gate_is_delaying(router->groups, request->group);
 }
 
-/* The polls that do not count against this request. They count only against requests that wait too,
- * because a change feed keeps one waiting for each shard all the time. `poll_count` includes reads
- * of changes that do not wait, which the cap keeps from growing without bound. */
-static size_t polls_left_out(const struct router *router, const struct request *request)
-{
-    const bool waits = op_has(request->op, COMMAND_POLLS) &&
-                       (request->op != OP_CHANGES || request->b == CHANGES_WAIT);
-    return waits ? 0 : min_u64(router->poll_count, router->ctx->options.parked_max);
-}
-
 /* A lone request is never too large. Steps that release locks, and SCRIPT KILL, have a reserve: the
- * requests that fill the node may be waiting for them. */
+ * requests that fill the node may be waiting for them. Long polls count only against other long
+ * polls, because a change feed keeps one waiting for each shard all the time. */
 static bool is_full(struct router *router, const struct node_request *request)
 {
-    const size_t count = router->request_count - polls_left_out(router, &request->request);
+    const size_t count = router->request_count - (is_long_poll(request) ? 0 : router->poll_count);
     if (op_has(request->request.op, COMMAND_UNLOCKS) || request->request.op == OP_KILL_SCRIPTS) {
         return count > router->ctx->options.parked_max + RELEASES_RESERVE;
     }
@@ -124,7 +114,7 @@ static void take_body(struct router *router, struct node_request *request)
         request_body_take(request);
     }
     router->request_count++;
-    router->poll_count += op_has(request->request.op, COMMAND_POLLS);
+    router->poll_count += is_long_poll(request);
     router->served_total += !op_has(request->request.op, COMMAND_POLLS | COMMAND_UPKEEP) &&
                             request->group != CLUSTER_GROUP_ROOT;
     router->request_bytes += request->body_size;

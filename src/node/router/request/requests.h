@@ -31,7 +31,7 @@ void requests_begin_turn(struct router *router);
 /* The requests in flight. */
 struct request_load {
     size_t count;
-    size_t poll_count; /* Those with COMMAND_POLLS. */
+    size_t poll_count; /* Long polls among them. */
     size_t bytes;
     /* The part of `bytes` that one large request, exempt from the limit, takes. */
     size_t large_bytes;

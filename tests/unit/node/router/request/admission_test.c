@@ -216,6 +216,35 @@ TEST(slow_requests_with_small_replies_take_several_turns)
     EXPECT(most_in_a_turn(OP_DEL, LEVEL_LINEARIZABLE) <= 12);
 }
 
+/* Asks node 1 for a page of the first shard's changes, without waiting for any. */
+static void read_changes(struct answer *out_page, enum level level, struct bytes prefix)
+{
+    *out_page = (struct answer){.request.only_group = GROUP_FIRST};
+    const struct request request = {
+        .op = OP_CHANGES, .level = level, .a = 1, .b = 10, .args = &prefix, .arg_count = 1};
+    answer_ask(&world, 1, out_page, request, 0);
+}
+
+TEST(reads_of_changes_keep_to_the_limit_on_bytes)
+{
+    enum { FITTING = 4 };
+    static const uint8_t prefix[1000];
+    world_prepare(&world, 3);
+    world.options.waiting_bytes_max = FITTING * sizeof prefix + sizeof prefix / 2;
+    world_start(&world, 1); /* Alone it finds no leader, so the reads stay in flight. */
+    struct answer pages[FITTING + 1];
+    for (size_t i = 0; i <= FITTING; i++) {
+        read_changes(&pages[i], LEVEL_LINEARIZABLE, bytes_of(prefix, sizeof prefix));
+    }
+    EXPECT(answer_starts(&pages[FITTING], "BUSY"));
+    for (size_t i = 0; i <= FITTING; i++) {
+        EXPECT(pages[i].count == (i == FITTING));
+        router_cancel(world.places[1].node->router, &pages[i].request);
+        answer_deinit(&pages[i]);
+    }
+    world_close(&world);
+}
+
 TEST(long_polls_are_limited_and_leave_room_for_commands)
 {
     enum { LIMIT = 4 };
@@ -235,17 +264,9 @@ TEST(long_polls_are_limited_and_leave_room_for_commands)
     EXPECT(answer_starts(&polls[LIMIT], "BUSY"));
     EXPECT(node_says(&world, 1, "SET k v", "OK"));
     EXPECT(node_says(&world, 1, "DBSIZE", "1"));
-    struct answer page = {.request.only_group = GROUP_FIRST};
-    const struct bytes prefix = bytes_of_text("k");
-    answer_ask(&world, 1, &page,
-               (struct request){.op = OP_CHANGES,
-                                .level = LEVEL_LOCAL,
-                                .a = 1,
-                                .b = 10,
-                                .args = &prefix,
-                                .arg_count = 1},
-               0);
-    EXPECT(page.count == 1 && !answer_starts(&page, "BUSY"));
+    struct answer page;
+    read_changes(&page, LEVEL_LOCAL, bytes_of_text("k"));
+    EXPECT(page.count == 1 && page.item.kind == REPLY_ARRAY);
     answer_deinit(&page);
     for (size_t i = 0; i <= LIMIT; i++) {
         EXPECT(polls[i].count == (i == LIMIT));
@@ -261,4 +282,5 @@ TEST_MAIN(
     CASE(a_stalled_engine_costs_no_term_and_later_writes_are_told_busy_instead_of_ending_in_doubt),
     CASE(a_command_that_stalls_the_engine_with_its_own_result_keeps_its_time),
     CASE(slow_requests_with_small_replies_take_several_turns),
+    CASE(reads_of_changes_keep_to_the_limit_on_bytes),
     CASE(long_polls_are_limited_and_leave_room_for_commands))
