@@ -56,8 +56,8 @@ struct registration;
 /* The tracking state of one request in a session's reply queue (struct slot). */
 struct tracked_request {
     struct slot *slot;
-    struct list link; /* In followed->writes or tracking->task_writes while the reply is held. */
-    uint64_t ticket;
+    struct list link;  /* In followed->writes or tracking->task_writes while the reply is held. */
+    uint64_t ticket;   /* Set while the reply is held. */
     struct buf stamps; /* Owned. For a cross-shard write: pairs of shard u32 and version u64. */
     bool writes;
     bool has_task_write;
@@ -95,7 +95,7 @@ struct tracking {
     struct list trackers;
     struct list broadcasters;
     struct list followed;    /* Owned. */
-    struct list task_writes; /* Held replies that wait for all feeds, the oldest first. */
+    struct list task_writes; /* Held replies of tasks (followed_await_all), the oldest first. */
     struct hash_table keys;
     struct hash_table registrations;
     struct list by_age; /* Registrations, oldest first. */

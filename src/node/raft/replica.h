@@ -84,7 +84,7 @@ struct replica {
     bool awaits_memory; /* The next entry, or a read before it, waits for memory. */
     bool awaits_disk;   /* Applying waits for disk space. */
     bool awaits_scan;   /* A worker thread is reading the rows of the next entry. */
-    bool is_stalled;    /* Applying waits for the engine to flush, for memory, or for that scan. */
+    bool is_stalled;    /* Applying waits for one of those three, a flush or the fiber. */
     bool state_durable; /* A STATE record is on disk, so startup can detect a lost log. */
     raft_index noted_commit; /* The commit index in the last STATE record. */
     uint64_t noted_at_ms;    /* When that record was written. */
