@@ -146,7 +146,7 @@ install_peer() {
 if [[ $1 == test-* || $1 == bench ]]; then
     install_peer valkey valkey-server=9.1
 fi
-if [ "$1" = bench ]; then
+if [[ $1 == test-long || $1 == bench ]]; then
     install_peer kvrocks kvrocks=2.14
 fi
 if [[ $1 == test-* ]]; then
