@@ -557,10 +557,6 @@ struct rocks_loader *rocks_loader_new(const char *directory,
     loader->level0.history.row_bytes_max = settings->level0_rows_max;
     loader->level0.plan = rocks_level0_default_plan(LEVEL0_PROMPT);
     compaction_gate_init(&loader->gate, settings->level0_rows_max);
-    /* This store is only for TSan, which cannot see RocksDB's locks. A compaction's thread loads
-     * `db` before it uses the loader, so the store shows that the initialization above came
-     * first. */
-    atomic_store(&loader->db, NULL);
     if (settings->is_scratch) {
         rocks_options_set_scratch(options);
         return loader;
@@ -571,6 +567,10 @@ struct rocks_loader *rocks_loader_new(const char *directory,
     rocksdb_compactionfilterfactory_t *factory =
         rocksdb_compactionfilterfactory_create(loader, factory_gone, begin_compaction, filter_name);
     rocksdb_options_set_compaction_filter_factory(options, factory); /* The options own it. */
+    /* This store is only for TSan, which cannot see RocksDB's locks. A compaction's thread loads
+     * `db` before it uses the loader, so the store shows that the initialization above came
+     * first. */
+    atomic_store(&loader->db, NULL);
     return loader;
 }
 
