@@ -3,7 +3,6 @@
 #ifndef Q_NODE_ROUTER_PRIVATE_H
 #define Q_NODE_ROUTER_PRIVATE_H
 
-#include "db/op.h"
 #include "node/router/cross_shard/reservations.h"
 #include "node/router/key_stats/key_stats.h"
 #include "node/router/map_change.h"
@@ -79,14 +78,6 @@ struct router {
 static inline struct node_request *request_at(struct list *link)
 {
     return LIST_ITEM(link, struct node_request, link);
-}
-
-/* Whether the request waits for an event. A read of changes may also just fetch a page. */
-static inline bool is_long_poll(const struct node_request *request)
-{
-    const struct request *asked = &request->request;
-    return op_has(asked->op, COMMAND_POLLS) &&
-           (asked->op != OP_CHANGES || asked->b == CHANGES_WAIT);
 }
 
 /* requests.c */

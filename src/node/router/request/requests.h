@@ -38,6 +38,13 @@ struct request_load {
     uint64_t served_total; /* Total of the requests for user data submitted since the start. */
 };
 struct request_load requests_load(const struct router *router);
+/* Whether the request waits for an event. A read of changes may also just fetch a page. */
+static inline bool is_long_poll(const struct node_request *request)
+{
+    const struct request *asked = &request->request;
+    return op_has(asked->op, COMMAND_POLLS) &&
+           (asked->op != OP_CHANGES || asked->b == CHANGES_WAIT);
+}
 /* Submits a request to one existing group, without the checks of router_submit. */
 void request_submit(struct router *router, struct node_request *request, group_id group);
 /* Sets the deadline, and moves the request to its place in `deadlines`. */
