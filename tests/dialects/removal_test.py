@@ -129,6 +129,50 @@ def keys_come_back():
                    "the report ends")
 
 
+def return_empty_before_rebuild(cluster):
+    """The removed node 2 is still in the map, because the keyspace `default` has lost its majority.
+    It restarts empty, but the rebuild of the map waits for node 3."""
+    cluster.kill(2)
+    equal(cluster.remove(1, 2)[0], 200)
+    cluster.start(3)
+    wait_until(lambda: cluster.add(1, 3)[0] in (200, 201), SETTLE_S, "node 3 is added")
+    wait_until(lambda: states_at(cluster, 3) == ["normal"], SETTLE_S, "node 3 has joined")
+    cluster.kill(3)
+    cluster.start(2, is_empty=True)
+
+
+def states_at(cluster, node):
+    """The states of the members that have this node's address."""
+    return [each["state"] for each in cluster.native(1, "/v1/cluster")["nodes"]
+            if cluster.node_at(each["address"]) == node]
+
+
+@case("sharded: a deleted node leaves although its successor joins before the map is rebuilt")
+def successor_joins_first():
+    with Sharded((1, 2), 1) as cluster:
+        client, keys = filled(cluster)
+        return_empty_before_rebuild(cluster)
+        wait_until(lambda: states_at(cluster, 2) == ["removing", "normal"], SETTLE_S,
+                   "the empty node has joined")
+        time.sleep(SILENCE_S)  # Its answers as an empty node expire.
+        cluster.start(3)
+        cluster.wait_until_stable((1, 2, 3))
+        client.read_back(1, keys)
+
+
+@case("partitioned: a removed node that the map still lists does not rejoin when it restarts empty")
+def removed_node_needs_invitation():
+    with Partitioned((1, 2), 3) as cluster:
+        client, keys = filled(cluster)
+        return_empty_before_rebuild(cluster)
+        time.sleep(SILENCE_S)
+        equal(states_at(cluster, 2), ["removing"])
+        cluster.start(3)
+        cluster.wait_until_stable((1, 3))
+        equal(cluster.add(1, 2)[0], 200)
+        client.read_back(2, keys)
+
+
 @case("sharded: the last complete replica is not evicted for an empty node")
 def empty_node_is_no_replica():
     with Sharded(range(1, 5), 2) as cluster:

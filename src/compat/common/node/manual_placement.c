@@ -5,6 +5,7 @@
 #include "compat/common/node/eviction_check.h"
 #include "compat/common/node/private.h"
 #include "compat/common/node/reservation.h"
+#include "core/cluster/planner/last_replica.h"
 #include "node/context/context.h"
 #include "node/control/health/local_status.h"
 #include "node/control/state.h"
@@ -299,17 +300,6 @@ static bool is_told(struct manual_placement *seating,
     return true;
 }
 
-static bool has_leaderless_replica(const struct cluster_map *map, node_id id)
-{
-    for (size_t i = 0; i < map->shard_count; i++) {
-        if (cluster_members_have(&map->shards[i].replicas, id) &&
-            cluster_shard_is_leaderless(map, &map->shards[i])) {
-            return true;
-        }
-    }
-    return false;
-}
-
 /* Before cluster version 5 the map cannot record that a node was alive when its removal was
  * requested, and `gives_up_unfinalized` assumes that it was dead. So a live node hands over its
  * replicas before it is marked as removing. */
@@ -317,7 +307,8 @@ static bool must_hand_over_first(const struct manual_placement *seating, node_id
 {
     const struct node_context *ctx = seating->control->ctx;
     return id == seating->leaving && ctx->options.gives_up_unfinalized &&
-           !node_has_version(ctx, CLUSTER_VERSION_5) && has_leaderless_replica(ctx->view.map, id) &&
+           !node_has_version(ctx, CLUSTER_VERSION_5) &&
+           cluster_node_has_leaderless_replica(ctx->view.map, id) &&
            state_of_leaving(seating) != EVICTION_DEAD;
 }
 
@@ -356,7 +347,7 @@ static bool has_judged_leaving(struct manual_placement *seating)
     const struct node_context *ctx = seating->control->ctx;
     const struct cluster_node *node = cluster_map_node(ctx->view.map, seating->leaving);
     if (node == NULL || node->is_given_up || !node_has_version(ctx, CLUSTER_VERSION_5) ||
-        !has_leaderless_replica(ctx->view.map, node->id)) {
+        !cluster_node_has_leaderless_replica(ctx->view.map, node->id)) {
         return true;
     }
     const enum eviction_state state = state_of_leaving(seating);

@@ -39,7 +39,7 @@ void map_rebuild_receive_probe(struct control *control,
 
 /* Returns whether this cluster replaces members based on probe answers, and rebuilds its map. */
 bool map_rebuild_is_enabled(const struct node_context *ctx);
-/* The member is lost, or an empty node has just answered at its address. */
+/* The member is lost, or an empty node has just answered at its address or has joined there. */
 bool map_rebuild_is_displaced(const struct control *control, const struct cluster_node *member);
 /* Returns a NUL-terminated description of what the rebuild waits for; empty if nothing. */
 const char *map_rebuild_text(const struct control *control);

@@ -14,6 +14,17 @@ size_t last_replica_survivors(const struct cluster_map *map,
     return count;
 }
 
+bool cluster_node_has_leaderless_replica(const struct cluster_map *map, node_id id)
+{
+    for (size_t i = 0; i < map->shard_count; i++) {
+        if (cluster_members_have(&map->shards[i].replicas, id) &&
+            cluster_shard_is_leaderless(map, &map->shards[i])) {
+            return true;
+        }
+    }
+    return false;
+}
+
 bool last_replica_is_given_up(const struct cluster_map *map, const struct cluster_node *node)
 {
     const bool has_never_started = node->nonce == cluster_vacant_nonce(node->id);

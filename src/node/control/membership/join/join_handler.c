@@ -7,6 +7,7 @@
 #include "base/os/heap.h"
 #include "base/os/log.h"
 #include "core/cluster/epoch.h"
+#include "core/cluster/planner/last_replica.h"
 #include "db/map_buf.h"
 #include "node/context/context.h"
 #include "node/control/membership/advertise.h"
@@ -469,7 +470,11 @@ static void let_in(struct control *control, const struct join_request *asked)
         return;
     }
     const bool is_early = control->ctx->options.joins_need_users && map->user_count == 0;
-    if (old == NULL && (is_early || (invitation == NULL && control->ctx->options.invited_only))) {
+    /* A removed node is out of the view once it has no replica, even if the map still lists it. */
+    const bool is_new = old == NULL || (wish->replaces_leaver &&
+                                        !cluster_node_has_leaderless_replica(map, old->id));
+    const bool lacks_invitation = invitation == NULL && control->ctx->options.invited_only;
+    if ((old == NULL && is_early) || (is_new && lacks_invitation)) {
         wish->nonce = 0; /* The node keeps asking, and may be admitted later. */
         return;
     }
