@@ -167,8 +167,9 @@ static void append_random(struct prng *prng, char symbol, struct buf *line)
 }
 
 /* Appends the encoded request of a random command. */
-static void draw_command(struct bench *bench, struct prng *prng, bool is_old, struct buf *out)
+static void draw_command(struct bench shards[2], struct prng *prng, bool is_old, struct buf *out)
 {
+    struct bench *bench = &shards[0];
     const size_t old_count = sizeof OLD_LINES / sizeof *OLD_LINES;
     const size_t i = prng_below(prng, old_count + (is_old ? 0 : sizeof NEW_LINES / sizeof(char *)));
     struct buf text = {0};
@@ -181,6 +182,11 @@ static void draw_command(struct bench *bench, struct prng *prng, bool is_old, st
     if (!line_parse(bench, (const char *)buf_bytes(&text).data, &line)) {
         REQUIRE(i >= old_count && strncmp(NEW_LINES[i - old_count], "copy", 4) == 0);
         REQUIRE(line_parse(bench, "del A0", &line)); /* A key cannot be copied to itself. */
+    }
+    /* Counting delays the conversion from the old layout, in which SPOP picks other members. */
+    if (line.request.op == OP_SPOP &&
+        bench->machine.meta.list_count != shards[1].machine.meta.list_count) {
+        REQUIRE(line_parse(bench, "srem S0 v", &line));
     }
     line.request.follows_version_3 = line.request.follows_version_4 = !is_old;
     struct writer w = writer_of(buf_reserve(out, LINE_SIZE_MAX), LINE_SIZE_MAX);
@@ -198,7 +204,7 @@ static void apply_random(struct bench shards[2], struct prng *prng, bool is_old)
     struct request request = {
         .op = OP_EXEC, .flags = REQUEST_ALL_OR_NONE, .args = args, .arg_count = 4};
     for (size_t i = 0; i < 3; i++) {
-        draw_command(&shards[0], prng, is_old, &commands[i]);
+        draw_command(shards, prng, is_old, &commands[i]);
         args[1 + i] = buf_bytes(&commands[i]);
     }
     if (prng_chance(prng, 3, 4)) {
