@@ -178,18 +178,18 @@ bool map_rebuild_is_enabled(const struct node_context *ctx)
     return is_enabled;
 }
 
-/* Whether a later member has the address of a removed one. It answers no probe for that one. */
-static bool has_successor(const struct cluster_map *map, const struct cluster_node *member)
-{
-    return member->state == CLUSTER_NODE_REMOVING &&
-           cluster_map_node_by_peer(map, cluster_address_bytes(&member->peer)) != member;
-}
-
 bool map_rebuild_is_displaced(const struct control *control, const struct cluster_node *member)
 {
     const struct member_probe_result *answer = member_probe_answer(control, member);
-    return cluster_node_is_lost(member) ||
-           (answer != NULL ? answer->is_empty : has_successor(control->ctx->view.map, member));
+    if (cluster_node_is_lost(member)) {
+        return true;
+    }
+    if (answer != NULL) {
+        return answer->is_empty;
+    }
+    /* A successor that has joined answers no probe for the removed member. */
+    return member->state == CLUSTER_NODE_REMOVING &&
+           cluster_node_has_successor(control->ctx->view.map, member);
 }
 
 static bool holds_last_replica(const struct control *control, const struct cluster_node *member)

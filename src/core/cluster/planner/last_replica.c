@@ -25,11 +25,16 @@ bool cluster_node_has_leaderless_replica(const struct cluster_map *map, node_id 
     return false;
 }
 
+bool cluster_node_has_successor(const struct cluster_map *map, const struct cluster_node *node)
+{
+    return cluster_map_node_by_peer(map, cluster_address_bytes(&node->peer)) != node;
+}
+
 bool last_replica_is_given_up(const struct cluster_map *map, const struct cluster_node *node)
 {
     const bool has_never_started = node->nonce == cluster_vacant_nonce(node->id);
     return node->is_given_up || has_never_started || cluster_node_is_lost(node) ||
-           cluster_map_node_by_peer(map, cluster_address_bytes(&node->peer)) != node;
+           cluster_node_has_successor(map, node);
 }
 
 bool last_replica_is_held_by(const struct cluster_map *map,

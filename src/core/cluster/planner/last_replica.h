@@ -18,6 +18,8 @@ size_t last_replica_survivors(const struct cluster_map *map,
                               const struct node_set *excluded);
 /* Whether the node has a replica, last or not, of any leaderless shard. */
 bool cluster_node_has_leaderless_replica(const struct cluster_map *map, node_id id);
+/* Whether a later member has the node's address. */
+bool cluster_node_has_successor(const struct cluster_map *map, const struct cluster_node *node);
 /* Whether a shard may do without the node's replica even if it is the last one. */
 bool last_replica_is_given_up(const struct cluster_map *map, const struct cluster_node *node);
 /* Whether the node is not given up, and has a replica of a leaderless shard that has no other

@@ -349,20 +349,6 @@ static bool is_vacant(struct control *control, struct pending_join *wish, node_i
     return !is_recent && control->ctx->now_ms - wish->probed_ms >= JOIN_HANDLER_PROBE_MS;
 }
 
-/* Returns the member at that address. If one member is replacing another there, returns the newer
- * one. */
-static const struct cluster_node *holder_of(const struct cluster_map *map,
-                                            const struct cluster_address *address)
-{
-    const struct cluster_node *holder = NULL;
-    for (size_t i = 0; i < map->node_count; i++) {
-        if (cluster_address_compare(&map->nodes[i].peer, address) == 0) {
-            holder = &map->nodes[i];
-        }
-    }
-    return holder;
-}
-
 /* Whether the member at that address is a placeholder for a node that was absent at the founding,
  * so that this directory can take it over. */
 static bool may_take_seat(const struct node_context *ctx,
@@ -438,7 +424,8 @@ static void let_in(struct control *control, const struct join_request *asked)
     }
     const struct cluster_map *map = control->ctx->view.map;
     const struct node_invitation *invitation = invitation_at(control, &asked->node.peer);
-    const struct cluster_node *holder = holder_of(map, &asked->node.peer);
+    const struct cluster_node *holder =
+        cluster_map_node_by_peer(map, cluster_address_bytes(&asked->node.peer));
     struct cluster_command command = {
         .kind = CLUSTER_COMMAND_JOIN, .made_for = map->version, .node = asked->node};
     const struct cluster_node *old = asked->lost_disk ? holder : NULL;
@@ -470,11 +457,11 @@ static void let_in(struct control *control, const struct join_request *asked)
         return;
     }
     const bool is_early = control->ctx->options.joins_need_users && map->user_count == 0;
-    /* A removed node is out of the view once it has no replica, even if the map still lists it. */
-    const bool is_new = old == NULL || (wish->replaces_leaver &&
-                                        !cluster_node_has_leaderless_replica(map, old->id));
     const bool lacks_invitation = invitation == NULL && control->ctx->options.invited_only;
-    if ((old == NULL && is_early) || (is_new && lacks_invitation)) {
+    /* A removed node is out of the view once it has no replica, even if the map still lists it. */
+    if (old == NULL ? is_early || lacks_invitation
+                    : lacks_invitation && wish->replaces_leaver &&
+                          !cluster_node_has_leaderless_replica(map, old->id)) {
         wish->nonce = 0; /* The node keeps asking, and may be admitted later. */
         return;
     }
