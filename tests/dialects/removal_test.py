@@ -16,7 +16,8 @@ from view_cluster import SETTLE_S, Client, Partitioned, Sharded, host_of
 from harness import (QUORATE, ROOT, Process, Serve, case, contains, equal, expect, free_base_port,
                      http_get, main, new_directory, run, wait_until)
 
-SILENCE_S = 4.5  # Longer than both profiles wait for a silent node.
+# Longer than both profiles wait for a silent node, and than MEMBER_PROBE_VALID_MS.
+SILENCE_S = 4.5
 
 
 def filled(cluster):
