@@ -1,5 +1,6 @@
 #!/usr/bin/python3
 # takes: 30 s
+# time limit: 600 s
 """Each family of commands costs the storage engine as much as its complexity says, in every shape.
 
 Each shape is built at one and ten times its size. A command that reads all of the data runs once,
@@ -25,9 +26,10 @@ DESCENT_STEPS = 16
 # in the write-back cache and one in RocksDB; their lengths depend on when the last flush happened.
 GAP_ROWS = 256
 # The counters also show the node's background work. And after a stalled read, a node takes its disk
-# for slow during SLOW_DISK_S: it then prefetches the keys of writes, and repeats reads.
+# for slow: it then prefetches the keys of writes, and repeats reads. So a cliff must show in every
+# attempt. Each has a new node, because a second DEL or XACK of the same rows would do nothing.
 ATTEMPTS = 4
-SLOW_DISK_S = 5.1
+IDLE_S = 0.3
 
 STRINGS = """GET {n}; MGET {n} {new}; STRLEN {n}; GETRANGE {n} 0 1; EXISTS {new}; TYPE {n}; TTL {n};
     SET {n} 1; INCR {n}; MSET {n} 1 {new} 1; SETEX {new} 9999 1; DEL {new}"""
@@ -65,21 +67,23 @@ class Counter:
 
     def __init__(self, node, size, small=None):
         self.node, self.size, self.small = node, size, small
-        self.steps, self.cliffs, self.calls = {}, [], 0
+        self.steps, self.cliffs, self.calls = {}, {}, 0
 
     def count(self, name, run, spare=0, calls=1):
         """A call is one step by itself, even if its batch has read its rows already."""
         self.calls += calls
-        for attempt in range(ATTEMPTS):
-            time.sleep(SLOW_DISK_S if attempt > 1 else 0)
-            before = self.node.work()
-            run()
-            work = self.node.work_since(before)
-            steps = self.steps[name] = calls + steps_of(work)
-            short_runs = min(work["skipped"], 2 * GAP_ROWS * min(calls, work["seeks"]))
-            if self.small is None or steps <= GROWTH_MAX * self.small[name] + spare + short_runs:
-                return
-        self.cliffs.append(f"{name}: {self.small[name]} steps, then {steps}")
+        before = self.node.work()
+        run()
+        work = self.node.work_since(before)
+        steps = self.steps[name] = calls + steps_of(work)
+        short_runs = min(work["skipped"], 2 * GAP_ROWS * min(calls, work["seeks"]))
+        if self.small and steps > GROWTH_MAX * self.small[name] + spare + short_runs:
+            self.cliffs[name] = f"{self.small[name]} steps, then {steps}: {work}"
+
+    def is_idle(self):
+        before = self.node.work()
+        time.sleep(IDLE_S)
+        return steps_of(self.node.work_since(before)) == 0
 
     def once(self, lines):
         """A command that outlasts its time slice starts again, and so can do its work twice."""
@@ -88,6 +92,7 @@ class Counter:
             self.count(line, lambda: self.node.send([line.split()]), repeated)
 
     def often(self, state, lines, numbers, spare=0, per_key=None):
+        wait_until(self.is_idle, LIMIT_S, "the node has purged expired and trimmed rows")
         calls = self.size // ROWS_PER_CALL
         picks = [numbers[call * len(numbers) // calls] for call in range(calls)]
         for line in lines.split(";"):
@@ -111,7 +116,13 @@ def shape(what):
         def check():
             small = measure(SIZE)
             expect(sum(small.steps.values()) > small.calls + len(small.steps), "nothing counted")
-            equal(measure(10 * SIZE, small.steps).cliffs, [])
+            cliffs = measure(10 * SIZE, small.steps).cliffs
+            for _ in range(ATTEMPTS - 1):
+                if cliffs:
+                    print(f"# measuring again: {cliffs}", flush=True)
+                    again = measure(10 * SIZE, small.steps).cliffs
+                    cliffs = {name: again[name] for name in cliffs if name in again}
+            equal(cliffs, {})
     return register
 
 
