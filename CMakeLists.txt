@@ -26,6 +26,11 @@ option(QUORATE_COVERAGE "instrument for gcov" OFF)
 option(QUORATE_LINE_TABLES_ONLY "no debug information for variables and types" OFF)
 option(QUORATE_FAST_BUILD "line tables only, lld, and no optimisation outside hot code" OFF)
 
+# The container image is built without the tests' sources (.dockerignore).
+if(NOT EXISTS ${CMAKE_SOURCE_DIR}/tests)
+  set(QUORATE_TESTS OFF)
+endif()
+
 # Each compiler release brings new warnings, which must not stop a user's build.
 if(QUORATE_WERROR AND NOT "${CMAKE_C_COMPILER_ID} ${CMAKE_C_COMPILER_VERSION}" MATCHES
     "^(GNU 12|Clang 14)\\.")

@@ -1,6 +1,6 @@
 #!/usr/bin/python3
 """The build finds packages and libraries under other distributions' names. apt is a stub, and the
-libraries are empty files."""
+libraries are empty files. It also needs no file that the container image's build lacks."""
 import os
 import re
 
@@ -80,6 +80,27 @@ def libraries():
         contains(out, name)
     expect("--wrap" not in out)
     contains((root / "b/lua/lua5.1/lua.h").read_text(), "501")
+
+
+@case("the files that .dockerignore admits configure the build, and are all its inputs")
+def image_context():
+    context = new_directory()
+    for pattern in re.findall(r"^!(.*)", (ROOT / ".dockerignore").read_text(), re.M):
+        paths = list(ROOT.glob(pattern))
+        expect(paths, f"nothing matches {pattern}")
+        for path in paths:
+            link = context / path.relative_to(ROOT)
+            link.parent.mkdir(parents=True, exist_ok=True)
+            link.symlink_to(path)
+    code, _, err = run([need("cmake"), "-S", context, "--preset", "release"], limit_s=180)
+    equal(code, 0, err)
+    build = context / "build/release"
+    code, out, err = run([need("ninja"), "-C", build, "-t", "inputs", "quorate"])
+    equal(code, 0, err)
+    contains(out, f"{context}/src/server/main.c")
+    equal([name for name in out.splitlines()
+           if name.startswith(f"{context}/") and not name.startswith(str(build))
+           and not os.path.exists(name)], [])
 
 
 main()
