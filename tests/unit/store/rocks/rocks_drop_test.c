@@ -204,6 +204,24 @@ TEST(rows_written_after_the_deletion_survive_the_compaction_that_their_flush_sta
     check_and_close(&bench);
 }
 
+/* Each output file holds two rows, so one ends at the key where both deletions begin. */
+TEST(a_compaction_may_end_a_file_between_a_row_and_an_older_deletion_of_its_key)
+{
+    struct bench bench;
+    bench_open(&bench, 32768);
+    rocks_set_option(bench.db, "max_bytes_for_level_base", ROWS * bench.value_size);
+    rocks_set_option(bench.db, "target_file_size_base", 1);
+    flush(&bench, (struct keys){ROWS + 5, ROWS + 8}, (struct keys){ROWS + 20, ROWS + 21});
+    flush(&bench, (struct keys){ROWS + 5, ROWS + 9}, (struct keys){ROWS + 2, ROWS + 9});
+    EXPECT(rocks_level0_measure(bench.db).files == 1);
+    rocks_set_option(bench.db, "level0_file_num_compaction_trigger", 1);
+    rocks_set_option(bench.db, "disable_auto_compactions", 0);
+    for (int i = 0; rocks_level0_measure(bench.db).files > 0; i++) {
+        REQUIRE(i < PATIENT_MS && usleep(1000) == 0);
+    }
+    check_and_close(&bench);
+}
+
 static struct keys random_keys(struct prng *prng)
 {
     const size_t from = prng_below(prng, KEYS);
@@ -337,5 +355,6 @@ TEST_MAIN(CASE(a_failed_switch_of_the_manifest_keeps_the_old_one_until_a_switch_
           CASE(a_flush_that_lies_wholly_within_its_own_range_deletion_is_kept),
           CASE(no_file_is_dropped_while_an_older_snapshot_exists),
           CASE(rows_written_after_the_deletion_survive_the_compaction_that_their_flush_starts),
+          CASE(a_compaction_may_end_a_file_between_a_row_and_an_older_deletion_of_its_key),
           CASE(random_deletions_writes_snapshots_and_compactions_match_a_model),
           CASE(a_large_deletion_abandons_a_merge_and_is_compacted_without_rests))
