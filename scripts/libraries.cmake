@@ -36,15 +36,15 @@ list(APPEND SSL_LIBRARIES ${CRYPTO_LIBRARIES})
 # jemalloc only replaces malloc, so the linker would leave it out.
 set(allocator -Wl,--push-state,--no-as-needed ${JEMALLOC_LIBRARIES} -Wl,--pop-state)
 
-# Older versions of RocksDB lose read errors (docs/decisions/0177-lost-iterator-errors.md).
+# Older versions of RocksDB lose read errors, and refuse some manifests (decisions 0177 and 0186).
 if(ROCKSDB_HEADERS)
   file(STRINGS ${ROCKSDB_HEADERS}/rocksdb/version.h rocksdb_version
     REGEX "^#define ROCKSDB_(MAJOR|MINOR) ")
   list(TRANSFORM rocksdb_version REPLACE ".* " "")
   list(JOIN rocksdb_version . rocksdb_version)
   if(rocksdb_version VERSION_LESS 8.1)
-    file(GLOB_RECURSE hook ${CMAKE_SOURCE_DIR}/src/store/rocks/rocks_status_hook.c)
-    set_property(SOURCE ${hook} PROPERTY COMPILE_DEFINITIONS QUORATE_ROCKSDB_DROPS_ERRORS)
+    file(GLOB hooks ${CMAKE_SOURCE_DIR}/src/store/rocks/rocks_*_hook.c)
+    set_property(SOURCE ${hooks} PROPERTY COMPILE_DEFINITIONS QUORATE_ROCKSDB_BEFORE_8_1)
   elseif(rocksdb_version VERSION_LESS 8.7)
     list(APPEND missing
       "RocksDB 7.8, or 8.7 or later (the compactions of ${rocksdb_version} can lose data)")

@@ -1,6 +1,7 @@
 #include "store/rocks/rocks_options.h"
 
 #include "base/check.h"
+#include "store/rocks/rocks_key_type_hook.h"
 #include "store/rocks/rocks_range_hook.h"
 #include "store/rocks/rocks_space.h"
 
@@ -61,6 +62,7 @@ static rocksdb_block_based_table_options_t *new_table_format(void)
 
 rocksdb_options_t *rocks_options_new(size_t cache_size)
 {
+    rocks_key_type_hook_install();
     rocks_range_hook_install();
     rocksdb_options_t *options = rocksdb_options_create();
     rocksdb_options_set_create_if_missing(options, 1);

@@ -13,15 +13,10 @@
     "_ZNK7rocksdb10Compaction34KeyRangeNotExistsBeyondOutputLevelERKNS_5SliceES3_"                 \
     "PSt6vectorImSaImEE"
 
-/* The layout of rocksdb::Slice. */
-struct rocks_slice {
-    const char *data;
-    size_t size;
-};
-
+/* A Slice is laid out as `bytes`. */
 typedef bool range_test(const void *compaction,
-                        const struct rocks_slice *from,
-                        const struct rocks_slice *to,
+                        const struct bytes *from,
+                        const struct bytes *to,
                         void *positions);
 
 static range_test *original;
@@ -31,12 +26,11 @@ range_test rocks_range_is_unused_below __asm__(IS_UNUSED_BELOW) __attribute__((w
 
 /* False is always safe: the compaction then keeps the range deletion. */
 bool rocks_range_is_unused_below(const void *compaction,
-                                 const struct rocks_slice *from,
-                                 const struct rocks_slice *to,
+                                 const struct bytes *from,
+                                 const struct bytes *to,
                                  void *positions)
 {
-    return original != NULL &&
-           bytes_compare(bytes_of(from->data, from->size), bytes_of(to->data, to->size)) < 0 &&
+    return original != NULL && bytes_compare(*from, *to) < 0 &&
            original(compaction, from, to, positions);
 }
 

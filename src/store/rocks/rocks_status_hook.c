@@ -12,7 +12,7 @@
 static _Thread_local bool has_message;
 static _Thread_local char first_message[MESSAGE_SIZE];
 
-#ifdef QUORATE_ROCKSDB_DROPS_ERRORS
+#ifdef QUORATE_ROCKSDB_BEFORE_8_1
 
 /* static std::unique_ptr<const char[]> rocksdb::Status::CopyState(const char *) */
 #define COPY_STATE "_ZN7rocksdb6Status9CopyStateEPKc"
@@ -61,7 +61,7 @@ char **rocks_copy_state(char **result, const char *message)
 
 bool rocks_status_hook_is_needed(void)
 {
-#ifdef QUORATE_ROCKSDB_DROPS_ERRORS
+#ifdef QUORATE_ROCKSDB_BEFORE_8_1
     return true;
 #else
     return false;
