@@ -7,14 +7,14 @@
 #include <pthread.h>
 #include <string.h>
 
-#ifdef QUORATE_ROCKSDB_BEFORE_8_1
+#ifdef QUORATE_ROCKSDB_BEFORE_9_1
 
 /* const char *rocksdb::VersionEdit::DecodeNewFile4From(Slice *). A Slice is laid out as `bytes`. */
 #define DECODE_FILE "_ZN7rocksdb11VersionEdit18DecodeNewFile4FromEPNS_5SliceE"
 
 #define KEY_TRAILER_SIZE    8 /* The type u8, and a sequence number of 7 bytes. */
 #define TYPE_RANGE_DELETION 0x0F
-/* The placeholder follows a version's last type: 0x1A in 9.10. Quorate writes none this high. */
+/* The placeholder follows a version's last type: 0x1A from 9.1. Quorate writes none this high. */
 #define TYPE_UNKNOWN_MIN 0x18
 
 typedef const char *file_decoder(void *edit, struct bytes *input);
@@ -24,7 +24,6 @@ static file_decoder *original;
 static void find_original(void)
 {
     const void *address = dlsym(RTLD_NEXT, DECODE_FILE);
-    Q_CHECK(address != NULL);
     memcpy((void *)&original, (const void *)&address, sizeof original);
 }
 
@@ -45,12 +44,14 @@ static uint64_t read_varint(struct reader *r)
     return value;
 }
 
-file_decoder rocks_decode_file __asm__(DECODE_FILE);
+/* Weak, so that a static RocksDB, which cannot be hooked, still links. */
+file_decoder rocks_decode_file __asm__(DECODE_FILE) __attribute__((weak));
 
 /* The input is in RocksDB's own buffer, and its checksum has been verified. */
 const char *rocks_decode_file(void *edit, struct bytes *input)
 {
     rocks_key_type_hook_install();
+    Q_CHECK(original != NULL);
     struct reader r = reader_of(*input);
     (void)read_varint(&r); /* The level. */
     (void)read_varint(&r); /* The file's number. */
