@@ -161,7 +161,9 @@ class Suite:
 
     @property
     def log(self):
-        return LOGS / (re.sub(r"[^\w.-]+", "-", self.title) + ".log")
+        number, count = slices.number_and_count()
+        name = f"{self.title} {number}" if count > 1 else self.title
+        return LOGS / (re.sub(r"[^\w.-]+", "-", name) + ".log")
 
 
 def one_case(suite, good, why=""):

@@ -9,10 +9,12 @@ import subprocess
 import sys
 import tempfile
 import time
+from unittest import mock
 
 import idle_cpu
 import old_releases
 import run_tests
+import slices
 import unit_programs
 from run_tests import (Lane, Runner, Suite, judge_exit, judge_same_hash, judge_sim, judge_tap,
                        judge_unreached)
@@ -201,6 +203,11 @@ def five_run_together():
                       for i in range(5)), idle=FixedIdle(True))
 
 
+def log_of_slice(value):
+    with mock.patch.dict(os.environ, {slices.VARIABLE: value}):
+        return shell_suite("a", "true").log.name
+
+
 def builds_needed_by(*titles):
     suites = chosen("--all")
     return [[build.name for build in suites[title].needs] for title in titles]
@@ -298,6 +305,9 @@ CASES = [
     ("a skipped case is told apart, whichever way it is spelt",
      lambda: counts("echo 1..2; echo 'ok 1 - a # SKIP no root'; echo 'not ok 2 # SKIP'"),
      (0, 0, 2)),
+    ("slices of one suite have logs of their own",
+     lambda: [log_of_slice(value) for value in ("1/1", "1/2", "2/2")],
+     ["self-a.log", "self-a-1.log", "self-a-2.log"]),
     ("cases missing after an abort have failed",
      lambda: counts("echo 1..3; echo ok 1 - a; kill -ABRT $$"), (1, 2, 0)),
     ("an exit code without a failed case is a failure",
