@@ -73,6 +73,7 @@ void host_memory_start(struct host *host, const struct node_options *options)
         prng_init(&memory->prng, ~options->seed);
         ledger_open(ledger, limit / 2 * 3, limit, (struct ledger_host){host, sync_accounts, NULL});
         ledger->room = min_nonzero(host->world->options.memory_room, ledger->room);
+        ledger->room_min = ledger->room_max = ledger->room;
         ledger->accounts[LEDGER_WRITE_CACHE].max = limit / 2;
     }
     ledger->accounts[LEDGER_LOG].max = limit != 0 ? options->log_memory_max : 0;
