@@ -34,7 +34,9 @@ static int read_once(struct long_script *run)
     return err;
 }
 
-/* Returns false if the run is being freed. */
+/* Returns false if the run is being freed. The snapshot keeps in memory what was unflushed when it
+ * was taken, and the ledger cannot free that. So the read goes on with a new one, unless it is
+ * attached, and must not see the write behind it. */
 static bool await_memory(struct long_script *run)
 {
     buf_deinit(&run->evaluation.reply);
@@ -42,20 +44,24 @@ static bool await_memory(struct long_script *run)
     while (goes_on && ledger_is_waiting(run->router->ctx->ledger, run->claim)) {
         goes_on = suspend_read(run);
     }
+    if (goes_on && run->stamp == 0) {
+        long_read_renew(run);
+    }
     return goes_on;
 }
 
 static void evaluate_command(struct long_script *run)
 {
-    if (run->err != Q_OK) {
-        reply_error(&run->evaluation.reply, "ERR", "storage: %s", err_text(run->err));
-        return;
-    }
     run->plan.extend = suspend_read;
     run->plan.context = run;
-    do {
-        run->err = read_once(run);
-    } while (run->err == METER_WAITS && await_memory(run));
+    while (run->err == Q_OK) {
+        const int err = read_once(run);
+        if (err != METER_WAITS || !await_memory(run)) {
+            run->err = err;
+            return;
+        }
+    }
+    reply_error(&run->evaluation.reply, "ERR", "storage: %s", err_text(run->err));
 }
 
 static bool finish_command(struct long_script *run)

@@ -226,14 +226,9 @@ void long_read_release(struct long_script *script)
     heap_free(machine);
 }
 
-struct long_script *long_read_new(struct router *router,
-                                  const struct long_script_kind *kind,
-                                  struct replica *replica,
-                                  struct node_request *request,
-                                  keyspace_id keyspace)
+static void take_snapshot(struct long_script *script, struct replica *replica)
 {
-    struct node_context *ctx = router->ctx;
-    struct long_script *script = take_request(router, kind, replica, request, keyspace);
+    struct node_context *ctx = script->router->ctx;
     struct machine *machine = heap_alloc(sizeof *machine);
     script->pinned = pinned_new(ctx->engine);
     script->err = machine_init_with(machine, script->pinned, script->group, &ctx->shared);
@@ -242,8 +237,29 @@ struct long_script *long_read_new(struct router *router,
     machine->purge_max = replica->machine.purge_max;
     script->evaluation.machine = machine;
     script->index = replica->machine.meta.applied_index;
-    script->now_ms = request->read_now_ms;
+    script->now_ms = waiter_of(script)->read_now_ms;
+}
+
+struct long_script *long_read_new(struct router *router,
+                                  const struct long_script_kind *kind,
+                                  struct replica *replica,
+                                  struct node_request *request,
+                                  keyspace_id keyspace)
+{
+    struct long_script *script = take_request(router, kind, replica, request, keyspace);
+    take_snapshot(script, replica);
     return script;
+}
+
+void long_read_renew(struct long_script *script)
+{
+    struct replica *replica = replica_of(script);
+    /* A scan was admitted only for the reshard that its first snapshot shows. */
+    if (migration_job(&replica->machine.ownership) ==
+        migration_job(&script->evaluation.machine->ownership)) {
+        long_read_release(script);
+        take_snapshot(script, replica);
+    }
 }
 
 void long_scripts_take_read(struct router *router, const struct preempted_script *overrun)

@@ -1,4 +1,5 @@
 /* Long commands at a node: others are served meanwhile, and a read sees one state to its end. */
+#include "base/resources/ledger.h"
 #include "db/script/evaluate.h"
 #include "node/router/private.h"
 #include "unit/node/router/caller.h"
@@ -7,13 +8,16 @@
 #define LAST_INDEX  "5999"
 #define SLICE_STEPS 300
 #define FIND_LAST   "LPOS list last"
+#define SORT_LAST   "SORT_RO list ALPHA DESC LIMIT 0 1"
+#define MEMORY_MAX  ((uint64_t)1 << 20)
 
 static struct world world;
 
 /* Starts three nodes whose slices are tiny, and stores the list. Returns the leader. */
-static node_id open_with_list(void)
+static node_id open_with_limit(uint64_t command_memory_max)
 {
     world_prepare(&world, 3);
+    world.options.command_memory_max = command_memory_max;
     world.options.replication = 3;
     world.options.command_slice_steps = SLICE_STEPS;
     world.options.wal_segment_size = world.options.log_keep_bytes = (uint64_t)64 * 1024;
@@ -35,6 +39,11 @@ static node_id open_with_list(void)
     answer_deinit(&push);
     world_run_for(&world, 1000);
     return world_leader(&world);
+}
+
+static node_id open_with_list(void)
+{
+    return open_with_limit(0);
 }
 
 static struct request find_last(void)
@@ -203,6 +212,47 @@ TEST(long_reads_of_a_pipeline_keep_their_places_at_the_leader_and_at_a_follower)
     world_close(&world);
 }
 
+static void sync_nothing(void *context)
+{
+    (void)context;
+}
+
+/* Sends the commands, of which the second is SORT_LAST. While that waits for memory, the list gets
+ * a higher element. */
+static bool sorts_after_waiting(const char *const *commands, size_t count, const char *expected)
+{
+    struct caller caller = {.world = &world, .node = open_with_limit(MEMORY_MAX)};
+    struct memory_ledger *ledger = world.places[caller.node].node->ctx->ledger;
+    ledger_open(ledger, 4 * MEMORY_MAX, MEMORY_MAX, (struct ledger_host){.sync = sync_nothing});
+    ledger->accounts[LEDGER_OTHER].used = ledger->capacity;
+    ledger->accounts[LEDGER_WRITE_CACHE].is_draining = true;
+    for (size_t i = 0; i < count; i++) {
+        (void)caller_send(&caller, commands[i]);
+    }
+    await_running(&caller.answers[1]);
+    for (int ms = 0; ms < 2000 && ledger->waits_total == 0; ms++) {
+        world_run_for(&world, 1);
+    }
+    REQUIRE(ledger->waits_total == 1);
+    REQUIRE(node_says(&world, caller.node, "LSET list 0 z", "OK"));
+    REQUIRE(caller.answers[1].count == 0);
+    ledger->accounts[LEDGER_OTHER].used = 0;
+    const bool is_expected = answer_says(&world, &caller.answers[1], expected);
+    caller_close(&caller);
+    world_close(&world);
+    return is_expected;
+}
+
+TEST(a_long_read_that_has_waited_for_memory_gives_up_its_old_snapshot)
+{
+    EXPECT(sorts_after_waiting((const char *[]){"GET short", SORT_LAST}, 2, "z"));
+}
+
+TEST(an_attached_read_keeps_its_place_although_it_has_waited_for_memory)
+{
+    EXPECT(sorts_after_waiting((const char *[]){"INCR a", SORT_LAST, "INCR b"}, 3, "last"));
+}
+
 TEST(a_long_entry_is_suspended_on_every_replica_and_survives_its_leader)
 {
     const node_id leader = open_with_list();
@@ -268,6 +318,8 @@ TEST_MAIN(CASE(a_long_read_sees_its_first_state_while_the_key_is_read_changed_an
           CASE(a_forwarded_long_read_is_repeated_when_its_leader_dies),
           CASE(a_cancelled_long_read_is_freed_in_the_next_turn),
           CASE(long_reads_of_a_pipeline_keep_their_places_at_the_leader_and_at_a_follower),
+          CASE(a_long_read_that_has_waited_for_memory_gives_up_its_old_snapshot),
+          CASE(an_attached_read_keeps_its_place_although_it_has_waited_for_memory),
           CASE(a_long_entry_is_suspended_on_every_replica_and_survives_its_leader),
           CASE(an_interrupted_read_between_entries_commits_the_metadata_for_its_snapshot),
           CASE(a_large_entry_does_not_queue_behind_the_long_entry_of_another_shard))
