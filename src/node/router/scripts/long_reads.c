@@ -1,5 +1,5 @@
 /* Runs a read command whose first try was interrupted (db/machine/slice.h) as a kind of long
- * script: on a fiber, and on a snapshot of the state that the first try saw. */
+ * script: on a fiber, and on a snapshot. */
 #include "base/mark.h"
 #include "base/os/fiber.h"
 #include "node/context/context.h"

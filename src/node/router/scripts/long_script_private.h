@@ -80,7 +80,8 @@ struct long_script *long_read_new(struct router *router,
                                   struct replica *replica,
                                   struct node_request *request,
                                   keyspace_id keyspace);
-/* Replaces the snapshot of a valid read, which has no values open, by one of the present state. */
+/* Replaces the snapshot of a valid read, which has no values open, by one of the present state.
+ * Does nothing if a reshard has begun or ended since. */
 void long_read_renew(struct long_script *script);
 bool long_read_is_valid(struct long_script *script);
 bool long_read_finish(struct long_script *script);

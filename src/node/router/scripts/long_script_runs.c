@@ -204,10 +204,17 @@ bool long_read_finish(struct long_script *script)
     struct replica *replica = replica_of(script);
     struct node_request *request = waiter_of(script);
     const bool is_killed = script->evaluation.usage.is_interrupted;
-    const uint64_t due_ms = script->err == Q_OK && !is_killed ? script->due_ms : 0;
+    const bool has_result = script->err == Q_OK && !is_killed;
+    const uint64_t due_ms = has_result ? script->due_ms : 0;
+    /* After a rewind of shard time, the time that the read began with would expire keys early. An
+     * attached read has the time of its write instead. */
+    const bool is_rewound = has_result && script->stamp == 0 &&
+                            request->read_now_ms > time_tick_clock_ms(router, replica);
+    /* The script saw an expired key, which a later entry may have removed by now. */
+    const bool is_outdated = due_ms != 0 && replica->raft.applied_index > script->index;
     script_note_keys(router, &script->evaluation);
-    if (due_ms != 0 && replica->raft.applied_index > script->index) {
-        /* The script saw an expired key, which a later entry may have removed by now. */
+    if (is_rewound || is_outdated) {
+        request->read_now_ms = is_rewound ? 0 : request->read_now_ms;
         request_make_ready(replica, request, script->index);
         replica_touch(replica);
     } else if (!time_tick_wait(replica, request, due_ms)) {

@@ -217,9 +217,12 @@ static void sync_nothing(void *context)
     (void)context;
 }
 
-/* Sends the commands, of which the second is SORT_LAST. While that waits for memory, the list gets
- * a higher element. */
-static bool sorts_after_waiting(const char *const *commands, size_t count, const char *expected)
+/* Sends the commands, of which the second is SORT_LAST. While that waits for memory, the shard's
+ * time is rewound by `rewind_ms`, and the list gets a higher element and a TTL. */
+static bool sorts_after_waiting(const char *const *commands,
+                                size_t count,
+                                uint64_t rewind_ms,
+                                const char *expected)
 {
     struct caller caller = {.world = &world, .node = open_with_limit(MEMORY_MAX)};
     struct memory_ledger *ledger = world.places[caller.node].node->ctx->ledger;
@@ -235,7 +238,9 @@ static bool sorts_after_waiting(const char *const *commands, size_t count, const
     }
     REQUIRE(ledger->waits_total == 1);
     REQUIRE(node_says(&world, caller.node, "LSET list 0 z", "OK"));
+    REQUIRE(node_says(&world, caller.node, "EXPIRE list 60", "1"));
     REQUIRE(caller.answers[1].count == 0);
+    caller.answers[1].request.read_now_ms += rewind_ms;
     ledger->accounts[LEDGER_OTHER].used = 0;
     const bool is_expected = answer_says(&world, &caller.answers[1], expected);
     caller_close(&caller);
@@ -245,12 +250,17 @@ static bool sorts_after_waiting(const char *const *commands, size_t count, const
 
 TEST(a_long_read_that_has_waited_for_memory_gives_up_its_old_snapshot)
 {
-    EXPECT(sorts_after_waiting((const char *[]){"GET short", SORT_LAST}, 2, "z"));
+    EXPECT(sorts_after_waiting((const char *[]){"GET short", SORT_LAST}, 2, 0, "z"));
+}
+
+TEST(a_long_read_expires_no_key_by_its_clock_from_before_a_rewind)
+{
+    EXPECT(sorts_after_waiting((const char *[]){"GET short", SORT_LAST}, 2, 3600000, "z"));
 }
 
 TEST(an_attached_read_keeps_its_place_although_it_has_waited_for_memory)
 {
-    EXPECT(sorts_after_waiting((const char *[]){"INCR a", SORT_LAST, "INCR b"}, 3, "last"));
+    EXPECT(sorts_after_waiting((const char *[]){"INCR a", SORT_LAST, "INCR b"}, 3, 0, "last"));
 }
 
 TEST(a_long_entry_is_suspended_on_every_replica_and_survives_its_leader)
@@ -319,6 +329,7 @@ TEST_MAIN(CASE(a_long_read_sees_its_first_state_while_the_key_is_read_changed_an
           CASE(a_cancelled_long_read_is_freed_in_the_next_turn),
           CASE(long_reads_of_a_pipeline_keep_their_places_at_the_leader_and_at_a_follower),
           CASE(a_long_read_that_has_waited_for_memory_gives_up_its_old_snapshot),
+          CASE(a_long_read_expires_no_key_by_its_clock_from_before_a_rewind),
           CASE(an_attached_read_keeps_its_place_although_it_has_waited_for_memory),
           CASE(a_long_entry_is_suspended_on_every_replica_and_survives_its_leader),
           CASE(an_interrupted_read_between_entries_commits_the_metadata_for_its_snapshot),
