@@ -13,6 +13,9 @@ from storage_work import DAY_MS, GROWTH_MAX, LIMIT_S, SIZE, counted_node, steps_
 
 FIELDS = 50
 KEYS_PER_DELETE = 5000
+# Only a large run crosses RocksDB's tombstones in the expiry index. While it narrows its window, it
+# may waste a move of 1,024 rows for each bit of a deadline (store/rocks/rocks_skip.c).
+WASTED_STEPS = 64 * 1024
 
 
 def measure(workload, size):
@@ -26,7 +29,7 @@ def measure(workload, size):
     return work
 
 
-def linear(what):
+def linear(what, fixed_steps=0):
     """Whether a compaction has dropped the deleted rows is a matter of timing, and the members of
     one pop share the few pages of a small set. So the small run counts as at least two steps a
     row."""
@@ -35,7 +38,8 @@ def linear(what):
         def check():
             small, large = measure(workload, SIZE), measure(workload, 10 * SIZE)
             steps = [steps_of(small), steps_of(large)]
-            expect(0 < steps[1] <= GROWTH_MAX * max(steps[0], 2 * SIZE), f"steps: {steps}")
+            limit = GROWTH_MAX * max(steps[0], 2 * SIZE) + fixed_steps
+            expect(0 < steps[1] <= limit, f"steps: {steps}")
         return workload
     return register
 
@@ -90,7 +94,7 @@ def expire_one_by_one(node, size):
         time.sleep(0.002)  # The next write finds this key due.
 
 
-@linear("short TTLs ahead of renewed ones")
+@linear("short TTLs ahead of renewed ones", WASTED_STEPS)
 def renewed(node, size):
     for days in (1, 2):
         node.send(("SET", n, 1, "PX", days * DAY_MS) for n in range(size))
@@ -98,7 +102,7 @@ def renewed(node, size):
     expire_one_by_one(node, size)
 
 
-@linear("short TTLs ahead of deleted keys")
+@linear("short TTLs ahead of deleted keys", WASTED_STEPS)
 def deleted(node, size):
     node.send(("SET", n, 1, "PX", DAY_MS) for n in range(size))
     node.send(("DEL", n) for n in range(size))
@@ -116,7 +120,7 @@ def leaderless_deadlines(node, size):
     wait_until(lambda: node.metric("tombstones") == 0, LIMIT_S, "the keys are purged")
 
 
-@linear("short leaderless TTLs ahead of renewed ones")
+@linear("short leaderless TTLs ahead of renewed ones", WASTED_STEPS)
 def leaderless_renewed(node, size):
     node.use_leaderless()
     yield from renewed(node, size)
