@@ -9,6 +9,7 @@ import released_0_2
 import released_0_3
 import released_0_4
 import released_0_5
+import released_0_6
 from archiver import Archiver, url_of
 from harness import (QUORATE, Serve, case, contains, equal, expect, http_get, main, run,
                      settled, wait_until)
@@ -85,6 +86,8 @@ def check(server, release):
         released_0_4.check(server.resp(1))
     if release >= "0.5.0":
         released_0_5.check(server.resp(1))
+    if release >= "0.6.0":
+        released_0_6.check(server.resp(1))
 
 
 def add_cases(release, version):
@@ -120,6 +123,18 @@ add_cases("0.2.0", 2)
 add_cases("0.3.0", 3)
 add_cases("0.4.0", 4)
 add_cases("0.5.0", 5)
+add_cases("0.6.0", 6)
+
+
+@case("a data directory of 0.6.0 keeps its recorded master, and its cache goes on evicting")
+def master_and_cache():
+    with released.Mixed(1) as server:
+        unpack("0.6.0", "data", server.directory).rename(server.data_directory(1))
+        server.start(1, listener=released_0_6.listener(server, 1))
+        server.wait_ready()
+        equal(released_0_6.recorded_masters(server), [1])
+        released_0_6.fill(server.resp(1), "later")
+        released_0_6.check(server.resp(1))
 
 
 def check_archive(release, name, key_flags):
@@ -154,6 +169,7 @@ def add_archive_cases(release):
 
 add_archive_cases("0.4.0")
 add_archive_cases("0.5.0")
+add_archive_cases("0.6.0")
 
 if __name__ == "__main__":
     main()

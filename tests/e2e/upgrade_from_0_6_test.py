@@ -1,0 +1,122 @@
+#!/usr/bin/env python3
+# takes: 35 s
+# time limit: 1200 s
+"""A rolling upgrade from release 0.6.0 under load, with a cache, a Redis Cluster port and a running
+archiver."""
+import signal
+
+import released
+import released_0_6
+from archiver import Archiver, url_of
+from harness import QUORATE, case, contains, equal, expect, main, resp, wait_until
+from released import NEWEST
+from upgrade_cluster import (NODES, cluster, expect_refusal, expect_restored, expect_same_replicas,
+                             quorate, replace, restorable_point, start_released_cluster,
+                             wait_announced, wait_finalized, wait_for_shards)
+from upgrade_load import Cache, Load
+
+cluster.release = "0.6.0"
+VERSION = 6
+plain_command = cluster.command
+cluster.command = lambda node: plain_command(node, listener=released_0_6.listener(cluster, node))
+
+
+def masters_named_by(node):
+    return [row[2][1] for row in resp(cluster.redis_cluster(node), "CLUSTER", "SLOTS")]
+
+
+def wait_for_same_masters(nodes, count):
+    def agree():
+        views = [masters_named_by(node) for node in nodes]
+        return views.count(views[0]) == len(views) and len(set(views[0])) >= count
+    wait_until(agree, 120, f"both releases name the same {count} masters")
+
+
+def expect_masters_recorded(load, victim):
+    """Nodes of both releases follow the records that replace a dead master."""
+    wait_for_same_masters(NODES, len(NODES))
+    cluster.processes[victim].kill()
+    others = [node for node in NODES if node != victim]
+    for node in others:
+        wait_until(lambda: released_0_6.recorded_masters(cluster, node), 60, "a recorded master")
+    wait_for_same_masters(others, len(others))
+    cluster.start_released(victim)
+    cluster.wait_ready([victim])
+    load.wait_served()
+    wait_for_same_masters(NODES, len(NODES))
+
+
+def expect_eviction(cache, node):
+    cache.fill(node)
+    cache.wait_within_quota(node)
+
+
+@case("upgrading from 0.6.0, a rollback and finalizing lose nothing, in the cluster or its archive")
+def rolling_upgrade():
+    start_released_cluster()
+    archiver = Archiver(url_of(cluster))
+    archiver.program = released.program(cluster.release)
+    archiver.quorate(*released_0_6.KEYSPACE)
+    wait_for_shards(released_0_6.DATABASE)
+    released_0_6.fill(cluster.resp(1), released.GENERATIONS[0])
+    cache = Cache(cluster)
+    archiver.quorate(*Cache.CREATE)
+    archiver.quorate(*Cache.SET_POLICY)
+    expect_eviction(cache, 1)
+    with archiver, Load(cluster) as load:
+        load.wait_served()
+        for node in (1, 2):
+            replace(load, node, cluster.start)
+        wait_announced(cluster, 1, [NEWEST, NEWEST, VERSION, VERSION])
+        if NEWEST > VERSION:
+            expect_refusal(1, [3, 4])
+        expect_masters_recorded(load, 4)
+        expect_eviction(cache, 1)
+        wait_for_shards(released_0_6.DATABASE)
+        released_0_6.fill(cluster.resp(1), released.GENERATIONS[1])
+        # After a kill, the released program replays the log that the current one wrote.
+        replace(load, 1, cluster.start_released, signal.SIGKILL)
+        equal(cluster.data_version(1), f"quorate-data {VERSION}")
+        load.check(1)
+        wait_for_shards(released_0_6.DATABASE)
+        released_0_6.check(cluster.resp(1))
+        for node in (1, 3, 4):
+            replace(load, node, cluster.start)
+        wait_announced(cluster, 2, [NEWEST] * 4)
+        before = restorable_point(archiver, load)
+
+        archiver.stop()
+        archiver.program = QUORATE
+        archiver.start()
+        contains(quorate(cluster, 2, "upgrade", "finalize")[1], f"finalized at version {NEWEST}")
+        wait_finalized(cluster, NODES)
+        load.wait_served()
+        load.check_new_commands(3)
+        expect_eviction(cache, 3)
+        after = restorable_point(archiver, load)
+    for node in NODES:
+        load.check(node)
+        expect_same_replicas(node)
+    wait_for_shards(released_0_6.DATABASE)
+    released_0_6.check(cluster.resp(3))
+    equal(archiver.listing()["gaps"], [])
+    archiver.backup("--verify")
+    expect_restored(archiver, "before", *before)
+    expect_restored(archiver, "after", *after)
+
+
+@case("0.6.0 serves a finalized directory of its own version, and refuses a newer one")
+def old_program_on_finalized_directory():
+    cluster.processes[2].stop()
+    process = cluster.start_released(2)
+    if NEWEST > VERSION:
+        expect(process.wait() != 0)
+        contains(process.stderr(), f"has format version 'quorate-data {NEWEST}'")
+    else:
+        cluster.wait_ready([2])
+        wait_for_shards(released_0_6.DATABASE)
+        released_0_6.check(cluster.resp(2))
+
+
+if __name__ == "__main__":
+    main()
