@@ -44,6 +44,11 @@ test-long: ## at full length, plus planted bugs, fuzzing, TSan, the image; resum
 	@scripts/install_deps.sh test-long
 	@$(PYTHON) scripts/long_run.py $(PARTS)
 
+.PHONY: test-machines
+test-machines: ## the package in emulated machines, with Debian's kernel and systemd (needs root)
+	@scripts/install_deps.sh test-machines
+	@$(PYTHON) scripts/run_tests.py --suite machines --long
+
 .PHONY: release
 release: ## set up with the build packages only, then build the programs and libquorate
 	@scripts/install_deps.sh build

@@ -3,6 +3,7 @@
 #
 # usage: scripts/install_deps.sh SET [--list]
 #        SET: run build runtime deb dist cross sysroot test test-all test-long bench chart cover
+#             test-machines guest
 #
 # This is the only place that knows package names: make, .ci/run and the Dockerfile call it. All
 # output goes to stderr, so that the caller's stdout stays its own. --list prints the set instead.
@@ -45,7 +46,17 @@ test_all_packages=(
     nginx haproxy python3-celery python3-rq ruby-sidekiq prometheus-redis-exporter
     libinih-dev # Release 0.1.0 needs it; the upgrade tests build that release.
 )
+machine_packages=(
+    python3 python3-redis git mmdebstrap debian-archive-keyring e2fsprogs cpio qemu-system-x86
+    qemu-utils "${deb_packages[@]}"
+)
+# What every guest of tests/machines has, besides Debian's kernel.
+guest_packages=(
+    "${runtime_packages[@]}" "${run_packages[@]}" systemd systemd-sysv dbus kmod busybox-static
+    procps iproute2 e2fsprogs openssh-server openssh-client sudo
+)
 test_long_packages=(
+    "${machine_packages[@]}"
     podman runc netavark aardvark-dns iptables mmdebstrap etcd-server etcd-client prometheus
     "${deb_packages[@]}" lintian systemd-container qemu-user-static "${cross_packages[@]}"
 )
@@ -57,7 +68,7 @@ chart_packages=(python3 python3-matplotlib)
 cover_packages=(libcmocka-dev gcovr python3)
 
 usage() {
-    sed -n '2,8s/^# \{0,1\}//p' "$0" >&2
+    sed -n '2,9s/^# \{0,1\}//p' "$0" >&2
     exit 2
 }
 
@@ -73,6 +84,8 @@ case ${1:-} in
     test) packages+=("${test_packages[@]}") ;;
     test-all) packages+=("${test_all_packages[@]}") ;;
     test-long) packages+=("${test_all_packages[@]}" "${test_long_packages[@]}") ;;
+    test-machines) packages+=("${machine_packages[@]}") ;;
+    guest) packages=("${guest_packages[@]}") ;;
     bench) packages+=("${bench_packages[@]}") ;;
     chart) packages+=("${chart_packages[@]}") ;;
     cover) packages+=("${cover_packages[@]}") ;;
@@ -143,13 +156,13 @@ install_peer() {
             printf 'quorate: %s could not be installed; tests that need it are skipped\n' "$2" >&2
     fi
 }
-if [[ $1 == test-* || $1 == bench ]]; then
+if [[ $1 == test-all || $1 == test-long || $1 == bench ]]; then
     install_peer valkey valkey-server=9.1
 fi
 if [[ $1 == test-long || $1 == bench ]]; then
     install_peer kvrocks kvrocks=2.14
 fi
-if [[ $1 == test-* ]]; then
+if [[ $1 == test-all || $1 == test-long ]]; then
     install_peer redis74 redis-server=7.4.7
     install_peer minio minio-server=2025.01.20.14.49.07 minio
     install_peer helm kubernetes-helm=4.2 helm

@@ -92,6 +92,7 @@ RULES = [
     Rule("image", "dialects: image_test"),
     Rule("random-dialects", "dialects: .*_random_test", 5, Lane.WAITING),
     Rule("dialects", "dialects: ", 2),
+    Rule("machines", "machines: ", 6),
     Rule("fuzz", "fuzz: "),
     Rule("tsan", "tsan: "),
     Rule("other", ""),

@@ -11,12 +11,12 @@ usage: scripts/run_tests.py --basic | --quick | --all | --suite NAME ... [--long
           as one skip
 --long    (or QUORATE_LONG=1) everything at full length, with a fresh seed; also all planted bugs,
           fuzzing, TSan and the container image. `make test-long` runs this in parts (long_run.py)
---suite   one of: tidy unit sim e2e dialects chaos fuzz tsan
+--suite   one of: tidy unit sim e2e dialects chaos machines fuzz tsan
 --results counts the suites that FILE has results of instead of running them, and adds the others
 
 What is a test:
 - a unit test file (cmocka; one case per TEST), or a fuzz target over its kept inputs,
-- a file *_test.{py,sh} below tests/e2e, tests/dialects or tests/chaos that prints TAP
+- a file *_test.{py,sh} below tests/e2e, dialects, chaos or machines that prints TAP
   ("ok N - name", "not ok N - name", "ok N - name # SKIP why"); CONTRIBUTING.md lists the header
   lines that say how to run it,
 - the steps written down in this file: house rules, their self-tests, simulator, fuzzers.
@@ -545,8 +545,8 @@ def script_suite(group, path, is_long, release_builds):
     limit = re.search(r"time limit: (\d+) s", head)
     takes = re.search(r"# takes: (\d+) s", head)
     command = [PYTHON if path.suffix == ".py" else "bash", path]
-    # At full length, chaos fills the machine.
-    alone = "# runs alone: " in head or group == "chaos" and is_long
+    # At full length, chaos fills the machine. So do guests, whose packages must be fetched.
+    alone = "# runs alone: " in head or group == "machines" or group == "chaos" and is_long
     uses_host_network = alone or not has_own_networks()
     limit_s = int(limit.group(1)) if limit else SCRIPT_LIMIT_S
     return Suite(group, name,
@@ -555,7 +555,7 @@ def script_suite(group, path, is_long, release_builds):
                  judge_tap, 3 * limit_s if is_long else limit_s,
                  Lane.ALONE if alone else Lane.FOREGROUND, int(takes.group(1)) if takes else 10,
                  [release_builds[release] for release in old_releases.used_by(path, is_long)],
-                 is_long_only="# long only: " in head,
+                 is_long_only="# long only: " in head or group == "machines",
                  is_basic=f"{group}: {name}" in BASIC_SCRIPTS, uses_host_network=uses_host_network)
 
 
@@ -612,6 +612,7 @@ def suites_of(groups, options):
         "e2e": lambda: script_suites("e2e", options.long, old),
         "dialects": lambda: script_suites("dialects", options.long, old),
         "chaos": lambda: script_suites("chaos", options.long, old),
+        "machines": lambda: script_suites("machines", options.long, old),
         "fuzz": lambda: [Suite("fuzz", "every target, 20 s each", ["scripts/fuzz.sh", "--all", 20],
                                judge_tap, LONG_LIMIT_S, Lane.ALONE, is_long_only=options.all)],
         "tsan": lambda: [Suite("tsan", "data races", ["scripts/tsan.sh"], judge_exit(),
@@ -740,7 +741,7 @@ def parse(arguments):
     parser.add_argument("--quick", action="store_true")
     parser.add_argument("--long", action="store_true",
                         default=os.environ.get("QUORATE_LONG") == "1")
-    every_group = ["tidy", "unit", "sim", "e2e", "dialects", "chaos", "fuzz", "tsan"]
+    every_group = ["tidy", "unit", "sim", "e2e", "dialects", "chaos", "machines", "fuzz", "tsan"]
     parser.add_argument("--suite", action="append", default=[], choices=every_group)
     parser.add_argument("--only", default="")
     parser.add_argument("--list", action="store_true")
