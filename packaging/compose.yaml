@@ -27,7 +27,7 @@ x-environment: &environment
 
 # Applications in other containers use node1:7483 and so on, and Redis Cluster clients node1:7484.
 # Those on this machine come in by listeners of their own, so that they are told addresses that they
-# can reach.
+# can reach. For the same reason, the console in a browser is told the published HTTP ports.
 services:
   node1:
     <<: *node
@@ -40,6 +40,7 @@ services:
         name=host-standalone,listen=0.0.0.0:7478,advertise=127.0.0.1:7483,mode=standalone,hello=redis
         name=redis-cluster,listen=0.0.0.0:7484,mode=redis-cluster,hello=redis
         name=host-redis-cluster,listen=0.0.0.0:7477,advertise=127.0.0.1:7484,mode=redis-cluster,hello=redis
+        name=http,published=127.0.0.1:7481
     ports: ["127.0.0.1:7480:7479", "127.0.0.1:7481:7481", "127.0.0.1:7483:7478", "127.0.0.1:7484:7477"]
     volumes: ["node1:/var/lib/quorate"]
   node2:
@@ -53,6 +54,7 @@ services:
         name=host-standalone,listen=0.0.0.0:7478,advertise=127.0.0.1:7493,mode=standalone,hello=redis
         name=redis-cluster,listen=0.0.0.0:7484,mode=redis-cluster,hello=redis
         name=host-redis-cluster,listen=0.0.0.0:7477,advertise=127.0.0.1:7494,mode=redis-cluster,hello=redis
+        name=http,published=127.0.0.1:7491
     ports: ["127.0.0.1:7490:7479", "127.0.0.1:7491:7481", "127.0.0.1:7493:7478", "127.0.0.1:7494:7477"]
     volumes: ["node2:/var/lib/quorate"]
   node3:
@@ -66,6 +68,7 @@ services:
         name=host-standalone,listen=0.0.0.0:7478,advertise=127.0.0.1:7503,mode=standalone,hello=redis
         name=redis-cluster,listen=0.0.0.0:7484,mode=redis-cluster,hello=redis
         name=host-redis-cluster,listen=0.0.0.0:7477,advertise=127.0.0.1:7504,mode=redis-cluster,hello=redis
+        name=http,published=127.0.0.1:7501
     ports: ["127.0.0.1:7500:7479", "127.0.0.1:7501:7481", "127.0.0.1:7503:7478", "127.0.0.1:7504:7477"]
     volumes: ["node3:/var/lib/quorate"]
 

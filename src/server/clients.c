@@ -2,6 +2,7 @@
  * implementing net's callbacks with front's functions. */
 #include "base/err.h"
 #include "base/os/log.h"
+#include "front/http/origin.h"
 #include "front/http/overflow.h"
 #include "server/server_private.h"
 
@@ -335,6 +336,10 @@ void server_publish_addresses(struct server *server)
                       config->name, config->listen.host,
                       (unsigned)listener_port(server->http[i].listener), addresses[count - 1].host,
                       (unsigned)addresses[count - 1].port);
+        }
+        if (config->published.host[0] != '\0') {
+            fill_address(&addresses[count++], CLIENT_HTTP, HTTP_PUBLISHED_NAME, &config->published,
+                         listener_port(server->http[i].listener));
         }
     }
     node_advertise(server->node->control, addresses, count);

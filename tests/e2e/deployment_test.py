@@ -10,11 +10,12 @@ import shutil
 
 import yaml
 
+from container_host import Container
 from deployment_guide import HOSTS, follow_guide
-from harness import (QUORATE, ROOT, Process, case, contains, expect, main, need,
-                     new_directory, run, wait_until)
-from hosts import Host, Network, do
-from pod import image_environment, pod_environment
+from harness import (QUORATE, ROOT, case, contains, expect, main, need, new_directory, run,
+                     wait_until)
+from hosts import Network, do
+from pod import pod_environment
 
 PACKAGING = ROOT / "packaging"
 SETTLE_S = 60
@@ -84,22 +85,6 @@ def sample():
 
 
 # --- The settings of containers -------------------------------------------------------------------
-
-
-class Container:
-    """A node on a host, with the environment and the user of the image."""
-
-    def __init__(self, host: Host, environment):
-        self.host = host
-        self.variables = [f"{name}={value}"
-                          for name, value in {**image_environment(), **environment}.items()]
-        host.root.write("/usr/local/bin/quorate", pathlib.Path(QUORATE).read_bytes(), 0o755)
-        do(*host.command("install", "-d", "-o", "7480", "-g", "7480", "/var/lib/quorate"))
-        self.process = Process(self.command("serve"), new_directory(), "node")
-
-    def command(self, *words, variables=()):
-        return self.host.command(*self.variables, *variables, "setpriv", "--reuid=7480",
-                                 "--regid=7480", "--clear-groups", "quorate", *words)
 
 
 def check_and_back_up(containers, variables=()):

@@ -45,12 +45,16 @@ function isLoopback(host: string): boolean {
   return /^(localhost|127\.[\d.]+|\[::1\])(:|$)/.test(host);
 }
 
-function baseOf(node: NodeStatus): string | null {
-  const address = node.addresses.http;
+/** A page that came from an advertised address is in the nodes' network, and needs no published one. */
+function baseOf(node: NodeStatus, nodes: NodeStatus[]): string | null {
   if (node.number === homeNode) return HOME;
+  const { http, http_published: published } = node.addresses;
+  const isInside = nodes.some(({ addresses }) => addresses.http === location.host);
   // Another machine's loopback address would lead to the user's own.
-  if (address === undefined || (isLoopback(address) && !isLoopback(location.host))) return null;
-  return `${location.protocol}//${address}`;
+  const address = (isInside ? [http] : [published, http]).find(
+    (each) => each !== undefined && (!isLoopback(each) || isLoopback(location.host)),
+  );
+  return address === undefined ? null : `${location.protocol}//${address}`;
 }
 
 /** Slower in large clusters, where an answer costs the node more. */
@@ -75,7 +79,7 @@ async function ask(base: string): Promise<Partial<Cluster>> {
   if (base === HOME && homeNode !== status.self && status.map_version > 0) {
     homeNode = homeNode === undefined ? status.self : null;
   }
-  const members = status.nodes.map((node) => ({ ...node, base: baseOf(node) }));
+  const members = status.nodes.map((node) => ({ ...node, base: baseOf(node, status.nodes) }));
   return { base, session, status, members };
 }
 

@@ -103,29 +103,29 @@ bool http_origin_is_at(struct bytes origin, const char *host, uint16_t port)
     return host_is_loopback ? origin_is_loopback : is_origin(origin, host, port);
 }
 
-bool http_origin_of_member(const struct control *control,
-                           node_id id,
-                           struct client_address *out_address)
+size_t http_origins_of_member(const struct control *control, node_id id, struct client_address *out)
 {
-    struct client_address addresses[LISTENERS_MAX];
-    const size_t count = node_client_addresses(control, id, addresses);
+    const size_t count = node_client_addresses(control, id, out);
+    size_t kept = 0;
     for (size_t i = 0; i < count; i++) {
-        if (addresses[i].protocol == CLIENT_HTTP && strcmp(addresses[i].name, "http") == 0) {
-            *out_address = addresses[i];
-            return true;
+        if (out[i].protocol == CLIENT_HTTP &&
+            (strcmp(out[i].name, "http") == 0 || strcmp(out[i].name, HTTP_PUBLISHED_NAME) == 0)) {
+            out[kept++] = out[i];
         }
     }
-    return false;
+    return kept;
 }
 
 static bool is_member(const struct node *node, struct bytes origin)
 {
     const struct cluster_map *map = node_map(node->ctx);
     for (size_t i = 0; map != NULL && i < map->node_count; i++) {
-        struct client_address address;
-        if (http_origin_of_member(node->control, map->nodes[i].id, &address) &&
-            http_origin_is_at(origin, address.host, address.port)) {
-            return true;
+        struct client_address addresses[LISTENERS_MAX];
+        const size_t count = http_origins_of_member(node->control, map->nodes[i].id, addresses);
+        for (size_t k = 0; k < count; k++) {
+            if (http_origin_is_at(origin, addresses[k].host, addresses[k].port)) {
+                return true;
+            }
         }
     }
     return false;

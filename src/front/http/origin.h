@@ -14,6 +14,10 @@
 
 #include "front/http/session.h"
 
+/* The name under which a node advertises the address of `--listener name=http,published=`. No
+ * listener can have it, because of the underscore. */
+#define HTTP_PUBLISHED_NAME "http_published"
+
 /* Returns whether the request may change anything, and otherwise answers 403. It may if it has no
  * Origin, or if the origin is loopback, the numeric address that the request was sent to, a host
  * that this node advertises, a member's HTTP address, or the https:// origin that the request was
@@ -27,10 +31,11 @@ bool http_origin_share(struct http_session *http);
  * preflight. */
 bool http_origin_allow(struct http_session *http, struct bytes origin);
 
-/* Gets the address of a member's native HTTP listener. Returns false if it has advertised none. */
-bool http_origin_of_member(const struct control *control,
-                           node_id id,
-                           struct client_address *out_address);
+/* Writes the addresses at which a member serves the console: the advertised and the published one,
+ * as far as it has them. `out` has room for LISTENERS_MAX. Returns their number. */
+size_t http_origins_of_member(const struct control *control,
+                              node_id id,
+                              struct client_address *out);
 /* Whether `origin` is http:// or https:// at that address. All names of loopback count as one. */
 bool http_origin_is_at(struct bytes origin, const char *host, uint16_t port);
 

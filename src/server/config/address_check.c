@@ -63,6 +63,20 @@ static bool check_ports(const struct config *config, char *error, size_t error_s
     return true;
 }
 
+/* A published address takes the place of a listener in the list that a node advertises. */
+static bool check_address_count(const struct config *config, char *error, size_t error_size)
+{
+    if (config->http[0].published.host[0] != '\0' &&
+        config->listener_count + config->http_count == LISTENERS_MAX) {
+        (void)snprintf(error, error_size,
+                       "listener: with a profile and published=, there can be %d listeners, "
+                       "'client' included",
+                       RESP_LISTENERS_MAX - 1);
+        return false;
+    }
+    return true;
+}
+
 /* ---- which members are on other hosts ---- */
 
 /* A member of --cluster or --join. */
@@ -298,7 +312,8 @@ bool address_check(struct options *options,
                    char *error,
                    size_t error_size)
 {
-    if (!check_ports(config, error, error_size)) {
+    if (!check_ports(config, error, error_size) ||
+        !check_address_count(config, error, error_size)) {
         return false;
     }
     if (config->profile != NULL) {

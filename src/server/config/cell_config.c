@@ -36,6 +36,7 @@ static size_t highest_port(const struct config *process)
     for (size_t i = 0; i < process->http_count; i++) {
         port = larger(port, process->http[i].listen.port);
         port = larger(port, process->http[i].advertise.port);
+        port = larger(port, process->http[i].published.port);
     }
     return port;
 }
@@ -123,6 +124,7 @@ void cell_config_make(const struct config *process, size_t cell, struct config *
     for (size_t i = 0; i < process->http_count; i++) {
         shift(process, cell, &out_config->http[i].listen);
         shift(process, cell, &out_config->http[i].advertise);
+        shift(process, cell, &out_config->http[i].published);
     }
     shift(process, cell, &out_config->peer);
     (void)cell_config_directory(process, cell, out_config->data_directory,

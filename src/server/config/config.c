@@ -231,13 +231,16 @@ static bool read_listeners(const struct options *options,
     }
     struct address own = {0};
     struct address default_listen;
+    struct http_addresses http = {0};
     (void)address_parse(config->node.self, &own); /* Validated by read_cluster. */
     config->has_default_shards = strcmp(options_origin(options, "shards"), "default") == 0;
     if (!check_exposure(options, "listen", &default_listen, error, size) ||
         !listeners_from_options(options, own.host, config->listeners, &config->listener_count,
-                                &config->http[0].advertise, (struct option_error){error, size})) {
+                                &http, (struct option_error){error, size})) {
         return false;
     }
+    config->http[0].advertise = http.advertise;
+    config->http[0].published = http.published;
     for (size_t i = 1; i < config->listener_count; i++) {
         char name[LISTENER_NAME_SIZE + 16];
         (void)snprintf(name, sizeof name, "listener '%s'", config->listeners[i].name);
@@ -257,8 +260,9 @@ static bool read_native_http(const struct options *options,
         return true;
     }
     struct http_listener_config *listener = &config->http[config->http_count++];
-    /* Keeps the advertised address, which --listener may have set. */
+    /* Keeps the addresses that --listener may have set. */
     *listener = (struct http_listener_config){.advertise = listener->advertise,
+                                              .published = listener->published,
                                               .name = LISTENER_HTTP,
                                               .kind = SESSION_HTTP,
                                               .dialect = &http_native};

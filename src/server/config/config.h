@@ -39,6 +39,7 @@ struct http_listener_config {
     const struct http_dialect *dialect; /* Only for SESSION_HTTP. */
     struct address listen;
     struct address advertise; /* Advertised unless it is a wildcard. */
+    struct address published; /* For browsers outside the nodes' network; an empty host = none. */
 };
 
 struct config {

@@ -84,6 +84,8 @@ struct entry {
     char name[LISTENER_NAME_SIZE];
     char master[LISTENER_NAME_SIZE];
     struct listener_config config;
+    struct address published;
+    bool has_published;
     bool has_listen;
     bool has_advertise;
     bool has_moved;
@@ -122,8 +124,17 @@ static bool take_extra_part(const struct reading *reading,
         entry->has_unix_mode = true;
         return true;
     }
-    return fail(reading, "its parts are name=, listen=, advertise=, moved=, mode=, master=, "
-                         "hello=, unix=, unix-mode= and trailing-options=, with commas between");
+    if (strcmp(key, "published") == 0) {
+        if (entry->has_published || !read_advertised(value, &entry->published)) {
+            return fail(reading, "published: once, the HOST:PORT by which browsers reach it; not "
+                                 "0.0.0.0, not port 0");
+        }
+        entry->has_published = true;
+        return true;
+    }
+    return fail(reading, "its parts are name=, listen=, advertise=, published=, moved=, mode=, "
+                         "master=, hello=, unix=, unix-mode= and trailing-options=, with commas "
+                         "between");
 }
 
 static bool take_part(const struct reading *reading,
@@ -234,7 +245,8 @@ struct listener_list {
     bool told[RESP_LISTENERS_MAX];                        /* The listener has advertise=. */
     char masters[RESP_LISTENERS_MAX][LISTENER_NAME_SIZE]; /* Each one's master=, or empty. */
     bool named_default;
-    struct address *http_advertise;
+    bool named_http;
+    struct http_addresses *http;
 };
 
 static bool is_same_address(const struct address *a, const struct address *b)
@@ -246,14 +258,18 @@ static bool add_http(const struct reading *reading,
                      const struct entry *entry,
                      struct listener_list *list)
 {
-    if (list->http_advertise->host[0] != '\0') {
+    if (list->named_http) {
         return fail(reading, "two listeners have this name");
     }
-    if (!entry->has_advertise || entry->has_listen || entry->has_moved || entry->has_mode ||
-        entry->has_trailing || entry->has_hello || entry->config.unix_path[0] != '\0') {
-        return fail(reading, "the listener 'http' is the one of --http, and takes only advertise=");
+    if (!(entry->has_advertise || entry->has_published) || entry->has_listen || entry->has_moved ||
+        entry->has_mode || entry->has_trailing || entry->has_hello ||
+        entry->config.unix_path[0] != '\0') {
+        return fail(
+            reading,
+            "the listener 'http' is the one of --http, and takes only advertise= and published=");
     }
-    *list->http_advertise = entry->config.advertise;
+    list->named_http = true;
+    *list->http = (struct http_addresses){entry->config.advertise, entry->published};
     return true;
 }
 
@@ -263,6 +279,10 @@ static bool add_entry(const struct reading *reading,
 {
     if (strcmp(entry->name, LISTENER_HTTP) == 0) {
         return add_http(reading, entry, list);
+    }
+    if (entry->has_published) {
+        return fail(reading, "published= needs name=http; for Redis clients, add a listener that "
+                             "has the published address in advertise=");
     }
     if (strcmp(entry->name, LISTENER_DEFAULT) == 0) {
         if (list->named_default) {
@@ -366,10 +386,10 @@ bool listeners_from_options(const struct options *options,
                             const char *own,
                             struct listener_config out[RESP_LISTENERS_MAX],
                             size_t *out_count,
-                            struct address *out_http_advertise,
+                            struct http_addresses *out_http,
                             struct option_error error)
 {
-    struct listener_list list = {.items = out, .count = 1, .http_advertise = out_http_advertise};
+    struct listener_list list = {.items = out, .count = 1, .http = out_http};
     out[0] = (struct listener_config){.name = LISTENER_DEFAULT};
     if (!address_parse(options_text(options, "listen"), &out[0].listen)) {
         (void)snprintf(error.text, error.size, "listen: not an address HOST:PORT");

@@ -5,7 +5,8 @@
  * listeners, or sets options of "client":
  *   name=public,listen=10.0.0.1:7490,advertise=db1.example:7490,moved=always
  *
- * `name=http,advertise=...` gives the advertised address of the HTTP port.
+ * `name=http,advertise=...` gives the advertised address of the HTTP port, and `published=...` a
+ * second one, for browsers outside the nodes' network.
  *
  * Listeners with the same name on different nodes belong together: a client that connects through
  * "public" is told the "public" addresses of all nodes.
@@ -36,20 +37,25 @@ struct listener_config {
     char unix_path[UNIX_PATH_SIZE_MAX]; /* Empty = it has no Unix socket. */
 };
 
+/* The addresses that `name=http` gives. One with an empty host was not given. */
+struct http_addresses {
+    struct address advertise;
+    struct address published;
+};
+
 /* Returns the address that a listener advertises by default, which is the one it listens on. A
  * listener on all interfaces advertises `own`, the host by which other nodes reach this one, or the
  * machine's name if `own` is loopback or a wildcard. No name is looked up, because on this machine
  * it may resolve to loopback, or not resolve yet. */
 struct address listener_default_advertise(const struct address *listen, const char *own);
 
-/* Fills the list, the default listener first. `out_http_advertise` must be zeroed, and stays zero
- * unless the HTTP port's advertised address is given. After false, `error` says what is wrong and
- * what to do. */
+/* Fills the list, the default listener first. `out_http` must be zeroed. After false, `error` says
+ * what is wrong and what to do. */
 bool listeners_from_options(const struct options *options,
                             const char *own,
                             struct listener_config out[RESP_LISTENERS_MAX],
                             size_t *out_count,
-                            struct address *out_http_advertise,
+                            struct http_addresses *out_http,
                             struct option_error error);
 
 #endif

@@ -166,6 +166,9 @@ void dev_banner_print(const struct dev_layout *layout,
     const bool is_raft = profile->system == DEV_RAFT_KEYS;
     (void)fprintf(out, "console: %s://127.0.0.1:%u/#/%s%s\n", scheme, member->port + 1U,
                   is_raft ? "raft" : "topology?keyspace=", is_raft ? "" : profile->keyspace);
+    if (launch->is_open && member->is_manager) {
+        (void)fprintf(out, "--bind opens only the manager's port: the console stays on loopback\n");
+    }
     (void)fprintf(out, "for status, doctor and top: export QUORATE_URL=%s://", scheme);
     for (size_t i = 0; i < dev_layout_node_count(layout); i++) {
         (void)fprintf(out, "%s127.0.0.1:%zu", i > 0 ? "," : "",

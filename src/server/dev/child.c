@@ -29,6 +29,21 @@ static bool set_error(const char *what, const char *path, char *error, size_t si
     return false;
 }
 
+const char *dev_launch_host(const struct dev_launch *launch)
+{
+    return launch->is_open ? "0.0.0.0" : "127.0.0.1";
+}
+
+bool dev_launch_has_flag(const struct dev_launch *launch, const char *text)
+{
+    for (size_t i = 0; i < launch->flag_count; i++) {
+        if (strstr(launch->flags[i], text) != NULL) {
+            return true;
+        }
+    }
+    return false;
+}
+
 bool dev_child_prepare(struct dev_child *child, char *error, size_t error_size)
 {
     child->delay_ms = DELAY_FIRST_MS;
@@ -201,8 +216,48 @@ static bool spawn(struct dev_child *child,
     return true;
 }
 
-#define OWN_WORDS 8
+#define OWN_WORDS 16
 typedef char own_word[PATH_MAX + 32];
+
+/* Writes the flags that move the child's ports for clients off loopback, and returns their number.
+ * None repeats a flag of the user's, which `serve` would refuse. */
+static size_t write_opening_words(const struct dev_child *child,
+                                  const struct dev_launch *launch,
+                                  own_word *words)
+{
+    const size_t size = sizeof words[0];
+    size_t count = 0;
+    if (launch->profile != NULL) {
+        (void)snprintf(words[count++], size, "--bind=%s", dev_launch_host(launch));
+    }
+    if (child->is_manager) {
+        return count;
+    }
+    if (launch->profile != NULL) {
+        (void)snprintf(words[count++], size, "--peer=%s", child->peer);
+    }
+    if (!dev_launch_has_flag(launch, "--insecure")) {
+        (void)snprintf(words[count++], size, "--insecure");
+    }
+    const char *const names[] = {"name=client", "name=http"};
+    for (size_t i = 0; i < sizeof names / sizeof names[0]; i++) {
+        if (!dev_launch_has_flag(launch, names[i])) {
+            (void)snprintf(words[count++], size, "--listener=%s,advertise=127.0.0.1", names[i]);
+        }
+    }
+    return count;
+}
+
+/* Writes the flag of a listener that is named after its mode. */
+static void write_listener(const struct dev_launch *launch,
+                           const char *mode,
+                           unsigned port,
+                           own_word word)
+{
+    (void)snprintf(word, sizeof(own_word),
+                   "--listener=name=%s,listen=%s:%u,advertise=127.0.0.1:%u,mode=%s,hello=redis",
+                   mode, dev_launch_host(launch), port, port, mode);
+}
 
 /* Writes the child's flags for `serve`, and returns their number. */
 static size_t write_words(const struct dev_child *child,
@@ -215,8 +270,19 @@ static size_t write_words(const struct dev_child *child,
     (void)snprintf(words[count++], size, "--data-dir=%s/%s", child->directory,
                    launch->profile != NULL ? launch->profile : "data");
     if (!child->is_manager) {
-        (void)snprintf(words[count++], size, "--listen=127.0.0.1:%u", child->port);
-        (void)snprintf(words[count++], size, "--http=127.0.0.1:%u", child->port + 1U);
+        const char *host = dev_launch_host(launch);
+        (void)snprintf(words[count++], size, "--listen=%s:%u", host, child->port);
+        (void)snprintf(words[count++], size, "--http=%s:%u", host, child->port + 1U);
+    }
+    if (launch->has_standalone) {
+        write_listener(launch, "standalone", child->port + DEV_STANDALONE_OFFSET, words[count++]);
+    }
+    if (launch->has_redis_cluster) {
+        write_listener(launch, "redis-cluster", child->port + DEV_REDIS_CLUSTER_OFFSET,
+                       words[count++]);
+    }
+    if (launch->is_open) {
+        count += write_opening_words(child, launch, words + count);
     }
     if (launch->profile != NULL) {
         (void)snprintf(words[count++], size, "--profile=%s", launch->profile);
@@ -248,21 +314,6 @@ bool dev_child_start(struct dev_child *child,
     }
     for (size_t i = 0; i < DEV_OPERANDS_MAX && child->operands[i][0] != '\0'; i++) {
         words[count++] = child->operands[i];
-    }
-    char standalone[96];
-    if (launch->has_standalone) {
-        (void)snprintf(standalone, sizeof standalone,
-                       "--listener=name=standalone,listen=127.0.0.1:%u,mode=standalone,hello=redis",
-                       child->port + DEV_STANDALONE_OFFSET);
-        words[count++] = standalone;
-    }
-    char redis_cluster[96];
-    if (launch->has_redis_cluster) {
-        (void)snprintf(
-            redis_cluster, sizeof redis_cluster,
-            "--listener=name=redis-cluster,listen=127.0.0.1:%u,mode=redis-cluster,hello=redis",
-            child->port + DEV_REDIS_CLUSTER_OFFSET);
-        words[count++] = redis_cluster;
     }
     char cells[32];
     if (launch->cell_count > 1) {

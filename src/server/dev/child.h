@@ -14,6 +14,8 @@
 /* From a node's RESP port to its stand-alone port, and to its Redis Cluster port. */
 #define DEV_STANDALONE_OFFSET    3U
 #define DEV_REDIS_CLUSTER_OFFSET 4U
+/* From the first node's RESP port to the lab's port, if that is to be published. */
+#define DEV_LAB_OFFSET 5U
 
 /* Leaves room for a profile's further nodes, and for their peer ports 10,000 higher. */
 #define DEV_PROFILE_PORT_MAX 55000
@@ -67,7 +69,15 @@ struct dev_launch {
     size_t cell_count;
     bool has_standalone;    /* Each node opens a stand-alone port. */
     bool has_redis_cluster; /* Each node opens a port with mode=redis-cluster. */
+    /* The ports for clients listen on all interfaces, so that a container can publish them. They
+     * still advertise 127.0.0.1, and the peer ports stay there. */
+    bool is_open;
 };
+
+/* The host on which the ports for clients listen. */
+const char *dev_launch_host(const struct dev_launch *launch);
+/* Whether any of the flags for serve contains `text`. */
+bool dev_launch_has_flag(const struct dev_launch *launch, const char *text);
 
 /* Makes the child's directories. False: `error` says why not. */
 bool dev_child_prepare(struct dev_child *child, char *error, size_t error_size);

@@ -49,6 +49,10 @@ static const struct option_spec specs[] = {
      "first of node 1's five ports: Redis, HTTP, peer, stand-alone Redis and Redis Cluster; each "
      "further node's are 10 higher",
      1, 65535 - DEV_PORTS_PER_NODE *NODES_MAX, NULL},
+    {"bind", OPTION_CHOICE, false, "127.0.0.1",
+     "where the ports for clients and the lab listen; 0.0.0.0 lets a container publish them, and "
+     "gives full access to whoever reaches them",
+     0, 0, "127.0.0.1|0.0.0.0"},
     {"profile", OPTION_CHOICE, false, "", "run one of the five older systems", 0, 0,
      "raft-keys|ring|partitioned|sharded|replicas"},
     {"port", OPTION_NUMBER, false, "",
@@ -169,16 +173,6 @@ static bool write_own_pid(const struct dev *dev)
            pwrite(dev->lock_fd, text, (size_t)length, 0) == length;
 }
 
-static bool flags_contain(const struct dev_launch *launch, const char *text)
-{
-    for (size_t i = 0; i < launch->flag_count; i++) {
-        if (strstr(launch->flags[i], text) != NULL) {
-            return true;
-        }
-    }
-    return false;
-}
-
 /* Whether every node's port at `offset` is free. If not, warns that there will be no such ports. */
 static bool has_free_ports(const struct dev *dev, unsigned offset, const char *kind)
 {
@@ -195,15 +189,14 @@ static bool has_free_ports(const struct dev *dev, unsigned offset, const char *k
     return true;
 }
 
-/* Whether the user has configured listeners. No stand-alone listener is added then: its flag would
- * override listeners from the environment or a file, or conflict with one of the same name. */
-static bool has_own_listeners(const struct dev_launch *launch)
+/* Whether the environment or a file may have listeners, which a flag --listener would override. */
+static bool has_configured_listeners(const struct dev_launch *launch)
 {
     bool has_own = getenv("QUORATE_LISTENER") != NULL || getenv("QUORATE_CONFIG") != NULL;
     for (size_t i = 0; i < launch->flag_count; i++) {
         has_own |= strncmp(launch->flags[i], "--config", strlen("--config")) == 0;
     }
-    return has_own || flags_contain(launch, "name=standalone");
+    return has_own;
 }
 
 /* Stand-alone ports are optional: the cluster also runs without them. */
@@ -212,7 +205,8 @@ static bool can_open_standalone(const struct dev *dev)
     if (dev->launch.profile != NULL) {
         return false;
     }
-    if (has_own_listeners(&dev->launch)) {
+    if (has_configured_listeners(&dev->launch) ||
+        dev_launch_has_flag(&dev->launch, "name=standalone")) {
         (void)fprintf(stderr, "quorate dev: no stand-alone ports are added to the listeners of "
                               "your configuration\n");
         return false;
@@ -225,12 +219,12 @@ static bool flags_use_port(const struct dev_launch *launch, unsigned port)
 {
     char text[16];
     (void)snprintf(text, sizeof text, ":%u", port);
-    return flags_contain(launch, text);
+    return dev_launch_has_flag(launch, text);
 }
 
 static bool can_open_redis_cluster(const struct dev *dev)
 {
-    return dev->launch.has_standalone && !flags_contain(&dev->launch, "name=redis-cluster") &&
+    return dev->launch.has_standalone && !dev_launch_has_flag(&dev->launch, "name=redis-cluster") &&
            !flags_use_port(&dev->launch, dev->layout.children[0].port + DEV_REDIS_CLUSTER_OFFSET) &&
            has_free_ports(dev, DEV_REDIS_CLUSTER_OFFSET, "Redis Cluster");
 }
@@ -282,6 +276,30 @@ static bool plan(struct dev *dev, const struct options *options)
                                       .flag_count = options->rest_count};
     dev->launch.has_standalone = can_open_standalone(dev);
     dev->launch.has_redis_cluster = can_open_redis_cluster(dev);
+    return true;
+}
+
+/* Only --bind takes ports off loopback. The container image's QUORATE_BIND would open those of a
+ * profile, so the nodes do not get it. Call it after `plan`. */
+static bool plan_bind(struct dev *dev, const struct options *options)
+{
+    dev->launch.is_open = strcmp(options_text(options, "bind"), "0.0.0.0") == 0;
+    if (dev->launch.is_open && has_configured_listeners(&dev->launch)) {
+        (void)fprintf(stderr,
+                      "quorate dev: --bind would override the listeners of QUORATE_LISTENER "
+                      "or of a configuration file; give your settings as flags after --\n");
+        return false;
+    }
+    if (dev->launch.is_open) {
+        (void)fprintf(stderr, "quorate dev: warning: --bind 0.0.0.0: whoever reaches these ports "
+                              "can read and change all data, and stop nodes; publish them on "
+                              "127.0.0.1 only\n");
+    } else if (getenv("QUORATE_BIND") != NULL) {
+        (void)fprintf(stderr,
+                      "quorate dev: QUORATE_BIND is ignored, and the ports are on loopback; "
+                      "to publish them from a container, give --bind 0.0.0.0\n");
+    }
+    (void)unsetenv("QUORATE_BIND");
     return true;
 }
 
@@ -567,7 +585,7 @@ static void open_lab(struct dev *dev)
 {
     char error[400];
     if (!dev->layout.children[0].is_manager) {
-        dev->lab = lab_new(&dev->layout, error, sizeof error);
+        dev->lab = lab_new(&dev->layout, &dev->launch, error, sizeof error);
         if (dev->lab == NULL) {
             (void)fprintf(stderr, "quorate dev: there will be no lab: %s\n", error);
         }
@@ -708,7 +726,8 @@ static int start(struct dev *dev, const struct options *options)
         return EXIT_ERROR;
     }
     withdraw_control_file(dev);
-    if (!plan_layout(dev, options) || !plan(dev, options) || !plan_tls(dev, options)) {
+    if (!plan_layout(dev, options) || !plan(dev, options) || !plan_bind(dev, options) ||
+        !plan_tls(dev, options)) {
         return EXIT_ERROR;
     }
     if (options_switch(options, "detach")) {

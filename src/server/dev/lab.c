@@ -5,11 +5,13 @@
 #include "base/os/heap.h"
 #include "front/http/answer.h"
 #include "front/http/origin.h"
+#include "server/probe.h"
 #include "server/server_private.h"
 
 #include <errno.h>
 #include <signal.h>
 #include <stdio.h>
+#include <stdlib.h>
 
 #define LAB_FAULTS_MAX 64
 /* A hold of the nodes' election timers ends after this time, even if the console that ordered it
@@ -27,6 +29,7 @@ struct lab {
     struct front front;
     struct loop *loop;
     struct listener *listener;
+    struct probe *probe; /* Owned; may be NULL. */
     struct lab_board *board;
     struct dev_layout *layout; /* Borrowed. */
     json_t *faults;            /* Owned: the latest actions, for replays. */
@@ -471,7 +474,22 @@ static uint64_t no_deadline(void *context)
     return LOOP_NO_DEADLINE;
 }
 
-struct lab *lab_new(struct dev_layout *layout, char *error, size_t error_size)
+/* Answers a container's health check in place of the nodes, any of which the lab may stop. */
+static void take_probe(struct lab *lab)
+{
+    char error[100];
+    const char *name = getenv("QUORATE_PROBE_SOCKET");
+    if (name != NULL &&
+        probe_name_check(name, error, sizeof error)) { /* Else the nodes refuse it. */
+        lab->probe = probe_new(lab->loop, name);
+        (void)unsetenv("QUORATE_PROBE_SOCKET");
+    }
+}
+
+struct lab *lab_new(struct dev_layout *layout,
+                    const struct dev_launch *launch,
+                    char *error,
+                    size_t error_size)
 {
     struct lab *lab = heap_alloc(sizeof *lab);
     lab->dialect = (struct http_dialect){.name = "lab", .serve = serve, .refuse = refuse};
@@ -481,7 +499,10 @@ struct lab *lab_new(struct dev_layout *layout, char *error, size_t error_size)
     lab->layout = layout;
     json_set_alloc_funcs(heap_alloc_raw, heap_free); /* Sessions set the same allocator later. */
     lab->faults = json_array();
-    const struct listener_options options = {.address = {.host = "127.0.0.1"},
+    struct address address = {0};
+    (void)snprintf(address.host, sizeof address.host, "%s", dev_launch_host(launch));
+    address.port = launch->is_open ? (uint16_t)(layout->children[0].port + DEV_LAB_OFFSET) : 0;
+    const struct listener_options options = {.address = address,
                                              .limits = connection_limits_default(),
                                              .owner = clients_owner(lab, on_opened)};
     if (listener_new(lab->loop, &options, &lab->listener, error, error_size) == Q_OK) {
@@ -497,6 +518,7 @@ struct lab *lab_new(struct dev_layout *layout, char *error, size_t error_size)
     }
     lab->board->recorded_group = RAFT_KEYS_GROUP;
     lab->board->is_recording = layout->profile->system == DEV_RAFT_KEYS;
+    take_probe(lab);
     return lab;
 }
 
@@ -512,6 +534,7 @@ void lab_free(struct lab *lab)
     }
     json_decref(lab->faults);
     listener_close(lab->listener);
+    probe_free(lab->probe);
     loop_free(lab->loop);
     lab_board_close(lab->board);
     heap_free(lab);

@@ -12,9 +12,13 @@
 
 struct lab;
 
-/* Listens on a free port of 127.0.0.1. Call it before the children are started; it borrows them.
- * NULL: `error` says why. The caller owns the result. */
-struct lab *lab_new(struct dev_layout *layout, char *error, size_t error_size);
+/* Listens on a free port of 127.0.0.1, or with launch->is_open at DEV_LAB_OFFSET on all interfaces.
+ * Call it before the children are started; it borrows them. NULL: `error` says why. The caller owns
+ * the result. */
+struct lab *lab_new(struct dev_layout *layout,
+                    const struct dev_launch *launch,
+                    char *error,
+                    size_t error_size);
 /* Resumes paused nodes and heals the partition, so that the nodes can stop. NULL is fine. */
 void lab_free(struct lab *lab);
 /* Returns the board, which has the lab's port and token. Borrowed until lab_free. */

@@ -48,17 +48,18 @@ static void append_members(struct buf *out, const struct front *front)
     const struct cluster_map *map = node_map(front->node->ctx);
     const size_t start = buf_size(out);
     for (size_t i = 0; map != NULL && i < map->node_count; i++) {
-        struct client_address address;
-        if (!http_origin_of_member(front->node->control, map->nodes[i].id, &address)) {
-            continue;
-        }
-        char source[CLIENT_HOST_SIZE + 16];
-        const bool is_named = !front->checks_access && fits_policy(address.host);
-        (void)snprintf(source, sizeof source, "%s:%u ", is_named ? address.host : "*",
-                       (unsigned)address.port);
-        const struct bytes all = buf_bytes(out);
-        if (memmem(all.data + start, all.size - start, source, strlen(source)) == NULL) {
-            buf_append_text(out, source);
+        struct client_address addresses[LISTENERS_MAX];
+        const size_t count =
+            http_origins_of_member(front->node->control, map->nodes[i].id, addresses);
+        for (size_t k = 0; k < count; k++) {
+            char source[CLIENT_HOST_SIZE + 16];
+            const bool is_named = !front->checks_access && fits_policy(addresses[k].host);
+            (void)snprintf(source, sizeof source, "%s:%u ", is_named ? addresses[k].host : "*",
+                           (unsigned)addresses[k].port);
+            const struct bytes all = buf_bytes(out);
+            if (memmem(all.data + start, all.size - start, source, strlen(source)) == NULL) {
+                buf_append_text(out, source);
+            }
         }
     }
 }

@@ -336,6 +336,10 @@ TEST(a_listener_of_every_interface_advertises_an_address_that_others_can_use)
     EXPECT(!address_names_wildcard(config.listeners[0].advertise.host));
     EXPECT(config.listeners[0].advertise.host[0] != '\0' && config.listener_count == 1);
     EXPECT(is_address(&config.http[0].advertise, "web", 80));
+    EXPECT(config.http[0].published.host[0] == '\0');
+    EXPECT(CONFIGURE(&config, error, "--data-dir=/x", "--listener=name=http,published=desk:81"));
+    EXPECT(is_address(&config.http[0].advertise, "127.0.0.1", 7481));
+    EXPECT(is_address(&config.http[0].published, "desk", 81));
     EXPECT(CONFIGURE(&config, error, "--data-dir=/x", "--listen=0.0.0.0:7480", "--insecure",
                      "--listener=name=client,advertise=db1.example:17480,moved=never"));
     EXPECT(is_address(&config.listeners[0].advertise, "db1.example", 17480));
@@ -388,6 +392,10 @@ TEST(a_listener_that_cannot_be_is_refused_with_what_to_do)
         {"name=A,listen=127.0.0.1:1", "a-z 0-9 -"},
         {"name=,listen=127.0.0.1:1", "a-z 0-9 -"},
         {"name=http,listen=127.0.0.1:1", "takes only advertise="},
+        {"name=http,published=0.0.0.0:1", "published: once"},
+        {"name=http,published=a:1,published=a:2", "published: once"},
+        {"name=http,published=a:1 name=http,advertise=b:1", "two listeners have this name"},
+        {"name=client,published=a:1", "published= needs name=http"},
         {"name=peer,listen=127.0.0.1:1", "not 'peer'"},
         {"name=abcdefghijabcdefghijabcdefghijab,listen=127.0.0.1:1", "1 to 31"},
         {"name=a,listen=1", "HOST:PORT"},
