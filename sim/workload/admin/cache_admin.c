@@ -5,7 +5,7 @@
 #include "db/machine/eviction.h"
 #include "node/groups/groups.h"
 #include "node/links/upgrade.h"
-#include "node/raft/apply/shard_clock.h"
+#include "node/raft/shard_clock.h"
 #include "sim/operator/keyspace_commands.h"
 #include "sim/world/draw.h"
 #include "sim/world/world.h"

@@ -2,7 +2,7 @@
 
 #include "front/stats/metrics.h"
 #include "node/node.h"
-#include "node/raft/apply/shard_clock.h"
+#include "node/raft/shard_clock.h"
 
 enum { AHEAD, REWOUND, REFUSED_FROM, REFUSED_UNTIL, FAMILY_COUNT };
 

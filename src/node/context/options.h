@@ -55,7 +55,7 @@ struct node_options {
     uint32_t bitmap_size_max; /* 0 = VALUE_SIZE_MAX. */
     uint64_t log_keep_bytes;
     /* The log on disk for absent members may reach this size or that of the data, whichever is
-     * larger (node/raft/log/retention.h); 0 = none is retained for them. */
+     * larger (node/raft/retention/retention.h); 0 = none is retained for them. */
     uint64_t log_retain_min;
     /* Hard limit on the logs in memory, also during replay at startup (node/context/log_memory.h);
      * 0 = none. */

@@ -6,9 +6,9 @@
 #include "node/context/context.h"
 #include "node/groups/disk_admission.h"
 #include "node/groups/disk_private.h"
+#include "node/groups/follower_lag.h"
 #include "node/groups/groups.h"
 #include "node/links/peers.h"
-#include "node/raft/follower_lag.h"
 #include "node/raft/liveness.h"
 #include "node/raft/private.h"
 

@@ -3,12 +3,12 @@
 #include "base/mark.h"
 #include "node/context/context.h"
 #include "node/context/payload.h"
+#include "node/groups/follower_lag.h"
 #include "node/groups/groups.h"
-#include "node/raft/apply/shard_clock.h"
-#include "node/raft/follower_lag.h"
 #include "node/raft/liveness.h"
 #include "node/raft/private.h"
 #include "node/raft/replica.h"
+#include "node/raft/shard_clock.h"
 
 int replica_change_members(struct replica *replica,
                            const struct raft_configuration *target,

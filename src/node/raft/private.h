@@ -7,7 +7,7 @@
 #include "node/raft/leader_notices.h"
 #include "node/raft/log/append_batching.h"
 #include "node/raft/log/group_commit.h"
-#include "node/raft/log/log_tails.h"
+#include "node/raft/retention/log_tails.h"
 
 /* Messages of Raft that leave together at the end of the turn (raft_batch.c). */
 struct raft_batch {

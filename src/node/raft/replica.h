@@ -19,11 +19,11 @@
 #include "node/raft/apply/memory_limits.h"
 #include "node/raft/apply/recent_messages.h"
 #include "node/raft/apply/reply_cache.h"
-#include "node/raft/apply/shard_clock.h"
 #include "node/raft/checksum/checksum.h"
 #include "node/raft/checksum/quarantine.h"
 #include "node/raft/inspect/role_history.h"
 #include "node/raft/liveness.h"
+#include "node/raft/shard_clock.h"
 #include "store/wal/wal.h"
 
 /* A SAVE effect of Raft, and the log position at which it is durable. */

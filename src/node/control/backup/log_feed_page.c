@@ -6,7 +6,7 @@
 #include "node/control/state.h"
 #include "node/groups/groups.h"
 #include "node/links/upgrade.h"
-#include "node/raft/log/log_tails.h"
+#include "node/raft/retention/log_tails.h"
 
 /* If a page already has more than this many bytes of entries from disk, no entries from memory are
  * added. One more entry could have 36 MiB, and archivers refuse an answer above 64 MiB. */

@@ -5,12 +5,12 @@
 #include "node/context/context.h"
 #include "node/control/health/private.h"
 #include "node/control/state.h"
+#include "node/groups/follower_lag.h"
 #include "node/groups/groups.h"
 #include "node/leaderless/time/clock_driver.h"
 #include "node/links/cluster_clock.h"
 #include "node/links/peer_health.h"
 #include "node/links/peers.h"
-#include "node/raft/follower_lag.h"
 #include "node/raft/liveness.h"
 #include "node/raft/replica.h"
 

@@ -6,10 +6,10 @@
 #include "node/context/context.h"
 #include "node/control/state.h"
 #include "node/groups/disk_space.h"
+#include "node/groups/follower_lag.h"
 #include "node/groups/groups.h"
 #include "node/leaderless/shards.h"
 #include "node/links/peer_health.h"
-#include "node/raft/follower_lag.h"
 #include "node/raft/snapshot/status.h"
 
 #include <stdlib.h>

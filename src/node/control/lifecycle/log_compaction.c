@@ -7,7 +7,7 @@
  *
  * Both limits may be exceeded while a flush is slow. log_memory_max may not: beyond it, applying
  * pauses until the flush has ended. What lagging replicas still need is retained on disk
- * (node/raft/log/retention.h).
+ * (node/raft/retention/retention.h).
  *
  * A flush writes each key once, however often the log has it. So a busy node with much data lets
  * unflushed entries exceed log_keep_bytes before it asks for a flush: see may_defer_flush.
@@ -26,8 +26,8 @@
 #include "node/groups/groups.h"
 #include "node/leaderless/hints/hints.h"
 #include "node/links/links.h"
-#include "node/raft/log/retention.h"
 #include "node/raft/replica.h"
+#include "node/raft/retention/retention.h"
 
 #define COMPACT_EVERY_MS 100
 #define FLUSH_POLL_MS    5

@@ -5,8 +5,8 @@
 
 #include "node/control/lifecycle/lifecycle.h"
 #include "node/control/lifecycle/replica_drop.h"
-#include "node/raft/log/log_tails.h"
-#include "node/raft/log/retention.h"
+#include "node/raft/retention/log_tails.h"
+#include "node/raft/retention/retention.h"
 
 /* Ends the message of a start that fails on the contents of the data directory. */
 #define START_ADVICE                                                                               \

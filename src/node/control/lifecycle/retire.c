@@ -14,7 +14,7 @@
  * Nothing is kept of a group that has left the cluster.
  *
  * If an archiver still lacks the replica's entries, the RESET or FORGET record is written later
- * (raft/log/log_tails.h).
+ * (raft/retention/log_tails.h).
  */
 #include "base/check.h"
 #include "base/os/heap.h"
@@ -25,8 +25,8 @@
 #include "node/groups/disk_space.h"
 #include "node/groups/groups.h"
 #include "node/leaderless/shards.h"
-#include "node/raft/log/log_tails.h"
 #include "node/raft/replica.h"
+#include "node/raft/retention/log_tails.h"
 
 #include <stdio.h>
 

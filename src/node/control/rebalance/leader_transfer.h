@@ -4,7 +4,7 @@
  * A leader transfers at once if the map pins the leadership to another node, or evicts all leaders
  * from this node. If the map merely prefers another node, by zone or by default, the leader waits
  * for node_options.prefer_after_ms. Writes wait during a transfer, so the target must be healthy
- * and ready (node/raft/follower_lag.h), and attempts that do not last are repeated less and less
+ * and ready (node/groups/follower_lag.h), and attempts that do not last are repeated less and less
  * often. A leader whose disk is much slower than those of its followers hands over too, unless it
  * is pinned (slow_disk.h).
  */

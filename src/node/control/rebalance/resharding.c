@@ -23,8 +23,8 @@
 #include "node/groups/disk_space.h"
 #include "node/groups/groups.h"
 #include "node/links/upgrade.h"
-#include "node/raft/apply/shard_clock.h"
 #include "node/raft/replica.h"
+#include "node/raft/shard_clock.h"
 #include "node/router/map_change.h"
 #include "node/router/request/requests.h"
 

@@ -6,8 +6,8 @@
 #include "node/context/context.h"
 #include "node/context/payload.h"
 #include "node/groups/groups.h"
-#include "node/raft/apply/shard_clock.h"
 #include "node/raft/replica.h"
+#include "node/raft/shard_clock.h"
 
 /* Pause between two OP_MAINTAIN entries, each of which takes about a millisecond to apply. */
 #define PAUSE_MS 4

@@ -3,9 +3,9 @@
 #include "base/inline.h"
 #include "node/context/context.h"
 #include "node/links/peers.h"
-#include "node/raft/apply/shard_clock.h"
 #include "node/raft/eviction/victims.h"
 #include "node/raft/private.h"
+#include "node/raft/shard_clock.h"
 #include "node/raft/snapshot/snapshot_private.h"
 
 #include <inttypes.h>

@@ -10,12 +10,12 @@
 #include "node/context/payload.h"
 #include "node/groups/groups.h"
 #include "node/links/upgrade.h"
-#include "node/raft/apply/shard_clock.h"
 #include "node/raft/checksum/checksum_rows.h"
 #include "node/raft/liveness.h"
 #include "node/raft/log/archive_holds.h"
 #include "node/raft/private.h"
 #include "node/raft/replica.h"
+#include "node/raft/shard_clock.h"
 #include "store/wal/history.h"
 
 /* Limit on the queued steps of a node. Each holds a snapshot, which keeps the engine from

@@ -7,8 +7,8 @@
 #include "node/context/whole_file.h"
 #include "node/links/cluster_clock.h"
 #include "node/links/peers.h"
-#include "node/raft/log/retention.h"
 #include "node/raft/private.h"
+#include "node/raft/retention/retention.h"
 #include "store/wal/history.h"
 
 #include <stdio.h>

@@ -12,8 +12,8 @@
 #include "node/context/context.h"
 #include "node/groups/groups.h"
 #include "node/links/cluster_clock.h"
-#include "node/raft/apply/shard_clock.h"
 #include "node/raft/replica.h"
+#include "node/raft/shard_clock.h"
 #include "node/router/private.h"
 #include "node/router/request/requests.h"
 

@@ -5,7 +5,7 @@
 #include "harness/node_inside.h"
 #include "harness/node_world.h"
 #include "node/groups/disk_space.h"
-#include "node/raft/follower_lag.h"
+#include "node/groups/follower_lag.h"
 
 #define VALUE_SIZE ((size_t)20 * 1024)
 

@@ -1,4 +1,4 @@
-#include "node/raft/apply/shard_clock.h"
+#include "node/raft/shard_clock.h"
 
 #include "base/check.h"
 #include "base/inline.h"

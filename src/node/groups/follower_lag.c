@@ -1,4 +1,4 @@
-#include "node/raft/follower_lag.h"
+#include "node/groups/follower_lag.h"
 
 #include "base/check.h"
 #include "base/min_max.h"

@@ -1,4 +1,4 @@
-#include "node/raft/log/log_tails.h"
+#include "node/raft/retention/log_tails.h"
 
 #include "base/check.h"
 #include "base/os/heap.h"

@@ -8,8 +8,8 @@
  * a stalled catch-up cannot stop writes. Archives (archive_holds.h) may take half of the free
  * space.
  */
-#ifndef Q_NODE_RAFT_LOG_RETENTION_H
-#define Q_NODE_RAFT_LOG_RETENTION_H
+#ifndef Q_NODE_RAFT_RETENTION_RETENTION_H
+#define Q_NODE_RAFT_RETENTION_RETENTION_H
 
 #include "node/parts.h"
 

@@ -9,8 +9,8 @@
  *
  * No safety property depends on any of this.
  */
-#ifndef Q_NODE_RAFT_FOLLOWER_LAG_H
-#define Q_NODE_RAFT_FOLLOWER_LAG_H
+#ifndef Q_NODE_GROUPS_FOLLOWER_LAG_H
+#define Q_NODE_GROUPS_FOLLOWER_LAG_H
 
 #include "core/raft/message.h"
 

@@ -1,4 +1,4 @@
-#include "node/raft/log/retention.h"
+#include "node/raft/retention/retention.h"
 
 #include "base/min_max.h"
 #include "core/raft/history.h"

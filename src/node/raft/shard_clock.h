@@ -4,8 +4,8 @@
  *
  * Stamps never decrease. Shard time is the stamp minus an *offset*, which a rewind increases.
  */
-#ifndef Q_NODE_RAFT_APPLY_SHARD_CLOCK_H
-#define Q_NODE_RAFT_APPLY_SHARD_CLOCK_H
+#ifndef Q_NODE_RAFT_SHARD_CLOCK_H
+#define Q_NODE_RAFT_SHARD_CLOCK_H
 
 #include "base/ids.h"
 #include "core/raft/log.h"

@@ -8,8 +8,8 @@
  * A node that never had an entry of a removed shard keeps an empty tail without members as proof of
  * that. Without it, an archiver would have to assume that the node has discarded entries.
  */
-#ifndef Q_NODE_RAFT_LOG_LOG_TAILS_H
-#define Q_NODE_RAFT_LOG_LOG_TAILS_H
+#ifndef Q_NODE_RAFT_RETENTION_LOG_TAILS_H
+#define Q_NODE_RAFT_RETENTION_LOG_TAILS_H
 
 #include "node/raft/replica.h"
 
