@@ -35,7 +35,7 @@ if(QUORATE_LTO AND CMAKE_C_COMPILER_ID STREQUAL "GNU" AND CMAKE_BUILD_TYPE STREQ
     node/links/cluster_clock.c node/links/peer_health.c node/links/peers.c node/links/pieces.c
     node/links/upgrade.c node/raft/apply/apply.c node/raft/apply/layout_migration.c
     node/raft/apply/recent_messages.c node/raft/apply/reply_cache.c node/raft/shard_clock.c
-    node/raft/eviction/eviction.c
+    node/raft/driver/effects.c node/raft/driver/messages.c node/raft/eviction/eviction.c
     node/raft/replica.c node/raft/snapshot/receive.c node/router/blocking/blocking.c
     node/router/forward/forwarding.c node/router/forward/large_replies.c
     node/router/forward/outcome_lookup.c node/router/keyspaces.c node/router/pipeline*.c
@@ -57,7 +57,8 @@ if(QUORATE_LTO AND CMAKE_C_COMPILER_ID STREQUAL "GNU" AND CMAKE_BUILD_TYPE STREQ
     node/background/bulk_scan.c node/control/membership/epoch_fence.c
     node/control/membership/policy.c node/dispatch.c node/links/peer_message.c node/links/send.c
     node/memory_turn.c node/groups/follower_lag.c node/raft/log/append_batching.c
-    node/raft/log/group_commit.c node/raft/raft_batch.c node/raft/driver/schedule.c node/turn.c
+    node/raft/log/group_commit.c node/raft/raft_batch.c node/raft/driver/schedule.c
+    node/raft/driver/disk_watch.c node/turn.c
     wire/duplex.c wire/frame.c
     # Leaderless rounds.
     core/leaderless/record.c core/leaderless/rounds/query_phase.c core/leaderless/vector.c

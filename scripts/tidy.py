@@ -48,6 +48,12 @@ SUBSYSTEMS = ["context", "background", "links", "raft", "router", "leaderless",
               "control/state.h", "control/map",
               "control/health", "control/rebalance", "control/lifecycle", "control/disaster",
               "control/membership", "control/backup", "control", "", "offline", "compat"]
+# The folders of src/node that make up a subsystem, from the lowest up. A file may use the functions
+# of its own folder and of those before it.
+FOLDERS = {
+    "raft": ["groups", "raft", "raft/log", "raft/eviction", "raft/checksum", "raft/snapshot",
+             "raft/retention", "raft/apply", "raft/inspect", "raft/driver"],
+}
 NODE_API = ("node/parts.h", "node/env.h")
 NODE_INTERNALS = ("node/context/context.h", "node/control/state.h", "node/router/state.h")
 # The pure part of base must not lean on base/os, and neither must the pure rooms.
@@ -161,7 +167,7 @@ def subsystem_of(header):
         return "compat" if in_its_room(header).startswith("node/") else None
     if header == "node/control/state.h":
         return "control/state.h"
-    if parts[1] == "groups":  # It and node/raft call each other, so they have one rank.
+    if parts[1] == "groups":  # The lowest folder of that subsystem (FOLDERS).
         return "raft"
     return "/".join(parts[1:-1][:2 if parts[1] == "control" else 1])
 
@@ -327,24 +333,57 @@ def check_marks(texts):
                                                 f"{places[row.group(1)]} places; exactly one")
 
 
+# What a file defines for other files: functions and constant tables.
+EXPORTED = re.compile(r"^(?:Q_\w+ )*(?!static)[a-z][^\n;(]*[ *](\w+)"
+                      r"(?:\([^;{]*\)\n\{|(?:\[\w*\])? = \{)", re.M)
+STATIC = re.compile(r"^(?:Q_\w+ )*static [^\n;(]*?(\w+)\(", re.M)
+FUNCTION_BODY = re.compile(r"^\{\n.*?^\}", re.M | re.S)
+
+
 def check_node_calls(texts):
     """Calls go down, and no part of the node takes the whole of it."""
     sources = {name: blank(text) for name, text in texts.items()
                if name.endswith(".c") and subsystem_of(name.removeprefix("src/")) in SUBSYSTEMS}
     rank = {name: SUBSYSTEMS.index(subsystem_of(name.removeprefix("src/"))) for name in sources}
-    defined = {function: name for name, code in sources.items() for function in re.findall(
-        r"^(?!static)[a-z][^\n;(]*[ *](\w+)\([^;{]*\)\n\{", code, re.M)}
+    defined = {function: name for name, code in sources.items()
+               for function in EXPORTED.findall(code)}
     for name, code in sources.items():
         whole = re.search(r"\bstruct node \*", code)
         if whole and rank[name] < SUBSYSTEMS.index(""):
             yield (name, code.count("\n", 0, whole.start()) + 1, "whole-node",
                    "take the struct of this part, or of one below it (node/parts.h)")
-        own = set(re.findall(r"^static [^\n;(]*?(\w+)\(", code, re.M))
+        own = set(STATIC.findall(code))
         for call in re.finditer(r"(?<![\w.>])(\w+)\(", code):
             home = defined.get(call.group(1))
             if home and rank[home] > rank[name] and call.group(1) not in own:
                 yield (name, code.count("\n", 0, call.start()) + 1, "upward-call",
                        f"{call.group(1)} is in {home}: report an event (node/events.c)")
+
+
+def check_folder_order(texts, subsystem, order):
+    """No file calls a function of a higher folder, or takes its address. Headers may be included
+    upwards, because the lowest folder's structs embed the state of the higher ones."""
+    sources, rank, defined = {}, {}, {}
+    for name, text in texts.items():
+        if not name.endswith((".c", ".h")) or subsystem_of(name.removeprefix("src/")) != subsystem:
+            continue
+        folder = name.removeprefix("src/node/").rpartition("/")[0]
+        if folder not in order:
+            yield name, 1, "folder-order", f"node/{folder} needs its place in FOLDERS"
+            continue
+        sources[name], rank[name] = blank(text), order.index(folder)
+        exported = EXPORTED if name.endswith(".c") else STATIC
+        defined.update(dict.fromkeys(exported.findall(sources[name]), name))
+    for name, code in sources.items():
+        own = set(STATIC.findall(code))
+        spans = ([body.span() for body in FUNCTION_BODY.finditer(code)] if name.endswith(".h")
+                 else [(0, len(code))])
+        word = re.compile(r"(?<![\w.>])(?<!struct )(?<!enum )\w+")
+        for use in (use for span in spans for use in word.finditer(code, *span)):
+            home = defined.get(use.group())
+            if home and rank[home] > rank[name] and use.group() not in own:
+                yield (name, code.count("\n", 0, use.start()) + 1, "folder-order",
+                       f"{use.group()} is in {home}, a higher folder: see docs/internals/node.md")
 
 
 def check_draws(texts):
@@ -363,6 +402,8 @@ def check_tree(root):
             yield name, number, rule, advice
     yield from check_marks(texts)
     yield from check_node_calls(texts)
+    for subsystem, order in FOLDERS.items():
+        yield from check_folder_order(texts, subsystem, order)
     yield from check_draws(texts)
 
 
@@ -410,6 +451,15 @@ PLANTS = [
     ("whole-node", {"src/node/router/a.c": "struct node *node;\n"}, None),
     ("upward-call", {"src/node/links/a.c": "int a = node_b();\n",
                      "src/node/router/b.c": "int node_b(void)\n{\n}\n"}, None),
+    ("upward-call", {"src/node/links/b.c": "int a = node_b();\n",
+                     "src/node/router/b.c": "Q_NOINLINE int node_b(void)\n{\n}\n"}, None),
+    ("folder-order", {"src/node/groups/a.c": "int a = b();\n",
+                      "src/node/raft/b.c": "int b(void)\n{\n}\n"}, None),
+    ("folder-order", {"src/node/raft/log/address.c": "int (*a)(void) = b;\n",
+                      "src/node/raft/apply/b.c": "Q_FLATTEN int b(void)\n{\n}\n"}, None),
+    ("folder-order", {"src/node/raft/a.h": HEADER + "static inline int a(void)\n{\n    b();\n}\n",
+                      "src/node/raft/log/b.h": HEADER + "static inline int b(void)\n{\n}\n"}, None),
+    ("folder-order", {"src/node/raft/unlisted/a.c": "int a;\n"}, None),
     ("layer", {"src/compat/a/front/a.c": '#include "compat/a/server/b.h"\n'}, None),
     ("plant", {"src/core/a.c": "int a = Q_PLANT(B01);\n"}, None),
     ("library", {"src/front/a.c": "#include <uv.h>\n"}, None),
@@ -446,6 +496,9 @@ CLEAN = {
     "src/wire/http.c": "#include <llhttp.h>\n",
     "src/node/a.c": '#include "store/engine.h"\n\nint b = a->time(1);\n',
     "src/node/long.c": LONG_FUNCTION.replace("    f();\n", "", 3),
+    "src/node/raft/low.c": "int low(void)\n{\n    events->high();\n}\n",
+    "src/node/raft/low.h": HEADER + "int high(void);\n",
+    "src/node/raft/driver/high.c": "int high(void)\n{\n    low();\n}\n",
     "sim/a.c": '#include "sim/world/world.h"\n',
     "sim/draws.c": DRAWS % "if (pick() && pick()) { a = pick() ? pick() : pick(pick()); } pick();",
     "sim/no_draws.c": DRAWS.replace("prng_next", "count") % "g(pick(), pick());",

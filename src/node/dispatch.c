@@ -35,6 +35,7 @@
 #include "node/raft/apply/memory_limits.h"
 #include "node/raft/checksum/checksum.h"
 #include "node/raft/checksum/quarantine.h"
+#include "node/raft/driver/driver.h"
 #include "node/raft/eviction/usage_reports.h"
 #include "node/raft/eviction/victims.h"
 #include "node/raft/leader_notices.h"
@@ -42,6 +43,7 @@
 #include "node/raft/log/archive_holds.h"
 #include "node/raft/replica.h"
 #include "node/raft/rollback_driver.h"
+#include "node/raft/snapshot/snapshot.h"
 #include "node/raft/stall_keepalive.h"
 #include "node/router/blocking/blocking.h"
 #include "node/router/forward/forward_check.h"
@@ -163,7 +165,7 @@ static void receive_rebuild(struct groups *groups, node_id from, struct reader *
     rebuild_request_read(r, &request);
     struct replica *replica = r->failed ? NULL : groups_replica(groups, request.group);
     if (replica != NULL && replica->resume.is_done) {
-        quarantine_request_receive(replica, from, &request);
+        snapshot_send_on_request(replica, from, &request);
     }
 }
 

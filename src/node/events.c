@@ -11,8 +11,11 @@
 #include "node/links/peers.h"
 #include "node/links/pieces.h"
 #include "node/node.h"
+#include "node/raft/driver/driver.h"
 #include "node/raft/eviction/victims.h"
 #include "node/raft/liveness.h"
+#include "node/raft/retention/retention.h"
+#include "node/raft/snapshot/snapshot.h"
 #include "node/router/blocking/blocking.h"
 #include "node/router/delete_prefetch.h"
 #include "node/router/forward/large_replies.h"
@@ -177,6 +180,7 @@ static void role_changed(void *owner, struct replica *replica)
 static void replica_fenced(void *owner, struct replica *replica)
 {
     struct node *node = owner;
+    snapshot_send_leave(replica);
     requests_on_quarantine(node->router, replica);
 }
 
@@ -194,6 +198,7 @@ struct groups_events node_groups_events(struct node *node)
         .route_freed = router_route_freed,
         .replica_added = router_replica_added,
         .replica_freed = router_replica_freed,
+        .holds_changed = retention_update_all,
         .owner = node,
         .time_settled = time_settled,
         .room_made = room_made,

@@ -18,6 +18,8 @@
 #include "node/leaderless/shards.h"
 #include "node/links/peers.h"
 #include "node/raft/checksum/checksum.h"
+#include "node/raft/driver/driver.h"
+#include "node/raft/snapshot/snapshot.h"
 #include "node/router/map_change.h"
 #include "node/router/request/requests.h"
 

@@ -18,6 +18,7 @@
 #include "node/links/peers.h"
 #include "node/links/upgrade.h"
 #include "node/raft/log/archive_holds.h"
+#include "node/raft/snapshot/snapshot.h"
 
 static void follow_map(struct control *control)
 {

@@ -7,7 +7,6 @@
 #include "node/context/context.h"
 #include "node/groups/disk_private.h"
 #include "node/raft/private.h"
-#include "node/raft/snapshot/status.h"
 
 /* The time that flushes and compactions get to begin freeing space. */
 #define STUCK_AFTER_MS 3000
@@ -249,18 +248,6 @@ static uint64_t shortfall_for(const struct groups *groups, uint64_t live)
     return minus_u64(live + disk_with_hysteresis(reserve) + space->probe.log_shrink_min, capacity);
 }
 
-static bool receives_snapshot(const struct groups *groups)
-{
-    const size_t count = snapshot_transfer_count(groups);
-    for (size_t i = 0; i < count; i++) {
-        const struct snapshot_transfer transfer = snapshot_transfer_at(groups, i);
-        if (transfer.to == groups->ctx->self && transfer.rate > 0) {
-            return true;
-        }
-    }
-    return snapshot_installs_any(groups);
-}
-
 static void review_route(const struct groups *groups, struct route *route)
 {
     struct replica_space *own = &route->space;
@@ -272,7 +259,7 @@ static void review_route(const struct groups *groups, struct route *route)
     own->declined_at_ms = own->is_blocked ? own->declined_at_ms : 0;
 }
 
-void disk_admission_review(struct groups *groups, uint64_t elapsed_ms)
+void disk_admission_review(struct groups *groups, uint64_t elapsed_ms, bool receives_snapshot)
 {
     struct disk_space *space = groups->disk_space;
     struct disk_status *status = &space->status;
@@ -297,7 +284,7 @@ void disk_admission_review(struct groups *groups, uint64_t elapsed_ms)
     status->is_blocked = has_any;
     const uint64_t shortfall = has_any ? shortfall_for(groups, current + missing) : 0;
     space->refill_size = shortfall == 0 ? refill_size : 0;
-    if (room_wanted == 0 || shortfall > 0 || receives_snapshot(groups)) {
+    if (room_wanted == 0 || shortfall > 0 || receives_snapshot) {
         space->stuck_ms = 0;
     } else if (!status->usage.is_reclaiming) {
         space->stuck_ms += elapsed_ms;

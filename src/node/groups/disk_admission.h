@@ -42,7 +42,7 @@ raft_index disk_admission_applicable(struct replica *replica, raft_index first, 
 
 /* Unblocks the replicas that have room again, and updates the disk's status. `elapsed_ms` is the
  * time since the last call. */
-void disk_admission_review(struct groups *groups, uint64_t elapsed_ms);
+void disk_admission_review(struct groups *groups, uint64_t elapsed_ms, bool receives_snapshot);
 /* The size that the local replica will have once it is current, as far as that is known. */
 uint64_t disk_admission_live_size(const struct groups *groups, const struct route *route);
 /* Whether replicas are blocked although the live data would fit, and compactions have not helped.

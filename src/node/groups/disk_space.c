@@ -9,7 +9,6 @@
 #include "node/groups/follower_lag.h"
 #include "node/groups/groups.h"
 #include "node/links/peers.h"
-#include "node/raft/liveness.h"
 #include "node/raft/private.h"
 
 #include <stdio.h>
@@ -317,32 +316,6 @@ Q_NOINLINE static struct census take_census(const struct groups *groups,
     return census;
 }
 
-/* A leader cannot decline entries, so one that is short of space transfers its leadership. */
-static void transfer_leadership(struct replica *replica)
-{
-    struct groups *groups = replica->groups;
-    const struct raft *raft = &replica->raft;
-    if (raft->role != RAFT_LEADER || raft->transfer_target != NODE_NONE) {
-        return;
-    }
-    const struct cluster_shard *shard = cluster_map_shard(groups->ctx->view.map, replica->group);
-    if (shard == NULL || !take_census(groups, shard).has_majority) {
-        return;
-    }
-    for (size_t i = 0; i < shard->replicas.count; i++) {
-        const node_id id = shard->replicas.nodes[(i + replica->group) % shard->replicas.count];
-        const struct raft_progress *progress = raft_progress_of(raft, id);
-        const bool has_log = progress != NULL && progress->match_index >= raft->commit_index;
-        if ((follower_is_ready(replica, id) || (has_log && id == follower_best(replica))) &&
-            node_disk_level(groups, id) == DISK_OK &&
-            links_silent_ms(groups->links, id) < groups->ctx->options.election_min_ms) {
-            replica_wake(replica);
-            node_transfer(groups, replica->group, id);
-            return;
-        }
-    }
-}
-
 /* ---- public functions ---- */
 
 void node_watch_disk(struct groups *groups, const struct disk_probe *probe)
@@ -409,30 +382,30 @@ void disk_space_deinit(struct groups *groups)
     heap_free(groups->disk_space);
 }
 
-/* Not inlined: tests/bench/cost.py leaves timers out by their names. */
-Q_NOINLINE void disk_space_tick(struct groups *groups)
+bool disk_space_poll(struct groups *groups)
 {
     struct disk_space *space = groups->disk_space;
     if (!is_watched(groups)) {
-        return;
+        return false;
     }
     if (groups->ctx->now_ms >= space->measure_at_ms) {
         measure(groups);
     }
-    if (groups->ctx->now_ms < space->report_at_ms) {
-        return;
-    }
+    return groups->ctx->now_ms >= space->report_at_ms;
+}
+
+void disk_space_report(struct groups *groups, bool receives_snapshot)
+{
+    struct disk_space *space = groups->disk_space;
     space->report_at_ms = groups->ctx->now_ms + REPORT_MS;
     if (space->probe.size_of != NULL) {
         measure_keyspaces(groups);
     }
-    disk_admission_review(groups, min_u64(groups->ctx->now_ms - space->reported_at_ms, REPORT_MS));
+    disk_admission_review(groups, min_u64(groups->ctx->now_ms - space->reported_at_ms, REPORT_MS),
+                          receives_snapshot);
     space->reported_at_ms = groups->ctx->now_ms;
     send_reports(groups);
     space->report_count++;
-    for (size_t i = 0; i < groups_replica_count(groups) && space->status.level != DISK_OK; i++) {
-        transfer_leadership(groups_replica_at(groups, i));
-    }
 }
 
 uint64_t disk_space_deadline(const struct groups *groups)
@@ -498,13 +471,18 @@ uint64_t disk_space_step(const struct groups *groups)
     return groups->disk_space->step;
 }
 
+bool disk_space_majority_has_room(const struct groups *groups, const struct cluster_shard *shard)
+{
+    return take_census(groups, shard).has_majority;
+}
+
 bool disk_space_defers_to_others(const struct groups *groups, group_id group)
 {
     if (groups->disk_space->status.level != DISK_EXHAUSTED) {
         return false;
     }
     const struct cluster_shard *shard = cluster_map_shard(groups->ctx->view.map, group);
-    return shard != NULL && take_census(groups, shard).has_majority;
+    return shard != NULL && disk_space_majority_has_room(groups, shard);
 }
 
 bool disk_space_is_needed(const struct groups *groups, group_id group)

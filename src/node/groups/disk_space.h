@@ -103,7 +103,10 @@ void node_measure_keyspaces(struct groups *groups);
 
 void disk_space_init(struct groups *groups);
 void disk_space_deinit(struct groups *groups);
-void disk_space_tick(struct groups *groups);
+/* Measures the disk if that is due. Returns whether disk_space_report is due. */
+bool disk_space_poll(struct groups *groups);
+/* Measures the keyspaces, reviews the blocked replicas, and reports to the peers. */
+void disk_space_report(struct groups *groups, bool receives_snapshot);
 uint64_t disk_space_deadline(const struct groups *groups);
 void disk_space_receive(struct groups *groups, node_id from, struct reader *r);
 
@@ -119,6 +122,8 @@ void disk_space_count_refusal(struct groups *groups);
 void disk_space_charge(struct groups *groups, uint64_t size);
 /* The bytes that may be stored between two calls of disk_space_charge. */
 uint64_t disk_space_step(const struct groups *groups);
+/* Whether a majority of the shard's replicas are reachable and above their reserve. */
+bool disk_space_majority_has_room(const struct groups *groups, const struct cluster_shard *shard);
 /* True when this node is below its floor, and a majority of the shard has room without it. */
 bool disk_space_defers_to_others(const struct groups *groups, group_id group);
 /* The engine's estimate of the bytes of the local replica; 0 if there is no estimate. */

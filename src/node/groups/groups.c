@@ -3,21 +3,9 @@
 #include "node/groups/groups.h"
 
 #include "base/check.h"
-#include "base/err.h"
-#include "base/mark.h"
 #include "base/os/heap.h"
-#include "db/machine/memory/long_entry.h"
 #include "node/context/context.h"
-#include "node/context/payload.h"
-#include "node/groups/changes.h"
-#include "node/groups/disk_space.h"
 #include "node/links/peers.h"
-#include "node/raft/checksum/checksum.h"
-#include "node/raft/eviction/eviction.h"
-#include "node/raft/eviction/victims.h"
-#include "node/raft/liveness.h"
-#include "node/raft/log/archive_holds.h"
-#include "node/raft/log/log_sender.h"
 #include "node/raft/private.h"
 #include "node/raft/replica.h"
 
@@ -51,66 +39,6 @@ node_id groups_guess_leader(const struct groups *groups, group_id group, uint64_
         }
     }
     return best;
-}
-
-/* ---- the table ---- */
-
-struct groups *groups_new(struct node_context *ctx,
-                          struct links *links,
-                          struct groups_events events)
-{
-    struct groups *groups = heap_alloc(sizeof *groups);
-    groups->ctx = ctx;
-    groups->links = links;
-    disk_space_init(groups);
-    eviction_init(groups);
-    snapshots_init(groups);
-    list_init(&groups->streams);
-    list_init(&groups->streams_wanted);
-    list_init(&groups->checks_due);
-    list_init(&groups->checksums);
-    list_init(&groups->reports);
-    list_init(&groups->fenced);
-    list_init(&groups->dirty);
-    list_init(&groups->saving);
-    list_init(&groups->batches);
-    list_init(&groups->linger.replicas);
-    list_init(&groups->linger.peers);
-    list_init(&groups->kept_outcomes);
-    liveness_init(groups);
-    log_sender_init(groups);
-    archive_holds_init(groups);
-    victims_init(groups);
-    list_init(&groups->message_memory.records);
-    list_init(&groups->change_memory.blocks);
-    groups->change_memory.notifications = notifications_new();
-    const size_t changes_max = groups->ctx->options.changes_bytes_max;
-    groups->change_memory.bytes_max = changes_max > 0 ? changes_max : CHANGES_BYTES_MAX;
-    groups->events = events;
-    return groups;
-}
-
-void groups_free(struct groups *groups)
-{
-    Q_CHECK(groups->replica_count == 0);
-    disk_space_deinit(groups);
-    eviction_deinit(groups);
-    snapshots_deinit(groups);
-    groups_free_routes(groups);
-    log_sender_deinit(groups);
-    archive_holds_deinit(groups);
-    victims_deinit(groups);
-    heap_free(groups->log_tails.items);
-    reply_cache_expire(groups, UINT64_MAX);
-    timer_heap_deinit(&groups->timers);
-    buf_deinit(&groups->replies);
-    long_entry_free(groups->long_entry);
-    payload_unref(groups->long_entry_payload);
-    notifications_free(groups->change_memory.notifications);
-    heap_free(groups->replicas);
-    heap_free(groups->routes);
-    heap_free(groups->trace);
-    heap_free(groups);
 }
 
 static void add_route(struct groups *groups, group_id group, bool is_leaderless)
@@ -226,23 +154,6 @@ bool group_is_leaderless(const struct groups *groups, group_id group)
     return route != NULL && route->is_leaderless;
 }
 
-void groups_add(struct groups *groups, struct replica *replica)
-{
-    struct route *route = groups_route(groups, replica->group);
-    Q_CHECK(route != NULL && route->replica == NULL);
-    groups->has_taken_part = node_is_active(groups);
-    route->replica = replica;
-    route->announced = NODE_NONE; /* Leader notices are ignored once there is a local replica. */
-    size_t place = groups->replica_count++;
-    while (place > 0 && groups->replicas[place - 1]->group > replica->group) {
-        groups->replicas[place] = groups->replicas[place - 1];
-        place--;
-    }
-    groups->replicas[place] = replica;
-    replica_note_log(replica);
-    replica_touch(replica);
-}
-
 /* Whether the replica no longer keeps the node from serving: it has passed the startup rollback
  * check, or `resume_alone` is set and the grace period is over. The Raft group itself stays silent
  * until a majority has answered the check: it could commit nothing without one. */
@@ -251,25 +162,6 @@ static bool lets_node_take_part(const struct replica *replica)
     const struct node_context *ctx = replica->ctx;
     return replica->resume.is_done ||
            (ctx->options.resume_alone && ctx->now_ms >= replica->resume.grace_until_ms);
-}
-
-void groups_detach_replica(struct groups *groups, struct replica *replica)
-{
-    snapshot_send_leave(replica);
-    snapshot_receive_leave(replica);
-    checksum_leave(replica);
-    eviction_leave(replica);
-    list_remove(&replica->fence.link);
-    liveness_leave(replica);
-    log_sender_leave(replica);
-    groups_route(groups, replica->group)->replica = NULL;
-    size_t place = 0;
-    while (groups->replicas[place] != replica) {
-        place++;
-    }
-    groups->replica_count--;
-    memmove(groups->replicas + place, groups->replicas + place + 1,
-            (groups->replica_count - place) * sizeof(struct replica *));
 }
 
 bool groups_any_is_active(const struct groups *groups)

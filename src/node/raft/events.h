@@ -1,11 +1,12 @@
-/* The events that Raft shards report to the higher parts of a node. node/events.c says who gets
- * each event. Handlers run synchronously, and may call the shard. */
+/* The events that Raft shards report to the higher folders and parts of a node. node/events.c says
+ * who gets each event. Handlers run synchronously, and may call the shard. */
 #ifndef Q_NODE_RAFT_EVENTS_H
 #define Q_NODE_RAFT_EVENTS_H
 
 #include "core/raft/raft.h"
 
 struct buf;
+struct groups;
 struct replica;
 struct route;
 
@@ -15,6 +16,8 @@ struct groups_events {
     void (*route_freed)(struct route *route);
     void (*replica_added)(struct replica *replica);
     void (*replica_freed)(struct replica *replica);
+    /* An archive needs other entries of the log than before (log/archive_holds.h). */
+    void (*holds_changed)(struct groups *groups);
 
     void *owner; /* The first argument of the handlers below. */
     /* Requests that waited for a shard's time may continue. */

@@ -40,6 +40,16 @@ struct raft_peer {
     uint64_t disk_level_until_ms; /* When that report expires. */
 };
 
+/* The replacement of a replica's state by a snapshot, from the last chunk until Raft is told. */
+struct installation {
+    struct replica *replica; /* Borrowed; NULL = none is under way. */
+    raft_index index;
+    raft_term index_term;
+    bool keeps_log; /* The replica is quarantined, and its log goes beyond the snapshot. */
+    bool is_flushing;
+    uint64_t poll_at_ms;
+};
+
 struct groups {
     /* The lower parts of the node; borrowed. */
     struct node_context *ctx;
@@ -83,6 +93,7 @@ struct groups {
     struct list streams;         /* Snapshots being sent: struct snapshot_sender, owned. */
     struct list streams_wanted;  /* Replicas that wait to send a snapshot, oldest first. */
     struct snapshots *snapshots; /* Owned (snapshot_private.h). */
+    struct installation installation;
     uint64_t last_stream_id;
     uint64_t resume_at_ms; /* When the next rollback check has work. */
     uint64_t resume_log_at_ms;
@@ -100,9 +111,14 @@ struct groups {
 };
 
 /* replica.c */
-/* Carries out SAVE and SEND effects, but applies nothing: replica_collect must follow. */
-void replica_collect_output(struct replica *replica);
-void replica_log_done(struct replica *replica);
+/* Whether the replica's log must not change, because it will restart after the snapshot that is
+ * being installed. */
+bool snapshot_freezes_log(const struct replica *replica);
+/* Whether this follower applies more slowly than it receives. It must not keep the rest in memory.
+ * So it withholds its acknowledgements, which closes the leader's window without wasting what is
+ * under way; the leader asks again after each heartbeat. Applying needs no further entries, so this
+ * ends by itself. */
+bool replica_is_applying_backlog(const struct replica *replica);
 /* These append the body of a RAFT message: its group and header, then each of its entries. */
 void replica_write_message(const struct replica *replica,
                            const struct raft_message *message,
@@ -117,21 +133,6 @@ void replica_apply(struct replica *replica, raft_index first, raft_index last);
 /* Queues a copy of a Raft message that has no entries and begins with its group id.
  * raft_batches_send sends each peer's queue as one message. */
 void raft_batch_add(struct groups *groups, node_id to, enum channel channel, struct bytes message);
-
-/* snapshot/send.c */
-void snapshot_send_start(struct replica *replica, node_id to);
-/* Sends a snapshot to replace a follower's state, even if its log is up to date. */
-void snapshot_send_rebuild(struct replica *replica, node_id to);
-/* Cancels the outgoing snapshots of a replica that is being removed. */
-void snapshot_send_leave(struct replica *replica);
-
-/* snapshot/install.c */
-/* Whether the replica's log must not change, because it will restart after the snapshot that is
- * being installed. */
-bool snapshot_freezes_log(const struct replica *replica);
-
-/* snapshot/receive.c */
-void snapshot_receive_leave(const struct replica *replica);
 
 /* Whether the peer had already been silent for an election timeout when this node last read its
  * messages between two stalls. Further stalls then do not extend its timeout

@@ -154,9 +154,6 @@ struct route {
 };
 
 /* replica.c */
-/* Allocates an empty replica that is not running. */
-struct replica *replica_new(struct groups *groups, group_id group);
-void replica_free(struct replica *replica);
 /* Makes room in the log's ring buffer for `count` more entries, and for those that Raft may add by
  * itself. */
 void replica_make_room(struct replica *replica, size_t count);
@@ -177,17 +174,14 @@ static inline struct payload **replica_payload_slot(struct replica *replica, raf
 bool replica_entry_is_long(const struct replica *replica,
                            raft_index index,
                            const struct raft_entry *entry);
-void replica_receive(struct replica *replica, node_id from, struct bytes body);
-/* Advances Raft's clock. */
-void replica_tick(struct replica *replica);
 /* Schedules replica_collect. Call it after any input to Raft. */
 void replica_touch(struct replica *replica);
-/* Carries out Raft's effects. Returns false when the turn's time is used up. */
-bool replica_collect(struct replica *replica);
+/* True while a snapshot of the group is being installed: its state machine is not usable. */
+bool snapshot_is_installing(const struct replica *replica);
+/* Whether a snapshot of any group is being installed. */
+bool snapshot_installs_any(const struct groups *groups);
 /* Whether Raft may run: the rollback check is done, and no snapshot is being installed. */
 bool replica_is_running(const struct replica *replica);
-/* Sets the replica's timer to Raft's next deadline, or to `tick_at_ms` if that is earlier. */
-void replica_schedule(struct replica *replica, uint64_t tick_at_ms);
 /* The replies of the batch that is being applied, one after the other. */
 struct bytes replica_batch_replies(const struct replica *replica);
 /* Whether the replica may still lack keys that were written before it was created or started. If
@@ -226,6 +220,9 @@ struct group_state {
 #define GROUP_STATE_SIZE_MAX (62 + RAFT_CONFIGURATION_SIZE_MAX)
 void group_state_write(struct writer *w, const struct group_state *state);
 bool group_state_read(struct bytes in, struct group_state *out_state);
+
+/* raft_batch.c */
+void raft_batches_send(struct groups *groups);
 
 /* members.c */
 /* Proposes `target` as the configuration. Returns the errors of raft_propose_configuration. */

@@ -19,6 +19,7 @@
 #include "node/links/peers.h"
 #include "node/links/upgrade.h"
 #include "node/raft/apply/layout_migration.h"
+#include "node/raft/driver/driver.h"
 #include "node/raft/replica.h"
 #include "node/raft/rollback_driver.h"
 #include "node/router/request/requests.h"

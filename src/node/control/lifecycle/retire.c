@@ -27,6 +27,7 @@
 #include "node/leaderless/shards.h"
 #include "node/raft/replica.h"
 #include "node/raft/retention/log_tails.h"
+#include "node/raft/snapshot/snapshot.h"
 
 #include <stdio.h>
 

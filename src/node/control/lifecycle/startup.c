@@ -17,6 +17,7 @@
 #include "node/control/rebalance/reconfiguration.h"
 #include "node/control/state.h"
 #include "node/groups/groups.h"
+#include "node/raft/driver/driver.h"
 #include "node/raft/retention/retention.h"
 #include "node/raft/rollback_driver.h"
 #include "store/wal/history.h"

@@ -22,6 +22,7 @@
 #include "node/leaderless/moves/life_driver.h"
 #include "node/offline/offline_node.h"
 #include "node/raft/replica.h"
+#include "node/raft/snapshot/snapshot.h"
 
 #include <stdio.h>
 

@@ -7,10 +7,8 @@
 #include "db/machine/key_tally.h"
 #include "node/context/context.h"
 #include "node/groups/follower_lag.h"
-#include "node/groups/groups.h"
 #include "node/links/peer_message.h"
 #include "node/links/peers.h"
-#include "node/raft/checksum/checksum.h"
 #include "node/raft/leadership.h"
 #include "node/raft/liveness.h"
 #include "node/raft/private.h"
@@ -81,7 +79,6 @@ static bool begin_quarantine(struct replica *replica)
     log_event(LOG_ERROR, "replica_fenced", "group=%u applied=%llu", replica->group,
               (unsigned long long)fence->at);
     fence->ticket = replica_save_state(replica, replica->raft.hard);
-    snapshot_send_leave(replica);
     groups->events.replica_fenced(groups->events.owner, replica);
     replica_touch(replica);
     return true;
@@ -266,32 +263,4 @@ uint64_t quarantine_deadline(const struct groups *groups)
         }
     }
     return at;
-}
-
-void quarantine_request_receive(struct replica *replica,
-                                node_id from,
-                                const struct rebuild_request *request)
-{
-    const struct raft *raft = &replica->raft;
-    if (raft->role != RAFT_LEADER || raft->hard.term != request->term || replica->fence.is_up ||
-        raft_progress_of(raft, from) == NULL) {
-        return;
-    }
-    replica->fence.requester = from;
-    replica->fence.requested_at_ms = replica->ctx->now_ms;
-    if (replica->fence.miscount == MISCOUNT_QUARANTINE) {
-        replica->fence.miscount = MISCOUNT_HAND_OVER; /* One replica in quarantine is enough. */
-    }
-    if (replica->fence.miscount != MISCOUNT_NONE &&
-        replica->ctx->now_ms < replica->fence.hand_over_at_ms) {
-        return; /* The snapshot would read the whole shard, and fail again. */
-    }
-    if (raft->applied_index > request->applied) {
-        snapshot_send_rebuild(replica, from);
-    } else if (raft->log.last_index == raft->applied_index) {
-        /* The quarantined replica needs a snapshot past its applied index, so propose an entry to
-         * get there. */
-        Q_MARK(FENCE_REQUEST_NEEDS_ENTRY);
-        checksum_propose(replica);
-    }
 }

@@ -29,7 +29,6 @@
 
 struct key_tally;
 struct replica;
-struct rebuild_request;
 
 /* What a replica still has to do after a wrong count of keys. */
 enum miscount_step { MISCOUNT_NONE, MISCOUNT_HAND_OVER, MISCOUNT_QUARANTINE };
@@ -73,9 +72,5 @@ bool quarantine_ask_for_snapshot(struct replica *replica);
  * is wrong. */
 void quarantine_turn(struct groups *groups);
 uint64_t quarantine_deadline(const struct groups *groups);
-/* Handles a quarantined replica's request for a snapshot. */
-void quarantine_request_receive(struct replica *replica,
-                                node_id from,
-                                const struct rebuild_request *request);
 
 #endif

@@ -2,6 +2,7 @@
  * timer is due, or that waited for the log. */
 #include "core/raft/suspect.h"
 #include "node/context/context.h"
+#include "node/raft/driver/driver.h"
 #include "node/raft/private.h"
 #include "node/raft/replica.h"
 

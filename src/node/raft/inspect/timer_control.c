@@ -44,12 +44,10 @@ void timer_control_poll(struct groups *groups)
     }
 }
 
-void timer_control_catch_up(struct replica *replica)
+bool timer_control_has_orders(const struct replica *replica)
 {
     const struct timer_control *control = control_of(replica);
-    if (control != NULL && has_new_orders(control)) {
-        replica_tick(replica);
-    }
+    return control != NULL && has_new_orders(control);
 }
 
 void timer_control_apply(struct replica *replica)

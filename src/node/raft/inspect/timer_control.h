@@ -41,8 +41,9 @@ void timer_control_poll(struct groups *groups);
 
 /* The functions below ignore replicas that are not recorded. */
 
-/* Ticks the replica if there are new orders. Call it before each message. */
-void timer_control_catch_up(struct replica *replica);
+/* Whether the replica has orders that are not carried out yet. It must then tick before it gets a
+ * message. */
+bool timer_control_has_orders(const struct replica *replica);
 /* Call it before each raft_tick. */
 void timer_control_apply(struct replica *replica);
 /* Whether the lab holds the replica's timers. */

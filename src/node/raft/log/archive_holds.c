@@ -8,7 +8,6 @@
 #include "node/links/cluster_clock.h"
 #include "node/links/peers.h"
 #include "node/raft/private.h"
-#include "node/raft/retention/retention.h"
 #include "store/wal/history.h"
 
 #include <stdio.h>
@@ -119,9 +118,7 @@ static void take_positions(struct groups *groups, struct hold news, struct bytes
     }
     buf_deinit(&hold->encoded);
     *hold = news;
-    for (size_t i = 0; i < groups->replica_count; i++) {
-        retention_update(groups->replicas[i]);
-    }
+    groups->events.holds_changed(groups);
 }
 
 /* ---- the file and the messages ---- */

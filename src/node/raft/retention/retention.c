@@ -120,6 +120,13 @@ void retention_update(struct replica *replica)
     log_sender_refresh(replica);
 }
 
+void retention_update_all(struct groups *groups)
+{
+    for (size_t i = 0; i < groups->replica_count; i++) {
+        retention_update(groups->replicas[i]);
+    }
+}
+
 void retention_enforce(struct groups *groups, struct retention_limit *limit)
 {
     struct node_context *ctx = groups->ctx;

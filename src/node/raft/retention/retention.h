@@ -30,6 +30,7 @@ void retention_limit_update(struct retention_limit *limit,
                             uint64_t now_ms);
 /* Tells the log which of the replica's entries to retain. Call it before they leave memory. */
 void retention_update(struct replica *replica);
+void retention_update_all(struct groups *groups);
 /* Drops retained segments that are no longer needed or have no room, and gives up the snapshots
  * that needed them. */
 void retention_enforce(struct groups *groups, struct retention_limit *limit);

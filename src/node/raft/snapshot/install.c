@@ -10,6 +10,7 @@
 #include "base/os/log.h"
 #include "db/machine/memory/long_entry.h"
 #include "node/context/context.h"
+#include "node/raft/snapshot/snapshot.h"
 #include "node/raft/snapshot/snapshot_private.h"
 #include "store/ingester.h"
 
@@ -29,7 +30,7 @@ static void reset_log(struct replica *replica, raft_index index)
 
 static void install_end(struct groups *groups)
 {
-    struct installation *installation = &groups->snapshots->installation;
+    struct installation *installation = &groups->installation;
     struct replica *replica = installation->replica;
     const raft_index index = installation->index;
     machine_deinit(&replica->machine);
@@ -114,7 +115,7 @@ enum snapshot_need snapshot_need_of(const struct replica *replica, raft_term ter
 void installation_begin(struct replica *replica, raft_index index, raft_term index_term)
 {
     Q_CHECK(!snapshot_installs_any(replica->groups));
-    replica->groups->snapshots->installation = (struct installation){
+    replica->groups->installation = (struct installation){
         .replica = replica,
         .index = index,
         .index_term = index_term,
@@ -124,7 +125,7 @@ void installation_begin(struct replica *replica, raft_index index, raft_term ind
 
 void installation_cancel(struct groups *groups)
 {
-    struct installation *installation = &groups->snapshots->installation;
+    struct installation *installation = &groups->installation;
     if (installation->replica != NULL) {
         replica_touch(installation->replica);
     }
@@ -134,7 +135,7 @@ void installation_cancel(struct groups *groups)
 bool installation_complete(struct groups *groups)
 {
     struct node_context *ctx = groups->ctx;
-    struct installation *installation = &groups->snapshots->installation;
+    struct installation *installation = &groups->installation;
     if (ctx->now_ms < installation->poll_at_ms) {
         return false;
     }
@@ -148,21 +149,6 @@ bool installation_complete(struct groups *groups)
         install_end(groups);
     }
     return !snapshot_installs_any(groups);
-}
-
-bool snapshot_installs_any(const struct groups *groups)
-{
-    return groups->snapshots->installation.replica != NULL;
-}
-
-bool snapshot_is_installing(const struct replica *replica)
-{
-    return replica->groups->snapshots->installation.replica == replica;
-}
-
-bool snapshot_freezes_log(const struct replica *replica)
-{
-    return snapshot_is_installing(replica) && !replica->groups->snapshots->installation.keeps_log;
 }
 
 int snapshot_sync_names(struct node_context *ctx)

@@ -11,6 +11,7 @@
 #include "node/groups/disk_admission.h"
 #include "node/groups/disk_space.h"
 #include "node/links/peers.h"
+#include "node/raft/snapshot/snapshot.h"
 #include "node/raft/snapshot/snapshot_private.h"
 
 #include <stdio.h>
@@ -411,7 +412,7 @@ void snapshot_receive_leave(const struct replica *replica)
     struct groups *groups = replica->groups;
     const struct snapshot_progress *at = &groups->snapshots->incoming.at;
     if (snapshot_is_installing(replica)) {
-        groups->snapshots->installation = (struct installation){0};
+        groups->installation = (struct installation){0};
     }
     legacy_receive_leave(replica);
     if (at->index > 0 && at->group == replica->group && !groups->snapshots->incoming.is_complete) {
@@ -429,7 +430,7 @@ void snapshot_receive_stop(struct groups *groups)
 {
     legacy_receive_stop(groups);
     groups->snapshots->incoming = (struct incoming_snapshot){0};
-    groups->snapshots->installation = (struct installation){0};
+    groups->installation = (struct installation){0};
 }
 
 int snapshot_recover(struct groups *groups, char *error, size_t error_size)

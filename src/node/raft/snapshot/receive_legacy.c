@@ -18,6 +18,7 @@
 #include "node/groups/disk_space.h"
 #include "node/links/peer_message.h"
 #include "node/links/peers.h"
+#include "node/raft/snapshot/snapshot.h"
 #include "node/raft/snapshot/snapshot_private.h"
 
 #define DIRECTORY      "snapshots"

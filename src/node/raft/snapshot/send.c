@@ -16,6 +16,7 @@
 #include "node/groups/disk_space.h"
 #include "node/links/peers.h"
 #include "node/raft/log/log_sender.h"
+#include "node/raft/snapshot/snapshot.h"
 #include "node/raft/snapshot/snapshot_private.h"
 #include "node/raft/snapshot/stream.h"
 
@@ -314,11 +315,6 @@ void snapshot_send_start(struct replica *replica, node_id to)
     }
 }
 
-void snapshot_send_rebuild(struct replica *replica, node_id to)
-{
-    (void)find_or_begin(replica, to); /* If it must wait, the follower asks again. */
-}
-
 /* ---- replies ---- */
 
 static void take_reply(struct snapshot_sender *sender, const struct snapshot_reply *reply)
@@ -527,5 +523,39 @@ void snapshot_send_stop(struct groups *groups)
 {
     while (!list_is_empty(&groups->streams)) {
         stop_sender(sender_at(list_first(&groups->streams)));
+    }
+}
+
+/* Sends a snapshot to replace a follower's state, even if its log is up to date. */
+static void send_rebuild(struct replica *replica, node_id to)
+{
+    (void)find_or_begin(replica, to); /* If it must wait, the follower asks again. */
+}
+
+void snapshot_send_on_request(struct replica *replica,
+                              node_id from,
+                              const struct rebuild_request *request)
+{
+    const struct raft *raft = &replica->raft;
+    if (raft->role != RAFT_LEADER || raft->hard.term != request->term || replica->fence.is_up ||
+        raft_progress_of(raft, from) == NULL) {
+        return;
+    }
+    replica->fence.requester = from;
+    replica->fence.requested_at_ms = replica->ctx->now_ms;
+    if (replica->fence.miscount == MISCOUNT_QUARANTINE) {
+        replica->fence.miscount = MISCOUNT_HAND_OVER; /* One replica in quarantine is enough. */
+    }
+    if (replica->fence.miscount != MISCOUNT_NONE &&
+        replica->ctx->now_ms < replica->fence.hand_over_at_ms) {
+        return; /* The snapshot would read the whole shard, and fail again. */
+    }
+    if (raft->applied_index > request->applied) {
+        send_rebuild(replica, from);
+    } else if (raft->log.last_index == raft->applied_index) {
+        /* The quarantined replica needs a snapshot past its applied index, so propose an entry to
+         * get there. */
+        Q_MARK(FENCE_REQUEST_NEEDS_ENTRY);
+        checksum_propose(replica);
     }
 }

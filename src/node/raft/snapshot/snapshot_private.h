@@ -9,16 +9,6 @@
 /* Both ends keep an accepted stream this long without hearing from the other. */
 #define SNAPSHOT_SILENCE_MS_MAX ((uint64_t)24 * 3600 * 1000)
 
-/* The replacement of a replica's state, from the last chunk until Raft is told. */
-struct installation {
-    struct replica *replica; /* Borrowed; NULL = none is under way. */
-    raft_index index;
-    raft_term index_term;
-    bool keeps_log; /* The replica is quarantined, and its log goes beyond the snapshot. */
-    bool is_flushing;
-    uint64_t poll_at_ms;
-};
-
 /* The stream that this node receives. */
 struct incoming_snapshot {
     struct snapshot_progress at; /* After the last accepted chunk; index 0 = there is no stream. */
@@ -55,8 +45,7 @@ struct snapshots {
     struct staging *staging; /* Owned. */
     struct incoming_snapshot incoming;
     struct legacy_receiver *legacy; /* Owned; NULL = no uncompressed stream is being received. */
-    struct installation installation;
-    struct list records; /* Owned. */
+    struct list records;            /* Owned. */
 };
 
 /* status.c */

@@ -5,6 +5,7 @@
 #include "base/os/heap.h"
 #include "node/context/context.h"
 #include "node/context/whole_file.h"
+#include "node/raft/snapshot/snapshot.h"
 #include "node/raft/snapshot/snapshot_private.h"
 #include "store/ingester.h"
 

@@ -3,6 +3,7 @@
 #include "base/os/heap.h"
 #include "node/context/context.h"
 #include "node/links/peers.h"
+#include "node/raft/snapshot/snapshot.h"
 #include "node/raft/snapshot/snapshot_private.h"
 
 #define RATE_INTERVAL_MS 2000

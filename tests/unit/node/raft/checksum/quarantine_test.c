@@ -7,6 +7,7 @@
 #include "harness/node_world.h"
 #include "harness/test.h"
 #include "node/raft/checksum/quarantine.h"
+#include "node/raft/snapshot/snapshot.h"
 #include "node/raft/snapshot/snapshot_private.h"
 
 #define EVERY_MS UINT64_C(50)
@@ -532,15 +533,15 @@ TEST(requests_for_a_state_that_cannot_be_met_are_ignored)
     struct replica *replica = replica_at(&scene, scene.leader);
     struct rebuild_request request = {
         .group = GROUP_FIRST, .term = replica->raft.hard.term + 1, .applied = 1};
-    quarantine_request_receive(replica, scene.victim, &request); /* Of another term. */
+    snapshot_send_on_request(replica, scene.victim, &request); /* Of another term. */
     EXPECT(list_is_empty(&leader->groups->streams));
     request.term--;
-    quarantine_request_receive(replica_at(&scene, scene.other), scene.victim, &request);
+    snapshot_send_on_request(replica_at(&scene, scene.other), scene.victim, &request);
     EXPECT(list_is_empty(&scene.world.places[scene.other].node->groups->streams)); /* No leader. */
-    quarantine_request_receive(replica, 3 + 1, &request);                          /* No member. */
+    snapshot_send_on_request(replica, 3 + 1, &request);                            /* No member. */
     EXPECT(list_is_empty(&leader->groups->streams));
     /* One that is not fenced gets a stream, and has no use for it. */
-    quarantine_request_receive(replica, scene.victim, &request);
+    snapshot_send_on_request(replica, scene.victim, &request);
     EXPECT(!list_is_empty(&leader->groups->streams));
     world_run_for(&scene.world, 1000);
     EXPECT(list_is_empty(&leader->groups->streams));

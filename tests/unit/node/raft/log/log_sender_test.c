@@ -7,6 +7,7 @@
 #include "node/groups/disk_space.h"
 #include "node/raft/log/log_sender.h"
 #include "node/raft/retention/retention.h"
+#include "node/raft/snapshot/snapshot.h"
 #include "node/raft/snapshot/snapshot_private.h"
 #include "store/wal/history.h"
 
