@@ -526,8 +526,7 @@ void snapshot_send_stop(struct groups *groups)
     }
 }
 
-/* Sends a snapshot to replace a follower's state, even if its log is up to date. */
-static void send_rebuild(struct replica *replica, node_id to)
+void snapshot_send_rebuild(struct replica *replica, node_id to)
 {
     (void)find_or_begin(replica, to); /* If it must wait, the follower asks again. */
 }
@@ -551,7 +550,7 @@ void snapshot_send_on_request(struct replica *replica,
         return; /* The snapshot would read the whole shard, and fail again. */
     }
     if (raft->applied_index > request->applied) {
-        send_rebuild(replica, from);
+        snapshot_send_rebuild(replica, from);
     } else if (raft->log.last_index == raft->applied_index) {
         /* The quarantined replica needs a snapshot past its applied index, so propose an entry to
          * get there. */

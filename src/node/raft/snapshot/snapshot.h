@@ -8,6 +8,8 @@
 
 /* send.c */
 void snapshot_send_start(struct replica *replica, node_id to);
+/* Sends a snapshot to replace a follower's state, even if its log is up to date. */
+void snapshot_send_rebuild(struct replica *replica, node_id to);
 /* Cancels the outgoing snapshots of a replica that is being removed. */
 void snapshot_send_leave(struct replica *replica);
 /* Handles a quarantined replica's request for a snapshot. */
