@@ -3,6 +3,7 @@
 #include "server/commands/commands.h"
 #include "server/config/config.h"
 #include "server/config/suggestion.h"
+#include "server/memory/out_of_memory.h"
 #include "server/program.h"
 
 #include <stdio.h>
@@ -97,6 +98,7 @@ static bool is_help(const char *word)
 int main(int argc, char **argv)
 {
     program_init();
+    out_of_memory_install();
     if (argc < 2) {
         print_usage(stderr);
         return EXIT_USAGE;

@@ -30,6 +30,7 @@
 #include "server/damage/damage.h"
 #include "server/directory/removed_data.h"
 #include "server/memory/allocator.h"
+#include "server/memory/out_of_memory.h"
 #include "server/notify.h"
 #include "server/server_private.h"
 #include "store/cache/cache_loader.h"
@@ -349,6 +350,7 @@ static int open_engines(struct server *server, uint64_t hash_seed, char *error, 
                                                     .uses_slabs = budget->rows >= ROW_LIMIT_LARGE,
                                                     .is_scan_only = storage_key_is_scan_only,
                                                     .hash_seed = hash_seed,
+                                                    .allocation_failures = out_of_memory_failures(),
                                                     .flusher =
                                                         flush_thread_init(&server->flush_thread)};
         server->write_cache = write_cache_new(server->rocks, &options);

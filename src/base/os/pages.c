@@ -1,21 +1,26 @@
 #include "base/os/pages.h"
 
+#include "base/os/heap_failure.h"
+
 #include <stdint.h>
-#include <stdio.h>
-#include <stdlib.h>
 #include <string.h>
 #include <sys/mman.h>
 
 /* A multiple of the page size of any system. */
 #define MOVE_STEP ((size_t)256 * 1024)
 
+static void *map_pages(size_t size)
+{
+    return mmap(NULL, size, PROT_READ | PROT_WRITE, MAP_PRIVATE | MAP_ANONYMOUS | MAP_NORESERVE, -1,
+                0);
+}
+
 void *pages_new(size_t size)
 {
-    void *pages = mmap(NULL, size, PROT_READ | PROT_WRITE,
-                       MAP_PRIVATE | MAP_ANONYMOUS | MAP_NORESERVE, -1, 0);
-    if (pages == MAP_FAILED) {
-        (void)fprintf(stderr, "quorate: out of memory (%zu bytes wanted); stopping\n", size);
-        abort();
+    void *pages = map_pages(size);
+    while (pages == MAP_FAILED) {
+        heap_handle_failure(size);
+        pages = map_pages(size);
     }
     (void)madvise(pages, size, MADV_NOHUGEPAGE); /* A failure only costs some memory. */
     return pages;

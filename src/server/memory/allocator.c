@@ -6,7 +6,10 @@
 
 #include <jemalloc/jemalloc.h>
 #include <limits.h>
+#include <pthread.h>
+#include <stdatomic.h>
 #include <stdio.h>
+#include <sys/mman.h>
 #include <sys/prctl.h>
 #include <sys/resource.h>
 #include <unistd.h>
@@ -24,6 +27,14 @@
  * that a full write-back cache alone does not count as near. */
 #define NEAR_PART 16
 #define NEAR_MIN  ((uint64_t)64 * 1024 * 1024)
+
+/* Each range that is unmapped may split a mapping, and a process may have only about 65,000. */
+#define UNMAPS_MAX 8192
+
+/* jemalloc's default hooks for pages, except for `dalloc`. They belong to the process. */
+static extent_hooks_t page_hooks;
+static extent_dalloc_t *default_dalloc;
+static atomic_int unmaps_left;
 
 struct allocator_trimmer {
     uv_check_t check;    /* Runs in every turn, and wakes no idle loop. */
@@ -56,6 +67,41 @@ static unsigned ask_for_arena(const char *name)
         (void)mallctl(name, &arena, &size, NULL, 0);
     }
     return arena;
+}
+
+/* jemalloc calls this for free pages before it returns them to the kernel. Returns false if they
+ * were unmapped. */
+static bool return_pages(
+    extent_hooks_t *hooks, void *pages, size_t size, bool is_committed, unsigned arena)
+{
+    if (atomic_load(&unmaps_left) > 0 && munmap(pages, size) == 0) {
+        atomic_fetch_sub(&unmaps_left, 1);
+        return false;
+    }
+    return default_dalloc == NULL || default_dalloc(hooks, pages, size, is_committed, arena);
+}
+
+static void copy_default_hooks(void)
+{
+    extent_hooks_t *hooks = NULL;
+    size_t size = sizeof(extent_hooks_t *);
+    if (mallctl != NULL && mallctl("arena.0.extent_hooks", (void *)&hooks, &size, NULL, 0) == 0) {
+        page_hooks = *hooks;
+        default_dalloc = hooks->dalloc;
+        page_hooks.dalloc = return_pages;
+    }
+}
+
+static void hook_own_arena(void)
+{
+    static pthread_once_t once = PTHREAD_ONCE_INIT;
+    (void)pthread_once(&once, copy_default_hooks); /* Cannot fail. */
+    if (page_hooks.dalloc != NULL) {
+        char name[64];
+        extent_hooks_t *hooks = &page_hooks;
+        (void)snprintf(name, sizeof name, "arena.%u.extent_hooks", ask_for_arena("thread.arena"));
+        (void)mallctl(name, NULL, NULL, (void *)&hooks, sizeof(extent_hooks_t *));
+    }
 }
 
 static void check_resident_size(uv_check_t *check)
@@ -140,6 +186,12 @@ void allocator_trimmer_free(struct allocator_trimmer *trimmer)
 void allocator_release(void)
 {
     control_arena(MALLCTL_ARENAS_ALL, "purge", NULL);
+}
+
+void allocator_unmap_freed(void)
+{
+    hook_own_arena();
+    atomic_store(&unmaps_left, UNMAPS_MAX);
 }
 
 void allocator_set_short(bool is_short)

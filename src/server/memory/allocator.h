@@ -41,6 +41,9 @@ void allocator_trimmer_free(struct allocator_trimmer *trimmer);
 
 /* Returns all free pages to the kernel. */
 void allocator_release(void);
+/* Unmaps the next few thousand ranges of pages that the calling thread's arena returns. Otherwise
+ * they stay mapped, and count against `ulimit -v` although no other arena can use them. */
+void allocator_unmap_freed(void);
 /* Like allocator_release. In addition, while `is_short` is set, the calling thread returns each
  * page as soon as it is freed. For a process with a budget. */
 void allocator_set_short(bool is_short);

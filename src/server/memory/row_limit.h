@@ -4,6 +4,8 @@
  * The cache takes what nothing else needs. Its limit is the lowest of:
  * - its planned size (server/config/memory_budget.h), less what the memory ledger gives to others;
  * - what the host and the enclosing cgroups can spare (server/memory/pressure.h);
+ * - half of what everything else leaves of each hard limit (server/memory/hard_limits.h);
+ * - for a while after a refused allocation, half of its size then (server/memory/out_of_memory.h);
  * - what CONFIG SET maxmemory leaves. That setting also lowers the size of the log in memory.
  *
  * A higher limit takes effect at once. A large cache approaches a lower one in steps, unless a
@@ -14,6 +16,7 @@
 
 #include "server/config/config.h"
 #include "server/memory/cgroup.h"
+#include "server/memory/hard_limits.h"
 
 #include <stdatomic.h>
 
@@ -30,11 +33,18 @@ struct process_memory {
 
 struct row_limit {
     struct cgroup_paths cgroups;
-    uint64_t current;      /* The limit that the cache has. */
-    uint64_t by_pressure;  /* The limit from the last sample of host and cgroup memory. */
-    uint64_t by_maxmemory; /* The limit from the last sample of maxmemory. */
-    uint64_t shrinkable;   /* Bytes of this cell's rows and logs when they were last counted. */
-    uint64_t applied_ms;   /* When the cache was last resized. */
+    uint64_t current;        /* The limit that the cache has. */
+    uint64_t by_pressure;    /* The limit from the last sample of host and cgroup memory. */
+    uint64_t by_maxmemory;   /* The limit from the last sample of maxmemory. */
+    uint64_t by_hard_limits; /* The limit from the last sample of the hard limits. */
+    struct hard_limit hard;  /* The hard limit that gave it; zeroed = none is set. */
+    uint64_t hard_sample_at_ms;
+    uint64_t by_failure; /* The limit after a refused allocation, until `failure_ends_ms`. */
+    uint64_t failure_ends_ms;
+    unsigned known_failures; /* The last value of out_of_memory_failures. */
+    uint64_t peak_size;      /* The largest size that the cache has had. */
+    uint64_t shrinkable;     /* Bytes of this cell's rows and logs when they were last counted. */
+    uint64_t applied_ms;     /* When the cache was last resized. */
     uint64_t sample_at_ms;
     uint64_t step_at_ms;
     bool is_shrinking; /* `current` is still above the limit. */

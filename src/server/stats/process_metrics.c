@@ -138,6 +138,13 @@ static void print_residency(const struct server *server, struct buf *out)
     metrics_number(out, "quorate_table_budget_bytes", "gauge",
                    "Its limit without maxmemory, on a host with memory to spare.",
                    (double)row_limit_by_budget(server));
+    const struct row_limit *limit = &server->row_limit;
+    metrics_family(out, "quorate_table_allowed_bytes", "gauge",
+                   "Its share of the tightest limit at which the kernel refuses memory.");
+    if (limit->hard.name != NULL) {
+        buf_append_format(out, "quorate_table_allowed_bytes{limit=\"%s\"} %" PRIu64 "\n",
+                          limit->hard.name, limit->by_hard_limits);
+    }
     metrics_number(out, "quorate_table_needed_bytes", "gauge",
                    "Estimate of the memory that it needs to hold all data.",
                    (double)residency->memory_needed);

@@ -22,6 +22,8 @@
 
 #include "store/engine.h"
 
+#include <stdatomic.h>
+
 enum flusher_need {
     FLUSHER_ANY_TIME,
     FLUSHER_SOON, /* More jobs wait behind this one. */
@@ -51,6 +53,9 @@ struct write_cache_options {
     /* Whether a key is read only by scans, so that its flushed row is not worth keeping. May be
      * NULL. */
     bool (*is_scan_only)(struct bytes key);
+    /* Borrowed; may be NULL. Any thread increments it when the kernel refuses an allocation. The
+     * cache then stops growing at once, until the next write_cache_resize. */
+    const atomic_uint *allocation_failures;
     struct flusher flusher;
     uint64_t gap_rows_min; /* For tests: replaces GAP_ROWS_MIN (store/cache/gaps.h) unless 0. */
 };

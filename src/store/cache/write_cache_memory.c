@@ -93,8 +93,22 @@ static bool move_flushed_rows(struct write_cache *write_cache)
     return false;
 }
 
+static void stop_growth_after_failure(struct write_cache *write_cache)
+{
+    struct write_cache_options *options = &write_cache->options;
+    if (options->allocation_failures == NULL) {
+        return;
+    }
+    const unsigned failures = atomic_load(options->allocation_failures);
+    if (failures != write_cache->known_allocation_failures) {
+        write_cache->known_allocation_failures = failures;
+        options->memory_max = min_u64(options->memory_max, write_cache_memory(write_cache));
+    }
+}
+
 Q_NOINLINE void write_cache_evict(struct write_cache *write_cache, size_t more)
 {
+    stop_growth_after_failure(write_cache);
     struct row_cache *cache = &write_cache->cache;
     const size_t max = write_cache->options.memory_max;
     /* Rows leave the flushed layers at least twice as fast as writes add them to the active one. */

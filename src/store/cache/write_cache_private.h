@@ -58,6 +58,7 @@ struct write_cache {
     bool has_ranges;     /* False only if no layer in `layers` or `sweeps` has a range deletion. */
     bool has_read_large; /* A large value was read since the last write. */
     int failure;
+    unsigned known_allocation_failures; /* The last value read of that counter in `options`. */
     size_t full_key_count; /* The number of keys at the last eviction; 0 = there was none. */
     size_t grace_size;
     uint64_t grace_until; /* Writes do not wait while stats.written is below this. */

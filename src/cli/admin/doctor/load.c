@@ -11,16 +11,31 @@
 /* An advised size is rounded up to a multiple of so many MiB. */
 #define ADVICE_STEP_MIB 16
 
-/* Returns the value of a metric, or -1 if the page lacks it. */
-static double value_of(struct bytes page, const char *name)
+/* Returns the first sample of a metric. Its value is -1 if the page lacks it. */
+static struct metrics_line line_of(struct bytes page, const char *name)
 {
     struct metrics_line line;
     while (metrics_next(&page, &line)) {
         if (bytes_equal(line.name, bytes_of_text(name))) {
-            return line.value;
+            return line;
         }
     }
-    return -1;
+    return (struct metrics_line){.value = -1};
+}
+
+static double value_of(struct bytes page, const char *name)
+{
+    return line_of(page, name).value;
+}
+
+/* The setting behind the label `limit` of quorate_table_allowed_bytes. */
+static const char *setting_of(const struct metrics_line *allowed)
+{
+    const struct bytes limit = metrics_label(allowed, "limit");
+    if (bytes_equal(limit, bytes_of_text("address_space"))) {
+        return "ulimit -v";
+    }
+    return bytes_equal(limit, bytes_of_text("data_size")) ? "ulimit -d" : "the host's commit limit";
 }
 
 /* The upper bound of the histogram's bucket that holds the 99th percentile. */
@@ -53,7 +68,15 @@ bool doctor_load_check_cache(const char *metrics, struct doctor_cache *out_cache
     const double needed = value_of(page, "quorate_table_needed_bytes");
     const bool is_loading = value_of(page, "quorate_preload_active") > 0;
     out_cache->is_too_small = ratio < 1 && needed > max && !is_loading;
-    if (out_cache->is_too_small && needed <= value_of(page, "quorate_table_budget_bytes")) {
+    const double budget = value_of(page, "quorate_table_budget_bytes");
+    const struct metrics_line allowed = line_of(page, "quorate_table_allowed_bytes");
+    if (out_cache->is_too_small && allowed.value >= 0 && allowed.value < fmin(needed, budget)) {
+        (void)snprintf(out_cache->text, sizeof out_cache->text,
+                       "%.0f %% of its data is in memory, and the rest is read from disk: %s "
+                       "allows its cache %.0f MiB; raise that limit by %.0f MiB",
+                       floor(ratio * 100), setting_of(&allowed), allowed.value / MIB,
+                       advised_mib(2 * (needed - allowed.value)));
+    } else if (out_cache->is_too_small && needed <= budget) {
         (void)snprintf(
             out_cache->text, sizeof out_cache->text,
             "%.0f %% of its data is in memory, and the rest is read from disk: its budget "

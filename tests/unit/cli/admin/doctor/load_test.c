@@ -44,5 +44,22 @@ TEST(a_budget_is_advised_only_for_data_that_does_not_fit)
     EXPECT(strcmp(cache.text, "99 % of its data is in memory, and the rest would fit") == 0);
 }
 
-TEST_MAIN(CASE(a_budget_is_advised_only_for_data_that_does_not_fit),
+TEST(a_hard_limit_is_named_only_if_it_is_what_keeps_data_out_of_memory)
+{
+    struct doctor_cache cache;
+    EXPECT(doctor_load_check_cache(
+        CACHE(0.5, 209715200, 0) "quorate_table_budget_bytes 6e9\n"
+                                 "quorate_table_allowed_bytes{limit=\"data_size\"} 104857600\n",
+        &cache));
+    EXPECT(strstr(cache.text, "ulimit -d allows its cache 100 MiB; raise that limit by 208") !=
+           NULL);
+    EXPECT(doctor_load_check_cache(
+        CACHE(0.5, 209715200, 0) "quorate_table_budget_bytes 104857600\n"
+                                 "quorate_table_allowed_bytes{limit=\"commit\"} 150000000\n",
+        &cache));
+    EXPECT(strstr(cache.text, "raise --memory") != NULL);
+}
+
+TEST_MAIN(CASE(a_hard_limit_is_named_only_if_it_is_what_keeps_data_out_of_memory),
+          CASE(a_budget_is_advised_only_for_data_that_does_not_fit),
           CASE(totals_count_only_for_a_release_without_recent_figures))
