@@ -78,11 +78,11 @@ shrink: ## minimise a failing seed: SEED=42 (SET="nodes=3", SECONDS=60)
 	    --time-limit $(SECONDS)
 
 .PHONY: sim-partitions
-sim-partitions: ## every pattern of cut links from every first leader, 3 and 5 nodes (some minutes)
+sim-partitions: ## every pattern of cut links from every first leader, with failures of nodes (20 minutes)
 	@scripts/install_deps.sh run
 	@scripts/build.sh release quorate-sim
-	@build/release/quorate-sim --partitions 3 --jobs 2
-	@build/release/quorate-sim --partitions 5 --jobs 2
+	@build/release/quorate-sim --partitions 3 --seeds $$((7 * 192)) --jobs 2
+	@build/release/quorate-sim --partitions 5 --seeds $$((7 * 5180)) --jobs 2
 
 .PHONY: storage-faults
 storage-faults: ## every failing disk call and allocation, every flipped byte (15 minutes)

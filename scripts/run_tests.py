@@ -490,9 +490,12 @@ def sim_suites(is_quick, is_long, debug):
                   f" && {sim} --seeds-file build/recent-seeds.txt")
         yield Suite("sim", f"the last {RECENT_SEEDS} seeds that failed",
                     ["bash", "-c", recent], judge_sim(0), takes_s=20, is_basic=True)
-    yield Suite("sim", "every pattern of links of 3 nodes, silent and reset",
-                [sim, "--partitions", "3", "--seeds", 2 * 192, "--jobs", JOBS], judge_sim(0),
-                takes_s=30)
+    yield Suite("sim", "every pattern of links of 3 nodes, silent, reset and with failures",
+                [sim, "--partitions", "3", "--seeds", 7 * 192, "--jobs", JOBS], judge_sim(0),
+                takes_s=50)
+    yield Suite("sim", "some patterns of links of 5 nodes whose leader exits",
+                [sim, "--partitions", "5", "--start", 2 * 5180 + 4800, "--seeds", 200,
+                 "--jobs", JOBS], judge_sim(0), takes_s=10)
     yield Suite("sim", f"{CRASH_STATES_WANTED} crash states of a node, and more",
                 [sim, "--crash-states", "--jobs", JOBS, "--limit", 3000 if is_long else 700],
                 judge_crash_states, takes_s=30)

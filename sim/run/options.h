@@ -184,6 +184,7 @@
     X(uint32_t, partition_nodes, "partition_nodes", 0, 5, 0, "enumerated partition (not drawn)")   \
     X(uint32_t, partition_pattern, "partition_pattern", 0, 100000, 0, "its links")                 \
     X(node_id, partition_leader, "partition_leader", 0, 5, 0, "who leads when links are cut")      \
+    X(uint32_t, partition_failure, "partition_failure", 0, 5, 0, "how nodes fail meanwhile")       \
     X(bool, partition_resets, "partition_resets", 0, 1, 0, "connections break, not silently")
 
 /* Options of the network between nodes, with the columns of OPTION_MAP. */

@@ -2,6 +2,7 @@
 
 #include "base/check.h"
 #include "sim/audit/health.h"
+#include "sim/run/partition_failures.h"
 #include "sim/world/world.h"
 
 #include <inttypes.h>
@@ -10,10 +11,12 @@
 #define PATTERNS_OF_3       64
 #define PATTERNS_OF_5       1024          /* Undirected; the forms of FORMS follow. */
 #define HOLD_US             (60 * SECOND) /* How long a pattern stays. */
+#define FAILURE_HOLD_US     (10 * SECOND) /* The same, in a run in which a node fails. */
 #define SETUP_US            (60 * SECOND) /* Deadline for the chosen node to lead. */
 #define STEADY_US           SECOND        /* The chosen node leads this long before the cut. */
 #define OPERATIONS_A_SECOND 10
 #define TIMEOUTS_TO_WRITE   10
+#define TIMEOUTS_TO_ELECT   5
 #define LEADER_CHANGES_MAX  1
 #define TERM_GROWTH_MAX     4
 
@@ -152,13 +155,23 @@ void partitions_options(struct sim_options *out, uint64_t seed)
     out->partition_nodes = nodes;
     out->partition_pattern = (uint32_t)(number / nodes);
     out->partition_leader = (node_id)(number % nodes + 1);
-    out->partition_resets = seed / partitions_run_count(nodes) % 2 == 1;
+    const uint64_t round = seed / partitions_run_count(nodes) % (PARTITION_FAILURE_COUNT + 1);
+    out->partition_failure = round < 2 ? PARTITION_NO_FAILURE : (uint32_t)round - 1;
+    out->partition_resets =
+        round < 2 ? round == 1 : (out->partition_pattern / 2 + out->partition_leader) % 2 == 1;
+    if (out->partition_failure == PARTITION_UNEQUAL_LOGS) {
+        out->operation_count *= 4; /* So that writes fall between the cut and the exit. */
+    }
     out->firewalls = (out->partition_pattern + out->partition_leader) % 2 == 1;
 }
 
 /* ---- before the cut ---- */
 
-/* Nodes do not crash in these runs, so their mirrors are current. */
+static bool has_failure(const struct world *world)
+{
+    return world->options.partition_failure != PARTITION_NO_FAILURE;
+}
+
 static raft_term newest_term(const struct world *world)
 {
     raft_term newest = 0;
@@ -212,14 +225,16 @@ static void cut(struct world *world)
     }
     world->fault_count++;
     world->operations_left = UINT32_MAX; /* Clients write throughout the cut. */
-    world->phase_until_us = world->now_us + HOLD_US;
+    world->phase_until_us = world->now_us + (has_failure(world) ? FAILURE_HOLD_US : HOLD_US);
     watch->cut_at_us = world->now_us;
     watch->last_write_us = world->now_us;
+    watch->not_leaderless_at_us = world->now_us;
     watch->cut_term = newest_term(world);
     watch->figures.is_owed = partitions_majority_is_connected(world->options.node_count, &links);
     world_trace(world, "pattern %u is on, leader %u, a majority is %sconnected",
                 world->options.partition_pattern, world->options.partition_leader,
                 watch->figures.is_owed ? "" : "not ");
+    partition_failures_step(world);
 }
 
 static void make_leader(struct world *world)
@@ -275,10 +290,10 @@ static void report(struct world *world, const char *what, uint64_t is, uint64_t 
     }
     violation_report(&world->violation, "partitions",
                      "%s: %" PRIu64 ", at most %" PRIu64
-                     " allowed (pattern %u %s, first leader %u, links up:%s)",
+                     " allowed (pattern %u %s, first leader %u, failure %u, links up:%s)",
                      what, is, max, world->options.partition_pattern,
                      partitions_form(count, world->options.partition_pattern),
-                     world->options.partition_leader, text);
+                     world->options.partition_leader, world->options.partition_failure, text);
 }
 
 static void require(struct world *world, const char *what, uint64_t is, uint64_t max)
@@ -288,13 +303,16 @@ static void require(struct world *world, const char *what, uint64_t is, uint64_t
     }
 }
 
+static void raise(uint64_t *worst, uint64_t value)
+{
+    *worst = value > *worst ? value : *worst;
+}
+
 static void check_pause(struct world *world)
 {
     struct partition_watch *watch = &world->partition_watch;
     const uint64_t pause_us = world->now_us - watch->last_write_us;
-    if (pause_us > watch->figures.pause_max_us) {
-        watch->figures.pause_max_us = pause_us;
-    }
+    raise(&watch->figures.pause_max_us, pause_us);
     require(world, "ms without a write", pause_us / MILLISECOND, limit_us(world) / MILLISECOND);
 }
 
@@ -311,6 +329,28 @@ static void check_leaders(struct world *world)
         watch->figures.leader_changes = count_leaders(world, watch->settled_term);
         require(world, "changes of leader in a minute", watch->figures.leader_changes,
                 LEADER_CHANGES_MAX);
+    }
+}
+
+static void check_election(struct world *world)
+{
+    struct partition_watch *watch = &world->partition_watch;
+    struct link_map links;
+    partitions_links(world->options.node_count, world->options.partition_pattern, &links);
+    if (has_failure(world)) {
+        partition_failures_cut(world, &links);
+        watch->figures.is_owed =
+            partitions_majority_is_connected(world->options.node_count, &links);
+    }
+    if (partition_has_leader(world, &links) || !partition_allows_leader(world, &links)) {
+        watch->not_leaderless_at_us = world->now_us;
+    }
+    const uint64_t waited_us = world->now_us - watch->not_leaderless_at_us;
+    const uint64_t max_ms = TIMEOUTS_TO_ELECT * (uint64_t)world->options.election_max_ms;
+    raise(&watch->figures.election_max_us, waited_us);
+    if (waited_us / MILLISECOND > max_ms) {
+        report(world, "ms without a leader, although a node can win", waited_us / MILLISECOND,
+               max_ms);
     }
 }
 
@@ -335,9 +375,13 @@ void partitions_step(struct world *world)
         make_leader(world);
         return;
     }
+    partition_failures_step(world);
+    check_election(world);
     check_pause(world);
     check_leaders(world);
-    readiness_audit_step(world);
+    if (!has_failure(world)) {
+        readiness_audit_step(world);
+    }
 }
 
 /* ---- after the cut ---- */
@@ -349,6 +393,9 @@ void partitions_end(struct world *world)
     if (watch->cut_at_us == 0) {
         report(world, "ms without the wanted leader", SETUP_US / MILLISECOND, 0);
         return;
+    }
+    if (has_failure(world)) {
+        return; /* The audits of health and readiness ask every node. */
     }
     struct link_map links;
     partitions_links(world->options.node_count, world->options.partition_pattern, &links);
@@ -372,11 +419,6 @@ void partitions_step_healed(struct world *world)
 
 /* ---- many runs ---- */
 
-static void raise(uint64_t *worst, uint64_t value)
-{
-    *worst = value > *worst ? value : *worst;
-}
-
 void partitions_add(struct partition_summary *summary, const struct partition_figures *figures)
 {
     struct partition_figures *worst =
@@ -388,6 +430,7 @@ void partitions_add(struct partition_summary *summary, const struct partition_fi
     worst->wrote |= figures->wrote;
     raise(&worst->first_write_us, figures->first_write_us);
     raise(&worst->pause_max_us, figures->pause_max_us);
+    raise(&worst->election_max_us, figures->election_max_us);
     raise(&worst->leader_changes, figures->leader_changes);
     raise(&worst->term_growth, figures->term_growth);
     raise(&worst->heal_us, figures->heal_us);
@@ -406,4 +449,7 @@ void partitions_print(const struct partition_summary *summary)
                  " leader_changes<=%" PRIu64 " terms<=%" PRIu64 " heal_ms<=%" PRIu64 "\n",
                  summary->other_runs, summary->other_wrote, other->leader_changes,
                  other->term_growth, other->heal_us / MILLISECOND);
+    uint64_t election_us = owed->election_max_us;
+    raise(&election_us, other->election_max_us);
+    (void)printf("a node can win: leaderless_ms<=%" PRIu64 "\n", election_us / MILLISECOND);
 }

@@ -15,6 +15,9 @@
  * minute, and terms hardly grow. (A partial partition kept an etcd cluster at Cloudflare electing
  * leaders on 2020-11-02.) Otherwise only safety is required. Every run must converge within 10
  * election timeouts after the links come back.
+ *
+ * Further rounds add a failure of a node to each pattern (partition_failures.h). In every round, a
+ * shard that Raft's rules allow to elect a leader must have one within 5 election timeouts.
  */
 #ifndef Q_SIM_RUN_PARTITIONS_H
 #define Q_SIM_RUN_PARTITIONS_H
@@ -39,9 +42,10 @@ struct link_map {
 struct partition_figures {
     bool is_owed; /* A majority is mutually connected, so progress is required. */
     bool wrote;
-    uint64_t first_write_us; /* From the cut to the answer. */
-    uint64_t pause_max_us;   /* Longest time without an answered write. */
-    uint64_t leader_changes; /* After the first 10 election timeouts. */
+    uint64_t first_write_us;  /* From the cut to the answer. */
+    uint64_t pause_max_us;    /* Longest time without an answered write. */
+    uint64_t election_max_us; /* Longest time without a leader, while a node could win. */
+    uint64_t leader_changes;  /* After the first 10 election timeouts. */
     uint64_t term_growth;
     uint64_t heal_us; /* From the end of the cut to one leader and equal logs. */
 };
@@ -54,9 +58,11 @@ struct partition_watch {
     uint64_t cut_at_us; /* 0 = not yet. */
     uint64_t healed_at_us;
     uint64_t last_write_us;
-    uint64_t cut_term;     /* The newest term at the cut. */
-    uint64_t settled_term; /* The newest term 10 election timeouts later; 0 = not yet. */
-    bool is_whole;         /* The cluster has converged after the cut. */
+    uint64_t not_leaderless_at_us; /* When there last was a leader, or no node could win. */
+    uint64_t cut_term;             /* The newest term at the cut. */
+    uint64_t settled_term;         /* The newest term 10 election timeouts later; 0 = not yet. */
+    bool has_leader_failed;
+    bool is_whole; /* The cluster has converged after the cut. */
 };
 
 /* Sums over many runs. */
@@ -89,8 +95,8 @@ void partitions_replay(uint32_t nodes, uint64_t seed, char *out, size_t size);
 /* ---- runs ---- */
 
 /* Sets the options of a run. seed % run count selects its pattern and leader. Higher seeds repeat
- * the same runs with other delays, and in every second repetition cut links reset their
- * connections. `out->partition_nodes` must be set. */
+ * the same runs in rounds: in the second, cut links reset their connections, and each of the next
+ * adds one failure of enum partition_failure. `out->partition_nodes` must be set. */
 void partitions_options(struct sim_options *out, uint64_t seed);
 /* Called periodically during the fault phase: installs the chosen leader, cuts the links, and
  * checks progress. */

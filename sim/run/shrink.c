@@ -23,8 +23,8 @@
 static const char *const SIZES[] = {"nodes", "clients",  "operations",   "duration_us",
                                     "keys",  "pipeline", "value_padding"};
 /* Options that are never reset, because the failure would vanish or be another one. */
-static const char *const KEPT[] = {"variation", "selftest", "partition_nodes", "partition_pattern",
-                                   "partition_leader"};
+static const char *const KEPT[] = {"variation",         "selftest",         "partition_nodes",
+                                   "partition_pattern", "partition_leader", "partition_failure"};
 
 struct shrinker {
     const struct shrink_limits *limits;

@@ -2,6 +2,7 @@
 #include "base/os/heap.h"
 #include "base/os/log.h"
 #include "harness/test.h"
+#include "sim/run/partition_failures.h"
 #include "sim/world/world.h"
 
 #include <string.h>
@@ -122,8 +123,14 @@ TEST(seeds_go_through_every_pattern_and_leader_and_begin_again)
     partitions_options(&options, 192 + 5);
     EXPECT(options.partition_pattern == 1 && options.partition_leader == 3);
     EXPECT(options.seed == 197 && options.partition_resets); /* Other delays, the other way. */
-    partitions_options(&options, 384 + 5);
+    EXPECT(options.partition_failure == PARTITION_NO_FAILURE);
+    partitions_options(&options, 2 * 192 + 5);
+    EXPECT(options.partition_pattern == 1 && options.partition_failure == PARTITION_LEADER_EXITS);
+    partitions_options(&options, 6 * 192 + 5);
+    EXPECT(options.partition_failure == PARTITION_UNEQUAL_LOGS);
+    partitions_options(&options, 7 * 192 + 5);
     EXPECT(options.partition_pattern == 1 && !options.partition_resets);
+    EXPECT(options.partition_failure == PARTITION_NO_FAILURE);
     EXPECT(partitions_run_count(5) == partitions_pattern_count(5) * 5);
 }
 
