@@ -78,7 +78,7 @@ shrink: ## minimise a failing seed: SEED=42 (SET="nodes=3", SECONDS=60)
 	    --time-limit $(SECONDS)
 
 .PHONY: sim-partitions
-sim-partitions: ## every pattern of cut links from every first leader, with failures of nodes (20 minutes)
+sim-partitions: ## every pattern of cut links and failures, 3 and 5 nodes (20 minutes)
 	@scripts/install_deps.sh run
 	@scripts/build.sh release quorate-sim
 	@build/release/quorate-sim --partitions 3 --seeds $$((7 * 192)) --jobs 2

@@ -5,6 +5,7 @@
 #define Q_MARK_RAFT_MAP(X)                                                                         \
     X(RAFT_LEADER_EXITED, "a follower learns that its leader's process has exited")                \
     X(RAFT_EXIT_ASKS_AGAIN, "after an exit, a replica refuses a shorter log and asks itself")      \
+    X(RAFT_EXIT_STOPS_YIELDING, "long after an exit, a granted pre-vote postpones no timer")       \
     X(RAFT_EXIT_YIELDS, "after an exit, a pre-candidate yields to another")                        \
     X(RAFT_PRE_VOTE_IGNORED, "a pre-vote is ignored because the leader is alive")                  \
     X(RAFT_VOTE_IGNORED, "a vote of a higher term is ignored because the leader is alive")         \

@@ -89,6 +89,7 @@ static bool note_peer(struct node *node, node_id from, const struct peer_header 
     }
     peer->heard_at_ms = node->ctx->now_ms;
     peer->may_have_restarted = false;
+    peer->is_stalled = peer->is_stalled && header->type == PEER_BUSY;
     return true;
 }
 

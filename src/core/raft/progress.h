@@ -58,6 +58,9 @@ struct raft_progress {
     uint16_t inflight_count; /* Messages. */
     uint8_t flight_first;
     uint8_t flight_count;
+    /* The member's stalls since it was last heard (busy.h). In the leader's own entry: its stalls
+     * since the last CheckQuorum. */
+    uint8_t stall_count;
     bool probe_sent;
     bool is_released : 1;   /* The next append is not delayed for batching. */
     bool is_spare : 1;      /* The member's last acknowledgement was not needed for the commit. */

@@ -176,6 +176,9 @@ static void check_quorum(struct raft *raft)
         struct raft_progress *progress = &raft->progress[i];
         active[i] = progress->recently_active || progress->id == raft->config.self ? 1 : 0;
         progress->recently_active = false;
+        if (progress->id == raft->config.self) {
+            progress->stall_count = 0;
+        }
     }
     raft->check_quorum_deadline_ms = raft->now_ms + raft->config.election_max_ms;
     if (raft_agreed(raft, active) == 0) {
@@ -359,6 +362,9 @@ void raft_receive(struct raft *raft,
     struct raft_progress *progress = raft_progress_mutable(raft, message->from);
     if (progress != NULL) {
         progress->heard_at_ms = raft->now_ms;
+        if (!is_request_for_votes(message)) {
+            progress->stall_count = 0;
+        }
     }
     const bool was_quiet = raft->quiet;
     raft_wake_on_message(raft, message);

@@ -76,6 +76,7 @@ struct raft {
     uint64_t check_quorum_deadline_ms;
     uint64_t leader_heard_at_ms;
     raft_term exited_term;  /* The leader of that term has exited (suspect.h); 0 = none. */
+    uint64_t exited_at_ms;  /* When this replica learned of that exit. */
     uint64_t elected_at_ms; /* When it last became leader. For status. */
     uint64_t busy_at_ms;    /* Time of the last activity; for quiet_after_ms. */
     struct raft_progress progress[REPLICAS_MAX]; /* One for each member, sorted by id. */

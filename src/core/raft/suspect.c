@@ -46,6 +46,7 @@ void raft_peer_exited(struct raft *raft, uint64_t now_ms, node_id peer)
     }
     Q_MARK(RAFT_LEADER_EXITED);
     raft_wake(raft, now_ms);
+    raft->exited_at_ms = raft->now_ms;
     raft->exited_term = raft->hard.term;
     campaign_soon(raft);
 }
@@ -59,6 +60,12 @@ void raft_answered_early_pre_vote(struct raft *raft,
         campaign_soon(raft);
         return;
     }
+    /* The asker may be unable to win, and then asks again forever. So this replica gives way only
+     * until one election timeout after the exit. */
+    if (raft->now_ms >= raft->exited_at_ms + raft->config.election_min_ms) {
+        Q_MARK(RAFT_EXIT_STOPS_YIELDING);
+        return;
+    }
     /* If two pre-candidates' requests have crossed, only one may continue, or they would split the
      * votes. */
     const bool wins_tie = raft->config.self < request->from &&
@@ -67,7 +74,6 @@ void raft_answered_early_pre_vote(struct raft *raft,
     if (raft->role == RAFT_PRE_CANDIDATE && !wins_tie) {
         Q_MARK(RAFT_EXIT_YIELDS);
         raft_become_follower(raft, raft->hard.term, NODE_NONE);
-    } else {
-        raft_restart_election_timer(raft);
     }
+    raft->election_deadline_ms = raft->exited_at_ms + raft->election_timeout_ms;
 }

@@ -42,6 +42,7 @@ struct peer {
     uint64_t refused_at_ms; /* When a connection to it was last refused; 0 = never. */
     uint64_t asked_at_ms;   /* Time of the first FORWARD since its last reply; 0 = none. */
     uint64_t busy_until_ms; /* End of its announced stall (node/raft/stall_keepalive.h). */
+    bool is_stalled;        /* Its last message was a keepalive of a stalled loop. */
     uint64_t stopping;      /* The incarnation that has announced its stop; 0 = none. */
 
     /* The newest cluster version that the peer supports (node/links/upgrade.h); 0 = not

@@ -85,14 +85,15 @@ void node_note_stall(struct groups *groups)
 void stall_receive(struct groups *groups, node_id from, struct reader *r)
 {
     struct peer *peer = links_peer(groups->links, from);
-    if (peer != NULL) {
-        peer->busy_until_ms = groups->ctx->now_ms + AFTERMATH_MS;
-    }
-    if (reader_left(r) > 0 && (read_u8(r) & FLAG_LOOP_RUNS) != 0) {
+    if (peer == NULL) {
         return;
     }
-    for (size_t i = 0; i < groups_replica_count(groups); i++) {
-        raft_peer_is_busy(&groups_replica_at(groups, i)->raft, groups->ctx->now_ms, from);
+    const bool is_new_stall = !peer->is_stalled;
+    peer->busy_until_ms = groups->ctx->now_ms + AFTERMATH_MS;
+    peer->is_stalled = reader_left(r) == 0 || (read_u8(r) & FLAG_LOOP_RUNS) == 0;
+    for (size_t i = 0; peer->is_stalled && i < groups_replica_count(groups); i++) {
+        raft_peer_is_busy(&groups_replica_at(groups, i)->raft, groups->ctx->now_ms, from,
+                          is_new_stall);
     }
 }
 

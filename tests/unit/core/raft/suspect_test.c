@@ -118,10 +118,24 @@ TEST(of_two_crossing_requests_the_longer_log_or_else_the_lower_id_goes_on)
     learn_of_exit_and_ask(&one);
     EXPECT(ask(&one, 3, 2) != NULL && one.raft.role == RAFT_PRE_CANDIDATE);
     EXPECT(ask(&one, 3, 3) != NULL && one.raft.role == RAFT_FOLLOWER);
-    EXPECT(left_ms(&one) >= 300);
+    EXPECT(left_ms(&one) >= 300 - 26); /* A timeout, counted from the exit. */
 }
 
-TEST_MAIN(CASE(only_the_leaders_exit_opens_the_vote_and_only_until_it_is_heard),
+TEST(a_node_that_asks_again_and_again_delays_the_campaign_by_one_timeout_at_most)
+{
+    static struct one one;
+    start_with_log(&one);
+    raft_peer_exited(&one.raft, one.now_ms, 2);
+    for (int ms = 0; ms < 540; ms += 20) {
+        REQUIRE(ask(&one, 3, 2) != NULL && one.raft.role == RAFT_FOLLOWER);
+        one_advance(&one, 20);
+    }
+    EXPECT(one.raft.role == RAFT_PRE_CANDIDATE);
+    EXPECT(ask(&one, 3, 3) != NULL && one.raft.role == RAFT_PRE_CANDIDATE);
+}
+
+TEST_MAIN(CASE(a_node_that_asks_again_and_again_delays_the_campaign_by_one_timeout_at_most),
+          CASE(only_the_leaders_exit_opens_the_vote_and_only_until_it_is_heard),
           CASE(an_exit_wakes_a_quiet_follower),
           CASE(the_longer_log_asks_again_when_the_shorter_one_learns_of_the_exit),
           CASE(of_two_crossing_requests_the_longer_log_or_else_the_lower_id_goes_on),
