@@ -37,16 +37,21 @@ export async function look({
   await sees(where, new RegExp(text));
 }
 
-/** With `error`, the change is refused with that text. */
+/** With `error`, the change is refused with that text. `warning` is shown before it is saved. */
 export async function setEviction(step: {
   keyspace: string;
   quota: string;
   policy: string;
   error?: string;
+  warning?: string;
 }): Promise<void> {
   await show("usage");
   await button(`Edit ${step.keyspace}`).click();
   await choose("Eviction policy", step.policy, current().getByRole("dialog"));
+  if (step.warning !== undefined) {
+    await current().getByRole("textbox", { name: "Quota" }).fill(step.quota);
+    await sees("dialog .notice", new RegExp(step.warning));
+  }
   if (step.error === undefined) return save("Save", { Quota: step.quota });
   await submit("Save", { Quota: step.quota });
   await sees("dialog [role=alert]", step.error);
@@ -62,6 +67,27 @@ export async function audit(inBothThemes: boolean): Promise<void> {
   }
   await current().setViewportSize(PHONE);
   await fitsItsWidth();
+  await current().setViewportSize(LAPTOP);
+}
+
+/** On a phone, the texts of the tabs have room between them, even in a wide font. */
+export async function tabsAreApart(): Promise<void> {
+  await current().setViewportSize(PHONE);
+  const touching = await current().evaluate(() => {
+    const nav = document.querySelector("nav");
+    nav?.style.setProperty("letter-spacing", "1.5px");
+    const boxes = [...(nav?.children ?? [])].map((tab) => {
+      const range = document.createRange();
+      range.selectNodeContents(tab);
+      return range.getBoundingClientRect();
+    });
+    nav?.style.removeProperty("letter-spacing");
+    return boxes.filter((box, i) => {
+      const before = boxes[i - 1];
+      return box.right > innerWidth || (before?.top === box.top && box.left - before.right < 7);
+    }).length;
+  });
+  assert.equal(touching, 0);
   await current().setViewportSize(LAPTOP);
 }
 

@@ -85,6 +85,19 @@ export function healthOf(status: Status): Health {
     return { ...health, tone: "bad", title: "Split brain", problem, summary: problem };
   }
   if (health.problem) return health;
+  const full = Object.entries(status.keyspace_eviction ?? {}).flatMap(([name, cache]) =>
+    cache?.out_of_memory ? [name] : [],
+  );
+  if (full.length > 0) {
+    const problem = `Writes that add data to ${full.join(", ")} fail with OOM: the quota is reached, and no key may be evicted.`;
+    return {
+      ...health,
+      tone: "bad",
+      title: "Cache full",
+      problem,
+      summary: `${problem} ${health.summary}`,
+    };
+  }
   if (down.size > 0) return { ...health, tone: "warn", title: "Degraded" };
   if (isRaft && status.verdict.includes("no leader"))
     return { ...health, tone: "warn", title: "Electing" };

@@ -2,13 +2,13 @@
 
 import { useState } from "preact/hooks";
 import { requestJson } from "../../api/http";
-import type { Keyspace } from "../../api/types";
+import type { Keyspace, RankedKey } from "../../api/types";
 import { Dialog } from "../../ui/dialog";
 import { count, NONE, optional, size } from "../../ui/format";
 import { Badge, Button, Card, Notice, Select, Table, TextField, usePages } from "../../ui/widgets";
 import type { ViewProps } from "../view";
+import { excessText, NO_POLICY, parseQuota, quotaText } from "./quota";
 
-const NO_POLICY = "noeviction";
 const POLICIES = [
   NO_POLICY,
   "allkeys-lru",
@@ -19,40 +19,32 @@ const POLICIES = [
   "volatile-random",
   "volatile-ttl",
 ];
-const UNITS = ["", "K", "M", "G", "T"];
 
-/** As on the command line, and exact, so that saving the dialog does not round the quota. */
-function quotaText(bytes: number): string {
-  let power = 0;
-  while (bytes > 0 && power < UNITS.length - 1 && bytes % 1024 ** (power + 1) === 0) power++;
-  return `${bytes / 1024 ** power}${UNITS[power]}`;
-}
-
-function parseQuota(text: string): number {
-  const [, digits, unit = ""] = /^(\d+) ?(?:([KMGT])(?:i?B)?)?$/i.exec(text.trim()) ?? [];
-  if (digits === undefined)
-    throw new Error("The quota must be a size such as 512M, or 0 for none.");
-  return Number(digits) * 1024 ** UNITS.indexOf(unit.toUpperCase());
-}
-
-function Settings(props: { base: string; keyspace: Keyspace; onClose: () => void }) {
+/** `used` is the size that counts against the quota, if it is known. */
+function Settings(props: { base: string; keyspace: Keyspace; used?: number; onClose: () => void }) {
   const { name, quota: oldQuota = 0, eviction: oldPolicy = NO_POLICY } = props.keyspace;
   const [quota, setQuota] = useState(quotaText(oldQuota));
   const [policy, setPolicy] = useState(oldPolicy);
+  const bytes = parseQuota(quota);
+  const evicts = policy !== NO_POLICY;
+  const excess = excessText(props.used ?? 0, bytes ?? 0, policy);
   const save = async () => {
+    if (bytes === undefined)
+      throw new Error("The quota must be a size such as 512M or 1.5G, or 0 for none.");
+    if (bytes === 0 && evicts)
+      throw new Error(`An eviction policy needs a quota. Enter one, or choose ${NO_POLICY}.`);
     await requestJson(props.base, `/v1/cluster/keyspaces/${encodeURIComponent(name)}`, {
       method: "PATCH",
       // Nodes before 0.6.0 refuse the field `eviction`.
-      json: { quota: parseQuota(quota), ...(policy !== oldPolicy && { eviction: policy }) },
+      json: { quota: bytes, ...(policy !== oldPolicy && { eviction: policy }) },
       timeoutMs: 15000,
     });
   };
-  const evicts = policy !== NO_POLICY;
   return (
     <Dialog
       title={`Quota of ${name}`}
       action="Save"
-      isDangerous={evicts}
+      isDangerous={evicts || excess !== undefined}
       onSubmit={save}
       onClose={props.onClose}
     >
@@ -65,14 +57,19 @@ function Settings(props: { base: string; keyspace: Keyspace; onClose: () => void
           locks and sessions in another keyspace.
         </Notice>
       )}
+      {excess && <Notice tone="bad">{excess}</Notice>}
     </Dialog>
   );
 }
 
-export function Eviction({ session, status, base }: ViewProps) {
+/** `sizes` has the stored size of each keyspace. */
+export function Eviction({ session, status, base, sizes }: ViewProps & { sizes: RankedKey[] }) {
   const [edited, setEdited] = useState<Keyspace>();
   const keyspaces = status.keyspaces.filter((each) => each.engine === "raft" && !each.provisional);
   const [shown, pager] = usePages(keyspaces, 10);
+  const usedBy = ({ name }: Keyspace) =>
+    status.keyspace_eviction?.[name]?.live_bytes ??
+    sizes.find(({ keyspace }) => keyspace === name)?.bytes;
   const head = ["Keyspace", "Quota", "Policy", "Live data", "Evicted keys"];
   return (
     <Card title="Quotas and eviction" aside="Of Raft keyspaces">
@@ -102,7 +99,14 @@ export function Eviction({ session, status, base }: ViewProps) {
         })}
       </Table>
       {pager}
-      {edited && <Settings base={base} keyspace={edited} onClose={() => setEdited(undefined)} />}
+      {edited && (
+        <Settings
+          base={base}
+          keyspace={edited}
+          used={usedBy(edited)}
+          onClose={() => setEdited(undefined)}
+        />
+      )}
     </Card>
   );
 }

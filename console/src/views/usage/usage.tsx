@@ -64,6 +64,7 @@ export function Usage(props: ViewProps) {
   const pages = members.flatMap(({ number }) => fresh(nodes[number]) ?? []);
   const failed = members.map(({ number }) => number).filter((number) => nodes[number]?.error);
   const scanned = Math.min(100, ...pages.map((page) => page.scanned_percent));
+  const sizes = pages.flatMap((page) => page.keyspaces);
   if (pages.length === 0 && failed.length === 0) return <Empty title="Loading…" />;
   return (
     <>
@@ -89,14 +90,9 @@ export function Usage(props: ViewProps) {
           rows={pages.flatMap((page) => page.largest)}
           unit="bytes"
         />
-        <Ranking
-          title="Keyspaces"
-          aside="Stored in one replica"
-          rows={pages.flatMap((page) => page.keyspaces)}
-          unit="bytes"
-        />
+        <Ranking title="Keyspaces" aside="Stored in one replica" rows={sizes} unit="bytes" />
       </div>
-      <Eviction {...props} />
+      <Eviction {...props} sizes={merge(sizes, "bytes")} />
     </>
   );
 }
