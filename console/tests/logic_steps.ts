@@ -2,7 +2,7 @@
 
 import assert from "node:assert/strict";
 import { toPercent } from "../src/api/bytes";
-import type { Session, Status } from "../src/api/types";
+import type { Session, Status, Trace } from "../src/api/types";
 import { healthOf } from "../src/state/health";
 import { learnTerms } from "../src/state/terms";
 import { linesOf, parseReplies } from "../src/views/commands/replies";
@@ -12,6 +12,8 @@ import { explainError } from "../src/views/lab/errors";
 import { incidentsOf } from "../src/views/overview/incidents";
 import { align, timesOf } from "../src/views/overview/series";
 import { entryText } from "../src/views/raft/sentences";
+import { timeoutSentence } from "../src/views/raft/timeouts";
+import { parseQuota } from "../src/views/usage/quota";
 
 export function refillsLowerHealth(): void {
   const shard = { id: 1, replicas: [1, 2, 3] };
@@ -24,6 +26,35 @@ export function refillsLowerHealth(): void {
   assert.deepEqual(summary({ shards: [{ ...shard, available: false }] }), [-1, "No quorum"]);
   assert.deepEqual(summary({ may_fail: 1, refills: [{ new: true }] }), [1, "Healthy"]);
   assert.deepEqual(summary({ may_fail: 0, refills: [{ new: false }] }), [0, "Catching up"]);
+}
+
+/** The bytes of each text; null if it is no size. */
+export function parseQuotas(texts: string[]): (number | null)[] {
+  return texts.map((text) => parseQuota(text) ?? null);
+}
+
+export function timeoutsAreExplained(): void {
+  /** Each event is a node, its role, its leader, and whether the lab has just timed it out. */
+  const explain = (...events: [number, string, number | null, "fired"?][]) => {
+    const traces = new Map<number, Trace>();
+    for (const [i, [node, role, leader, outcome]] of events.entries()) {
+      const event = { at_us: 10 + i, outcome, state: { role, leader, term: 4 } };
+      traces.set(node, { events: [...(traces.get(node)?.events ?? []), event] } as Trace);
+    }
+    return timeoutSentence(traces, { nodes: [2, 3], atUs: 9 });
+  };
+  const fired: Parameters<typeof explain> = [
+    [2, "pre-candidate", null, "fired"],
+    [1, "leader", 1],
+    [3, "pre-candidate", null, "fired"],
+  ];
+  assert.equal(explain([2, "follower", 1]), "Nodes 2 and 3 have not timed out yet.");
+  assert.match(explain(...fired, [2, "follower", 1]), /Nobody has won/);
+  assert.match(explain(...fired, [2, "follower", 1], [3, "follower", 1]), /leader, node 1, before/);
+  assert.match(
+    explain(...fired, [2, "follower", 1], [3, "candidate", null], [3, "leader", 3]),
+    /Node 3 won term 4/,
+  );
 }
 
 export function listEntriesAreNamedByRequest(): void {

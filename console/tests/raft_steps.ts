@@ -1,7 +1,7 @@
 // The screen of one Raft group, and its replay.
 
 import assert from "node:assert/strict";
-import { button, current, LIMIT_MS, sees } from "./browser";
+import { button, current, LAPTOP, LIMIT_MS, PHONE, sees } from "./browser";
 import { tabTo } from "./view_steps";
 
 function peer(node: number) {
@@ -56,15 +56,45 @@ export async function readReplay(incident: string) {
   return readSteps(true);
 }
 
-/** Returns the experiment's conclusion, and each step of its replay. */
+/** Returns the experiment's conclusion, the key steps of its replay, and all steps. */
 export async function runExperiment(title: string) {
   await button(title).click();
   const conclusion = await current()
     .locator(".conclusion")
     .textContent({ timeout: 4 * LIMIT_MS });
-  await current().getByRole("slider").press("End");
-  await current().getByRole("slider").press("Home");
-  return [conclusion, await readSteps(true)];
+  const read = async () => {
+    await current().getByRole("slider").press("End");
+    await current().getByRole("slider").press("Home");
+    return readSteps(true);
+  };
+  const keySteps = await read();
+  await current()
+    .getByRole("checkbox", { name: /^All \d+ steps/ })
+    .check();
+  return [conclusion, keySteps, await read()];
+}
+
+/** On a phone, the nodes and the sentence share a screen, as do the newest entries and the sentence. */
+export async function replayFitsPhone(): Promise<void> {
+  await current().setViewportSize(PHONE);
+  const problems = await current().evaluate(() => {
+    const all = (selector: string) => [...document.querySelectorAll(selector)];
+    const isInSight = (one: Element) => {
+      const { left, right, top, bottom } = one.getBoundingClientRect();
+      const y = (top + bottom) / 2;
+      return [left + 3, right - 3].every((x) => one.contains(document.elementFromPoint(x, y)));
+    };
+    const hiddenFrom = (top: string, selector: string) => {
+      scrollBy(0, all(top)[0]?.getBoundingClientRect().top ?? 0);
+      return all(selector).flatMap((one) => (isInSight(one) ? [] : one.textContent));
+    };
+    return [
+      ...hiddenFrom(".group", ".peer, .sentence"),
+      ...hiddenFrom(".logs", ".logs td:nth-last-child(-n + 2), .sentence"),
+    ];
+  });
+  assert.deepEqual(problems, []);
+  await current().setViewportSize(LAPTOP);
 }
 
 /** Turns the page's next request for this fault into one that changes nothing. */

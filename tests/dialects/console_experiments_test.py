@@ -33,6 +33,7 @@ SUBJECTS = {
                               r".*(?P<key>restores every link)"
                               r".*Node \1 replaces its uncommitted entr",
 }
+ROUTINE = r"^Node \d (gets a heartbeat from node \d|learns that node \d has its entry \d+)\.$"
 
 
 @functools.cache
@@ -104,7 +105,7 @@ def check_terms_and_votes(group, steps):
 
 def run_experiment(group, title):
     """Checks what the page shows and leaves behind. Returns whether it showed the subject."""
-    conclusion, steps = browser().run_experiment(title)
+    conclusion, key_steps, steps = browser().run_experiment(title)
     expect(group.is_healed() and "restored" not in conclusion, conclusion)
     equal(http_get(group.cluster.console, "/v1/default/raft-lab")[0], 404)
     check_terms_and_votes(group, steps)
@@ -114,11 +115,16 @@ def run_experiment(group, title):
     if is_shown:
         subject = re.search(SUBJECTS[title], story, re.S)
         expect(subject, f"{conclusion}\n{story}")
+        summary = "\n".join(step["text"] for step in key_steps)
+        expect(re.search(SUBJECTS[title], summary, re.S), summary)
+        expect(not re.search(ROUTINE, summary, re.M), summary)
+        print(f"# {title}: {len(key_steps)} key steps of {len(steps)}")
         for step in steps:
             if re.search(r"^Node \d times out", step["text"]):
                 expect(step["timers"][int(step["text"][5]) - 1].startswith("0 of"), step)
         browser().seek(steps[story.count("\n", 0, subject.start("key"))]["at"])
         browser().group_fits()
+        browser().replay_fits_phone()
         browser().picture(f"{title.split()[0].lower()}-{len(group.nodes)}")
     else:
         contains(conclusion, "The nodes did something else.")
@@ -142,6 +148,7 @@ def three_nodes():
     with raft_keys(3) as group:
         run_experiments(group)
         browser().group_fits()
+        browser().tabs_are_apart()
         browser().picture("experiments", whole=True)
 
 
@@ -161,7 +168,7 @@ def without_profile():
 def surprises():
     with raft_keys(3) as group:
         browser().skip_next_fault("isolate")
-        conclusion, _ = browser().run_experiment("Write without a majority")
+        conclusion, _, _ = browser().run_experiment("Write without a majority")
         equal(conclusion, "The nodes did something else. The write was acknowledged.")
         expect(group.is_healed())
         browser().audit(True)
@@ -206,9 +213,13 @@ def timers():
         wait_until(lambda: fired(first), 30, "the node times out")
         equal((group.leader(), group.state(first)["term"], fired(second)), (leader, term, 0),
               "pre-vote keeps one node from deposing the leader")
+        browser().look(where=".group [role=status]",
+                       text=f"Node {first} timed out, but heard from the leader, node {leader},")
         browser().add_to_selection(second)
         browser().press(f"Time out nodes {first} and {second}")
         wait_until(lambda: (fired(first), fired(second)) == (2, 1), 30, "both time out")
+        browser().look(where=".group [role=status]",
+                       text=rf"Nodes {first} and {second} timed out(\. Node \d won|, but heard)")
 
 
 if __name__ == "__main__":

@@ -63,6 +63,7 @@ def codecs():
         for _ in range(2000)])
     start().charts_have_gaps()
     start().refills_lower_health()
+    start().timeouts_are_explained()
     start().incidents_are_merged()
     start().list_entries_are_named_by_request()
     start().lab_errors_are_sentences()
@@ -105,11 +106,22 @@ def eviction():
 
     browser = start()
     browser.set_eviction(keyspace="default", quota="much", policy="volatile-ttl", error="512M")
-    browser.set_eviction(keyspace="default", quota="1G", policy="volatile-ttl")
+    browser.set_eviction(keyspace="default", quota="0", policy="volatile-ttl",
+                         error="Enter one, or choose noeviction")
+    sizes = {"512": 512, "7 b": 7, "0.5G": 1 << 29, " .3 mib": 314572, "2Gi": 2 << 30,
+             "1PB": 1 << 50, "1.5": None, "1.5B": None, "1.G": None, "-1": None, "1iB": None}
+    equal(browser.parse_quotas(list(sizes)), list(sizes.values()))
+    browser.set_eviction(keyspace="default", quota="1.0G", policy="volatile-ttl")
     browser.look(text=r"Quotas and eviction.*default1 GiBvolatile-ttl [\d.]+ [KM]iB0")
     equal(settings(), (1 << 30, "volatile-ttl"))
+    browser.set_eviction(keyspace="default", quota="512", policy="volatile-ttl",
+                         warning=r"holds about .*iB.* 512 B it deletes about [\d.]+ [KM]iB")
+    browser.look(view="overview", where=".verdict", text="Cache full.*to default fail with OOM")
     browser.set_eviction(keyspace="default", quota="0", policy="noeviction")
     wait_until(lambda: settings() == (None, None), 30, "the policy is gone")
+    wait_for_all_nodes(browser)
+    ask("SET", "greeting", "hello", "EX", 3600)  # It was evicted.
+    equal(ask("GET", "greeting"), b"hello")
 
 
 @case("a search finds all keys, and every type is read to its end in pages", long_only=True)

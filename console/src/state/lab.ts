@@ -60,6 +60,8 @@ export function useLab(isAllowed: boolean, base: string, members: Member[], shar
     isExperimenting,
     error,
     post,
+    /** Runs a request of the user, and keeps its failure in `error`. */
+    run,
     act: (path: string) => run(() => post(path)),
     faults: async () => (await askLab(base, "")).faults,
     processOf,

@@ -3,7 +3,7 @@
 import { useRef, useState } from "preact/hooks";
 import { runCommand } from "../../api/commands";
 import { request } from "../../api/http";
-import type { Shard } from "../../api/types";
+import type { Shard, Trace } from "../../api/types";
 import type { Member } from "../../state/cluster";
 import type { LabControl } from "../../state/lab";
 import { useAction } from "../../state/poll";
@@ -12,6 +12,7 @@ import { Button, Data, Failure } from "../../ui/widgets";
 import { explainError } from "../lab/errors";
 import { entryText } from "./sentences";
 import { findKey } from "./shard_key";
+import { type OrderedTimeout, timeoutSentence } from "./timeouts";
 
 const KEY = "raft-demo";
 
@@ -26,11 +27,13 @@ export function Actions(props: {
   isLeader: boolean;
   /** The nodes that Time out acts on. */
   timed: number[];
+  traces: Map<number, Trace>;
   onUse: () => void;
 }) {
   const { member, shard, lab } = props;
   const { busy, error, run } = useAction();
   const [written, setWritten] = useState("");
+  const [ordered, setOrdered] = useState<OrderedTimeout>();
   const key = useRef<string | undefined>(undefined);
   const process = lab.processOf(member.number);
   const keyspace = props.mayWrite ? shard.keyspace : null;
@@ -38,6 +41,7 @@ export function Actions(props: {
     run(async () => {
       if (keyspace === null) return;
       setWritten("");
+      setOrdered(undefined);
       key.current ??= await findKey(props.base, keyspace, shard.id, KEY);
       if (cutsOff) {
         props.onUse();
@@ -48,6 +52,12 @@ export function Actions(props: {
       await runCommand({ base: member.base, keyspace }, ...command);
       setWritten(entryText({ index: 0, term: 0, command: command.join(" ") }, keyspace));
     });
+  const timeOut = () =>
+    lab.run(async () => {
+      props.onUse();
+      const { faults } = await lab.post(`/nodes/${lab.processList(props.timed)}/timeout`);
+      setOrdered({ nodes: props.timed, atUs: faults.at(-1)?.at_us ?? 0 });
+    });
   const fault = (action: string, text: string, isPossible = true) => (
     <Button
       kind={action === "kill" ? "danger" : undefined}
@@ -55,6 +65,7 @@ export function Actions(props: {
       disabled={!isPossible}
       onClick={() => {
         props.onUse();
+        setOrdered(undefined);
         void lab.act(`/nodes/${process?.number}/${action}`);
       }}
     >
@@ -83,10 +94,7 @@ export function Actions(props: {
             <Button
               label={props.timed.length > 0 ? `Time out ${nodeNames(props.timed)}` : undefined}
               disabled={props.timed.length === 0}
-              onClick={() => {
-                props.onUse();
-                void lab.act(`/nodes/${lab.processList(props.timed)}/timeout`);
-              }}
+              onClick={timeOut}
             >
               Time out
               {(props.isLeader || props.timed.length > 1) &&
@@ -103,7 +111,9 @@ export function Actions(props: {
       </div>
       <Failure error={failure && explainError(failure)} />
       <p class="muted small" role="status">
-        {busy ? (
+        {ordered ? (
+          timeoutSentence(props.traces, ordered)
+        ) : busy ? (
           "Writing…"
         ) : written ? (
           <>

@@ -1,13 +1,13 @@
 // One Raft group on one screen: its nodes and logs, live or in a replay.
 
-import { useState } from "preact/hooks";
+import { useEffect, useRef, useState } from "preact/hooks";
 import type { RaftReplica, Replica, Shard } from "../../api/types";
 import type { Member } from "../../state/cluster";
 import { type LabControl, useLab } from "../../state/lab";
 import { type ByNode, fresh } from "../../state/poll";
 import { nodeTitle } from "../../state/terms";
 import { count } from "../../ui/format";
-import { Badge, Button, Card } from "../../ui/widgets";
+import { Badge, Button, Card, Check } from "../../ui/widgets";
 import type { ViewProps } from "../view";
 import { Actions } from "./actions";
 import { Circle } from "./circle";
@@ -28,6 +28,10 @@ function summaryOf(raft: RaftReplica, progress?: RaftReplica["followers"][number
   if (progress) return `The leader knows that it has index ${count(progress.match)}.`;
   if (raft.role !== "leader") return "No leader answers this page.";
   return raft.quiet ? "Quiet, so it sends no heartbeats." : "Replicating to its followers.";
+}
+
+function keySteps(steps: Step[]): Step[] {
+  return steps.filter((step, i) => !step.isRoutine || i === steps.length - 1);
 }
 
 function liveFrame(nodes: number[], replicas: ByNode<Replica>, lab: LabControl): Frame {
@@ -65,6 +69,13 @@ export function Group(
   const [at, seek] = useState(0);
   const nodes = holders.map(({ number }) => number);
   const step = steps[at];
+  const isReplaying = step !== undefined;
+  const screen = useRef<HTMLDivElement>(null);
+  // On a narrow screen, the buttons that start a replay are far below the nodes.
+  useEffect(() => {
+    const { current } = screen;
+    if (isReplaying && current && current.offsetHeight > innerHeight) current.scrollIntoView();
+  }, [isReplaying]);
   const frame = step ?? liveFrame(nodes, replicas, lab);
   const member =
     holders.find(({ number }) => number === (chosen.at(-1) ?? leader?.node)) ?? holders[0];
@@ -96,15 +107,19 @@ export function Group(
   };
   const showEpisode = (ended?: Episode) => {
     setEpisode(ended);
-    setSteps(ended?.steps ?? []);
+    setSteps(keySteps(ended?.steps ?? []));
     seek(0);
+  };
+  const showSteps = (shown: Step[]) => {
+    setSteps(shown);
+    seek(shown.findLastIndex(({ atUs }) => atUs <= (step?.atUs ?? 0)));
   };
   const toggleLink = (a: number, b: number, isCut: boolean) =>
     lab.act(
       `/links/${lab.processOf(a)?.number}/${lab.processOf(b)?.number}/${isCut ? "restore" : "cut"}`,
     );
   return (
-    <div class="group">
+    <div ref={screen} class={step ? "group replaying" : "group"}>
       <Card
         title={
           <>
@@ -150,6 +165,7 @@ export function Group(
               mayWrite={session.write}
               isLeader={raft?.role === "leader"}
               timed={recording.isOff ? [] : timed}
+              traces={recording.traces}
               onUse={() => setChosen(selected)}
             />
           </>
@@ -178,7 +194,16 @@ export function Group(
           }
         >
           {step ? (
-            <Player steps={steps} at={at} seek={seek} isEpisode={episode !== undefined} />
+            <Player steps={steps} at={at} seek={seek} isEpisode={episode !== undefined}>
+              {episode && (
+                <Check
+                  checked={steps === episode.steps}
+                  onChange={(all) => showSteps(all ? episode.steps : keySteps(episode.steps))}
+                >
+                  All {count(episode.steps.length)} steps
+                </Check>
+              )}
+            </Player>
           ) : (
             <>
               <p>

@@ -1,5 +1,6 @@
 // The controls of a replay, and the sentence of its current step.
 
+import type { ComponentChildren } from "preact";
 import { useEffect, useState } from "preact/hooks";
 import { count, duration } from "../../ui/format";
 import { Button, type Option, Select } from "../../ui/widgets";
@@ -16,12 +17,15 @@ export function Player({
   at,
   seek,
   isEpisode,
+  children,
 }: {
   steps: Step[];
   at: number;
   seek: (to: number) => void;
   /** The steps are one whole, whatever incidents they have. */
   isEpisode: boolean;
+  /** Further controls. */
+  children?: ComponentChildren;
 }) {
   const [first, setFirst] = useState(at);
   const [wantsPlay, setWantsPlay] = useState(true);
@@ -79,6 +83,7 @@ export function Player({
           Step
         </Button>
         <Select label="Speed" value={stepMs} options={SPEEDS} onChange={setStepMs} />
+        {children}
         {!isEpisode && (
           <Select
             label="From"

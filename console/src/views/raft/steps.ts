@@ -30,6 +30,8 @@ export interface Step extends Frame {
   message?: TraceMessage & { hasArrived: boolean };
   timers: Record<number, ElectionTimer | undefined>;
   beginsIncident: boolean;
+  /** An experiment's replay leaves it out, unless the user asks for all steps. */
+  isRoutine?: boolean;
 }
 
 type MembersOf = (processes: number[]) => number[];
@@ -78,6 +80,15 @@ function logOf({ tail, last }: TraceEvent["state"], entries: Map<string, LogEntr
 
 function hasProgressed(a: RaftState, b: RaftState): boolean {
   return a.term !== b.term || a.leader !== b.leader || a.commit !== b.commit || a.last !== b.last;
+}
+
+/** Heartbeats, replication that succeeds, acknowledgements, and campaigns that only repeat. */
+function isRoutine({ cause, outcome, message, state }: TraceEvent, before: RaftState): boolean {
+  if (state.role !== before.role) return false;
+  if (cause === "timeout") return state.term === before.term;
+  if (cause === "local" || (state.role === "leader" && state.commit > before.commit)) return false;
+  if (message?.kind === "vote") return false;
+  return outcome !== "log-behind" && outcome !== "replaced";
 }
 
 /** A sentence that repeats without progress, as in a cut-off node's campaigns, is shown once. */
@@ -134,7 +145,16 @@ export function stepsOf(
     if (cause === "timeout" && before.role !== "leader") {
       timers[node] = expiredTimer(traces.get(node)?.timers ?? [], atUs);
     }
-    steps.push({ ...frame, atUs, text, timers, node, message, beginsIncident });
+    steps.push({
+      ...frame,
+      atUs,
+      text,
+      timers,
+      node,
+      message,
+      beginsIncident,
+      isRoutine: isRoutine(item, before),
+    });
   }
   return steps;
 }
