@@ -38,12 +38,12 @@ if(QUORATE_LTO AND CMAKE_C_COMPILER_ID STREQUAL "GNU" AND CMAKE_BUILD_TYPE STREQ
     node/raft/driver/effects.c node/raft/driver/messages.c node/raft/eviction/eviction.c
     node/raft/replica.c node/raft/snapshot/receive.c node/router/blocking/blocking.c
     node/router/forward/forwarding.c node/router/forward/large_replies.c
-    node/router/forward/outcome_lookup.c node/router/keyspaces.c node/router/pipeline*.c
-    node/router/raft_*.c node/router/read/async_read.c node/router/read/attached_reads.c
-    node/router/read/causality.c node/router/read/lease_read.c node/router/read/raft_read.c
+    node/router/forward/outcome_lookup.c node/router/request/keyspaces.c node/router/pipeline*.c
+    node/router/raft_*.c node/router/read/async_read.c node/router/request/attached_reads.c
+    node/router/request/causality.c node/router/engine/lease_read.c node/router/engine/raft_read.c
     node/router/read/time_tick.c node/router/request/admission.c node/router/request/completion.c
-    node/router/request/redirect.c node/router/request/request_body.c
-    node/router/request/request_state.c node/router/request/requests.c node/router/routing.c
+    node/router/dispatch/redirect.c node/router/request/request_body.c
+    node/router/request/request_state.c node/router/request/requests.c node/router/dispatch/routing.c
     node/router/scan/key_count.c node/router/scripts/scripting.c
     store/cache/memtable.c store/cache/row_*.c store/cache/write_cache.c
     store/cache/write_cache_get.c store/cache/write_cache_memory.c

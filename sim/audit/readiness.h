@@ -14,7 +14,7 @@
 #define Q_SIM_AUDIT_READINESS_H
 
 #include "node/control/health/probe.h"
-#include "node/router/map_change.h"
+#include "node/router/map/map_change.h"
 #include "sim/world/limits.h"
 
 struct link_map;

@@ -2,7 +2,7 @@
 
 #include "base/check.h"
 #include "core/cluster/epoch.h"
-#include "node/router/map_change.h"
+#include "node/router/map/map_change.h"
 
 #define CHECKER "tolerance"
 /* The longest time, without faults, from the planner's last query of a node until its proposal is

@@ -10,7 +10,7 @@
 #define Q_SIM_FAULT_CATCH_UP_H
 
 #include "base/prng.h"
-#include "node/router/map_change.h"
+#include "node/router/map/map_change.h"
 #include "sim/audit/catch_up_audit.h"
 #include "sim/run/options.h"
 #include "sim/workload/bulk.h"

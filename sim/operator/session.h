@@ -3,7 +3,7 @@
 #ifndef Q_SIM_OPERATOR_SESSION_H
 #define Q_SIM_OPERATOR_SESSION_H
 
-#include "node/router/map_change.h"
+#include "node/router/map/map_change.h"
 #include "sim/operator/fleet.h"
 
 /* ---- failures.c: what goes wrong while a command is carried out ---- */

@@ -6,7 +6,7 @@
 #include "node/control/health/local_status.h"
 #include "node/control/health/tolerance.h"
 #include "node/raft/leadership.h"
-#include "node/router/map_change.h"
+#include "node/router/map/map_change.h"
 #include "sim/world/clock.h"
 #include "sim/world/testnet_storage.h"
 

@@ -5,7 +5,7 @@
 #include "db/reply.h"
 #include "node/groups/disk_space.h"
 #include "node/raft/stall_keepalive.h"
-#include "node/router/map_change.h"
+#include "node/router/map/map_change.h"
 #include "sim/world/clock.h"
 #include "sim/world/storage/disk.h"
 #include "sim/world/storage/engine.h"

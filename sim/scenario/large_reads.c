@@ -6,7 +6,7 @@
 #include "db/reply.h"
 #include "node/links/pieces.h"
 #include "node/node_status.h"
-#include "node/router/map_change.h"
+#include "node/router/map/map_change.h"
 #include "sim/world/clock.h"
 #include "sim/world/testnet_storage.h"
 

@@ -9,7 +9,7 @@
 #include "node/leaderless/storage/crdt_store.h"
 #include "node/leaderless/storage/expired_values.h"
 #include "node/links/peers.h"
-#include "node/router/map_change.h"
+#include "node/router/map/map_change.h"
 #include "sim/scenario/awaited_call.h"
 #include "sim/world/clock.h"
 #include "sim/world/testnet_storage.h"

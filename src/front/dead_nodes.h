@@ -2,7 +2,7 @@
 #ifndef Q_FRONT_DEAD_NODES_H
 #define Q_FRONT_DEAD_NODES_H
 
-#include "node/router/map_change.h"
+#include "node/router/map/map_change.h"
 
 /* Adds the members of `map` that this node considers dead to command->dead. */
 void dead_nodes_name(const struct control *control,

@@ -17,10 +17,10 @@
 #include "node/raft/retention/retention.h"
 #include "node/raft/snapshot/snapshot.h"
 #include "node/router/blocking/blocking.h"
-#include "node/router/delete_prefetch.h"
 #include "node/router/forward/large_replies.h"
 #include "node/router/read/async_read.h"
-#include "node/router/read/attached_reads.h"
+#include "node/router/read/delete_prefetch.h"
+#include "node/router/request/attached_reads.h"
 #include "node/router/request/requests.h"
 
 static void peer_added(struct peer *peer)

@@ -7,9 +7,9 @@
 #include "node/node.h"
 #include "node/raft/apply/memory_limits.h"
 #include "node/raft/stall_keepalive.h"
-#include "node/router/gather_memory.h"
 #include "node/router/read/async_read.h"
 #include "node/router/request/requests.h"
+#include "node/router/scatter/gather_memory.h"
 
 /* Once requests have waited this long for memory, the node announces a stall, which extends request
  * deadlines. */

@@ -20,7 +20,7 @@
 #include "node/raft/checksum/checksum.h"
 #include "node/raft/driver/driver.h"
 #include "node/raft/snapshot/snapshot.h"
-#include "node/router/map_change.h"
+#include "node/router/map/map_change.h"
 #include "node/router/request/requests.h"
 
 int node_start(const struct node_options *options,

@@ -33,7 +33,7 @@
 #include "node/links/broadcast.h"
 #include "node/router/blocking/unblock.h"
 #include "node/router/cross_shard/stats.h"
-#include "node/router/map_change.h"
+#include "node/router/map/map_change.h"
 #include "unit/front/fake_assembly.h"
 #include "unit/front/fake_checkpoint.h"
 #include "unit/front/fake_health.h"

@@ -3,7 +3,7 @@
 #define Q_TESTS_HARNESS_ROOT_WORLD_H
 
 #include "harness/node_world.h"
-#include "node/router/map_change.h"
+#include "node/router/map/map_change.h"
 
 /* Starts the world's nodes, of which the options are set, and runs until group 0 has its map. */
 void root_open(struct world *world);

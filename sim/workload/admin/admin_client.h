@@ -7,7 +7,7 @@
 #ifndef Q_SIM_WORKLOAD_ADMIN_ADMIN_CLIENT_H
 #define Q_SIM_WORKLOAD_ADMIN_ADMIN_CLIENT_H
 
-#include "node/router/map_change.h"
+#include "node/router/map/map_change.h"
 #include "sim/fault/rolling_upgrade.h"
 
 struct world;

@@ -10,7 +10,7 @@
 
 #include "base/prng.h"
 #include "front/session/session.h"
-#include "node/router/map_change.h"
+#include "node/router/map/map_change.h"
 #include "sim/audit/hint_audit.h"
 #include "sim/check/models/causal.h"
 #include "sim/check/models/erasure.h"

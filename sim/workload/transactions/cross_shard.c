@@ -1,6 +1,6 @@
 #include "sim/workload/transactions/cross_shard.h"
 
-#include "node/router/keyspaces.h"
+#include "node/router/request/keyspaces.h"
 #include "sim/world/world.h"
 
 #include <stdio.h>

@@ -6,7 +6,7 @@
 #include "base/os/log.h"
 #include "front/acl/directory.h"
 #include "front/acl/rules.h"
-#include "node/router/map_change.h"
+#include "node/router/map/map_change.h"
 
 /* Delays before a proposal is repeated for the same version of the users. */
 #define RETRY_MS         250

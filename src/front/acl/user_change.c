@@ -5,7 +5,7 @@
 #include "front/acl/rules.h"
 #include "front/acl/selectors.h"
 #include "node/control/health/local_status.h"
-#include "node/router/map_change.h"
+#include "node/router/map/map_change.h"
 
 #include <stdio.h>
 

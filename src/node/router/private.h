@@ -5,10 +5,10 @@
 
 #include "node/router/cross_shard/reservations.h"
 #include "node/router/key_stats/key_stats.h"
-#include "node/router/map_change.h"
-#include "node/router/pipeline_lanes.h"
+#include "node/router/map/map_change.h"
 #include "node/router/read/async_read.h"
-#include "node/router/read/attached_reads.h"
+#include "node/router/request/attached_reads.h"
+#include "node/router/request/pipeline_lanes.h"
 #include "node/router/request/requests.h"
 #include "node/router/scripts/long_scripts.h"
 #include "node/router/shard_engine.h"

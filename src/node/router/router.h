@@ -8,7 +8,7 @@
 #define Q_NODE_ROUTER_ROUTER_H
 
 #include "node/parts.h"
-#include "node/router/keyspaces.h"
+#include "node/router/request/keyspaces.h"
 #include "node/router/request/node_request.h"
 
 void router_submit(struct router *router, struct node_request *request);

@@ -4,7 +4,7 @@
 #include "client/reply.h"
 #include "client/retry_policy.h"
 #include "harness/test.h"
-#include "node/router/pipeline.h"
+#include "node/router/request/pipeline.h"
 
 static enum retry_action judge(struct tries *tries, const char *answer)
 {

@@ -2,7 +2,7 @@
 #ifndef Q_TESTS_UNIT_FRONT_FAKE_ASSEMBLY_H
 #define Q_TESTS_UNIT_FRONT_FAKE_ASSEMBLY_H
 
-#include "node/router/gather_memory.h"
+#include "node/router/scatter/gather_memory.h"
 
 enum gather_memory_verdict gather_memory_grow(struct router *router,
                                               struct gather_memory *assembly,

@@ -16,7 +16,7 @@
 #include "node/control/health/local_status.h"
 #include "node/links/broadcast.h"
 #include "node/router/blocking/unblock.h"
-#include "node/router/map_change.h"
+#include "node/router/map/map_change.h"
 
 #include <string.h>
 

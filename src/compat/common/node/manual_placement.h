@@ -27,7 +27,7 @@
 #define Q_COMPAT_COMMON_NODE_MANUAL_PLACEMENT_H
 
 #include "core/cluster/placement.h"
-#include "node/router/map_change.h"
+#include "node/router/map/map_change.h"
 
 /* Half the node count of the largest cluster: two nodes per shard. */
 #define MANUAL_PLACEMENT_SHARDS_MAX (CLUSTER_NODES_MAX / 2)

@@ -8,7 +8,7 @@
 #include "compat/common/node/private.h"
 #include "node/context/context.h"
 #include "node/control/state.h"
-#include "node/router/map_change.h"
+#include "node/router/map/map_change.h"
 
 /* Delay after a failed attempt: about the duration of an election. */
 #define AGAIN_MS 500

@@ -8,7 +8,7 @@
 #ifndef Q_COMPAT_COMMON_NODE_RESERVATION_H
 #define Q_COMPAT_COMMON_NODE_RESERVATION_H
 
-#include "node/router/map_change.h"
+#include "node/router/map/map_change.h"
 
 /* The caller owns it, zeroed, and ends it with node_reserve_cancel. */
 struct reservation {

@@ -7,7 +7,7 @@
 #include "node/control/backup/log_feed.h"
 #include "node/links/upgrade.h"
 #include "node/raft/log/archive_holds.h"
-#include "node/router/keyspaces.h"
+#include "node/router/request/keyspaces.h"
 
 struct log_task {
     struct http_task task; /* Must be the first member. */

@@ -14,7 +14,7 @@
 #include "front/http/routes.h"
 #include "node/control/backup/backup_snapshot.h"
 #include "node/router/cross_shard/pause.h"
-#include "node/router/keyspaces.h"
+#include "node/router/request/keyspaces.h"
 
 /* Timeout of a write pause: a base, plus an allowance for each shard's snapshot. The client may
  * multiply it with ?factor. */

@@ -13,9 +13,9 @@
  *   POST   /v1/cluster/upgrade/finalize   raises it, if all members support this node's
  *
  * Backup snapshots are in front/http/admin/backup_snapshot.h. Any node accepts a change and
- * forwards it to group 0 (node/router/map_change.h). The connection waits for the answer, but the
- * event loop does not. If a concurrent change made the command stale, it is rebuilt from the new
- * map a limited number of times.
+ * forwards it to group 0 (node/router/map/map_change.h). The connection waits for the answer, but
+ * the event loop does not. If a concurrent change made the command stale, it is rebuilt from the
+ * new map a limited number of times.
  */
 #ifndef Q_FRONT_HTTP_ADMIN_CLUSTER_H
 #define Q_FRONT_HTTP_ADMIN_CLUSTER_H

@@ -8,7 +8,7 @@
 #include "front/http/answer.h"
 #include "front/http/json_text.h"
 #include "front/http/keys/value.h"
-#include "node/router/keyspaces.h"
+#include "node/router/request/keyspaces.h"
 
 static struct bytes kept(const uint8_t *bytes, size_t size, size_t room)
 {

@@ -5,7 +5,7 @@
 
 #include "base/os/buf.h"
 #include "front/http/keys/fields.h"
-#include "node/router/map_change.h"
+#include "node/router/map/map_change.h"
 
 struct front;
 

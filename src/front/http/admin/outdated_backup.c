@@ -6,7 +6,7 @@
 #include "front/http/answer.h"
 #include "front/stats/metrics.h"
 #include "node/links/upgrade.h"
-#include "node/router/keyspaces.h"
+#include "node/router/request/keyspaces.h"
 
 #define METRIC "quorate_backup_incomplete_timestamp_seconds"
 /* Shorter than the tool's own timeout. */

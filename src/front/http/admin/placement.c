@@ -8,7 +8,7 @@
 #include "front/http/json_text.h"
 #include "front/http/keys/options.h"
 #include "node/control/health/placement_view.h"
-#include "node/router/keyspaces.h"
+#include "node/router/request/keyspaces.h"
 
 /* Returns NULL after answering with an error. */
 static const struct cluster_keyspace *find_keyspace(struct http_session *http, struct bytes name)

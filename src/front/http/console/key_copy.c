@@ -11,7 +11,7 @@
 #include "front/http/answer.h"
 #include "front/http/json_text.h"
 #include "front/http/keys/options.h"
-#include "node/router/keyspaces.h"
+#include "node/router/request/keyspaces.h"
 
 #define PREVIEW_SIZE_MAX  256
 #define PREVIEW_PARTS_MAX 10 /* Even, so that a field keeps its value. */

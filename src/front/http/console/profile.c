@@ -2,7 +2,7 @@
 
 #include "front/http/answer.h"
 #include "node/control/health/availability.h"
-#include "node/router/keyspaces.h"
+#include "node/router/request/keyspaces.h"
 
 #include <stdio.h>
 

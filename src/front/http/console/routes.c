@@ -6,7 +6,7 @@
 #include "front/http/answer.h"
 #include "front/http/console/profile.h"
 #include "front/http/origin.h"
-#include "node/router/keyspaces.h"
+#include "node/router/request/keyspaces.h"
 
 #include <stdio.h>
 

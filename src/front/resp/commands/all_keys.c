@@ -13,7 +13,7 @@
 #include "front/resp/task.h"
 #include "node/context/facts.h"
 #include "node/control/health/routing_hints.h"
-#include "node/router/gather_memory.h"
+#include "node/router/scatter/gather_memory.h"
 
 /* Keys examined per request. Other clients are served between requests. */
 #define PAGE_COUNT        1000

@@ -5,7 +5,7 @@
 #include "base/text/glob.h"
 #include "front/resp/handlers.h"
 #include "front/resp/session.h"
-#include "node/router/map_change.h"
+#include "node/router/map/map_change.h"
 
 struct recording {
     struct resp_task base;

@@ -8,7 +8,7 @@
 #include "front/resp/commands/transfer.h"
 #include "front/resp/handlers.h"
 #include "node/control/health/local_status.h"
-#include "node/router/map_change.h"
+#include "node/router/map/map_change.h"
 
 #include <stdio.h>
 

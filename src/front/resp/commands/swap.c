@@ -8,7 +8,7 @@
 #include "front/resp/session.h"
 #include "node/links/broadcast.h"
 #include "node/links/peers.h"
-#include "node/router/map_change.h"
+#include "node/router/map/map_change.h"
 
 /* Timeout for all nodes to finish their commands, and again for all to get the new map. */
 #define STAGE_MS     3000

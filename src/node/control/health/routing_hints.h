@@ -13,7 +13,7 @@
 #include "base/ids.h"
 #include "core/cluster/slot.h"
 #include "node/parts.h"
-#include "node/router/keyspaces.h"
+#include "node/router/request/keyspaces.h"
 
 /* Most replicas of a shard, learners included. */
 #define SHARD_VIEW_REPLICAS_MAX 16

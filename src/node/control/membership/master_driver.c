@@ -14,7 +14,7 @@
 #include "node/links/peer_health.h"
 #include "node/links/peers.h"
 #include "node/links/upgrade.h"
-#include "node/router/map_change.h"
+#include "node/router/map/map_change.h"
 
 /* Least interval between two checks of the members. They use the turns that the node takes anyway,
  * so that they do not wake an idle node. */

@@ -5,7 +5,7 @@
 #include "core/cluster/boot/boot.h"
 #include "core/cluster/boot/claim.h"
 #include "node/links/join_message.h"
-#include "node/router/map_change.h"
+#include "node/router/map/map_change.h"
 
 struct joining {
     bool is_wanted;               /* There is no cluster yet, and this node is to join one. */

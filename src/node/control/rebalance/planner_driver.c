@@ -17,7 +17,7 @@
 #include "node/links/peers.h"
 #include "node/raft/liveness.h"
 #include "node/raft/replica.h"
-#include "node/router/map_change.h"
+#include "node/router/map/map_change.h"
 
 /* Interval between plans when nothing changes. */
 #define PLAN_MS 1000

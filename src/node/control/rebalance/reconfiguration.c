@@ -18,7 +18,7 @@
 #include "node/links/links.h"
 #include "node/raft/log/archive_holds.h"
 #include "node/raft/replica.h"
-#include "node/router/map_change.h"
+#include "node/router/map/map_change.h"
 #include "node/router/request/requests.h"
 
 /* Interval between the steps of a group. */

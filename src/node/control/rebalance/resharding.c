@@ -25,7 +25,7 @@
 #include "node/links/upgrade.h"
 #include "node/raft/replica.h"
 #include "node/raft/shard_clock.h"
-#include "node/router/map_change.h"
+#include "node/router/map/map_change.h"
 #include "node/router/request/requests.h"
 
 /* Bytes of keys in one piece. The time for which they cannot be written grows with it. */

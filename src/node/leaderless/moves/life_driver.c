@@ -11,7 +11,7 @@
 #include "node/leaderless/moves/successor.h"
 #include "node/leaderless/private.h"
 #include "node/leaderless/repair/transfer.h"
-#include "node/router/map_change.h"
+#include "node/router/map/map_change.h"
 
 /* Pause after a CLUSTER_COMMAND_PLACED was answered. Either the new map is on its way, or an
  * immediate retry would fail too. */

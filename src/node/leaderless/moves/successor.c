@@ -24,7 +24,7 @@
 #include "node/links/pieces.h"
 #include "node/links/resend.h"
 #include "node/links/upgrade.h"
-#include "node/router/map_change.h"
+#include "node/router/map/map_change.h"
 
 /* An unanswered request is repeated after ASK_AGAIN_MS, and goes to another replica after
  * GIVE_UP_MS. After a scan, new writes are fetched every FOLLOW_MS. */

@@ -1,6 +1,6 @@
 #include "node/router/cross_shard/takeover.h"
 
-/* Long enough for two retries of a command that is turned away (router/request/redirect.c). */
+/* Long enough for two retries of a command that is turned away (router/dispatch/redirect.c). */
 #define GAP_MS UINT64_C(128)
 
 bool takeover_gate_admit(struct takeover_gate *gate, uint64_t now_ms)

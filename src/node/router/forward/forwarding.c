@@ -5,11 +5,11 @@
  * again: a node that is not the leader answers RETRY, and the node the client talks to looks for
  * the leader.
  *
- * A request of a pipeline (node/router/pipeline.h) goes as FORWARD_ORDERED. The leader takes it
- * only if no later request of its stream has arrived; a stream is a hash of the connection and the
- * shard. It takes a write only in the term that the write names, and only if it has appended the
- * predecessor that the write names. So a write that is delayed cannot enter the log behind a later
- * one of its connection, under this leader or any other.
+ * A request of a pipeline (node/router/request/pipeline.h) goes as FORWARD_ORDERED. The leader
+ * takes it only if no later request of its stream has arrived; a stream is a hash of the connection
+ * and the shard. It takes a write only in the term that the write names, and only if it has
+ * appended the predecessor that the write names. So a write that is delayed cannot enter the log
+ * behind a later one of its connection, under this leader or any other.
  *
  * node/router/forward/forward_check.h notices forwards that get no answer, and
  * node/router/forward/outcome_lookup.h finds out what became of such a write.
@@ -35,8 +35,8 @@
 #include "node/router/forward/large_replies.h"
 #include "node/router/forward/outcome_lookup.h"
 #include "node/router/forward/slowed_forwards.h"
-#include "node/router/pipeline_lanes.h"
 #include "node/router/private.h"
+#include "node/router/request/pipeline_lanes.h"
 #include "node/router/request/request_body.h"
 #include "node/router/request/requests.h"
 #include "node/router/request/timing.h"

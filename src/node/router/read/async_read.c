@@ -10,8 +10,8 @@
 #include "node/context/payload.h"
 #include "node/groups/groups.h"
 #include "node/raft/replica.h"
-#include "node/router/delete_prefetch.h"
 #include "node/router/private.h"
+#include "node/router/read/delete_prefetch.h"
 
 /* Limit on the bytes of all fetches under way. Beyond it, reads block the loop, which holds clients
  * back. */

@@ -7,8 +7,8 @@
 #include "base/list.h"
 #include "core/leaderless/token.h"
 #include "db/request.h"
-#include "node/router/pipeline.h"
 #include "node/router/request/attempt.h"
+#include "node/router/request/pipeline.h"
 #include "node/router/request/request_state.h"
 #include "node/router/request/request_times.h"
 

@@ -11,7 +11,7 @@
  * twice: a key moves at most once, so if it moved during the first pass, the second finds it.
  *
  * A page counts only if the keyspace has not changed meanwhile; otherwise it is read again. A shard
- * that knows of a newer reshard than this node does not answer (node/router/request/redirect.c).
+ * that knows of a newer reshard than this node does not answer (node/router/dispatch/redirect.c).
  */
 #include "base/check.h"
 #include "base/mark.h"

@@ -23,7 +23,7 @@
 #include "node/links/peers.h"
 #include "node/links/upgrade.h"
 #include "node/raft/liveness.h"
-#include "node/router/map_change.h"
+#include "node/router/map/map_change.h"
 
 #include <stdio.h>
 

@@ -19,7 +19,7 @@
 
 #include "base/cursor.h"
 #include "node/links/join_message.h"
-#include "node/router/map_change.h"
+#include "node/router/map/map_change.h"
 
 #define JOIN_ASK_EVERY_MS 500
 #define JOIN_SILENCE_MS   3000

@@ -5,7 +5,7 @@
 #include "harness/test.h"
 #include "node/control/lifecycle/private.h"
 #include "node/groups/disk_space.h"
-#include "node/router/keyspaces.h"
+#include "node/router/request/keyspaces.h"
 
 #include <stdio.h>
 #include <string.h>

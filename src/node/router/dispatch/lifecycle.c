@@ -1,0 +1,106 @@
+/* Allocates and frees the router, and its state of peers, shards and replicas. */
+#include "base/check.h"
+#include "base/os/heap.h"
+#include "node/links/peers.h"
+#include "node/router/cross_shard/adapter.h"
+#include "node/router/forward/large_replies.h"
+#include "node/router/private.h"
+#include "node/router/read/delete_prefetch.h"
+#include "node/router/scripts/scripting.h"
+#include "node/router/state.h"
+
+struct router *router_new(struct node_context *ctx, struct links *links, struct groups *groups)
+{
+    struct router *router = heap_alloc(sizeof *router);
+    router->ctx = ctx;
+    router->links = links;
+    router->groups = groups;
+    list_init(&router->deadlines);
+    list_init(&router->counting);
+    list_init(&router->assemblies);
+    list_init(&router->scan_snapshots);
+    list_init(&router->inquiries);
+    list_init(&router->deferred_reads);
+    router->forwarded.buckets_min = REQUEST_BUCKETS_MIN;
+    lanes_init(router);
+    attached_reads_init(router);
+    redirect_init(router);
+    async_read_init(router);
+    long_scripts_init(router);
+    key_stats_init(router);
+    list_init(&router->map_retries);
+    router->cross_shard = cross_shard_new(router);
+    return router;
+}
+
+void router_free(struct router *router)
+{
+    cross_shard_free(router->cross_shard);
+    reservations_deinit(&router->reservations);
+    large_replies_deinit(router);
+    lanes_deinit(router);
+    attached_reads_deinit(router);
+    async_read_deinit(router);
+    key_stats_deinit(&router->key_stats);
+    scripting_free(router->scripting);
+    buf_deinit(&router->spare_reply);
+    hash_table_deinit(&router->forwarded);
+    heap_free(router);
+}
+
+void router_set_leaderless(struct router *router,
+                           const struct leaderless_ops *ops,
+                           struct leaderless_shards *leaderless)
+{
+    router->leaderless = ops;
+    router->leaderless_shards = leaderless;
+}
+
+void router_peer_added(struct peer *peer)
+{
+    peer->router = heap_alloc(sizeof *peer->router);
+}
+
+void router_peer_freed(struct peer *peer)
+{
+    heap_free(peer->router);
+}
+
+void router_peer_restarted(struct peer *peer)
+{
+    peer->router->forwards = (struct forwards_taken){0};
+    peer->router->map_forwards = (struct forwards_taken){0};
+}
+
+void router_route_added(struct route *route)
+{
+    route->router = heap_alloc(sizeof *route->router);
+    list_init(&route->router->parked);
+    list_init(&route->router->forwarded);
+}
+
+void router_route_freed(struct route *route)
+{
+    heap_free(route->router);
+}
+
+void router_replica_added(struct replica *replica)
+{
+    struct router_replica *requests = heap_alloc(sizeof *requests);
+    list_init(&requests->proposed);
+    list_init(&requests->completing);
+    list_init(&requests->reading);
+    list_init(&requests->ready);
+    list_init(&requests->due_reads);
+    replica->requests = requests;
+}
+
+void router_replica_freed(struct replica *replica)
+{
+    struct router_replica *requests = replica->requests;
+    Q_CHECK(list_is_empty(&requests->proposed) && list_is_empty(&requests->completing));
+    Q_CHECK(list_is_empty(&requests->reading) && list_is_empty(&requests->ready) &&
+            list_is_empty(&requests->due_reads));
+    delete_prefetch_free(requests->clean_ahead);
+    heap_free(requests);
+}

@@ -1,0 +1,324 @@
+/* Handles request deadlines: extends them, or ends the requests when they pass or the node
+ * stops. */
+#include "base/mark.h"
+#include "node/context/context.h"
+#include "node/groups/changes.h"
+#include "node/groups/groups.h"
+#include "node/raft/eviction/write_gate.h"
+#include "node/raft/replica.h"
+#include "node/raft/stall_keepalive.h"
+#include "node/router/blocking/blocking.h"
+#include "node/router/cross_shard/adapter.h"
+#include "node/router/cross_shard/awaiting.h"
+#include "node/router/cross_shard/host.h"
+#include "node/router/forward/forward_check.h"
+#include "node/router/forward/outcome_lookup.h"
+#include "node/router/private.h"
+#include "node/router/request/pipeline_lanes.h"
+#include "node/router/request/requests.h"
+#include "node/router/scatter/gather_memory.h"
+#include "node/router/scripts/scripting.h"
+
+#include <stdio.h>
+
+#define PARKED_RETRY_MS 50
+#define EXTENSION_MS    1000
+/* A lock queue that keeps moving may extend a deadline by up to this many request timeouts. */
+#define QUEUE_TIMEOUTS_MAX 11
+
+/* Drops the hint to a leader that has not answered and may be paused. A node without a replica
+ * would not learn of a new leader otherwise. */
+static void doubt_hint(struct groups *groups, const struct node_request *request)
+{
+    struct route *route = groups_route(groups, request->group);
+    if (request->state == REQUEST_FORWARDED && route->hint == request->forwarded_to &&
+        !stall_holds_up_leader(groups, request->group)) {
+        route->hint = NODE_NONE;
+    }
+}
+
+static void extend_deadline(struct router *router, struct node_request *request)
+{
+    const uint64_t now_ms = router->ctx->now_ms;
+    request->extended_ms += EXTENSION_MS;
+    request_set_deadline(router, request,
+                         (request->deadline_ms > now_ms ? request->deadline_ms : now_ms) +
+                             EXTENSION_MS);
+}
+
+void request_wait_for_pause(struct router *router, struct node_request *request)
+{
+    if (request->timeout_ms > 0 || request->deadline_ms > router->ctx->now_ms + EXTENSION_MS ||
+        request->extended_ms >= router->ctx->options.request_timeout_ms) {
+        return;
+    }
+    extend_deadline(router, request);
+    if (request->pipeline != NULL) {
+        request->pipeline->progress_ms = router->ctx->now_ms; /* The later commands wait too. */
+    }
+}
+
+uint32_t request_advance_in_queue(struct router *router, struct node_request *request)
+{
+    const uint64_t timeout_ms = router->ctx->options.request_timeout_ms;
+    const uint64_t deadline_ms = router->ctx->now_ms + timeout_ms / 2;
+    if (request->timeout_ms > 0 || deadline_ms <= request->deadline_ms ||
+        request->extended_ms >= QUEUE_TIMEOUTS_MAX * timeout_ms) {
+        return 0;
+    }
+    const uint32_t added_ms = (uint32_t)(deadline_ms - request->deadline_ms);
+    request->extended_ms += added_ms;
+    request_set_deadline(router, request, deadline_ms);
+    if (request->pipeline != NULL) {
+        request->pipeline->progress_ms = router->ctx->now_ms;
+    }
+    return added_ms;
+}
+
+/* A long script or command holds up its own request and all behind it. They wait, as in Redis, for
+ * as long as a script and its writes can take with half a core. A timeout that the caller has set
+ * is not extended. */
+uint32_t request_wait_for_busy_node(struct router *router, struct node_request *request)
+{
+    if ((request->timeout_ms > 0 && !request_is_remote(request)) ||
+        request->extended_ms >= 4 * scripting_time_limit_ms(router->ctx)) {
+        return 0;
+    }
+    extend_deadline(router, request);
+    return EXTENSION_MS;
+}
+
+/* Extends the deadline of a request that a stalled node holds up. Entries of coordinators and
+ * reshards get no more time: their senders repeat them, so the copies would pile up at the
+ * leader. */
+static bool waits_for_busy_node(struct router *router, struct node_request *request)
+{
+    const enum op op = request->request.op;
+    /* The earlier commands of its connection may be waiting for any shard. */
+    const bool is_held_up = request->state == REQUEST_HELD
+                                ? stall_holds_up_any_node(router->groups)
+                                : stall_holds_up_group(router->groups, request->group);
+    return !op_has(op, COMMAND_POLLS | COMMAND_LOCKS | COMMAND_UNLOCKS) && op != OP_DECIDE &&
+           op != OP_STAGE_PAGES && !op_takes_keys(op) && is_held_up &&
+           request_wait_for_busy_node(router, request) > 0;
+}
+
+static bool has_transfer_time_left(const struct node_request *request)
+{
+    return (request->timeout_ms == 0 || request_is_remote(request)) &&
+           request->extended_ms + EXTENSION_MS <= request_transfer_ms(request);
+}
+
+void request_allow_transfer(struct router *router, struct node_request *request)
+{
+    while (has_transfer_time_left(request)) {
+        extend_deadline(router, request);
+    }
+}
+
+/* A large write that is on its way gets time to cross slow links. A timeout that the caller has set
+ * is not extended. */
+static bool waits_for_transfer(struct router *router, struct node_request *request)
+{
+    if (!request_may_be_logged(request) || !has_transfer_time_left(request)) {
+        return false;
+    }
+    extend_deadline(router, request);
+    return true;
+}
+
+/* A write that waits for evictions is slowed, not refused, while they make room for others. */
+static bool waits_for_room(struct router *router, struct node_request *request)
+{
+    return (request->state == REQUEST_PARKED || request->state == REQUEST_FORWARDED) &&
+           request_is_write(request) && write_gate_is_moving(router->groups, request->group) &&
+           request_advance_in_queue(router, request) > 0;
+}
+
+static void end_poll(struct router *router, struct node_request *request)
+{
+    if (request->request.op == OP_CHANGES) {
+        changes_answer_nothing(router, request);
+    } else if (request->request.op == OP_AWAIT) {
+        awaiting_answer(router, groups_replica(router->groups, request->group), request);
+    } else {
+        wait_replicas_expire(router, request);
+    }
+}
+
+/* Polls are excluded, because the sender of a poll repeats it after CLUSTERDOWN, but passes any
+ * other error on to clients. */
+static bool is_behind_busy_leader(const struct router *router, const struct node_request *request)
+{
+    return !op_has(request->request.op, COMMAND_POLLS) &&
+           (request->waits_for_script || stall_holds_up_leader(router->groups, request->group));
+}
+
+static const char *overrun_text(const struct node_request *request)
+{
+    return op_has(request->request.op, COMMAND_MAY_HAVE_SCRIPT)
+               ? "the script took longer than the request may"
+               : "the command took longer than the request may";
+}
+
+static void expire(struct router *router, struct node_request *request)
+{
+    if (request->state == REQUEST_COORDINATED) {
+        router->leaderless->expire(router->leaderless_shards, request);
+        return;
+    }
+    if (request->state == REQUEST_HELD && lanes_extend_deadline(router, request)) {
+        return;
+    }
+    if (waits_for_busy_node(router, request) || waits_for_transfer(router, request) ||
+        waits_for_room(router, request)) {
+        return;
+    }
+    doubt_hint(router->groups, request);
+    char text[128];
+    const uint32_t timeout_ms =
+        request->timeout_ms > 0 ? request->timeout_ms : router->ctx->options.request_timeout_ms;
+    (void)snprintf(text, sizeof text,
+                   "no leader confirmed by a majority within %u ms; nothing was done", timeout_ms);
+    if (op_has(request->request.op, COMMAND_POLLS) && request->state == REQUEST_DUE) {
+        end_poll(router, request);
+    } else if (request_may_be_logged(request)) {
+        Q_MARK(REQUEST_EXPIRED_IN_DOUBT);
+        request_finish_unknown(router, request);
+    } else if (op_has(request->request.op, COMMAND_OF_REPLICA)) {
+        request_refuse(router, request, "CLUSTERDOWN", "the node did not answer in time");
+    } else if (request->state == REQUEST_HELD &&
+               keyspace_is_leaderless(router->ctx, request->request.keyspace)) {
+        request_refuse(router, request, "TRYAGAIN",
+                       "an earlier command of this connection did not end in time; nothing was "
+                       "done");
+    } else if (request->state == REQUEST_FETCHING) {
+        request_refuse(
+            router, request, "TRYAGAIN",
+            "reading from the disk took longer than the request may, or waiting for memory did");
+    } else if (request->state == REQUEST_RUNNING) {
+        request_refuse(router, request, "TRYAGAIN", overrun_text(request));
+    } else if (request->state == REQUEST_COUNTING) {
+        request_refuse(router, request, "TRYAGAIN",
+                       "counting the keys took longer than the request may");
+    } else if (request->state == REQUEST_UNSETTLED && request->turned_away > 0 &&
+               request->reservation != 0) {
+        request_refuse(router, request, "TRYAGAIN", CONTENTION_TEXT "; nothing was done");
+    } else if (request->state == REQUEST_UNSETTLED && router->ctx->booted) {
+        request_refuse(router, request, "TRYAGAIN",
+                       "the keys are on their way to another shard, and a shard does not answer; "
+                       "nothing was done");
+    } else if (request->request.level == LEVEL_CAUSAL &&
+               groups_replica(router->groups, request->group) != NULL) {
+        Q_MARK(CAUSALITY_UNSATISFIED);
+        request_refuse(router, request, "CAUSAL",
+                       "this client has seen more of the shard than the replica here has, and no "
+                       "leader can be reached; ask again later, another node, or with LEVEL local");
+    } else if (!router->ctx->booted) {
+        Q_MARK(REQUEST_EXPIRED_UNBOOTED);
+        request_refuse(router, request, "CLUSTERDOWN",
+                       "the cluster has not formed yet; see /status");
+    } else if (is_behind_busy_leader(router, request)) {
+        request_refuse(router, request, "TRYAGAIN", BUSY_SHARD_TEXT "; nothing was done");
+    } else if (request_is_write(request) &&
+               write_gate_is_delaying(router->groups, request->group)) {
+        request_refuse(router, request, "BUSY",
+                       "writes arrive faster than keys can be evicted; nothing was done");
+    } else {
+        Q_MARK(REQUEST_EXPIRED_WAITING);
+        request_refuse(router, request, "CLUSTERDOWN", text);
+    }
+}
+
+void requests_tick(struct router *router)
+{
+    forward_check_tick(router);
+    outcome_lookup_turn(router);
+    struct list *link = list_first(&router->deadlines);
+    while (link != NULL) {
+        struct node_request *request = LIST_ITEM(link, struct node_request, deadline_link);
+        if (request->deadline_ms > router->ctx->now_ms) {
+            break;
+        }
+        expire(router, request);
+        link = list_first(&router->deadlines);
+    }
+    if (router->parked_count > 0 && router->ctx->now_ms >= router->parked_retry_at_ms) {
+        router->parked_retry_at_ms = router->ctx->now_ms + PARKED_RETRY_MS;
+        for (size_t i = 0; i < groups_route_count(router->groups); i++) {
+            requests_route_all(router, &groups_route_at(router->groups, i)->router->parked);
+        }
+    }
+}
+
+void requests_refuse_all(struct router *router, const char *text)
+{
+    struct list *link = list_first(&router->deadlines);
+    while (link != NULL) {
+        request_refuse(router, LIST_ITEM(link, struct node_request, deadline_link), "TRYAGAIN",
+                       text);
+        link = list_first(&router->deadlines);
+    }
+}
+
+void requests_stop(struct router *router)
+{
+    struct list *link = list_first(&router->deadlines);
+    while (link != NULL) {
+        struct node_request *request = LIST_ITEM(link, struct node_request, deadline_link);
+        /* A request that is COMPLETING here was committed, and then storage failed. */
+        if (request_may_be_logged(request) && request->state != REQUEST_RUNNING) {
+            Q_MARK(REQUEST_STOPPED_IN_DOUBT);
+            request_finish_unknown(router, request);
+        } else if (request_is_remote(request) &&
+                   !group_is_leaderless(router->groups, request->group)) {
+            forward_reply_retry(router, request); /* Another replica will serve it. */
+        } else {
+            request_refuse(router, request, "CLUSTERDOWN",
+                           "this node is stopping; nothing was done");
+        }
+        link = list_first(&router->deadlines);
+    }
+    gather_memory_stop(router);
+    cross_shard_stop(router->cross_shard);
+    long_scripts_deinit(router);
+    outcome_lookup_deinit(router);
+    blocking_stop(router);
+}
+
+uint64_t requests_deadline(const struct router *router)
+{
+    uint64_t at_ms = router->parked_count > 0 ? router->parked_retry_at_ms : UINT64_MAX;
+    if (!list_is_empty(&router->deadlines)) {
+        const uint64_t first_ms =
+            LIST_ITEM(router->deadlines.next, struct node_request, deadline_link)->deadline_ms;
+        const uint64_t check_ms = router->check_at_ms;
+        at_ms = first_ms < at_ms ? first_ms : at_ms;
+        at_ms = check_ms != 0 && check_ms < at_ms ? check_ms : at_ms;
+    }
+    const uint64_t step_ms = cross_shard_deadline(router->cross_shard);
+    at_ms = step_ms < at_ms ? step_ms : at_ms;
+    const uint64_t resolver_ms = outcome_lookup_deadline(router);
+    return resolver_ms < at_ms ? resolver_ms : at_ms;
+}
+
+uint16_t request_waited_ms(const struct node_context *ctx, const struct node_request *request)
+{
+    if (forward_is_ordered(request)) {
+        return ((const struct remote_request *)request)->waited_ms;
+    }
+    /* The timeout of a pipelined request starts again when its predecessor is answered. */
+    const uint64_t fresh_deadline_ms =
+        ctx->now_ms +
+        (request->timeout_ms > 0 ? request->timeout_ms : ctx->options.request_timeout_ms);
+    if (request->order.previous != NULL || fresh_deadline_ms < request->deadline_ms) {
+        return 0;
+    }
+    const uint64_t waited_ms = fresh_deadline_ms - request->deadline_ms;
+    return waited_ms < UINT16_MAX ? (uint16_t)waited_ms : UINT16_MAX;
+}
+
+void requests_retry_parked(struct router *router)
+{
+    router->parked_retry_at_ms = router->ctx->now_ms;
+}

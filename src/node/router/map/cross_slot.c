@@ -1,0 +1,28 @@
+/* Records in the cluster map that a keyspace has served a cross-slot atomic operation, so that
+ * `quorate reshard` can warn. No request waits for it: after a failure the next such operation
+ * causes another try. */
+#include "node/context/context.h"
+#include "node/router/private.h"
+#include "node/router/request/keyspaces.h"
+
+static void ignore_result(struct map_change *change)
+{
+    (void)change;
+}
+
+void cross_slot_turn(struct router *router)
+{
+    struct map_change *change = &router->cross_slot_change;
+    const keyspace_id id =
+        change->router == NULL ? keyspace_take_cross_slot(router) : KEYSPACE_NONE;
+    const struct cluster_keyspace *keyspace =
+        id != KEYSPACE_NONE ? node_keyspace(router->ctx, id) : NULL;
+    if (keyspace == NULL || keyspace->has_cross_slot ||
+        !node_has_version(router->ctx, CLUSTER_VERSION_2)) {
+        return;
+    }
+    const struct cluster_command command = {.kind = CLUSTER_COMMAND_USE,
+                                            .keyspace = {.id = id, .has_cross_slot = true}};
+    *change = (struct map_change){.done = ignore_result};
+    router_change_map(router, change, &command, 0);
+}

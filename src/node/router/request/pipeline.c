@@ -1,0 +1,48 @@
+#include "node/router/request/pipeline.h"
+
+#include "base/check.h"
+#include "base/os/heap.h"
+#include "node/router/router.h"
+
+void pipeline_deinit(struct pipeline *pipeline)
+{
+    Q_CHECK(pipeline->queued_count == 0);
+    if (pipeline->barrier != NULL) {
+        router_cancel(pipeline->barrier->owner, pipeline->barrier);
+        heap_free(pipeline->barrier);
+    }
+    buf_deinit(&pipeline->doubts);
+    heap_free(pipeline->raft_writes);
+    *pipeline = (struct pipeline){0};
+}
+
+void pipeline_note_outcome(struct pipeline *pipeline, enum reply_outcome outcome)
+{
+    const bool halts = pipeline->on_error == ON_ERROR_STRICT ||
+                       (pipeline->on_error == ON_ERROR_HALT && reply_outcome_is_transient(outcome));
+    if (halts && !pipeline->is_halted) {
+        pipeline->is_halted = true;
+        pipeline->halt_cause = outcome;
+    }
+}
+
+void pipeline_resume(struct pipeline *pipeline, enum on_error on_error)
+{
+    pipeline->on_error = on_error;
+    pipeline->is_halted = false;
+}
+
+const char *pipeline_halt_prefix(const struct pipeline *pipeline)
+{
+    return reply_outcome_is_transient(pipeline->halt_cause) ? "TRYAGAIN" : "HALTED";
+}
+
+keyspace_id pipeline_single_lane(enum op op, const struct cluster_keyspace *keyspace)
+{
+    const bool is_plain = key_spec_has_keys(&op_infos[op].keys) &&
+                          !op_has(op, COMMAND_NO_MULTI | COMMAND_MAY_HAVE_SCRIPT);
+    return is_plain && keyspace != NULL && keyspace->engine == CLUSTER_ENGINE_RAFT &&
+                   keyspace->shard_count == 1 && keyspace->next_count == 0
+               ? keyspace->id
+               : KEYSPACE_NONE;
+}

@@ -1,0 +1,122 @@
+/* Keeps the requests of one client connection in the order in which they were submitted.
+ *
+ * DESIGN (docs/decisions/0040-pipeline-order.md)
+ *
+ * Requests that must stay in order share a lane: one per Raft shard, one per leaderless key, and
+ * one for all keyspaces with full order (`--order full`, which orders requests across shards). Only
+ * the head of a lane is routed freely: it may be parked (made to wait for a leader), retried or
+ * sent to another shard. A request behind it goes out early only if it can follow its predecessor
+ * exactly: to the same leader, in the same term. Otherwise it is held until it is the head.
+ *
+ * - The leader appends a write only behind its predecessor (node/router/forward/forwarding.c), and
+ * Raft commits a log prefix, so the write cannot take effect without it.
+ * - A read whose answer comes before its predecessor's runs again.
+ * - A held read need not hold up the write behind it (node/router/request/attached_reads.h).
+ *
+ * While a keyspace is resharded, a key stays in the lane of its old shard. Keys are assigned to new
+ * lanes only when all lanes are empty: after a keyspace has changed, new requests wait in the
+ * backlog until the earlier ones are answered. A request with keys in several lanes also waits
+ * there until the lanes are empty, and then runs alone, except that held requests may join its
+ * transaction (node/router/cross_shard/grouping.h).
+ */
+#ifndef Q_NODE_ROUTER_REQUEST_PIPELINE_H
+#define Q_NODE_ROUTER_REQUEST_PIPELINE_H
+
+#include "base/bytes.h"
+#include "base/ids.h"
+#include "base/list.h"
+#include "base/os/buf.h"
+#include "base/os/hash_table.h"
+#include "core/cluster/map.h"
+#include "core/raft/log.h"
+#include "db/op.h"
+#include "db/reply_outcome.h"
+#include "node/parts.h"
+
+struct node_request;
+struct token;
+
+/* Which errors make a pipeline refuse all requests until pipeline_resume. */
+enum on_error {
+    ON_ERROR_CONTINUE,
+    ON_ERROR_HALT, /* Errors that a client would retry. */
+    /* Like ON_ERROR_HALT, and also refusals that a client would not retry. Those are not stored
+     * under the request id, so a client that has lost the reply repeats the write. It could then
+     * succeed, out of order with the later requests. */
+    ON_ERROR_STRICT
+};
+
+#define PIPELINE_HALTED_TEXT                                                                       \
+    "an earlier command of this connection failed; nothing was done. Send CLIENT ON-ERROR HALT "   \
+    "or STRICT again, then repeat the commands in order"
+
+/* One connection's ordering state. Zeroed = new. It must not move while requests refer to it. */
+struct pipeline {
+    enum on_error on_error;
+    enum reply_outcome halt_cause; /* Valid while is_halted. */
+    /* In: the connection's requests share no causal token, so the pipeline itself remembers their
+     * writes, in `newest_write` and `raft_writes`. */
+    bool keeps_writes;
+    bool shows_versions; /* In: its client may see the version of any write. */
+    bool is_halted;
+    bool is_exclusive;   /* The only queued request has keys of several lanes. */
+    bool has_moved_keys; /* Held requests may name groups that no longer have their keys. */
+    bool keeps_one_lane; /* A queued request may cross shards or publish. */
+    /* In: the number of replies whose published messages are still being sent to subscribers, and
+     * the shard of the last such reply. Until router_resume_pipeline, requests for other shards
+     * wait. */
+    uint32_t announcing_count;
+    group_id announcing_group;
+    /* The lane of all requests since the lanes were empty, if there is just one. */
+    uint64_t only_lane;
+    uint32_t window; /* Held requests to release together; restarts at 1 after a rejection. */
+    uint64_t id;     /* 0 = not used yet. */
+    /* The lane of the first request since the lanes were empty, which is usually the only lane, and
+     * its last request or NULL. The tails of other lanes are in the router's table. */
+    uint64_t first_lane;
+    struct node_request *first_lane_tail;
+    size_t queued_count;
+    uint64_t map_version;      /* The cluster map's version when the lanes were last empty. */
+    uint64_t progress_ms;      /* When a success last released a held request. */
+    hlc_time newest_write;     /* Largest timestamp of its acknowledged leaderless writes. */
+    struct token *raft_writes; /* Owned: its acknowledged writes to Raft shards; NULL = none. */
+    struct list backlog;
+    struct buf doubts; /* Full order: group_id of each shard that has a write in doubt. */
+    /* Owned: the empty write that settles one of `doubts`, or NULL. */
+    struct node_request *barrier;
+};
+
+/* A request's place in its pipeline. Zeroed = none. */
+struct pipeline_place {
+    struct node_request *previous; /* Predecessor in the lane; NULL = this is the head. */
+    struct node_request *next;
+    union {
+        struct hash_link tail_link; /* In a lane: in the table of tails, if it is the last. */
+        struct list link;           /* In the backlog. */
+    };
+    uint64_t lane;
+    raft_term term;   /* For a write in flight: the only term in which it can enter the log. */
+    uint64_t carrier; /* For a read: id of the write that it is attached to; 0 = none. */
+    bool is_queued;   /* The request is in a lane. */
+    bool is_in_backlog;
+    bool is_exempt;    /* In: bypass the lanes, because another request holds this one's place. */
+    bool is_chainable; /* The next request of the lane may follow this attempt. */
+    bool is_stale;     /* This attempt followed one that was given up. */
+    bool starts_alone; /* Do not join the predecessor's transaction again. */
+};
+
+/* Releases what the pipeline owns. None of its connection's requests may be in flight. */
+void pipeline_deinit(struct pipeline *pipeline);
+/* Records that a command of the connection was refused or has an unknown outcome, in the node or in
+ * the front end. This may halt the pipeline. */
+void pipeline_note_outcome(struct pipeline *pipeline, enum reply_outcome outcome);
+/* Accepts requests again after a halt. `on_error` sets which errors halt the pipeline next. */
+void pipeline_resume(struct pipeline *pipeline, enum on_error on_error);
+/* The error prefix for the requests of a halted pipeline. */
+const char *pipeline_halt_prefix(const struct pipeline *pipeline);
+/* Returns the keyspace's id if all requests like `op` share one lane, and so may be in flight
+ * together. That holds for reads and writes of named keys in a keyspace of a single Raft shard.
+ * Otherwise returns KEYSPACE_NONE. `keyspace` may be NULL. */
+keyspace_id pipeline_single_lane(enum op op, const struct cluster_keyspace *keyspace);
+
+#endif

@@ -1,0 +1,59 @@
+/* Keeps the pipelined requests of a connection in order; these are the functions that the request
+ * path calls. A *lane* is a queue of requests that must stay in order, and a *held* request waits
+ * in one (node/router/request/pipeline.h). Every function accepts a request that has no pipeline.
+ */
+#ifndef Q_NODE_ROUTER_REQUEST_PIPELINE_LANES_H
+#define Q_NODE_ROUTER_REQUEST_PIPELINE_LANES_H
+
+#include "node/router/router.h"
+
+/* The lanes of all connections of a node. */
+struct pipeline_lanes {
+    struct hash_table tails; /* The last request of each lane, by pipeline and lane. */
+    struct list ready;       /* Held requests whose turn has come. */
+    uint64_t last_pipeline_id;
+};
+
+void lanes_init(struct router *router);
+void lanes_deinit(struct router *router);
+/* Starts the held requests whose turn has come. */
+void lanes_turn(struct router *router);
+bool lanes_have_work(const struct router *router);
+
+/* Queues a request that was just submitted. Returns true if the caller should start it now; false
+ * if it is held, or was refused. */
+bool lanes_enter(struct router *router, struct node_request *request);
+/* Removes the request from its lane or the backlog. */
+void lanes_leave(struct router *router, struct node_request *request);
+/* Call it after a failed attempt, with the request in no state's list. Returns false if the request
+ * heads its lane, and the caller may retry; true if it is now held, or was refused. */
+bool lanes_take_back(struct router *router, struct node_request *request);
+/* The request that this one must follow, or NULL. Skips reads that are or will be attached to a
+ * write. */
+const struct node_request *lanes_predecessor(const struct node_request *request);
+/* Call it when an attempt of a write will never take effect: the reads that were attached to the
+ * write continue on their own. */
+void lanes_release_reads(struct router *router, const struct node_request *write);
+/* Whether the request may go to the leader on node `to` (NODE_NONE = this node) now. A write would
+ * be bound to `term`. */
+bool lanes_may_send(const struct node_request *request, node_id to, raft_term term);
+/* Call it before a request ends with `outcome`. Returns false if the reply is out of order and must
+ * be dropped; the request is then back in its lane. */
+bool lanes_accept_reply(struct router *router,
+                        struct node_request *request,
+                        enum reply_outcome outcome);
+/* lanes_accept_reply and lanes_leave for a cross-shard transaction, whose reply is never
+ * dropped. */
+void lanes_end_transaction(struct router *router,
+                           struct node_request *request,
+                           enum reply_outcome outcome);
+/* Returns the held request that would start next if this one and all before it in its lane had
+ * ended, or NULL. That request may join their transaction, and keeps its place meanwhile. */
+struct node_request *lanes_successor(const struct node_request *request);
+/* Holds a request from lanes_successor again, after it has left the transaction. */
+void lanes_hold_again(struct router *router, struct node_request *request);
+/* Extends the deadline of a held request if its pipeline makes progress. Returns true if the
+ * request got more time. */
+bool lanes_extend_deadline(struct router *router, struct node_request *request);
+
+#endif
