@@ -239,7 +239,7 @@ if(EXISTS ${CMAKE_SOURCE_DIR}/sim/main.c)
     # The simulator with the plants of a few files (SAMPLE in scripts/sim_plants.py). These objects
     # take the place of the libraries' own, so it needs no second build.
     set(sample core/raft/election.c core/raft/replication.c store/wal/device.c
-      db/machine/request_ids/ids.c node/router/request/completion.c)
+      db/machine/request_ids/ids.c node/router/forward/retry.c)
     list(TRANSFORM sample PREPEND ${CMAKE_SOURCE_DIR}/src/)
     plant(sample)
     add_executable(quorate-sim-sample EXCLUDE_FROM_ALL

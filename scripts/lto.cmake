@@ -34,17 +34,19 @@ if(QUORATE_LTO AND CMAKE_C_COMPILER_ID STREQUAL "GNU" AND CMAKE_BUILD_TYPE STREQ
     node/leaderless/shards.c
     node/links/cluster_clock.c node/links/peer_health.c node/links/peers.c node/links/pieces.c
     node/links/upgrade.c node/raft/apply/apply.c node/raft/apply/layout_migration.c
-    node/raft/apply/recent_messages.c node/raft/apply/reply_cache.c node/raft/shard_clock.c
-    node/raft/driver/effects.c node/raft/driver/messages.c node/raft/eviction/eviction.c
-    node/raft/replica.c node/raft/snapshot/receive.c node/router/blocking/blocking.c
-    node/router/forward/forwarding.c node/router/forward/large_replies.c
-    node/router/forward/outcome_lookup.c node/router/request/keyspaces.c node/router/pipeline*.c
-    node/router/raft_*.c node/router/read/async_read.c node/router/request/attached_reads.c
-    node/router/request/causality.c node/router/engine/lease_read.c node/router/engine/raft_read.c
-    node/router/read/time_tick.c node/router/request/admission.c node/router/request/completion.c
-    node/router/dispatch/redirect.c node/router/request/request_body.c
-    node/router/request/request_state.c node/router/request/requests.c node/router/dispatch/routing.c
-    node/router/scan/key_count.c node/router/scripts/scripting.c
+    node/raft/apply/recent_messages.c node/raft/apply/reply_cache.c node/raft/driver/effects.c
+    node/raft/driver/messages.c node/raft/eviction/eviction.c node/raft/replica.c
+    node/raft/shard_clock.c node/raft/snapshot/receive.c node/router/blocking/blocking.c
+    node/router/dispatch/lifecycle.c node/router/dispatch/redirect.c node/router/dispatch/routing.c
+    node/router/dispatch/submit.c node/router/engine/*.c node/router/forward/forwarding.c
+    node/router/forward/large_replies.c node/router/forward/outcome_lookup.c
+    node/router/forward/retry.c node/router/read/async_read.c node/router/read/time_tick.c
+    node/router/request/admission.c node/router/request/attached_reads.c
+    node/router/request/causality.c node/router/request/completion.c node/router/request/deadlines.c
+    node/router/request/keyspaces.c node/router/request/moved_keys.c node/router/request/origin.c
+    node/router/request/pipeline*.c node/router/request/request_body.c
+    node/router/request/request_state.c node/router/request/requests.c node/router/scan/key_count.c
+    node/router/scripts/scripting.c node/router/write/*.c
     store/cache/memtable.c store/cache/row_*.c store/cache/write_cache.c
     store/cache/write_cache_get.c store/cache/write_cache_memory.c
     store/wal/format.c store/wal/index.c store/wal/wal.c

@@ -53,6 +53,10 @@ SUBSYSTEMS = ["context", "background", "links", "raft", "router", "leaderless",
 FOLDERS = {
     "raft": ["groups", "raft", "raft/log", "raft/eviction", "raft/checksum", "raft/snapshot",
              "raft/retention", "raft/apply", "raft/inspect", "raft/driver"],
+    "router": ["router", "router/request", "router/key_stats", "router/forward", "router/write",
+               "router/read", "router/long_runs", "router/long_reads", "router/scripts",
+               "router/scatter", "router/scan", "router/map", "router/cross_shard",
+               "router/blocking", "router/engine", "router/dispatch"],
 }
 NODE_API = ("node/parts.h", "node/env.h")
 NODE_INTERNALS = ("node/context/context.h", "node/control/state.h", "node/router/state.h")
@@ -459,6 +463,8 @@ PLANTS = [
                       "src/node/raft/apply/b.c": "Q_FLATTEN int b(void)\n{\n}\n"}, None),
     ("folder-order", {"src/node/raft/a.h": HEADER + "static inline int a(void)\n{\n    b();\n}\n",
                       "src/node/raft/log/b.h": HEADER + "static inline int b(void)\n{\n}\n"}, None),
+    ("folder-order", {"src/node/router/request/table.c": "const void *a = &B;\n",
+                      "src/node/router/engine/b.c": "const struct b B = {0};\n"}, None),
     ("folder-order", {"src/node/raft/unlisted/a.c": "int a;\n"}, None),
     ("layer", {"src/compat/a/front/a.c": '#include "compat/a/server/b.h"\n'}, None),
     ("plant", {"src/core/a.c": "int a = Q_PLANT(B01);\n"}, None),

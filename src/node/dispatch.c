@@ -67,7 +67,7 @@ static bool note_incarnation(struct node *node, node_id from, const struct peer_
         router_peer_restarted(peer);
         if (known_before) {
             Q_MARK(NODE_PEER_RESTARTED);
-            forward_peer_lost(node->router, from);
+            router_peer_lost(node->router, from);
             node_peer_exited(node->groups, from);
         }
         liveness_renewed(node->ctx, peer);
@@ -357,6 +357,6 @@ void node_peer_changed(struct node *node, node_id id, bool connected)
         leaderless_shards_rejoin(node->leaderless, id);
         rollback_driver_ask_now(node->groups); /* The peer may have missed the last query. */
     } else {
-        forward_peer_lost(node->router, id);
+        router_peer_lost(node->router, id);
     }
 }

@@ -43,7 +43,7 @@ static void peer_removed(void *owner, struct peer *peer)
 {
     struct node *node = owner;
     liveness_renewed(node->ctx, peer);
-    forward_peer_lost(node->router, peer->id);
+    router_peer_lost(node->router, peer->id);
 }
 
 static void clock_changed(void *owner)
@@ -148,14 +148,14 @@ static void state_advanced(void *owner, struct replica *replica)
     struct node *node = owner;
     victims_follow(replica);
     requests_serve_ready(node->router, replica);
-    time_tick_applied(node->router, replica);
+    requests_resume_due(node->router, replica);
     blocking_serve(node->router);
 }
 
 static void replica_acknowledged(void *owner, struct replica *replica)
 {
     struct node *node = owner;
-    time_tick_applied(node->router, replica);
+    requests_resume_due(node->router, replica);
 }
 
 static void reads_confirmed(void *owner,

@@ -60,6 +60,7 @@
 #include "node/router/blocking/blocking.h"
 #include "node/router/forward/large_replies.h"
 #include "node/router/key_stats/key_stats.h"
+#include "node/router/long_runs/long_runs.h"
 #include "node/router/map/map_change.h"
 #include "node/router/request/pipeline_lanes.h"
 #include "node/router/request/requests.h"
@@ -141,7 +142,7 @@ static void start_groups(struct node *node)
     X(control, policy_turn, policy_deadline)                                                       \
     X(router, redirect_turn, redirect_deadline)                                                    \
     X(router, blocking_turn, blocking_deadline)                                                    \
-    X(router, long_scripts_turn, long_scripts_deadline)                                            \
+    X(router, long_runs_turn, long_runs_deadline)                                                  \
     X(router, requests_tick, requests_deadline)                                                    \
     X(leaderless, retry_turn, retry_deadline)
 

@@ -1,13 +1,17 @@
-/* The router's private state, and the functions that its files call in each other. An "unlisted"
- * request is in `deadlines`, but in no state's list. */
+/* The router's private state, and the functions that its files call in each other, from the lowest
+ * folder up. A file may call those of its own and of earlier folders (docs/internals/node.md). An
+ * "unlisted" request is in `deadlines`, but in no state's list. */
 #ifndef Q_NODE_ROUTER_PRIVATE_H
 #define Q_NODE_ROUTER_PRIVATE_H
 
 #include "node/router/cross_shard/reservations.h"
 #include "node/router/key_stats/key_stats.h"
+#include "node/router/long_runs/long_runs.h"
 #include "node/router/map/map_change.h"
 #include "node/router/read/async_read.h"
 #include "node/router/request/attached_reads.h"
+#include "node/router/request/dispatcher.h"
+#include "node/router/request/origin.h"
 #include "node/router/request/pipeline_lanes.h"
 #include "node/router/request/requests.h"
 #include "node/router/scripts/long_scripts.h"
@@ -16,14 +20,16 @@
 
 /* The minimum size of the hash tables on the request path. */
 #define REQUEST_BUCKETS_MIN 4096
-
-struct reply_redirect;
+/* The time that reads may take in one turn. READ_REPLIES_MAX limits their size. */
+#define READ_MS_MAX 4
 
 struct router {
     /* The lower parts of the node; borrowed. */
     struct node_context *ctx;
     struct links *links;
     struct groups *groups;
+    /* The calls upwards: to the top folder of the router, and to a higher part of the node. */
+    struct dispatcher dispatch;
     const struct leaderless_ops *leaderless;
     struct leaderless_shards *leaderless_shards;
 
@@ -63,6 +69,7 @@ struct router {
     uint64_t check_at_ms;            /* When forward_check_tick is due; 0 = never. */
     struct cross_shard *cross_shard; /* Owned. */
     struct scripting *scripting;     /* Owned; NULL until it is needed. */
+    struct long_runs long_runs;
     struct long_scripts long_scripts;
     struct key_stats key_stats;
     struct {
@@ -80,93 +87,7 @@ static inline struct node_request *request_at(struct list *link)
     return LIST_ITEM(link, struct node_request, link);
 }
 
-/* requests.c */
-/* Refuses a request before request_submit. */
-void request_refuse_unsubmitted(struct node_request *request, const char *prefix, const char *text);
-/* Encodes the request again with its current causal token. */
-void request_encode_token(struct router *router, struct node_request *request);
-bool request_is_write(const struct node_request *request);
-
-/* routing.c */
-/* request_refuse with the error for a dropped keyspace. */
-void request_refuse_gone(struct router *router, struct node_request *request);
-/* Makes the first attempt of a submitted request. */
-void request_first_try(struct router *router, struct node_request *request);
-/* Routes the requests of a list again. */
-void requests_route_all(struct router *router, struct list *from);
-
-/* raft_engine.c */
-/* Whether an entry proposed now will find its keys still in this shard. If not, it may be
- * redirected when it is applied, and a write that followed it would take effect first. */
-bool request_keys_stay(const struct replica *replica);
-/* Proposes a write's entry, and takes over the reference to it. `request` is NULL if no request
- * waits for the entry. Returns false after refusing or postponing the request. */
-bool request_append(struct router *router,
-                    struct replica *replica,
-                    struct node_request *request,
-                    struct payload *entry,
-                    hlc_time hlc);
-
-/* request_timeouts.c */
-/* Extends the deadline of a request whose whole shard is locked, by up to one request timeout,
- * because the lock of a dead coordinator can outlast the first timeout. An explicit timeout is not
- * extended. */
-void request_wait_for_pause(struct router *router, struct node_request *request);
-/* Extends the deadline of a request that waits for a stalled node (raft/stall_keepalive.h), unless
- * its timeout is explicit or it has waited for as long as a script can take. Returns the ms that
- * were added. */
-uint32_t request_wait_for_busy_node(struct router *router, struct node_request *request);
-/* Extends the deadline of a request that has moved up in a queue for a lock, to at least half a
- * request timeout from now, unless its timeout is explicit. Returns the ms that were added. */
-uint32_t request_advance_in_queue(struct router *router, struct node_request *request);
-
-/* raft_read.c */
-/* Begins a linearizable read at the leader. */
-void request_start_read(struct router *router,
-                        struct replica *replica,
-                        struct node_request *request);
-/* Queues a read that may be served once `index` is applied. */
-void request_make_ready(struct replica *replica, struct node_request *request, raft_index index);
-/* Returns true, after rerouting or refusing the read, if the replica's state must not be read. */
-bool request_divert_read(struct router *router,
-                         struct replica *replica,
-                         struct node_request *request);
-/* Answers from what the replica has applied, if that is fresh enough. */
-void request_read_local(struct router *router,
-                        struct replica *replica,
-                        struct node_request *request);
-/* Executes an unlisted read that is confirmed or needs no confirmation. */
-void request_read_again(struct router *router,
-                        struct replica *replica,
-                        struct node_request *request);
-
-/* lease_read.c */
-/* Serves a read under the leader's lease, once the state has caught up. Returns false if the read
- * needs a ReadIndex round. */
-bool lease_read_try(struct router *router, struct replica *replica, struct node_request *request);
-
-/* request/completion.c */
-/* Takes the request out of all lists and releases its body. */
-void request_unlink(struct router *router, struct node_request *request);
-/* Moves a request in flight to TRANSACTING, with its body, and from there back to HELD. */
-void request_enter_transaction(struct router *router,
-                               struct node_request *request,
-                               struct member *member);
-void request_leave_transaction(struct router *router, struct node_request *request);
-/* Ends the request with another node's refusal, unless an earlier attempt is in doubt. */
-void request_refuse_remotely(struct router *router,
-                             struct node_request *request,
-                             struct bytes reply);
-/* Whether request_handle_unknown would retry this write or look up its outcome, instead of ending
- * it. */
-bool request_is_retryable(const struct node_request *request);
-/* Handles a write whose outcome is unknown: retries it if that is safe, or looks up the outcome, or
- * else answers OUTCOMEUNKNOWN. */
-void request_handle_unknown(struct router *router, struct node_request *request);
-/* Routes the request again after an attempt that certainly had no effect. */
-void request_retry(struct router *router, struct node_request *request);
-
-/* causality.c */
+/* request/causality.c */
 /* Returns the encoded part of the client's causal token that travels with the request; may be
  * empty. The result is in `memory`, or borrowed from the request. request->group must be set. */
 struct bytes causality_to_send(const struct router *router,
@@ -181,37 +102,45 @@ void causality_ask_leader(const struct node_context *ctx, struct node_request *r
 /* Records that the leader has answered the request at shard time `time`. */
 void causality_confirmed(struct router *router, const struct node_request *request, hlc_time time);
 
-/* keyspaces.c */
+/* request/completion.c */
+/* request_refuse with the error for a dropped keyspace. */
+void request_refuse_gone(struct router *router, struct node_request *request);
+/* Takes the request out of all lists and releases its body. */
+void request_unlink(struct router *router, struct node_request *request);
+/* Moves a request in flight to TRANSACTING, with its body, and from there back to HELD. */
+void request_enter_transaction(struct router *router,
+                               struct node_request *request,
+                               struct member *member);
+void request_leave_transaction(struct router *router, struct node_request *request);
+/* Ends the request with another node's refusal, unless an earlier attempt is in doubt. */
+void request_refuse_remotely(struct router *router,
+                             struct node_request *request,
+                             struct bytes reply);
+
+/* request/keyspaces.c */
 bool keyspace_is_leaderless(const struct node_context *ctx, keyspace_id id);
 /* The group of an admitted request that concerns only one. */
 group_id keyspace_group_of(const struct node_context *ctx, const struct request *request);
 
-/* request/redirect.c */
-void redirect_init(struct router *router);
-/* Routes the request again after a delay that grows with its count of redirects, `turned_away`. */
-void request_retry_later(struct router *router, struct node_request *request);
-/* Handles a redirect reply (ELSEWHERE): the shard did nothing, because the keys have moved or are
- * locked. */
-void request_redirect(struct router *router,
-                      struct node_request *request,
-                      const struct reply_redirect *elsewhere);
-/* Returns true, after rerouting the request, if this leader has migrated the request's keys to
- * another shard or is about to. */
-bool redirect_if_migrated(struct router *router,
-                          struct replica *replica,
-                          struct node_request *request);
-/* Returns true, after telling it to retry, for a SCAN whose node may not know all shards that have
- * taken keys from this one. */
-bool redirect_delays_scan(struct router *router,
-                          struct replica *replica,
-                          struct node_request *request);
+/* request/requests.c */
+/* Refuses a request before request_submit. */
+void request_refuse_unsubmitted(struct node_request *request, const char *prefix, const char *text);
+/* Encodes the request again with its current causal token. */
+void request_encode_token(struct router *router, struct node_request *request);
+bool request_is_write(const struct node_request *request);
+/* Routes the requests of a list again. */
+void requests_route_all(struct router *router, struct list *from);
+/* Whether an entry proposed now will find its keys still in this shard. If not, it may be
+ * redirected when it is applied, and a write that followed it would take effect first. */
+bool request_keys_stay(const struct replica *replica);
+/* Queues a read that may be served once `index` is applied. */
+void request_make_ready(struct replica *replica, struct node_request *request, raft_index index);
 
-/* forwarding.c */
+/* forward/forwarding.c */
+/* Gives up the forwards that went to or through the peer. */
+void forward_peer_lost(struct router *router, node_id peer);
 /* The term that a write forwarded now would be bound to; 0 = none is known. */
 raft_term forward_term(const struct router *router, group_id group);
-/* Whether the request arrived as PEER_FORWARD_ORDERED. Such a write must be proposed at once or
- * sent back. */
-bool forward_is_ordered(const struct node_request *request);
 /* Whether the request is a forwarded read that needs no ReadIndex round, because its origin and
  * this leader are a majority. Sets its read index. */
 bool forward_confirms_read(const struct replica *replica,
@@ -233,7 +162,31 @@ bool route_knows_leader(const struct route *route);
 /* The group has a new leader: stops waiting the full timeout for forwards to other nodes. */
 void forward_leader_changed(struct router *router, struct route *route, node_id leader);
 
-/* wait_replicas.c */
+/* forward/retry.c */
+/* Whether request_handle_unknown would retry this write or look up its outcome, instead of ending
+ * it. */
+bool request_is_retryable(const struct node_request *request);
+/* Handles a write whose outcome is unknown: retries it if that is safe, or looks up the outcome, or
+ * else answers OUTCOMEUNKNOWN. */
+void request_handle_unknown(struct router *router, struct node_request *request);
+/* Routes the request again after an attempt that certainly had no effect. */
+void request_retry(struct router *router, struct node_request *request);
+
+/* write/proposal.c */
+/* Proposes a write's entry, and takes over the reference to it. `request` is NULL if no request
+ * waits for the entry. Returns false after refusing or postponing the request. */
+bool request_append(struct router *router,
+                    struct replica *replica,
+                    struct node_request *request,
+                    struct payload *entry,
+                    hlc_time hlc);
+
+/* read/time_tick.c */
+/* Defers an unlisted read until shard time reaches `due_ms`. Returns false if that is 0, or the
+ * replica does not lead. */
+bool time_tick_wait(struct replica *replica, struct node_request *request, uint64_t due_ms);
+
+/* read/wait_replicas.c */
 /* Answers OP_ACKNOWLEDGED once enough replicas have reached request->index, or at its deadline with
  * the current count. */
 void wait_replicas_read(struct router *router,
@@ -242,7 +195,7 @@ void wait_replicas_read(struct router *router,
                         const struct request *asked);
 void wait_replicas_expire(struct router *router, struct node_request *request);
 
-/* watch_changes.c */
+/* read/watch_changes.c */
 /* Answers an unlisted OP_CHANGES as soon as there are changes. */
 void changes_read(struct router *router,
                   struct replica *replica,
@@ -254,12 +207,16 @@ bool changes_need_leader(const struct replica *replica, const struct node_reques
 /* Ends a poll for changes that has timed out. The reply has entry index 0. */
 void changes_answer_nothing(struct router *router, struct node_request *request);
 
-/* scatter.c */
+/* scatter/scatter.c */
 /* Splits a request over several groups, and may answer it at once. Returns false if one group can
  * serve it. */
 bool scatter_submit(struct router *router, struct node_request *whole);
 
-/* scan.c */
+/* scan/key_count.c */
+void key_count_start(struct router *router, struct replica *replica, struct node_request *request);
+void key_count_stop(struct node_request *request);
+
+/* scan/scan.c */
 /* A decoded SCAN cursor. */
 struct scan_stop {
     group_id group;     /* The group to ask next. */
@@ -283,16 +240,53 @@ void scan_reply_at(const struct scan_stop *stop,
 /* Runs a SCAN that may involve several groups. Returns false for any other request. */
 bool scan_submit(struct router *router, struct node_request *whole);
 
-/* scan/key_count.c */
-void key_count_start(struct router *router, struct replica *replica, struct node_request *request);
-void key_count_stop(struct node_request *request);
-
-/* time_tick.c */
-/* Defers an unlisted read until shard time reaches `due_ms`. Returns false if that is 0, or the
- * replica does not lead. */
-bool time_tick_wait(struct replica *replica, struct node_request *request, uint64_t due_ms);
-
-/* cross_slot.c */
+/* map/cross_slot.c */
 void cross_slot_turn(struct router *router);
+
+/* engine/lease_read.c */
+/* Serves a read under the leader's lease, once the state has caught up. Returns false if the read
+ * needs a ReadIndex round. */
+bool lease_read_try(struct router *router, struct replica *replica, struct node_request *request);
+
+/* engine/migrated_keys.c */
+/* Returns true, after rerouting the request, if this leader has migrated the request's keys to
+ * another shard or is about to. */
+bool redirect_if_migrated(struct router *router,
+                          struct replica *replica,
+                          struct node_request *request);
+/* Returns true, after telling it to retry, for a SCAN whose node may not know all shards that have
+ * taken keys from this one. */
+bool redirect_delays_scan(struct router *router,
+                          struct replica *replica,
+                          struct node_request *request);
+
+/* engine/raft_read.c */
+/* Begins a linearizable read at the leader. */
+void request_start_read(struct router *router,
+                        struct replica *replica,
+                        struct node_request *request);
+/* Returns true, after rerouting or refusing the read, if the replica's state must not be read. */
+bool request_divert_read(struct router *router,
+                         struct replica *replica,
+                         struct node_request *request);
+/* Answers from what the replica has applied, if that is fresh enough. */
+void request_read_local(struct router *router,
+                        struct replica *replica,
+                        struct node_request *request);
+/* Executes an unlisted read that is confirmed or needs no confirmation. */
+void request_read_again(struct router *router,
+                        struct replica *replica,
+                        struct node_request *request);
+
+/* dispatch/redirect.c */
+/* Handles a redirect reply (ELSEWHERE). */
+void request_redirect(struct router *router,
+                      struct node_request *request,
+                      const struct reply_redirect *elsewhere);
+void redirect_init(struct router *router);
+
+/* dispatch/routing.c */
+/* Makes the first attempt of a submitted request. */
+void request_first_try(struct router *router, struct node_request *request);
 
 #endif

@@ -22,5 +22,7 @@ void router_announce_stop(struct router *router);
 /* Returns the number of reads that wait for a ReadIndex round with this context or a smaller
  * one. */
 size_t router_reads_waiting(const struct router *router, group_id group, uint64_t context);
+/* Asserts the invariants of requests and of transactions. They hold between two turns. */
+void requests_check(const struct router *router);
 
 #endif

@@ -61,7 +61,7 @@ bool registration_await(struct waiter *waiter, void (*done)(struct waiter *waite
     }
     if (timer_is_set(&registration->timer)) {
         timer_heap_clear(&waits_of(waiter->router)->timers, &registration->timer);
-        router_submit(waiter->router, &registration->request);
+        waiter->router->dispatch.submit(waiter->router, &registration->request);
     }
     registration->done = done;
     return !registration->is_done;
@@ -72,7 +72,7 @@ bool registration_take_timer(struct router *router, struct timer *timer)
     if ((timer->rank & REGISTRATION_RANK) == 0) {
         return false;
     }
-    router_submit(router, &LIST_ITEM(timer, struct registration, timer)->request);
+    router->dispatch.submit(router, &LIST_ITEM(timer, struct registration, timer)->request);
     return true;
 }
 

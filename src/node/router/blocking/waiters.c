@@ -165,7 +165,7 @@ static void send_step(struct waiter *waiter, enum waiter_state state, struct req
         .request = request, .done = on_step, .owner = waiter, .token = waiter->request->token};
     waiter->step.pipeline = waiter->parent == NULL ? waiter->request->pipeline : NULL;
     waiter->step.stamped = waiter->request->stamped != NULL ? on_stamped : NULL;
-    router_submit(waiter->router, &waiter->step);
+    waiter->router->dispatch.submit(waiter->router, &waiter->step);
 }
 
 static void send_attempt(struct waiter *waiter, uint32_t key)

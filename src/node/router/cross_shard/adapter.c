@@ -18,8 +18,10 @@
 #include "node/router/forward/outcome_lookup.h"
 #include "node/router/private.h"
 #include "node/router/request/admission.h"
+#include "node/router/request/moved_keys.h"
 #include "node/router/request/request_body.h"
 #include "node/router/scripts/scripting.h"
+#include "node/router/write/quota.h"
 
 /* A request that has met locks this often, which takes WAITED_MS, becomes a transaction to queue
  * for them. */
@@ -70,7 +72,7 @@ static uint64_t wall_ms(void *context)
 static uint64_t process(void *context)
 {
     struct router *router = context;
-    return outcome_lookup_process(router->ctx);
+    return origin_process(router->ctx);
 }
 
 /* Classifies an error reply. A refusal that comes long before the call's deadline is about the
@@ -280,7 +282,7 @@ struct cross_shard *cross_shard_new(struct router *router)
         .memory = router->ctx->shared.memory.limit != 0 ? &router->ctx->shared.memory : NULL,
         .patience_ms = 2 * router->ctx->options.election_max_ms,
         .decision_keep_ms = 2 * router->ctx->options.request_timeout_ms,
-        .run_ms_max = 4 * scripting_time_limit_ms(router->ctx),
+        .run_ms_max = 4 * script_time_limit_ms(router->ctx),
         .now_ms = now_ms,
         .wall_ms = wall_ms,
         .process = process,
@@ -499,7 +501,7 @@ static void transaction_done(void *owner, const struct transaction_end *end)
     request->version = (struct dot){end->version, ORIGIN_RAFT};
     request->refused =
         is_lost_read || (end->outcome == TRANSACTION_REFUSED && !request->maybe_executed);
-    admission_note_reply(router, request->request.keyspace, reply);
+    quota_note_reply(router, request->request.keyspace, reply);
     request_body_release(request);
     lanes_end_transaction(router, request, reply_outcome_of(reply));
     request->done(request, reply);
@@ -613,7 +615,7 @@ Q_NOINLINE void cross_shard_route(struct router *router,
                        "with several shards this needs cluster version 3: run `quorate upgrade "
                        "finalize` first; nothing was done");
     } else {
-        request_regroup(router, request);
+        router->dispatch.regroup(router, request);
     }
 }
 

@@ -69,13 +69,12 @@ static struct reservation *add_reservation(struct router *router,
     struct reservation *reservation = heap_alloc(sizeof *reservation);
     /* The node's transactions are numbered under its process id, so reservations use its
      * complement. */
-    reservation->head =
-        (struct lock_head){.id = {all->last_number, ~outcome_lookup_process(router->ctx)},
-                           .age = wall_us > waited_us ? wall_us - waited_us : 0,
-                           .map_version = router->ctx->view.map->version,
-                           .home = request->group,
-                           .round = 1,
-                           .patience_ms = 2 * router->ctx->options.election_max_ms};
+    reservation->head = (struct lock_head){.id = {all->last_number, ~origin_process(router->ctx)},
+                                           .age = wall_us > waited_us ? wall_us - waited_us : 0,
+                                           .map_version = router->ctx->view.map->version,
+                                           .home = request->group,
+                                           .round = 1,
+                                           .patience_ms = 2 * router->ctx->options.election_max_ms};
     reservation->keyspace = request->request.keyspace;
     reservation->began_ms = router->ctx->now_ms;
     reservation->id = all->last_id;

@@ -1,13 +1,26 @@
-/* Allocates and frees the router, and its state of peers, shards and replicas. */
+/* Allocates and frees the router and its state of peers, shards and replicas, and passes on the
+ * events that concern several features. */
 #include "base/check.h"
 #include "base/os/heap.h"
 #include "node/links/peers.h"
+#include "node/router/blocking/blocking.h"
 #include "node/router/cross_shard/adapter.h"
 #include "node/router/forward/large_replies.h"
 #include "node/router/private.h"
 #include "node/router/read/delete_prefetch.h"
+#include "node/router/request/admission.h"
 #include "node/router/scripts/scripting.h"
 #include "node/router/state.h"
+static void stop_work(struct router *router, struct node_request *request)
+{
+    if (request->state == REQUEST_BLOCKED) {
+        blocking_cancel(router, request);
+    } else if (request->state == REQUEST_TRANSACTING) {
+        cross_shard_cancel(router->cross_shard, request);
+    } else {
+        key_count_stop(request);
+    }
+}
 
 struct router *router_new(struct node_context *ctx, struct links *links, struct groups *groups)
 {
@@ -15,6 +28,14 @@ struct router *router_new(struct node_context *ctx, struct links *links, struct 
     router->ctx = ctx;
     router->links = links;
     router->groups = groups;
+    router->dispatch = (struct dispatcher){
+        .submit = router_submit,
+        .first_try = request_first_try,
+        .route = request_route,
+        .regroup = request_regroup,
+        .redirect = request_redirect,
+        .stop_work = stop_work,
+    };
     list_init(&router->deadlines);
     list_init(&router->counting);
     list_init(&router->assemblies);
@@ -26,6 +47,7 @@ struct router *router_new(struct node_context *ctx, struct links *links, struct 
     attached_reads_init(router);
     redirect_init(router);
     async_read_init(router);
+    long_runs_init(router);
     long_scripts_init(router);
     key_stats_init(router);
     list_init(&router->map_retries);
@@ -48,6 +70,22 @@ void router_free(struct router *router)
     heap_free(router);
 }
 
+void requests_begin_turn(struct router *router)
+{
+    router->read_bytes = 0;
+    router->read_ms = 0;
+    admission_trim_arguments(router->ctx);
+    lanes_turn(router);
+    blocking_serve(router);
+    cross_shard_turn(router->cross_shard);
+}
+
+void requests_check(const struct router *router)
+{
+    request_states_check(router);
+    cross_shard_check(router->cross_shard);
+}
+
 void router_set_leaderless(struct router *router,
                            const struct leaderless_ops *ops,
                            struct leaderless_shards *leaderless)
@@ -64,6 +102,12 @@ void router_peer_added(struct peer *peer)
 void router_peer_freed(struct peer *peer)
 {
     heap_free(peer->router);
+}
+
+void router_peer_lost(struct router *router, node_id peer)
+{
+    blocking_peer_lost(router, peer);
+    forward_peer_lost(router, peer);
 }
 
 void router_peer_restarted(struct peer *peer)

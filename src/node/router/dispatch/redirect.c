@@ -6,30 +6,21 @@
  * on several keys may have to be split.
  */
 #include "base/check.h"
-#include "base/err.h"
 #include "base/inline.h"
 #include "base/mark.h"
-#include "db/cross_shard/locks.h"
 #include "db/reply.h"
 #include "db/script/evaluate.h"
-#include "db/transaction.h"
 #include "node/context/context.h"
 #include "node/context/payload.h"
-#include "node/links/peers.h"
-#include "node/raft/replica.h"
 #include "node/router/cross_shard/adapter.h"
 #include "node/router/private.h"
+#include "node/router/request/moved_keys.h"
 #include "node/router/request/pipeline_lanes.h"
 #include "node/router/request/request_body.h"
 #include "node/router/request/requests.h"
 
-/* The retry delay starts at 2 ms and doubles up to 64 ms. */
-#define DOUBLINGS_MAX 6
 /* How many groups are tried without a delay. */
 #define HOPS_MAX 3
-/* With cluster version 3, a write below this size is logged although its key is locked: the lock's
- * release may precede it in the log. */
-#define LARGE_WRITE_SIZE ((size_t)64 * 1024)
 
 void redirect_init(struct router *router)
 {
@@ -37,45 +28,6 @@ void redirect_init(struct router *router)
     list_init(&router->reservations.all);
     router->reservations.due_ms = UINT64_MAX;
     router->unsettled_at_ms = UINT64_MAX;
-}
-
-/* Finds the group that has the keys of a request. */
-struct finder {
-    const struct router *router;
-    keyspace_id keyspace;
-    group_id group;
-    bool has_group;
-};
-
-static bool is_there_too(void *context, struct bytes key)
-{
-    struct finder *finder = context;
-    const group_id group = view_group_of_key(&finder->router->ctx->view, finder->keyspace, key);
-    const bool agrees = !finder->has_group || finder->group == group;
-    finder->group = group;
-    finder->has_group = true;
-    return agrees;
-}
-
-static bool is_about_slots(const struct request *request)
-{
-    return request->op == OP_SCAN || op_has(request->op, COMMAND_OF_SLOT);
-}
-
-/* Returns false if the keys are in several groups. */
-static bool find_group(struct finder *finder, const struct request *request)
-{
-    const struct node_context *ctx = finder->router->ctx;
-    if (is_about_slots(request) &&
-        placement_has_whole_slots(node_keyspace(ctx, finder->keyspace))) {
-        const uint64_t slot = request->op == OP_SCAN ? (uint64_t)request->a >> KEY_PLACE_HASH_BITS
-                                                     : (uint64_t)request->a;
-        finder->group = view_group_of_slot(&ctx->view, finder->keyspace, (uint16_t)slot);
-        finder->has_group = true;
-        return true;
-    }
-    return request_all_keys(request, ctx->args + request->arg_count,
-                            REQUEST_ARGS_MAX - request->arg_count, is_there_too, finder);
 }
 
 /* Whether a SCAN's leaderless shard is gone. The shard that replaces it has other slots, so
@@ -87,25 +39,6 @@ static bool is_scan_without_shard(const struct node_context *ctx,
     const struct cluster_keyspace *keyspace = node_keyspace(ctx, request->request.keyspace);
     return request->request.op == OP_SCAN && keyspace->engine == CLUSTER_ENGINE_LEADERLESS &&
            cluster_map_shard(ctx->view.map, request->group) == NULL;
-}
-
-void request_retry_later(struct router *router, struct node_request *request)
-{
-    const uint32_t tries = request->turned_away;
-    request->again_ms =
-        router->ctx->now_ms + (UINT64_C(1) << (tries < DOUBLINGS_MAX ? tries : DOUBLINGS_MAX));
-    if (tries > 0 && request->reservation != 0 && request->reservation != RESERVATION_NONE) {
-        request->again_ms = router->ctx->now_ms + RESERVED_RETRY_MS;
-        /* Skip a try that the deadline would cut short: it would end with a less helpful error, or
-         * in doubt. */
-        if (request->again_ms + RESERVED_RETRY_MS > request->deadline_ms) {
-            request->again_ms += 2 * RESERVED_RETRY_MS;
-        }
-    }
-    if (list_is_empty(&router->unsettled) || request->again_ms < router->unsettled_at_ms) {
-        router->unsettled_at_ms = request->again_ms;
-    }
-    request_wait(request, REQUEST_UNSETTLED, &router->unsettled);
 }
 
 #define SEPARATED_TEXT " have been moved to different shards; nothing was done"
@@ -134,17 +67,6 @@ static void split_request(struct router *router, struct node_request *request)
     payload_unref(payload);
 }
 
-Q_NOINLINE void request_update_group(const struct router *router, struct node_request *request)
-{
-    struct finder finder = {.router = router, .keyspace = request->request.keyspace};
-    if (request->group != GROUP_SEVERAL && !request->maybe_executed &&
-        view_placement(&router->ctx->view, finder.keyspace) != NULL &&
-        !keyspace_is_leaderless(router->ctx, finder.keyspace) &&
-        find_group(&finder, &request->request) && finder.has_group) {
-        request->group = finder.group;
-    }
-}
-
 Q_NOINLINE void request_regroup(struct router *router, struct node_request *request)
 {
     if (request->order.is_queued && request->group != GROUP_SEVERAL) {
@@ -153,13 +75,13 @@ Q_NOINLINE void request_regroup(struct router *router, struct node_request *requ
     if (lanes_take_back(router, request)) {
         return;
     }
-    struct finder finder = {.router = router, .keyspace = request->request.keyspace};
+    struct group_finder finder = {.router = router, .keyspace = request->request.keyspace};
     const struct request *asked = &request->request;
     if (view_placement(&router->ctx->view, finder.keyspace) == NULL) {
         request_refuse_gone(router, request);
         return;
     }
-    const bool is_one = find_group(&finder, asked);
+    const bool is_one = group_finder_find(&finder, asked);
     if (!is_one && cross_shard_can_take(router->ctx, request)) {
         cross_shard_take(router->cross_shard, request, NULL);
         return;
@@ -211,65 +133,6 @@ Q_NOINLINE void request_redirect(struct router *router,
     } else {
         request_regroup(router, request);
     }
-}
-
-bool redirect_if_migrated(struct router *router,
-                          struct replica *replica,
-                          struct node_request *request)
-{
-    struct machine *machine = &replica->machine;
-    const bool checks_locks =
-        machine->has_locks && request_is_write(request) &&
-        (locks_stop_all_writes(machine) || request->body_size >= LARGE_WRITE_SIZE ||
-         node_has_version(router->ctx, CLUSTER_VERSION_4));
-    /* Outside a slot migration, requests for moved keys are too rare to check for. But a write's
-     * keys must be known to be here before another write may follow it into the log. */
-    if ((machine->ownership.tables == NULL && !checks_locks) ||
-        (!request_is_write(request) && migration_is_settled(&machine->ownership))) {
-        return false;
-    }
-    /* Applying the request would give the same reply, at the cost of an entry for each try. */
-    struct buf reply = {0};
-    const bool is_away =
-        request_is_well_formed(&request->request, machine->args) &&
-        !(checks_locks ? machine_admits : machine_has_keys)(machine, &request->request, &reply);
-    if (is_away) {
-        request_finish(router, request, buf_bytes(&reply));
-    }
-    buf_deinit(&reply);
-    return is_away;
-}
-
-bool redirect_delays_scan(struct router *router,
-                          struct replica *replica,
-                          struct node_request *request)
-{
-    const struct slot_ownership *ownership = &replica->machine.ownership;
-    if (ownership->tables == NULL || ownership->tables->has_whole_slots ||
-        !is_about_slots(&request->request)) {
-        return false;
-    }
-    const struct cluster_keyspace *keyspace =
-        node_keyspace(router->ctx, key_stats_keyspace_of(router, replica->group));
-    if (request->request.op != OP_SCAN && keyspace != NULL && placement_has_prefixes(keyspace)) {
-        request_refuse(router, request, "ERR", SLOTS_ARE_SPLIT);
-        return true;
-    }
-    uint64_t known = router->ctx->view.map->version;
-    if (request_is_remote(request)) {
-        const struct peer *origin =
-            links_peer(router->links, LIST_ITEM(request, struct remote_request, base)->origin);
-        known = origin != NULL ? origin->map_version : 0;
-    }
-    if (known >= migration_job(ownership)) {
-        return false;
-    }
-    struct buf reply = {0};
-    reply_redirect(&reply, (struct reply_redirect){.job = migration_job(ownership),
-                                                   .passed = ownership->passed});
-    request_finish(router, request, buf_bytes(&reply));
-    buf_deinit(&reply);
-    return true;
 }
 
 void redirect_turn(struct router *router)

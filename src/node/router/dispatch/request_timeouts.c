@@ -1,8 +1,6 @@
-/* Handles request deadlines: extends them, or ends the requests when they pass or the node
- * stops. */
+/* Ends requests when their deadline passes and cannot be extended, or when the node stops. */
 #include "base/mark.h"
 #include "node/context/context.h"
-#include "node/groups/changes.h"
 #include "node/groups/groups.h"
 #include "node/raft/eviction/write_gate.h"
 #include "node/raft/replica.h"
@@ -17,14 +15,10 @@
 #include "node/router/request/pipeline_lanes.h"
 #include "node/router/request/requests.h"
 #include "node/router/scatter/gather_memory.h"
-#include "node/router/scripts/scripting.h"
 
 #include <stdio.h>
 
 #define PARKED_RETRY_MS 50
-#define EXTENSION_MS    1000
-/* A lock queue that keeps moving may extend a deadline by up to this many request timeouts. */
-#define QUEUE_TIMEOUTS_MAX 11
 
 /* Drops the hint to a leader that has not answered and may be paused. A node without a replica
  * would not learn of a new leader otherwise. */
@@ -35,57 +29,6 @@ static void doubt_hint(struct groups *groups, const struct node_request *request
         !stall_holds_up_leader(groups, request->group)) {
         route->hint = NODE_NONE;
     }
-}
-
-static void extend_deadline(struct router *router, struct node_request *request)
-{
-    const uint64_t now_ms = router->ctx->now_ms;
-    request->extended_ms += EXTENSION_MS;
-    request_set_deadline(router, request,
-                         (request->deadline_ms > now_ms ? request->deadline_ms : now_ms) +
-                             EXTENSION_MS);
-}
-
-void request_wait_for_pause(struct router *router, struct node_request *request)
-{
-    if (request->timeout_ms > 0 || request->deadline_ms > router->ctx->now_ms + EXTENSION_MS ||
-        request->extended_ms >= router->ctx->options.request_timeout_ms) {
-        return;
-    }
-    extend_deadline(router, request);
-    if (request->pipeline != NULL) {
-        request->pipeline->progress_ms = router->ctx->now_ms; /* The later commands wait too. */
-    }
-}
-
-uint32_t request_advance_in_queue(struct router *router, struct node_request *request)
-{
-    const uint64_t timeout_ms = router->ctx->options.request_timeout_ms;
-    const uint64_t deadline_ms = router->ctx->now_ms + timeout_ms / 2;
-    if (request->timeout_ms > 0 || deadline_ms <= request->deadline_ms ||
-        request->extended_ms >= QUEUE_TIMEOUTS_MAX * timeout_ms) {
-        return 0;
-    }
-    const uint32_t added_ms = (uint32_t)(deadline_ms - request->deadline_ms);
-    request->extended_ms += added_ms;
-    request_set_deadline(router, request, deadline_ms);
-    if (request->pipeline != NULL) {
-        request->pipeline->progress_ms = router->ctx->now_ms;
-    }
-    return added_ms;
-}
-
-/* A long script or command holds up its own request and all behind it. They wait, as in Redis, for
- * as long as a script and its writes can take with half a core. A timeout that the caller has set
- * is not extended. */
-uint32_t request_wait_for_busy_node(struct router *router, struct node_request *request)
-{
-    if ((request->timeout_ms > 0 && !request_is_remote(request)) ||
-        request->extended_ms >= 4 * scripting_time_limit_ms(router->ctx)) {
-        return 0;
-    }
-    extend_deadline(router, request);
-    return EXTENSION_MS;
 }
 
 /* Extends the deadline of a request that a stalled node holds up. Entries of coordinators and
@@ -101,30 +44,6 @@ static bool waits_for_busy_node(struct router *router, struct node_request *requ
     return !op_has(op, COMMAND_POLLS | COMMAND_LOCKS | COMMAND_UNLOCKS) && op != OP_DECIDE &&
            op != OP_STAGE_PAGES && !op_takes_keys(op) && is_held_up &&
            request_wait_for_busy_node(router, request) > 0;
-}
-
-static bool has_transfer_time_left(const struct node_request *request)
-{
-    return (request->timeout_ms == 0 || request_is_remote(request)) &&
-           request->extended_ms + EXTENSION_MS <= request_transfer_ms(request);
-}
-
-void request_allow_transfer(struct router *router, struct node_request *request)
-{
-    while (has_transfer_time_left(request)) {
-        extend_deadline(router, request);
-    }
-}
-
-/* A large write that is on its way gets time to cross slow links. A timeout that the caller has set
- * is not extended. */
-static bool waits_for_transfer(struct router *router, struct node_request *request)
-{
-    if (!request_may_be_logged(request) || !has_transfer_time_left(request)) {
-        return false;
-    }
-    extend_deadline(router, request);
-    return true;
 }
 
 /* A write that waits for evictions is slowed, not refused, while they make room for others. */
@@ -170,7 +89,7 @@ static void expire(struct router *router, struct node_request *request)
     if (request->state == REQUEST_HELD && lanes_extend_deadline(router, request)) {
         return;
     }
-    if (waits_for_busy_node(router, request) || waits_for_transfer(router, request) ||
+    if (waits_for_busy_node(router, request) || request_wait_for_transfer(router, request) ||
         waits_for_room(router, request)) {
         return;
     }
@@ -281,7 +200,7 @@ void requests_stop(struct router *router)
     }
     gather_memory_stop(router);
     cross_shard_stop(router->cross_shard);
-    long_scripts_deinit(router);
+    long_runs_deinit(router);
     outcome_lookup_deinit(router);
     blocking_stop(router);
 }
@@ -300,25 +219,4 @@ uint64_t requests_deadline(const struct router *router)
     at_ms = step_ms < at_ms ? step_ms : at_ms;
     const uint64_t resolver_ms = outcome_lookup_deadline(router);
     return resolver_ms < at_ms ? resolver_ms : at_ms;
-}
-
-uint16_t request_waited_ms(const struct node_context *ctx, const struct node_request *request)
-{
-    if (forward_is_ordered(request)) {
-        return ((const struct remote_request *)request)->waited_ms;
-    }
-    /* The timeout of a pipelined request starts again when its predecessor is answered. */
-    const uint64_t fresh_deadline_ms =
-        ctx->now_ms +
-        (request->timeout_ms > 0 ? request->timeout_ms : ctx->options.request_timeout_ms);
-    if (request->order.previous != NULL || fresh_deadline_ms < request->deadline_ms) {
-        return 0;
-    }
-    const uint64_t waited_ms = fresh_deadline_ms - request->deadline_ms;
-    return waited_ms < UINT16_MAX ? (uint16_t)waited_ms : UINT16_MAX;
-}
-
-void requests_retry_parked(struct router *router)
-{
-    router->parked_retry_at_ms = router->ctx->now_ms;
 }

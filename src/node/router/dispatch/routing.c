@@ -1,12 +1,10 @@
 /* Hands a request to the engine of its shard, on the first attempt and on each retry. */
 #include "base/check.h"
 #include "base/inline.h"
-#include "base/mark.h"
 #include "node/context/context.h"
 #include "node/groups/groups.h"
 #include "node/router/blocking/blocking.h"
 #include "node/router/cross_shard/adapter.h"
-#include "node/router/forward/forward_check.h"
 #include "node/router/forward/outcome_lookup.h"
 #include "node/router/private.h"
 
@@ -18,23 +16,6 @@ static const struct shard_engine *engine_of(const struct router *router, const s
 static void *engine_state(struct router *router, const struct route *route)
 {
     return route->is_leaderless ? (void *)router->leaderless_shards : router;
-}
-
-Q_NOINLINE void request_park(struct router *router, struct node_request *request)
-{
-    request_move(request, REQUEST_SUBMITTED); /* A read that was about to be served starts over. */
-    if (lanes_take_back(router, request)) {
-        return;
-    }
-    request_wait(request, REQUEST_PARKED,
-                 &groups_route(router->groups, request->group)->router->parked);
-    router->parked_count++;
-    forward_check_arm(router);
-}
-
-void request_refuse_gone(struct router *router, struct node_request *request)
-{
-    request_refuse(router, request, "ERR", "the keyspace was dropped; nothing was done");
 }
 
 static void dispatch_to_engine(struct router *router, struct node_request *request)
@@ -111,30 +92,6 @@ void request_first_try(struct router *router, struct node_request *request)
     } else if (!reads_locally(router, request)) {
         dispatch_to_engine(router, request);
     }
-}
-
-void requests_route_all(struct router *router, struct list *from)
-{
-    /* Detach the list first: a request that must wait again goes to the end of the same list. */
-    struct list moved;
-    list_init(&moved);
-    struct list *link = list_first(from);
-    while (link != NULL) {
-        request_unlink_state(router, request_at(link));
-        list_append(&moved, link);
-        link = list_first(from);
-    }
-    link = list_first(&moved);
-    while (link != NULL) {
-        list_remove(link);
-        request_route(router, request_at(link));
-        link = list_first(&moved);
-    }
-}
-
-void requests_retry_shard(struct router *router, struct route *route)
-{
-    requests_route_all(router, &route->router->parked);
 }
 
 /* A write without a request id cannot leave its group: only its answer, or an outcome lookup, can

@@ -3,21 +3,20 @@
 #include "base/check.h"
 #include "base/inline.h"
 #include "base/mark.h"
+#include "db/cross_shard/locks.h"
 #include "db/machine/prefetch.h"
 #include "db/transaction.h"
 #include "node/context/context.h"
-#include "node/context/payload.h"
 #include "node/groups/groups.h"
 #include "node/raft/liveness.h"
 #include "node/raft/replica.h"
 #include "node/router/cross_shard/awaiting.h"
+#include "node/router/long_reads/long_read.h"
 #include "node/router/private.h"
 #include "node/router/request/timing.h"
 #include "node/router/scripts/scripting.h"
 
 #define SPARE_REPLY_MAX ((size_t)16 * 1024)
-/* The time that reads may take in one turn. READ_REPLIES_MAX limits their size. */
-#define READ_MS_MAX 4
 /* A read with this many arguments gets no first try, which would go through all of them even after
  * an interruption. */
 #define LONG_READ_ARGS 100000
@@ -35,7 +34,7 @@ bool request_divert_read(struct router *router,
                      "the data of this replica were found to differ from the others' and are "
                      "being replaced; ask another node");
     } else {
-        request_route(router, request);
+        router->dispatch.route(router, request);
     }
     return true;
 }
@@ -87,7 +86,7 @@ static void read_data(struct router *router,
                        (router->ctx->ledger->claim_count > 0 &&
                         async_read_awaits_memory(router, replica, request, read_err));
     if (!waits && is_long) {
-        long_scripts_take_command(router, replica, request, 0);
+        long_read_start(router, replica, request, 0);
     } else if (!waits && (read_err != Q_OK || !time_tick_wait(replica, request, due_ms))) {
         request_finish(router, request, buf_bytes(reply));
     }
@@ -131,7 +130,7 @@ static void serve_read(struct router *router,
         return;
     }
     if (asked->arg_count >= LONG_READ_ARGS && transaction_takes(asked->op)) {
-        long_scripts_take_command(router, replica, request, 0);
+        long_read_start(router, replica, request, 0);
     } else {
         read_data(router, replica, request, reply);
     }
@@ -188,7 +187,7 @@ Q_NOINLINE void request_read_local(struct router *router,
         /* A quiesced group sends no heartbeats, so the replica does not know how stale it is. A
          * read through the leader refreshes that on all replicas. */
         Q_MARK(REQUEST_LOCAL_IN_QUIET);
-        request_route(router, request);
+        router->dispatch.route(router, request);
     } else if (limit > 0 && age > limit) {
         Q_MARK(REQUEST_LOCAL_TOO_OLD);
         request_fail(router, request, "TRYAGAIN",
@@ -202,12 +201,6 @@ Q_NOINLINE void request_read_local(struct router *router,
         Q_MARK_IF(REQUEST_LOCAL_ON_FOLLOWER, replica->raft.role != RAFT_LEADER);
         request_read_again(router, replica, request);
     }
-}
-
-void request_make_ready(struct replica *replica, struct node_request *request, raft_index index)
-{
-    request->index = index;
-    request_wait(request, REQUEST_READY, &replica->requests->ready);
 }
 
 static void confirm_read(struct replica *replica, struct node_request *request, raft_index index)
@@ -268,11 +261,6 @@ void requests_reads_confirmed(struct router *router,
     requests_serve_ready(router, replica);
 }
 
-bool router_has_read_enough(const struct router *router)
-{
-    return router->read_bytes > READ_REPLIES_MAX || router->read_ms > READ_MS_MAX;
-}
-
 /* Prefetches the keys of the next ready reads, and returns their number. */
 static size_t prepare_reads(struct router *router, struct replica *replica)
 {
@@ -328,5 +316,53 @@ void requests_continue_reads(struct router *router, struct replica *replica)
     /* No reads while a snapshot is installed; requests_on_snapshot resumes them. */
     if (!list_is_empty(&replica->requests->ready) && !snapshot_is_installing(replica)) {
         requests_serve_ready(router, replica);
+    }
+}
+
+/* Whether a read in the state DUE can continue. Its due time may never be reached, because entries
+ * with earlier timestamps may have removed the keys that were due. */
+static bool has_waited_enough(struct replica *replica, const struct node_request *request)
+{
+    if (request->request.op == OP_AWAIT) {
+        return locks_can_answer(&replica->machine, &request->request);
+    }
+    if (machine_ms(&replica->machine) >= request->due_ms) {
+        return true;
+    }
+    uint64_t next_ms = 0;
+    /* After an engine error the read continues, meets the error again, and reports it. */
+    return machine_next_expiry(&replica->machine, &next_ms) != Q_OK || next_ms > request->due_ms;
+}
+
+void requests_resume_due(struct router *router, struct replica *replica)
+{
+    shard_clock_applied(replica);
+    if (list_is_empty(&replica->requests->due_reads)) {
+        return;
+    }
+    /* Detach the list first: a read that must wait again is appended to it. */
+    struct list moved;
+    list_init(&moved);
+    struct list *link = list_first(&replica->requests->due_reads);
+    while (link != NULL) {
+        list_remove(link);
+        list_append(&moved, link);
+        link = list_first(&replica->requests->due_reads);
+    }
+    const uint64_t clock_ms = time_tick_clock_ms(router, replica);
+    link = list_first(&moved);
+    while (link != NULL) {
+        struct node_request *request = request_at(link);
+        list_remove(link);
+        /* After a rewind of shard time, the time that the read began with would move the shard
+         * ahead again. */
+        const bool is_rewound = request->read_now_ms > clock_ms;
+        request->read_now_ms = is_rewound ? 0 : request->read_now_ms;
+        if (is_rewound || has_waited_enough(replica, request)) {
+            request_read_again(router, replica, request);
+        } else {
+            list_append(&replica->requests->due_reads, link);
+        }
+        link = list_first(&moved);
     }
 }

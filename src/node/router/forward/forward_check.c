@@ -413,7 +413,7 @@ static bool has_waited_too_long(const struct router *router,
         router->ctx->now_ms >= sent_ms + router->ctx->options.election_max_ms) {
         return true;
     }
-    return is_command && outcome_lookup_covers(request) &&
+    return is_command && request_has_origin(request) &&
            router->ctx->now_ms >= sent_ms + router->ctx->options.request_timeout_ms / 2;
 }
 

@@ -19,13 +19,6 @@
 #include "node/links/channels.h"
 #include "node/router/request/requests.h"
 
-/* The time that a request is allowed for its size: a second for each 2 MiB. At 100 Mbit/s that
- * covers a forward, and a leader that shares its link between four followers. */
-static inline uint64_t request_transfer_ms(const struct node_request *request)
-{
-    return (uint64_t)request->body_size * 1000 / ((uint64_t)2 * 1024 * 1024);
-}
-
 /* Whether the forward and its reply use the control channel: only direct changes of the map do. */
 static inline bool forward_uses_control(const struct node_context *ctx,
                                         const struct node_request *request,
@@ -34,10 +27,6 @@ static inline bool forward_uses_control(const struct node_context *ctx,
     return request->request.op == OP_MAP_CHANGE && via == NODE_NONE &&
            link_channels_are_separate(ctx);
 }
-
-/* Adds request_transfer_ms to the deadline in advance. A timeout that the caller has set is not
- * changed. */
-void request_allow_transfer(struct router *router, struct node_request *request);
 
 /* Schedules forward_check_tick, because a request now waits for a leader or a reply. */
 void forward_check_arm(struct router *router);

@@ -29,7 +29,6 @@
 #include "node/raft/eviction/write_gate.h"
 #include "node/raft/log/group_commit.h"
 #include "node/raft/replica.h"
-#include "node/router/blocking/blocking.h"
 #include "node/router/forward/forward_check.h"
 #include "node/router/forward/forward_window.h"
 #include "node/router/forward/large_replies.h"
@@ -39,7 +38,6 @@
 #include "node/router/request/pipeline_lanes.h"
 #include "node/router/request/request_body.h"
 #include "node/router/request/requests.h"
-#include "node/router/request/timing.h"
 
 /* The leader gives up a little earlier, so that its answer arrives before the asker's deadline. */
 #define FORWARD_MARGIN_PERCENT 90
@@ -69,13 +67,6 @@ static enum forward_status done_status(const struct remote_request *remote)
                          token->exact[0].shard == remote->base.group && token->others_count == 0 &&
                          token->seen == 0 && token->map_version == 0;
     return is_time ? FORWARD_DONE_TIME : FORWARD_DONE_TOKEN;
-}
-
-static void remote_done(struct node_request *request, struct bytes reply);
-
-bool request_is_remote(const struct node_request *request)
-{
-    return request->done == remote_done;
 }
 
 static struct remote_request *remote_of(struct node_request *request)
@@ -128,8 +119,8 @@ static void write_order(struct router *router,
     const struct node_request *previous = lanes_predecessor(request);
     const bool is_write = request_is_write(request);
     /* The leader rejects a write without a term, and replies with its term and shard time. */
-    const bool asks_first = outcome_lookup_covers(request) &&
-                            outcome_lookup_lacks_recent_commit(router, request->group);
+    const bool asks_first =
+        request_has_origin(request) && outcome_lookup_lacks_recent_commit(router, request->group);
     request->order.term = is_write && !asks_first ? forward_term(router, request->group) : 0;
     request->order.is_chainable = request->order.term != 0;
     write_u64(w, is_write ? request->order.term
@@ -247,7 +238,7 @@ static void forward_retried(struct router *router, struct node_request *request,
         return;
     }
     if (route->is_gone) {
-        request_regroup(router, request); /* The keyspace has other shards now. */
+        router->dispatch.regroup(router, request); /* The keyspace has other shards now. */
         return;
     }
     const bool is_slowed = hint == request->forwarded_to && forward_may_be_slowed(request) &&
@@ -336,7 +327,7 @@ static void take_answer(struct router *router,
                                request); /* The leader stops, or has lost track of the entry. */
         return;
     }
-    if (outcome_lookup_covers(request) && request->version.hlc != 0) {
+    if (request_has_origin(request) && request->version.hlc != 0) {
         outcome_lookup_note_committed(router, request->group, request->version.hlc);
     }
     if (request_is_write(request) && !route->is_leaderless) {
@@ -460,7 +451,6 @@ static bool went_to_another(const struct router *router,
 
 void forward_peer_lost(struct router *router, node_id peer)
 {
-    blocking_peer_lost(router, peer);
     for (size_t i = 0; i < links_peer_count(router->links); i++) {
         struct peer_path *path = &links_peer_at(router->links, i)->router->path;
         if (path->via == peer || links_peer_at(router->links, i)->id == peer) {
@@ -616,11 +606,6 @@ Q_NOINLINE void forward_reply_retry(struct router *router, struct node_request *
     heap_free(remote);
 }
 
-bool forward_is_ordered(const struct node_request *request)
-{
-    return request_is_remote(request) && ((const struct remote_request *)request)->is_ordered;
-}
-
 bool forward_confirms_read(const struct replica *replica,
                            const struct node_request *request,
                            raft_index *out_index)
@@ -758,6 +743,7 @@ void forward_receive(struct router *router,
     remote->follows_write = order.predecessor != 0;
     remote->origin_term = order.term;
     remote->waited_ms = order.waited_ms;
+    remote->base.is_remote = true;
     remote->base.done = remote_done;
     remote->base.owner = router;
     remote->base.timeout_ms = timeout_ms > 0 ? timeout_ms : 1;

@@ -40,36 +40,7 @@ struct inquiry {
     bool is_asking;
 };
 
-static uint64_t process_of(node_id id, uint64_t incarnation)
-{
-    return (uint64_t)id << 32 | (uint32_t)incarnation;
-}
-
-uint64_t outcome_lookup_process(const struct node_context *ctx)
-{
-    return process_of(ctx->self, ctx->identity.incarnation);
-}
-
 /* ---- before a write is in doubt ---- */
-
-struct request_origin outcome_lookup_origin(const struct router *router,
-                                            const struct node_request *request)
-{
-    /* Only a pipeline's writes are bound to a term. A write with a request id is simply
-     * repeated. */
-    const bool can_resolve = request->pipeline != NULL && request != request->pipeline->barrier &&
-                             request_is_write(request) && request->request.request_id.size == 0 &&
-                             node_has_version(router->ctx, CLUSTER_VERSION_2) &&
-                             router->ctx->view.map->node_count > 1 &&
-                             !group_is_leaderless(router->groups, request->group);
-    return can_resolve ? (struct request_origin){outcome_lookup_process(router->ctx), request->id}
-                       : (struct request_origin){0};
-}
-
-bool outcome_lookup_covers(const struct node_request *request)
-{
-    return request->request.origin.process != 0 && !request_is_remote(request);
-}
 
 void outcome_lookup_note_attempt(const struct router *router,
                                  const struct route *route,
@@ -143,7 +114,7 @@ static void recall_from_gone(struct inquiry *inquiry, struct node_request *reque
 
 void outcome_lookup_begin(struct router *router, struct node_request *request)
 {
-    Q_CHECK(outcome_lookup_covers(request));
+    Q_CHECK(request_has_origin(request));
     if (request->state == REQUEST_RESOLVING) {
         return;
     }
@@ -280,7 +251,7 @@ static void ask_leader(struct inquiry *inquiry)
     inquiry->resolve = (struct node_request){
         .request = {.op = OP_RESOLVE,
                     .keyspace = keyspace,
-                    .a = (int64_t)outcome_lookup_process(router->ctx),
+                    .a = (int64_t)origin_process(router->ctx),
                     .args = &questions,
                     .arg_count = 1},
         .timeout_ms = router->ctx->options.election_max_ms << doublings,
@@ -349,8 +320,8 @@ static void recall_outcomes(struct inquiry *inquiry)
          i++) {
         send_rows(router, links_peer_at(router->links, i)->id, &question);
     }
-    reply_cache_recall(router->groups, inquiry->group, outcome_lookup_process(router->ctx),
-                       question.rows, question.row_count);
+    reply_cache_recall(router->groups, inquiry->group, origin_process(router->ctx), question.rows,
+                       question.row_count);
     take_recalled(inquiry, question.rows, question.row_count);
     heap_free(question.rows);
 }
@@ -360,8 +331,8 @@ static void answer_peer(struct router *router,
                         uint64_t incarnation,
                         struct outcome_message message)
 {
-    reply_cache_recall(router->groups, message.group, process_of(from, incarnation), message.rows,
-                       message.row_count);
+    reply_cache_recall(router->groups, message.group, origin_process_of(from, incarnation),
+                       message.rows, message.row_count);
     message.is_answer = true;
     for (size_t i = 0; i < message.row_count; i++) {
         if (message.rows[i].kind != OUTCOME_FORGOTTEN) {

@@ -21,13 +21,6 @@
 
 #include "node/router/request/requests.h"
 
-/* Returns the origin to record in a new request; zero if its outcome cannot be looked up. */
-struct request_origin outcome_lookup_origin(const struct router *router,
-                                            const struct node_request *request);
-/* Whether the request is a local client's write that has an origin. */
-bool outcome_lookup_covers(const struct node_request *request);
-/* This process's id in origins. */
-uint64_t outcome_lookup_process(const struct node_context *ctx);
 /* Call it before an attempt is proposed or forwarded. */
 void outcome_lookup_note_attempt(const struct router *router,
                                  const struct route *route,
@@ -39,7 +32,7 @@ void outcome_lookup_note_committed(struct router *router, group_id group, hlc_ti
  * time could not prove that the write was never applied. */
 bool outcome_lookup_lacks_recent_commit(const struct router *router, group_id group);
 
-/* Starts the lookup for a write (see outcome_lookup_covers) that was proposed or forwarded. A late
+/* Starts the lookup for a write (see request_has_origin) that was proposed or forwarded. A late
  * answer to its forward is still accepted. */
 void outcome_lookup_begin(struct router *router, struct node_request *request);
 /* Call it when the group has left the map. Returns false while writes to it wait for their

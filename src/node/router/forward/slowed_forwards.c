@@ -42,7 +42,7 @@ void slowed_forward_answered(struct router *router, struct route *route)
         }
         const size_t parked_count = router->parked_count;
         request_unlink_state(router, request);
-        request_route(router, request);
+        router->dispatch.route(router, request);
         if (router->parked_count >= parked_count) {
             return;
         }

@@ -1,16 +1,31 @@
-/* Runs a read command whose first try was interrupted (db/machine/slice.h) as a kind of long
- * script: on a fiber, and on a snapshot. */
+#include "node/router/long_reads/long_read.h"
+
 #include "base/mark.h"
 #include "base/os/fiber.h"
+#include "base/os/heap.h"
 #include "node/context/context.h"
-#include "node/groups/groups.h"
+#include "node/router/long_reads/read_snapshot.h"
 #include "node/router/private.h"
 #include "node/router/request/attached_reads.h"
-#include "node/router/scripts/long_script_private.h"
+
+struct long_read {
+    struct long_run run;
+    struct read_snapshot snapshot;
+    struct slice_plan plan;
+    hlc_time stamp; /* See long_read_start. */
+    struct buf reply;
+};
+
+static struct long_read *read_of(struct long_run *run)
+{
+    return LIST_ITEM(run, struct long_read, run);
+}
+
+/* ---- on the fiber ---- */
 
 static bool suspend_read(void *context)
 {
-    struct long_script *run = context;
+    struct long_run *run = context;
     if (!run->must_stop) {
         Q_MARK(READ_SUSPENDED);
         fiber_yield(run->fiber);
@@ -19,74 +34,129 @@ static bool suspend_read(void *context)
     return !run->must_stop;
 }
 
-static int read_once(struct long_script *run)
+static int read_once(struct long_read *read)
 {
-    struct machine *machine = run->evaluation.machine;
-    struct buf *reply = &run->evaluation.reply;
-    buf_deinit(reply);
-    machine->meter.claim = run->claim;
-    slice_begin(&machine->slice, &run->plan);
-    const struct raft_entry next = {.hlc = run->stamp};
-    const int err = run->stamp != 0
-                        ? machine_read_before(machine, &next, &run->request, reply)
-                        : machine_read_at(machine, &run->request, run->now_ms, reply, &run->due_ms);
+    struct read_snapshot *snapshot = &read->snapshot;
+    struct machine *machine = snapshot->machine;
+    const struct request *asked = &read->run.request;
+    buf_deinit(&read->reply);
+    machine->meter.claim = read->run.claim;
+    slice_begin(&machine->slice, &read->plan);
+    const struct raft_entry next = {.hlc = read->stamp};
+    const int err = read->stamp != 0 ? machine_read_before(machine, &next, asked, &read->reply)
+                                     : machine_read_at(machine, asked, snapshot->now_ms,
+                                                       &read->reply, &snapshot->due_ms);
     (void)slice_end(&machine->slice); /* Only a run that is being freed is interrupted. */
     return err;
+}
+
+/* Replaces the snapshot by one of the present state, unless a reshard has begun or ended: a scan
+ * was admitted only for the reshard that its first snapshot shows. */
+static void renew_snapshot(struct long_read *read)
+{
+    if (migration_job(&long_run_replica(&read->run)->machine.ownership) ==
+        migration_job(&read->snapshot.machine->ownership)) {
+        read_snapshot_release(&read->snapshot);
+        read_snapshot_take(&read->snapshot, &read->run);
+    }
 }
 
 /* Returns false if the run is being freed. The snapshot keeps in memory what was unflushed when it
  * was taken, and the ledger cannot free that. So the read goes on with a new one, unless it is
  * attached, and must not see the write behind it. */
-static bool await_memory(struct long_script *run)
+static bool await_memory(struct long_read *read)
 {
-    buf_deinit(&run->evaluation.reply);
+    struct long_run *run = &read->run;
+    buf_deinit(&read->reply);
     bool goes_on = suspend_read(run);
     while (goes_on && ledger_is_waiting(run->router->ctx->ledger, run->claim)) {
         goes_on = suspend_read(run);
     }
-    if (goes_on && run->stamp == 0) {
-        long_read_renew(run);
+    if (goes_on && read->stamp == 0) {
+        renew_snapshot(read);
     }
     return goes_on;
 }
 
-static void evaluate_command(struct long_script *run)
+static void evaluate(struct long_run *run)
 {
-    run->plan.extend = suspend_read;
-    run->plan.context = run;
+    struct long_read *read = read_of(run);
     while (run->err == Q_OK) {
-        const int err = read_once(run);
-        if (err != METER_WAITS || !await_memory(run)) {
+        const int err = read_once(read);
+        if (err != METER_WAITS || !await_memory(read)) {
             run->err = err;
             return;
         }
     }
-    reply_error(&run->evaluation.reply, "ERR", "storage: %s", err_text(run->err));
+    reply_error(&read->reply, "ERR", "storage: %s", err_text(run->err));
 }
 
-static bool finish_command(struct long_script *run)
+/* ---- for the scheduler ---- */
+
+static bool is_valid(struct long_run *run)
 {
-    request_at(run->waiter.next)->version =
-        (struct dot){run->evaluation.machine->met_hlc, ORIGIN_RAFT};
-    return long_read_finish(run);
+    return read_snapshot_is_valid(&read_of(run)->snapshot, run);
+}
+
+static bool may_continue(struct long_run *run)
+{
+    (void)ledger_renew(run->router->ctx->ledger, run->claim); /* It may have no claim. */
+    return true;
+}
+
+static bool begin_slice(struct long_run *run, uint64_t ms)
+{
+    read_of(run)->plan.ms = (uint32_t)ms;
+    return true;
+}
+
+static void end_evaluation(struct long_run *run)
+{
+    ledger_release(run->router->ctx->ledger, run->claim);
+}
+
+static bool finish(struct long_run *run)
+{
+    const struct long_read *read = read_of(run);
+    const enum read_ending success = read->stamp != 0 ? READ_AT_ENTRY_TIME : READ_AT_OWN_TIME;
+    long_run_waiter(run)->version = (struct dot){read->snapshot.machine->met_hlc, ORIGIN_RAFT};
+    read_snapshot_answer(&read->snapshot, run, run->err == Q_OK ? success : READ_FAILED,
+                         buf_bytes(&read->reply));
+    node_check_read(run->router->ctx, run->err);
+    return true;
 }
 
 /* An attached read cannot start over, because the write behind it has been applied. */
-static void release_command(struct long_script *run)
+static void release(struct long_run *run)
 {
-    if (run->stamp != 0 && !list_is_empty(&run->waiter)) {
-        attached_reads_refuse(run->router, request_at(run->waiter.next));
+    struct long_read *read = read_of(run);
+    if (read->stamp != 0 && long_run_waiter(run) != NULL) {
+        attached_reads_refuse(run->router, long_run_waiter(run));
     }
-    long_read_release(run);
+    read_snapshot_release(&read->snapshot);
+    buf_deinit(&read->reply);
 }
 
-void long_scripts_take_command(struct router *router,
-                               struct replica *replica,
-                               struct node_request *request,
-                               hlc_time stamp)
+static const struct long_run_kind LONG_READ = {
+    .is_valid = is_valid,
+    .may_continue = may_continue,
+    .begin_slice = begin_slice,
+    .evaluate = evaluate,
+    .end_evaluation = end_evaluation,
+    .finish = finish,
+    .release = release,
+};
+
+void long_read_start(struct router *router,
+                     struct replica *replica,
+                     struct node_request *request,
+                     hlc_time stamp)
 {
-    static const struct long_script_kind COMMAND = {long_read_is_valid, evaluate_command,
-                                                    finish_command, release_command};
-    struct long_script *run = long_read_new(router, &COMMAND, replica, request, KEYSPACE_NONE);
-    run->stamp = stamp;
+    struct long_read *read = heap_alloc(sizeof *read);
+    long_run_add_request(router, &read->run, &LONG_READ, replica, request);
+    read->plan = router->ctx->shared.first_slice;
+    read->plan.extend = suspend_read;
+    read->plan.context = &read->run;
+    read->stamp = stamp;
+    read_snapshot_take(&read->snapshot, &read->run);
 }

@@ -151,9 +151,9 @@ static void resume_read(struct router *router, struct node_request *request)
     request_unlink_state(router, request);
     if (!request->attempt.was_confirmed) {
         request->index = 0;
-        request_first_try(router, request);
+        router->dispatch.first_try(router, request);
     } else if (replica == NULL || replica->raft.applied_index < request->index) {
-        request_route(router, request);
+        router->dispatch.route(router, request);
     } else {
         request->read_now_ms = 0; /* The shard's clock may have been rewound. */
         request_make_ready(replica, request, request->index);

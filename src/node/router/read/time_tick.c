@@ -8,9 +8,7 @@
  */
 #include "base/mark.h"
 #include "core/hlc/hlc.h"
-#include "db/cross_shard/locks.h"
 #include "node/context/context.h"
-#include "node/groups/groups.h"
 #include "node/links/cluster_clock.h"
 #include "node/raft/replica.h"
 #include "node/raft/shard_clock.h"
@@ -104,52 +102,4 @@ bool time_tick_wait(struct replica *replica, struct node_request *request, uint6
     request_wait(request, REQUEST_DUE, &replica->requests->due_reads);
     replica_touch(replica);
     return true;
-}
-
-/* Whether a read in the state DUE can continue. Its due time may never be reached, because entries
- * with earlier timestamps may have removed the keys that were due. */
-static bool has_waited_enough(struct replica *replica, const struct node_request *request)
-{
-    if (request->request.op == OP_AWAIT) {
-        return locks_can_answer(&replica->machine, &request->request);
-    }
-    if (machine_ms(&replica->machine) >= request->due_ms) {
-        return true;
-    }
-    uint64_t next_ms = 0;
-    /* After an engine error the read continues, meets the error again, and reports it. */
-    return machine_next_expiry(&replica->machine, &next_ms) != Q_OK || next_ms > request->due_ms;
-}
-
-void time_tick_applied(struct router *router, struct replica *replica)
-{
-    shard_clock_applied(replica);
-    if (list_is_empty(&replica->requests->due_reads)) {
-        return;
-    }
-    /* Detach the list first: a read that must wait again is appended to it. */
-    struct list moved;
-    list_init(&moved);
-    struct list *link = list_first(&replica->requests->due_reads);
-    while (link != NULL) {
-        list_remove(link);
-        list_append(&moved, link);
-        link = list_first(&replica->requests->due_reads);
-    }
-    const uint64_t clock_ms = time_tick_clock_ms(router, replica);
-    link = list_first(&moved);
-    while (link != NULL) {
-        struct node_request *request = request_at(link);
-        list_remove(link);
-        /* After a rewind of shard time, the time that the read began with would move the shard
-         * ahead again. */
-        const bool is_rewound = request->read_now_ms > clock_ms;
-        request->read_now_ms = is_rewound ? 0 : request->read_now_ms;
-        if (is_rewound || has_waited_enough(replica, request)) {
-            request_read_again(router, replica, request);
-        } else {
-            list_append(&replica->requests->due_reads, link);
-        }
-        link = list_first(&moved);
-    }
 }

@@ -1,17 +1,13 @@
 #include "node/router/request/admission.h"
 
-#include "base/check.h"
 #include "base/inline.h"
 #include "base/os/pages.h"
 #include "db/cross_shard/messages.h"
-#include "db/machine/eviction.h"
 #include "db/out_of_memory.h"
-#include "db/parse.h"
 #include "db/transaction.h"
 #include "node/context/context.h"
 #include "node/context/log_memory.h"
 #include "node/groups/disk_space.h"
-#include "node/raft/eviction/write_gate.h"
 #include "node/router/private.h"
 
 #include <stdio.h>
@@ -25,10 +21,6 @@
 /* With a memory budget, the bytes that one argument counts for against the limit on requests in
  * flight. An argument takes many times its size while it is applied. */
 #define BYTES_PER_ARGUMENT 56
-
-/* From this size on, a transaction's decision waits for evictions, for at most this long. */
-#define DECISION_LARGE   ((size_t)4096)
-#define DECISION_WAIT_MS 250
 
 static bool has_few_arguments(const struct node_context *ctx, const struct request *request)
 {
@@ -109,8 +101,7 @@ static bool is_pause(const struct request *request)
     return lock_head_read(&head).scope == LOCK_WRITES;
 }
 
-/* False for internal entries that only maintain the shard. */
-static bool is_client_write(const struct node_request *request)
+bool request_is_client_write(const struct node_request *request)
 {
     return request->group != CLUSTER_GROUP_ROOT && !op_has(request->request.op, COMMAND_UPKEEP) &&
            !is_pause(&request->request);
@@ -159,7 +150,7 @@ bool admission_expects_space(struct router *router, struct node_request *request
 
 bool admission_takes_write(struct router *router, struct node_request *request)
 {
-    if (router->ctx->has_split_brain && is_client_write(request)) {
+    if (router->ctx->has_split_brain && request_is_client_write(request)) {
         request_refuse(router, request, "CLUSTERDOWN",
                        "split brain: another cluster has the same nodes, so this one refuses "
                        "writes; nothing was done; see `quorate split-brain status`");
@@ -175,84 +166,6 @@ bool admission_takes_write(struct router *router, struct node_request *request)
         return false;
     }
     return true;
-}
-
-/* Whether an earlier write of the request's connection may be in the log, and not yet applied. */
-static bool follows_write(struct node_request *request)
-{
-    return request_is_remote(request)
-               ? LIST_ITEM(request, struct remote_request, base)->follows_write
-               : request->order.previous != NULL;
-}
-
-/* An ordered forward cannot wait at the leader, because later ones would pass it. */
-static void delay_write(struct router *router, struct node_request *request)
-{
-    (forward_is_ordered(request) ? forward_reply_retry : request_park)(router, request);
-}
-
-static bool takes_write_out_of_memory(struct router *router,
-                                      struct node_request *request,
-                                      keyspace_id keyspace)
-{
-    if (!request_is_denied_out_of_memory(&request->request, router->ctx->args, REQUEST_ARGS_MAX)) {
-        return true;
-    }
-    if (follows_write(request)) {
-        delay_write(router, request); /* That write may be a deletion that makes room. */
-    } else {
-        write_gate_count_refusal(router->groups, keyspace);
-        request_refuse(router, request, "OOM", OUT_OF_MEMORY_TEXT);
-    }
-    return false;
-}
-
-/* Whether the write may have to wait for evictions. The locks of a transaction across shards do not
- * show its size, so a large decision waits too, but only briefly, because it holds those locks. */
-static bool needs_room(struct node_context *ctx, const struct node_request *request)
-{
-    if (request->request.op == OP_DECIDE) {
-        return request->body_size >= DECISION_LARGE &&
-               request_waited_ms(ctx, request) < DECISION_WAIT_MS;
-    }
-    return is_client_write(request) &&
-           request_adds_data(&request->request, ctx->args, REQUEST_ARGS_MAX);
-}
-
-Q_NOINLINE static bool fits_quota(struct router *router,
-                                  struct replica *replica,
-                                  struct node_request *request)
-{
-    const struct cluster_shard *shard = cluster_map_shard(router->ctx->view.map, request->group);
-    if (shard == NULL || !needs_room(router->ctx, request)) {
-        return true;
-    }
-    if (write_gate_is_out_of_memory(router->groups, shard->keyspace)) {
-        return takes_write_out_of_memory(router, request, shard->keyspace);
-    }
-    const struct gated_write write = {.size = request->body_size,
-                                      .waited_ms = request_waited_ms(router->ctx, request),
-                                      .waits_at_origin = forward_is_ordered(request)};
-    if (write_gate_admits(replica, &write)) {
-        return true;
-    }
-    delay_write(router, request);
-    return false;
-}
-
-bool admission_fits_quota(struct router *router,
-                          struct replica *replica,
-                          struct node_request *request)
-{
-    return machine_eviction_policy(&replica->machine) == EVICTION_NONE ||
-           fits_quota(router, replica, request);
-}
-
-void admission_note_reply(struct router *router, keyspace_id keyspace, struct bytes reply)
-{
-    if (reply_is_error(reply, "OOM") && write_gate_is_out_of_memory(router->groups, keyspace)) {
-        write_gate_count_refusal(router->groups, keyspace);
-    }
 }
 
 void admission_trim_arguments(struct node_context *ctx)

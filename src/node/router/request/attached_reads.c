@@ -1,25 +1,12 @@
 #include "node/router/request/attached_reads.h"
 
-#include "base/check.h"
 #include "base/inline.h"
 #include "base/mark.h"
-#include "base/os/heap.h"
-#include "db/reply.h"
 #include "db/transaction.h"
 #include "node/context/context.h"
-#include "node/context/payload.h"
 #include "node/groups/groups.h"
 #include "node/links/peers.h"
-#include "node/router/forward/outcome_lookup.h"
 #include "node/router/private.h"
-#include "node/router/request/timing.h"
-
-/* An attached read names its write's entry in `term` and `index`. For a forwarded write these are
- * not known, so `term` is TERM_OF_FORWARD and `index` is the sequence number of the write's
- * origin. */
-#define TERM_OF_FORWARD 0
-
-static const char LOST[] = "this node's replica cannot serve the read at its place in the pipeline";
 
 void attached_reads_init(struct router *router)
 {
@@ -70,8 +57,7 @@ Q_NOINLINE bool attached_reads_fit(const struct router *router, const struct nod
     }
     /* A leader that is reached only through a relay does not replicate to this node. */
     const struct peer *leader = links_peer(router->links, replica->raft.leader);
-    return outcome_lookup_covers(write) && leader != NULL &&
-           leader->router->path.via == NODE_NONE &&
+    return request_has_origin(write) && leader != NULL && leader->router->path.via == NODE_NONE &&
            replica_age_ms(replica) < router->ctx->options.election_min_ms;
 }
 
@@ -124,82 +110,11 @@ struct node_request *attached_reads_release(struct router *router, const struct 
     return first;
 }
 
-/* ---- serving ---- */
-
-static struct node_request *find_attached(struct router *router,
-                                          struct replica *replica,
-                                          raft_term term,
-                                          raft_index index)
-{
-    for (struct hash_entry *link = hash_table_chain(&router->attached.by_entry, index);
-         link != NULL; link = link->next) {
-        struct node_request *read = LIST_ITEM(link, struct node_request, id_link);
-        if (read->index == index && read->term == term && read->group == replica->group) {
-            return read;
-        }
-    }
-    return NULL;
-}
-
-static struct node_request *next_read(struct router *router,
-                                      struct replica *replica,
-                                      raft_index index,
-                                      const struct raft_entry *entry)
-{
-    if (list_is_empty(&router->attached.all) || entry->kind != RAFT_ENTRY_COMMAND) {
-        return NULL;
-    }
-    struct node_request *read = find_attached(router, replica, entry->term, index);
-    if (read != NULL) {
-        return read;
-    }
-    const struct request_origin origin = request_origin_of(entry->payload);
-    return origin.process == outcome_lookup_process(router->ctx)
-               ? find_attached(router, replica, TERM_OF_FORWARD, origin.sequence)
-               : NULL;
-}
-
-bool attached_reads_serve(struct router *router,
-                          struct replica *replica,
-                          raft_index index,
-                          const struct raft_entry *entry,
-                          struct buf *replies)
-{
-    struct node_request *read = next_read(router, replica, index, entry);
-    if (read == NULL) {
-        return false;
-    }
-    Q_MARK_IF(ATTACHED_READ_AT_FOLLOWER, read->term == TERM_OF_FORWARD);
-    const struct request *asked = &read->request;
-    const size_t start = buf_size(replies);
-    const int err = replica_read_before(replica, entry, asked, replies);
-    if (err == SLICE_INTERRUPTED) {
-        Q_MARK(ATTACHED_READ_IS_LONG);
-        timing_end_long_command(router, read);
-        hash_link_remove(&read->id_link);
-        long_scripts_take_command(router, replica, read, entry->hlc);
-    }
-    if (err != Q_OK) {
-        return err == SLICE_INTERRUPTED;
-    }
-    struct reply_redirect elsewhere;
-    const struct bytes all = buf_bytes(replies);
-    if (reply_is_redirect(bytes_of(all.data + start, all.size - start), &elsewhere)) {
-        buf_chop_to(replies, start); /* A rerouted read would run after its write. */
-        reply_error(replies, "TRYAGAIN", "%s", LOST);
-    }
-    timing_end_command(router, &replica->machine, read, buf_size(replies) - start);
-    hash_link_remove(&read->id_link);
-    request_wait(read, REQUEST_COMPLETING, &replica->requests->completing);
-    read->version = (struct dot){replica->machine.met_hlc, ORIGIN_RAFT};
-    read->reply_start = start;
-    read->reply_size = buf_size(replies) - start;
-    return router->ctx->failure == Q_OK;
-}
+/* ---- failing ---- */
 
 void attached_reads_refuse(struct router *router, struct node_request *read)
 {
-    request_refuse(router, read, "TRYAGAIN", LOST);
+    request_refuse(router, read, "TRYAGAIN", ATTACHED_READ_LOST_TEXT);
 }
 
 void attached_reads_fail(struct router *router, struct replica *replica)

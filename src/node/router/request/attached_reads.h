@@ -12,6 +12,14 @@
 #include "node/raft/replica.h"
 #include "node/router/router.h"
 
+/* An attached read names its write's entry in `term` and `index`. For a forwarded write these are
+ * not known, so `term` is TERM_OF_FORWARD and `index` is the sequence number of the write's
+ * origin. */
+#define TERM_OF_FORWARD 0
+
+#define ATTACHED_READ_LOST_TEXT                                                                    \
+    "this node's replica cannot serve the read at its place in the pipeline"
+
 struct attached_reads {
     struct list all;
     struct hash_table by_entry;
@@ -34,13 +42,6 @@ bool attached_reads_add(struct router *router, struct node_request *write);
  * the first of them, or NULL. */
 struct node_request *attached_reads_release(struct router *router,
                                             const struct node_request *write);
-/* Serves one read that waits for this entry, into the batch's replies; a long read continues on a
- * snapshot. Returns false if there is none. */
-bool attached_reads_serve(struct router *router,
-                          struct replica *replica,
-                          raft_index index,
-                          const struct raft_entry *entry,
-                          struct buf *replies);
 /* Fails a read that can no longer be served at its place. */
 void attached_reads_refuse(struct router *router, struct node_request *read);
 /* Fails the attached reads of a replica that will not apply the entries that they wait for. */

@@ -1,4 +1,4 @@
-/* Ends requests as answered, refused or in doubt, or retries them instead.
+/* Ends requests as answered, refused or in doubt.
  *
  * A refusal promises that nothing was done and nothing will be. If an earlier attempt may still
  * take effect, that promise would be false, so the answer is OUTCOMEUNKNOWN.
@@ -6,13 +6,9 @@
 #include "base/check.h"
 #include "base/inline.h"
 #include "base/mark.h"
-#include "base/os/heap.h"
 #include "db/reply.h"
 #include "node/context/context.h"
 #include "node/context/payload.h"
-#include "node/router/blocking/blocking.h"
-#include "node/router/cross_shard/adapter.h"
-#include "node/router/forward/outcome_lookup.h"
 #include "node/router/private.h"
 #include "node/router/request/pipeline_lanes.h"
 #include "node/router/request/request_body.h"
@@ -48,7 +44,9 @@ static void uncount_request(struct router *router, const struct node_request *re
 
 void request_unlink(struct router *router, struct node_request *request)
 {
-    key_count_stop(request);
+    if (request->state == REQUEST_COUNTING) {
+        router->dispatch.stop_work(router, request);
+    }
     if (request->round != NULL) {
         router->leaderless->drop(request);
     }
@@ -88,7 +86,7 @@ Q_NOINLINE Q_FLATTEN void request_finish(struct router *router,
     struct reply_redirect elsewhere;
     if (outcome == REPLY_OUTCOME_REDIRECT && !request_is_remote(request) &&
         reply_is_redirect(reply, &elsewhere)) {
-        request_redirect(router, request, &elsewhere);
+        router->dispatch.redirect(router, request, &elsewhere);
         return;
     }
     /* The state machine refused a request id that is too old to be known: it did nothing now, but
@@ -156,6 +154,11 @@ Q_NOINLINE void request_refuse(struct router *router,
     request_fail(router, request, prefix, "%s", text);
 }
 
+void request_refuse_gone(struct router *router, struct node_request *request)
+{
+    request_refuse(router, request, "ERR", "the keyspace was dropped; nothing was done");
+}
+
 void request_refuse_remotely(struct router *router,
                              struct node_request *request,
                              struct bytes reply)
@@ -170,50 +173,10 @@ void request_refuse_remotely(struct router *router,
     }
 }
 
-bool request_is_retryable(const struct node_request *request)
-{
-    return request_is_write(request) && !request_is_remote(request) &&
-           (request->request.request_id.size > 0 || outcome_lookup_covers(request) ||
-            op_has(request->request.op, COMMAND_REPEATABLE));
-}
-
-void request_handle_unknown(struct router *router, struct node_request *request)
-{
-    Q_CHECK(request_is_write(request));
-    timing_charge(router, request, TIME_LEADER);
-    /* With a request id, a second attempt cannot apply the write twice. */
-    if (request->request.request_id.size > 0 && !request_is_remote(request)) {
-        Q_MARK(REQUEST_SECOND_TRY);
-        request->maybe_executed = true;
-        request_unlink_state(router, request);
-        request_route(router, request);
-    } else if (outcome_lookup_covers(request)) {
-        outcome_lookup_begin(router, request);
-    } else if (op_has(request->request.op, COMMAND_REPEATABLE)) {
-        request_retry(router, request);
-    } else {
-        request_finish_unknown(router, request);
-    }
-}
-
-void request_retry(struct router *router, struct node_request *request)
-{
-    timing_charge(router, request, TIME_LEADER);
-    request_unlink_state(router, request);
-    if (request_is_remote(request)) {
-        forward_reply_retry(router, request);
-        return;
-    }
-    request->index = 0;
-    request_route(router, request);
-}
-
 Q_NOINLINE void router_cancel(struct router *router, struct node_request *request)
 {
-    if (request->state == REQUEST_BLOCKED) {
-        blocking_cancel(router, request);
-    } else if (request->state == REQUEST_TRANSACTING) {
-        cross_shard_cancel(router->cross_shard, request);
+    if (request->state == REQUEST_BLOCKED || request->state == REQUEST_TRANSACTING) {
+        router->dispatch.stop_work(router, request);
     } else if (request->state == REQUEST_SCATTERED) {
         request_move(request, REQUEST_DONE);
         request->cancel_parts(request->parts, request);

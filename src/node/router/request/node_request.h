@@ -88,6 +88,7 @@ struct node_request {
     uint32_t charged_at_ms; /* When waiting time was last accounted (timing.h). */
     bool waits_for_script;  /* PARKED because a script holds it up. */
     bool is_part;           /* Part of an admitted request, so exempt from the limits. */
+    bool is_remote;         /* Another node has forwarded it: it is a struct remote_request. */
     node_id only_to;        /* The node to inspect, or the leaderless replica to try first. */
     bool maybe_executed;    /* An earlier attempt may take effect. */
     bool refused;           /* The request has ended and certainly had no effect. */

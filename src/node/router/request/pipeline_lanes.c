@@ -1,6 +1,5 @@
 #include "node/router/request/pipeline_lanes.h"
 
-#include "base/check.h"
 #include "base/hash.h"
 #include "base/inline.h"
 #include "base/os/heap.h"
@@ -8,10 +7,10 @@
 #include "db/script/evaluate.h"
 #include "db/transaction.h"
 #include "node/context/context.h"
-#include "node/context/payload.h"
 #include "node/router/cross_shard/adapter.h"
 #include "node/router/private.h"
 #include "node/router/request/admission.h"
+#include "node/router/request/moved_keys.h"
 #include "node/router/request/requests.h"
 #include "node/router/router.h"
 
@@ -350,7 +349,7 @@ static void start_held(struct router *router, struct node_request *request)
     (void)lanes_extend_deadline(router, request);
     if (may_start(router, request, true)) {
         update_token(router, request, true);
-        request_first_try(router, request);
+        router->dispatch.first_try(router, request);
     }
 }
 

@@ -2,10 +2,7 @@
 
 #include "base/check.h"
 #include "node/context/context.h"
-#include "node/context/payload.h"
 #include "node/groups/groups.h"
-#include "node/router/cross_shard/adapter.h"
-#include "node/router/forward/outcome_lookup.h"
 #include "node/router/private.h"
 
 #define IN(state) (1U << REQUEST_##state)
@@ -103,13 +100,13 @@ static void check_request(const struct groups *groups, const struct node_request
     const uint32_t at_origin =
         IN(HELD) | IN(ATTACHED) | IN(UNSETTLED) | IN(FORWARDED) | IN(RESOLVING);
     Q_CHECK(!is_in(request, at_origin) || !request_is_remote(request));
-    Q_CHECK(request->state != REQUEST_RESOLVING || outcome_lookup_covers(request));
+    Q_CHECK(request->state != REQUEST_RESOLVING || request_has_origin(request));
     Q_CHECK(request->state != REQUEST_FORWARDED || request->forwarded_to != NODE_NONE);
     Q_CHECK((request->state == REQUEST_COORDINATED) == (request->round != NULL));
     Q_CHECK((request->state == REQUEST_COUNTING) == (request->counting != NULL));
 }
 
-void requests_check(const struct router *router)
+void request_states_check(const struct router *router)
 {
     size_t count = 0;
     size_t bytes = 0;
@@ -129,5 +126,4 @@ void requests_check(const struct router *router)
     }
     Q_CHECK(count == router->request_count && bytes == router->request_bytes);
     Q_CHECK(parked_count == router->parked_count && poll_count == router->poll_count);
-    cross_shard_check(router->cross_shard);
 }

@@ -10,9 +10,9 @@
  *   HELD         earlier requests of its pipeline   pipeline_lanes.c      lanes.ready, if due
  *   ATTACHED     the next write to be applied       attached_reads_add    attached.all
  *   PARKED       a leader or room; nothing was done request_park          shard.parked
- *   UNSETTLED    its keys to move or be unlocked    request_regroup       unsettled
+ *   UNSETTLED    its keys to move or be unlocked    request_retry_later   unsettled
  *   FORWARDED    the reply of `forwarded_to`        forward_send          shard.forwarded
- *   PROPOSED     its entry to be applied            propose               replica.proposed
+ *   PROPOSED     its entry to be applied            request_append        replica.proposed
  *   RESOLVING    the outcome of a write in doubt    outcome_lookup_begin  the lookup's
  *   COMPLETING   the end of its apply batch         requests_applied      replica.completing
  *   READING      a ReadIndex round                  request_start_read    replica.reading
@@ -20,7 +20,7 @@
  *   DUE          shard time, a change or followers  time_tick_wait, polls replica.due_reads
  *   FETCHING     the disk, or memory                async_read_end_read   the fetch's
  *   COUNTING     its count of keys to end           key_count_begin       counting
- *   RUNNING      its long script to end             long_script_runs.c    the script's
+ *   RUNNING      its long run to end                long_runs.c           the run's
  *   COORDINATED  leaderless replicas                round_new             none
  *
  * "shard" and "replica" are struct router_shard and struct router_replica (state.h).
@@ -72,6 +72,6 @@ void request_scatter(struct node_request *whole, void *parts, request_cancel_fn 
 /* Whether the request is a write that may be in a log or get there, and so must not be refused. */
 bool request_may_be_logged(const struct node_request *request);
 /* Asserts the invariants of all requests in flight. They hold between two turns. */
-void requests_check(const struct router *router);
+void request_states_check(const struct router *router);
 
 #endif

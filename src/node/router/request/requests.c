@@ -1,44 +1,20 @@
-/* Admits a request: copies its bytes, and gives it an id, a deadline and a place in its
- * connection's pipeline. */
+/* Admits a request to one shard: copies its bytes, and gives it an id, a deadline and a place in
+ * its connection's pipeline. Also has the small steps that many features share. */
 #include "node/router/request/requests.h"
 
 #include "base/check.h"
 #include "base/inline.h"
 #include "base/mark.h"
-#include "db/blocking.h"
-#include "db/command.h"
-#include "db/fingerprint.h"
 #include "node/context/context.h"
 #include "node/groups/groups.h"
 #include "node/raft/eviction/write_gate.h"
-#include "node/router/blocking/blocking.h"
-#include "node/router/cross_shard/adapter.h"
-#include "node/router/forward/outcome_lookup.h"
 #include "node/router/private.h"
-#include "node/router/request/admission.h"
 #include "node/router/request/request_body.h"
 #include "node/router/request/timing.h"
-#include "node/router/scripts/scripting.h"
 
 bool request_is_write(const struct node_request *request)
 {
     return op_writes(request->request.op);
-}
-
-void request_set_deadline(struct router *router, struct node_request *request, uint64_t deadline_ms)
-{
-    request->deadline_ms = deadline_ms;
-    if (request->state == REQUEST_TRANSACTING) {
-        return; /* A transaction's coordinator has the timer. */
-    }
-    list_remove(&request->deadline_link);
-    struct list *before = &router->deadlines;
-    while (before->previous != &router->deadlines &&
-           LIST_ITEM(before->previous, struct node_request, deadline_link)->deadline_ms >
-               request->deadline_ms) {
-        before = before->previous;
-    }
-    list_append(before, &request->deadline_link);
 }
 
 static size_t large_bytes(const struct router *router)
@@ -110,7 +86,7 @@ static void take_body(struct router *router, struct node_request *request)
     if (!request_is_remote(request)) {
         uint8_t token[TOKEN_SIZE_MAX];
         request->request.token = causality_to_send(router, request, token);
-        request->request.origin = outcome_lookup_origin(router, request);
+        request->request.origin = origin_of_new_write(router, request);
         request_body_take(request);
     }
     router->request_count++;
@@ -167,7 +143,7 @@ Q_FLATTEN void request_submit(struct router *router, struct node_request *reques
         Q_MARK(REQUEST_QUEUE_FULL);
         request_refuse(router, request, "BUSY", "too many requests are in flight on this node");
     } else if (lanes_enter(router, request)) {
-        request_first_try(router, request);
+        router->dispatch.first_try(router, request);
     }
 }
 
@@ -187,102 +163,6 @@ Q_NOINLINE void request_refuse_unsubmitted(struct node_request *request,
     buf_deinit(&reply);
 }
 
-/* Whether the first argument is the only key, so that the request goes to its shard unchanged. */
-static bool names_one_key(const struct request *request)
-{
-    const struct key_spec *keys = &op_infos[request->op].keys;
-    const bool has_patterns =
-        request->a == SORT_READS_ANY_KEY && request->op == command_rows[CMD_SORT_RO].op;
-    return keys->first == 1 && request->arg_count > 0 && !key_spec_has_many(keys) &&
-           !has_patterns && !op_has(request->op, COMMAND_OF_REPLICA);
-}
-
-Q_NOINLINE static void submit_to_one_shard(struct router *router, struct node_request *request)
-{
-    Q_CHECK(op_has(request->request.op, COMMAND_OF_SHARD));
-    request->is_part = false;
-    if (!keyspace_admits(router, request)) {
-        return;
-    }
-    if (cluster_map_shard(router->ctx->view.map, request->only_group) == NULL) {
-        /* The shard's route may still exist, but is about to be freed. */
-        request_refuse_unsubmitted(request, "TRYAGAIN",
-                                   "the shard has gone: its keyspace was resharded");
-        return;
-    }
-    request_submit(router, request, request->only_group);
-}
-
-/* Returns false after refusing a request that this node lacks the memory to copy. */
-Q_NOINLINE static bool fits_in_memory(struct command_memory *memory, struct node_request *request)
-{
-    const uint64_t copies = request_is_write(request) ? METER_ENTRY_COPIES_MIN : METER_REPLY_COPIES;
-    const uint64_t size = request_encoded_size(&request->request);
-    if (meter_affords(memory, copies * size, size)) {
-        return true;
-    }
-    char refusal[METER_REFUSAL_SIZE];
-    meter_describe(memory->limit, refusal);
-    request_refuse_unsubmitted(request, "TOOBIG", refusal);
-    return false;
-}
-
-Q_NOINLINE Q_FLATTEN void router_submit(struct router *router, struct node_request *request)
-{
-    if (request->only_group != CLUSTER_GROUP_ROOT) {
-        submit_to_one_shard(router, request);
-        return;
-    }
-    if (request->retry != NULL) {
-        router->leaderless->submit_with_retry(router->leaderless_shards, request);
-        return;
-    }
-    request->request.follows_version_3 = node_has_version(router->ctx, CLUSTER_VERSION_3);
-    request->request.follows_version_4 = node_has_version(router->ctx, CLUSTER_VERSION_4);
-    struct command_memory *memory = &router->ctx->shared.memory;
-    if ((memory->limit != 0 && !fits_in_memory(memory, request)) ||
-        scripting_submit(router, request)) {
-        return;
-    }
-    if (request->request.request_id.size > 0 && request->request.op != OP_OUTCOME &&
-        node_has_version(router->ctx, CLUSTER_VERSION_2)) {
-        request->request.fingerprint = request_fingerprint(&request->request, router->ctx->args);
-        request->request.flags |= REQUEST_PACK_ID;
-    }
-    if (!keyspace_admits(router, request) || !admission_takes_arguments(router->ctx, request)) {
-        return;
-    }
-    if (--router->key_stats.requests_left == 0) {
-        key_stats_sample_request(router, &request->request);
-    }
-    if (request->blocked != NULL && request_may_wait(&request->request)) {
-        blocking_submit(router, request);
-        return;
-    }
-    const struct request *asked = &request->request;
-    group_id group = GROUP_SEVERAL;
-    if (names_one_key(asked)) {
-        group = node_group_of_key(router->ctx, asked->keyspace, asked->args[0]);
-    } else if (!cross_shard_is_needed(router, asked)) {
-        if (scatter_submit(router, request) || scan_submit(router, request)) {
-            return;
-        }
-        group = keyspace_group_of(router->ctx, asked);
-    }
-    request->is_part = false;
-    request_submit(router, request, group);
-}
-
-void requests_begin_turn(struct router *router)
-{
-    router->read_bytes = 0;
-    router->read_ms = 0;
-    admission_trim_arguments(router->ctx);
-    lanes_turn(router);
-    blocking_serve(router);
-    cross_shard_turn(router->cross_shard);
-}
-
 struct request_load requests_load(const struct router *router)
 {
     return (struct request_load){.count = router->request_count,
@@ -290,4 +170,45 @@ struct request_load requests_load(const struct router *router)
                                  .bytes = router->request_bytes,
                                  .large_bytes = large_bytes(router),
                                  .served_total = router->served_total};
+}
+
+bool request_keys_stay(const struct replica *replica)
+{
+    return replica->machine.meta.applied_term == replica->raft.hard.term &&
+           replica->machine.meta.applied_index >= replica->requests->migration_index;
+}
+
+void request_make_ready(struct replica *replica, struct node_request *request, raft_index index)
+{
+    request->index = index;
+    request_wait(request, REQUEST_READY, &replica->requests->ready);
+}
+
+bool router_has_read_enough(const struct router *router)
+{
+    return router->read_bytes > READ_REPLIES_MAX || router->read_ms > READ_MS_MAX;
+}
+
+void requests_route_all(struct router *router, struct list *from)
+{
+    /* Detach the list first: a request that must wait again goes to the end of the same list. */
+    struct list moved;
+    list_init(&moved);
+    struct list *link = list_first(from);
+    while (link != NULL) {
+        request_unlink_state(router, request_at(link));
+        list_append(&moved, link);
+        link = list_first(from);
+    }
+    link = list_first(&moved);
+    while (link != NULL) {
+        list_remove(link);
+        router->dispatch.route(router, request_at(link));
+        link = list_first(&moved);
+    }
+}
+
+void requests_retry_shard(struct router *router, struct route *route)
+{
+    requests_route_all(router, &route->router->parked);
 }

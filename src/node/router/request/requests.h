@@ -5,29 +5,37 @@
 
 #include "node/links/peer_message.h"
 #include "node/raft/replica.h"
+#include "node/router/request/deadlines.h"
+#include "node/router/request/remote_request.h"
 #include "node/router/router.h"
 
 /* Requests beyond options.parked_max that a node takes if they release a transaction's locks. */
 #define RELEASES_RESERVE 8
 
-/* state.c */
-struct router *router_new(struct node_context *ctx, struct links *links, struct groups *groups);
-/* Call it after requests_stop, and after the replicas have been freed. */
-void router_free(struct router *router);
-/* Allocate and free this part's state of a peer. */
-void router_peer_added(struct peer *peer);
-void router_peer_freed(struct peer *peer);
-/* Forgets which forwards the peer's earlier process has sent. */
-void router_peer_restarted(struct peer *peer);
-/* Allocate and free the router's state of a shard, and of a Raft replica. */
-void router_route_added(struct route *route);
-void router_route_freed(struct route *route);
-void router_replica_added(struct replica *replica);
-void router_replica_freed(struct replica *replica);
+/* request/completion.c */
+/* Moves the request back to SUBMITTED, which leaves it unlisted. */
+void request_unlink_state(struct router *router, struct node_request *request);
+/* Ends a write with OUTCOMEUNKNOWN. */
+void request_finish_unknown(struct router *router, struct node_request *request);
+/* Ends the request with an error that promises no effect, or with OUTCOMEUNKNOWN if an earlier
+ * attempt is in doubt. */
+void request_refuse(struct router *router,
+                    struct node_request *request,
+                    const char *prefix,
+                    const char *text);
+/* Ends the request and calls `done`, unless the reply is a redirect or out of pipeline order. */
+void request_finish(struct router *router, struct node_request *request, struct bytes reply);
+void request_fail(struct router *router,
+                  struct node_request *request,
+                  const char *prefix,
+                  const char *format,
+                  ...) __attribute__((cold, format(printf, 4, 5)));
 
-/* requests.c */
-/* Resets the turn's read budget, and starts the requests that pipelines have released. */
-void requests_begin_turn(struct router *router);
+/* request/keyspaces.c */
+/* Returns false, after refusing the request, if its keyspace is missing or does not support it. */
+bool keyspace_admits(struct router *router, struct node_request *request);
+
+/* request/requests.c */
 /* The requests in flight. */
 struct request_load {
     size_t count;
@@ -47,24 +55,70 @@ static inline bool is_long_poll(const struct node_request *request)
 }
 /* Submits a request to one existing group, without the checks of router_submit. */
 void request_submit(struct router *router, struct node_request *request, group_id group);
-/* Sets the deadline, and moves the request to its place in `deadlines`. */
-void request_set_deadline(struct router *router,
-                          struct node_request *request,
-                          uint64_t deadline_ms);
-
-/* routing.c */
-/* Routes an unlisted request again. */
-void request_route(struct router *router, struct node_request *request);
-/* Makes an unlisted request wait for a leader. */
-void request_park(struct router *router, struct node_request *request);
 /* Routes the parked requests of one shard again. */
 void requests_retry_shard(struct router *router, struct route *route);
-/* Call it when the group has left the map, by a reshard or with its keyspace, and its replica is
- * gone. Its requests go to their new groups. Returns false while writes wait for their outcome: the
- * route must then stay. */
-bool requests_group_gone(struct router *router, group_id group);
+/* Whether reads have used up this turn's budget. */
+bool router_has_read_enough(const struct router *router);
 
-/* raft_events.c */
+/* forward/forwarding.c */
+/* Moves an unlisted request to FORWARDED. Returns false if it cannot be sent now. */
+bool forward_send(struct router *router, struct node_request *request, node_id to);
+void forward_receive(struct router *router,
+                     node_id from,
+                     const struct peer_header *,
+                     struct reader *r);
+/* The request that waits for the reply to that forward; NULL = none does. */
+struct node_request *forward_find(struct router *router, uint64_t id);
+void forward_reply_receive(struct router *router, node_id from, struct reader *r);
+/* Sends RETRY, with the group's leader if this node knows it. */
+void forward_send_retry(struct router *router, const struct remote_request *remote);
+/* Answers a remote request with RETRY and frees it. */
+void forward_reply_retry(struct router *router, struct node_request *request);
+
+/* forward/retry.c */
+/* Makes an unlisted request wait for a leader. */
+void request_park(struct router *router, struct node_request *request);
+
+/* read/time_tick.c */
+/* A leader's clock for expiry. It is never behind a timestamp that the replica has issued or
+ * seen. */
+uint64_t time_tick_clock_ms(const struct router *router, const struct replica *replica);
+/* Proposes an OP_TICK when keys are due to expire. */
+void time_tick_turn(struct router *router, struct replica *replica);
+/* When time_tick_turn will have something to do; UINT64_MAX when nothing is known to be due. */
+uint64_t time_tick_deadline(struct router *router, struct replica *replica);
+
+/* read/watch_changes.c */
+/* Answers OP_CHANGES at once. For a leaderless shard, adds the reported writes to the request's
+ * causal token. */
+void changes_answer(struct router *router,
+                    const struct changes *changes,
+                    struct node_request *request,
+                    const struct request *asked);
+
+/* scan/key_count.c */
+/* Starts counting the keys that exist now and have not expired by shard time. */
+void key_count_begin(struct router *router, struct machine *machine, struct node_request *request);
+
+/* scan/scan_snapshot.c */
+void scan_snapshots_turn(struct router *router);
+uint64_t scan_snapshots_deadline(const struct router *router);
+void scan_snapshots_stop(struct router *router);
+
+/* engine/attached_serving.c */
+/* Serves one attached read that waits for this entry, into the batch's replies; a long read
+ * continues on a snapshot. Returns false if there is none. */
+bool attached_reads_serve(struct router *router,
+                          struct replica *replica,
+                          raft_index index,
+                          const struct raft_entry *entry,
+                          struct buf *replies);
+
+/* engine/lease_read.c */
+/* Lets a new leader announce its lease duration to the group, if that has changed. */
+void lease_read_turn(struct replica *replica);
+
+/* engine/raft_events.c */
 /* Matches an applied entry with its request. The reply is at `reply_start` in
  * replica_batch_replies. */
 void requests_applied(struct router *router,
@@ -88,126 +142,57 @@ void requests_on_snapshot(struct router *router, struct replica *replica, raft_i
 /* Answers or reroutes all requests of a replica that is being removed. */
 void requests_leave(struct router *router, struct replica *replica);
 
-/* raft_read.c */
+/* engine/raft_read.c */
 void requests_reads_confirmed(struct router *router,
                               struct replica *replica,
                               uint64_t context,
                               raft_index index);
-/* Whether reads have used up this turn's budget. */
-bool router_has_read_enough(const struct router *router);
 void requests_serve_ready(struct router *router, struct replica *replica);
 /* Serves the reads that an earlier turn had no time for. */
 void requests_continue_reads(struct router *router, struct replica *replica);
+/* Resumes the reads in the state DUE whose wait may be over. */
+void requests_resume_due(struct router *router, struct replica *replica);
 
-/* request_timeouts.c */
+/* dispatch/lifecycle.c */
+struct router *router_new(struct node_context *ctx, struct links *links, struct groups *groups);
+/* Call it after requests_stop, and after the replicas have been freed. */
+void router_free(struct router *router);
+/* Allocate and free this part's state of a peer. */
+void router_peer_added(struct peer *peer);
+void router_peer_freed(struct peer *peer);
+/* Call it when the peer has restarted or its connection has broken: the outcome of what was
+ * forwarded there is unknown. */
+void router_peer_lost(struct router *router, node_id peer);
+/* Forgets which forwards the peer's earlier process has sent. */
+void router_peer_restarted(struct peer *peer);
+/* Allocate and free the router's state of a shard, and of a Raft replica. */
+void router_route_added(struct route *route);
+void router_route_freed(struct route *route);
+void router_replica_added(struct replica *replica);
+void router_replica_freed(struct replica *replica);
+/* Resets the turn's read budget, and starts the requests that pipelines have released. */
+void requests_begin_turn(struct router *router);
+
+/* dispatch/redirect.c */
+/* Routes an unlisted request to the group that has its keys now. */
+void request_regroup(struct router *router, struct node_request *request);
+void redirect_turn(struct router *router);
+uint64_t redirect_deadline(const struct router *router);
+
+/* dispatch/request_timeouts.c */
 /* Answers everything that is in flight. */
 void requests_stop(struct router *router);
 /* Refuses all requests with `text`. Only requests that wait for a leader may be in flight. */
 void requests_refuse_all(struct router *router, const char *text);
 void requests_tick(struct router *router);
 uint64_t requests_deadline(const struct router *router);
-/* Makes the requests that wait for a leader retry in this turn. */
-void requests_retry_parked(struct router *router);
 
-/* lease_read.c */
-/* Lets a new leader announce its lease duration to the group, if that has changed. */
-void lease_read_turn(struct replica *replica);
-
-/* completion.c */
-/* Moves the request back to SUBMITTED, which leaves it unlisted. */
-void request_unlink_state(struct router *router, struct node_request *request);
-/* Ends a write with OUTCOMEUNKNOWN. */
-void request_finish_unknown(struct router *router, struct node_request *request);
-/* Ends the request with an error that promises no effect, or with OUTCOMEUNKNOWN if an earlier
- * attempt is in doubt. */
-void request_refuse(struct router *router,
-                    struct node_request *request,
-                    const char *prefix,
-                    const char *text);
-/* Ends the request and calls `done`, unless the reply is a redirect or out of pipeline order. */
-void request_finish(struct router *router, struct node_request *request, struct bytes reply);
-void request_fail(struct router *router,
-                  struct node_request *request,
-                  const char *prefix,
-                  const char *format,
-                  ...) __attribute__((cold, format(printf, 4, 5)));
-
-/* keyspaces.c */
-/* Returns false, after refusing the request, if its keyspace is missing or does not support it. */
-bool keyspace_admits(struct router *router, struct node_request *request);
-
-/* redirect.c */
-/* Routes an unlisted request to the group that has its keys now. */
-void request_regroup(struct router *router, struct node_request *request);
-/* Gives a held request the Raft group that has its keys now, if one has them all. */
-void request_update_group(const struct router *router, struct node_request *request);
-void redirect_turn(struct router *router);
-uint64_t redirect_deadline(const struct router *router);
-
-/* forwarding.c */
-/* A request that another node has forwarded to this one. */
-struct remote_request {
-    struct node_request base;
-    node_id origin;
-    node_id via; /* The node that relayed it and will relay the reply, or NODE_NONE. */
-    uint64_t origin_incarnation;
-    uint64_t origin_id;
-    bool is_ordered;    /* It must be proposed on arrival or sent back; it cannot wait here. */
-    bool follows_write; /* An earlier write of its connection was unanswered when it was sent. */
-    bool has_reads;     /* Its origin has reads that wait for this write to be applied there. */
-    uint16_t waited_ms; /* For an ordered write: request_waited_ms at its origin. */
-    /* For a read: the term of the origin's replica when it was sent; 0 = none. */
-    raft_term origin_term;
-    struct token token; /* Storage for base.token, the causal token. */
-    struct buf hint;    /* Owned: encoded hinted-handoff data for the reply; empty = none. */
-};
-bool request_is_remote(const struct node_request *request);
-/* Returns for how long the request has held up its client; 0 if it is behind another request of its
- * pipeline. */
-uint16_t request_waited_ms(const struct node_context *ctx, const struct node_request *request);
-/* Moves an unlisted request to FORWARDED. Returns false if it cannot be sent now. */
-bool forward_send(struct router *router, struct node_request *request, node_id to);
-void forward_receive(struct router *router,
-                     node_id from,
-                     const struct peer_header *,
-                     struct reader *r);
-/* The request that waits for the reply to that forward; NULL = none does. */
-struct node_request *forward_find(struct router *router, uint64_t id);
-void forward_reply_receive(struct router *router, node_id from, struct reader *r);
-/* Sends RETRY, with the group's leader if this node knows it. */
-void forward_send_retry(struct router *router, const struct remote_request *remote);
-/* Answers a remote request with RETRY and frees it. */
-void forward_reply_retry(struct router *router, struct node_request *request);
-/* Call it when the peer has restarted or its connection has broken: the outcome of what was
- * forwarded there is unknown. */
-void forward_peer_lost(struct router *router, node_id peer);
-
-/* watch_changes.c */
-/* Answers OP_CHANGES at once. For a leaderless shard, adds the reported writes to the request's
- * causal token. */
-void changes_answer(struct router *router,
-                    const struct changes *changes,
-                    struct node_request *request,
-                    const struct request *asked);
-
-/* scan_snapshot.c */
-void scan_snapshots_turn(struct router *router);
-uint64_t scan_snapshots_deadline(const struct router *router);
-void scan_snapshots_stop(struct router *router);
-
-/* scan/key_count.c */
-/* Starts counting the keys that exist now and have not expired by shard time. */
-void key_count_begin(struct router *router, struct machine *machine, struct node_request *request);
-
-/* time_tick.c */
-/* A leader's clock for expiry. It is never behind a timestamp that the replica has issued or
- * seen. */
-uint64_t time_tick_clock_ms(const struct router *router, const struct replica *replica);
-/* Proposes an OP_TICK when keys are due to expire. */
-void time_tick_turn(struct router *router, struct replica *replica);
-/* When time_tick_turn will have something to do; UINT64_MAX when nothing is known to be due. */
-uint64_t time_tick_deadline(struct router *router, struct replica *replica);
-/* Resumes the reads in the state DUE whose wait may be over. */
-void time_tick_applied(struct router *router, struct replica *replica);
+/* dispatch/routing.c */
+/* Routes an unlisted request again. */
+void request_route(struct router *router, struct node_request *request);
+/* Call it when the group has left the map, by a reshard or with its keyspace, and its replica is
+ * gone. Its requests go to their new groups. Returns false while writes wait for their outcome: the
+ * route must then stay. */
+bool requests_group_gone(struct router *router, group_id group);
 
 #endif

@@ -1,4 +1,4 @@
-/* Runs long scripts in slices between the node's other work, and implements SCRIPT KILL
+/* Continues scripts as long runs (long_runs/long_runs.h), and implements SCRIPT KILL
  * (docs/decisions/0119-long-scripts-run-in-slices.md).
  *
  * A script first runs directly in the request path. If it takes too long there, it is undone and
@@ -8,7 +8,7 @@
  *   a read         a snapshot of the storage engine
  *   across shards  the transaction's workspace, whose locks the coordinator renews
  *
- * A long read command, and a long command across shards, continue in the same ways.
+ * A long command across shards continues in its workspace too.
  */
 #ifndef Q_NODE_ROUTER_SCRIPTS_LONG_SCRIPTS_H
 #define Q_NODE_ROUTER_SCRIPTS_LONG_SCRIPTS_H
@@ -16,14 +16,10 @@
 #include "node/router/scripts/script_host.h"
 
 struct long_scripts {
-    struct list all;   /* Oldest first. */
     struct list kills; /* SCRIPT KILL requests that wait for a script to end. */
     /* The script that may use all of script-memory-max, or NULL. */
     const struct long_script *large;
     uint64_t last_name; /* Hash of the name of the last long script; 0 = none. */
-    uint64_t slice_count;
-    uint64_t slice_at_ms;    /* When the next slice is due. */
-    uint64_t slice_ended_ms; /* When the last slice ended. */
 };
 
 /* A request whose direct run was interrupted because it took too long. */
@@ -34,10 +30,6 @@ struct preempted_script {
 };
 
 void long_scripts_init(struct router *router);
-/* Call it after all requests have ended. */
-void long_scripts_deinit(struct router *router);
-void long_scripts_turn(struct router *router);
-uint64_t long_scripts_deadline(const struct router *router);
 
 /* Returns the time and memory limits of the request's direct run. */
 struct script_slice long_scripts_direct_slice(const struct router *router,
@@ -50,12 +42,6 @@ bool long_scripts_take_write(struct router *router,
                              struct speculation *speculation,
                              hlc_time stamp);
 void long_scripts_take_read(struct router *router, const struct preempted_script *overrun);
-/* Continues a read command on the replica's present state. `stamp` is the timestamp of
- * the entry before which an attached read stands; 0 for other reads. */
-void long_scripts_take_command(struct router *router,
-                               struct replica *replica,
-                               struct node_request *request,
-                               hlc_time stamp);
 /* Starts workspace_run as a long script, and sets workspace->long_script. */
 void long_scripts_take_workspace(struct router *router,
                                  keyspace_id keyspace,

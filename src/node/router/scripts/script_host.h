@@ -1,4 +1,4 @@
-/* The functions that scripting.c shares with the long_script_*.c files: they set up a script's
+/* The functions that scripting.c shares with the long_script*.c files: they set up a script's
  * host, and handle its result. */
 #ifndef Q_NODE_ROUTER_SCRIPTS_SCRIPT_HOST_H
 #define Q_NODE_ROUTER_SCRIPTS_SCRIPT_HOST_H

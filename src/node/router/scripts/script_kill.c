@@ -19,10 +19,12 @@ static bool covers_script(const struct node_request *kill, const struct long_scr
     return (kill->request.a & script->kill_kinds) != 0 && names_keyspace(kill, script);
 }
 
-static bool has_victim(const struct long_scripts *scripts, const struct node_request *kill)
+static bool has_victim(const struct router *router, const struct node_request *kill)
 {
-    for (struct list *link = scripts->all.next; link != &scripts->all; link = link->next) {
-        if (long_script_at(link)->is_killed && covers_script(kill, long_script_at(link))) {
+    const struct list *all = &router->long_runs.all;
+    for (struct list *link = all->next; link != all; link = link->next) {
+        const struct long_script *script = long_script_at(link);
+        if (script != NULL && script->is_killed && covers_script(kill, script)) {
             return true;
         }
     }
@@ -40,7 +42,7 @@ static void answer_kill(struct router *router, struct node_request *kill, enum k
 
 void long_script_settle_kills(struct long_script *script, enum kill_result result)
 {
-    struct long_scripts *scripts = &script->router->long_scripts;
+    struct long_scripts *scripts = &script->run.router->long_scripts;
     if (!script->is_killed) {
         return;
     }
@@ -49,8 +51,9 @@ void long_script_settle_kills(struct long_script *script, enum kill_result resul
     while (link != &scripts->kills) {
         struct node_request *kill = request_at(link);
         link = link->next;
-        if (covers_script(kill, script) && (result == KILL_DONE || !has_victim(scripts, kill))) {
-            answer_kill(script->router, kill, result);
+        if (covers_script(kill, script) &&
+            (result == KILL_DONE || !has_victim(script->run.router, kill))) {
+            answer_kill(script->run.router, kill, result);
             link = scripts->kills.next; /* The answer may have cancelled other kills. */
         }
     }
@@ -60,16 +63,19 @@ void long_scripts_kill(struct router *router, struct node_request *request)
 {
     struct long_scripts *scripts = &router->long_scripts;
     enum kill_result result = KILL_FOUND_NONE;
-    for (struct list *link = scripts->all.next; link != &scripts->all; link = link->next) {
+    const struct list *all = &router->long_runs.all;
+    for (struct list *link = all->next; link != all; link = link->next) {
         struct long_script *script = long_script_at(link);
+        if (script == NULL) {
+            continue;
+        }
         if (!covers_script(request, script)) {
-            const bool is_first =
-                result == KILL_FOUND_NONE && !script->is_command && names_keyspace(request, script);
+            const bool is_first = result == KILL_FOUND_NONE && names_keyspace(request, script);
             result = is_first ? KILL_FOUND_OTHER_KIND : result;
             continue;
         }
-        script->must_stop = true;
-        script->is_killed |= script->workspace == NULL && !script->has_returned;
+        script->run.must_stop = true;
+        script->is_killed |= script->workspace == NULL && !script->run.has_returned;
         if (script->workspace != NULL) {
             /* The coordinator is the client's node, so no other node will send the request
              * again. */
@@ -77,7 +83,7 @@ void long_scripts_kill(struct router *router, struct node_request *request)
             result = KILL_DONE;
         }
     }
-    if (result != KILL_DONE && has_victim(scripts, request)) {
+    if (result != KILL_DONE && has_victim(router, request)) {
         request_wait(request, REQUEST_DUE, &scripts->kills);
     } else {
         answer_kill(router, request, result);

@@ -104,7 +104,7 @@ static void request_text(struct script_texts *texts, struct lookup *lookup, enum
                                           .arg_count = 1},
                               .done = on_fetched,
                               .owner = texts};
-    router_submit(texts->router, &lookup->fetch);
+    texts->router->dispatch.submit(texts->router, &lookup->fetch);
 }
 
 void script_texts_turn(struct script_texts *texts)

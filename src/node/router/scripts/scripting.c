@@ -22,6 +22,7 @@
 #include "node/router/request/admission.h"
 #include "node/router/request/timing.h"
 #include "node/router/scripts/script_texts.h"
+#include "node/router/write/quota.h"
 
 #define LOG_TEXT_MAX ((size_t)512)
 /* No script starts once scripts have used 1 / TURN_SHARE of the time limit, or TURN_MS, since the
@@ -58,15 +59,10 @@ static struct scripting *scripting_of(struct router *router)
     return router->scripting;
 }
 
-uint32_t scripting_time_limit_ms(const struct node_context *ctx)
-{
-    return ctx->options.script_time_ms > 0 ? ctx->options.script_time_ms : SCRIPT_TIME_DEFAULT_MS;
-}
-
 struct script_limits script_limits_of(const struct node_context *ctx)
 {
     const size_t memory = ctx->options.script_memory_max;
-    return (struct script_limits){.time_ms = scripting_time_limit_ms(ctx),
+    return (struct script_limits){.time_ms = script_time_limit_ms(ctx),
                                   .has_version_4 = node_has_version(ctx, CLUSTER_VERSION_4),
                                   .memory = memory > 0 ? memory : SCRIPT_MEMORY_DEFAULT,
                                   .clock_ms = ctx->env->monotonic_ms,
@@ -139,9 +135,8 @@ static bool is_spent(const struct router *router)
 {
     const struct script_usage *used = &router->scripting->used;
     const uint64_t most_ms = (uint64_t)TURN_MS * TURN_SHARE;
-    const uint64_t limit_ms = scripting_time_limit_ms(router->ctx) < most_ms
-                                  ? scripting_time_limit_ms(router->ctx)
-                                  : most_ms;
+    const uint64_t limit_ms =
+        script_time_limit_ms(router->ctx) < most_ms ? script_time_limit_ms(router->ctx) : most_ms;
     return used->ms * TURN_SHARE > limit_ms ||
            used->steps * TURN_SHARE > limit_ms * SCRIPT_STEPS_PER_MS;
 }
@@ -648,7 +643,7 @@ struct payload *script_conclude_write(struct router *router,
     script_note_keys(router, evaluation);
     if (payload != NULL && evaluation->host->is_out_of_memory) {
         const struct script_context *asking = evaluation->host->context;
-        admission_note_reply(router, asking->keyspace, buf_bytes(&evaluation->reply));
+        quota_note_reply(router, asking->keyspace, buf_bytes(&evaluation->reply));
     }
     if (request == NULL) {
         node_check_read(router->ctx, err);

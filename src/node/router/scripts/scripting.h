@@ -14,8 +14,6 @@ struct scripting;
 
 /* NULL is fine. */
 void scripting_free(struct scripting *scripting);
-/* Returns the setting script-time-ms. */
-uint32_t scripting_time_limit_ms(const struct node_context *ctx);
 /* Call these first and last in a turn. */
 void scripting_begin_turn(struct router *router);
 void scripting_end_turn(struct router *router);

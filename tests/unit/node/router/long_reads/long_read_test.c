@@ -73,7 +73,7 @@ static void await_running(const struct answer *answer)
 
 static bool has_long_runs(node_id id)
 {
-    return !list_is_empty(&world.places[id].node->router->long_scripts.all);
+    return !list_is_empty(&world.places[id].node->router->long_runs.all);
 }
 
 TEST(a_long_read_sees_its_first_state_while_the_key_is_read_changed_and_flushed)

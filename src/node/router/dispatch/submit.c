@@ -1,0 +1,100 @@
+/* Takes a request from its caller, and gives it to the feature that serves it: scripts, blocking
+ * commands, transactions across shards, scans, or a single shard. */
+#include "base/check.h"
+#include "base/inline.h"
+#include "db/blocking.h"
+#include "db/command.h"
+#include "db/fingerprint.h"
+#include "node/context/context.h"
+#include "node/router/blocking/blocking.h"
+#include "node/router/cross_shard/adapter.h"
+#include "node/router/private.h"
+#include "node/router/request/admission.h"
+#include "node/router/request/requests.h"
+#include "node/router/scripts/scripting.h"
+
+/* Whether the first argument is the only key, so that the request goes to its shard unchanged. */
+static bool names_one_key(const struct request *request)
+{
+    const struct key_spec *keys = &op_infos[request->op].keys;
+    const bool has_patterns =
+        request->a == SORT_READS_ANY_KEY && request->op == command_rows[CMD_SORT_RO].op;
+    return keys->first == 1 && request->arg_count > 0 && !key_spec_has_many(keys) &&
+           !has_patterns && !op_has(request->op, COMMAND_OF_REPLICA);
+}
+
+Q_NOINLINE static void submit_to_one_shard(struct router *router, struct node_request *request)
+{
+    Q_CHECK(op_has(request->request.op, COMMAND_OF_SHARD));
+    request->is_part = false;
+    if (!keyspace_admits(router, request)) {
+        return;
+    }
+    if (cluster_map_shard(router->ctx->view.map, request->only_group) == NULL) {
+        /* The shard's route may still exist, but is about to be freed. */
+        request_refuse_unsubmitted(request, "TRYAGAIN",
+                                   "the shard has gone: its keyspace was resharded");
+        return;
+    }
+    request_submit(router, request, request->only_group);
+}
+
+/* Returns false after refusing a request that this node lacks the memory to copy. */
+Q_NOINLINE static bool fits_in_memory(struct command_memory *memory, struct node_request *request)
+{
+    const uint64_t copies = request_is_write(request) ? METER_ENTRY_COPIES_MIN : METER_REPLY_COPIES;
+    const uint64_t size = request_encoded_size(&request->request);
+    if (meter_affords(memory, copies * size, size)) {
+        return true;
+    }
+    char refusal[METER_REFUSAL_SIZE];
+    meter_describe(memory->limit, refusal);
+    request_refuse_unsubmitted(request, "TOOBIG", refusal);
+    return false;
+}
+
+Q_NOINLINE Q_FLATTEN void router_submit(struct router *router, struct node_request *request)
+{
+    if (request->only_group != CLUSTER_GROUP_ROOT) {
+        submit_to_one_shard(router, request);
+        return;
+    }
+    if (request->retry != NULL) {
+        router->leaderless->submit_with_retry(router->leaderless_shards, request);
+        return;
+    }
+    request->request.follows_version_3 = node_has_version(router->ctx, CLUSTER_VERSION_3);
+    request->request.follows_version_4 = node_has_version(router->ctx, CLUSTER_VERSION_4);
+    struct command_memory *memory = &router->ctx->shared.memory;
+    if ((memory->limit != 0 && !fits_in_memory(memory, request)) ||
+        scripting_submit(router, request)) {
+        return;
+    }
+    if (request->request.request_id.size > 0 && request->request.op != OP_OUTCOME &&
+        node_has_version(router->ctx, CLUSTER_VERSION_2)) {
+        request->request.fingerprint = request_fingerprint(&request->request, router->ctx->args);
+        request->request.flags |= REQUEST_PACK_ID;
+    }
+    if (!keyspace_admits(router, request) || !admission_takes_arguments(router->ctx, request)) {
+        return;
+    }
+    if (--router->key_stats.requests_left == 0) {
+        key_stats_sample_request(router, &request->request);
+    }
+    if (request->blocked != NULL && request_may_wait(&request->request)) {
+        blocking_submit(router, request);
+        return;
+    }
+    const struct request *asked = &request->request;
+    group_id group = GROUP_SEVERAL;
+    if (names_one_key(asked)) {
+        group = node_group_of_key(router->ctx, asked->keyspace, asked->args[0]);
+    } else if (!cross_shard_is_needed(router, asked)) {
+        if (scatter_submit(router, request) || scan_submit(router, request)) {
+            return;
+        }
+        group = keyspace_group_of(router->ctx, asked);
+    }
+    request->is_part = false;
+    request_submit(router, request, group);
+}

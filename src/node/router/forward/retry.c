@@ -1,0 +1,64 @@
+/* Decides what follows an attempt that did not reach a leader or got no answer: the request is
+ * routed again, waits for a leader, goes back to the node that forwarded it, or has its outcome
+ * looked up. */
+#include "base/check.h"
+#include "base/inline.h"
+#include "base/mark.h"
+#include "node/context/context.h"
+#include "node/groups/groups.h"
+#include "node/router/forward/forward_check.h"
+#include "node/router/forward/outcome_lookup.h"
+#include "node/router/private.h"
+#include "node/router/request/pipeline_lanes.h"
+#include "node/router/request/requests.h"
+#include "node/router/request/timing.h"
+
+bool request_is_retryable(const struct node_request *request)
+{
+    return request_is_write(request) && !request_is_remote(request) &&
+           (request->request.request_id.size > 0 || request_has_origin(request) ||
+            op_has(request->request.op, COMMAND_REPEATABLE));
+}
+
+void request_handle_unknown(struct router *router, struct node_request *request)
+{
+    Q_CHECK(request_is_write(request));
+    timing_charge(router, request, TIME_LEADER);
+    /* With a request id, a second attempt cannot apply the write twice. */
+    if (request->request.request_id.size > 0 && !request_is_remote(request)) {
+        Q_MARK(REQUEST_SECOND_TRY);
+        request->maybe_executed = true;
+        request_unlink_state(router, request);
+        router->dispatch.route(router, request);
+    } else if (request_has_origin(request)) {
+        outcome_lookup_begin(router, request);
+    } else if (op_has(request->request.op, COMMAND_REPEATABLE)) {
+        request_retry(router, request);
+    } else {
+        request_finish_unknown(router, request);
+    }
+}
+
+void request_retry(struct router *router, struct node_request *request)
+{
+    timing_charge(router, request, TIME_LEADER);
+    request_unlink_state(router, request);
+    if (request_is_remote(request)) {
+        forward_reply_retry(router, request);
+        return;
+    }
+    request->index = 0;
+    router->dispatch.route(router, request);
+}
+
+Q_NOINLINE void request_park(struct router *router, struct node_request *request)
+{
+    request_move(request, REQUEST_SUBMITTED); /* A read that was about to be served starts over. */
+    if (lanes_take_back(router, request)) {
+        return;
+    }
+    request_wait(request, REQUEST_PARKED,
+                 &groups_route(router->groups, request->group)->router->parked);
+    router->parked_count++;
+    forward_check_arm(router);
+}

@@ -1,0 +1,65 @@
+#include "node/router/long_reads/read_snapshot.h"
+
+#include "base/os/heap.h"
+#include "db/eviction/accesses.h"
+#include "db/machine/layers/pinned_engine.h"
+#include "node/context/context.h"
+#include "node/router/private.h"
+#include "node/router/scripts/long_script_private.h"
+
+void read_snapshot_take(struct read_snapshot *snapshot, struct long_run *run)
+{
+    struct node_context *ctx = run->router->ctx;
+    struct replica *replica = long_run_replica(run);
+    struct machine *machine = heap_alloc(sizeof *machine);
+    snapshot->pinned = pinned_new(ctx->engine);
+    run->err = machine_init_with(machine, snapshot->pinned, run->group, &ctx->shared);
+    machine->args = run->args;
+    machine->accesses = accesses_share(replica->machine.accesses);
+    machine->purge_max = replica->machine.purge_max;
+    snapshot->machine = machine;
+    snapshot->index = replica->machine.meta.applied_index;
+    snapshot->now_ms = long_run_waiter(run)->read_now_ms;
+}
+
+void read_snapshot_release(struct read_snapshot *snapshot)
+{
+    machine_deinit(snapshot->machine);
+    snapshot->pinned->ops->close(snapshot->pinned);
+    heap_free(snapshot->machine);
+}
+
+bool read_snapshot_is_valid(struct read_snapshot *snapshot, const struct long_run *run)
+{
+    if (long_run_waiter(run) == NULL || !long_run_has_sound_replica(run)) {
+        return false;
+    }
+    const struct raft *raft = &long_run_replica(run)->raft;
+    if (raft->commit_index != snapshot->index) {
+        pinned_note_change(snapshot->pinned);
+    }
+    return raft->applied_index >= snapshot->index;
+}
+
+void read_snapshot_answer(const struct read_snapshot *snapshot,
+                          const struct long_run *run,
+                          enum read_ending ending,
+                          struct bytes reply)
+{
+    struct router *router = run->router;
+    struct replica *replica = long_run_replica(run);
+    struct node_request *request = long_run_waiter(run);
+    const uint64_t due_ms = ending != READ_FAILED ? snapshot->due_ms : 0;
+    /* After a rewind of shard time, the time that the read began with would expire keys early. */
+    const bool is_rewound =
+        ending == READ_AT_OWN_TIME && request->read_now_ms > time_tick_clock_ms(router, replica);
+    /* The read saw an expired key, which a later entry may have removed by now. */
+    const bool is_outdated = due_ms != 0 && replica->raft.applied_index > snapshot->index;
+    if (is_rewound || is_outdated) {
+        request->read_now_ms = is_rewound ? 0 : request->read_now_ms;
+        request_make_ready(replica, request, snapshot->index);
+        replica_touch(replica);
+    } else if (!time_tick_wait(replica, request, due_ms)) {
+        request_finish(router, request, reply);
+    }
+}

@@ -1,0 +1,37 @@
+/* The snapshot on which a long run reads, for a long read (long_read.h) and for a long script that
+ * only reads. */
+#ifndef Q_NODE_ROUTER_LONG_READS_READ_SNAPSHOT_H
+#define Q_NODE_ROUTER_LONG_READS_READ_SNAPSHOT_H
+
+#include "node/router/long_runs/long_runs.h"
+
+struct read_snapshot {
+    struct machine *machine; /* Owned. */
+    /* Owned. While a script is suspended within KEYS or SCAN, its machine has another engine. */
+    struct engine *pinned;
+    raft_index index; /* The last entry that the read sees. */
+    uint64_t now_ms;  /* The time by which keys expire. */
+    uint64_t due_ms;  /* The shard time that the reply must wait for; 0 = none. */
+};
+
+/* How the evaluation on a snapshot has ended. */
+enum read_ending {
+    READ_FAILED,       /* The reply is an error that does not depend on the data. */
+    READ_AT_OWN_TIME,  /* Keys have expired by `now_ms`. */
+    READ_AT_ENTRY_TIME /* Keys have expired by the time of the write that the read is attached to.
+                        */
+};
+
+/* Takes a snapshot of the present state of the run's replica. A failure is left in run->err. */
+void read_snapshot_take(struct read_snapshot *snapshot, struct long_run *run);
+void read_snapshot_release(struct read_snapshot *snapshot);
+/* Call it before each slice. Returns false if the run must be discarded. */
+bool read_snapshot_is_valid(struct read_snapshot *snapshot, const struct long_run *run);
+/* Ends the run's request with `reply`. If keys have expired or the clock was rewound meanwhile, the
+ * request waits or starts over instead. */
+void read_snapshot_answer(const struct read_snapshot *snapshot,
+                          const struct long_run *run,
+                          enum read_ending ending,
+                          struct bytes reply);
+
+#endif
