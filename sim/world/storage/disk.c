@@ -4,6 +4,7 @@
 #include "base/err.h"
 #include "base/os/heap.h"
 #include "sim/world/storage/disk_private.h"
+#include "store/wal/format.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -516,13 +517,40 @@ void disk_wipe(struct disk *disk)
     Q_CHECK(disk->inodes == NULL);
 }
 
+/* The size of the batches at the start of a segment of the log, as a reader sees them. */
+static size_t batches_size(const struct disk_bytes *cached, uint64_t segment)
+{
+    struct wal_position at = {.segment = segment};
+    struct wal_batch batch;
+    while (at.offset < cached->size &&
+           wal_batch_decode(bytes_of(cached->data + at.offset, cached->size - at.offset), at,
+                            &batch)) {
+        at.offset += wal_batch_size(batch.body_size);
+    }
+    return at.offset < cached->size ? (size_t)at.offset : cached->size;
+}
+
+static bool file_is_clean(const struct name *name)
+{
+    const struct disk_image *image = &name->inode->image;
+    if (strstr(name->path, "/spare-") != NULL) {
+        return true; /* Not part of the log. */
+    }
+    const char *slash = strrchr(name->path, '/');
+    uint64_t segment = 0;
+    if (slash == NULL || !wal_segment_name_parse(slash + 1, &segment)) {
+        return disk_image_is_clean(image);
+    }
+    const size_t size = batches_size(&image->cached, segment);
+    return size == 0 || (image->durable.size >= size &&
+                         memcmp(image->cached.data, image->durable.data, size) == 0);
+}
+
 bool disk_is_clean(const struct disk *disk, const char *directory)
 {
     for (size_t i = 0; i < disk->seen.count; i++) {
         const struct name *name = &disk->seen.items[i];
-        const bool is_spare = strstr(name->path, "/spare-") != NULL; /* Not part of the log. */
-        if (disk_path_is_in(name->path, directory) && !is_spare &&
-            !disk_image_is_clean(&name->inode->image)) {
+        if (disk_path_is_in(name->path, directory) && !file_is_clean(name)) {
             return false;
         }
     }

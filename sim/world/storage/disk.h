@@ -106,7 +106,7 @@ bool disk_has_file(const struct disk *disk, const char *path);
 uint64_t disk_file_size(const struct disk *disk, const char *path);
 
 /* Whether a power failure now would lose nothing in this directory, except zeros written ahead of
- * the data. */
+ * the data. Of a log's segment only the batches count, and not the trailer behind them. */
 bool disk_is_clean(const struct disk *disk, const char *directory);
 /* Syncs that succeeded so far. */
 uint64_t disk_sync_count(const struct disk *disk);

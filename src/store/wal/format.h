@@ -48,6 +48,9 @@ struct wal_record {
 /* Returns <0, 0 or >0. */
 int wal_position_compare(struct wal_position a, struct wal_position b);
 
+/* Returns false if `name` is not the file name of a segment. */
+bool wal_segment_name_parse(const char *name, uint64_t *out_number);
+
 /* Bytes a batch takes in its segment: header, body, zeros up to WAL_ALIGN. */
 uint64_t wal_batch_size(uint64_t body_size);
 

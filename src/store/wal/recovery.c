@@ -41,23 +41,6 @@ struct recovery {
     struct wal_position promised_durable; /* The `durable` field of that header. */
 };
 
-static bool parse_segment_name(const char *name, uint64_t *out_number)
-{
-    if (strlen(name) != 20 || strcmp(name + 16, ".seg") != 0) {
-        return false;
-    }
-    uint64_t number = 0;
-    for (size_t i = 0; i < 16; i++) {
-        const char c = name[i];
-        if (!((c >= '0' && c <= '9') || (c >= 'a' && c <= 'f'))) {
-            return false;
-        }
-        number = number << 4 | (uint64_t)(c <= '9' ? c - '0' : c - 'a' + 10);
-    }
-    *out_number = number;
-    return true;
-}
-
 static bool parse_spare_name(const char *name, uint32_t *out_number)
 {
     int64_t number = 0;
@@ -74,7 +57,7 @@ static void visit_name(void *context, const char *name)
     struct listing *listing = context;
     uint64_t segment = 0;
     uint32_t spare = 0;
-    if (parse_segment_name(name, &segment)) {
+    if (wal_segment_name_parse(name, &segment)) {
         listing->segments = heap_realloc(listing->segments,
                                          (listing->segment_count + 1) * sizeof *listing->segments);
         listing->segments[listing->segment_count++] = segment;

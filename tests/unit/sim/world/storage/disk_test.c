@@ -4,6 +4,7 @@
 #include "base/os/buf.h"
 #include "harness/test.h"
 #include "sim/world/storage/disk.h"
+#include "store/wal/format.h"
 
 static struct file *create(struct files *files, const char *path)
 {
@@ -498,7 +499,28 @@ TEST(a_disk_that_dies_after_some_operations_does_that_one_and_no_more)
     disk_free(disk);
 }
 
-TEST_MAIN(CASE(what_was_synced_survives_every_power_failure),
+TEST(a_segment_is_clean_if_its_batches_are_durable_whatever_follows_them)
+{
+    struct disk *disk = disk_new(1);
+    struct files *files = disk_files(disk);
+    REQUIRE(files->make_directory(files->context, "wal") == Q_OK);
+    struct file *file = create(files, "wal/0000000000000007.seg");
+    REQUIRE(files->sync_directory(files->context, "") == Q_OK);
+    REQUIRE(files->sync_directory(files->context, "wal") == Q_OK);
+    uint8_t batch[WAL_ALIGN] = {0};
+    wal_batch_encode(&(struct wal_batch){.at = {.segment = 7}, .body_size = 40, .record_count = 1},
+                     batch);
+    REQUIRE(files->write(files->context, file, 0, bytes_of(batch, sizeof batch)) == Q_OK);
+    EXPECT(!disk_is_clean(disk, "wal"));
+    REQUIRE(files->sync(files->context, file) == Q_OK);
+    write_text(files, file, WAL_ALIGN, "a trailer whose sync has failed");
+    EXPECT(disk_is_clean(disk, "wal"));
+    files->close(files->context, file);
+    disk_free(disk);
+}
+
+TEST_MAIN(CASE(a_segment_is_clean_if_its_batches_are_durable_whatever_follows_them),
+          CASE(what_was_synced_survives_every_power_failure),
           CASE(unsynced_writes_are_kept_lost_and_torn_in_some_run_each),
           CASE(a_dead_process_loses_nothing_but_makes_nothing_durable),
           CASE(a_name_is_durable_only_after_its_directory_was_synced),
