@@ -112,13 +112,18 @@ static bool serves(const struct world *world,
     return false;
 }
 
-static bool should_pass(const struct world *world, const struct link_map *links, node_id id)
+/* The node's requests travel over `reach`. What it knows of other nodes comes only over `links`,
+ * because reports of broken links are not relayed. */
+static bool should_pass(const struct world *world,
+                        const struct link_map *links,
+                        const struct link_map *reach,
+                        node_id id)
 {
     const struct cluster_map *map = node_map(world->hosts[id].node->ctx);
     bool serves_all = true;
     for (size_t i = 0; i < map->shard_count; i++) {
         const group_id group = map->shards[i].group;
-        if (serves(world, links, id, group)) {
+        if (serves(world, reach, id, group)) {
             continue;
         }
         serves_all = false;
@@ -128,7 +133,7 @@ static bool should_pass(const struct world *world, const struct link_map *links,
             }
         }
     }
-    return serves_all || serves(world, links, id, CLUSTER_GROUP_ROOT);
+    return serves_all || serves(world, reach, id, CLUSTER_GROUP_ROOT);
 }
 
 /* The links as they are for requests that one other node relays (node/links/relay.h). */
@@ -153,8 +158,8 @@ void readiness_audit_check(struct world *world, const struct link_map *links)
     const struct link_map relayed = has_relays(world) ? with_relays(world, links) : *links;
     for (node_id id = 1; id <= world->options.node_count; id++) {
         const enum probe_result result = world->partition_watch.readiness.results[id];
-        const bool passes = should_pass(world, links, id) ||
-                            (result == PROBE_PASSED && should_pass(world, &relayed, id));
+        const bool passes = should_pass(world, links, links, id) ||
+                            (result == PROBE_PASSED && should_pass(world, links, &relayed, id));
         if (result != (passes ? PROBE_PASSED : PROBE_FAILED)) {
             violation_report(&world->violation, "readiness",
                              "the probe of node %u %s, though another node %s do better", id,

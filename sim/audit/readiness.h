@@ -8,7 +8,7 @@
  *
  * A node can also reach a leader through a relaying node, which could hide a probe that passes
  * wrongly. So in runs whose first leader is node 1, relayed messages are dropped once the probes
- * start.
+ * start. In the other runs a probe may pass if only relays could tell it of a shard that it lacks.
  */
 #ifndef Q_SIM_AUDIT_READINESS_H
 #define Q_SIM_AUDIT_READINESS_H
