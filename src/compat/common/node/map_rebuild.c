@@ -26,7 +26,8 @@
  * no warning. */
 #define QUIET_MS 1000
 /* The map shows a group's intended members, not the voters in its Raft log. So a group with a lost
- * voter also counts as lacking a quorum after this long without a leader. */
+ * voter is suspected of lacking a quorum after this long without a leader. If its surviving voters
+ * seem to be enough, they get as long again to elect one, from when all members have answered. */
 #define LEADERLESS_MS 5000
 
 _Static_assert(JOIN_REFERRAL_KEEP_MS >= MEMBER_PROBE_VALID_MS,
@@ -39,6 +40,7 @@ struct map_rebuild {
     uint64_t look_at_ms;
     uint64_t calling_since_ms;    /* Start of probing all members; 0 = not probing all. */
     uint64_t leaderless_since_ms; /* 0 = every local group with a lost voter has a leader. */
+    uint64_t missing_at_ms;       /* When some member's answer was last missing. */
     uint64_t log_at_ms;
     char text[BOOT_TEXT_SIZE_MAX];
 };
@@ -268,11 +270,26 @@ static bool has_no_leader(const struct groups *groups,
     return false;
 }
 
+/* Whether the voters that are not lost make a quorum, by this node's log of the group. */
+static bool survivors_can_elect(const struct groups *groups,
+                                const struct cluster_shard *shard,
+                                const struct node_set *lost)
+{
+    const struct raft *raft = &groups_replica(groups, shard->group)->raft;
+    struct raft_tally tallies[REPLICAS_MAX];
+    for (size_t i = 0; i < raft->progress_count; i++) {
+        const node_id id = raft->progress[i].id;
+        tallies[i] = (struct raft_tally){.id = id, .value = node_set_has(lost, id) ? 0 : 1};
+    }
+    return raft_configuration_agreed(&raft->configuration, tallies, raft->progress_count) > 0;
+}
+
 /* The Raft groups without a quorum: whether group 0 is one, and a bit for each affected
  * keyspace. */
 struct damage {
     bool has_root;
     uint64_t keyspaces;
+    bool is_suspected; /* Another group has no leader, but its survivors may still elect one. */
 };
 
 static struct damage assess_damage(struct control *control, const struct node_set *lost)
@@ -287,8 +304,11 @@ static struct damage assess_damage(struct control *control, const struct node_se
         const struct cluster_shard *shard = i == 0 ? &map->root : &map->shards[i - 1];
         const bool is_leaderless = has_no_leader(control->groups, shard, lost);
         rebuild->leaderless_since_ms = is_leaderless ? since_ms : rebuild->leaderless_since_ms;
-        const bool is_stuck = cluster_shard_lacks_quorum(shard, lost) ||
-                              (is_leaderless && control->ctx->now_ms >= since_ms + LEADERLESS_MS);
+        const bool is_overdue = is_leaderless && control->ctx->now_ms >= since_ms + LEADERLESS_MS;
+        const bool may_elect = is_overdue && survivors_can_elect(control->groups, shard, lost) &&
+                               control->ctx->now_ms < rebuild->missing_at_ms + LEADERLESS_MS;
+        const bool is_stuck = cluster_shard_lacks_quorum(shard, lost) || (is_overdue && !may_elect);
+        damage.is_suspected = damage.is_suspected || may_elect;
         if (is_stuck && i == 0) {
             damage.has_root = true;
         } else if (is_stuck && !cluster_shard_is_leaderless(map, shard)) {
@@ -414,12 +434,15 @@ static void check_members(struct control *control)
     struct map_rebuild *rebuild = control->policy->map_rebuild;
     struct census census;
     take_census(control, &census);
+    if (census.missing.count > 0) {
+        rebuild->missing_at_ms = control->ctx->now_ms;
+    }
     const struct node_set none = {0};
     const struct damage damage = assess_damage(control, census.has_loss ? &census.lost : &none);
     const bool is_left_behind =
         census.referral != NULL && node_group_leader(control, CLUSTER_GROUP_ROOT) == NODE_NONE;
     const bool is_calling = has_promised(control) || census.has_newcomer || is_left_behind ||
-                            damage.has_root || damage.keyspaces != 0;
+                            damage.is_suspected || damage.has_root || damage.keyspaces != 0;
     member_probe_ask(control, is_calling);
     rebuild->text[0] = '\0';
     if (!is_calling) {
