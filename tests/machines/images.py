@@ -3,6 +3,7 @@ kept in build/machines or $QUORATE_GUEST_CACHE. Delete that folder to get Debian
 import contextlib
 import dataclasses
 import fcntl
+import functools
 import hashlib
 import os
 import pathlib
@@ -71,13 +72,14 @@ def _copy_boot_files(tree, folder):
         shutil.copy(source, folder / "boot" / f"{number:02}-{source.name}")
 
 
+@functools.cache
 def system(*more_packages):
     """This machine's release of Debian, with systemd and the libraries that Quorate needs."""
     if os.geteuid() != 0 or platform.machine() != "x86_64":
         raise Skip("guests need root on an amd64 machine")
     release = platform.freedesktop_os_release()["VERSION_CODENAME"]
-    packages = sorted({*do(ROOT / "scripts" / "install_deps.sh", "guest", "--list").split(),
-                       *more_packages})
+    listed = do(ROOT / "scripts" / "install_deps.sh", "guest", "--list", limit_s=BOOTSTRAP_LIMIT_S)
+    packages = sorted({*listed.split(), *more_packages})
 
     def make(folder):
         tree = new_directory() / "root"
