@@ -188,8 +188,8 @@ Q_NOINLINE static void load_sizes(struct collection *collection, struct reader *
     for (size_t i = 0; i < COLLECTION_TREES_MAX; i++) {
         struct tree *tree = &collection->trees[i];
         if (!tree_is_in_key_row(tree)) {
-            tree->bytes = varint_read(r);
-            tree->unmeasured = varint_read(r);
+            tree->bytes = page_varint_read(r);
+            tree->unmeasured = page_varint_read(r);
             r->failed = r->failed || tree->unmeasured > tree->count;
         }
     }
@@ -198,8 +198,8 @@ Q_NOINLINE static void load_sizes(struct collection *collection, struct reader *
 Q_FLATTEN Q_NOINLINE static void load(struct collection *collection, struct bytes contents)
 {
     struct reader r = reader_of(contents);
-    collection->id = varint_read(&r);
-    collection->last_page = varint_read(&r);
+    collection->id = page_varint_read(&r);
+    collection->last_page = page_varint_read(&r);
     const struct bytes header = read_bytes(&r, read_u8(&r));
     r.failed = r.failed || header.size > COLLECTION_HEADER_SIZE;
     if (!r.failed && header.size > 0) {
@@ -207,7 +207,7 @@ Q_FLATTEN Q_NOINLINE static void load(struct collection *collection, struct byte
     }
     for (size_t i = 0; i < COLLECTION_TREES_MAX && !r.failed && reader_left(&r) > 0; i++) {
         struct tree *tree = &collection->trees[i];
-        const struct bytes root = read_bytes(&r, varint_read(&r));
+        const struct bytes root = read_bytes(&r, page_varint_read(&r));
         if (root.size > 0) {
             struct page *page = decode_page(collection, ~i, root);
             tree->count = page != NULL ? page->entries : 0;
@@ -457,7 +457,8 @@ static size_t write_rows(struct collection *collection)
         garbage_add(machine, collection->id, buf_bytes(&collection->freed));
         buf_clear(&collection->freed);
     }
-    size_t size = (2 + 3 * COLLECTION_TREES_MAX) * VARINT_SIZE_MAX + 1 + COLLECTION_HEADER_SIZE;
+    size_t size =
+        (2 + 3 * COLLECTION_TREES_MAX) * PAGE_VARINT_SIZE_MAX + 1 + COLLECTION_HEADER_SIZE;
     for (size_t i = 0; i < COLLECTION_TREES_MAX; i++) {
         size += collection->trees[i].root != NULL ? collection->trees[i].root->bytes.size : 0;
     }
@@ -490,7 +491,7 @@ Q_NOINLINE static uint8_t *encode_sizes(const struct collection *collection,
     for (size_t i = 0; i < COLLECTION_TREES_MAX; i++) {
         const struct tree *tree = &collection->trees[i];
         if (!tree_is_in_key_row(tree)) {
-            at = varint_put(varint_put(at, tree->bytes), tree->unmeasured);
+            at = page_varint_put(page_varint_put(at, tree->bytes), tree->unmeasured);
         }
     }
     return at > first ? at : end;
@@ -499,14 +500,14 @@ Q_NOINLINE static uint8_t *encode_sizes(const struct collection *collection,
 /* `room` has the size that write_rows has returned. */
 static struct bytes encode_contents(const struct collection *collection, uint8_t *room)
 {
-    uint8_t *at = varint_put(varint_put(room, collection->id), collection->last_page);
+    uint8_t *at = page_varint_put(page_varint_put(room, collection->id), collection->last_page);
     *at = (uint8_t)header_size_of(collection);
     memcpy(at + 1, collection->header, COLLECTION_HEADER_SIZE);
     at += 1 + *at;
     const size_t trees = trees_in_use(collection);
     for (size_t i = 0; i < trees; i++) {
         const struct page *root = collection->trees[i].root;
-        at = varint_put(at, root != NULL ? root->bytes.size : 0);
+        at = page_varint_put(at, root != NULL ? root->bytes.size : 0);
         if (root != NULL) {
             memcpy(at, root->bytes.data, root->bytes.size);
             at += root->bytes.size;
@@ -582,14 +583,14 @@ int collection_discard(struct machine *machine, struct bytes contents)
 uint64_t collection_id(struct bytes contents)
 {
     struct reader r = reader_of(contents);
-    return varint_read(&r);
+    return page_varint_read(&r);
 }
 
 /* Reads the contents up to the roots. */
 static struct bytes read_header(struct reader *r)
 {
-    (void)varint_read(r); /* Skips the id. */
-    (void)varint_read(r); /* Skips last_page. */
+    (void)page_varint_read(r); /* Skips the id. */
+    (void)page_varint_read(r); /* Skips last_page. */
     return read_bytes(r, read_u8(r));
 }
 
@@ -605,7 +606,7 @@ void collection_stored_sizes(struct bytes contents,
     struct reader r = reader_of(contents);
     (void)read_header(&r); /* Skips it. */
     for (size_t i = 0; i < COLLECTION_TREES_MAX; i++) {
-        const struct bytes root = read_bytes(&r, reader_left(&r) > 0 ? varint_read(&r) : 0);
+        const struct bytes root = read_bytes(&r, reader_left(&r) > 0 ? page_varint_read(&r) : 0);
         const bool has_entries = root.size > PAGE_HEADER_SIZE;
         const bool has_pages = has_entries && root.data[0] > 0;
         out_sizes[i] = (struct live_size){
@@ -614,8 +615,8 @@ void collection_stored_sizes(struct bytes contents,
     }
     for (size_t i = 0; i < COLLECTION_TREES_MAX && !r.failed && reader_left(&r) > 0; i++) {
         if (out_sizes[i].is_partial) {
-            out_sizes[i].bytes = varint_read(&r);
-            out_sizes[i].is_partial = varint_read(&r) > 0;
+            out_sizes[i].bytes = page_varint_read(&r);
+            out_sizes[i].is_partial = page_varint_read(&r) > 0;
         }
     }
 }
@@ -623,7 +624,7 @@ void collection_stored_sizes(struct bytes contents,
 void collection_change_id(struct bytes contents, uint64_t id, struct buf *out)
 {
     struct reader r = reader_of(contents);
-    (void)varint_read(&r); /* Skips the old id. */
-    varint_append(out, id);
+    (void)page_varint_read(&r); /* Skips the old id. */
+    page_varint_append(out, id);
     buf_append(out, read_bytes(&r, reader_left(&r)));
 }

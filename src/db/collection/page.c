@@ -4,6 +4,7 @@
 #include "base/inline.h"
 #include "base/os/heap.h"
 #include "base/short_bytes.h"
+#include "base/varint.h"
 
 #include <endian.h>
 
@@ -15,84 +16,29 @@ typedef uint32_t four_starts __attribute__((vector_size(16)));
 
 /* ---- fields ---- */
 
-/* take_varint and skip_sized work on plain pointers, for speed. Each returns where the next field
+/* take_number and skip_sized work on plain pointers, for speed. Each returns where the next field
  * begins, or NULL if this field is malformed. */
-static inline const uint8_t *take_varint(const uint8_t *at, const uint8_t *end, uint64_t *out_value)
+static inline const uint8_t *take_number(const uint8_t *at, const uint8_t *end, uint64_t *out_value)
 {
-    if (__builtin_expect(at < end && *at < 0x80, 1)) {
-        *out_value = *at;
-        return at + 1;
-    }
-    if (end - at >= 2 && at[1] < 0x80) {
-        *out_value = (at[0] & 0x7fU) | (uint64_t)at[1] << 7;
-        return at[1] != 0 ? at + 2 : NULL;
-    }
-    if (end - at >= 3 && at[2] < 0x80) {
-        *out_value = (at[0] & 0x7fU) | (at[1] & 0x7fU) << 7 | (uint64_t)at[2] << 14;
-        return at[2] != 0 ? at + 3 : NULL;
-    }
-    uint64_t value = 0;
-    for (unsigned shift = 0; shift < PAGE_NUMBER_BITS && at < end; shift += 7) {
-        const uint8_t byte = *at++;
-        value |= (uint64_t)(byte & 0x7f) << shift;
-        if (byte < 0x80) {
-            *out_value = value;
-            return byte != 0 ? at : NULL;
-        }
-    }
-    return NULL;
+    return varint_take(at, end, PAGE_VARINT_SIZE_MAX, out_value);
 }
 
 static inline const uint8_t *skip_sized(const uint8_t *at, const uint8_t *end)
 {
     uint64_t size = 0;
-    at = take_varint(at, end, &size);
+    at = take_number(at, end, &size);
     return at != NULL && size <= (size_t)(end - at) ? at + size : NULL;
-}
-
-/* Reads a varint from bytes that were already validated. */
-static inline uint64_t get_varint(const uint8_t **at)
-{
-    uint64_t value = *(*at)++;
-    if (__builtin_expect(value < 0x80, 1)) {
-        return value;
-    }
-    /* Subtracting 1 from each further byte cancels the continuation bit of the byte before. */
-    value += ((uint64_t) * (*at)++ - 1) << 7;
-    if (value >> 14 == 0) {
-        return value;
-    }
-    value += ((uint64_t) * (*at)++ - 1) << 14;
-    for (unsigned shift = 21; value >> shift != 0; shift += 7) {
-        value += ((uint64_t) * (*at)++ - 1) << shift;
-    }
-    return value;
 }
 
 static inline struct bytes get_sized(const uint8_t *at)
 {
-    const size_t size = get_varint(&at);
+    const size_t size = varint_get(&at);
     return bytes_of(at, size);
-}
-
-static inline size_t varint_size(uint64_t value)
-{
-    return (size_t)(70 - __builtin_clzll(value | 1)) / 7;
-}
-
-static inline uint8_t *put_varint(uint8_t *at, uint64_t value)
-{
-    while (value >= 0x80) {
-        *at++ = (uint8_t)(value | 0x80);
-        value >>= 7;
-    }
-    *at = (uint8_t)value;
-    return at + 1;
 }
 
 static inline uint8_t *put_sized(uint8_t *at, struct bytes bytes)
 {
-    at = put_varint(at, bytes.size);
+    at = varint_put(at, bytes.size);
     return at + short_bytes_copy(at, bytes).size;
 }
 
@@ -225,8 +171,8 @@ static uint64_t find_children(struct page *page)
         uint64_t number = 0;
         uint64_t count = 0;
         const uint8_t *number_at = skip_sized(data + decoding.at, end);
-        const uint8_t *count_at = number_at != NULL ? take_varint(number_at, end, &number) : NULL;
-        const uint8_t *next = count_at != NULL ? take_varint(count_at, end, &count) : NULL;
+        const uint8_t *count_at = number_at != NULL ? take_number(number_at, end, &number) : NULL;
+        const uint8_t *next = count_at != NULL ? take_number(count_at, end, &count) : NULL;
         if (next == NULL || number == 0 || count == 0) {
             return 0;
         }
@@ -330,7 +276,7 @@ uint64_t page_child_number(const struct page *page, size_t index)
 {
     const struct page *child = page->children[index].page;
     const uint8_t *at = behind_key(page, index);
-    return child != NULL ? child->number : get_varint(&at);
+    return child != NULL ? child->number : varint_get(&at);
 }
 
 /* Returns the first eight bytes of a key as a big-endian number, padded with zeros. Keys whose
@@ -567,7 +513,7 @@ Q_NOINLINE static void rewrite_child(struct page *page, size_t index)
     const struct child *child = &page->children[index];
     const size_t size = varint_size(child->page->number) + varint_size(child->count);
     uint8_t *rest = replace_rest(page, index, size);
-    (void)put_varint(put_varint(rest, child->page->number), child->count);
+    (void)varint_put(varint_put(rest, child->page->number), child->count);
 }
 
 void page_update_child(struct page *page, size_t index)
@@ -576,12 +522,12 @@ void page_update_child(struct page *page, size_t index)
     Q_CHECK(child->page->number != 0 && child->count != 0);
     const uint8_t *at = behind_key(page, index);
     const bool is_blank = at == page->bytes.data + page->starts[index + 1];
-    if (is_blank || get_varint(&at) != child->page->number) {
+    if (is_blank || varint_get(&at) != child->page->number) {
         rewrite_child(page, index);
         return;
     }
     const size_t count_at = (size_t)(at - page->bytes.data);
-    const uint64_t changed_bits = get_varint(&at) ^ child->count;
+    const uint64_t changed_bits = varint_get(&at) ^ child->count;
     if (changed_bits == 0) {
         return;
     }
@@ -641,26 +587,19 @@ uint64_t page_entries(const struct page *page)
     return entries;
 }
 
-uint64_t varint_read(struct reader *r)
+uint64_t page_varint_read(struct reader *r)
 {
-    uint64_t value = 0;
-    const uint8_t *next = r->failed ? NULL : take_varint(r->at, r->end, &value);
-    if (next == NULL) {
-        r->failed = true;
-        return 0;
-    }
-    r->at = next;
-    return value;
+    return read_varint_within(r, PAGE_VARINT_SIZE_MAX);
 }
 
-void varint_append(struct buf *out, uint64_t value)
+void page_varint_append(struct buf *out, uint64_t value)
 {
-    uint8_t *start = buf_reserve(out, VARINT_SIZE_MAX);
-    buf_added(out, (size_t)(varint_put(start, value) - start));
+    uint8_t *start = buf_reserve(out, PAGE_VARINT_SIZE_MAX);
+    buf_added(out, (size_t)(page_varint_put(start, value) - start));
 }
 
-uint8_t *varint_put(uint8_t *at, uint64_t value)
+uint8_t *page_varint_put(uint8_t *at, uint64_t value)
 {
     Q_CHECK(value >> PAGE_NUMBER_BITS == 0);
-    return put_varint(at, value);
+    return varint_put(at, value);
 }

@@ -25,8 +25,8 @@ _Static_assert(PAGE_ITEMS_ROOM <= UINT8_MAX, "an index fits into a byte");
 /* An inner page splits into halves of at least two children, so no tree reaches this height. */
 #define PAGE_LEVELS_MAX 64
 /* Page numbers and counts are below 2^56. */
-#define PAGE_NUMBER_BITS 56
-#define VARINT_SIZE_MAX  ((size_t)PAGE_NUMBER_BITS / 7)
+#define PAGE_NUMBER_BITS     56
+#define PAGE_VARINT_SIZE_MAX ((size_t)PAGE_NUMBER_BITS / 7)
 
 /* While a child is loaded, the number and count in its parent's bytes may be out of date. */
 struct child {
@@ -132,10 +132,10 @@ bool page_has_room(const struct page *page, size_t weight);
 /* Returns the number of entries in or below the page. */
 uint64_t page_entries(const struct page *page);
 
-/* LEB128 in its shortest form, of at most PAGE_NUMBER_BITS bits. */
-uint64_t varint_read(struct reader *r);
-void varint_append(struct buf *out, uint64_t value);
-/* Writes at most VARINT_SIZE_MAX bytes, and returns their end. */
-uint8_t *varint_put(uint8_t *at, uint64_t value);
+/* The varints (base/varint.h) of collections, which have at most PAGE_NUMBER_BITS bits. */
+uint64_t page_varint_read(struct reader *r);
+void page_varint_append(struct buf *out, uint64_t value);
+/* Writes at most PAGE_VARINT_SIZE_MAX bytes, and returns their end. */
+uint8_t *page_varint_put(uint8_t *at, uint64_t value);
 
 #endif

@@ -107,7 +107,7 @@ static bool change_is_sound(const struct key_change *change)
     }
     const bool is_tree = value_is_tree(header.type);
     if (is_tree) {
-        (void)varint_read(&row); /* Skips the collection's id. */
+        (void)page_varint_read(&row); /* Skips the collection's id. */
     }
     const bool has_pages = change->needs_id || change->pages.size > 0 || change->garbage.size > 0;
     return page_list_is_sound(change->pages) && !row.failed && change->key.size <= KEY_SIZE_MAX &&

@@ -1,7 +1,7 @@
 #include "cli/backup/format/delta_file.h"
 
 #include "base/err.h"
-#include "cli/backup/format/leb128.h"
+#include "base/varint.h"
 
 #define INSERT_SIZE_MAX ((size_t)64 * 1024)
 
@@ -9,16 +9,14 @@ static const uint8_t head[10] = {'Q', 'R', 'T', 'D', 'E', 'L', 'T', 'A', 4, 0};
 
 void delta_edit_write(struct writer *w, struct delta_edit edit)
 {
-    write_leb128(w, edit.size << 2 | edit.action);
+    write_varint(w, edit.size << 2 | edit.action);
 }
 
 struct delta_edit delta_edit_read(struct reader *r)
 {
-    const size_t left = reader_left(r);
-    const uint64_t number = read_leb128(r);
+    const uint64_t number = read_varint_within(r, DELTA_EDIT_SIZE_MAX);
     const struct delta_edit edit = {.action = (enum delta_action)(number & 3), .size = number >> 2};
-    r->failed = r->failed || left - reader_left(r) > DELTA_EDIT_SIZE_MAX ||
-                (edit.action == DELTA_END) != (edit.size == 0);
+    r->failed = r->failed || (edit.action == DELTA_END) != (edit.size == 0);
     return edit;
 }
 

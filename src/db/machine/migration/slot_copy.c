@@ -150,7 +150,7 @@ static void adopt_tree(struct slot_copy *copy,
                        struct bytes contents)
 {
     struct reader r = reader_of(contents);
-    const uint64_t id = varint_read(&r);
+    const uint64_t id = page_varint_read(&r);
     struct tracked_tree *tree = find_tree(copy, id);
     disown_tree(copy, tree);
     if (tree != NULL && tree->target != target) {
@@ -161,7 +161,7 @@ static void adopt_tree(struct slot_copy *copy,
         tree = heap_alloc(sizeof *tree);
         *tree = (struct tracked_tree){.id = id,
                                       .scan_from = 1,
-                                      .scan_end = varint_read(&r) + 1,
+                                      .scan_end = page_varint_read(&r) + 1,
                                       .number = ++copy->tree_count,
                                       .target = target};
         list_init(&tree->link);

@@ -57,12 +57,12 @@ static void draw_page(struct prng *prng, size_t count, struct buf *out)
     for (size_t i = 0; i < count; i++) {
         const uint64_t key_size =
             i == 0 ? 0 : prng_below(prng, prng_below(prng, 30) == 0 ? 200 : 5);
-        varint_append(out, key_size);
+        page_varint_append(out, key_size);
         for (size_t j = 0; j < key_size; j++) {
             buf_append_uint(out, prng_below(prng, 256), 1);
         }
-        varint_append(out, draw_varint(prng, number_size));
-        varint_append(out, draw_varint(prng, count_size));
+        page_varint_append(out, draw_varint(prng, number_size));
+        page_varint_append(out, draw_varint(prng, count_size));
     }
 }
 

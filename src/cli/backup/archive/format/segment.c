@@ -1,7 +1,7 @@
 #include "cli/backup/archive/format/segment.h"
 
 #include "base/check.h"
-#include "cli/backup/format/leb128.h"
+#include "base/varint.h"
 
 /* An item begins with a tag byte. For an entry, the tag is the entry's kind, plus TAG_HAS_POSITION
  * if its shard, index and term follow. */
@@ -10,23 +10,22 @@
 #define TAG_HAS_POSITION 0x80U
 #define KIND_MAX         4U
 
-static void append_leb128(struct buf *out, uint64_t value)
+static void append_varint(struct buf *out, uint64_t value)
 {
-    struct writer w = writer_of(buf_reserve(out, LEB128_SIZE_MAX), LEB128_SIZE_MAX);
-    write_leb128(&w, value);
-    buf_added(out, writer_size(&w));
+    uint8_t *start = buf_reserve(out, VARINT_SIZE_MAX);
+    buf_added(out, (size_t)(varint_put(start, value) - start));
 }
 
 /* A difference is zigzag-encoded, which keeps small negative ones short. */
 static void append_difference(struct buf *out, uint64_t value, uint64_t previous)
 {
     const uint64_t difference = value - previous;
-    append_leb128(out, difference >> 63 != 0 ? ~(difference << 1) : difference << 1);
+    append_varint(out, difference >> 63 != 0 ? ~(difference << 1) : difference << 1);
 }
 
 static uint64_t read_difference(struct reader *r, uint64_t previous)
 {
-    const uint64_t zigzag = read_leb128(r);
+    const uint64_t zigzag = read_varint(r);
     return previous + ((zigzag & 1) != 0 ? ~(zigzag >> 1) : zigzag >> 1);
 }
 
@@ -55,13 +54,13 @@ void segment_write(struct segment_writer *writer, const struct archive_item *ite
                          entry->term == last->term && entry->read_at_ms == last->read_at_ms;
     buf_append_uint(out, entry->kind | (follows ? 0 : TAG_HAS_POSITION), 1);
     if (!follows) {
-        append_leb128(out, entry->shard);
-        append_leb128(out, entry->index);
-        append_leb128(out, entry->term);
+        append_varint(out, entry->shard);
+        append_varint(out, entry->index);
+        append_varint(out, entry->term);
         append_difference(out, entry->read_at_ms, last->read_at_ms);
     }
     append_difference(out, entry->hlc, last->hlc);
-    append_leb128(out, entry->payload.size);
+    append_varint(out, entry->payload.size);
     buf_append(out, entry->payload);
     writer->last = *entry;
 }
@@ -89,15 +88,15 @@ bool segment_read(struct segment_reader *reader, struct archive_item *out_item)
     uint64_t shard = entry->shard;
     entry->index++;
     if ((tag & TAG_HAS_POSITION) != 0) {
-        shard = read_leb128(r);
-        entry->index = read_leb128(r);
-        entry->term = read_leb128(r);
+        shard = read_varint(r);
+        entry->index = read_varint(r);
+        entry->term = read_varint(r);
         entry->read_at_ms = read_difference(r, entry->read_at_ms);
     }
     entry->shard = (group_id)shard;
     entry->kind = (uint8_t)(tag & ~TAG_HAS_POSITION);
     entry->hlc = read_difference(r, entry->hlc);
-    entry->payload = read_bytes(r, read_leb128(r));
+    entry->payload = read_bytes(r, read_varint(r));
     *out_item = (struct archive_item){.kind = ARCHIVE_ENTRY, .entry = *entry};
     return !r->failed && shard <= UINT32_MAX && entry->kind > 0 && entry->kind <= KIND_MAX;
 }
