@@ -77,14 +77,40 @@ static void hand_over(struct listener *listener)
     }
 }
 
+/* Accepts the clients that wait in the kernel's backlog. */
+static void accept_backlog(struct listener *listener)
+{
+    uv_os_fd_t socket = -1;
+    if (listener->stopped || uv_fileno((const uv_handle_t *)&listener->socket, &socket) != 0) {
+        return;
+    }
+    for (int i = 0; i < BACKLOG && !listener->stopped; i++) {
+        const int fd = accept4(socket, NULL, NULL, SOCK_CLOEXEC | SOCK_NONBLOCK);
+        if (fd < 0) {
+            return;
+        }
+        if (listener->options.hand_over != NULL) {
+            listener->options.hand_over(listener->options.owner.context, fd);
+        } else {
+            connection_accept(listener, fd);
+        }
+    }
+}
+
 static void on_client(uv_stream_t *socket, int status)
 {
     struct listener *listener = socket->data;
-    if (status == 0 && listener->options.hand_over != NULL) {
+    if (status != 0) {
+        return;
+    }
+    if (listener->options.hand_over != NULL) {
         hand_over(listener);
-    } else if (status == 0) {
+    } else {
         connection_accept(listener, -1);
     }
+    /* From version 1.45, libuv accepts only one client in each turn, and a busy node's turns are
+     * long. */
+    accept_backlog(listener);
 }
 
 /* Enforces the time limits of all connections. A late sweep follows a pause of the event loop, and
@@ -231,26 +257,10 @@ void listener_stop(struct listener *listener)
     }
 }
 
-/* Accepts the clients that wait in the kernel's backlog. Closing the socket would reset them. */
-static void accept_backlog(struct listener *listener)
-{
-    uv_os_fd_t socket = -1;
-    if (listener->stopped || uv_fileno((const uv_handle_t *)&listener->socket, &socket) != 0) {
-        return;
-    }
-    for (int i = 0; i < BACKLOG; i++) {
-        const int fd = accept4(socket, NULL, NULL, SOCK_CLOEXEC | SOCK_NONBLOCK);
-        if (fd < 0) {
-            return;
-        }
-        connection_accept(listener, fd);
-    }
-}
-
 void listener_drain(struct listener *listener)
 {
     if (listener->options.limits.linger_ms > 0) {
-        accept_backlog(listener);
+        accept_backlog(listener); /* Closing the socket would reset these clients. */
         (void)uv_timer_start(&listener->sweep, sweep, DRAIN_SWEEP_MS, DRAIN_SWEEP_MS);
     }
     listener_stop(listener);

@@ -73,6 +73,42 @@ TEST(many_connections_are_served_at_once_and_one_too_many_is_told_so)
     echo_stop(&echo);
 }
 
+static void count_client(void *context, int fd)
+{
+    (*(size_t *)context)++;
+    (void)close(fd);
+}
+
+/* From version 1.45, libuv itself accepts only one client in each turn of the loop. */
+TEST(waiting_clients_are_accepted_or_handed_over_in_batches)
+{
+    enum { COUNT = 100 };
+    struct echo echo;
+    echo_start(&echo, connection_limits_default());
+    size_t handed_over = 0;
+    struct listener_options options = {.limits = connection_limits_default(),
+                                       .owner.context = &handed_over,
+                                       .hand_over = count_client};
+    REQUIRE(address_parse("127.0.0.1:0", &options.address));
+    struct listener *shared = NULL;
+    char error[200];
+    REQUIRE(listener_new(echo.loop, &options, &shared, error, sizeof error) == Q_OK);
+    int fds[2 * COUNT];
+    for (int i = 0; i < 2 * COUNT; i++) {
+        fds[i] = client_connect(listener_port(i < COUNT ? echo.listener : shared), 0);
+    }
+    /* A busy kernel may complete some of the handshakes late. */
+    for (int turn = 0; turn < COUNT / 4 && echo.opened + handed_over < 2 * COUNT; turn++) {
+        loop_run_once(echo.loop, 200);
+    }
+    EXPECT(echo.opened == COUNT && handed_over == COUNT);
+    for (int i = 0; i < 2 * COUNT; i++) {
+        (void)close(fds[i]);
+    }
+    listener_close(shared);
+    echo_stop(&echo);
+}
+
 /* The owner holds back; the rest of the input must stay in the kernel, not in our memory. */
 TEST(a_full_owner_is_not_read_for_and_goes_on_when_its_output_is_taken)
 {
@@ -509,6 +545,7 @@ TEST_MAIN(CASE(what_a_client_sends_comes_to_the_owner_and_the_answer_back),
           CASE(a_pause_of_the_event_loop_does_not_make_a_client_idle),
           CASE(a_pause_of_the_event_loop_does_not_make_a_client_a_slow_reader),
           CASE(a_reply_after_a_long_silence_does_not_make_a_client_a_slow_reader),
+          CASE(waiting_clients_are_accepted_or_handed_over_in_batches),
           CASE(the_last_answer_arrives_although_the_client_goes_on_sending),
           CASE(a_client_that_ends_its_side_still_gets_its_answer),
           CASE(a_client_that_has_gone_is_told_from_one_that_ended_its_side),
