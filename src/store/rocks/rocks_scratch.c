@@ -92,6 +92,18 @@ static void close_file(struct rocks_preload *preload)
     }
 }
 
+/* Preloaded rows have the sequence number 0. Before RocksDB 9.10, a compaction beside a snapshot at
+ * 0 drops such rows (facebook/rocksdb#13155). Deleting the empty key, which is no row's, uses up a
+ * number, so that no snapshot is at 0. */
+static void raise_sequence_number(rocksdb_t *db, char **error)
+{
+    if (rocksdb_get_latest_sequence_number(db) == 0) {
+        rocksdb_writeoptions_t *write = rocksdb_writeoptions_create();
+        rocksdb_delete(db, write, "", 0, error);
+        rocksdb_writeoptions_destroy(write);
+    }
+}
+
 void rocks_scratch_configure(struct engine *engine, struct scratch_sizes sizes)
 {
     const uint64_t flushes = sizes.initial / sizes.flush;
@@ -170,6 +182,9 @@ int rocks_preload_finish(struct rocks_preload *preload)
     char *error = NULL;
     rocksdb_sstfilewriter_finish(preload->file, &error);
     close_file(preload);
+    if (error == NULL) {
+        raise_sequence_number(preload->rocks.db, &error);
+    }
     if (error == NULL) {
         const char *path = preload->path;
         read_ahead(path);

@@ -4,6 +4,7 @@
 #include "harness/temporary_directory.h"
 #include "harness/test.h"
 #include "store/rocks/rocks_below_cache.h"
+#include "store/rocks/rocks_ingester.h"
 #include "store/rocks/rocks_scratch.h"
 #include "store/rocks/rocks_space.h"
 
@@ -120,5 +121,23 @@ TEST(overwritten_rows_add_less_than_half_to_the_data)
     close_scratch(&scratch);
 }
 
+/* Before version 9.10, a compaction beside a snapshot at sequence number 0 drops the rows that have
+ * that number (facebook/rocksdb#13155). */
+TEST(a_compaction_beside_a_snapshot_of_the_preloaded_rows_keeps_them)
+{
+    struct scratch scratch;
+    open_preloaded(&scratch);
+    struct engine_snapshot *snapshot = scratch.rocks->ops->snapshot_new(scratch.rocks);
+    static struct test_row rows[2];
+    const struct engine_operation batch[] = {make_row(&rows[0], 0, 0),
+                                             make_row(&rows[1], KEYS - 1, 0)};
+    REQUIRE(scratch.rocks->ops->write(scratch.rocks, batch, 2) == Q_OK);
+    rocksdb_compact_range(rocks_handles_of(scratch.rocks).db, NULL, 0, NULL, 0);
+    EXPECT(has_all_rows(&scratch, 0));
+    scratch.rocks->ops->snapshot_free(scratch.rocks, snapshot);
+    close_scratch(&scratch);
+}
+
 TEST_MAIN(CASE(preloaded_rows_are_found_and_must_ascend),
+          CASE(a_compaction_beside_a_snapshot_of_the_preloaded_rows_keeps_them),
           CASE(overwritten_rows_add_less_than_half_to_the_data))
