@@ -46,7 +46,10 @@ if(ROCKSDB_HEADERS)
   if(rocksdb_version VERSION_LESS 9.1)
     set_property(SOURCE ${hooks} APPEND PROPERTY COMPILE_DEFINITIONS QUORATE_ROCKSDB_BEFORE_9_1)
   endif()
-  if(rocksdb_version VERSION_LESS 8.1)
+  if(rocksdb_version VERSION_LESS 7.8)
+    list(APPEND missing
+      "RocksDB 7.8, or 8.7 or later (${rocksdb_version} lacks functions that Quorate calls)")
+  elseif(rocksdb_version VERSION_LESS 8.1)
     set_property(SOURCE ${hooks} APPEND PROPERTY COMPILE_DEFINITIONS QUORATE_ROCKSDB_BEFORE_8_1)
   elseif(rocksdb_version VERSION_LESS 8.7)
     list(APPEND missing

@@ -364,6 +364,19 @@ static int open_engines(struct server *server, uint64_t hash_seed, char *error, 
     return result;
 }
 
+static int check_rocksdb(char *error, size_t error_size)
+{
+    const int result = rocks_check_library(error, error_size);
+    const struct rocks_missing_hooks missing = rocks_missing_hooks();
+    for (size_t i = 0; result == Q_OK && i < missing.count; i++) {
+        log_event(LOG_WARN, "rocksdb_hook_missing",
+                  "reason=\"this RocksDB library bypasses a fix for one of its faults, so %s; use "
+                  "the archive, the image, or the library of Debian 12 or 13\"",
+                  missing.effects[i]);
+    }
+    return result;
+}
+
 int server_start_node(struct server *server, char *error, size_t error_size)
 {
     uint64_t seeds[2];
@@ -384,7 +397,7 @@ int server_start_node(struct server *server, char *error, size_t error_size)
     options->pieces_bytes_max = server->config.memory.peer_pieces;
     options->changes_bytes_max = server->config.memory.changes;
     options->stream_history_max = server->config.memory.stream_history;
-    int result = server->place.cell == 0 ? rocks_check_library(error, error_size) : Q_OK;
+    int result = server->place.cell == 0 ? check_rocksdb(error, error_size) : Q_OK;
     result = result == Q_OK ? open_engines(server, seeds[1], error, error_size) : result;
     if (result != Q_OK) {
         return result;

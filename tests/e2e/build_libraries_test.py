@@ -68,10 +68,12 @@ def libraries():
     for name in files:
         write(root / name)
     version = root / "usr/include/rocksdb/version.h"
-    write(version, "#define ROCKSDB_MAJOR 8\n#define ROCKSDB_MINOR 6\n")
-    code, _, err = configure()
-    equal(code, 1)
-    contains(" ".join(err.split()), "the compactions of 8.6 can lose data")
+    for major, minor, why in ((6, 11, "6.11 lacks functions"), (7, 7, "7.7 lacks functions"),
+                              (8, 6, "the compactions of 8.6 can lose data")):
+        write(version, f"#define ROCKSDB_MAJOR {major}\n#define ROCKSDB_MINOR {minor}\n")
+        code, _, err = configure()
+        equal(code, 1)
+        contains(" ".join(err.split()), why)
 
     write(version, "#define ROCKSDB_MAJOR 8\n#define ROCKSDB_MINOR 10\n")
     code, out, err = configure()

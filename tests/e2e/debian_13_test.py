@@ -16,7 +16,8 @@ from hosts import chroot_command, do, forbid_service_starts, minimal_debian
 
 BUILD_LIMIT_S = 1500
 UNIT_TESTS = ("unit/store/rocks/rocks*", "unit/store/engine*", "unit/net/**/*", "wire/http*")
-SCRIPTS = ("fixtures", "front_door", "http_inputs", "tls", "send_thread", "damage", "slow_disk")
+SCRIPTS = ("fixtures", "front_door", "http_inputs", "tls", "send_thread", "damage", "slow_disk",
+           "rocksdb_hooks")
 
 
 def command(root, line):

@@ -188,6 +188,9 @@ void server_print_process(void *context, struct buf *out)
     if (server->place.cell > 0) {
         return; /* Only the first cell reports the process, or sums would count it repeatedly. */
     }
+    metrics_number(out, "quorate_rocksdb_hooks_missing", "gauge",
+                   "Fixes for faults of RocksDB that the linked library bypasses.",
+                   (double)rocks_missing_hooks().count);
     struct rusage used = {0};
     struct rlimit files = {0};
     (void)getrusage(RUSAGE_SELF, &used);

@@ -35,8 +35,17 @@ struct rocks_settings {
 
 /* Checks, on a database in memory, the properties and statistics that steer flushes and
  * compactions. Returns Q_EINVAL if the linked RocksDB reports one of them differently than
- * expected; `error` names it. */
+ * expected, or loses read errors unnoticed; `error` names it. Also provokes a call of each hook
+ * (store/rocks/rocks_hook.h). */
 int rocks_check_library(char *error, size_t error_size);
+
+/* The hooks that RocksDB needs, but did not call in rocks_check_library. No data depends on them.
+ */
+struct rocks_missing_hooks {
+    size_t count;
+    const char *effects[2]; /* What can happen without each. */
+};
+struct rocks_missing_hooks rocks_missing_hooks(void);
 
 /* `directory` is absolute. On failure `error` says what and where. */
 int rocks_open_below_cache(const char *directory,

@@ -8,7 +8,15 @@
 #ifndef Q_STORE_ROCKS_ROCKS_KEY_TYPE_HOOK_H
 #define Q_STORE_ROCKS_ROCKS_KEY_TYPE_HOOK_H
 
-/* Makes the linker include the hook, and looks up the library's own function. */
-void rocks_key_type_hook_install(void);
+#include <stdbool.h>
+#include <stddef.h>
+#include <stdint.h>
+
+/* Changes an unknown type of the first key in `entry`, a file's entry of a manifest and whatever
+ * follows it. Leaves a malformed entry to RocksDB. */
+void rocks_key_type_hook_edit(uint8_t *entry, size_t size);
+
+/* Whether the linked RocksDB needs the hook, and has not called it yet. */
+bool rocks_key_type_hook_is_unproven(void);
 
 #endif

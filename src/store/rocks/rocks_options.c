@@ -1,8 +1,6 @@
 #include "store/rocks/rocks_options.h"
 
 #include "base/check.h"
-#include "store/rocks/rocks_key_type_hook.h"
-#include "store/rocks/rocks_range_hook.h"
 #include "store/rocks/rocks_space.h"
 
 #include <inttypes.h>
@@ -62,8 +60,6 @@ static rocksdb_block_based_table_options_t *new_table_format(void)
 
 rocksdb_options_t *rocks_options_new(size_t cache_size)
 {
-    rocks_key_type_hook_install();
-    rocks_range_hook_install();
     rocksdb_options_t *options = rocksdb_options_create();
     rocksdb_options_set_create_if_missing(options, 1);
     /* This is the default, but essential: damage must be reported as an error. */

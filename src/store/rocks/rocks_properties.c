@@ -5,6 +5,8 @@
 #include "base/os/thread.h"
 #include "store/rocks/rocks_below_cache.h"
 #include "store/rocks/rocks_cursor.h"
+#include "store/rocks/rocks_key_type_hook.h"
+#include "store/rocks/rocks_range_hook.h"
 #include "store/rocks/rocks_status_hook.h"
 
 #include <stdio.h>
@@ -18,6 +20,7 @@
 #define KEY_SUFFIX_SIZE  8 /* RocksDB appends it to each key. */
 
 /* The sample has one file, with a deletion of "a" and a value for "b". */
+#define SAMPLE_PATH     "/sample"
 #define SAMPLE_VALUE    "value"
 #define SAMPLE_RAW_SIZE (2 * (size_t)(1 + KEY_SUFFIX_SIZE) + sizeof SAMPLE_VALUE)
 
@@ -199,6 +202,33 @@ static const char *find_mismatch(rocksdb_t *db)
                                                                     : find_wrong_statistic(db);
 }
 
+/* A compaction calls the hook for a range deletion if there are rows below its output. So the
+ * sample moves to level 2, and then a second one is compacted into level 1 with such a deletion. */
+static void provoke_range_hook(rocksdb_t *db, char **error)
+{
+    rocksdb_compactoptions_t *move = rocksdb_compactoptions_create();
+    rocksdb_compactoptions_set_change_level(move, 1);
+    rocksdb_compactoptions_set_target_level(move, 2);
+    rocksdb_compact_range_opt(db, move, NULL, 0, NULL, 0);
+    rocksdb_compactoptions_destroy(move);
+    write_sample(db, error);
+    rocksdb_writeoptions_t *write = rocksdb_writeoptions_create();
+    rocksdb_writebatch_t *batch = rocksdb_writebatch_create();
+    rocksdb_writebatch_delete_range(batch, "a", 1, "c", 1);
+    rocksdb_write(db, write, batch, error);
+    rocksdb_compact_range(db, NULL, 0, NULL, 0);
+    rocksdb_writebatch_destroy(batch);
+    rocksdb_writeoptions_destroy(write);
+}
+
+/* Listing the column families decodes the manifest. */
+static void provoke_key_type_hook(const rocksdb_options_t *options, char **error)
+{
+    size_t count = 0;
+    char **names = rocksdb_list_column_families(options, SAMPLE_PATH, &count, error);
+    rocksdb_list_column_families_destroy(names, count);
+}
+
 int rocks_check_library(char *error, size_t error_size)
 {
     const sigset_t signals = thread_block_signals(); /* Opening starts RocksDB's threads. */
@@ -208,13 +238,20 @@ int rocks_check_library(char *error, size_t error_size)
     rocksdb_options_set_create_if_missing(options, 1);
     rocksdb_options_set_compression(options, rocksdb_no_compression);
     rocksdb_options_set_max_file_opening_threads(options, 1);
+    rocksdb_options_set_level_compaction_dynamic_level_bytes(options, 0);
     char *text = NULL;
-    rocksdb_t *db = rocksdb_open(options, "/sample", &text);
+    rocksdb_t *db = rocksdb_open(options, SAMPLE_PATH, &text);
     const char *mismatch = NULL;
     if (db != NULL) {
         write_sample(db, &text);
         mismatch = find_mismatch(db);
+        if (rocks_range_hook_is_unproven()) {
+            provoke_range_hook(db, &text);
+        }
         rocksdb_close(db);
+    }
+    if (text == NULL && rocks_key_type_hook_is_unproven()) {
+        provoke_key_type_hook(options, &text);
     }
     thread_restore_signals(&signals);
     if (text != NULL) {
@@ -230,4 +267,18 @@ int rocks_check_library(char *error, size_t error_size)
     rocksdb_options_destroy(options);
     rocksdb_env_destroy(memory);
     return err;
+}
+
+/* These references also make the linker include the hooks in every program with the engine. */
+struct rocks_missing_hooks rocks_missing_hooks(void)
+{
+    struct rocks_missing_hooks missing = {0};
+    if (rocks_range_hook_is_unproven()) {
+        missing.effects[missing.count++] = "a compaction can abort the process";
+    }
+    if (rocks_key_type_hook_is_unproven()) {
+        missing.effects[missing.count++] =
+            "a data directory that RocksDB 9.1 or later has written may be refused as damaged";
+    }
+    return missing;
 }

@@ -9,7 +9,9 @@
 #ifndef Q_STORE_ROCKS_ROCKS_RANGE_HOOK_H
 #define Q_STORE_ROCKS_ROCKS_RANGE_HOOK_H
 
-/* Until this is called, compactions keep every range deletion above the last level. */
-void rocks_range_hook_install(void);
+#include <stdbool.h>
+
+/* Whether the linked RocksDB has that assertion, and has not called the hook yet. */
+bool rocks_range_hook_is_unproven(void);
 
 #endif

@@ -1,9 +1,8 @@
 #include "store/rocks/rocks_status_hook.h"
 
 #include "base/check.h"
+#include "store/rocks/rocks_hook.h"
 
-#include <dlfcn.h>
-#include <pthread.h>
 #include <stdio.h>
 #include <string.h>
 
@@ -18,14 +17,9 @@ static _Thread_local char first_message[MESSAGE_SIZE];
 #define COPY_STATE "_ZN7rocksdb6Status9CopyStateEPKc"
 
 /* RocksDB frees the copy with `delete[]`, so it must come from C++'s `operator new[]`. */
-static char *(*new_array)(size_t size);
+typedef char *array_allocator(size_t size);
 
-static void find_new_array(void)
-{
-    const void *address = dlsym(RTLD_DEFAULT, sizeof(size_t) == 8 ? "_Znam" : "_Znaj");
-    Q_CHECK(address != NULL);
-    memcpy((void *)&new_array, (const void *)&address, sizeof new_array);
-}
+static struct rocks_hook_callee new_array = {.symbol = sizeof(size_t) == 8 ? "_Znam" : "_Znaj"};
 
 /* The C++ ABI passes the address of the result as a hidden first argument. On arm64 that address
  * is in x8, which C cannot read, so a few instructions move it. */
@@ -46,14 +40,14 @@ char **rocks_copy_state(char **result, const char *message) __asm__(COPY_STATE);
 
 char **rocks_copy_state(char **result, const char *message)
 {
-    static pthread_once_t once = PTHREAD_ONCE_INIT;
-    Q_CHECK(pthread_once(&once, find_new_array) == 0);
+    array_allocator *allocate = (array_allocator *)rocks_hook_find(&new_array);
+    Q_CHECK(allocate != NULL);
     if (!has_message) {
         (void)snprintf(first_message, sizeof first_message, "%s", message);
         has_message = true;
     }
     const size_t size = strlen(message) + 1;
-    *result = memcpy(new_array(size), message, size);
+    *result = memcpy(allocate(size), message, size);
     return result;
 }
 

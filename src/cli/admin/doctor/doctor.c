@@ -225,6 +225,14 @@ static void check_files(struct doctor *doctor, int64_t node, const struct doctor
          is_close ? ": raise the limit (ulimit -n, LimitNOFILE), or clients are refused" : "");
 }
 
+static void check_rocksdb(struct doctor *doctor, int64_t node, const struct doctor_page *page)
+{
+    if (metric(page, "quorate_rocksdb_hooks_missing") > 0) {
+        find(doctor, node, "rocksdb", WORTH_KNOWING,
+             "its RocksDB library bypasses a needed fix: see rocksdb_hook_missing in its log");
+    }
+}
+
 static void check_expiry(struct doctor *doctor, int64_t node, const char *what, double unix_s)
 {
     const double days = floor((unix_s - (double)clock_wall_ms() / 1000) / 86400);
@@ -385,6 +393,7 @@ static void check_page(struct doctor *doctor,
     }
     check_time(doctor, number, page);
     check_files(doctor, number, page);
+    check_rocksdb(doctor, number, page);
     check_tls(doctor, number, page);
     check_replicas(doctor, number, page);
     check_transfers(doctor, number, page);

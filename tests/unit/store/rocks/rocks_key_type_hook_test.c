@@ -1,8 +1,10 @@
 /* store/rocks/rocks_key_type_hook: a manifest with RocksDB 9's type of a first key opens. */
 #include "base/bytes.h"
 #include "base/prng.h"
+#include "base/varint.h"
 #include "harness/temporary_directory.h"
 #include "harness/test.h"
+#include "store/rocks/rocks_key_type_hook.h"
 #include "store/rocks/rocks_options.h"
 
 #include <glob.h>
@@ -112,8 +114,37 @@ TEST(a_truncated_range_deletion_opens_and_still_deletes_its_first_key)
         rocksdb_close(db);
         temporary_directory_remove(&directory);
     }
+    EXPECT(!rocks_key_type_hook_is_unproven());
     rocksdb_writebatch_destroy(batch);
     rocksdb_options_destroy(options);
 }
 
-TEST_MAIN(CASE(a_truncated_range_deletion_opens_and_still_deletes_its_first_key))
+TEST(only_an_unknown_type_of_a_whole_first_key_is_changed)
+{
+    struct prng prng;
+    prng_init(&prng, 1);
+    for (int round = 0; round < 10000; round++) {
+        uint8_t entry[4 * VARINT_SIZE_MAX + KEY_SIZE_MAX];
+        for (size_t i = 0; i < sizeof entry; i++) {
+            entry[i] = (uint8_t)prng_next(&prng);
+        }
+        uint8_t *key = entry;
+        for (int field = 0; field < 3; field++) {
+            const uint64_t bits = prng_next(&prng);
+            key = varint_put(key, bits >> prng_below(&prng, 64));
+        }
+        const size_t key_size = prng_below(&prng, KEY_SIZE_MAX);
+        const size_t end = (size_t)(varint_put(key, key_size) - entry) + key_size;
+        const size_t size = prng_below(&prng, sizeof entry + 1);
+        uint8_t expected[sizeof entry];
+        memcpy(expected, entry, sizeof entry);
+        if (key_size >= 8 && end <= size && expected[end - 8] >= 0x18) {
+            expected[end - 8] = RANGE_DELETION;
+        }
+        rocks_key_type_hook_edit(entry, size);
+        EXPECT(memcmp(entry, expected, sizeof entry) == 0);
+    }
+}
+
+TEST_MAIN(CASE(a_truncated_range_deletion_opens_and_still_deletes_its_first_key),
+          CASE(only_an_unknown_type_of_a_whole_first_key_is_changed))
