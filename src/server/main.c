@@ -28,7 +28,7 @@ static void print_usage(FILE *out)
 }
 
 /* Arguments of `docker run IMAGE` replace the image's `serve` argument, so a flag of `serve` is
- * accepted in place of a command. */
+ * accepted in place of a command. So is a flag of Redis, for which `serve` has advice. */
 static bool is_flag_of_serve(const char *word)
 {
     if (strncmp(word, "--", 2) != 0) {
@@ -41,7 +41,7 @@ static bool is_flag_of_serve(const char *word)
             return true;
         }
     }
-    return false;
+    return serve_options.redis_advice(bytes_of(word + 2, length)) != NULL;
 }
 
 /* Suggests one of the flags that may stand in place of a command. `flag` has no dashes and no
@@ -69,6 +69,13 @@ static struct suggestion suggest_command(const char *name)
 
 static int refuse_command(const char *name)
 {
+    if (strcmp(name, "redis-server") == 0 || strcmp(name, "valkey-server") == 0) {
+        (void)fprintf(stderr,
+                      "quorate: write `serve` in place of '%s'; it names the equivalent of each "
+                      "common flag\n",
+                      name);
+        return EXIT_USAGE;
+    }
     const size_t dash_count = strspn(name, "-");
     char bare[64];
     (void)snprintf(bare, sizeof bare, "%.*s", (int)strcspn(name + dash_count, "="),

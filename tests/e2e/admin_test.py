@@ -3,10 +3,12 @@
 # time limit: 300 s
 import json
 import random
+import re
 import time
 
-from harness import (QUORATE, READY_LIMIT_S, Resp, Serve, case, contains, equal, expect, http_get,
-                     limits_case, main, record_limit, resp, run, settled, wait_until)
+from harness import (QUORATE, READY_LIMIT_S, ROOT, Resp, Serve, case, contains, equal, expect,
+                     http_get, limits_case, main, new_directory, record_limit, resp, run, settled,
+                     wait_until)
 
 cluster = Serve(4, options=["--shards", "4"])
 
@@ -120,6 +122,35 @@ def suggestions():
         equal(code, 2, line)
         said[line] = err.partition("(did you mean ")[2].partition("?)")[0] or None
     equal({line: word for line, word in said.items() if word != meant[line]}, {})
+
+
+@case("a flag or setting of Redis is refused with its equivalent, and without its value")
+def redis_flags():
+    equivalents = {"requirepass": "--admin-password-file", "port": "--listener",
+                   "maxmemory": "--memory", "maxmemory-policy": "--eviction", "dir": "--data-dir",
+                   "appendonly": "leave it out", "save": "quorate backup", "slaveof": "--join",
+                   "protected-mode": "--insecure", "loglevel": "--log-level"}
+    file = new_directory() / "redis.conf"
+    for name, equivalent in equivalents.items():
+        file.write_text(f"{name} hunter2\n")
+        for words in ([f"--{name}", "hunter2"], [f"--{name}=hunter2"], ["--config", file],
+                      ["serve", "--check-config", f"--{name}", "hunter2"]):
+            code, _, err = run([QUORATE, *words])
+            equal(code, 2, err)
+            contains(err, equivalent)
+            expect("of Redis; " in err and "hunter2" not in err, err)
+    contains(run([QUORATE, "redis-server", "--port", "1"])[2], "write `serve`")
+    for words in (["serve", "--maxmem"], ["status", "--port", "1"]):
+        contains(run([QUORATE, *words])[2], "unknown flag")
+
+
+@case("the advice for settings of Redis names only flags that exist")
+def redis_advice():
+    named = re.findall(r"--[a-z-]+", (ROOT / "src/server/config/redis_settings.c").read_text())
+    helps = "".join(run([QUORATE, *words.split(), "--help"])[1]
+                    for words in ("serve", "keyspace alter", "user set"))
+    expect(named)
+    equal(set(named) - set(re.findall(r"--[a-z-]+", helps)), set())
 
 
 @case("what cannot be is refused with a sentence, and exit code 1")

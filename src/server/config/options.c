@@ -195,6 +195,28 @@ bool options_offer(struct options *options,
     return true;
 }
 
+/* `name` is `flag` as a string, or empty if that is too long for a name. */
+static void explain_unknown_flag(const struct option_table *table,
+                                 struct bytes flag,
+                                 const char *name,
+                                 struct option_error error)
+{
+    const char *advice = table->redis_advice != NULL ? table->redis_advice(flag) : NULL;
+    if (advice != NULL) {
+        (void)snprintf(error.text, error.size, "--%s is a flag of Redis; %s", name, advice);
+        return;
+    }
+    struct suggestion suggestion = {.typed = name, .prefix = "--"};
+    for (size_t i = 0; i < table->count; i++) {
+        if (option_is_listed(&table->specs[i])) {
+            suggestion_offer(&suggestion, table->specs[i].name);
+        }
+    }
+    suggestion_offer(&suggestion, "help");
+    (void)snprintf(error.text, error.size, "unknown flag --%.*s%s; see quorate %s --help",
+                   (int)flag.size, (const char *)flag.data, suggestion.text, table->command);
+}
+
 /* Loads the flag at argv[*at], and advances *at to its value if that is a separate word. */
 static bool load_flag(
     struct options *options, int argc, char *const *argv, int *at, struct option_error error)
@@ -206,15 +228,7 @@ static bool load_flag(
     (void)snprintf(name, sizeof name, "%.*s", (int)(length < sizeof name ? length : 0), flag);
     const struct option_spec *spec = options_find(options->table, name);
     if (spec == NULL) {
-        struct suggestion suggestion = {.typed = name, .prefix = "--"};
-        for (size_t i = 0; i < options->table->count; i++) {
-            if (option_is_listed(&options->table->specs[i])) {
-                suggestion_offer(&suggestion, options->table->specs[i].name);
-            }
-        }
-        suggestion_offer(&suggestion, "help");
-        (void)snprintf(error.text, error.size, "unknown flag --%.*s%s; see quorate %s --help",
-                       (int)length, flag, suggestion.text, options->table->command);
+        explain_unknown_flag(options->table, bytes_of(flag, length), name, error);
         return false;
     }
     const char *text = equals != NULL ? equals + 1 : NULL;

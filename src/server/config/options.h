@@ -68,6 +68,8 @@ struct option_table {
     size_t operands_min;
     size_t operands_max; /* At most OPTION_OPERANDS_MAX. */
     const char *rest;    /* What may follow "--", or NULL. */
+    /* Says what replaces the setting `name` of Redis, or returns NULL. May be NULL. */
+    const char *(*redis_advice)(struct bytes name);
 };
 
 #define OPTION_OPERANDS_MAX    128  /* `recover plan` takes a report of each node. */

@@ -83,14 +83,19 @@ static void explain(const struct reading *reading, const struct setting_line *li
     const char *origin = reading->origin;
     char name[SHOWN_SIZE];
     show(line->name, name);
-    if (line->kind == SETTING_LINE_MALFORMED) {
+    const struct option_table *table = reading->options->table;
+    const char *advice = table->redis_advice != NULL ? table->redis_advice(line->name) : NULL;
+    if (advice != NULL) {
+        (void)snprintf(error.text, error.size, "%s: %s is a setting of Redis; %s", origin, name,
+                       advice);
+    } else if (line->kind == SETTING_LINE_MALFORMED) {
         (void)snprintf(error.text, error.size, "%s: not a line 'name = value'", origin);
     } else if (reading->section[0] != '\0') {
         (void)snprintf(error.text, error.size, "%s: unknown section [%s]; the file has no sections",
                        origin, reading->section);
     } else if (!is_known) {
         (void)snprintf(error.text, error.size, "%s: unknown key '%s'; see quorate %s --help",
-                       origin, name, reading->options->table->command);
+                       origin, name, table->command);
     } else if (line->kind == SETTING_LINE_NO_EQUALS) {
         (void)snprintf(error.text, error.size, "%s: an = is missing; write %s = VALUE", origin,
                        name);

@@ -5,6 +5,7 @@
 #include "core/cluster/map.h"
 #include "server/config/cell_config.h"
 #include "server/config/config.h"
+#include "server/config/redis_settings.h"
 
 static const struct option_group groups[] = {
     {"common settings", "config"},
@@ -291,4 +292,5 @@ const struct option_table serve_options = {
     .count = sizeof specs / sizeof specs[0],
     .operands = "[arguments of a profile]",
     .operands_max = 1 + NODES_MAX,
+    .redis_advice = redis_setting_advice,
 };
