@@ -39,6 +39,19 @@ def expect_no_founding(processes):
         time.sleep(0.1)
 
 
+@case("a node that starts after a majority has formed the cluster is not said to have lost a disk")
+def late_founder():
+    with Serve(3, options=MAJORITY) as cluster:
+        members = [cluster.start(1), cluster.start(2)]
+        cluster.wait_ready([1, 2])
+        late = cluster.start(3)
+        cluster.wait_ready()
+        for member in members:
+            expect("disk was lost" not in member.stderr(), member.stderr)
+        contains(late.stderr(), "the cluster has formed already, and this node joins it now")
+        expect("this node's disk was lost" not in late.stderr(), late.stderr)
+
+
 @case("an empty majority waits for a stalled survivor, and remembers it after it has gone")
 def stalled_survivor():
     with Serve(3, options=MAJORITY) as cluster:

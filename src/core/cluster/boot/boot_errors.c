@@ -92,14 +92,30 @@ void boot_error_clusters_differ(struct boot *boot,
     TEXT(&text, ": one of the two was started on the wrong data directory or address");
 }
 
+/* Whether a majority founded the cluster without the listed node at `address`. */
+static bool was_absent(const struct cluster_genesis *map, const struct cluster_address *address)
+{
+    const node_id id = cluster_list_find(&map->list, cluster_address_bytes(address));
+    return id != NODE_NONE && map->nonces[id - 1] == cluster_vacant_nonce(id);
+}
+
+/* An empty node cannot always tell whether it is only late, or has joined before. */
+static void text_late(struct text *text)
+{
+    TEXT(text,
+         "the cluster has formed already, and this node joins it now; if it has joined before, "
+         "its disk was lost or replaced");
+}
+
 void boot_error_disk_lost(struct boot *boot,
                           uint64_t now_ms,
                           const struct hello *hello,
                           struct boot_effects *effects)
 {
     struct text text = begin_error(boot, now_ms, effects);
-    if (boot->config.by_majority) {
-        TEXT(&text, "the cluster formed without this node, or ");
+    if (was_absent(&hello->map, &boot->config.self)) {
+        text_late(&text);
+        return;
     }
     TEXT(&text, "this node's disk was lost or replaced: ");
     text_address(&text, &hello->self);
@@ -140,7 +156,9 @@ void boot_error_cluster_exists(struct boot *boot,
                                struct boot_effects *effects)
 {
     struct text text = begin_error(boot, now_ms, effects);
-    if (notice->standing == NOTICE_LISTED) {
+    if (notice->standing == NOTICE_LISTED && boot->config.by_majority) {
+        text_late(&text);
+    } else if (notice->standing == NOTICE_LISTED) {
         TEXT(&text, "this node's disk was lost or replaced: the cluster knows its address by "
                     "another data directory");
     } else {
@@ -155,6 +173,9 @@ void boot_error_nonmember(struct boot *boot,
                           const struct hello *hello,
                           struct boot_effects *effects)
 {
+    if (was_absent(&boot->map, &hello->self)) {
+        return; /* Such a node is expected to arrive with an empty directory. */
+    }
     struct text text = begin_error(boot, now_ms, effects);
     text_address(&text, &hello->self);
     if (cluster_list_find(&boot->map.list, cluster_address_bytes(&hello->self)) == NODE_NONE) {
