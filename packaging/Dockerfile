@@ -26,7 +26,7 @@ COPY scripts/install_deps.sh /tmp/
 RUN /tmp/install_deps.sh runtime && rm -rf /tmp/install_deps.sh /var/lib/apt/lists /var/cache/apt && \
     useradd --uid 7480 --user-group --no-create-home --home-dir /var/lib/quorate \
         --shell /usr/sbin/nologin quorate && \
-    install -d -o quorate -g quorate /var/lib/quorate
+    install -d -m 1777 -o quorate -g quorate /var/lib/quorate
 COPY --from=build /usr/local/bin/quorate /usr/local/bin/
 # A library that is missing ends the build here, not the first container.
 RUN quorate version
@@ -34,6 +34,8 @@ RUN quorate version
 # By number, so that Kubernetes can see that it is not root.
 USER 7480:7480
 WORKDIR /var/lib/quorate
+# Any --user may make its data directory in the volume. That directory has mode 0700, and the sticky
+# bit keeps other users from replacing it.
 VOLUME /var/lib/quorate
 # Below the volume's own directory, which may belong to somebody else.
 #

@@ -8,6 +8,7 @@ systems' instructions say, and under a memory limit. containers.py has the setup
 import contextlib
 import json
 import pathlib
+import re
 import shlex
 import sys
 import tempfile
@@ -195,6 +196,18 @@ def refused_volume():
                             IMAGE])
     equal(code, 1, err)
     contains(err, "runs as user 7480")
+
+
+@case("any user can run a node on a new volume, and no other user can read or remove its data")
+def any_user():
+    need_image()
+    volume = ["--volume", "own:/var/lib/quorate"]
+    podman("run", "--detach", "--name", "own", "--user", "1000", *volume, IMAGE)
+    wait_until(lambda: is_healthy("own"), SETTLE_S, "own is healthy")
+    for line in ("ls data", "mv data other"):
+        code, _, err = run(["podman", "run", "--rm", *volume, "--entrypoint", "sh", "--user",
+                            "1001", IMAGE, "-c", line])
+        expect(code != 0 and re.search("denied|not permitted", err), f"{line}: {err}")
 
 
 @case("under a limit of 256 MB a node takes 2 GB, is killed, and has every acknowledged write")
