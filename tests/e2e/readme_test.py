@@ -23,6 +23,8 @@ LINE_LIMIT_S = 60
 NEED_OTHER_HOSTS = ("deployment.md", "installing.md", "kubernetes.md", "zones.md")
 WITHOUT_SHELL_BLOCKS = ("containers.md", "growing.md", "import.md", "load-balancers.md",
                         "recovery.md")
+# A newcomer may paste these again, on the same cluster.
+RUN_TWICE = ("README.md", "getting-started.md")
 
 
 class Page:
@@ -80,7 +82,7 @@ class Page:
     def run_all(self):
         self.dev.start()
         count = 0
-        for lines in self.blocks():
+        for lines in list(self.blocks()) * (2 if self.path.name in RUN_TWICE else 1):
             self.variables = []
             for line in lines:
                 if re.match(r"\w+=", line):
