@@ -4,7 +4,7 @@
 #include "harness/seeds.h"
 #include "harness/test.h"
 
-#define ROUNDS 20000
+#define ROUNDS UINT64_C(20000)
 
 static bool encodes_as(uint64_t value, const char *expected, size_t size)
 {

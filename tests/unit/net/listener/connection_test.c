@@ -98,7 +98,7 @@ TEST(waiting_clients_are_accepted_or_handed_over_in_batches)
         fds[i] = client_connect(listener_port(i < COUNT ? echo.listener : shared), 0);
     }
     /* A busy kernel may complete some of the handshakes late. */
-    for (int turn = 0; turn < COUNT / 4 && echo.opened + handed_over < 2 * COUNT; turn++) {
+    for (int turn = 0; turn < COUNT / 4 && echo.opened + handed_over < (size_t)2 * COUNT; turn++) {
         loop_run_once(echo.loop, 200);
     }
     EXPECT(echo.opened == COUNT && handed_over == COUNT);
