@@ -120,7 +120,7 @@ def leaderless_deadlines(node, size):
     wait_until(lambda: node.metric("tombstones") == 0, LIMIT_S, "the keys are purged")
 
 
-@linear("short leaderless TTLs ahead of renewed ones", WASTED_STEPS)
+@linear("short leaderless TTLs ahead of renewed ones")
 def leaderless_renewed(node, size):
     node.use_leaderless()
     yield from renewed(node, size)
