@@ -2,8 +2,10 @@
 
 #include "base/err.h"
 #include "base/os/heap.h"
+#include "db/command.h"
 #include "db/script/effects.h"
 #include "db/transaction.h"
+#include "db/types/key/sort.h"
 
 #include <stdio.h>
 
@@ -84,6 +86,7 @@ static bool add_command(void *context, const struct request *command)
         return !summary->is_cut;
     }
     (void)key_spec_each(&info->keys, command->args, command->arg_count, add_key, summary);
+    summary->has_more_keys |= op == command_rows[CMD_SORT].op && sort_has_patterns(command);
     const char *condition = command->b == CONDITION_NOT ? " IFNE " : " IFEQ ";
     for (size_t i = 0; i < command->arg_count; i++) {
         const bool is_expected = (op == OP_SET && i == 2) || (op == OP_DELETE_IF && i == 1);

@@ -15,8 +15,9 @@
 struct request_summary {
     size_t text_size;
     size_t keys_size;
-    bool is_cut;        /* The text is incomplete. */
-    bool has_more_keys; /* The keys did not fit, so the text may show data of any key. */
+    bool is_cut; /* The text is incomplete. */
+    /* The keys did not fit, or a pattern names them. So the text may concern any key. */
+    bool has_more_keys;
     uint8_t text[SUMMARY_TEXT_MAX];
     uint8_t keys[SUMMARY_KEYS_SIZE_MAX]; /* Each key is preceded by its u32 size. */
 };

@@ -191,5 +191,17 @@ def users():
         get(COPY + "n", user=user, wanted=403)
 
 
+@case("a SORT with a pattern is shown only to users who may read all keys")
+def sort_patterns():
+    settled(cluster().resp(1), "ACL", "SETUSER", "reader", "on", "nopass", "+info", "~*", "+@read")
+    lines = ["SORT shop:l BY secret* STORE shop:s", "SORT shop:l GET secret*->f STORE shop:s",
+             "SORT shop:l BY nosort GET # STORE shop:s"]
+    for line in lines:
+        logged(line.split(), line)
+    for user, wanted in (("shop", lines[2:]), ("reader", lines)):
+        for entries in (get(SHARD, user=user)["raft"]["log"], get(TRACE, user=user)["entries"]):
+            equal([line for line in shown(entries) if line in lines], wanted, user)
+
+
 if __name__ == "__main__":
     main()

@@ -3,6 +3,8 @@
  * The elements are copied into memory, and sorted in a total order, so that replicas agree. ALPHA
  * compares bytes, where Redis uses the server's locale.
  */
+#include "db/types/key/sort.h"
+
 #include "base/err.h"
 #include "base/prefetch.h"
 #include "db/text/double.h"
@@ -428,6 +430,17 @@ int key_sort(struct machine *machine, const struct request *request, struct buf 
         buf_deinit(owned[i]);
     }
     return sort.err;
+}
+
+bool sort_has_patterns(const struct request *request)
+{
+    struct options options;
+    struct buf gets = {0};
+    struct buf error = {0};
+    const bool is_good = read_options(request, &options, &gets, &error);
+    buf_deinit(&gets);
+    buf_deinit(&error);
+    return !is_good || options.pattern_option != NULL;
 }
 
 /* ---- parsers (encodings.h) ---- */
