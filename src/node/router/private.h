@@ -182,6 +182,10 @@ bool request_append(struct router *router,
                     hlc_time hlc);
 
 /* read/time_tick.c */
+/* Call it with time_tick_clock_ms when a read continues. If shard time was rewound since the read
+ * began, its own time would expire keys early and move the shard ahead again. Then this clears that
+ * time and returns true, and the read must start over. */
+bool time_tick_drop_rewound(struct node_request *read, uint64_t clock_ms);
 /* Defers an unlisted read until shard time reaches `due_ms`. Returns false if that is 0, or the
  * replica does not lead. */
 bool time_tick_wait(struct replica *replica, struct node_request *request, uint64_t due_ms);

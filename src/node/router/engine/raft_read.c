@@ -277,6 +277,7 @@ static size_t prepare_reads(struct router *router, struct replica *replica)
         reads[count] = request;
         keys[count++] =
             (struct placed_key){.key = has_key ? request->request.args[0] : bytes_of(NULL, 0)};
+        (void)time_tick_drop_rewound(request, now_ms); /* A ready read starts over anyway. */
         if (!is_own_answer(request) && request->read_now_ms == 0) {
             request->read_now_ms = now_ms;
         }
@@ -354,11 +355,7 @@ void requests_resume_due(struct router *router, struct replica *replica)
     while (link != NULL) {
         struct node_request *request = request_at(link);
         list_remove(link);
-        /* After a rewind of shard time, the time that the read began with would move the shard
-         * ahead again. */
-        const bool is_rewound = request->read_now_ms > clock_ms;
-        request->read_now_ms = is_rewound ? 0 : request->read_now_ms;
-        if (is_rewound || has_waited_enough(replica, request)) {
+        if (time_tick_drop_rewound(request, clock_ms) || has_waited_enough(replica, request)) {
             request_read_again(router, replica, request);
         } else {
             list_append(&replica->requests->due_reads, link);

@@ -50,13 +50,11 @@ void read_snapshot_answer(const struct read_snapshot *snapshot,
     struct replica *replica = long_run_replica(run);
     struct node_request *request = long_run_waiter(run);
     const uint64_t due_ms = ending != READ_FAILED ? snapshot->due_ms : 0;
-    /* After a rewind of shard time, the time that the read began with would expire keys early. */
-    const bool is_rewound =
-        ending == READ_AT_OWN_TIME && request->read_now_ms > time_tick_clock_ms(router, replica);
+    const bool is_rewound = ending == READ_AT_OWN_TIME &&
+                            time_tick_drop_rewound(request, time_tick_clock_ms(router, replica));
     /* The read saw an expired key, which a later entry may have removed by now. */
     const bool is_outdated = due_ms != 0 && replica->raft.applied_index > snapshot->index;
     if (is_rewound || is_outdated) {
-        request->read_now_ms = is_rewound ? 0 : request->read_now_ms;
         request_make_ready(replica, request, snapshot->index);
         replica_touch(replica);
     } else if (!time_tick_wait(replica, request, due_ms)) {

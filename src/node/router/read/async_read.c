@@ -155,7 +155,6 @@ static void resume_read(struct router *router, struct node_request *request)
     } else if (replica == NULL || replica->raft.applied_index < request->index) {
         router->dispatch.route(router, request);
     } else {
-        request->read_now_ms = 0; /* The shard's clock may have been rewound. */
         request_make_ready(replica, request, request->index);
         replica_touch(replica);
     }

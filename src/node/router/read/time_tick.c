@@ -26,6 +26,15 @@ uint64_t time_tick_clock_ms(const struct router *router, const struct replica *r
     return now_ms > seen_ms ? now_ms : seen_ms;
 }
 
+bool time_tick_drop_rewound(struct node_request *read, uint64_t clock_ms)
+{
+    const bool is_rewound = read->read_now_ms > clock_ms;
+    if (is_rewound) {
+        read->read_now_ms = 0;
+    }
+    return is_rewound;
+}
+
 /* Whether this replica leads, has applied what its predecessors left, and has keys that expire. */
 static bool may_tick(const struct replica *replica)
 {
