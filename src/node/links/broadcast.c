@@ -31,7 +31,7 @@ struct exchange {
     uint64_t incarnation; /* The peer's newest known incarnation; 0 = none. */
     /* Sending. */
     uint64_t acknowledged; /* Last message that was acknowledged or dropped. */
-    uint64_t excused;      /* Last message for which the peer is no longer waited for. */
+    uint64_t excused;      /* Broadcasts up to this number end without the peer's answer. */
     uint64_t sent;         /* Last message of the batch in flight, if above `acknowledged`. */
     uint64_t sent_at_ms;
     uint64_t resend_at_ms;
@@ -276,7 +276,8 @@ static void exchange_turn(struct links *links, struct exchange *exchange)
     }
 }
 
-/* Returns the last message for which no peer is waited for any more. */
+/* Returns the number of the last message that every peer has acknowledged, or need not acknowledge
+ * because it is disconnected or silent. The broadcasts up to that number can end. */
 static uint64_t last_settled(const struct broadcasts *all)
 {
     uint64_t last = all->last;

@@ -146,7 +146,8 @@ void append_batching_note_reply(struct replica *replica, node_id from)
 {
     const struct raft_progress *progress = raft_progress_of(&replica->raft, from);
     struct append_batching_peer *peer = find_peer(replica, from);
-    /* One shard stands for all: the replies to one release follow the same sync. */
+    /* The peer stores the appends of all shards that were released together in one sync of its log.
+     * So once it has acknowledged those of one shard, it counts as having acknowledged them all. */
     if (progress != NULL && progress->inflight_count == 0 && peer != NULL) {
         peer->owes_ack = false;
     }
