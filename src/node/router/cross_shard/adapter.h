@@ -6,10 +6,6 @@
 
 #include "node/router/request/requests.h"
 
-/* A value for a request's group: the request is to run as a transaction, once its pipeline lets
- * it. */
-#define GROUP_SEVERAL ((group_id)UINT32_MAX)
-
 struct cross_shard;
 struct reply_redirect;
 struct takeover_gate;

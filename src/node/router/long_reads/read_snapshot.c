@@ -5,7 +5,6 @@
 #include "db/machine/layers/pinned_engine.h"
 #include "node/context/context.h"
 #include "node/router/private.h"
-#include "node/router/scripts/long_script_private.h"
 
 void read_snapshot_take(struct read_snapshot *snapshot, struct long_run *run)
 {

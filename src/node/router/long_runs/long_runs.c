@@ -10,10 +10,8 @@
 #include "node/context/payload.h"
 #include "node/groups/groups.h"
 #include "node/raft/stall_keepalive.h"
-#include "node/router/cross_shard/adapter.h"
 #include "node/router/private.h"
 #include "node/router/request/request_body.h"
-#include "node/router/scripts/long_script_private.h"
 
 /* A slice is as long as the node's other work since the last one, within these bounds. */
 #define SLICE_MS_MIN 2

@@ -3,7 +3,6 @@
 #include "base/inline.h"
 #include "db/transaction.h"
 #include "node/context/context.h"
-#include "node/router/cross_shard/adapter.h"
 #include "node/router/private.h"
 
 /* The retry delay starts at 2 ms and doubles up to 64 ms. */

@@ -7,7 +7,6 @@
 #include "db/script/evaluate.h"
 #include "db/transaction.h"
 #include "node/context/context.h"
-#include "node/router/cross_shard/adapter.h"
 #include "node/router/private.h"
 #include "node/router/request/admission.h"
 #include "node/router/request/moved_keys.h"

@@ -9,6 +9,10 @@
 #include "node/router/request/remote_request.h"
 #include "node/router/router.h"
 
+/* A value for a request's group: the request is to run as a transaction, once its pipeline lets
+ * it. */
+#define GROUP_SEVERAL ((group_id)UINT32_MAX)
+
 /* Requests beyond options.parked_max that a node takes if they release a transaction's locks. */
 #define RELEASES_RESERVE 8
 
