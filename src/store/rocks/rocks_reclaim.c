@@ -88,6 +88,9 @@ struct reclaimer {
      * which is tried from `retry_at_ms` on. */
     atomic_bool is_manifest_at_risk;
     atomic_uint_fast64_t retry_at_ms;
+    /* A deferral has ended on a full disk, and RocksDB's options are still those of the deferral.
+     */
+    atomic_bool has_stale_options;
     bool has_thread;
     bool is_paused;  /* RocksDB's automatic compactions are disabled, for lack of space. */
     char *directory; /* Owned. */
@@ -271,6 +274,7 @@ static void set_options(struct reclaimer *reclaimer)
          is_deferred ? DEFERRED_BASE_LEVEL_SIZE : ROCKS_BASE_LEVEL_SIZE},
     };
     configure(reclaimer, options, sizeof options / sizeof *options);
+    atomic_store(&reclaimer->has_stale_options, false);
 }
 
 /* Switches to `plan`. The caller holds `compacting`. */
@@ -278,7 +282,7 @@ static void follow_plan(struct reclaimer *reclaimer, struct level0_plan plan)
 {
     const enum level0_policy old_policy = rocks_loader_plan(reclaimer->loader).policy;
     rocks_loader_set_plan(reclaimer->loader, reclaimer->db, plan);
-    if (plan.policy != old_policy) {
+    if (plan.policy != old_policy || atomic_load(&reclaimer->has_stale_options)) {
         Q_CHECK(pthread_mutex_lock(&reclaimer->configuring) == 0);
         set_options(reclaimer);
         Q_CHECK(pthread_mutex_unlock(&reclaimer->configuring) == 0);
@@ -289,9 +293,25 @@ static void follow_plan(struct reclaimer *reclaimer, struct level0_plan plan)
  * The caller holds `compacting`. */
 static void end_deferral(struct reclaimer *reclaimer)
 {
-    if (rocks_loader_plan(reclaimer->loader).policy == LEVEL0_DEFERRED) {
+    if (rocks_loader_plan(reclaimer->loader).policy == LEVEL0_DEFERRED ||
+        atomic_load(&reclaimer->has_stale_options)) {
         follow_plan(reclaimer, rocks_level0_default_plan(LEVEL0_PROMPT));
     }
+}
+
+/* As end_deferral, for a disk that is too full to write RocksDB's options. Those of the deferral
+ * start no compaction, so they can stay until there is space. */
+static void end_deferral_on_full_disk(struct reclaimer *reclaimer)
+{
+    if (pthread_mutex_trylock(&reclaimer->compacting) != 0) {
+        return;
+    }
+    if (rocks_loader_plan(reclaimer->loader).policy == LEVEL0_DEFERRED) {
+        atomic_store(&reclaimer->has_stale_options, true);
+        rocks_loader_set_plan(reclaimer->loader, reclaimer->db,
+                              rocks_level0_default_plan(LEVEL0_PROMPT));
+    }
+    Q_CHECK(pthread_mutex_unlock(&reclaimer->compacting) == 0);
 }
 
 static struct level0_plan choose_plan(struct reclaimer *reclaimer, struct rocks_layout layout)
@@ -687,12 +707,14 @@ void reclaimer_run(struct reclaimer *reclaimer, struct reclaim_order order)
     reclaimer->has_shortage_ended |= !order.has_shortage;
     const struct rocks_usage usage = reclaimer_usage(reclaimer);
     if (order.free < FREE_MIN) {
+        end_deferral_on_full_disk(reclaimer);
         return;
     }
     const bool is_short = order.free < order.need;
     const bool must_retry = atomic_load(&reclaimer->is_manifest_at_risk) &&
                             clock_monotonic_ms() >= atomic_load(&reclaimer->retry_at_ms);
-    if (is_short != reclaimer->is_paused || must_retry) {
+    if (is_short != reclaimer->is_paused || must_retry ||
+        atomic_load(&reclaimer->has_stale_options)) {
         Q_CHECK(pthread_mutex_lock(&reclaimer->configuring) == 0);
         reclaimer->is_paused = is_short;
         set_options(reclaimer);

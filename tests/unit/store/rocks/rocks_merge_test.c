@@ -178,6 +178,17 @@ TEST(level_0_is_compacted_at_once_when_the_rows_stop_fitting_or_the_room_is_gone
     }
 }
 
+TEST(a_deferral_ends_on_a_full_disk_and_level_0_is_compacted_once_there_is_space)
+{
+    struct bench bench;
+    bench_open(&bench);
+    flush_slices(&bench, SLICES - 2);
+    order_until(&bench, (struct reclaim_order){.free = 0}, has_ended_deferral);
+    EXPECT(rocks_usage(bench.rocks).level0_files == SLICES - 2);
+    order_until(&bench, (struct reclaim_order){.free = AMPLE}, is_compact);
+    expect_rows_and_close(&bench);
+}
+
 static bool has_output(struct bench *bench)
 {
     /* The gate stops the merge at the first row that is larger than the small ones. */
@@ -268,6 +279,7 @@ TEST(no_flush_waits_for_the_level_0_that_a_start_or_a_fallback_inherits)
 
 TEST_MAIN(CASE(level_0_is_merged_once_when_it_is_as_large_as_the_data),
           CASE(level_0_is_compacted_at_once_when_the_rows_stop_fitting_or_the_room_is_gone),
+          CASE(a_deferral_ends_on_a_full_disk_and_level_0_is_compacted_once_there_is_space),
           CASE(a_merge_is_abandoned_and_its_output_deleted_when_another_program_takes_its_room),
           CASE(an_ingestion_ends_the_deferral_until_its_files_are_in_place),
           CASE(no_flush_waits_for_the_level_0_that_a_start_or_a_fallback_inherits))
