@@ -16,8 +16,8 @@ storage:
   size: 10Gi
   class: ""
 
-# A memory limit below 4Gi is also the node's budget. From 4Gi on, caches keep their default sizes
-# unless `settings` raises them.
+# The memory limit is also the node's budget. From 1Gi on, data may take three quarters of it, but at
+# most half of the host's memory.
 resources:
   requests: {cpu: 500m, memory: 1Gi}
   limits: {memory: 1Gi}

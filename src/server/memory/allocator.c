@@ -35,6 +35,7 @@
 static extent_hooks_t page_hooks;
 static extent_dalloc_t *default_dalloc;
 static atomic_int unmaps_left;
+static bool has_huge_pages; /* They were allowed at some time. */
 
 struct allocator_trimmer {
     uv_check_t check;    /* Runs in every turn, and wakes no idle loop. */
@@ -78,6 +79,11 @@ static bool return_pages(
         atomic_fetch_sub(&unmaps_left, 1);
         return false;
     }
+    /* If only a part of a huge page is returned, the kernel keeps the whole until it runs short,
+     * and counts it as used. MADV_FREE makes it split the page first. */
+    if (has_huge_pages) {
+        (void)madvise(pages, size, MADV_FREE); /* A failure only delays the split. */
+    }
     return default_dalloc == NULL || default_dalloc(hooks, pages, size, is_committed, arena);
 }
 
@@ -88,6 +94,7 @@ static void copy_default_hooks(void)
     if (mallctl != NULL && mallctl("arena.0.extent_hooks", (void *)&hooks, &size, NULL, 0) == 0) {
         page_hooks = *hooks;
         default_dalloc = hooks->dalloc;
+        has_huge_pages = prctl(PR_GET_THP_DISABLE, 0UL, 0UL, 0UL, 0UL) == 0;
         page_hooks.dalloc = return_pages;
     }
 }
@@ -96,7 +103,7 @@ static void hook_own_arena(void)
 {
     static pthread_once_t once = PTHREAD_ONCE_INIT;
     (void)pthread_once(&once, copy_default_hooks); /* Cannot fail. */
-    if (page_hooks.dalloc != NULL) {
+    if (mallctl != NULL && page_hooks.dalloc != NULL) {
         char name[64];
         extent_hooks_t *hooks = &page_hooks;
         (void)snprintf(name, sizeof name, "arena.%u.extent_hooks", ask_for_arena("thread.arena"));
@@ -132,6 +139,7 @@ void allocator_take_own_arena(void)
     if (mallctl != NULL) {
         (void)mallctl("thread.arena", NULL, NULL, &arena, sizeof arena);
     }
+    hook_own_arena();
 }
 
 void allocator_disable_thread_cache(void)

@@ -3,16 +3,17 @@
  * which part of it: a container sees only its own subtree. */
 #include "server/memory/cgroup.h"
 
-#include "base/bytes.h"
 #include "base/min_max.h"
+#include "server/memory/kernel_file.h"
 
+#include <errno.h>
 #include <limits.h>
 #include <stdio.h>
 #include <string.h>
 
 #define LINE_SIZE (2 * PATH_MAX + 512)
 /* Version 1 writes "no limit" as the largest multiple of the page size below 2^63. */
-#define UNLIMITED_FROM (INT64_C(1) << 62)
+#define UNLIMITED_FROM (UINT64_C(1) << 62)
 
 /* Fields of a line of mountinfo, borrowed from the line. */
 struct mount {
@@ -46,59 +47,61 @@ static void close_file(FILE *file)
     }
 }
 
-/* The sum of the numbers on the lines that begin with one of the keys, which end with a NULL.
- * Returns `fallback` if there is no such number. */
-static uint64_t read_number(const char *directory,
+/* Reads a file of a group. A missing file is no failure: the root group has no limits, nor has a
+ * group for which the memory controller is off. */
+static void read_group_file(struct kernel_file *file,
+                            const char *directory,
                             const char *name,
-                            const char *const *keys,
-                            uint64_t fallback)
+                            bool *has_failed)
 {
-    FILE *file = open_in(directory, name);
-    char line[LINE_SIZE];
-    uint64_t sum = 0;
-    while (read_line(file, line)) {
-        for (const char *const *key = keys; *key != NULL; key++) {
-            int64_t number = 0;
-            if (strncmp(line, *key, strlen(*key)) == 0 &&
-                bytes_to_int64(bytes_of_text(line + strlen(*key)), &number) && number > 0 &&
-                number < UNLIMITED_FROM) {
-                sum += (uint64_t)number;
-            }
-        }
-    }
-    close_file(file);
-    return sum > 0 ? sum : fallback;
+    *has_failed |= !kernel_file_read(file, directory, name) && errno != ENOENT;
 }
 
-static const char *const WHOLE_LINE[] = {"", NULL};
+static uint64_t read_limit(const char *directory,
+                           const char *name,
+                           const char *key,
+                           bool *has_failed)
+{
+    struct kernel_file file;
+    read_group_file(&file, directory, name, has_failed);
+    const uint64_t limit = kernel_file_number(&file, key);
+    return limit > 0 && limit < UNLIMITED_FROM ? limit : CGROUP_NO_LIMIT;
+}
 
-static uint64_t limit_of_group(const char *directory, bool is_v2)
+static uint64_t limit_of_group(const char *directory, bool is_v2, bool *has_failed)
 {
     if (is_v2) {
         /* Above memory.high the kernel throttles the process almost to a standstill. */
-        return min_u64(read_number(directory, "memory.max", WHOLE_LINE, CGROUP_NO_LIMIT),
-                       read_number(directory, "memory.high", WHOLE_LINE, CGROUP_NO_LIMIT));
+        return min_u64(read_limit(directory, "memory.max", "", has_failed),
+                       read_limit(directory, "memory.high", "", has_failed));
     }
-    return read_number(directory, "memory.limit_in_bytes", WHOLE_LINE, CGROUP_NO_LIMIT);
+    return read_limit(directory, "memory.limit_in_bytes", "", has_failed);
 }
 
 /* The limit that a version 1 hierarchy inherits from the ancestors of its mount point; 0 = none. */
 static uint64_t read_inherited_limit(struct cgroup_path path)
 {
-    static const char *const INHERITED[] = {"hierarchical_memory_limit ", NULL};
+    bool has_failed = false; /* cgroup_visit_limits reads the same group, and reports that. */
     path.directory[path.mount_size] = '\0';
-    const uint64_t limit = read_number(path.directory, "memory.stat", INHERITED, CGROUP_NO_LIMIT);
-    return limit < limit_of_group(path.directory, false) ? limit : 0;
+    const uint64_t limit =
+        read_limit(path.directory, "memory.stat", "hierarchical_memory_limit ", &has_failed);
+    return limit < limit_of_group(path.directory, false, &has_failed) ? limit : 0;
 }
 
-/* Bytes of the group and its descendants, without the page cache. */
-static uint64_t usage_of_group(const char *directory, bool is_v2)
+/* Bytes of the group and its descendants, without what the kernel can reclaim: the page cache, and
+ * its caches of file names and inodes, which only version 2 reports. */
+static uint64_t usage_of_group(const char *directory, bool is_v2, bool *has_failed)
 {
-    static const char *const V1_FILES[] = {"total_active_file ", "total_inactive_file ", NULL};
-    static const char *const V2_FILES[] = {"active_file ", "inactive_file ", NULL};
-    const char *usage = is_v2 ? "memory.current" : "memory.usage_in_bytes";
-    return minus_u64(read_number(directory, usage, WHOLE_LINE, 0),
-                     read_number(directory, "memory.stat", is_v2 ? V2_FILES : V1_FILES, 0));
+    struct kernel_file file;
+    read_group_file(&file, directory, is_v2 ? "memory.current" : "memory.usage_in_bytes",
+                    has_failed);
+    const uint64_t usage = kernel_file_number(&file, "");
+    read_group_file(&file, directory, "memory.stat", has_failed);
+    const uint64_t reclaimable =
+        kernel_file_number(&file, is_v2 ? "active_file " : "total_active_file ") +
+        kernel_file_number(&file, is_v2 ? "inactive_file " : "total_inactive_file ") +
+        kernel_file_number(&file, "slab_reclaimable ");
+    return minus_u64(usage, reclaimable);
 }
 
 static bool names_memory(const char *list)
@@ -211,33 +214,43 @@ void cgroup_find(const char *root, struct cgroup_paths *out_paths)
     if (out_paths->v1.directory[0] != '\0') {
         out_paths->v1.inherited_limit = read_inherited_limit(out_paths->v1);
     }
+    /* The memory controller belongs to version 2, unless a hierarchy of version 1 has it. */
+    if (find_own_group(root, false, line)) {
+        out_paths->is_hidden = out_paths->v1.directory[0] == '\0';
+    } else {
+        out_paths->is_hidden =
+            find_own_group(root, true, line) && out_paths->v2.directory[0] == '\0';
+    }
 }
 
-static void visit_hierarchy(struct cgroup_path path,
+static bool visit_hierarchy(struct cgroup_path path,
                             bool is_v2,
                             memory_pool_fn visit,
                             void *context)
 {
+    bool has_failed = false;
     for (bool has_group = path.directory[0] != '\0'; has_group;) {
         char *slash = strrchr(path.directory + path.mount_size, '/');
-        const uint64_t limit = min_nonzero(limit_of_group(path.directory, is_v2),
+        const uint64_t limit = min_nonzero(limit_of_group(path.directory, is_v2, &has_failed),
                                            slash == NULL ? path.inherited_limit : 0);
         if (limit != CGROUP_NO_LIMIT) {
-            const uint64_t usage = usage_of_group(path.directory, is_v2);
-            visit(context,
-                  (struct memory_pool){.size = limit, .available = minus_u64(limit, usage)});
+            const uint64_t usage = usage_of_group(path.directory, is_v2, &has_failed);
+            visit(context, (struct memory_pool){.size = limit,
+                                                .available = (int64_t)limit - (int64_t)usage});
         }
         has_group = slash != NULL;
         if (has_group) {
             *slash = '\0';
         }
     }
+    return !has_failed;
 }
 
-void cgroup_visit_limits(const struct cgroup_paths *paths, memory_pool_fn visit, void *context)
+bool cgroup_visit_limits(const struct cgroup_paths *paths, memory_pool_fn visit, void *context)
 {
-    visit_hierarchy(paths->v1, false, visit, context);
-    visit_hierarchy(paths->v2, true, visit, context);
+    const bool has_read_v1 = visit_hierarchy(paths->v1, false, visit, context);
+    const bool has_read_v2 = visit_hierarchy(paths->v2, true, visit, context);
+    return has_read_v1 && has_read_v2 && !paths->is_hidden;
 }
 
 static void note_limit(void *context, struct memory_pool pool)
@@ -251,6 +264,6 @@ uint64_t cgroup_memory_limit(const char *root)
     struct cgroup_paths paths;
     cgroup_find(root, &paths);
     uint64_t limit = CGROUP_NO_LIMIT;
-    cgroup_visit_limits(&paths, note_limit, &limit);
+    (void)cgroup_visit_limits(&paths, note_limit, &limit); /* A running node reports that. */
     return limit;
 }

@@ -24,19 +24,21 @@ struct cgroup_path {
 struct cgroup_paths {
     struct cgroup_path v1;
     struct cgroup_path v2;
+    bool is_hidden; /* The process is in a group that may have a limit, but no mount shows it. */
 };
 
 /* The memory of a host, or of a group that has a limit, in bytes. */
 struct memory_pool {
     uint64_t size;
-    uint64_t available; /* Free, or in the page cache. */
+    int64_t available; /* Free or reclaimable. Negative if a group is over its limit. */
 };
 
 typedef void (*memory_pool_fn)(void *context, struct memory_pool pool);
 
 void cgroup_find(const char *root, struct cgroup_paths *out_paths);
-/* Reads the current state of the own group and of each ancestor that has a limit. */
-void cgroup_visit_limits(const struct cgroup_paths *paths, memory_pool_fn visit, void *context);
+/* Reads the current state of the own group and of each ancestor that has a limit. Returns false
+ * if a limit may have been missed, because its files cannot be read. */
+bool cgroup_visit_limits(const struct cgroup_paths *paths, memory_pool_fn visit, void *context);
 /* The lowest of those limits, in bytes. */
 uint64_t cgroup_memory_limit(const char *root);
 

@@ -26,13 +26,7 @@ static const struct hard_limit COMMIT = {.name = "commit",
                                          .meaning = "the host's commit limit",
                                          .setting = "vm.overcommit_ratio, or the swap space"};
 
-/* 0 = there is no limit. */
-static uint64_t soft_limit_of(int resource)
-{
-    struct rlimit limit;
-    return getrlimit(resource, &limit) == 0 && limit.rlim_cur != RLIM_INFINITY ? limit.rlim_cur : 0;
-}
-
+/* A `size` of 0 means that the limit is not set. */
 static void add_limit(struct hard_limits *limits,
                       struct hard_limit limit,
                       uint64_t size,
@@ -62,8 +56,12 @@ struct hard_limits hard_limits_read(const char *root)
     struct kernel_file file;
     read_needed(&limits, &file, root, "/proc/sys/vm/overcommit_memory");
     const bool is_strict = kernel_file_number(&file, "") == OVERCOMMIT_STRICT;
-    const uint64_t address_max = soft_limit_of(RLIMIT_AS);
-    const uint64_t data_max = soft_limit_of(RLIMIT_DATA);
+    struct rlimit address = {.rlim_cur = RLIM_INFINITY};
+    struct rlimit data = address;
+    (void)getrlimit(RLIMIT_AS, &address); /* A failure leaves no limit. */
+    (void)getrlimit(RLIMIT_DATA, &data);
+    const uint64_t address_max = address.rlim_cur != RLIM_INFINITY ? address.rlim_cur : 0;
+    const uint64_t data_max = data.rlim_cur != RLIM_INFINITY ? data.rlim_cur : 0;
     if (!is_strict && address_max == 0 && data_max == 0) {
         return limits;
     }

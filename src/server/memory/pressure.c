@@ -1,9 +1,9 @@
+/* Measures the memory that the host and the enclosing cgroups can spare. */
 #include "server/memory/pressure.h"
 
-#include "base/bytes.h"
 #include "base/min_max.h"
+#include "server/memory/kernel_file.h"
 
-#include <stdio.h>
 #include <string.h>
 
 /* The reserve is 1/RESERVE_PART of the host's or cgroup's memory, and at least RESERVE_MIN. It lets
@@ -14,45 +14,32 @@
 
 static void note_pool(void *context, struct memory_pool pool)
 {
-    int64_t *headroom = context;
-    const int64_t own =
-        (int64_t)pool.available - (int64_t)max_u64(pool.size / RESERVE_PART, RESERVE_MIN);
-    *headroom = own < *headroom ? own : *headroom;
+    struct memory_pressure *pressure = context;
+    const int64_t available = pool.available - (int64_t)pressure->swapped;
+    const int64_t headroom = available - (int64_t)max_u64(pool.size / RESERVE_PART, RESERVE_MIN);
+    pressure->available = available < pressure->available ? available : pressure->available;
+    pressure->headroom = headroom < pressure->headroom ? headroom : pressure->headroom;
 }
 
-/* The bytes on a line "NAME: 123 kB"; 0 if there is no such line. */
-static uint64_t meminfo_bytes(const char *text, const char *name)
+struct memory_pressure memory_pressure_read(const char *root, const struct cgroup_paths *cgroups)
 {
-    const char *line = strstr(text, name);
-    const char *digits = line != NULL ? line + strlen(name) : "";
-    digits += strspn(digits, " ");
-    int64_t kib = 0;
-    (void)bytes_to_int64(bytes_of(digits, strspn(digits, "0123456789")), &kib);
-    return (uint64_t)kib * 1024;
-}
-
-static void note_host(const char *root, int64_t *headroom)
-{
-    char path[PATH_MAX];
-    (void)snprintf(path, sizeof path, "%s/proc/meminfo", root);
-    FILE *file = fopen(path, "re");
-    if (file == NULL) {
-        return;
+    struct memory_pressure pressure = {.available = INT64_MAX, .headroom = INT64_MAX};
+    struct kernel_file file;
+    if (!kernel_file_read(&file, root, "proc/self/status")) {
+        pressure.unreadable = "/proc/self/status";
     }
-    char text[256]; /* MemTotal and MemAvailable are the first and third lines. */
-    text[fread(text, 1, sizeof text - 1, file)] = '\0';
-    (void)fclose(file);
-    if (strstr(text, "MemAvailable:") != NULL) {
-        note_pool(headroom,
-                  (struct memory_pool){.size = meminfo_bytes(text, "MemTotal:"),
-                                       .available = meminfo_bytes(text, "MemAvailable:")});
+    pressure.resident = kernel_file_number(&file, "RssAnon:");
+    pressure.swapped = kernel_file_number(&file, "VmSwap:");
+    if (!cgroup_visit_limits(cgroups, note_pool, &pressure)) {
+        pressure.unreadable = "/sys/fs/cgroup";
     }
-}
-
-int64_t memory_headroom(const char *root, const struct cgroup_paths *cgroups)
-{
-    int64_t headroom = INT64_MAX;
-    note_host(root, &headroom);
-    cgroup_visit_limits(cgroups, note_pool, &headroom);
-    return headroom;
+    if (kernel_file_read(&file, root, "proc/meminfo") &&
+        strstr(file.text, "MemAvailable:") != NULL) {
+        note_pool(&pressure, (struct memory_pool){
+                                 .size = kernel_file_number(&file, "MemTotal:"),
+                                 .available = (int64_t)kernel_file_number(&file, "MemAvailable:")});
+    } else {
+        pressure.unreadable = "/proc/meminfo";
+    }
+    return pressure;
 }

@@ -1,9 +1,11 @@
 /* Decides how much memory a cell's write-back cache may take for its rows, and resizes the cache to
- * that (docs/decisions/0178-memory-holds-the-data.md).
+ * that (docs/internals/memory.md).
  *
  * The cache takes what nothing else needs. Its limit is the lowest of:
  * - its planned size (server/config/memory_budget.h), less what the memory ledger gives to others;
  * - what the host and the enclosing cgroups can spare (server/memory/pressure.h);
+ * - what leaves room for the data files, if they fit and the rows do not
+ * (server/memory/file_room.h);
  * - half of what everything else leaves of each hard limit (server/memory/hard_limits.h);
  * - for a while after a refused allocation, half of its size then (server/memory/out_of_memory.h);
  * - what CONFIG SET maxmemory leaves. That setting also lowers the size of the log in memory.
@@ -15,8 +17,9 @@
 #define Q_SERVER_MEMORY_ROW_LIMIT_H
 
 #include "server/config/config.h"
-#include "server/memory/cgroup.h"
+#include "server/memory/file_room.h"
 #include "server/memory/hard_limits.h"
+#include "server/memory/pressure.h"
 
 #include <stdatomic.h>
 
@@ -33,23 +36,27 @@ struct process_memory {
 
 struct row_limit {
     struct cgroup_paths cgroups;
+    struct memory_pressure pressure; /* The last sample of host and cgroup memory. */
+    struct file_room file_room;
+    const char *unreadable;  /* Static: a file that the last sample could not read, or NULL. */
     uint64_t current;        /* The limit that the cache has. */
-    uint64_t by_pressure;    /* The limit from the last sample of host and cgroup memory. */
+    uint64_t by_pressure;    /* The limit from `pressure` and `file_room`. */
     uint64_t by_maxmemory;   /* The limit from the last sample of maxmemory. */
     uint64_t by_hard_limits; /* The limit from the last sample of the hard limits. */
     struct hard_limit hard;  /* The hard limit that gave it; zeroed = none is set. */
-    uint64_t hard_sample_at_ms;
-    uint64_t by_failure; /* The limit after a refused allocation, until `failure_ends_ms`. */
+    uint64_t by_failure;     /* The limit after a refused allocation, until `failure_ends_ms`. */
     uint64_t failure_ends_ms;
     unsigned known_failures; /* The last value of out_of_memory_failures. */
     uint64_t peak_size;      /* The largest size that the cache has had. */
     uint64_t shrinkable;     /* Bytes of this cell's rows and logs when they were last counted. */
     uint64_t applied_ms;     /* When the cache was last resized. */
     uint64_t sample_at_ms;
+    uint64_t kernel_sampled_ms;
+    bool has_locked_program;
     uint64_t step_at_ms;
     bool is_shrinking; /* `current` is still above the limit. */
     bool has_work;     /* write_cache_maintain has more to do. */
-    bool is_watching;  /* The cache is so large that an idle cell must watch the host's memory. */
+    bool is_watching;  /* The kernel's limits may bind, so even an idle cell must sample them. */
 };
 
 /* Call it when the engines are open. */

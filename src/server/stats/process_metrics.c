@@ -172,6 +172,15 @@ static void print_memory(const struct server *server, struct buf *out)
     if (server->place.cell == 0) {
         metrics_number(out, "quorate_memory_budget_bytes", "gauge",
                        "Memory budget of the process; 0 if it has none.", (double)budget->size);
+        metrics_number(out, "quorate_memory_swapped_bytes", "gauge",
+                       "Memory of the process that the kernel has moved to swap.",
+                       (double)server->row_limit.pressure.swapped);
+    }
+    metrics_family(out, "quorate_memory_unreadable", "gauge",
+                   "1 for a file about a limit on memory that the node cannot read.");
+    if (server->row_limit.unreadable != NULL) {
+        buf_append_format(out, "quorate_memory_unreadable{file=\"%s\"} 1\n",
+                          server->row_limit.unreadable);
     }
 }
 

@@ -78,6 +78,7 @@ struct cache_loader {
     struct key_range skipped; /* Spans all keys that could not be read. */
     bool is_missing_known;
     uint64_t loaded_count;
+    double swapped_share;
     uint64_t blocked_size; /* Memory of the row at which the pass has paused; 0 = it has not. */
 
     /* The remaining fields describe the slice that is being read. */
@@ -442,7 +443,8 @@ struct residency cache_loader_residency(const struct cache_loader *loader)
         .memory_max = max,
         .memory_needed = memory_for(loader->cache, rows->values) + for_missing,
         .evicted_count = rows->evicted_count,
-        .loaded_count = loader->loaded_count};
+        .loaded_count = loader->loaded_count,
+        .swapped_share = loader->swapped_share};
 }
 
 double residency_ratio(const struct residency *residency)
@@ -451,12 +453,18 @@ double residency_ratio(const struct residency *residency)
         return 0;
     }
     const uint64_t all = residency->resident.size + residency->missing.size;
-    return all > 0 ? (double)residency->resident.size / (double)all : 1;
+    const double in_memory = (double)residency->resident.size * (1 - residency->swapped_share);
+    return all > 0 ? in_memory / (double)all : 1;
 }
 
 unsigned residency_percent(const struct residency *residency)
 {
     return (unsigned)(100 * residency_ratio(residency));
+}
+
+void cache_loader_note_swap(struct cache_loader *loader, double share)
+{
+    loader->swapped_share = share;
 }
 
 void cache_loader_begin(struct cache_loader *loader, struct load_order order)

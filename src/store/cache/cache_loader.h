@@ -43,6 +43,7 @@ struct residency {
     uint64_t memory_needed; /* An estimate of the limit that would hold all rows. */
     uint64_t evicted_count; /* Rows with a value that were evicted since the start. */
     uint64_t loaded_count;
+    double swapped_share; /* Of the resident rows; see cache_loader_note_swap. */
 };
 
 /* What one slice is to do. */
@@ -59,6 +60,10 @@ struct residency cache_loader_residency(const struct cache_loader *loader);
 double residency_ratio(const struct residency *residency);
 /* residency_ratio in percent, rounded down: 100 only if nothing is missing. */
 unsigned residency_percent(const struct residency *residency);
+
+/* Notes the share of the cached rows that the kernel has moved to swap. They do not count as in
+ * memory. */
+void cache_loader_note_swap(struct cache_loader *loader, double share);
 
 /* Begins a slice. Call it right before taking the snapshot of the cache that the slice reads. */
 void cache_loader_begin(struct cache_loader *loader, struct load_order order);

@@ -191,11 +191,18 @@ static void check_load(struct doctor *doctor, int64_t node, const struct doctor_
     }
 }
 
-static void check_cache(struct doctor *doctor, int64_t node, const struct doctor_page *page)
+static void check_memory(struct doctor *doctor, int64_t node, const struct doctor_page *page)
 {
     struct doctor_cache cache;
     if (doctor_load_check_cache(text_on(page), &cache)) {
         find(doctor, node, "cache", cache.is_too_small ? WORTH_KNOWING : FINE, "%s", cache.text);
+    }
+    char text[FINDING_SIZE];
+    if (doctor_load_check_limits(text_on(page), text, sizeof text)) {
+        find(doctor, node, "memory", WORTH_KNOWING, "%s", text);
+    }
+    if (doctor_load_check_swap(text_on(page), text, sizeof text)) {
+        find(doctor, node, "memory", WORTH_KNOWING, "%s", text);
     }
 }
 
@@ -383,7 +390,7 @@ static void check_page(struct doctor *doctor,
                        const struct doctor_page *page)
 {
     check_load(doctor, number, page);
-    check_cache(doctor, number, page);
+    check_memory(doctor, number, page);
     check_crossing(doctor, number, page);
     check_disk(doctor, number, page);
     check_space(doctor, number, page);

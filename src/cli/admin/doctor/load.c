@@ -10,6 +10,8 @@
 #define MIB          (1024.0 * 1024)
 /* An advised size is rounded up to a multiple of so many MiB. */
 #define ADVICE_STEP_MIB 16
+/* Less than this in swap may be pages that the node never uses. */
+#define SWAPPED_MIN (16 * MIB)
 
 /* Returns the first sample of a metric. Its value is -1 if the page lacks it. */
 static struct metrics_line line_of(struct bytes page, const char *name)
@@ -97,6 +99,33 @@ bool doctor_load_check_cache(const char *metrics, struct doctor_cache *out_cache
                        : ratio < 1 ? ", and the rest would fit"
                                    : "");
     }
+    return true;
+}
+
+bool doctor_load_check_limits(const char *metrics, char *out_text, size_t text_size)
+{
+    const struct metrics_line line = line_of(bytes_of_text(metrics), "quorate_memory_unreadable");
+    if (line.value <= 0) {
+        return false;
+    }
+    const struct bytes file = metrics_label(&line, "file");
+    (void)snprintf(out_text, text_size,
+                   "it cannot read %.*s, so it will not shrink to meet that limit on its memory: "
+                   "let it read the file (under systemd, remove ProcSubset=pid), or set --memory",
+                   (int)file.size, (const char *)file.data);
+    return true;
+}
+
+bool doctor_load_check_swap(const char *metrics, char *out_text, size_t text_size)
+{
+    const double swapped = value_of(bytes_of_text(metrics), "quorate_memory_swapped_bytes");
+    if (swapped < SWAPPED_MIN) {
+        return false;
+    }
+    (void)snprintf(out_text, text_size,
+                   "%.0f MiB of its memory are in swap, and reading them stalls all its clients: "
+                   "forbid swap for it (systemd's MemorySwapMax=0), and restart it",
+                   swapped / MIB);
     return true;
 }
 

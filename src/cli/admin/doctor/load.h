@@ -1,9 +1,10 @@
-/* A node's disk latency, busy time and data in memory, for the doctor's checks `disk`, `sharding`
- * and `cache`. */
+/* A node's disk latency, busy time and data in memory, for the doctor's checks `disk`, `sharding`,
+ * `cache` and `memory`. */
 #ifndef Q_CLI_ADMIN_DOCTOR_LOAD_H
 #define Q_CLI_ADMIN_DOCTOR_LOAD_H
 
 #include <stdbool.h>
+#include <stddef.h>
 
 struct doctor_load {
     const char *period;     /* A static phrase for the time that the figures cover. */
@@ -22,5 +23,10 @@ struct doctor_cache {
 
 /* False for releases before 0.6.0, which do not tell how much data is in memory. */
 bool doctor_load_check_cache(const char *metrics, struct doctor_cache *out_cache);
+
+/* Returns true, with a text, if the node cannot read a limit on its memory. */
+bool doctor_load_check_limits(const char *metrics, char *out_text, size_t text_size);
+/* Returns true, with a text, if enough of the node's memory is in swap to slow it down. */
+bool doctor_load_check_swap(const char *metrics, char *out_text, size_t text_size);
 
 #endif

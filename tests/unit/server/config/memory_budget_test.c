@@ -4,6 +4,7 @@
 #include "harness/test.h"
 #include "server/config/config.h"
 #include "server/config/options_private.h"
+#include "server/memory/hard_limits.h"
 #include "server/memory/pressure.h"
 
 #include <sys/stat.h>
@@ -213,11 +214,69 @@ TEST(rows_take_three_quarters_of_a_large_budget_or_half_of_the_host)
     }
 }
 
-static int64_t headroom_in_mib(void)
+static struct memory_pressure pressure(void)
 {
     struct cgroup_paths paths;
     cgroup_find(root.path, &paths);
-    return memory_headroom(root.path, &paths) / (int64_t)MIB;
+    return memory_pressure_read(root.path, &paths);
+}
+
+static int64_t headroom_in_mib(void)
+{
+    return pressure().headroom / (int64_t)MIB;
+}
+
+TEST(reclaimable_slab_is_spare_and_swapped_pages_are_not)
+{
+    make_system(V2_MOUNT, "0::/node\n");
+    put("sys/fs/cgroup/node/memory.max", "2097152000\n");
+    put("sys/fs/cgroup/node/memory.current", "2097152000\n");
+    put("sys/fs/cgroup/node/memory.stat",
+        "slab_reclaimable 524288000\nslab_unreclaimable 1048576\nslab 525336576\n");
+    EXPECT(headroom_in_mib() == 500 - 200);
+    put("proc/self/status", "Name:\tVmSwap: 9\nRssAnon:\t    1024 kB\nVmSwap:\t  102400 kB\n");
+    EXPECT(headroom_in_mib() == 400 - 200);
+    EXPECT(pressure().swapped == 100 * MIB && pressure().resident == MIB);
+    put("sys/fs/cgroup/node/memory.high", "1048576000\n");
+    EXPECT(pressure().available == -600 * (int64_t)MIB);
+    temporary_directory_remove(&root);
+}
+
+static bool cannot_read(const char *file)
+{
+    const char *unreadable = pressure().unreadable;
+    return unreadable != NULL && strcmp(unreadable, file) == 0;
+}
+
+TEST(a_limit_that_cannot_be_read_is_named)
+{
+    make_system(V2_MOUNT, "0::/node\n");
+    put("proc/self/status", "");
+    EXPECT(cannot_read("/proc/meminfo"));
+    put("proc/meminfo", "MemTotal: 1024000 kB\nMemAvailable: 0 kB\n");
+    EXPECT(pressure().unreadable == NULL && pressure().available == 0);
+    put("proc/self/cgroup", "4:memory:/a\n0::/node\n"); /* Version 1 is not mounted. */
+    EXPECT(cannot_read("/sys/fs/cgroup"));
+    put("proc/self/cgroup", "0::/node\n");
+    put("sys/fs/cgroup/node/memory.max/directory", "");
+    EXPECT(cannot_read("/sys/fs/cgroup"));
+    temporary_directory_remove(&root);
+}
+
+TEST(the_commit_limit_counts_only_under_strict_overcommit)
+{
+    make_system("", "");
+    EXPECT(strcmp(hard_limits_read(root.path).unreadable, "/proc/sys/vm/overcommit_memory") == 0);
+    put("proc/self/status", "VmSize:\t  327680 kB\n");
+    put("proc/meminfo", "CommitLimit:  1024000 kB\nCommitted_AS:  512000 kB\n");
+    put("proc/sys/vm/overcommit_memory", "0\n");
+    const size_t ulimit_count = hard_limits_read(root.path).count;
+    put("proc/sys/vm/overcommit_memory", "2\n");
+    const struct hard_limits limits = hard_limits_read(root.path);
+    REQUIRE(limits.count == ulimit_count + 1 && limits.unreadable == NULL);
+    const struct hard_limit *commit = &limits.limits[ulimit_count];
+    EXPECT(commit->size == 1000 * MIB && commit->used == (500 + 8 + 320 / 32) * MIB);
+    temporary_directory_remove(&root);
 }
 
 TEST(the_headroom_is_that_of_the_tightest_group_or_of_the_host)
@@ -249,7 +308,7 @@ TEST(samples_do_not_read_the_statistics_of_the_root_group)
     struct cgroup_paths paths;
     cgroup_find(root.path, &paths);
     put("sys/fs/cgroup/memory/memory.stat", "hierarchical_memory_limit 268435456\n");
-    EXPECT(memory_headroom(root.path, &paths) == INT64_MAX);
+    EXPECT(memory_pressure_read(root.path, &paths).headroom == INT64_MAX);
     EXPECT(headroom_in_mib() == 256 - 96);
     temporary_directory_remove(&root);
 }
@@ -257,6 +316,9 @@ TEST(samples_do_not_read_the_statistics_of_the_root_group)
 TEST_MAIN(CASE(samples_do_not_read_the_statistics_of_the_root_group),
           CASE(a_percentage_is_of_the_host_or_of_a_lower_limit_and_at_least_the_minimum),
           CASE(rows_take_three_quarters_of_a_large_budget_or_half_of_the_host),
+          CASE(reclaimable_slab_is_spare_and_swapped_pages_are_not),
+          CASE(a_limit_that_cannot_be_read_is_named),
+          CASE(the_commit_limit_counts_only_under_strict_overcommit),
           CASE(the_headroom_is_that_of_the_tightest_group_or_of_the_host),
           CASE(version_2_has_the_lowest_limit_of_a_group_and_its_ancestors),
           CASE(version_1_is_found_beside_an_empty_version_2),
