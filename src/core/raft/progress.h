@@ -70,8 +70,8 @@ struct raft_progress {
     bool heartbeat_due;               /* raft_collect will send a heartbeat. */
     bool append_wanted;               /* raft_collect will send an append, even an empty one. */
     bool snapshot_due;                /* raft_collect will emit the SNAPSHOT effect. */
-    bool vote_granted;                /* While (pre-)candidate. */
-    bool vote_rejected;
+    bool vote_granted : 1;            /* While (pre-)candidate. */
+    bool vote_rejected : 1;
 };
 
 void raft_window_reset(struct raft_progress *progress);
