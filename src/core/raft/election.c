@@ -183,7 +183,7 @@ void raft_campaign(struct raft *raft, bool forced)
         return;
     }
     raft->forced_election = forced;
-    if (forced) {
+    if (forced || raft->skips_pre_vote) {
         become_candidate(raft);
         return;
     }

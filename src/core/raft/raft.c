@@ -273,7 +273,15 @@ static bool enter_higher_term(struct raft *raft, const struct raft_message *mess
     if (message->kind == RAFT_MSG_PRE_VOTE_REPLY && !message->reject) {
         return true; /* Echoes the term we asked about. */
     }
+    /* Without pre-vote, a candidate that cannot win asks in ever higher terms. So its request must
+     * not restart a running timer; granting the vote does. */
+    const bool keeps_timer =
+        raft->skips_pre_vote && message->kind == RAFT_MSG_VOTE && raft->role != RAFT_LEADER;
+    const uint64_t deadline_ms = raft->election_deadline_ms;
     raft_become_follower(raft, message->term, is_from_leader(message) ? message->from : NODE_NONE);
+    if (keeps_timer) {
+        raft->election_deadline_ms = deadline_ms;
+    }
     return true;
 }
 
@@ -292,6 +300,11 @@ static void answer_lower_term(struct raft *raft, const struct raft_message *mess
                   (struct raft_message){
                       .kind = RAFT_MSG_PRE_VOTE_REPLY, .to = message->from, .reject = true},
                   false);
+    } else if (message->kind == RAFT_MSG_VOTE) {
+        raft_send(
+            raft,
+            (struct raft_message){.kind = RAFT_MSG_VOTE_REPLY, .to = message->from, .reject = true},
+            true);
     } else {
         Q_MARK(RAFT_OLD_TERM_DROPPED);
     }

@@ -114,6 +114,7 @@ struct raft {
     bool was_voter;       /* This replica was a voter before the entry at configuration_index. */
     bool quiet;           /* Quiesced: timers are stopped until the replica is woken. */
     bool forced_election; /* The election under way was asked for by TIMEOUT_NOW. */
+    bool skips_pre_vote;  /* See timer.h. */
     bool is_fenced;       /* Quarantined; see raft_quarantine. */
 
     struct raft_outgoing outbox[RAFT_OUTBOX_MAX];

@@ -35,3 +35,8 @@ bool raft_timer_postpone(struct raft *raft, uint64_t now_ms)
     raft_restart_election_timer(raft);
     return true;
 }
+
+void raft_skip_pre_vote(struct raft *raft, bool skips)
+{
+    raft->skips_pre_vote = skips;
+}

@@ -1,8 +1,9 @@
-/* Triggers or postpones a replica's timeouts on request, for the experiments (the "lab") of
- * `quorate dev`.
+/* Triggers or postpones a replica's timeouts on request, or switches pre-vote off, for the
+ * experiments (the "lab") of `quorate dev`.
  *
- * These calls do what a fast or a slow clock could do to the election timer and to CheckQuorum, so
- * they cannot affect safety. They leave leases alone. The timeout itself happens in raft_tick.
+ * The raft_timer calls do what a fast or a slow clock could do to the election timer and to
+ * CheckQuorum, so they cannot affect safety. They leave leases alone. The timeout itself happens in
+ * raft_tick.
  */
 #ifndef Q_CORE_RAFT_TIMER_H
 #define Q_CORE_RAFT_TIMER_H
@@ -20,5 +21,8 @@ void raft_timer_restart(struct raft *raft, uint64_t now_ms);
 /* Puts off the timeout that a tick at `now_ms` would find due: an election, or a leader's
  * CheckQuorum. Returns whether it has put off an election. */
 bool raft_timer_postpone(struct raft *raft, uint64_t now_ms);
+/* While it is set, a timeout starts a new term at once, as in the Raft paper. That is as safe, but
+ * a replica that cannot win then deposes working leaders. Replicas may differ in this setting. */
+void raft_skip_pre_vote(struct raft *raft, bool skips);
 
 #endif

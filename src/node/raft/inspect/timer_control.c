@@ -22,7 +22,8 @@ static bool has_new_orders(const struct timer_control *control)
 {
     const struct timer_orders orders = read_orders(control);
     return orders.timeout_count != control->done.timeout_count ||
-           orders.holds != control->done.holds;
+           orders.holds != control->done.holds ||
+           orders.skips_pre_vote != control->done.skips_pre_vote;
 }
 
 void timer_control_init(struct timer_control *control, struct timer_order_source source)
@@ -54,6 +55,7 @@ void timer_control_apply(struct replica *replica)
 {
     struct timer_control *control = control_of(replica);
     if (control == NULL) {
+        raft_skip_pre_vote(&replica->raft, false); /* The group may have been recorded before. */
         return;
     }
     struct raft *raft = &replica->raft;
@@ -62,6 +64,7 @@ void timer_control_apply(struct replica *replica)
     const bool must_fire = orders.timeout_count != control->done.timeout_count;
     const bool was_overdue = timer_control_is_overdue(replica);
     control->done = orders;
+    raft_skip_pre_vote(raft, orders.skips_pre_vote);
     control->has_fired = must_fire && raft_timer_expire(raft, now_ms);
     if (control->has_fired) {
         control->postponed_to_ms = 0;

@@ -1,7 +1,7 @@
-/* Lets a user of the console's lab, a demonstration of Raft, hold the election timers of a group or
- * make them run out. These commands are called *orders*, and apply only to the group whose events
- * are being recorded (trace.h). Only `quorate dev` starts such a recording; without one, none of
- * this runs.
+/* Lets a user of the console's lab, a demonstration of Raft, hold the election timers of a group,
+ * make them run out, or switch pre-vote off. These commands are called *orders*, and apply only to
+ * the group whose events are being recorded (trace.h). Only `quorate dev` starts such a recording;
+ * without one, none of this runs.
  *
  * The orders are read before each message of that group, not just once a turn. So if several nodes
  * are told to time out at once, none hears of another's campaign before it has begun its own.
@@ -19,6 +19,7 @@ struct replica;
 struct timer_orders {
     uint8_t timeout_count; /* Each change of it makes the election timer run out. */
     bool holds;            /* No timeout happens by itself. */
+    bool skips_pre_vote;
 };
 
 struct timer_order_source {

@@ -1,11 +1,13 @@
 /* core/raft under random faults: packets lost, doubled and out of order, links cut, saves late,
- * replicas crashing with all that was not saved, snapshots, transfers and compaction; the oracle
- * of the fixture looks after each step. Each run ends with a calm in which the cluster must agree.
+ * replicas crashing with all that was not saved, snapshots, transfers, compaction, and pre-vote
+ * switched off and on; the oracle of the fixture looks after each step. Each run ends with a calm
+ * in which the cluster must agree.
  *
  * RAFT_SEED=<n> replays one run; RAFT_RUNS=<n> makes it a campaign; QUORATE_PLANT=<name> turns a
  * planted bug on in builds that have them.
  */
 #include "base/err.h"
+#include "core/raft/timer.h"
 #include "harness/raft_random.h"
 #include "harness/test.h"
 
@@ -47,7 +49,12 @@ static void run(struct cluster *cluster, uint64_t seed, raft_index *committed)
     config.quiet_after_ms = prng_chance(&prng, 1, 3) ? 200 : 0;
     cluster_init_config(cluster, config, nodes, nodes, seed);
     const struct random_weights weights = random_weights_draw(&prng);
+    const bool switches_pre_vote = prng_chance(&prng, 1, 3);
     for (int step = 0; step < STEPS; step++) {
+        if (switches_pre_vote && step % 20 == 0) {
+            const node_id id = (node_id)prng_between(&prng, 1, nodes);
+            raft_skip_pre_vote(&cluster->nodes[id].raft, prng_chance(&prng, 3, 4));
+        }
         random_step(cluster, &weights);
         if (step % 100 == 99) {
             cluster_check_logs(cluster);
