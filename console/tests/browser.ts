@@ -38,6 +38,16 @@ export async function close(): Promise<void> {
   await browser?.close();
 }
 
+/** Ends Chromium as a crash does, so that no page can say goodbye. */
+export async function kill(): Promise<void> {
+  assert(browser, "the browser has not been launched");
+  const session = await browser.newBrowserCDPSession();
+  const { processInfo } = await session.send("SystemInfo.getProcessInfo");
+  const pid = processInfo.find(({ type }) => type === "browser")?.id;
+  assert(pid, "Chromium does not name its process");
+  process.kill(-pid, "SIGKILL"); // Playwright starts it as the leader of a process group.
+}
+
 export function current(): Page {
   assert(page, "the browser has not been launched");
   return page;

@@ -1,7 +1,7 @@
 // Runs browser steps for tests/e2e/console_driver.py: a JSON request a line in, an answer out.
 
 import { createInterface } from "node:readline";
-import { close, launch, takeErrors } from "./browser";
+import { close, kill, launch, takeErrors } from "./browser";
 import * as codecs from "./codec_steps";
 import * as commands from "./command_steps";
 import * as keys from "./key_steps";
@@ -17,6 +17,7 @@ type Step = (argument: never) => unknown;
 
 const steps: Record<string, Step> = {
   launch,
+  kill,
   ...codecs,
   ...commands,
   ...keys,

@@ -97,10 +97,21 @@ export async function replayFitsPhone(): Promise<void> {
   await current().setViewportSize(LAPTOP);
 }
 
+/** Returns when the lab has confirmed the change. */
+export async function switchPreVote(isOn: boolean): Promise<void> {
+  const box = (checked: boolean) => current().getByRole("checkbox", { name: "Pre-vote", checked });
+  const answer = current().waitForResponse(
+    (response) => response.url().includes("/pre-vote/") && response.request().method() === "POST",
+  );
+  await box(!isOn).click();
+  await answer;
+  await box(isOn).waitFor();
+}
+
 /** Turns the page's next request for this fault into one that changes nothing. */
 export async function skipNextFault(action: string): Promise<void> {
   await current().route(
-    `**/v1/lab/nodes/*/${action}`,
+    `**/v1/lab/nodes/*/${action}?*`,
     (route) => route.continue({ url: route.request().url().replace(action, "resume") }),
     { times: 1 },
   );

@@ -134,8 +134,10 @@ static struct timer_orders read_timer_orders(const void *context)
     /* `quorate dev` can hold the election timers, and ends a hold when it orders a timeout. The
      * hold is read first, so that the end of a hold is never seen without its timeout. */
     const bool holds = lab_board_holds_timers(server->lab);
-    return (struct timer_orders){
-        .timeout_count = lab_board_timeout_count(server->lab, server->lab_place), .holds = holds};
+    return (struct timer_orders){.timeout_count =
+                                     lab_board_timeout_count(server->lab, server->lab_place),
+                                 .holds = holds,
+                                 .skips_pre_vote = server->lab->skips_pre_vote};
 }
 
 static void follow_lab(struct server *server)

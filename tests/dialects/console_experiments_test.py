@@ -1,7 +1,7 @@
 #!/usr/bin/python3
-# takes: 55 s
+# takes: 85 s
 # time limit: 600 s
-"""The Raft view's timers and its five experiments, in Chromium on real nodes."""
+"""The Raft view's timers and its six experiments, in Chromium on real nodes."""
 import contextlib
 import functools
 import json
@@ -32,6 +32,10 @@ SUBJECTS = {
     "Deposed leader's entry": r"Node (\d) appends entry \d+ \(\w+ raft-lab\S* alone\).*wins term"
                               r".*(?P<key>restores every link)"
                               r".*Node \1 replaces its uncommitted entr",
+    "Terms without pre-vote": r"cuts off node (\d).*Node \1 [^\n]*becomes a pre-candidate"
+                              r".*switches pre-vote off"
+                              r"(.*?Node \1 times out[^\n]*becomes a candidate){3}(?P<key>)"
+                              r".*reconnects node \1.*Node (?!\1)\d [^\n]*steps down.*wins term",
 }
 ROUTINE = r"^Node \d (gets a heartbeat from node \d|learns that node \d has its entry \d+)\.$"
 
@@ -69,7 +73,7 @@ class Group:
 
     def is_healed(self):
         lab = self.cluster.lab("", "GET")
-        return not lab["cut_links"] and not lab["holds_timers"]
+        return lab["pre_vote"] and not (lab["cut_links"] or lab["holds_timers"] or lab["lease"])
 
 
 @contextlib.contextmanager
@@ -176,10 +180,45 @@ def surprises():
         group.cluster.lab("/links/1/2/cut")
         browser().look(where=".replay [role=status]", text="first press Heal")
         browser().press("Heal")
+        browser().switch_pre_vote(False)
+        expect(not group.cluster.lab("", "GET")["pre_vote"])
+        browser().look(where=".replay [role=status]", text="first press Heal")
+        browser().switch_pre_vote(True)
         browser().press("Write without a majority")
         wait_until(lambda: group.cluster.lab("", "GET")["cut_links"], 30, "the experiment's cut")
         browser().open("about:blank")
         wait_until(group.is_healed, 30, "the lab is healed")
+
+
+@case("the lab undoes an experiment that is cancelled or whose browser is killed, and nothing else")
+def abandoned():
+    def lab():
+        return group.cluster.lab("", "GET")
+
+    def start():
+        browser().press("Terms without pre-vote")
+        term = group.state(1)["term"]
+        wait_until(lambda: not lab()["pre_vote"], 60, "pre-vote is off")
+        return term
+
+    # With these timeouts the experiment outlasts a lease that is not renewed.
+    with raft_keys(3, "--", "--election-min-ms", 4000, "--election-max-ms", 4500) as group:
+        start()
+        browser().press("Cancel")
+        wait_until(group.is_healed, 30, "the lab is healed")
+        equal(lab()["faults"][-1]["action"], "heal")
+        term = start()
+        (alone,) = [node["number"] for node in lab()["nodes"] if node["isolated"]]
+        wait_until(lambda: group.state(alone)["term"] >= term + 2, 30, "the term rises")
+        others = [node for node in group.nodes if node != alone]
+        group.cluster.lab("/links/{}/{}/cut".format(*others))
+        browser().kill()
+        browser.cache_clear()
+        wait_until(lambda: lab()["lease"] is None, 60, "the lease expires")
+        state = lab()
+        equal((state["cut_links"], state["pre_vote"], state["faults"][-1]["action"]),
+              ([others], True, "expire"))
+        equal([fault["action"] for fault in state["faults"]].count("expire"), 1)
 
 
 @case("an experiment keeps its record and its timers when the page opens another group")

@@ -315,9 +315,9 @@ def cells():
         wait_until(lambda: count(1, "up") == 6, 30, "they are back")
 
 
-@case("timers can be fired and held only at the lab, and only with its token")
+@case("timers and pre-vote can be changed only at the lab, and only with its token")
 def timers_need_the_lab():
-    paths = ("/record/1", "/nodes/1,2,3/timeout", "/timers/hold")
+    paths = ("/record/1", "/nodes/1,2,3/timeout", "/timers/hold", "/pre-vote/off")
     with Serve(3, options=["--shards", "1"]) as server, Dev(3) as dev:
         server.start_all()
         token = json.loads(http_get(dev.http(1), "/v1/cluster/lab")[2])["token"]
@@ -330,7 +330,7 @@ def timers_need_the_lab():
                                                {"Content-Type": "application/json"} | login, "{}")
                     expect(400 <= status < 500, f"{prefix}{path}: {status} {body}")
         state = lab("", "GET", dev=dev)[1]
-        equal((state["holds_timers"], state["faults"]), (False, []))
+        equal((state["holds_timers"], state["pre_vote"], state["faults"]), (False, True, []))
         for port in (server.http(1), dev.http(1)):
             equal(json.loads(http_get(port, "/v1/cluster/shards/1/trace")[2]),
                   {"recording": False, "events": [], "entries": []})

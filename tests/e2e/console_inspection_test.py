@@ -1,5 +1,5 @@
 #!/usr/bin/python3
-# takes: 15 s
+# takes: 35 s
 """The routes that show replicas to the console: commands in logs, the lab's record of a Raft group,
 and the copies of a leaderless key. The cases build on each other."""
 import base64
@@ -118,6 +118,74 @@ def timers():
     wait_until(lambda: http_get(cluster().http(first), TRACE)[0] == 200 and not fired(first)
                and get(TRACE, first)["events"] and state(first)[2], 30,
                "the restarted node follows, and repeats no timeout")
+
+
+@case("without pre-vote a cut-off node's term rises, also after a restart, but only in that group")
+def pre_vote():
+    def term(node, shard=SHARD):
+        return get(shard, node)["raft"]["term"]
+
+    def rises(node):
+        start = term(node)
+        wait_until(lambda: term(node) >= start + 2, 30, "its term rises")
+
+    def asks_first(node):
+        wait_until(lambda: get(SHARD, node)["raft"]["role"] == "pre-candidate", 30, "a pre-vote")
+
+    lab("/record/1")
+    alone = wait_until(lambda: get(SHARD)["raft"]["leader"], 30, "a leader") % 3 + 1
+    lab(f"/nodes/{alone}/isolate")
+    asks_first(alone)
+    map_term = term(alone, "/v1/cluster/shards/0")
+    expect(not lab("/pre-vote/off")["pre_vote"])
+    rises(alone)
+    equal(term(alone, "/v1/cluster/shards/0"), map_term)
+    lab("/record/0")
+    asks_first(alone)
+    lab("/record/1")
+    lab(f"/nodes/{alone}/rejoin")  # A node that starts alone waits for its peers.
+    pid = lab(f"/nodes/{alone}/restart")["nodes"][alone - 1]["pid"]
+    wait_until(lambda: lab("/record/1")["nodes"][alone - 1]["pid"] not in (0, pid), 30, "a restart")
+    wait_until(lambda: get(SHARD, alone)["raft"]["leader"], 60, "it knows a leader again")
+    lab(f"/nodes/{alone}/isolate")
+    rises(alone)
+    expect(lab("/pre-vote/on")["pre_vote"])
+    asks_first(alone)
+    raised = term(alone)
+    lab("/pre-vote/off")
+    expect(lab("/heal")["pre_vote"])
+    settled(cluster().resp(alone), "SET", "rejoined", 1)
+    wait_until(lambda: min(map(term, (1, 2, 3))) > raised, 30, "all have passed the raised term")
+
+
+@case("the end of a lease undoes the faults that were caused under it, and no others")
+def leases():
+    def faults_of(state):
+        return (state["cut_links"], state["holds_timers"], state["pre_vote"], state["lease"],
+                [node["state"] for node in state["nodes"]])
+
+    by_hand = ([[1, 2], [1, 3]], False, True, None, ["running"] * 3)
+    lab("/record/1")
+    lab("/links/1/2/cut")
+    for is_returned in (True, False):
+        lab("/links/1/3/restore")
+        number = lab("/lease/take")["lease"]
+        for path in ("/nodes/3/isolate", "/links/1/2/cut", "/timers/hold", "/pre-vote/off",
+                     "/nodes/2/pause"):
+            lab(f"{path}?lease={number}")
+        equal(faults_of(lab("/links/3/1/cut")),
+              ([[1, 2], [1, 3], [2, 3]], True, False, number, ["running", "paused", "running"]))
+        lab("/lease/take", 409)
+        lab("/lease/return", 400)
+        lab("/heal?lease=first", 400)
+        lab(f"/heal?lease={number + 1}", 409)
+        if is_returned:
+            lab(f"/lease/return?lease={number}")
+        wait_until(lambda: lab("/record/1")["lease"] is None, 60, "the lease ends")
+        lab(f"/nodes/3/isolate?lease={number}", 409)
+        equal(faults_of(lab("/record/1")), by_hand)
+    lab("/heal")
+    settled(cluster().resp(2), "SET", "healed", 1)
 
 
 @case("a node that missed a write is refused a vote, and the record says that its log is behind",

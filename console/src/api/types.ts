@@ -331,6 +331,9 @@ export interface LabState {
   nodes: LabNode[];
   cut_links: number[][];
   holds_timers: boolean;
+  pre_vote: boolean;
+  /** The number of the lease that an experiment holds. */
+  lease: number | null;
   faults: {
     at_us: number;
     action: string;

@@ -19,7 +19,7 @@ export type LabControl = ReturnType<typeof useLab>;
 let access: Access | undefined;
 
 /** The Raft experiment that this page is running. It goes on while other views are open. */
-export const runningExperiment = new Store<{ title?: string }>({});
+export const runningExperiment = new Store<{ title?: string; cancel?: () => void }>({});
 
 async function askLab(base: string, path: string, method = "GET"): Promise<LabState> {
   access ??= await requestJson<Access>(base, "/v1/cluster/lab");
@@ -53,16 +53,25 @@ export function useLab(isAllowed: boolean, base: string, members: Member[], shar
       member: members.findLast(({ addresses }) => addresses.peer === node.peer),
     }),
   );
+  const { data } = loaded;
   const processOf = (node: number) => processes.find(({ member }) => member?.number === node);
   return {
     loaded,
     processes,
     isExperimenting,
+    /** Whether Heal would change anything. */
+    canHeal:
+      data !== undefined &&
+      (data.cut_links.length > 0 ||
+        data.nodes.some(({ isolated }) => isolated) ||
+        data.holds_timers ||
+        !data.pre_vote),
     error,
     post,
     /** Runs a request of the user, and keeps its failure in `error`. */
     run,
     act: (path: string) => run(() => post(path)),
+    renew: (lease: number) => askLab(base, `?lease=${lease}`),
     faults: async () => (await askLab(base, "")).faults,
     processOf,
     /** Names the processes of these members, for a path. */

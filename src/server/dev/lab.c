@@ -4,315 +4,36 @@
 #include "base/os/clock.h"
 #include "base/os/heap.h"
 #include "front/http/answer.h"
+#include "front/http/keys/options.h"
 #include "front/http/origin.h"
+#include "server/dev/lab_faults.h"
 #include "server/probe.h"
 #include "server/server_private.h"
 
 #include <errno.h>
-#include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
 
-#define LAB_FAULTS_MAX 64
-/* A hold of the nodes' election timers ends after this time, even if the console that ordered it
- * has crashed. */
-#define LAB_HOLD_MS     60000
-#define NODES_PATH      "/v1/lab/nodes/"
-#define HOLD_PATH       "/v1/lab/timers/hold"
-#define RELEASE_PATH    "/v1/lab/timers/release"
-#define RECORD_PATH     "/v1/lab/record/"
 #define RAFT_KEYS_GROUP 1
 
+struct lab_dialect {
+    struct http_dialect http; /* First, so that a session's dialect leads to its lab. */
+    struct lab *lab;
+};
+
 struct lab {
-    struct http_dialect dialect; /* First, so that a session's dialect is its struct lab. */
-    struct env env;              /* Provides only a clock. */
+    struct lab_dialect dialect;
+    struct env env; /* Provides only a clock. */
     struct front front;
     struct loop *loop;
     struct listener *listener;
     struct probe *probe; /* Owned; may be NULL. */
     struct lab_board *board;
     struct dev_layout *layout; /* Borrowed. */
-    json_t *faults;            /* Owned: the latest actions, for replays. */
+    struct lab_faults faults;
 };
 
-/* --- Faults --- */
-
-static void send_signal(const struct dev_child *child, int number)
-{
-    if (child->pid != 0) {
-        (void)kill(child->pid, number); /* Harmless if the child has just ended. */
-    }
-}
-
-static uint64_t bit_of(const struct dev_child *child)
-{
-    return UINT64_C(1) << (child->number - 1);
-}
-
-static void kill_node(const struct lab *lab, struct dev_child *child)
-{
-    (void)lab;
-    child->fault = DEV_FAULT_KILLED;
-    send_signal(child, SIGKILL);
-}
-
-static void restart_node(const struct lab *lab, struct dev_child *child)
-{
-    (void)lab;
-    child->fault = DEV_FAULT_RESTARTING;
-    child->restart_at_ms = 0;
-    send_signal(child, SIGKILL);
-}
-
-static void pause_node(const struct lab *lab, struct dev_child *child)
-{
-    (void)lab;
-    if (child->fault == DEV_FAULT_NONE && child->pid != 0) {
-        child->fault = DEV_FAULT_PAUSED;
-        send_signal(child, SIGSTOP);
-    }
-}
-
-static void resume_node(const struct lab *lab, struct dev_child *child)
-{
-    (void)lab;
-    if (child->fault == DEV_FAULT_PAUSED) {
-        child->fault = DEV_FAULT_NONE;
-        send_signal(child, SIGCONT);
-    }
-}
-
-static void stop_node(const struct lab *lab, struct dev_child *child)
-{
-    resume_node(lab, child);
-    child->fault = DEV_FAULT_KILLED;
-    send_signal(child, SIGTERM);
-}
-
-/* Starts the node unless its process is running. The supervisor then polls the node until it is
- * ready. */
-static void start_node(const struct lab *lab, struct dev_child *child)
-{
-    resume_node(lab, child);
-    if (child->pid == 0 || child->fault == DEV_FAULT_KILLED) {
-        child->fault = DEV_FAULT_RESTARTING;
-    }
-    child->is_ready = false;
-    child->has_failed = false;
-    child->reason[0] = '\0';
-    child->awaited_until_ms = clock_monotonic_ms() + DEV_START_WAIT_MS;
-}
-
-static void isolate_node(const struct lab *lab, struct dev_child *child)
-{
-    lab->board->partition |= bit_of(child);
-}
-
-static void rejoin_node(const struct lab *lab, struct dev_child *child)
-{
-    lab->board->partition &= ~bit_of(child);
-}
-
-static const char *state_text(const struct dev_child *child)
-{
-    switch (child->fault) {
-    case DEV_FAULT_KILLED: return "killed";
-    case DEV_FAULT_RESTARTING: return "restarting";
-    case DEV_FAULT_PAUSED: return "paused";
-    case DEV_FAULT_NONE: break;
-    }
-    return child->pid != 0 ? "running" : "exited";
-}
-
-/* Lists the pairs of nodes that cannot reach each other. */
-static json_t *make_cut_links(const struct lab *lab)
-{
-    json_t *links = json_array();
-    for (size_t a = 0; a < lab->layout->count; a++) {
-        for (size_t b = a + 1; b < lab->layout->count; b++) {
-            if (lab_separates(lab->board->partition, a, b)) {
-                (void)json_array_append_new(links, json_pack("[i,i]", (int)a + 1, (int)b + 1));
-            }
-        }
-    }
-    return links;
-}
-
-/* Records an action in `faults`, and takes ownership of `nodes`. `at_us` is taken before the
- * action, so that it precedes the action's effects. */
-static void note_fault(const struct lab *lab, const char *action, json_t *nodes, uint64_t at_us)
-{
-    json_t *states = json_array();
-    for (size_t i = 0; i < lab->layout->count; i++) {
-        (void)json_array_append_new(states, json_string(state_text(&lab->layout->children[i])));
-    }
-    if (json_array_size(lab->faults) == LAB_FAULTS_MAX) {
-        (void)json_array_remove(lab->faults, 0);
-    }
-    (void)json_array_append_new(lab->faults,
-                                json_pack("{s:I,s:s,s:o,s:o,s:o}", "at_us", (json_int_t)at_us,
-                                          "action", action, "nodes", nodes, "states", states,
-                                          "cut_links", make_cut_links(lab)));
-}
-
-/* Restoring a link that crosses the partition replaces the partition by cuts of single links. */
-static void restore_link(const struct lab *lab, size_t a, size_t b)
-{
-    const uint64_t partition = lab->board->partition & ~lab_link_bit(a, b);
-    uint64_t cuts = 0;
-    for (size_t i = 0; i < lab->layout->count; i++) {
-        for (size_t j = 0; j < i; j++) {
-            cuts |= lab_separates(partition, i, j) ? lab_link_bit(i, j) : 0;
-        }
-    }
-    lab->board->partition = lab_separates(partition, a, b) ? cuts & ~lab_link_bit(a, b) : partition;
-}
-
-static bool names_link(struct bytes path, size_t a, size_t b, const char *action)
-{
-    char wanted[80];
-    (void)snprintf(wanted, sizeof wanted, "/v1/lab/links/%zu/%zu/%s", a + 1, b + 1, action);
-    return a != b && bytes_equal(path, bytes_of_text(wanted));
-}
-
-static bool act_on_link(const struct lab *lab, struct bytes path, uint64_t at_us)
-{
-    for (size_t a = 0; a < lab->layout->count; a++) {
-        for (size_t b = 0; b < lab->layout->count; b++) {
-            const bool cuts = names_link(path, a, b, "cut");
-            if (cuts) {
-                lab->board->partition |= lab_link_bit(a, b);
-            } else if (names_link(path, a, b, "restore")) {
-                restore_link(lab, a, b);
-            } else {
-                continue;
-            }
-            note_fault(lab, cuts ? "cut" : "restore", json_pack("[i,i]", (int)a + 1, (int)b + 1),
-                       at_us);
-            return true;
-        }
-    }
-    return false;
-}
-
-static bool choose_recording(const struct lab *lab, struct bytes path)
-{
-    const size_t start = strlen(RECORD_PATH);
-    int64_t group = 0;
-    if (!bytes_starts_with(path, RECORD_PATH) ||
-        !bytes_to_int64(bytes_of(path.data + start, path.size - start), &group) || group < 0 ||
-        group > UINT32_MAX) {
-        return false;
-    }
-    lab->board->recorded_group = (uint32_t)group;
-    lab->board->is_recording = true;
-    return true;
-}
-
-/* Reads /v1/lab/nodes/LIST/ACTION. Returns a bit for each listed node; 0 for another path. */
-static uint64_t parse_nodes(const struct lab *lab, struct bytes path, struct bytes *out_action)
-{
-    if (!bytes_starts_with(path, NODES_PATH)) {
-        return 0;
-    }
-    uint64_t places = 0;
-    for (size_t at = strlen(NODES_PATH); at + 1 < path.size; at += 2) {
-        const size_t place = (size_t)path.data[at] - '1'; /* NODES_MAX has one digit. */
-        if (place >= lab->layout->count) {
-            return 0;
-        }
-        places |= UINT64_C(1) << place;
-        if (path.data[at + 1] == '/') {
-            *out_action = bytes_of(path.data + at + 2, path.size - at - 2);
-            return places;
-        }
-        if (path.data[at + 1] != ',') {
-            return 0;
-        }
-    }
-    return 0;
-}
-
-static json_t *make_numbers(uint64_t places)
-{
-    json_t *numbers = json_array();
-    for (size_t i = 0; i < NODES_MAX; i++) {
-        if ((places >> i & 1) != 0) {
-            (void)json_array_append_new(numbers, json_integer((json_int_t)i + 1));
-        }
-    }
-    return numbers;
-}
-
-static bool act_on_nodes(const struct lab *lab, struct bytes path, uint64_t at_us)
-{
-    static const struct {
-        const char *name;
-        void (*run)(const struct lab *lab, struct dev_child *child);
-    } actions[] = {{"kill", kill_node},     {"restart", restart_node}, {"pause", pause_node},
-                   {"resume", resume_node}, {"isolate", isolate_node}, {"rejoin", rejoin_node},
-                   {"stop", stop_node},     {"start", start_node}};
-    struct bytes action = {0};
-    const uint64_t places = parse_nodes(lab, path, &action);
-    for (size_t j = 0; places != 0 && j < sizeof actions / sizeof actions[0]; j++) {
-        if (!bytes_equal(action, bytes_of_text(actions[j].name))) {
-            continue;
-        }
-        for (size_t i = 0; i < lab->layout->count; i++) {
-            if ((places >> i & 1) != 0) {
-                actions[j].run(lab, &lab->layout->children[i]);
-            }
-        }
-        note_fault(lab, actions[j].name, make_numbers(places), at_us);
-        return true;
-    }
-    return false;
-}
-
-/* Returns a bit for each node that the path tells to time out. */
-static uint64_t parse_timeouts(const struct lab *lab, struct bytes path)
-{
-    struct bytes action = {0};
-    const uint64_t places = parse_nodes(lab, path, &action);
-    return bytes_equal(action, bytes_of_text("timeout")) ? places : 0;
-}
-
-static bool needs_recording(const struct lab *lab, struct bytes path)
-{
-    return parse_timeouts(lab, path) != 0 || bytes_equal(path, bytes_of_text(HOLD_PATH)) ||
-           bytes_equal(path, bytes_of_text(RELEASE_PATH));
-}
-
-static bool act_on_timers(const struct lab *lab, struct bytes path, uint64_t at_us)
-{
-    const uint64_t places = parse_timeouts(lab, path);
-    const bool holds = bytes_equal(path, bytes_of_text(HOLD_PATH));
-    if (places != 0) {
-        lab_board_order_timeouts(lab->board, places);
-        note_fault(lab, "timeout", make_numbers(places), at_us);
-        return true;
-    }
-    if (!holds && !bytes_equal(path, bytes_of_text(RELEASE_PATH))) {
-        return false;
-    }
-    lab->board->holds_until_ms = holds ? clock_monotonic_ms() + LAB_HOLD_MS : 0;
-    note_fault(lab, holds ? "hold" : "release", json_array(), at_us);
-    return true;
-}
-
-/* False: the path names no action. */
-static bool apply_action(const struct lab *lab, struct bytes path)
-{
-    const uint64_t at_us = clock_monotonic_us();
-    if (bytes_equal(path, bytes_of_text("/v1/lab/heal"))) {
-        lab->board->partition = 0;
-        lab->board->holds_until_ms = 0;
-        note_fault(lab, "heal", json_array(), at_us);
-        return true;
-    }
-    return act_on_nodes(lab, path, at_us) || act_on_timers(lab, path, at_us) ||
-           act_on_link(lab, path, at_us) || choose_recording(lab, path);
-}
+/* --- Requests --- */
 
 /* Adds a node if the request starts the one after the last. False: `error` says why that failed. */
 static bool grow_on_request(const struct lab *lab,
@@ -327,8 +48,6 @@ static bool grow_on_request(const struct lab *lab,
     return !is_wanted || !dev_layout_can_grow(lab->layout) ||
            dev_layout_grow(lab->layout, error, error_size);
 }
-
-/* --- Requests --- */
 
 /* Adds the outcome of the last `start`, if there was one. */
 static void describe_start(const struct dev_child *child, json_t *node)
@@ -352,17 +71,18 @@ static json_t *make_state(const struct lab *lab)
         json_t *address = child->server[0] != '\0'
                               ? json_string(child->server)
                               : json_sprintf("127.0.0.1:%u", (unsigned)child->port);
-        json_t *node =
-            json_pack("{s:i,s:o,s:s,s:b,s:s,s:o,s:i}", "number", (int)child->number, "http",
-                      json_sprintf("127.0.0.1:%u", child->port + 1U), "state", state_text(child),
-                      "isolated", (lab_board_partition(lab->board) & bit_of(child)) != 0, "name",
-                      child->name, "address", address, "pid", (int)child->pid);
+        json_t *node = json_pack("{s:i,s:o,s:s,s:b,s:s,s:o,s:i}", "number", (int)child->number,
+                                 "http", json_sprintf("127.0.0.1:%u", child->port + 1U), "state",
+                                 lab_faults_state_of(child), "isolated",
+                                 (lab_board_partition(lab->board) >> i & 1) != 0, "name",
+                                 child->name, "address", address, "pid", (int)child->pid);
         (void)json_object_set_new(node, "peer", json_string(child->peer));
         describe_start(child, node);
         (void)json_array_append_new(nodes, node);
     }
-    return json_pack("{s:o,s:o,s:b,s:O}", "nodes", nodes, "cut_links", make_cut_links(lab),
-                     "holds_timers", lab_board_holds_timers(lab->board), "faults", lab->faults);
+    json_t *state = json_pack("{s:o}", "nodes", nodes);
+    lab_faults_describe(&lab->faults, state);
+    return state;
 }
 
 static bool has_token(const struct lab *lab, const struct http_request *request)
@@ -391,9 +111,61 @@ static bool is_console(const struct lab *lab, struct bytes origin)
     return false;
 }
 
+static void answer_conflict(struct http_session *http, const char *message)
+{
+    http_answer_error(http, 409, "conflict", message, bytes_of(NULL, 0));
+}
+
+static void answer_result(struct http_session *http, const struct lab *lab, enum lab_result result)
+{
+    switch (result) {
+    case LAB_DONE: http_answer_json(http, 200, make_state(lab)); break;
+    case LAB_NOT_RECORDING:
+        answer_conflict(http, "timers and pre-vote are those of the recorded group: first POST "
+                              "/v1/lab/record/SHARD");
+        break;
+    case LAB_LEASE_TAKEN: answer_conflict(http, "another experiment is running"); break;
+    case LAB_NEEDS_LEASE:
+        http_answer_error(http, 400, "bad_parameter", "name the lease with ?lease=NUMBER",
+                          bytes_of_text("lease"));
+        break;
+    case LAB_UNKNOWN_PATH:
+        http_answer_error(
+            http, 404, "not_found",
+            "possible here: GET /v1/lab, POST /v1/lab/heal, POST /v1/lab/nodes/N/ "
+            "with stop, kill, start, restart, pause, resume, isolate, rejoin or timeout, POST "
+            "/v1/lab/links/A/B/ with cut or restore, POST /v1/lab/timers/ with hold or release, "
+            "POST /v1/lab/pre-vote/ with off or on, POST /v1/lab/lease/ with take or return, "
+            "POST /v1/lab/record/SHARD",
+            http->request.path);
+        break;
+    }
+}
+
+/* Serves a request that has the token. */
+static void serve_authorized(struct http_session *http, struct lab *lab)
+{
+    const struct http_request *request = &http->request;
+    int64_t lease = 0;
+    char error[400];
+    if (!http_query_number(http, "lease", 1, UINT32_MAX, &lease)) {
+        answer_result(http, lab, LAB_NEEDS_LEASE);
+    } else if (lease != 0 && !lab_faults_renew(&lab->faults, (uint32_t)lease)) {
+        answer_conflict(http, "the experiment's lease has ended, and its faults are undone");
+    } else if (!grow_on_request(lab, request, error, sizeof error)) {
+        answer_conflict(http, error);
+    } else if (request->method == HTTP_METHOD_POST) {
+        answer_result(http, lab, lab_faults_apply(&lab->faults, request->path, lease != 0));
+    } else {
+        const bool is_known = request->method == HTTP_METHOD_GET &&
+                              bytes_equal(request->path, bytes_of_text("/v1/lab"));
+        answer_result(http, lab, is_known ? LAB_DONE : LAB_UNKNOWN_PATH);
+    }
+}
+
 static void serve(struct http_session *http)
 {
-    const struct lab *lab = (const void *)http->dialect;
+    struct lab *lab = ((const struct lab_dialect *)(const void *)http->dialect)->lab;
     const struct http_request *request = &http->request;
     struct bytes origin = {0};
     const bool is_page = http_header_find(request, "ORIGIN", &origin);
@@ -412,33 +184,7 @@ static void serve(struct http_session *http)
                           bytes_of(NULL, 0));
         return;
     }
-    char error[400];
-    if (!grow_on_request(lab, request, error, sizeof error)) {
-        http_answer_error(http, 409, "conflict", error, bytes_of(NULL, 0));
-        return;
-    }
-    if (request->method == HTTP_METHOD_POST && !lab->board->is_recording &&
-        needs_recording(lab, request->path)) {
-        http_answer_error(http, 409, "conflict",
-                          "timers are those of the recorded group: first POST /v1/lab/record/SHARD",
-                          bytes_of(NULL, 0));
-        return;
-    }
-    const bool is_known = request->method == HTTP_METHOD_POST
-                              ? apply_action(lab, request->path)
-                              : request->method == HTTP_METHOD_GET &&
-                                    bytes_equal(request->path, bytes_of_text("/v1/lab"));
-    if (!is_known) {
-        http_answer_error(
-            http, 404, "not_found",
-            "possible here: GET /v1/lab, POST /v1/lab/heal, POST /v1/lab/nodes/N/ "
-            "with stop, kill, start, restart, pause, resume, isolate, rejoin or timeout, POST "
-            "/v1/lab/links/A/B/ with cut or restore, POST /v1/lab/timers/ with hold or release, "
-            "POST /v1/lab/record/SHARD",
-            request->path);
-        return;
-    }
-    http_answer_json(http, 200, make_state(lab));
+    serve_authorized(http, lab);
 }
 
 static void refuse(struct http_session *http, int status, const char *reason)
@@ -453,7 +199,7 @@ static void *on_opened(void *context, struct connection *connection, const char 
     struct lab *lab = context;
     struct session *session =
         session_new(&lab->front, SESSION_HTTP, peer, clients_wake, connection);
-    session_set_dialect(session, &lab->dialect);
+    session_set_dialect(session, &lab->dialect.http);
     return session;
 }
 
@@ -492,13 +238,12 @@ struct lab *lab_new(struct dev_layout *layout,
                     size_t error_size)
 {
     struct lab *lab = heap_alloc(sizeof *lab);
-    lab->dialect = (struct http_dialect){.name = "lab", .serve = serve, .refuse = refuse};
+    lab->dialect = (struct lab_dialect){{.name = "lab", .serve = serve, .refuse = refuse}, lab};
     lab->env.monotonic_ms = now_ms;
     lab->front.env = &lab->env;
     lab->loop = loop_new(&(struct loop_owner){lab, no_turn, no_deadline});
     lab->layout = layout;
     json_set_alloc_funcs(heap_alloc_raw, heap_free); /* Sessions set the same allocator later. */
-    lab->faults = json_array();
     struct address address = {0};
     (void)snprintf(address.host, sizeof address.host, "%s", dev_launch_host(launch));
     address.port = launch->is_open ? (uint16_t)(layout->children[0].port + DEV_LAB_OFFSET) : 0;
@@ -516,6 +261,7 @@ struct lab *lab_new(struct dev_layout *layout,
     for (size_t i = 0; i < NODES_MAX; i++) {
         (void)address_parse(layout->children[i].peer, &lab->board->peers[i]); /* Empty if unused. */
     }
+    lab_faults_init(&lab->faults, lab->board, layout);
     lab->board->recorded_group = RAFT_KEYS_GROUP;
     lab->board->is_recording = layout->profile->system == DEV_RAFT_KEYS;
     take_probe(lab);
@@ -527,12 +273,7 @@ void lab_free(struct lab *lab)
     if (lab == NULL) {
         return;
     }
-    for (size_t i = 0; lab->board != NULL && i < lab->layout->count; i++) {
-        resume_node(lab, &lab->layout->children[i]);
-        lab->board->partition = 0;
-        lab->board->holds_until_ms = 0;
-    }
-    json_decref(lab->faults);
+    lab_faults_deinit(&lab->faults);
     listener_close(lab->listener);
     probe_free(lab->probe);
     loop_free(lab->loop);
@@ -548,4 +289,5 @@ const struct lab_board *lab_board_of(const struct lab *lab)
 void lab_serve(struct lab *lab, uint32_t wait_ms)
 {
     loop_run_once(lab->loop, wait_ms);
+    lab_faults_expire(&lab->faults);
 }

@@ -23,7 +23,8 @@ struct lab *lab_new(struct dev_layout *layout,
 void lab_free(struct lab *lab);
 /* Returns the board, which has the lab's port and token. Borrowed until lab_free. */
 const struct lab_board *lab_board_of(const struct lab *lab);
-/* Serves the requests that come within `wait_ms`; may return sooner. */
+/* Serves the requests that come within `wait_ms`; may return sooner. Also ends an expired lease
+ * (lab_faults.h). */
 void lab_serve(struct lab *lab, uint32_t wait_ms);
 
 #endif

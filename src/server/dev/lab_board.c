@@ -78,7 +78,6 @@ void lab_board_order_timeouts(struct lab_board *board, uint64_t places)
         counts |= (uint64_t)count << (8 * place);
     }
     board->timeout_counts = counts;
-    board->holds_until_ms = 0;
 }
 
 uint8_t lab_board_timeout_count(const struct lab_board *board, size_t place)

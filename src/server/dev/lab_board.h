@@ -1,6 +1,6 @@
 /* Shared memory through which the lab, the fault injector of `quorate dev`, tells its nodes where
  * it listens, which links are cut, which Raft group to record, and what to do with that group's
- * timers.
+ * timers and pre-vote.
  *
  * The nodes inherit this "board" from the supervisor and only read it. So a partition needs no root
  * rights and no proxy, reaches paused and restarted nodes, and cannot be caused by a client through
@@ -30,6 +30,7 @@ struct lab_board {
      * store orders timeouts on several nodes at once. */
     _Atomic uint64_t timeout_counts;
     _Atomic uint64_t holds_until_ms; /* Election timers stand still until this monotonic time. */
+    _Atomic bool skips_pre_vote;
 };
 
 /* For the supervisor: a board with a new token, which the processes that it starts will inherit.
@@ -43,7 +44,7 @@ void lab_board_close(struct lab_board *board);
 /* The partition as it is now; 0 = there is none, or `board` is NULL. */
 uint64_t lab_board_partition(const struct lab_board *board);
 /* Orders an election timeout on each node whose index in `peers` (its "place") has its bit set in
- * `places`. Also ends a hold of the timers. */
+ * `places`. */
 void lab_board_order_timeouts(struct lab_board *board, uint64_t places);
 /* The number of timeouts ordered for a place up to NODES_MAX, modulo 256. */
 uint8_t lab_board_timeout_count(const struct lab_board *board, size_t place);

@@ -67,7 +67,7 @@ function Bench({ status, members, base }: ViewProps) {
     ({ name, engine }) => name === main?.keyspace && engine === "raft",
   );
   const shard = isRaft ? main?.id : undefined;
-  const { loaded: lab, processes, act, error } = useLab(true, base, members, shard);
+  const { loaded: lab, processes, act, error, canHeal } = useLab(true, base, members, shard);
   const setup = useAction();
   const nodes = processes.flatMap(({ member }) => member ?? []);
   const running = processes.flatMap(({ member, state }) =>
@@ -98,11 +98,7 @@ function Bench({ status, members, base }: ViewProps) {
                   ? `${plural(cutLinks, "link")} cut`
                   : "No partition"}
             </span>
-            <Button
-              kind="primary"
-              disabled={cutOff.length + cutLinks === 0 && !lab.data?.holds_timers}
-              onClick={() => act("/heal")}
-            >
+            <Button kind="primary" disabled={!canHeal} onClick={() => act("/heal")}>
               Heal
             </Button>
           </>
@@ -130,7 +126,7 @@ function Bench({ status, members, base }: ViewProps) {
             <>
               Roles are those in{" "}
               <a href={href("raft", { shard: String(shard) })}>{shardTitle(shard).toLowerCase()}</a>
-              , where you can replay what happened, and run five experiments on Raft.
+              , where you can replay what happened, and run six experiments on Raft.
             </>
           )}
         </p>

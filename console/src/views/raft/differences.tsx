@@ -8,7 +8,9 @@ export function Differences() {
       <p>
         <strong>Pre-vote.</strong> A node that times out first becomes a pre-candidate, and asks
         whether it could win. Only then does it start a new term as a candidate. Nodes that still
-        hear their leader refuse, so one node's timeout cannot depose a working leader.
+        hear their leader refuse, so one node's timeout cannot depose a working leader. So terms do
+        not rise without a majority, whereas in the paper every failed election raises them. Under
+        quorate dev you can switch pre-vote off to see that.
       </p>
       <p>
         <strong>Quiet groups.</strong> The leader of an idle group stops its heartbeats, and its

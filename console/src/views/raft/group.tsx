@@ -91,7 +91,6 @@ export function Group(
   );
   const hasLab = nodes.every(lab.processOf);
   const hasFaults = !step && hasLab && !isRunning;
-  const isHealthy = frame.cutLinks.length === 0 && !lab.loaded.data?.holds_timers;
   const hasRecord = [...recording.traces.values()].some(({ events }) => events.length > 0);
   const replay = async () => {
     await recording.refresh();
@@ -130,7 +129,7 @@ export function Group(
           hasFaults && (
             <>
               Click a node (Shift adds one), or a link's dot{" "}
-              <Button disabled={isHealthy} onClick={() => lab.act("/heal")}>
+              <Button disabled={!lab.canHeal} onClick={() => lab.act("/heal")}>
                 Heal
               </Button>
             </>
@@ -179,6 +178,14 @@ export function Group(
           aside={
             session.lab && (
               <>
+                {hasFaults && !recording.isOff && (
+                  <Check
+                    checked={lab.loaded.data?.pre_vote ?? true}
+                    onChange={(isOn) => lab.act(`/pre-vote/${isOn ? "on" : "off"}`)}
+                  >
+                    Pre-vote
+                  </Check>
+                )}
                 {recording.isOff && lab.loaded.data && !isRunning && (
                   <Button onClick={() => lab.act(`/record/${shard.id}`)}>Record this group</Button>
                 )}

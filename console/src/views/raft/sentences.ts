@@ -138,16 +138,20 @@ function received(change: Change, message: TraceMessage): string {
   }
 }
 
-function timedOut({ outcome, before }: Change): string {
+function timedOut({ outcome, before, state }: Change): string {
   if (outcome === "no-majority") return "has not heard from a majority for an election timeout";
   if (outcome === "disk-stalled") return "cannot lead because its disk is stalled";
-  if (outcome === "fired") return "times out because the lab says so, and becomes a pre-candidate";
-  if (before.role !== "follower") return "times out without a majority, so it tries again";
+  // Without pre-vote it becomes a candidate at once, which `consequences` says.
+  const asksFirst = state.role !== "candidate";
+  if (outcome === "fired")
+    return `times out because the lab says so${asksFirst ? ", and becomes a pre-candidate" : ""}`;
+  if (before.role !== "follower")
+    return `times out without a majority${asksFirst ? ", so it tries again" : ""}`;
   const reason =
     outcome === "leader-exited"
       ? "knows that the leader's process has exited"
       : "times out without hearing from a leader";
-  return `${reason}, so it becomes a pre-candidate`;
+  return asksFirst ? `${reason}, so it becomes a pre-candidate` : reason;
 }
 
 function action(change: Change): string | undefined {
@@ -171,10 +175,13 @@ export function sentenceOf(change: Change): string {
   return `${nodeTitle(change.node)} ${clauses.format(parts) || `is a ${change.state.role}`}.`;
 }
 
-export function faultSentence(fault: string, nodes: number[]): string {
+export function faultSentence(fault: string, nodes: number[], hasCutLinks: boolean): string {
   const named = nodes.length > 0 ? nodeNames(nodes) : "a process outside the cluster";
   const texts: Record<string, string> = {
-    heal: "restores every link",
+    heal: hasCutLinks ? "undoes the experiment's faults" : "restores every link",
+    expire: "undoes the faults of an experiment whose page is gone",
+    "pre-vote-off": "switches pre-vote off",
+    "pre-vote-on": "switches pre-vote on",
     cut: `cuts the link between ${named}`,
     restore: `restores the link between ${named}`,
     isolate: `cuts off ${named}`,

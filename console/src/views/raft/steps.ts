@@ -15,6 +15,8 @@ import { faultSentence, sentenceOf } from "./sentences";
 
 /** A write or an election this soon after another incident is part of it. */
 const INCIDENT_US = 2_000_000;
+/** Further unanswered elections in a row are routine steps. */
+const RETRIES_SHOWN = 2;
 
 /** The group at one moment, live or replayed. */
 export interface Frame {
@@ -110,6 +112,7 @@ export function stepsOf(
   const told = new Set<string>();
   let frame: Frame = { replicas: {}, troubles: {}, cutLinks: [] };
   let incidentUs = -Infinity;
+  let retries = 0; // Repeated elections since the last fault or answer.
   for (const item of [...events, ...faults].sort((a, b) => a.at_us - b.at_us)) {
     const atUs = item.at_us;
     const timers = timersAt(traces, atUs);
@@ -120,8 +123,9 @@ export function stepsOf(
         cutLinks: item.cut_links.map(membersOf),
       };
       told.clear();
+      retries = 0;
       incidentUs = atUs;
-      const text = faultSentence(item.action, membersOf(item.nodes));
+      const text = faultSentence(item.action, membersOf(item.nodes), item.cut_links.length > 0);
       if (steps.length > 0) steps.push({ ...frame, atUs, text, timers, beginsIncident: true });
       continue;
     }
@@ -136,6 +140,8 @@ export function stepsOf(
       : sentenceOf({ ...item, before, log, keyspace });
     if (before === state || hasProgressed(before, state)) told.clear();
     if (told.has(text)) continue;
+    if (cause === "timeout" && before.role === "candidate") retries++;
+    if (cause === "receive") retries = 0;
     told.add(text);
     const isIncident = cause === "local" || (cause === "timeout" && before.leader !== null);
     const beginsIncident = steps.length === 0 || (isIncident && atUs - incidentUs > INCIDENT_US);
@@ -153,7 +159,7 @@ export function stepsOf(
       node,
       message,
       beginsIncident,
-      isRoutine: isRoutine(item, before),
+      isRoutine: isRoutine(item, before) || (retries > RETRIES_SHOWN && state.role === "candidate"),
     });
   }
   return steps;

@@ -1,4 +1,4 @@
-// The five experiments. Each causes its faults, checks in the nodes' records that its subject has
+// The six experiments. Each causes its faults, checks in the nodes' records that its subject has
 // occurred, and words what to notice from those records.
 
 import { nodeName, nodeNames, nodeTitle } from "../../../state/terms";
@@ -147,10 +147,43 @@ async function replacedEntry(run: Runner): Promise<Observation> {
   };
 }
 
+/** One follower is cut off: first with pre-vote, then without it, and then it returns. */
+async function risingTerms(run: Runner): Promise<Observation> {
+  const [alone = 0] = run.followers;
+  await run.cutOff([alone]);
+  const { term } = (
+    await run.event(
+      `${nodeName(alone)} to time out`,
+      ({ node, state }) => node === alone && state.role === "pre-candidate",
+    )
+  ).state;
+  await run.switchPreVoteOff();
+  await run.event(
+    `${nodeName(alone)} to start three terms`,
+    ({ node, state }) => node === alone && state.term >= term + 3,
+  );
+  await run.rejoin([alone]);
+  const deposed = await run.event(
+    `${nodeName(run.leader)} to step down`,
+    ({ node, state }) => node === run.leader && state.role !== "leader",
+  );
+  if (deposed.state.term < term + 3)
+    throw new Error(`${nodeName(run.leader)} stopped leading before ${nodeName(alone)} returned`);
+  const end = await run.event(
+    "the next leader",
+    ({ state }) => state.role === "leader" && state.term >= deposed.state.term,
+  );
+  return {
+    end,
+    notice: `With pre-vote, cut-off ${nodeName(alone)} stayed in term ${term}. Without it, each timeout began a term that it could not win, as in the paper. On its return, its term ${deposed.state.term} deposed ${nodeName(run.leader)}, a working leader, and writes had to wait until ${nodeName(end.node)} won term ${end.state.term}.`,
+  };
+}
+
 export const EXPERIMENTS: Experiment[] = [
   { title: "Election after a timeout", writes: false, holdsTimers: false, perform: election },
   { title: "Split vote", writes: false, holdsTimers: true, perform: splitVote },
   { title: "Candidate with a shorter log", writes: true, holdsTimers: true, perform: shorterLog },
   { title: "Write without a majority", writes: true, holdsTimers: true, perform: noMajority },
   { title: "Deposed leader's entry", writes: true, holdsTimers: true, perform: replacedEntry },
+  { title: "Terms without pre-vote", writes: false, holdsTimers: false, perform: risingTerms },
 ];

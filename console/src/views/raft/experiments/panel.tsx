@@ -8,12 +8,13 @@ import { Button, Notice } from "../../../ui/widgets";
 import { EXPERIMENTS } from "./experiments";
 import { type Episode, EXPERIMENT_KEY, type Experiment, Runner, type Setting } from "./runner";
 
-/** Why no experiment can start. It would otherwise undo the user's own faults. */
+/** Why no experiment can start. The user's own faults would change its outcome. */
 function obstacleOf({ holders, lab }: Setting, replicas: ByNode<Replica>): string | undefined {
   if (holders.length < 3) return "The experiments need a group of at least three nodes.";
   if (holders.some(({ number }) => lab.processOf(number)?.state !== "running"))
     return "To run an experiment, first start or resume every node.";
-  if (lab.loaded.data?.cut_links.length) return "To run an experiment, first press Heal.";
+  if (lab.loaded.data?.lease) return "Another page is running an experiment.";
+  if (lab.canHeal) return "To run an experiment, first press Heal.";
   if (!holders.every(({ number }) => fresh(replicas[number])?.raft?.voter))
     return "The experiments wait until every node answers as a voter.";
   return undefined;
@@ -23,17 +24,18 @@ export function Experiments(props: {
   setting: Setting;
   replicas: ByNode<Replica>;
   mayWrite: boolean;
-  onEnd: (episode: Episode) => void;
+  onEnd: (episode?: Episode) => void;
 }) {
-  const current = useStore(runningExperiment).title;
+  const { title: current, cancel } = useStore(runningExperiment);
   const obstacle = current ? `Running: ${current}…` : obstacleOf(props.setting, props.replicas);
   const mayWrite = props.mayWrite && props.setting.shard.keyspace !== null;
   const start = async (experiment: Experiment) => {
-    runningExperiment.update({ title: experiment.title });
+    const runner = new Runner(props.setting);
+    runningExperiment.update({ title: experiment.title, cancel: () => runner.cancel() });
     try {
-      props.onEnd(await new Runner(props.setting).run(experiment));
+      props.onEnd(await runner.run(experiment));
     } finally {
-      runningExperiment.update({ title: undefined });
+      runningExperiment.update({ title: undefined, cancel: undefined });
     }
   };
   return (
@@ -48,6 +50,7 @@ export function Experiments(props: {
             {experiment.title}
           </Button>
         ))}
+        {cancel && <Button onClick={cancel}>Cancel</Button>}
       </div>
       <p class="muted small" role="status">
         {obstacle ??

@@ -2,9 +2,10 @@
 // the nodes record, and the repair afterwards.
 //
 // No step relies on being quick. While an experiment sets up its faults, the lab holds the timers.
+// All faults are caused under a lease, so the lab undoes them even if this page dies.
 
 import { runCommand } from "../../../api/commands";
-import { messageOf, request } from "../../../api/http";
+import { ApiError, messageOf, request } from "../../../api/http";
 import type { Shard, TraceEvent } from "../../../api/types";
 import type { Member } from "../../../state/cluster";
 import type { LabControl } from "../../../state/lab";
@@ -16,6 +17,7 @@ import { type Step, stepsOf, timerAt } from "../steps";
 
 export const EXPERIMENT_KEY = "raft-lab";
 const POLL_MS = 50;
+const RENEW_MS = 1000;
 const WAIT_S = 25;
 
 export type NodeEvent = TraceEvent & { node: number };
@@ -58,6 +60,8 @@ export class Runner {
   readonly nodes: number[];
   readonly majority: number;
   private startUs = Infinity; // The time of the first fault.
+  private lease?: number;
+  private isCancelled = false;
   private key?: string;
   private writes: Promise<unknown>[] = [];
 
@@ -98,6 +102,7 @@ export class Runner {
   private async until<T>(awaited: string, find: () => T | undefined | false): Promise<T> {
     const deadline = performance.now() + 1000 * WAIT_S;
     for (;;) {
+      if (this.isCancelled && this.lease !== undefined) throw new Error("cancelled");
       await this.refresh();
       const found = find();
       if (found) return found;
@@ -122,7 +127,7 @@ export class Runner {
   }
 
   private async act(path: string, nodes: number[]): Promise<void> {
-    const { faults } = await this.setting.lab.post(path);
+    const { faults } = await this.setting.lab.post(`${path}?lease=${this.lease}`);
     this.startUs = Math.min(this.startUs, faults.at(-1)?.at_us ?? Infinity);
     // A node reads the lab's orders once in a turn, and a request causes one.
     await Promise.all(nodes.map((node) => request(this.baseOf(node), "/livez")));
@@ -132,6 +137,10 @@ export class Runner {
     return this.act(`/nodes/${this.setting.lab.processList(nodes)}/isolate`, this.nodes);
   }
 
+  rejoin(nodes: number[]): Promise<void> {
+    return this.act(`/nodes/${this.setting.lab.processList(nodes)}/rejoin`, this.nodes);
+  }
+
   cutLink(a: number, b: number): Promise<void> {
     const { processList } = this.setting.lab;
     return this.act(`/links/${processList([a])}/${processList([b])}/cut`, [a, b]);
@@ -139,6 +148,10 @@ export class Runner {
 
   heal(): Promise<void> {
     return this.act("/heal", []);
+  }
+
+  switchPreVoteOff(): Promise<void> {
+    return this.act("/pre-vote/off", []);
   }
 
   releaseTimers(): Promise<void> {
@@ -187,6 +200,7 @@ export class Runner {
   private async begin({ writes, holdsTimers }: Experiment): Promise<void> {
     const { base, shard, lab } = this.setting;
     if (writes) this.key = await findKey(base, shard.keyspace ?? "", shard.id, EXPERIMENT_KEY);
+    this.lease = (await lab.post("/lease/take")).lease ?? undefined;
     await lab.post(`/record/${shard.id}`);
     if (holdsTimers) {
       await this.settle();
@@ -205,17 +219,40 @@ export class Runner {
     );
   }
 
+  private async renewLease(): Promise<void> {
+    // A lease that is lost makes the next fault fail, which ends the experiment.
+    if (this.lease !== undefined) await this.setting.lab.renew(this.lease).catch(() => {});
+  }
+
+  /** Makes the lab undo the experiment's faults. */
+  private async returnLease(): Promise<void> {
+    const { lease } = this;
+    this.lease = undefined;
+    if (lease === undefined) return;
+    await this.setting.lab.post(`/lease/return?lease=${lease}`).catch((error) => {
+      const hasExpired = error instanceof ApiError && error.status === 409;
+      if (!hasExpired) throw error;
+    });
+  }
+
   private async restore(): Promise<void> {
-    await this.heal();
+    if (this.lease === undefined) return;
+    await this.returnLease();
     await Promise.all(this.writes); // A node may still pass a pending write on to the new leader.
     const leader = await this.settle();
     if (this.writes.length > 0) await this.command(leader, "DEL");
   }
 
-  /** Does not throw: the episode says what went wrong. */
-  async run(experiment: Experiment): Promise<Episode> {
+  /** Ends the experiment at its next wait. */
+  cancel(): void {
+    this.isCancelled = true;
+  }
+
+  /** Does not throw: the episode says what went wrong. A clean cancellation has no episode. */
+  async run(experiment: Experiment): Promise<Episode | undefined> {
     const { title, perform } = experiment;
-    const healOnExit = () => void this.heal().catch(() => {});
+    const healOnExit = () => void this.returnLease().catch(() => {});
+    const renewals = setInterval(() => this.renewLease(), RENEW_MS);
     addEventListener("pagehide", healOnExit);
     const outcome = await this.begin(experiment)
       .then(() => perform(this))
@@ -233,6 +270,8 @@ export class Runner {
       (error) => explainError(messageOf(error)),
     );
     removeEventListener("pagehide", healOnExit);
+    clearInterval(renewals);
+    if (this.isCancelled && leftover === undefined) return undefined;
     return { title, steps, notice: outcome.notice, isAsExpected: outcome.isAsExpected, leftover };
   }
 }
