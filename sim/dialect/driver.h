@@ -45,6 +45,7 @@ struct dialect_driver {
     const char *admin_headers;
     bool has_delete;
     bool has_list;
+    bool withdraws_additions; /* A node that falls silent while it is added is removed again. */
     bool
         needs_majority; /* The data is in Raft groups, which must keep a majority of their disks. */
     uint32_t deadline_ms; /* A running node answers a request on a key within this time. */

@@ -84,16 +84,21 @@ static uint32_t find_evictable(const struct testbed_round *round)
     return hosts;
 }
 
+uint32_t evictions_withdrawable(const struct testbed *bed)
+{
+    return bed->driver->withdraws_additions ? bed->round.added & bed->round.impaired : 0;
+}
+
 void evictions_check(struct testbed *bed, const struct cluster_map *map)
 {
+    const uint32_t named = bed->round.removed | evictions_withdrawable(bed);
     for (size_t i = 0; i < map->node_count; i++) {
         const node_id place = hosts_place_of(&map->nodes[i]);
         const bool is_replaced =
             cluster_map_node_by_peer(map, cluster_address_bytes(&map->nodes[i].peer)) !=
             &map->nodes[i];
         if (!is_replaced && map->nodes[i].state == CLUSTER_NODE_REMOVING &&
-            ((bed->round.removed | bed->round.wiped | find_evictable(&bed->round)) &
-             host_bit(place)) == 0) {
+            ((named | bed->round.wiped | find_evictable(&bed->round)) & host_bit(place)) == 0) {
             violation_report(
                 &bed->violation, "eviction",
                 "host %u is removed, although no client named it and it blocks no command", place);

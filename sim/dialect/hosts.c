@@ -8,6 +8,7 @@
 #include "node/control/map/removal.h"
 #include "node/control/membership/split_brain.h"
 #include "sim/dialect/driver.h"
+#include "sim/dialect/evictions.h"
 #include "sim/dialect/kept_data.h"
 #include "sim/operator/profiles.h"
 #include "sim/world/storage/engine.h"
@@ -56,7 +57,9 @@ static struct recover_disk open_storage(struct testbed *bed, node_id place)
 static void set_data_aside(struct testbed *bed, node_id place)
 {
     kept_data_read(bed, place);
-    if ((bed->round.impaired & host_bit(place)) != 0) {
+    /* A withdrawn addition excuses no lost write. */
+    const uint32_t withdrawn = evictions_withdrawable(bed) & ~bed->round.removed;
+    if ((bed->round.impaired & ~withdrawn & host_bit(place)) != 0) {
         losses_note_lost_disk(bed, place);
     }
 }
@@ -64,8 +67,9 @@ static void set_data_aside(struct testbed *bed, node_id place)
 static int copy_directory(struct testbed *bed, node_id place, struct files *files)
 {
     testbed_trace(bed, "host %u sets a copy of its data aside", place);
+    const uint32_t named = bed->round.removed | evictions_withdrawable(bed);
     if ((bed->round.impaired & host_bit(place)) == 0 ||
-        ((bed->round.removed & host_bit(place)) == 0 && bed->round.evictors == 0)) {
+        ((named & host_bit(place)) == 0 && bed->round.evictors == 0)) {
         violation_report(&bed->violation, "set_aside",
                          "host %u sets data aside, but was not removed during a fault", place);
     }

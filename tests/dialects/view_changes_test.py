@@ -1,7 +1,8 @@
 #!/usr/bin/python3
-# takes: 20 s
+# takes: 50 s
 """View changes of `sharded` and `partitioned` after failures, and the keys that they move."""
 import collections
+import concurrent.futures
 import time
 
 from view_cluster import SETTLE_S, Client, Partitioned, Sharded
@@ -159,6 +160,69 @@ def stays_deleted():
         cluster.wait_until_stable(range(1, 6))
         equal(cluster.add(1, 6), ADDED)
         cluster.wait_until_stable(range(1, 7))
+
+
+def filled_with_much(cluster):
+    """As `filled`, with so much more data that a new replica takes seconds to get it."""
+    for node in cluster.first:
+        cluster.start(node, flags=["--background-rate", "16M"])
+    cluster.wait_until_stable(cluster.first)
+    client = Client(cluster)
+    for number in range(80):
+        client.ask(1, "PUT", f"large{number}", value="v" * 900_000)
+    return client, client.fill(1, 20)
+
+
+def dies_while_added(cluster, node, add):
+    """Kills the node while it is getting the keys of its group. `add` must fail, and say why."""
+    def is_target():
+        page = cluster.native(1, "/v1/cluster")
+        return any(each["number"] in page["shards"][-1]["target"] for each in page["nodes"]
+                   if cluster.node_at(each["address"]) == node)
+    with concurrent.futures.ThreadPoolExecutor(1) as pool:
+        answer = pool.submit(add)
+        wait_until(is_target, SETTLE_S, f"node {node} is a target")
+        cluster.kill(node)
+        status, body = answer.result()
+    equal(status, 503)
+    contains(body["error"], "does not answer")
+    contains(body["error"], cluster.address(node))
+
+
+@case("partitioned: a node that dies while it is added holds up no later change")
+def partitioned_dies_while_added():
+    with Partitioned(range(1, 6), 3) as cluster:
+        client, keys = filled_with_much(cluster)
+        cluster.start(6)
+        cluster.start(7)
+        dies_while_added(cluster, 6, lambda: cluster.add(1, 6))
+        equal(cluster.groups(1), {0: [1, 2, 3], 1: [4, 5]})
+        equal(cluster.add(1, 7)[0], 200)
+        equal(cluster.remove(1, 5)[0], 200)
+        cluster.start(6)
+        wait_until(lambda: cluster.add(1, 6)[0] == 200, SETTLE_S, "node 6 is added")
+        equal(cluster.groups(1), {0: [1, 2, 3], 1: [4, 6, 7]})
+        client.read_back(6, keys)
+
+
+@case("sharded: a node that dies while it is added to a shard holds up no later change")
+def sharded_dies_while_added():
+    with Sharded(range(1, 5), 2) as cluster:
+        client, keys = filled_with_much(cluster)
+        for node in (5, 6, 7):
+            cluster.start(node)
+            cluster.wait_until_stable(range(1, node + 1))
+        dies_while_added(cluster, 5, lambda: cluster.add_member(1, 2, 5))
+        for node in (6, 7):
+            equal(cluster.add_member(1, 2, node), ADDED_TO_SHARD)
+        status, answer = cluster.remove(1, 4)
+        equal(status, 503)
+        contains(answer["error"], "delete that one first")
+        contains(answer["error"], cluster.address(5))
+        equal(cluster.reshard(1, 2), RESHARDED)
+        equal([len(nodes) for nodes in cluster.groups(1).values()], [3, 3])
+        equal(cluster.remove(1, 4), DELETED)
+        client.read_back(1, keys)
 
 
 @case("a restarted replica serves its keys while all other nodes are down", long_only=True)

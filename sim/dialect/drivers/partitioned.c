@@ -147,6 +147,7 @@ const struct dialect_driver PARTITIONED_DRIVER = {
     .http = &partitioned_dialect,
     .admin_headers = FORM,
     .has_delete = true,
+    .withdraws_additions = true,
     .deadline_ms = 1000,
     .draw_layout = draw_layout,
     .configure = configure,

@@ -232,8 +232,8 @@ static bool is_dead(const struct control *control, node_id id)
     return !node_may_answer(control, id) && peer_is_dead(control->links, id);
 }
 
-/* Returns whether the shard's move only drops dead nodes and is blocked by a dead node in its
- * target. No keys are being copied then, so the placement need not wait for the move. */
+/* Returns whether the shard's move only drops dead nodes and is blocked by a dead node that stays
+ * in the cluster. No keys are being copied then, so the placement need not wait for the move. */
 static bool is_held_by_dead(const struct control *control, const struct cluster_shard *shard)
 {
     const struct cluster_members *had[] = {&shard->replicas, &shard->abandoned};
@@ -246,6 +246,11 @@ static bool is_held_by_dead(const struct control *control, const struct cluster_
         }
     }
     bool has_dead = false;
+    for (size_t i = 0; i < shard->abandoned.count; i++) {
+        const struct cluster_node *node =
+            cluster_map_node(control->ctx->view.map, shard->abandoned.nodes[i]);
+        has_dead = has_dead || node->state != CLUSTER_NODE_REMOVING;
+    }
     for (size_t i = 0; i < shard->target.count; i++) {
         if (!cluster_members_have(&shard->replicas, shard->target.nodes[i])) {
             return false;
@@ -253,6 +258,29 @@ static bool is_held_by_dead(const struct control *control, const struct cluster_
         has_dead = has_dead || is_dead(control, shard->target.nodes[i]);
     }
     return has_dead;
+}
+
+/* Ends the placement, and returns true, if a node that is to join the shard does not answer. The
+ * planner cancels a move to a dead node, so asking for that move again would only repeat this. */
+static bool ends_for_silent_node(struct manual_placement *seating,
+                                 const struct cluster_shard *shard)
+{
+    const struct cluster_members *wanted = &seating->shards[shard->index];
+    for (size_t i = 0; i < wanted->count; i++) {
+        const node_id id = wanted->nodes[i];
+        /* The planner's node may have found it dead a moment before this one does. */
+        const bool is_silent = seating->has_told[shard->index]
+                                   ? !node_is_alive(seating->control, id)
+                                   : is_dead(seating->control, id);
+        if (is_silent && !cluster_members_have(&shard->replicas, id) &&
+            !cluster_members_have(&shard->target, id) &&
+            cluster_map_node(seating->control->ctx->view.map, id) != NULL) {
+            seating->silent = id;
+            finish_placement(seating, Q_ESTALE, "a node that is to get keys does not answer");
+            return true;
+        }
+    }
+    return false;
 }
 
 /* Proposes the next missing TARGET command. Returns true if all shards already have the wanted
@@ -278,6 +306,9 @@ static bool is_told(struct manual_placement *seating,
                                             !is_held_by_dead(seating->control, shard));
         if (cluster_members_same(&shard->target, wanted)) {
             continue;
+        }
+        if (ends_for_silent_node(seating, shard)) {
+            return false;
         }
         if (seating->has_told[shard->index]) {
             finish_placement(seating, Q_ESTALE,
@@ -639,6 +670,7 @@ void node_place_replicas(struct control *control, struct manual_placement *seati
     seating->is_planned = seating->plan == NULL;
     seating->known_count = read_targets(seating, seating->known);
     seating->are_gone = false;
+    seating->silent = NODE_NONE;
     (void)snprintf(seating->text, sizeof seating->text,
                    "it is not known yet which nodes are alive");
     seating->deadline_ms = control->ctx->now_ms + seating->timeout_ms;

@@ -64,6 +64,8 @@ struct manual_placement {
      * changed. */
     int result;
     char text[CLUSTER_ANSWER_TEXT_MAX]; /* The reason for `result`; empty with Q_OK. */
+    /* With Q_ESTALE: a node that was to join a shard but does not answer, or else NODE_NONE. */
+    node_id silent;
 
     /* Private. */
     struct list link; /* In policy->seatings. */

@@ -12,6 +12,11 @@
  * its removal was requested (compat/common/node/eviction_check.h), this node stands in for it with
  * an empty replica.
  *
+ * If the node to add dies before it has its keys, the planner cancels the move. The shard would
+ * then wait for that node to confirm that it has no writes to hand over, and no other node could
+ * leave meanwhile. So the change withdraws the invitation: it removes the node from the cluster
+ * again.
+ *
  * The change belongs to the front end, not to the connection: it continues after the client has
  * disconnected or has been answered with a timeout.
  */
@@ -48,6 +53,9 @@ struct view_change {
     uint16_t vacated; /* Id + 1 of the partition with a stand-in (partitioning.h); 0 = unknown. */
     bool has_seated;
     bool is_in_background;
+    uint64_t added_at_epoch;           /* sum_epochs when the node was given its partition. */
+    bool was_empty;                    /* No shard listed the node at that time. */
+    char reason[VIEW_REASON_SIZE_MAX]; /* The text of the 503 after a failed placement. */
     struct node_invitation invitation;
     struct manual_placement seating;
     struct force_single_node going;
@@ -115,6 +123,35 @@ static void answer_change(struct http_session *http,
 
 static void on_seated(struct manual_placement *seating);
 
+/* Whether the node is a replica of any partition, or has yet to hand one over. */
+static bool may_have_keys(const struct node_context *ctx, node_id id)
+{
+    const struct cluster_map *map = node_map(ctx);
+    const keyspace_id keyspace = partitioned_keyspace(ctx)->id;
+    for (size_t i = 0; i < map->shard_count; i++) {
+        const struct cluster_shard *shard = &map->shards[i];
+        if (shard->keyspace == keyspace && (cluster_members_have(&shard->replicas, id) ||
+                                            cluster_members_have(&shard->abandoned, id))) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* Returns a number that changes whenever the replicas of any partition do. */
+static uint64_t sum_epochs(const struct node_context *ctx)
+{
+    const struct cluster_map *map = node_map(ctx);
+    const keyspace_id keyspace = partitioned_keyspace(ctx)->id;
+    uint64_t sum = 0;
+    for (size_t i = 0; i < map->shard_count; i++) {
+        const struct cluster_shard *shard = &map->shards[i];
+        /* A reshard replaces the shards by ones with higher ids. */
+        sum += shard->keyspace == keyspace ? ((uint64_t)shard->group << 32) + shard->epoch : 0;
+    }
+    return sum;
+}
+
 static void place_replicas(struct view_change *change,
                            const struct partitioning *partitions,
                            node_id leaving)
@@ -180,6 +217,9 @@ static bool seat_next(struct view_change *change, struct partitioning *out_parti
     follow_empty_restart(change, out_partitions);
     const bool is_in = partitioning_find(out_partitions, change->node, &number);
     if (change->is_add && !is_in && partitioning_add(out_partitions, change->node)) {
+        const struct node_context *ctx = change->front->node->ctx;
+        change->was_empty = !may_have_keys(ctx, change->node);
+        change->added_at_epoch = sum_epochs(ctx);
         place_replicas(change, out_partitions, NODE_NONE);
         return true;
     }
@@ -244,6 +284,36 @@ static bool try_single_node(struct view_change *change)
     return true;
 }
 
+/* --- Withdrawing the invitation of a node that has died --- */
+
+static void on_withdrawn(struct manual_placement *seating)
+{
+    struct view_change *change = seating->owner;
+    refuse_change(change, 503, change->reason);
+    end_change(change);
+}
+
+/* Starts removing the node whose addition the planner has cancelled, and returns whether it has.
+ * Only a replica accepts writes, so a node that never became one has none to lose. */
+static bool try_withdrawal(struct view_change *change)
+{
+    const struct node_context *ctx = change->front->node->ctx;
+    const struct cluster_node *last =
+        cluster_map_node_by_peer(node_map(ctx), bytes_of_text(change->peer));
+    struct partitioning partitions;
+    uint16_t number = 0;
+    if (!change->was_empty || change->added_at_epoch != sum_epochs(ctx) || last == NULL ||
+        last->id != change->node || change->seating.silent != change->node ||
+        !may_have_keys(ctx, change->node) || !partitioned_read(change->front, &partitions) ||
+        partitioning_find(&partitions, change->node, &number)) {
+        return false;
+    }
+    change->named_at_ms = now_ms(change->front);
+    place_replicas(change, &partitions, change->node);
+    change->seating.done = on_withdrawn;
+    return true;
+}
+
 static void on_seated(struct manual_placement *seating)
 {
     struct view_change *change = seating->owner;
@@ -252,7 +322,8 @@ static void on_seated(struct manual_placement *seating)
         return;
     }
     /* Each placement is derived from a map, so a refusal also means that the map has changed. */
-    const bool is_outdated = result == Q_ESTALE || result == Q_EINVAL;
+    const bool is_outdated =
+        (result == Q_ESTALE && seating->silent == NODE_NONE) || result == Q_EINVAL;
     if (result == Q_ESTALE) {
         change->has_seated = false; /* Even if nothing is left to change, keys may be moving. */
     }
@@ -260,10 +331,12 @@ static void on_seated(struct manual_placement *seating)
         advance_change(change);
         return;
     }
-    char reason[VIEW_REASON_SIZE_MAX];
-    view_name_silent(change->front->node, seating->text, reason);
-    refuse_change(change, 503,
-                  node_sees_majority(change->front->node->control) ? reason : VIEW_NO_QUORUM);
+    view_name_silent(change->front->node, seating->text, change->reason);
+    if (try_withdrawal(change)) {
+        return;
+    }
+    const bool has_quorum = node_sees_majority(change->front->node->control);
+    refuse_change(change, 503, has_quorum ? change->reason : VIEW_NO_QUORUM);
     if (result == Q_EUNAVAILABLE && !change->is_in_background) {
         change->is_in_background = true;
         advance_change(change);

@@ -137,16 +137,40 @@ static int check_survivor(const struct node *node, struct manual_placement *seat
     return result;
 }
 
-static void evict_silent(const struct links *links,
-                         struct manual_placement *seating,
-                         uint16_t index)
+/* Returns a silent member without a shard whose last writes this shard still waits for, as after a
+ * cancelled move to it; or NODE_NONE. No other node can finish leaving the shard meanwhile. */
+static node_id find_silent_abandoned(const struct node *node,
+                                     struct manual_placement *seating,
+                                     uint16_t index)
+{
+    const struct cluster_members *abandoned = &shard_at(node->ctx, index)->abandoned;
+    for (size_t i = 0; i < abandoned->count; i++) {
+        const node_id id = abandoned->nodes[i];
+        bool is_evicted = false;
+        for (size_t k = 0; k < seating->evicted_count; k++) {
+            is_evicted = is_evicted || seating->evicted[k] == id;
+        }
+        if (!is_evicted && is_silent(node->links, seating, id) && shard_of(seating, id) == NULL &&
+            view_has(cluster_map_node(node_map(node->ctx), id))) {
+            return id;
+        }
+    }
+    return NODE_NONE;
+}
+
+static void evict_silent(const struct node *node, struct manual_placement *seating, uint16_t index)
 {
     const struct cluster_members before = seating->shards[index];
     for (size_t i = 0; i < before.count; i++) {
-        if (is_silent(links, seating, before.nodes[i])) {
+        if (is_silent(node->links, seating, before.nodes[i])) {
             leave_out(&seating->shards[index], before.nodes[i]);
             seating->evicted[seating->evicted_count++] = before.nodes[i];
         }
+    }
+    node_id id = find_silent_abandoned(node, seating, index);
+    while (id != NODE_NONE) {
+        seating->evicted[seating->evicted_count++] = id;
+        id = find_silent_abandoned(node, seating, index);
     }
 }
 
@@ -229,7 +253,9 @@ int sharded_plan_removal(const struct node *node, struct manual_placement *seati
         if (members->count == 0) {
             return set_message(seating, Q_EINVAL, "This replica is the only one of its shard");
         }
-        if (is_live && count_live(node->links, seating, members) < members->count) {
+        const uint16_t index = (uint16_t)(members - seating->shards);
+        if (is_live && (count_live(node->links, seating, members) < members->count ||
+                        find_silent_abandoned(node, seating, index) != NODE_NONE)) {
             return set_message(
                 seating, Q_EUNAVAILABLE,
                 "This replica cannot hand over its keys while another one of its shard is "
@@ -273,7 +299,7 @@ int sharded_plan_member(const struct node *node,
     }
     const bool is_resharding = keyspace_of(node->ctx)->next_count > 0;
     if (is_resharding || !can_grow(node, seating, index)) {
-        evict_silent(node->links, seating, index);
+        evict_silent(node, seating, index);
     }
     if (seating->evicted_count > 0) {
         return Q_OK;
@@ -347,6 +373,25 @@ static bool keep_silent(const struct node *node, struct manual_placement *seatin
     return only_gains && (is_at_rest || can_grow(node, seating, index));
 }
 
+/* Whether a live node is to leave the shard, or has yet to finish leaving it. */
+static bool loses_live_node(const struct node *node,
+                            const struct manual_placement *seating,
+                            uint16_t index)
+{
+    const struct cluster_shard *shard = shard_at(node->ctx, index);
+    const struct cluster_members *had[] = {&shard->replicas, &shard->target, &shard->abandoned};
+    for (size_t k = 0; k < 3; k++) {
+        for (size_t i = 0; i < had[k]->count; i++) {
+            const node_id id = had[k]->nodes[i];
+            if (!is_silent(node->links, seating, id) &&
+                !cluster_members_have(&seating->shards[index], id)) {
+                return true;
+            }
+        }
+    }
+    return false;
+}
+
 /* Evens out the live nodes over the present shards, or else evicts the silent replicas that
  * prevent it. `seating` has the shards without their silent replicas. */
 static void plan_same_count(const struct node *node, struct manual_placement *seating)
@@ -357,12 +402,18 @@ static void plan_same_count(const struct node *node, struct manual_placement *se
     deal_out(node, seating);
     for (uint16_t i = 0; i < seating->shard_count; i++) {
         is_blocked[i] = !keep_silent(node, seating, i);
+    }
+    for (uint16_t i = 0; i < seating->shard_count; i++) {
+        is_blocked[i] = is_blocked[i] || (loses_live_node(node, seating, i) &&
+                                          find_silent_abandoned(node, seating, i) != NODE_NONE);
         is_any_blocked = is_any_blocked || is_blocked[i];
     }
     for (uint16_t i = 0; i < seating->shard_count && is_any_blocked; i++) {
         seating->shards[i] = shard_at(node->ctx, i)->target;
+    }
+    for (uint16_t i = 0; i < seating->shard_count; i++) {
         if (is_blocked[i]) {
-            evict_silent(node->links, seating, i);
+            evict_silent(node, seating, i);
         }
     }
 }
@@ -382,7 +433,7 @@ int sharded_plan_reshard(const struct node *node,
     int result = read_seats(node, seating);
     for (uint16_t i = 0; result == Q_OK && i < seating->shard_count; i++) {
         result = check_survivor(node, seating, i);
-        evict_silent(node->links, seating, i);
+        evict_silent(node, seating, i);
     }
     if (result == Q_OK && shard_count == seating->shard_count &&
         keyspace_of(node->ctx)->next_count == 0) {
