@@ -133,6 +133,23 @@ static void make_overloaded(struct sim_options *out)
     out->fault_interval_us[FAULT_RESET] = SECOND / 50;
 }
 
+/* Replicas that leave their nodes and return, with restarts, between two reads of an archiver. */
+static void make_returning(struct sim_options *out)
+{
+    out->node_count = 3;
+    out->replication = 1;
+    out->shard_count = 4;
+    out->client_count = 2;
+    out->operation_count = 400;
+    out->value_padding_max = 2000;
+    out->duration_us = 40 * SECOND;
+    out->steward_every_us = 300 * MILLISECOND;
+    out->archiver_every_us = 8 * SECOND;
+    out->log_keep_bytes = 1024;
+    out->wal_segment_size = 16384;
+    out->fault_interval_us[FAULT_KILL] = 3 * SECOND;
+}
+
 /* Only faults and changes that no client should notice (sim/fault/benign.h). */
 static void make_benign(struct sim_options *out, uint64_t seed, enum benign_mode mode)
 {
@@ -165,6 +182,7 @@ bool focused_draw(struct sim_options *out)
     case 31: make_benign(out, out->seed, BENIGN_LINKS); return true;
     case 11:
     case 35: make_benign(out, out->seed, BENIGN_CHANGES); return true;
+    case 34: make_returning(out); return true;
     case 45: make_rewinding(out); return true;
     case 10: draw_repairs(out, &prng); return true;
     case 27: draw_forwarding(out, &prng); return true;

@@ -101,6 +101,8 @@
     X(REQUEST_LOCAL_INSTALLING, "a local read is refused while a snapshot is installed")           \
     X(REQUEST_COUNTED, "DBSIZE has counted all keys")                                              \
     X(FEED_FROM_DISK, "an archiver is served from the log on disk")                                \
+    X(FEED_KEPT_LOG, "an archiver is served from a log that its replica has replaced")             \
+    X(KEPT_LOG_LOADED, "a node starts with a replaced log that it has kept for an archiver")       \
     X(FEED_MOVED_TAIL, "an archiver is served from the log of a replica that has moved away")      \
     X(FEED_REMOVED_TAIL, "an archiver is served from the log of a removed shard")                  \
     X(FEED_NOT_CONFIRMED, "a leader gives an archiver no watermark, for lack of a quorum")         \

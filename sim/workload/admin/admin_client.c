@@ -9,6 +9,10 @@
 #include "sim/world/host/process.h"
 #include "sim/world/world.h"
 
+/* With an archiver that reads this rarely, the operator only moves replicas, so that they return to
+ * nodes whose logs it still needs. Reshards would replace the shards before that. */
+#define LAGGING_ARCHIVER_US (5 * SECOND)
+
 static void wake_later(struct world *world)
 {
     const uint64_t in_us = draw_exponential(&world->prng, world->options.steward_every_us);
@@ -228,6 +232,10 @@ static bool draw_command(struct world *world,
     const struct cluster_keyspace *provisional = find_provisional(world, map);
     if (provisional != NULL && prng_chance(&world->prng, 3, 4)) {
         return draw_replacement(world, map, provisional, out);
+    }
+    if (world->options.archiver_every_us >= LAGGING_ARCHIVER_US) {
+        return prng_chance(&world->prng, 1, 4) ? draw_state(world, map, out)
+                                               : draw_target(world, map, out);
     }
     switch (prng_below(&world->prng, 14)) {
     case 0:

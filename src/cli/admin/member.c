@@ -1,6 +1,7 @@
 #include "cli/admin/member.h"
 
 #include "base/os/clock.h"
+#include "cli/admin/archive_risk.h"
 #include "cli/admin/quorum.h"
 #include "cli/admin/status.h"
 #include "cli/connect/locator.h"
@@ -440,6 +441,9 @@ static enum cli_exit change_members(const struct member_request *request, const 
     if ((!names_node || check_node(request, cluster, step->wait == WAIT_GONE)) &&
         (step->change != QUORUM_REPLACED || check_no_other_replacement(request, cluster)) &&
         (is_repeat || check_quorum(request, cluster, step->change, &quorum))) {
+        if (names_node) {
+            archive_risk_warn(&request->client, request->node, step->wait == WAIT_EMPTY);
+        }
         result = apply_step(request, step, &quorum);
     }
     quorum_deinit(&quorum);

@@ -18,6 +18,7 @@
 #include "node/links/peers.h"
 #include "node/links/upgrade.h"
 #include "node/raft/log/archive_holds.h"
+#include "node/raft/log/kept_log.h"
 #include "node/raft/snapshot/snapshot.h"
 
 static void follow_map(struct control *control)
@@ -82,6 +83,9 @@ int control_start(struct control *control, char *error, size_t error_size)
     }
     if (err == Q_OK) {
         err = startup_open_log(control, &recovery, error, error_size);
+    }
+    if (err == Q_OK) {
+        err = kept_log_load(control->groups, error, error_size);
     }
     if (err == Q_OK && control->ctx->identity.cluster_id != 0) {
         err = groups_start(control, recovery, error, error_size);

@@ -7,6 +7,7 @@
 #include "node/raft/leader_notices.h"
 #include "node/raft/log/append_batching.h"
 #include "node/raft/log/group_commit.h"
+#include "node/raft/log/kept_log.h"
 #include "node/raft/retention/log_tails.h"
 
 /* Messages of Raft that leave together at the end of the turn (raft_batch.c). */
@@ -77,6 +78,7 @@ struct groups {
     struct victims *victims;             /* Owned. */
     struct raft_trace *trace; /* Owned; NULL unless a group is traced (inspect/trace.h). */
     struct log_tails log_tails;
+    struct kept_log kept_log;
     struct memory_limits memory_limits;
     struct long_entry *long_entry;      /* Owned; NULL until an entry needs it. */
     struct payload *long_entry_payload; /* One reference: the log may drop its own. May be NULL. */

@@ -64,6 +64,7 @@ struct wal_cursor {
     uint64_t last; /* A scan stops after this entry. */
     uint64_t term; /* The term of the entries from `next` to `last`. */
     uint64_t segment;
+    uint64_t span_offset;   /* Where the index says that these entries begin in the segment. */
     struct wal_place place; /* At or before entry `next`. */
     struct buf records;     /* Owned: what scans have read, for wal_take_entry. */
 };

@@ -225,6 +225,7 @@ void wal_index_deinit(struct wal *wal)
     wal_segments_drop(wal, wal->segment_count);
     heap_free(wal->segments);
     heap_free(wal->history.segments);
+    heap_free(wal->kept.items);
     for (size_t i = 0; i < wal->stream_count; i++) {
         heap_free(wal->streams[i].state);
         heap_free(wal->streams[i].spans);

@@ -83,6 +83,18 @@ struct wal_history {
     bool is_persistent;
 };
 
+struct wal_kept_span {
+    group_id stream;
+    struct wal_span span; /* Its `previous_term` is not used, and `at` may be an earlier batch. */
+};
+
+/* The entries that outlast resets of their streams (store/wal/kept.h). */
+struct wal_kept {
+    struct wal_kept_span *items; /* Owned. Disjoint, and ascending by stream and index. */
+    size_t count;
+    size_t capacity;
+};
+
 struct wal_retired {
     uint64_t number;
     bool is_removed;              /* Delete the file instead of keeping it as a spare. */
@@ -138,6 +150,7 @@ struct wal {
     size_t segment_count;
     size_t segment_capacity;
     struct wal_history history;
+    struct wal_kept kept;
 
     struct wal_stream *streams; /* Owned. The slots of forgotten streams are reused. */
     size_t stream_count;
@@ -193,10 +206,27 @@ void wal_spans_add_entry(struct wal_stream *stream, uint64_t index, uint64_t ter
 void wal_spans_place_pending(struct wal_stream *stream, struct wal_position batch);
 void wal_spans_trim_before(struct wal_stream *stream, uint64_t segment);
 
+/* kept.c */
+
+/* The oldest segment with a kept entry, or WAL_SEGMENT_PENDING. */
+uint64_t wal_kept_oldest(const struct wal_kept *kept);
+void wal_kept_trim_before(struct wal_kept *kept, uint64_t segment);
+
+/* scan.c */
+
+/* Aims the cursor at the span's entries from `first` to at most `last`. */
+void wal_cursor_aim(struct wal_cursor *cursor,
+                    group_id stream,
+                    const struct wal_span *span,
+                    uint64_t first,
+                    uint64_t last);
+
 /* retention.c */
 
 /* NULL if the segment is not retained. */
 const struct wal_retained *wal_retained_find(const struct wal *wal, uint64_t segment);
+/* The bytes of the retained segments from `segment` on. */
+uint64_t wal_retained_size_from(const struct wal_history *history, uint64_t segment);
 void wal_retained_add(struct wal *wal, struct wal_retained segment);
 /* For a segment that the next job takes out of the log: retains it if a lagging replica may need
  * it, and otherwise drops its entries from the index. */

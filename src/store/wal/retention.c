@@ -10,10 +10,10 @@
 /* Deleting a segment delays the job's acknowledgements, so a job deletes only a few. */
 #define DELETED_BYTES_MAX ((uint64_t)128 * 1024 * 1024)
 
-/* The oldest segment with an entry that its stream asks to retain. */
+/* The oldest segment with an entry that is kept, or that its stream asks to retain. */
 static uint64_t first_wanted(const struct wal *wal)
 {
-    uint64_t first = WAL_SEGMENT_PENDING;
+    uint64_t first = wal_kept_oldest(&wal->kept);
     for (size_t i = 0; i < wal->stream_count; i++) {
         const struct wal_stream *stream = &wal->streams[i];
         const size_t place = wal_span_find(stream, stream->retained_from);
@@ -28,7 +28,8 @@ static uint64_t first_wanted(const struct wal *wal)
 /* Forgets the entries in all segments before `segment`. Returns the number of spans left. */
 static size_t trim_spans(struct wal *wal, uint64_t segment)
 {
-    size_t count = 0;
+    wal_kept_trim_before(&wal->kept, segment);
+    size_t count = wal->kept.count;
     for (size_t i = 0; i < wal->stream_count; i++) {
         wal_spans_trim_before(&wal->streams[i], segment);
         count += wal->streams[i].span_count;
@@ -110,7 +111,7 @@ void wal_persist_history(struct wal *wal)
     wal->history.is_persistent = true;
 }
 
-static uint64_t size_from(const struct wal_history *history, uint64_t segment)
+uint64_t wal_retained_size_from(const struct wal_history *history, uint64_t segment)
 {
     uint64_t size = 0;
     for (size_t i = history->dropped_count; i < history->count; i++) {
@@ -121,13 +122,13 @@ static uint64_t size_from(const struct wal_history *history, uint64_t segment)
 
 uint64_t wal_history_wanted_size(const struct wal *wal)
 {
-    return size_from(&wal->history, first_wanted(wal));
+    return wal_retained_size_from(&wal->history, first_wanted(wal));
 }
 
 void wal_history_trim(struct wal *wal, uint64_t size_max)
 {
     struct wal_history *history = &wal->history;
-    uint64_t size = size_from(history, 0);
+    uint64_t size = wal_retained_size_from(history, 0);
     size_t span_count = trim_spans(wal, 0);
     while (history->dropped_count < history->count) {
         const struct wal_retained *oldest = &history->segments[history->dropped_count];
@@ -146,5 +147,5 @@ void wal_history_trim(struct wal *wal, uint64_t size_max)
 uint64_t wal_history_size_after(struct wal *wal, group_id stream, uint64_t index)
 {
     const struct wal_span *span = wal_span_from(wal, stream, index + 1);
-    return span != NULL ? size_from(&wal->history, span->at.segment) : 0;
+    return span != NULL ? wal_retained_size_from(&wal->history, span->at.segment) : 0;
 }

@@ -17,6 +17,25 @@ struct pass {
     size_t open_count; /* Cursors that want more entries. */
 };
 
+void wal_cursor_aim(struct wal_cursor *cursor,
+                    group_id stream,
+                    const struct wal_span *span,
+                    uint64_t first,
+                    uint64_t last)
+{
+    /* Kept entries (kept.h) may lie before the entries that precede them in the stream. */
+    if (cursor->stream != stream || cursor->next != first || cursor->segment != span->at.segment ||
+        span->at.offset < cursor->span_offset) {
+        cursor->place = (struct wal_place){.offset = span->at.offset};
+    }
+    cursor->stream = stream;
+    cursor->next = first;
+    cursor->last = span->last < last ? span->last : last;
+    cursor->term = span->term;
+    cursor->segment = span->at.segment;
+    cursor->span_offset = span->at.offset;
+}
+
 bool wal_cursor_seek(
     struct wal *wal, struct wal_cursor *cursor, group_id stream, uint64_t first, uint64_t last)
 {
@@ -26,14 +45,7 @@ bool wal_cursor_seek(
         wal_position_compare(span->at, wal->durable_at) >= 0) {
         return false;
     }
-    if (cursor->stream != stream || cursor->next != first || cursor->segment != span->at.segment) {
-        cursor->place = (struct wal_place){.offset = span->at.offset};
-    }
-    cursor->stream = stream;
-    cursor->next = first;
-    cursor->last = span->last < last ? span->last : last;
-    cursor->term = span->term;
-    cursor->segment = span->at.segment;
+    wal_cursor_aim(cursor, stream, span, first, last);
     return true;
 }
 

@@ -4,6 +4,7 @@
 
 #include "base/err.h"
 #include "node/control/backup/log_feed.h"
+#include "node/control/backup/unarchived.h"
 #include "node/raft/log/archive_holds.h"
 
 int node_log_read(struct control *control, struct log_read *read, struct bytes request)
@@ -44,6 +45,13 @@ bool node_archive_status(const struct groups *groups,
     (void)place;
     (void)out_status;
     return false;
+}
+
+void node_list_unarchived(const struct control *control, unarchived_fn visit, void *context)
+{
+    (void)control;
+    (void)visit;
+    (void)context;
 }
 
 #endif

@@ -5,6 +5,7 @@
 #include "front/http/answer.h"
 #include "front/stats/metrics.h"
 #include "node/control/backup/log_feed.h"
+#include "node/control/backup/unarchived.h"
 #include "node/links/upgrade.h"
 #include "node/raft/log/archive_holds.h"
 #include "node/router/request/keyspaces.h"
@@ -92,6 +93,14 @@ void http_archive_read_log(struct http_session *http, const struct http_words *w
     }
 }
 
+static void add_unarchived(void *list, const struct unarchived_range *range)
+{
+    (void)json_array_append_new(
+        list, json_pack("{sosososo}", "shard", http_json_of_count(range->group), "archived",
+                        http_json_of_count(range->archived), "first",
+                        http_json_of_count(range->first), "last", http_json_of_count(range->last)));
+}
+
 void http_archive_list(struct http_session *http, const struct http_words *words)
 {
     (void)words;
@@ -103,7 +112,9 @@ void http_archive_list(struct http_session *http, const struct http_words *words
                             http_json_of_count(status.lag_ms), "silent_ms",
                             http_json_of_count(status.silent_ms), "held", status.is_held));
     }
-    http_answer_json(http, 200, json_pack("{so}", "archives", list));
+    json_t *unarchived = json_array();
+    node_list_unarchived(http->session->front->node->control, add_unarchived, unarchived);
+    http_answer_json(http, 200, json_pack("{soso}", "archives", list, "unarchived", unarchived));
 }
 
 void http_archive_report(struct http_session *http, const struct http_words *words)

@@ -1,24 +1,30 @@
 #include "node/control/backup/log_feed_page.h"
 
 #include "base/mark.h"
+#include "base/min_max.h"
 #include "db/map_buf.h"
 #include "node/context/context.h"
 #include "node/control/state.h"
 #include "node/groups/groups.h"
 #include "node/links/upgrade.h"
+#include "node/raft/log/kept_log.h"
 #include "node/raft/retention/log_tails.h"
 
 /* If a page already has more than this many bytes of entries from disk, no entries from memory are
  * added. One more entry could have 36 MiB, and archivers refuse an answer above 64 MiB. */
 #define SHARED_SIZE_MAX ((size_t)20 * 1024 * 1024)
 
-/* What this node has of a group's log: a replica, or the tail left by a deleted replica. */
+/* What this node has of a group's log: a replica, or the tail left by a deleted replica. Besides
+ * either, it may have kept entries of earlier logs. */
 struct holding {
     const struct replica *replica;
     const struct log_tail *tail;
     bool is_removed;
     raft_index last;      /* The last entry that may be served. */
     raft_index disk_last; /* The last servable entry that is not in memory. */
+    /* The first kept entry (kept_log.h) that the item lacks. It is 0 if there is none, or if the
+     * item's next entry is in memory. */
+    raft_index kept_first;
     bool is_diverged;
 };
 
@@ -31,9 +37,9 @@ static bool has_last_entry(struct wal *wal, const struct log_tail *tail)
            tail->state.promised_term;
 }
 
-static struct holding holding_of(const struct control *control,
-                                 const struct archive_position *position)
+static struct holding holding_of(const struct control *control, const struct feed_item *item)
 {
+    const struct archive_position *position = &item->position;
     struct wal *wal = control->ctx->wal;
     struct holding holding = {.replica = groups_replica(control->groups, position->group),
                               .tail = log_tails_find(control->groups, position->group)};
@@ -57,6 +63,16 @@ static struct holding holding_of(const struct control *control,
          !raft_log_term(&holding.replica->raft.log, position->index, &term))) {
         term = wal_history_term(wal, position->group, position->index);
     }
+    struct wal_kept_run run;
+    if (term == 0 && kept_log_from(control->groups, position->group, position->index, &run) &&
+        run.first <= position->index) {
+        term = run.term;
+    }
+    const bool is_in_memory = holding.disk_last <= item->disk_end && item->disk_end < holding.last;
+    if (!is_in_memory && position->index != LOG_INDEX_NOW &&
+        kept_log_from(control->groups, position->group, item->disk_end + 1, &run)) {
+        holding.kept_first = max_u64(run.first, item->disk_end + 1);
+    }
     holding.is_diverged = position->index > 0 && term != 0 && term != position->term;
     return holding;
 }
@@ -68,11 +84,32 @@ static bool seek_cursor(const struct control *control, struct feed_item *item, r
                            item->disk_end + 1, last);
 }
 
+static bool needs_disk(const struct feed_item *item, const struct holding *holding)
+{
+    return holding->kept_first > 0 || item->disk_end < holding->disk_last;
+}
+
+/* Aims the cursor at the item's next entries, which must need the disk. */
+static bool seek_next(const struct control *control,
+                      struct feed_item *item,
+                      const struct holding *holding)
+{
+    if (holding->kept_first != item->disk_end + 1) {
+        return item->disk_end < holding->disk_last &&
+               seek_cursor(control, item, holding->disk_last);
+    }
+    return !item->has_failed && control->ctx->env->log_read_start != NULL &&
+           wal_kept_seek(control->ctx->wal, &item->cursor, item->position.group,
+                         item->disk_end + 1);
+}
+
 bool feed_item_aim(const struct control *control, struct feed_item *item)
 {
-    const struct holding holding = holding_of(control, &item->position);
-    return !holding.is_diverged && item->disk_end < holding.disk_last &&
-           seek_cursor(control, item, holding.disk_last);
+    const struct holding holding = holding_of(control, item);
+    const bool is_aimed =
+        !holding.is_diverged && needs_disk(item, &holding) && seek_next(control, item, &holding);
+    Q_MARK_IF(FEED_KEPT_LOG, is_aimed && holding.kept_first == item->disk_end + 1);
+    return is_aimed;
 }
 
 /* Returns the index of the group that is served first. Large entries can fill a page before the
@@ -90,8 +127,8 @@ static void share_room(const struct control *control, struct feed_page *page, si
     const size_t first = first_place(page);
     for (size_t i = 0; i < page->count; i++) {
         struct feed_item *item = &page->items[(first + i) % page->count];
-        const struct holding holding = holding_of(control, &item->position);
-        if (holding.replica == NULL || holding.is_diverged || item->disk_end < holding.disk_last) {
+        const struct holding holding = holding_of(control, item);
+        if (holding.replica == NULL || holding.is_diverged || needs_disk(item, &holding)) {
             continue;
         }
         const size_t end =
@@ -169,7 +206,7 @@ static void write_section(const struct control *control,
                           struct buf *out)
 {
     struct feed_item *item = &page->items[place];
-    const struct holding holding = holding_of(control, &item->position);
+    const struct holding holding = holding_of(control, item);
     struct log_section section = {.group = item->position.group,
                                   .end_index = holding.last,
                                   .count = (uint32_t)(item->memory_end - item->position.index)};
@@ -177,11 +214,10 @@ static void write_section(const struct control *control,
     write_entries(item, &holding, data);
     if (holding.is_diverged) {
         section.problem = LOG_PROBLEM_DIVERGED;
-    } else if (item->disk_end < holding.disk_last &&
-               !seek_cursor(control, item, holding.disk_last)) {
+    } else if (needs_disk(item, &holding) && !seek_next(control, item, &holding)) {
         section.problem = LOG_PROBLEM_GONE;
     } else {
-        section.has_more = item->memory_end < holding.last;
+        section.has_more = item->memory_end < holding.last || holding.kept_first > 0;
     }
     if (holding.replica != NULL) {
         section.source = LOG_SOURCE_REPLICA;
@@ -195,6 +231,8 @@ static void write_section(const struct control *control,
         if (holding.is_removed) {
             describe_removed(control, item, holding.tail, &section);
         }
+    } else if (section.count > 0 || section.has_more) {
+        section.source = LOG_SOURCE_REPLICA;
     }
     section.data = buf_bytes(data);
     log_section_write(out, &section);

@@ -8,6 +8,7 @@
  */
 #include "base/check.h"
 #include "base/mark.h"
+#include "base/min_max.h"
 #include "base/os/log.h"
 #include "db/machine/memory/long_entry.h"
 #include "node/context/context.h"
@@ -18,6 +19,7 @@
 #include "node/control/state.h"
 #include "node/groups/groups.h"
 #include "node/raft/driver/driver.h"
+#include "node/raft/log/kept_log.h"
 #include "node/raft/retention/retention.h"
 #include "node/raft/rollback_driver.h"
 #include "store/wal/history.h"
@@ -213,6 +215,8 @@ static void discard_log(struct replica *replica, const struct startup_stream *st
     Q_MARK(RECOVERY_LOG_DISCARDED);
     raft_log_reset(&replica->raft.log, meta->applied_index, meta->applied_term);
     replica_sync_payloads(replica);
+    kept_log_add(replica->groups, replica->group,
+                 max_u64(stream->state.committed, stream->state.start_index));
     (void)wal_append_reset(replica->ctx->wal, replica->group);
     (void)replica_save_state(replica, stream->state.hard);
 }
@@ -316,6 +320,7 @@ static int start(struct control *control,
         return err;
     }
     if (group_state_has_tail(&stream->state)) {
+        kept_log_add(control->groups, group, stream->state.committed);
         log_tails_discard(control->groups, group);
         stream->state.committed = 0;
     }

@@ -5,6 +5,8 @@
  * have them. So no drop, reshard or move waits for an archiver. The replica's last STATE record has
  * `members` and `committed`, by which startup finds the tail again.
  *
+ * If the replica returns, its tail's committed entries pass to raft/log/kept_log.h.
+ *
  * A node that never had an entry of a removed shard keeps an empty tail without members as proof of
  * that. Without it, an archiver would have to assume that the node has discarded entries.
  */

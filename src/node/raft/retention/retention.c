@@ -131,6 +131,7 @@ void retention_enforce(struct groups *groups, struct retention_limit *limit)
 {
     struct node_context *ctx = groups->ctx;
     uint64_t archive_size = log_tails_update(groups);
+    archive_size = max_u64(archive_size, kept_log_update(groups));
     if (wal_stats(ctx->wal).retained_bytes == 0) {
         return;
     }

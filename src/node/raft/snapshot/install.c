@@ -7,9 +7,11 @@
  */
 #include "base/check.h"
 #include "base/mark.h"
+#include "base/min_max.h"
 #include "base/os/log.h"
 #include "db/machine/memory/long_entry.h"
 #include "node/context/context.h"
+#include "node/raft/log/kept_log.h"
 #include "node/raft/snapshot/snapshot.h"
 #include "node/raft/snapshot/snapshot_private.h"
 #include "store/ingester.h"
@@ -121,6 +123,13 @@ void installation_begin(struct replica *replica, raft_index index, raft_term ind
         .index_term = index_term,
         .keeps_log = replica->fence.is_up && index <= replica->raft.commit_index,
     };
+    if (snapshot_freezes_log(replica)) {
+        /* Not left to the reset of the log, because a restart before it forgets the commit index.
+         */
+        const struct raft *raft = &replica->raft;
+        kept_log_add(replica->groups, replica->group,
+                     min_u64(raft->commit_index, raft->stable_index));
+    }
 }
 
 void installation_cancel(struct groups *groups)

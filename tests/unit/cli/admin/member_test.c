@@ -39,8 +39,11 @@ static void *serve(void *memory)
         char *request = canned->requests[canned->served % ANSWERS_MAX];
         const ssize_t size = recv(fd, request, sizeof canned->requests[0] - 1, 0);
         request[size > 0 ? size : 0] = '\0';
-        canned->served++;
-        const char *answer = canned->answers[last];
+        /* The question for archives is answered out of turn: there are none. */
+        const bool is_of_archives = strstr(request, "GET /v1/cluster/archives ") == request;
+        canned->served += !is_of_archives;
+        const char *answer =
+            is_of_archives ? "HTTP/1.1 200 OK\r\n\r\n{\"archives\":[]}" : canned->answers[last];
         (void)send(fd, answer, strlen(answer), MSG_NOSIGNAL);
         (void)shutdown(fd, SHUT_WR);
         char rest[64];

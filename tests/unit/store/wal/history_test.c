@@ -5,6 +5,7 @@
 #include "harness/temporary_directory.h"
 #include "harness/wal_seen.h"
 #include "store/wal/history.h"
+#include "store/wal/kept.h"
 
 #define ENTRIES_MAX 4096
 
@@ -340,10 +341,114 @@ TEST(the_floor_skips_whole_terms)
     finish();
 }
 
+/* Keeps the stream's entries after `after`, and resets it to go on after `index`. `kept` gets the
+ * marks of the entries that were not kept before. */
+static void keep_and_reset(group_id id, uint64_t after, uint64_t index, hlc_time *kept)
+{
+    const struct model *stream = &rig.streams[id];
+    sync_all();
+    for (uint64_t at = after + 1; at <= stream->last; at++) {
+        kept[at] = kept[at] == 0 && at >= stream->first ? stream->marks[at] : kept[at];
+    }
+    (void)wal_keep(rig.wal, id, after, stream->last);
+    reset(id, index);
+}
+
+/* Reads with one cursor, as the log feed does. */
+static void expect_kept(group_id id, const hlc_time *kept)
+{
+    struct wal_cursor cursor = {0};
+    for (uint64_t next = 1; next < ENTRIES_MAX;) {
+        REQUIRE(wal_kept_seek(rig.wal, &cursor, id, next) == (kept[next] != 0));
+        if (kept[next] == 0) {
+            next++;
+            continue;
+        }
+        struct wal_scan scan = {.cursors = &cursor, .cursor_count = 1, .size_max = 1000};
+        wal_scan_begin(rig.wal, &scan);
+        REQUIRE(wal_scan_run(&scan) == Q_OK && buf_size(&cursor.records) > 0);
+        for (struct bytes records = buf_bytes(&cursor.records); records.size > 0; next++) {
+            const struct wal_entry entry = wal_take_entry(&records);
+            REQUIRE(entry.index == next && entry.hlc == kept[next]);
+        }
+        buf_deinit(&cursor.records);
+    }
+}
+
+static void restart_with_kept(void)
+{
+    struct buf index = {0};
+    sync_all();
+    wal_kept_write(rig.wal, &index);
+    open_again();
+    wal_persist_history(rig.wal);
+    REQUIRE(wal_kept_read(rig.wal, buf_bytes(&index)));
+    buf_deinit(&index);
+}
+
+TEST(kept_entries_of_overlapping_logs_read_back_through_resets_and_restarts)
+{
+    for (uint64_t seed = 1; seed <= 20; seed++) {
+        static hlc_time kept[3][ENTRIES_MAX];
+        memset(kept, 0, sizeof kept);
+        struct prng prng;
+        prng_init(&prng, seed);
+        start();
+        wal_persist_history(rig.wal);
+        for (int round = 0; round < 12; round++) {
+            const group_id id = (group_id)prng_between(&prng, 1, 2);
+            rig.streams[id].term++;
+            for (uint64_t left = prng_below(&prng, 12); left > 0; left--) {
+                add(id, prng_below(&prng, 600));
+                release(id);
+            }
+            const uint64_t after = prng_below(&prng, rig.streams[id].last + 1);
+            keep_and_reset(id, after, prng_below(&prng, 20), kept[id]);
+            if (prng_chance(&prng, 1, 3)) {
+                restart_with_kept();
+            }
+            expect_kept(id, kept[id]);
+        }
+        struct wal_kept_run run;
+        EXPECT(wal_kept_from(rig.wal, 0, 0, &run));
+        finish();
+    }
+}
+
+TEST(kept_entries_hold_their_segments_until_they_are_dropped_or_trimmed)
+{
+    static hlc_time kept[ENTRIES_MAX];
+    start();
+    fill(20);
+    keep_and_reset(1, 0, 100, kept);
+    reset(2, 100);
+    fill(20);
+    wal_retain(rig.wal, 1, WAL_INDEX_NONE);
+    wal_retain(rig.wal, 2, WAL_INDEX_NONE);
+    const uint64_t size = wal_kept_size(rig.wal);
+    REQUIRE(size > 0 && wal_history_wanted_size(rig.wal) == size);
+    wal_history_trim(rig.wal, size);
+    expect_kept(1, kept);
+    struct buf index = {0};
+    wal_kept_write(rig.wal, &index);
+    wal_kept_drop(rig.wal, 1, 20);
+    EXPECT(wal_history_wanted_size(rig.wal) == 0);
+    EXPECT(!wal_kept_read(rig.wal, bytes_of(buf_bytes(&index).data, buf_size(&index) - 1)));
+    REQUIRE(wal_kept_read(rig.wal, buf_bytes(&index)) && wal_kept_size(rig.wal) == size);
+    wal_history_trim(rig.wal, 0);
+    struct wal_kept_run run;
+    EXPECT(!wal_kept_from(rig.wal, 0, 0, &run));
+    EXPECT(wal_kept_read(rig.wal, buf_bytes(&index)) && !wal_kept_from(rig.wal, 0, 0, &run));
+    buf_deinit(&index);
+    finish();
+}
+
 TEST_MAIN(CASE(retained_entries_read_back_through_overwrites_resets_and_restarts),
           CASE(a_start_reads_no_retained_entry_and_one_scan_serves_all_streams),
           CASE(a_crash_at_any_step_of_retiring_segments_keeps_all_retained_entries),
           CASE(a_start_deletes_retained_segments_that_have_no_trailer),
           CASE(trimming_drops_the_oldest_segments_and_makes_their_scans_stale),
           CASE(damage_in_a_retained_segment_is_found_and_does_not_prevent_a_start),
-          CASE(the_floor_skips_whole_terms))
+          CASE(the_floor_skips_whole_terms),
+          CASE(kept_entries_of_overlapping_logs_read_back_through_resets_and_restarts),
+          CASE(kept_entries_hold_their_segments_until_they_are_dropped_or_trimmed))

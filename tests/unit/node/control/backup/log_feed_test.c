@@ -41,7 +41,7 @@ static void write_value(void)
 {
     char value[4000] = {0};
     memset(value, 'v', sizeof value - 1);
-    struct answer answer;
+    struct answer answer = {0};
     answer_set(&world, 1, &answer, "key", value);
     answer_wait(&world, &answer);
     REQUIRE(answer_starts(&answer, "OK"));
