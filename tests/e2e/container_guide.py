@@ -41,6 +41,6 @@ def sees_every_node(browser):
 
 def uses_the_lab(browser):
     browser.look(view="raft", text="won term")
-    _, steps = browser.run_experiment("Election after a timeout")
+    _, _, steps = browser.run_experiment("Election after a timeout")
     replay = " ".join(step["text"] for step in steps)
     expect(re.search("cuts off node.*wins term", replay), replay)
