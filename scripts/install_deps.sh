@@ -3,7 +3,7 @@
 #
 # usage: scripts/install_deps.sh SET [--list]
 #        SET: run build runtime deb dist cross sysroot test test-all test-long bench chart cover
-#             test-machines guest
+#             test-machines guest guest-docker
 #
 # This is the only place that knows package names: make, .ci/run and the Dockerfile call it. All
 # output goes to stderr, so that the caller's stdout stays its own. --list prints the set instead.
@@ -49,12 +49,14 @@ test_all_packages=(
 machine_packages=(
     python3 python3-redis git mmdebstrap debian-archive-keyring e2fsprogs cpio qemu-system-x86
     qemu-utils "${deb_packages[@]}"
+    podman runc netavark iptables iproute2 python3-yaml chromium
 )
 # What every guest of tests/machines has, besides Debian's kernel.
 guest_packages=(
     "${runtime_packages[@]}" "${run_packages[@]}" systemd systemd-sysv dbus kmod busybox-static
     procps iproute2 e2fsprogs openssh-server openssh-client sudo
 )
+guest_docker_packages=(docker.io apparmor)
 test_long_packages=(
     "${machine_packages[@]}"
     podman runc netavark aardvark-dns iptables mmdebstrap etcd-server etcd-client prometheus
@@ -86,6 +88,7 @@ case ${1:-} in
     test-long) packages+=("${test_all_packages[@]}" "${test_long_packages[@]}") ;;
     test-machines) packages+=("${machine_packages[@]}") ;;
     guest) packages=("${guest_packages[@]}") ;;
+    guest-docker) packages=("${guest_docker_packages[@]}") ;;
     bench) packages+=("${bench_packages[@]}") ;;
     chart) packages+=("${chart_packages[@]}") ;;
     cover) packages+=("${cover_packages[@]}") ;;
@@ -166,6 +169,9 @@ if [[ $1 == test-all || $1 == test-long ]]; then
     install_peer redis74 redis-server=7.4.7
     install_peer minio minio-server=2025.01.20.14.49.07 minio
     install_peer helm kubernetes-helm=4.2 helm
+fi
+if [[ $1 == test-long || $1 == test-machines ]]; then
+    install_peer compose docker-compose=2.40
 fi
 if [ "$1" = test-long ]; then
     install_peer redis8 redis-server=8.8

@@ -6,7 +6,7 @@ volumes and, once the image is built, a network that leads nowhere. All of that 
 process is, however it ends. Needs tests/e2e on the path.
 
 QUORATE_IMAGE_ARCHIVE names a file that keeps the image between runs: it is loaded if it exists, and
-written after the build otherwise.
+written after the build otherwise. Run as a program, this file only writes that archive.
 """
 import atexit
 import contextlib
@@ -197,3 +197,8 @@ def single_node(name, *words, options=()):
 def peak_resident_mib(name):
     status = pathlib.Path(f"/proc/{inspect(name, '{{.State.Pid}}')}/status").read_text()
     return int(status.split("VmHWM:")[1].split()[0]) >> 10
+
+
+if __name__ == "__main__":
+    enter_namespaces()
+    provide_image()
