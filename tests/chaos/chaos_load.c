@@ -55,6 +55,7 @@ struct options {
     const char *history_path; /* Written after a violation. */
     const char *gaps_path;    /* One line "start_us end_us" for each pause; CLOCK_BOOTTIME. */
     bool no_cas;              /* For servers without SET IFEQ. */
+    bool only_get_set;        /* What a leaderless keyspace makes linearizable at `quorum`. */
 };
 
 struct slot {
@@ -174,6 +175,9 @@ static bool is_update(enum history_kind kind)
 static enum history_kind pick_kind(struct load *load, const struct slot *slot)
 {
     const uint64_t dice = prng_below(&load->prng, 100);
+    if (load->options.only_get_set) {
+        return dice < 35 ? HISTORY_WRITE : HISTORY_READ;
+    }
     switch (slot->family) {
     case REGISTER:
         if (dice < 35) {
@@ -640,6 +644,7 @@ static bool parse_options(struct options *options, int argc, char **argv)
                                           {"history", required_argument, NULL, 'h'},
                                           {"gaps", required_argument, NULL, 'g'},
                                           {"no-cas", no_argument, NULL, 'n'},
+                                          {"only-get-set", no_argument, NULL, 'o'},
                                           {NULL, 0, NULL, 0}};
     const struct {
         int name;
@@ -669,6 +674,8 @@ static bool parse_options(struct options *options, int argc, char **argv)
             options->gaps_path = optarg;
         } else if (name == 'n') {
             options->no_cas = true;
+        } else if (name == 'o') {
+            options->only_get_set = true;
         }
     }
     return fine && optind == argc && options->port_count > 0 && options->clients > 0 &&
@@ -680,7 +687,7 @@ static void load_init(struct load *load)
     load->history = history_new();
     prng_init(&load->prng, load->options.seed);
     const unsigned others = (unsigned)load->options.keys / 4;
-    load->slot_count = load->options.keys + (size_t)others * 3;
+    load->slot_count = load->options.keys + (load->options.only_get_set ? 0 : (size_t)others * 3);
     load->slots = heap_alloc(load->slot_count * sizeof *load->slots);
     for (size_t i = 0; i < load->slot_count; i++) {
         const size_t past = i < load->options.keys ? 0 : i - load->options.keys;

@@ -1,0 +1,38 @@
+#!/usr/bin/python3
+# time limit: 1200 s
+"""The package of the last release, deployed on three guests and upgraded as the guide says."""
+import debs
+import released
+from clients import Clients
+from deployment import Deployment, sections
+from harness import case, expect, main, note
+
+RELEASE, COMMIT = "0.6.0", "44e5c4ca0"
+
+
+def runs_installed_program(host):
+    installed, running = host.sh("stat --dereference --format %i /usr/bin/quorate "
+                                 "/proc/$(systemctl show -P MainPID quorate)/exe").split()
+    return running == installed
+
+
+@case(f"an upgrade of the package from {RELEASE} loses no write, nor does a power cut after it")
+def upgrade():
+    cluster = Deployment(debs.package(released.program(RELEASE), COMMIT))
+    with cluster.logs_on_failure(), Clients(cluster) as clients:
+        cluster.give_package(debs.package())
+        cluster.follow(sections()[0][0])
+        for host in cluster.hosts.values():
+            expect(not runs_installed_program(host), "the installation has restarted the node")
+        clients.wait_for_progress()
+        cluster.follow("Restart or upgrade")
+        for host in cluster.hosts.values():
+            expect(runs_installed_program(host), "the node still runs the old program")
+        cluster.sh(f'quorate upgrade finalize  # "finalized at version {released.NEWEST}"')
+        clients.wait_for_progress()
+        note(f"{cluster.cut_power(list(cluster.hosts), tears=True)} sectors lost")
+        cluster.restore_power(cluster.hosts)
+
+
+if __name__ == "__main__":
+    main()
