@@ -178,7 +178,8 @@ export async function replayByKeyboard(): Promise<void> {
   await sees(".group [role=status]", "is committed");
   await use("Replay");
   await sees(".sentence", /./);
-  await use("Time", "Home");
+  await use("Time", "End"); // Pauses the replay; Home does not if it is still at its first step.
+  await keyboard.press("Home");
   await sees(".scrubber", "step 1 of");
   await use("Step");
   await sees(".scrubber", "step 2 of");
