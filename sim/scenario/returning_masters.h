@@ -1,7 +1,10 @@
-/* A scenario, run after some seeds, in which nodes with a Redis Cluster port lose power, hang, are
- * isolated, flap, and restart without that port. Clients ask each node for CLUSTER SLOTS. The
- * checker `masters` requires:
- * - A master whose process has ended is replaced at once, also without a majority of group 0.
+/* A scenario, run after some seeds, in which nodes lose power, stop, hang, are isolated, flap, and
+ * restart without their Redis Cluster port. Clients ask each node for CLUSTER SLOTS, or ask
+ * Sentinel and subscribe to its events, or do both. The checker `masters` requires:
+ * - A master whose process has ended is replaced at once, also without a majority of group 0. The
+ *   Sentinel shard's is replaced by the winner of the election, if there can be one.
+ * - Sentinel names the master that the port shows. It announces one new master when that fails,
+ *   names no other in between, and announces nothing else unless balance leaves no choice.
  * - After each fault all nodes come to name the same masters, which lead their shards.
  * - A node that returns gets no shard of a keyspace with one shard, and a master that stays healthy
  *   loses none. With more shards, the masters are as balanced as before.

@@ -41,6 +41,7 @@
     X(PLACING_LEARNERS, "a move begins: nodes become learners, or cease to be")                    \
     X(LEADER_FOLLOWS_OPERATOR, "a leader hands over because of a pin or an eviction")              \
     X(MASTER_RECORDED, "a node that has taken over as master has that recorded in the map")        \
+    X(MASTER_SPARED, "another shard moves for balance, so that Sentinel's master stays")           \
     X(MASTER_CLEARED, "the record of a master is cleared, to give its shard back")                 \
     X(PLACING_JOINT, "a move goes on: the newcomers have caught up and are to vote")               \
     X(PLACING_WAITS_FOR_MAP, "a new leader waits for a map as new as its predecessor's")           \

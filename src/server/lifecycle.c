@@ -13,6 +13,7 @@
 #include "base/os/clock.h"
 #include "base/os/log.h"
 #include "core/cluster/processes.h"
+#include "node/control/membership/sentinel_master.h"
 #include "node/leaderless/inspect/replica_status.h"
 #include "server/directory/removed_data.h"
 #include "server/notify.h"
@@ -105,6 +106,7 @@ static void start_stopping(struct server *server, int number)
     node_status(server->node, &status);
     server->was_leader = status.role == RAFT_LEADER;
     node_resign(server->node->groups);
+    node_resign_as_master(server->node->control);
 }
 
 static bool are_all_drained(struct server *server)
@@ -133,7 +135,10 @@ void server_advance_stop(struct server *server)
         const bool is_alone =
             status.peer_count <= 1 || (map != NULL && cluster_count_processes(map, NULL) == 1);
         const bool is_replaced = status.role != RAFT_LEADER && status.leader != NODE_NONE;
-        if (is_alone || !server->was_leader || is_replaced || now_ms >= server->resign_until_ms) {
+        /* Sentinel must name another master before this node's clients are disconnected. */
+        const bool is_relieved =
+            (!server->was_leader || is_replaced) && !node_is_sentinel_master(server->node->control);
+        if (is_alone || is_relieved || now_ms >= server->resign_until_ms) {
             start_draining(server, &status);
         }
         return;

@@ -27,6 +27,7 @@
 #include "node/control/map/events.h"
 #include "node/control/membership/join/joining.h"
 #include "node/control/membership/master_driver.h"
+#include "node/control/membership/sentinel_master.h"
 #include "node/control/rebalance/resharding.h"
 #include "node/leaderless/inspect/replica_status.h"
 #include "node/leaderless/storage/conflicts.h"
@@ -328,6 +329,17 @@ void node_shows_masters(struct control *control, const char *listener, keyspace_
     (void)control;
     (void)listener;
     (void)keyspace;
+}
+
+void node_shows_sentinel_master(struct control *control)
+{
+    (void)control;
+}
+
+struct sentinel_view node_sentinel_view(const struct control *control)
+{
+    (void)control;
+    return (struct sentinel_view){.group = 1, .leader = 1, .master = 1};
 }
 
 bool node_takes_clients(const struct control *control, node_id id)

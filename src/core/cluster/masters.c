@@ -1,6 +1,7 @@
 #include "core/cluster/masters.h"
 
 #include "base/check.h"
+#include "base/mark.h"
 #include "core/cluster/change/change.h"
 #include "core/cluster/leadership.h"
 #include "core/cluster/processes.h"
@@ -22,6 +23,7 @@ struct plan {
     const struct cluster_map *map;
     const struct masters_view *view;
     struct masters_scratch *scratch;
+    const struct cluster_shard *sentinel; /* May be NULL. */
 };
 
 /* ---- the order of masters ---- */
@@ -52,6 +54,38 @@ struct cluster_members cluster_master_order(const struct cluster_map *map,
     return masters;
 }
 
+node_id cluster_first_master(const struct cluster_map *map,
+                             const struct cluster_shard *shard,
+                             node_id record,
+                             const struct cluster_members *able)
+{
+    struct cluster_shard recorded = *shard;
+    recorded.master = record;
+    const struct cluster_members order = cluster_master_order(map, &recorded);
+    for (size_t i = 0; i < order.count; i++) {
+        if (cluster_members_have(able, order.nodes[i])) {
+            return order.nodes[i];
+        }
+    }
+    return NODE_NONE;
+}
+
+node_id cluster_sentinel_master(const struct cluster_map *map, const struct cluster_shard *shard)
+{
+    return cluster_members_have(&shard->replicas, shard->master)
+               ? shard->master
+               : cluster_master_order(map, shard).nodes[0];
+}
+
+node_id cluster_sentinel_successor(const struct cluster_map *map,
+                                   const struct cluster_shard *shard,
+                                   node_id leader,
+                                   const struct cluster_members *fit)
+{
+    const node_id first = cluster_first_master(map, shard, leader, fit);
+    return first != NODE_NONE ? first : leader;
+}
+
 static uint8_t index_of(const struct cluster_map *map, node_id id)
 {
     const struct cluster_node *node = cluster_map_node(map, id);
@@ -64,20 +98,22 @@ static enum master_presence presence_of(const struct plan *plan, node_id id)
     return plan->view->nodes[index_of(plan->map, id)];
 }
 
-/* Returns the index of the node that would be the shard's master with that record, or NOBODY. */
+/* Returns the index of the node that would be the shard's master with that record, or NOBODY.
+ * Without the port, takeovers are not recorded. Nodes that are down then keep their shards in this
+ * count, or the shards of others would move at each failure and return. */
 static uint8_t master_with(const struct plan *plan,
                            const struct cluster_shard *shard,
                            node_id record)
 {
-    struct cluster_shard recorded = *shard;
-    recorded.master = record;
-    const struct cluster_members order = cluster_master_order(plan->map, &recorded);
-    for (size_t i = 0; i < order.count; i++) {
-        if (presence_of(plan, order.nodes[i]) >= MASTER_RETURNING) {
-            return index_of(plan->map, order.nodes[i]);
+    struct cluster_members up = {0};
+    for (size_t i = 0; i < shard->replicas.count; i++) {
+        if (plan->view->lacks_port ||
+            presence_of(plan, shard->replicas.nodes[i]) >= MASTER_RETURNING) {
+            up.nodes[up.count++] = shard->replicas.nodes[i];
         }
     }
-    return NOBODY;
+    const node_id master = cluster_first_master(plan->map, shard, record, &up);
+    return master != NODE_NONE ? index_of(plan->map, master) : NOBODY;
 }
 
 /* ---- taking over ---- */
@@ -197,34 +233,134 @@ static void give_back(const struct plan *plan, keyspace_id keyspace)
     }
 }
 
+/* ---- the Sentinel shard ---- */
+
+static struct cluster_members fit_replicas(const struct plan *plan,
+                                           const struct cluster_shard *shard)
+{
+    struct cluster_members fit = {0};
+    for (size_t i = 0; i < shard->replicas.count; i++) {
+        const node_id id = shard->replicas.nodes[i];
+        if (presence_of(plan, id) > MASTER_DOWN &&
+            !cluster_members_have(&plan->view->sentinel.unfit, id)) {
+            fit.nodes[fit.count++] = id;
+        }
+    }
+    return fit;
+}
+
+/* Returns the record that the shard should have. `is_used`: at this node's Redis Cluster port. */
+static node_id plan_sentinel(const struct plan *plan,
+                             const struct cluster_shard *shard,
+                             bool is_used)
+{
+    const struct sentinel_shard *sentinel = &plan->view->sentinel;
+    const node_id master = cluster_sentinel_master(plan->map, shard);
+    const node_id leader = sentinel->leader;
+    const bool is_down = presence_of(plan, master) == MASTER_DOWN;
+    if (shard->master == NODE_NONE && !sentinel->is_asked && !(is_used && is_down)) {
+        return NODE_NONE;
+    }
+    if (shard->master == NODE_NONE && sentinel->prefers_leader) {
+        return cluster_members_have(&shard->replicas, leader) ? leader : NODE_NONE;
+    }
+    if (leader != master && cluster_members_have(&shard->replicas, leader)) {
+        const struct cluster_members fit = fit_replicas(plan, shard);
+        const struct cluster_members rivals = {2, {master, leader}};
+        const bool is_worse = cluster_members_have(&sentinel->unfit, master) ||
+                              cluster_first_master(plan->map, shard, master, &rivals) == leader;
+        if (is_down || (is_worse && cluster_members_have(&fit, leader))) {
+            return cluster_sentinel_successor(plan->map, shard, leader, &fit);
+        }
+    }
+    return presence_of(plan, master) > MASTER_DOWN ? master : shard->master;
+}
+
+/* Call it when give_back has cleared the Sentinel shard's record. Gives the heir another shard of
+ * the same master instead, which balances as well. */
+static void spare_sentinel(const struct plan *plan, const struct cluster_shard *sentinel)
+{
+    const struct cluster_map *map = plan->map;
+    node_id *wanted = plan->scratch->wanted;
+    const size_t at = (size_t)(sentinel - map->shards);
+    const uint8_t heir = master_with(plan, sentinel, NODE_NONE);
+    const node_id heir_id = map->nodes[heir].id;
+    wanted[at] = heir_id;
+    for (size_t i = 0; i < map->shard_count; i++) {
+        const struct cluster_shard *shard = &map->shards[i];
+        if (i != at && shard->keyspace == sentinel->keyspace &&
+            master_with(plan, shard, wanted[i]) == plan->scratch->holder[at] &&
+            master_with(plan, shard, heir_id) == heir) {
+            wanted[i] = master_with(plan, shard, NODE_NONE) == heir ? NODE_NONE : heir_id;
+            wanted[at] = sentinel->master;
+            Q_MARK(MASTER_SPARED);
+            return;
+        }
+    }
+}
+
 /* ---- the plan ---- */
+
+/* Plans the record of each shard apart from balance, and notes by index in the map which keyspaces
+ * this node should balance. */
+static void plan_shards(const struct plan *plan, bool *out_may_give_back)
+{
+    const struct cluster_map *map = plan->map;
+    const struct masters_view *view = plan->view;
+    const struct cluster_shard *sentinel = plan->sentinel;
+    const bool has_port = !view->lacks_port && presence_of(plan, view->self) >= MASTER_RETURNING;
+    for (size_t i = 0; i < map->shard_count; i++) {
+        const struct cluster_shard *shard = &map->shards[i];
+        const size_t at = (size_t)(cluster_map_keyspace(map, shard->keyspace) - map->keyspaces);
+        const bool is_beside_sentinel = sentinel != NULL && sentinel->master != NODE_NONE &&
+                                        sentinel->keyspace == shard->keyspace;
+        const bool is_shown = view->only_shown[at] == 0 || view->only_shown[at] == shard->group;
+        const bool is_used = has_port && is_shown && view->is_used[at];
+        node_id wanted = shard->master;
+        if (shard == sentinel) {
+            wanted = plan_sentinel(plan, shard, is_used);
+        } else if (shard->master == view->self) {
+            wanted = is_shown && (has_port || is_beside_sentinel) ? view->self : NODE_NONE;
+        } else if (is_used && has_taken_over(plan, shard)) {
+            /* The first replica needs no record. */
+            wanted = shard->replicas.nodes[0] == view->self ? NODE_NONE : view->self;
+        }
+        plan->scratch->wanted[i] = wanted;
+        out_may_give_back[at] |=
+            shard->master == view->self && wanted == view->self && view->only_shown[at] == 0;
+    }
+}
+
+static void balance(const struct plan *plan, keyspace_id keyspace)
+{
+    const struct cluster_shard *sentinel = plan->sentinel;
+    if (sentinel == NULL || sentinel->keyspace != keyspace) {
+        give_back(plan, keyspace);
+        return;
+    }
+    const node_id *wanted = &plan->scratch->wanted[sentinel - plan->map->shards];
+    if (*wanted != sentinel->master) {
+        return; /* The next plan balances around the new master. */
+    }
+    give_back(plan, keyspace);
+    if (*wanted != sentinel->master) {
+        spare_sentinel(plan, sentinel);
+    }
+}
 
 size_t masters_plan(const struct cluster_map *map,
                     const struct masters_view *view,
                     struct masters_scratch *scratch,
                     struct writer *w)
 {
-    const struct plan plan = {map, view, scratch};
-    const bool has_listener = presence_of(&plan, view->self) >= MASTER_RETURNING;
+    const group_id group = view->sentinel.group;
+    const struct plan plan = {map, view, scratch,
+                              group != 0 ? cluster_map_shard(map, group) : NULL};
     bool may_give_back[CLUSTER_KEYSPACES_MAX] = {0};
-    for (size_t i = 0; i < map->shard_count; i++) {
-        const struct cluster_shard *shard = &map->shards[i];
-        const size_t at = (size_t)(cluster_map_keyspace(map, shard->keyspace) - map->keyspaces);
-        const bool is_shown =
-            has_listener && (view->only_shown[at] == 0 || view->only_shown[at] == shard->group);
-        scratch->wanted[i] = shard->master;
-        if (shard->master == view->self && !is_shown) {
-            scratch->wanted[i] = NODE_NONE;
-        } else if (shard->master == view->self) {
-            may_give_back[at] = view->only_shown[at] == 0;
-        } else if (is_shown && view->is_used[at] && has_taken_over(&plan, shard)) {
-            /* The first replica needs no record. */
-            scratch->wanted[i] = shard->replicas.nodes[0] == view->self ? NODE_NONE : view->self;
-        }
-    }
+    plan_shards(&plan, may_give_back);
     for (size_t i = 0; i < map->keyspace_count; i++) {
         if (may_give_back[i]) {
-            give_back(&plan, map->keyspaces[i].id);
+            balance(&plan, map->keyspaces[i].id);
         }
     }
     size_t count = 0;

@@ -5,6 +5,7 @@
 #include "front/resp/cluster/sentinel.h"
 #include "front/session/session.h"
 #include "node/control/health/local_status.h"
+#include "node/control/membership/sentinel_master.h"
 
 #define CHECK_EVERY_MS 100
 
@@ -55,6 +56,33 @@ bool failover_is_isolated(const struct front *front)
     return front->failover.is_isolated && !hears_majority(front->node);
 }
 
+static void follow_master(struct front *front, uint64_t now_ms)
+{
+    struct failover *failover = &front->failover;
+    const struct sentinel_view view = node_sentinel_view(front->node->control);
+    if (view.leader != NODE_NONE && view.leader != failover->leader) {
+        failover->leader = view.leader;
+        failover->leader_since_ms = now_ms;
+    }
+    const node_id master = sentinel_master(front, &view);
+    const node_id former = failover->master;
+    if (master == NODE_NONE || master == former) {
+        return;
+    }
+    failover->master = master;
+    if (former == NODE_NONE) {
+        failover->announced = master; /* This node has started, and no master has changed. */
+        return;
+    }
+    failover->change_count++;
+    /* A former master that hangs or stops is replaced a moment after the election. Its clients
+     * should not wait longer for that. */
+    const bool follows_election = node_takes_clients(front->node->control, former) &&
+                                  now_ms < failover->leader_since_ms + FAILOVER_ANNOUNCE_MS;
+    failover->announce_at_ms =
+        (follows_election ? failover->leader_since_ms : now_ms) + FAILOVER_ANNOUNCE_MS;
+}
+
 void failover_turn(struct front *front, uint64_t now_ms)
 {
     struct failover *failover = &front->failover;
@@ -63,14 +91,13 @@ void failover_turn(struct front *front, uint64_t now_ms)
         failover->check_at_ms = now_ms + CHECK_EVERY_MS;
         check_peers(front, now_ms);
     }
-    const node_id master = is_due || front->channels != NULL ? sentinel_master(front) : NODE_NONE;
-    if (master != NODE_NONE && master != failover->master) {
-        failover->master = master;
-        failover->change_count++;
-        failover->announce_at_ms = now_ms + FAILOVER_ANNOUNCE_MS;
+    if (is_due || front->channels != NULL) {
+        follow_master(front, now_ms);
     }
     if (failover->announce_at_ms != 0 && now_ms >= failover->announce_at_ms) {
-        sentinel_announce(front);
+        if (failover->master != failover->announced) {
+            sentinel_announce(front);
+        }
         failover->announced = failover->master;
         failover->announce_at_ms = 0;
     }

@@ -44,6 +44,8 @@ struct node;
 struct failover {
     node_id master;    /* The last known master. */
     node_id announced; /* The last master announced in events. */
+    node_id leader;    /* The last known leader of the master's shard. */
+    uint64_t leader_since_ms;
     /* Changes of `master`. A change is announced only to earlier subscribers. */
     uint64_t change_count;
     uint64_t announce_at_ms; /* 0 = nothing is to be announced. */

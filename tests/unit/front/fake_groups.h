@@ -9,11 +9,11 @@
 #include "node/control/health/readiness.h"
 #include "node/control/map/events.h"
 #include "node/control/membership/join/joining.h"
-#include "node/control/membership/master_driver.h"
 #include "node/control/rebalance/resharding.h"
 #include "node/leaderless/inspect/replica_status.h"
 #include "node/leaderless/storage/conflicts.h"
 #include "unit/front/fake_health.h"
+#include "unit/front/fake_masters.h"
 #include "unit/front/fake_node.h" /* First, if somebody includes this one alone. */
 #include "unit/front/fake_replica_view.h"
 #include "unit/front/fake_upgrade.h"
@@ -57,26 +57,6 @@ int64_t node_random_cursor(const struct node_context *ctx, keyspace_id keyspace,
     (void)ctx;
     (void)keyspace;
     return (int64_t)(random >> 2);
-}
-
-struct cluster_members node_preferred_leaders(const struct node_context *ctx, group_id group)
-{
-    (void)ctx;
-    (void)group;
-    return (struct cluster_members){0};
-}
-
-void node_shows_masters(struct control *control, const char *listener, keyspace_id keyspace)
-{
-    (void)control;
-    (void)listener;
-    (void)keyspace;
-}
-
-bool node_takes_clients(const struct control *control, node_id id)
-{
-    (void)control;
-    return id != NODE_NONE;
 }
 
 bool node_shard_view_has(const struct node_shard_view *view, node_id id)

@@ -5,6 +5,9 @@
 #include "front/resp/cluster/cluster.h"
 #include "front/resp/handlers.h"
 #include "node/control/health/local_status.h"
+#include "node/control/membership/master_driver.h"
+#include "node/control/membership/sentinel_master.h"
+#include "node/links/upgrade.h"
 
 #include <stdio.h>
 
@@ -12,24 +15,33 @@
 /* node-redis listens only to this channel. */
 #define DOWN_CHANNEL "+odown"
 
-/* NODE_NONE when no live leader is known: the client then asks the next node. */
-static node_id current_master(const struct front *front)
+/* Below cluster version 6 no master can be recorded, so the leader stands in for it. */
+static node_id guess_leader(const struct front *front, group_id group)
+{
+    struct node_shard_view view;
+    const node_id known = node_group_leader(front->node->control, group);
+    const node_id leader =
+        known == NODE_NONE && node_shard_view_of(front->node->control, KEYSPACE_NONE, 0, &view)
+            ? view.leader
+            : known;
+    return leader != NODE_NONE && node_is_alive(front->node->control, leader) ? leader : NODE_NONE;
+}
+
+/* NODE_NONE when no live master is known: the client then asks the next node. */
+static node_id current_master(const struct front *front, const struct sentinel_view *view)
 {
     const struct cluster_keyspace *keyspace = node_keyspace(front->node->ctx, KEYSPACE_NONE);
-    struct node_shard_view view;
-    if (keyspace == NULL || !node_shard_view_of(front->node->control, KEYSPACE_NONE, 0, &view)) {
+    if (keyspace == NULL || view->group == 0) {
         return NODE_NONE;
     }
-    /* With a placement other than slots, `view.leader` is always this node, so look up the real
-     * leader. */
-    const bool is_raft = keyspace->engine == CLUSTER_ENGINE_RAFT;
-    const node_id known = is_raft ? node_group_leader(front->node->control, view.group) : NODE_NONE;
-    const node_id leader = known != NODE_NONE ? known : view.leader;
-    const bool is_guess = is_raft && !failover_hears(front->node, known);
-    return leader != NODE_NONE && node_is_alive(front->node->control, leader) &&
-                   !(is_guess && failover_is_isolated(front))
-               ? leader
-               : NODE_NONE;
+    if (keyspace->engine == CLUSTER_ENGINE_RAFT && failover_is_isolated(front) &&
+        !failover_hears(front->node, node_group_leader(front->node->control, view->group))) {
+        return NODE_NONE;
+    }
+    if (!node_has_version(front->node->ctx, CLUSTER_VERSION_6)) {
+        return guess_leader(front, view->group);
+    }
+    return view->prefers_leader ? view->leader : view->master;
 }
 
 /* Gets the address at which this session's client reaches that node as its master. */
@@ -45,7 +57,12 @@ static bool master_address(const struct session *session,
 
 static bool find_master(const struct session *session, struct client_address *out_address)
 {
-    return master_address(session, current_master(session->front), out_address);
+    struct control *control = session->front->node->control;
+    const struct sentinel_view view = node_sentinel_view(control);
+    if (view.group != 0) {
+        node_shows_sentinel_master(control);
+    }
+    return master_address(session, current_master(session->front, &view), out_address);
 }
 
 /* ---- events ---- */
@@ -106,7 +123,7 @@ static void announce_to(const struct subscriber *subscriber, node_id former, nod
         return;
     }
     struct client_address from = to;
-    (void)master_address(session, former, &from); /* Without a former master, `from` = `to`. */
+    (void)master_address(session, former, &from); /* If it has left, `from` = `to`. */
     for (size_t i = 0; i <= count_names(failover); i++) {
         const char *name = i == 0 ? SENTINEL_MASTER_NAME : failover->names[i - 1];
         char text[FAILOVER_NAME_SIZE + 2 * CLIENT_HOST_SIZE + 32];
@@ -118,9 +135,9 @@ static void announce_to(const struct subscriber *subscriber, node_id former, nod
     }
 }
 
-node_id sentinel_master(const struct front *front)
+node_id sentinel_master(const struct front *front, const struct sentinel_view *view)
 {
-    const node_id master = current_master(front);
+    const node_id master = current_master(front, view);
     struct client_address address;
     const bool is_known = master == NODE_NONE || master == front->failover.master ||
                           cluster_address(front, &front->listeners[0], master, &address);

@@ -1,9 +1,9 @@
 /* The part of Redis Sentinel's protocol that client libraries use to find a server.
  *
  * Client libraries that accept only one server address still accept a list of sentinels, which lets
- * them fail over. So every listener answers as a sentinel, and names the leader of the first shard
- * of keyspace 0 as the master. A listener of the mode `sentinel` does nothing else, for libraries
- * that check what they are talking to.
+ * them fail over. So every listener answers as a sentinel, and names the master of the first shard
+ * of keyspace 0 (core/cluster/masters.h). A listener of the mode `sentinel` does nothing else, for
+ * libraries that check what they are talking to.
  */
 #ifndef Q_FRONT_RESP_CLUSTER_SENTINEL_H
 #define Q_FRONT_RESP_CLUSTER_SENTINEL_H
@@ -11,6 +11,7 @@
 #include "front/commands.h"
 
 struct front;
+struct sentinel_view;
 struct session;
 
 /* The name that SENTINEL MASTERS lists. Commands that take a name accept any. */
@@ -18,7 +19,7 @@ struct session;
 
 /* Returns the node to announce as the master, or NODE_NONE unless a live one and its address are
  * known. */
-node_id sentinel_master(const struct front *front);
+node_id sentinel_master(const struct front *front, const struct sentinel_view *view);
 /* Publishes the change of master recorded in front->failover to this node's subscribers. */
 void sentinel_announce(struct front *front);
 /* Returns whether clients are forbidden to publish to the channel. That is so for Sentinel's

@@ -8,6 +8,7 @@
 #include "front/resp/cluster/cluster.h"
 #include "node/control/health/routing_hints.h"
 #include "node/control/membership/master_driver.h"
+#include "node/control/membership/sentinel_master.h"
 #include "node/links/upgrade.h"
 
 /* How often a topology checks which nodes are up. */
@@ -29,6 +30,7 @@ struct slot_run {
     node_id master;
     uint16_t first;
     uint16_t last;
+    bool is_forwarded; /* This node does not redirect, even if it is not the master. */
 };
 
 struct scan_set {
@@ -112,16 +114,39 @@ static node_id choose_master(const struct topology *topology, group_id group)
     return node_self(ctx);
 }
 
+/* Gives the Sentinel shard the master that Sentinel names, or the failed one until its successor is
+ * elected. Clients are not redirected to that one. Nor are they by the node that choose_master
+ * finds, because a node of release 0.6.0 would send them back. */
+static void follow_sentinel(const struct topology *topology,
+                            const struct sentinel_view *sentinel,
+                            struct slot_run *run)
+{
+    run->is_forwarded = run->master == node_self(topology->front->node->ctx);
+    if (topology_is_up(topology, sentinel->master)) {
+        run->master = sentinel->master;
+    } else if (member_index(topology, sentinel->failed) < topology->member_count) {
+        run->master = sentinel->failed;
+        run->is_forwarded = true;
+    }
+}
+
 /* Returns whether the runs or their masters have changed. */
 static bool assign_masters(struct topology *topology, size_t count)
 {
     struct slot_run *runs = heap_alloc(count * sizeof *runs);
     bool has_changed = count != topology->run_count;
+    const struct sentinel_view sentinel = node_sentinel_view(topology->front->node->control);
     for (size_t i = 0; i < count; i++) {
         struct node_shard_view view;
         node_shard_view_at(topology->front->node->control, topology->keyspace, i, &view);
-        const node_id master = choose_master(topology, view.group);
-        runs[i] = (struct slot_run){view.group, master, view.first_slot, view.last_slot};
+        runs[i] = (struct slot_run){.group = view.group,
+                                    .master = choose_master(topology, view.group),
+                                    .first = view.first_slot,
+                                    .last = view.last_slot};
+        if (view.group == sentinel.group) {
+            follow_sentinel(topology, &sentinel, &runs[i]);
+        }
+        const node_id master = runs[i].master;
         topology->members[member_index(topology, master)].master = master;
         has_changed = has_changed || topology->runs[i].master != master ||
                       topology->runs[i].last != view.last_slot;
@@ -377,7 +402,7 @@ node_id topology_redirect(const struct resp_session *resp, uint16_t slot, bool m
     while (run->last < slot) {
         run++;
     }
-    return run->master;
+    return run->is_forwarded ? NODE_NONE : run->master;
 }
 
 const struct slot_set *topology_slots(const struct resp_session *resp)

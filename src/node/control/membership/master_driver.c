@@ -10,10 +10,12 @@
 #include "node/control/health/reachability.h"
 #include "node/control/health/routing_hints.h"
 #include "node/control/membership/private.h"
+#include "node/control/membership/sentinel_master.h"
 #include "node/control/state.h"
 #include "node/links/peer_health.h"
 #include "node/links/peers.h"
 #include "node/links/upgrade.h"
+#include "node/raft/inspect/group_status.h"
 #include "node/router/map/map_change.h"
 
 /* Least interval between two checks of the members. They use the turns that the node takes anyway,
@@ -47,6 +49,8 @@ struct master_driver {
     keyspace_id keyspaces[CLUSTER_KEYSPACES_MAX]; /* Those that clients use; some may be gone. */
     struct member members[CLUSTER_NODES_MAX];     /* In the order of the map's nodes. */
     size_t member_count;
+    struct sentinel_shard sentinel; /* As of the last check. */
+    node_id sentinel_record;        /* Likewise. */
     uint64_t checked_at_ms;
     uint64_t majority_since_ms; /* 0 = this node does not hear a majority of group 0. */
     bool is_due;                /* Something has changed since the last plan. */
@@ -126,8 +130,11 @@ static enum master_presence watch_member(const struct master_driver *driver, str
         const bool is_overdue = now_ms >= driver->majority_since_ms + CONNECT_MS;
         return member->was_heard || is_overdue ? MASTER_DOWN : MASTER_UNHEARD;
     }
-    member->was_heard = member->was_heard || is_heard(control, member->id);
-    member->up_since_ms = was_up ? member->up_since_ms : now_ms;
+    const bool is_well = is_heard(control, member->id);
+    member->was_heard = member->was_heard || is_well;
+    if (!was_up || !is_well || cluster_members_have(&driver->sentinel.unfit, member->id)) {
+        member->up_since_ms = now_ms;
+    }
     /* This node does not know whether it is flapping itself, so it leaves that to the others. */
     const uint32_t least_ms = member->id == control->ctx->self ? MASTER_FLAP_MS : MASTER_RETURN_MS;
     const uint32_t wait_ms = member->return_ms > least_ms ? member->return_ms : least_ms;
@@ -145,6 +152,68 @@ static void leave_majority(struct master_driver *driver)
     driver->is_proposing = false;
 }
 
+static void plan_soon(struct master_driver *driver)
+{
+    driver->is_due = true;
+    driver->pause_ms = 0;
+    driver->plan_at_ms = min_u64(driver->plan_at_ms, driver->control->ctx->now_ms + PAUSE_MS);
+}
+
+/* Whether this node leads the shard, and the replica does not answer it. That finds a master whose
+ * silence has caused the election, seconds before it counts as down. */
+static bool ignores_leader(const struct control *control, group_id group, node_id id)
+{
+    const struct raft *raft = node_raft(control->groups, group);
+    if (raft == NULL || raft->role != RAFT_LEADER || id == control->ctx->self) {
+        return false;
+    }
+    const uint64_t led_ms = control->ctx->now_ms - raft->elected_at_ms;
+    return !node_takes_clients(control, id) ||
+           (led_ms >= control->ctx->options.election_min_ms &&
+            links_silent_ms(control->links, id) >= min_u64(led_ms, HEARD_MS));
+}
+
+static struct cluster_members find_unfit(const struct control *control,
+                                         const struct cluster_shard *shard)
+{
+    struct cluster_members unfit = {0};
+    for (size_t i = 0; i < shard->replicas.count; i++) {
+        const node_id id = shard->replicas.nodes[i];
+        if (ignores_leader(control, shard->group, id) ||
+            (node_takes_clients(control, id) && !sentinel_master_is_fit(control, id))) {
+            unfit.nodes[unfit.count++] = id;
+        }
+    }
+    return unfit;
+}
+
+static void watch_sentinel_shard(struct master_driver *driver)
+{
+    const struct control *control = driver->control;
+    const struct sentinel_view view = node_sentinel_view(control);
+    if (view.group == 0) {
+        driver->sentinel.group = 0;
+        return;
+    }
+    const struct cluster_shard *shard = cluster_map_shard(control->ctx->view.map, view.group);
+    const struct cluster_members unfit = find_unfit(control, shard);
+    if (view.leader != driver->sentinel.leader ||
+        !cluster_members_same(&unfit, &driver->sentinel.unfit)) {
+        plan_soon(driver);
+    }
+    /* A replaced master may be stopping, which only it knows. It waits as after a restart. */
+    for (size_t i = 0; i < driver->member_count && shard->master != driver->sentinel_record; i++) {
+        if (driver->members[i].id == driver->sentinel_record) {
+            driver->members[i].up_since_ms = control->ctx->now_ms;
+        }
+    }
+    driver->sentinel.group = view.group;
+    driver->sentinel.leader = view.leader;
+    driver->sentinel.unfit = unfit;
+    driver->sentinel.prefers_leader = view.prefers_leader;
+    driver->sentinel_record = shard->master;
+}
+
 static void check_members(struct master_driver *driver)
 {
     const struct control *control = driver->control;
@@ -157,15 +226,14 @@ static void check_members(struct master_driver *driver)
         return;
     }
     driver->majority_since_ms = driver->majority_since_ms == 0 ? now_ms : driver->majority_since_ms;
+    watch_sentinel_shard(driver);
     for (size_t i = 0; i < driver->member_count; i++) {
         struct member *member = &driver->members[i];
         const struct peer *peer = links_peer(control->links, member->id);
         const uint64_t addresses_hash = peer != NULL ? peer->control->about.hash : 0;
         const enum master_presence presence = watch_member(driver, member);
         if (presence != member->presence || addresses_hash != member->addresses_hash) {
-            driver->is_due = true;
-            driver->pause_ms = 0;
-            driver->plan_at_ms = min_u64(driver->plan_at_ms, now_ms + PAUSE_MS);
+            plan_soon(driver);
         }
         member->presence = presence;
         member->addresses_hash = addresses_hash;
@@ -187,7 +255,7 @@ static bool is_own_listener(const struct master_driver *driver, const char *name
 static enum master_presence presence_at_port(const struct master_driver *driver,
                                              const struct member *member)
 {
-    if (member->presence < MASTER_RETURNING) {
+    if (member->presence < MASTER_RETURNING || driver->listener_count == 0) {
         return member->presence;
     }
     struct client_address addresses[LISTENERS_MAX];
@@ -206,6 +274,8 @@ static void build_view(const struct master_driver *driver, struct masters_view *
     const struct control *control = driver->control;
     const struct cluster_map *map = control->ctx->view.map;
     view->self = control->ctx->self;
+    view->lacks_port = driver->listener_count == 0;
+    view->sentinel = driver->sentinel;
     for (size_t i = 0; i < map->node_count; i++) {
         view->nodes[i] = presence_at_port(driver, &driver->members[i]);
     }
@@ -261,9 +331,11 @@ static bool may_plan(const struct master_driver *driver)
 {
     const struct node_context *ctx = driver->control->ctx;
     /* The front end reports its listeners only after the node's first turns. */
-    const uint32_t wait_ms = driver->listener_count == 0 ? CONNECT_MS : 0;
+    const bool knows_listeners =
+        driver->listener_count > 0 || driver->sentinel.is_asked ||
+        ctx->now_ms >= driver->control->membership->first_turn_at_ms + CONNECT_MS;
     return driver->is_due && !driver->is_proposing && ctx->now_ms >= driver->plan_at_ms &&
-           driver->majority_since_ms != 0 && ctx->now_ms >= driver->majority_since_ms + wait_ms &&
+           driver->majority_since_ms != 0 && knows_listeners &&
            ctx->view.map->version >= driver->awaited_version &&
            cluster_map_node(ctx->view.map, ctx->self) != NULL &&
            node_has_version(ctx, CLUSTER_VERSION_6);
@@ -277,14 +349,20 @@ static struct master_driver *start_driver(struct control *control)
     if (membership->masters == NULL) {
         membership->masters = heap_alloc(sizeof *membership->masters);
         membership->masters->control = control;
+        /* The first check is due at once, and does not look like the end of a pause. */
+        membership->masters->checked_at_ms = max_u64(control->ctx->now_ms, CHECK_MS) - CHECK_MS;
     }
     return membership->masters;
 }
 
-static bool is_recorded(const struct cluster_map *map, node_id id)
+static bool has_record_to_keep(const struct control *control)
 {
+    const struct cluster_map *map = control->ctx->view.map;
+    const group_id sentinel = node_sentinel_view(control).group;
     for (size_t i = 0; i < map->shard_count; i++) {
-        if (map->shards[i].master == id) {
+        const struct cluster_shard *shard = &map->shards[i];
+        if (shard->master == control->ctx->self ||
+            (shard->master != NODE_NONE && shard->group == sentinel)) {
             return true;
         }
     }
@@ -314,13 +392,24 @@ void node_shows_masters(struct control *control, const char *listener, keyspace_
     driver->is_due = true;
 }
 
+void node_shows_sentinel_master(struct control *control)
+{
+    struct master_driver *driver = start_driver(control);
+    driver->is_due |= !driver->sentinel.is_asked;
+    driver->sentinel.is_asked = true;
+}
+
 void master_driver_turn(struct control *control)
 {
     struct membership *membership = control->membership;
     const struct cluster_map *map = control->ctx->view.map;
+    sentinel_master_catch_up(control);
     if (map->version != membership->masters_version) {
+        if (membership->masters_version == 0) {
+            membership->first_turn_at_ms = control->ctx->now_ms;
+        }
         membership->masters_version = map->version;
-        if (membership->masters != NULL || is_recorded(map, control->ctx->self)) {
+        if (membership->masters != NULL || has_record_to_keep(control)) {
             start_driver(control)->is_due = true;
         }
     }

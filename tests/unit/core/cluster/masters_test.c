@@ -298,6 +298,115 @@ TEST(after_any_failures_the_plans_end_and_the_masters_are_balanced_again)
     }
 }
 
+/* ---- the Sentinel shard ---- */
+
+static void found_with_sentinel(size_t nodes, size_t zones, uint16_t shards)
+{
+    found(nodes, zones, shards);
+    view.lacks_port = true;
+    view.sentinel = (struct sentinel_shard){.group = 1, .leader = 1, .is_asked = true};
+    REQUIRE(settle() == 1 && map.shards[0].master == 1);
+    view.sentinel.is_asked = false; /* The record tells the other nodes. */
+}
+
+/* Returns the Sentinel shard's master. */
+static node_id elect(node_id leader)
+{
+    view.sentinel.leader = leader;
+    (void)settle(); /* Only the outcome matters. */
+    return cluster_sentinel_master(&follower, &follower.shards[0]);
+}
+
+TEST(the_sentinel_shard_gets_no_record_until_it_is_used)
+{
+    found(3, 0, 1);
+    view.is_used[0] = false;
+    view.sentinel = (struct sentinel_shard){.group = 1, .leader = 3};
+    EXPECT(set(1, MASTER_DOWN) == 0);
+    view.is_used[0] = true;
+    EXPECT(settle() == 1 && map.shards[0].master == 3);
+
+    found(3, 0, 1);
+    view.sentinel = (struct sentinel_shard){.group = 1, .prefers_leader = true, .is_asked = true};
+    EXPECT(settle() == 0 && elect(2) == 2 && elect(3) == 2);
+}
+
+TEST(the_winner_replaces_a_failed_sentinel_master_and_no_other_election_does)
+{
+    found_with_sentinel(3, 0, 1);
+    EXPECT(elect(2) == 1 && elect(NODE_NONE) == 1);
+    EXPECT(set(1, MASTER_DOWN) == 0 && elect(3) == 3);
+    EXPECT(set(1, MASTER_STEADY) == 0 && elect(1) == 3);
+    EXPECT(set(3, MASTER_UNHEARD) == 0);
+}
+
+TEST(an_unfit_sentinel_master_is_replaced_once_a_fit_replica_leads)
+{
+    found_with_sentinel(3, 0, 1);
+    view.sentinel.unfit = (struct cluster_members){2, {1, 2}};
+    EXPECT(elect(1) == 1 && elect(2) == 1 && elect(3) == 3);
+    view.sentinel.unfit.count = 0;
+    EXPECT(settle() == 0);
+}
+
+TEST(a_winner_that_must_hand_over_is_not_the_sentinel_master)
+{
+    found_with_sentinel(3, 3, 1);
+    map.keyspaces[0].leader_zone = map.nodes[1].zone = map.nodes[0].zone;
+    cluster_map_copy(&follower, &map);
+    view.nodes[0] = MASTER_DOWN;
+    EXPECT(elect(3) == 2 && elect(NODE_NONE) == 2);
+    view.nodes[1] = MASTER_DOWN;
+    EXPECT(elect(3) == 3);
+    EXPECT(set(1, MASTER_STEADY) == 0 && elect(1) == 1); /* The zone gets it with the leadership. */
+}
+
+TEST(the_end_of_an_eviction_leaves_the_sentinel_master)
+{
+    found_with_sentinel(3, 0, 1);
+    struct cluster_command evict = {.kind = CLUSTER_COMMAND_EVICT_LEADERS,
+                                    .made_for = map.nodes[0].changed,
+                                    .node = {.id = 1, .evicts_leaders = true}};
+    EXPECT(apply(evict) == Q_OK && settle() == 0 && elect(3) == 3);
+    evict.made_for = map.nodes[0].changed;
+    evict.node.evicts_leaders = false;
+    EXPECT(apply(evict) == Q_OK && settle() == 0 && master_of(0) == 3);
+}
+
+TEST(the_sentinel_shard_goes_back_for_balance_only_if_no_other_shard_can)
+{
+    found_with_sentinel(5, 0, 5);
+    view.nodes[0] = MASTER_DOWN;
+    EXPECT(elect(2) == 2 && count_of(2) == 2); /* Node 1 has no replica of the other. */
+    EXPECT(set(1, MASTER_STEADY) == 1 && map.shards[0].master == 1);
+}
+
+TEST(on_three_nodes_balance_never_moves_the_sentinel_master)
+{
+    const struct seeds seeds = seeds_of("MASTERS", seeds_count(100, 5000));
+    for (uint64_t seed = seeds.first; seed < seeds.first + seeds.count; seed++) {
+        struct prng prng;
+        prng_init(&prng, seed);
+        found_with_sentinel(3, 0, (uint16_t)prng_between(&prng, 1, 20));
+        view.lacks_port = prng_chance(&prng, 1, 2);
+        node_id master = 1;
+        for (int i = 0; i < 10; i++) {
+            const node_id victim = (node_id)prng_between(&prng, 1, 3);
+            if (victim == master) {
+                master = (victim + (node_id)prng_below(&prng, 2)) % 3 + 1;
+            }
+            view.nodes[victim - 1] = MASTER_DOWN;
+            EXPECT(elect(master) == master);
+            view.nodes[victim - 1] = MASTER_STEADY;
+            EXPECT(elect(master) == master);
+            for (node_id id = 1; id <= 3; id++) {
+                EXPECT(count_of(id) >= map.shard_count / 3);
+                EXPECT(count_of(id) <= (map.shard_count + 2) / 3);
+            }
+        }
+    }
+}
+
 TEST_MAIN(CASE(the_only_shard_stays_with_the_node_that_took_over_and_its_leader_follows),
           CASE(a_keyspace_that_nobody_uses_at_the_port_gets_no_record),
           CASE(the_largest_keyspace_takes_one_command_each_way),
@@ -310,4 +419,11 @@ TEST_MAIN(CASE(the_only_shard_stays_with_the_node_that_took_over_and_its_leader_
           CASE(a_rebuilt_map_keeps_its_records_and_replaces_a_lost_master),
           CASE(a_late_command_and_an_older_cluster_change_nothing),
           CASE(a_list_is_read_only_if_it_ascends_and_is_whole),
-          CASE(after_any_failures_the_plans_end_and_the_masters_are_balanced_again))
+          CASE(after_any_failures_the_plans_end_and_the_masters_are_balanced_again),
+          CASE(the_sentinel_shard_gets_no_record_until_it_is_used),
+          CASE(the_winner_replaces_a_failed_sentinel_master_and_no_other_election_does),
+          CASE(an_unfit_sentinel_master_is_replaced_once_a_fit_replica_leads),
+          CASE(a_winner_that_must_hand_over_is_not_the_sentinel_master),
+          CASE(the_end_of_an_eviction_leaves_the_sentinel_master),
+          CASE(the_sentinel_shard_goes_back_for_balance_only_if_no_other_shard_can),
+          CASE(on_three_nodes_balance_never_moves_the_sentinel_master))

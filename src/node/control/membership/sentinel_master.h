@@ -1,0 +1,39 @@
+/* Tells which node is the master of the Sentinel shard now (core/cluster/masters.h). Sentinel and
+ * the Redis Cluster port both show this node. master_driver.h keeps the record that it follows. */
+#ifndef Q_NODE_CONTROL_MEMBERSHIP_SENTINEL_MASTER_H
+#define Q_NODE_CONTROL_MEMBERSHIP_SENTINEL_MASTER_H
+
+#include "base/ids.h"
+#include "node/parts.h"
+
+#include <stdbool.h>
+
+struct sentinel_view {
+    group_id group; /* The Sentinel shard; 0 while there is no database 0. */
+    /* The shard's leader; NODE_NONE unless it is known and up. In a leaderless shard, the first fit
+     * replica. */
+    node_id leader;
+    /* NODE_NONE until the successor of a failed master is elected, while a starting node's map may
+     * be old, and below cluster version 6. */
+    node_id master;
+    /* The failed master, while enough replicas are up to elect its successor; else NODE_NONE. */
+    node_id failed;
+    /* No master is recorded, and no leader hands over to a preferred replica. Sentinel then names
+     * the leader, which its first client's question makes the master. */
+    bool prefers_leader;
+};
+
+struct sentinel_view node_sentinel_view(const struct control *control);
+
+/* Reports that this node is stopping, so that it has another master recorded in its place. */
+void node_resign_as_master(struct control *control);
+/* Whether the cluster map records this node as the Sentinel shard's master. */
+bool node_is_sentinel_master(const struct control *control);
+
+/* Whether a node is up, is not known to be stopping, and has a disk that is neither slow nor
+ * full. */
+bool sentinel_master_is_fit(const struct control *control, node_id id);
+/* Call it in each turn, to end a starting node's wait for the current map. */
+void sentinel_master_catch_up(struct control *control);
+
+#endif
