@@ -168,6 +168,8 @@ class Clients:
                 self._judge()
         finally:
             self._abandon()
+            for name in HOSTS if kind is None else ():  # A failed node explains other failures.
+                self.deployment.expect_no_failure(name)
 
     def _judge(self):
         self.deployment.wait_ready()
@@ -182,5 +184,3 @@ class Clients:
         for history in self.histories:
             history.process.wait(2 * LIMIT_S)
             history.stop()
-        for name in self.deployment.hosts:
-            self.deployment.expect_no_failure(name)

@@ -17,6 +17,8 @@ from harness import case, contains, equal, expect, main, note
 TTL_S = 5 * 3600
 # With the error number 0, these calls succeed without reaching the kernel.
 NO_SYNCS = "[Service]\nSystemCallFilter=~fsync:0 fdatasync:0 sync_file_range:0\n"
+# What the clients say, or a node that notices it first and refuses to serve.
+LOST_WRITES = re.compile("are lost|has lost what was written|damaged|corrupt", re.I)
 
 
 @functools.cache
@@ -137,7 +139,7 @@ def without_syncs():
                 cluster.restore_power(cluster.hosts)
         except (WritesLost, NodeFailed) as failure:
             note(failure)
-            expect(re.search("are lost|damaged|corrupt", str(failure), re.I), "another cause")
+            expect(LOST_WRITES.search(str(failure)), "it failed for another reason")
         else:
             raise AssertionError("nothing was noticed")
 
