@@ -246,6 +246,7 @@ def files_stay_cached():
         share = disk_reads_per_key(2000)
         note(f"rows: {before} to {after} MiB; files: {machine.metric('data_bytes') / MIB:.0f} MiB; "
              f"disk reads for each key: {share:.3f}")
+        expect(after < before - 32, "the rows left no room for the files")
         expect(share < 0.05)
 
 

@@ -71,7 +71,7 @@ static uint64_t limit_by_pressure(struct server *server, uint64_t size)
                                   .rows_max = min_u64(by_others, kept + spare),
                                   .rows_needed = rows_needed(server, size),
                                   .reads = read_counts_of(stats).reads,
-                                  .misses = stats.misses - stats.put_off});
+                                  .misses = stats.misses});
     return max_u64(min_u64(kept + spare / HEADROOM_PART, by_files), floor);
 }
 
