@@ -115,6 +115,17 @@ static size_t count_of(node_id id)
     return count;
 }
 
+static bool is_balanced(node_id nodes)
+{
+    for (node_id id = 1; id <= nodes; id++) {
+        if (count_of(id) < map.shard_count / nodes ||
+            count_of(id) > (map.shard_count + nodes - 1) / nodes) {
+            return false;
+        }
+    }
+    return true;
+}
+
 TEST(the_only_shard_stays_with_the_node_that_took_over_and_its_leader_follows)
 {
     found(3, 0, 1);
@@ -291,10 +302,7 @@ TEST(after_any_failures_the_plans_end_and_the_masters_are_balanced_again)
         for (node_id id = 1; id <= nodes; id++) {
             (void)set(id, MASTER_STEADY);
         }
-        for (node_id id = 1; id <= nodes; id++) {
-            EXPECT(count_of(id) >= map.shard_count / nodes);
-            EXPECT(count_of(id) <= (map.shard_count + nodes - 1) / nodes);
-        }
+        EXPECT(is_balanced(nodes));
     }
 }
 
@@ -392,17 +400,13 @@ TEST(on_three_nodes_balance_never_moves_the_sentinel_master)
         node_id master = 1;
         for (int i = 0; i < 10; i++) {
             const node_id victim = (node_id)prng_between(&prng, 1, 3);
-            if (victim == master) {
-                master = (victim + (node_id)prng_below(&prng, 2)) % 3 + 1;
-            }
+            const node_id winner = (victim + (node_id)prng_below(&prng, 2)) % 3 + 1;
+            master = victim == master ? winner : master;
             view.nodes[victim - 1] = MASTER_DOWN;
             EXPECT(elect(master) == master);
             view.nodes[victim - 1] = MASTER_STEADY;
             EXPECT(elect(master) == master);
-            for (node_id id = 1; id <= 3; id++) {
-                EXPECT(count_of(id) >= map.shard_count / 3);
-                EXPECT(count_of(id) <= (map.shard_count + 2) / 3);
-            }
+            EXPECT(is_balanced(3));
         }
     }
 }
