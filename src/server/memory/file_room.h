@@ -18,7 +18,9 @@ struct file_room_sample {
     uint64_t rows_max;    /* The rows' limit if no room is left for the files. */
     uint64_t rows_needed; /* The limit that would hold all rows. */
     uint64_t reads;
-    uint64_t misses; /* Reads that went to the files. */
+    uint64_t
+        misses; /* Reads that found their row in the files while the cache was full. */
+    uint64_t now_ms;
 };
 
 /* Zeroed at the start. */
@@ -26,6 +28,8 @@ struct file_room {
     bool is_left;
     uint64_t reads; /* The totals when the reads were last judged. */
     uint64_t misses;
+    uint64_t trial_at_ms;   /* When the rows next get the room back, to see if they need it. */
+    uint64_t trial_ends_ms; /* Reads are not judged before then. */
 };
 
 /* Returns the limit of the rows that leaves room for the files, or UINT64_MAX if none is left. */

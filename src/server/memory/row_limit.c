@@ -62,7 +62,7 @@ static uint64_t limit_by_pressure(struct server *server, uint64_t size)
     const uint64_t kept = minus_u64(size, headroom < 0 ? (uint64_t)-headroom : 0);
     const uint64_t by_others =
         min_u64(row_limit_by_budget(server), min_u64(limit->by_hard_limits, limit->by_maxmemory));
-    const struct write_cache_stats stats = write_cache_stats(server->write_cache);
+    const struct read_counts counts = read_counts_of(write_cache_stats(server->write_cache));
     const uint64_t by_files = file_room_update(
         &limit->file_room,
         (struct file_room_sample){.files = server->storage.rocks.size,
@@ -70,8 +70,9 @@ static uint64_t limit_by_pressure(struct server *server, uint64_t size)
                                   .rows_min = floor,
                                   .rows_max = min_u64(by_others, kept + spare),
                                   .rows_needed = rows_needed(server, size),
-                                  .reads = read_counts_of(stats).reads,
-                                  .misses = stats.misses});
+                                  .reads = counts.reads,
+                                  .misses = counts.misses,
+                                  .now_ms = limit->kernel_sampled_ms});
     return max_u64(min_u64(kept + spare / HEADROOM_PART, by_files), floor);
 }
 
@@ -233,7 +234,7 @@ void row_limit_apply(struct server *server)
     /* A command that cannot wait gets its memory at once, and so does a node that is starting. */
     const bool takes_steps = planned >= ROW_LIMIT_LARGE && server->node != NULL;
     const uint64_t due = min_u64((now_ms - limit->applied_ms) * SHRINK_PER_MS, STEP_SIZE_MAX);
-    const bool is_over_limit = limit->pressure.available + (int64_t)limit->pressure.swapped < 0;
+    const bool is_over_limit = limit->pressure.available < -(int64_t)limit->pressure.swapped;
     const uint64_t least = is_over_limit ? EXCESS_STEP_SIZE_MAX : due;
     const uint64_t step = takes_steps ? least + ledger->urgent + ledger->urgent / 4 : UINT64_MAX;
     limit->applied_ms = now_ms;

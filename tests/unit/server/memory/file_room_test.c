@@ -55,6 +55,22 @@ TEST(files_that_grow_keep_their_room_for_a_while_and_the_rows_their_minimum)
     EXPECT(after_reads(&room, sample, 2000) == UINT64_MAX);
 }
 
-TEST_MAIN(CASE(room_is_left_once_reads_miss_and_until_the_rows_fit),
+TEST(one_burst_of_cold_reads_does_not_keep_the_cache_small)
+{
+    struct file_room room = {0};
+    struct file_room_sample sample = CROWDED;
+    EXPECT(after_reads(&room, sample, 2000) < sample.rows_max);
+    sample.now_ms = (uint64_t)30 * 60 * 1000;
+    EXPECT(after_reads(&room, sample, 2000) == UINT64_MAX);
+    sample.now_ms += 29000; /* The hot rows are still being read back. */
+    EXPECT(after_reads(&room, sample, 2000) == UINT64_MAX);
+    sample.now_ms += 1000;
+    EXPECT(after_reads(&room, sample, 20) == UINT64_MAX);
+    EXPECT(after_reads(&room, sample, 2000) < sample.rows_max);
+    EXPECT(after_reads(&room, sample, 2000) < sample.rows_max);
+}
+
+TEST_MAIN(CASE(one_burst_of_cold_reads_does_not_keep_the_cache_small),
+          CASE(room_is_left_once_reads_miss_and_until_the_rows_fit),
           CASE(no_room_is_left_if_it_would_not_help),
           CASE(files_that_grow_keep_their_room_for_a_while_and_the_rows_their_minimum))
