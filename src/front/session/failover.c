@@ -75,10 +75,11 @@ static void follow_master(struct front *front, uint64_t now_ms)
         return;
     }
     failover->change_count++;
-    /* A former master that hangs or stops is replaced a moment after the election. Its clients
-     * should not wait longer for that. */
+    /* A former master that hangs or stops is replaced up to silence_ms after the election. Its
+     * clients should not wait longer for that. */
+    const uint64_t window_ms = FAILOVER_ANNOUNCE_MS + view.silence_ms;
     const bool follows_election = node_takes_clients(front->node->control, former) &&
-                                  now_ms < failover->leader_since_ms + FAILOVER_ANNOUNCE_MS;
+                                  now_ms < failover->leader_since_ms + window_ms;
     failover->announce_at_ms =
         (follows_election ? failover->leader_since_ms : now_ms) + FAILOVER_ANNOUNCE_MS;
 }

@@ -71,8 +71,8 @@ struct membership {
     bool was_holding_raft;         /* In the last turn (epoch_fence.h). */
     struct master_driver *masters; /* Owned; NULL until the node needs it. */
     uint64_t masters_version;      /* The map version at master_driver_turn's last call. */
-    uint64_t first_turn_at_ms;     /* Of master_driver_turn. */
-    bool has_current_map;          /* It has had one since its start (sentinel_master.h). */
+    uint64_t first_turn_at_ms;     /* When master_driver_turn was first called. */
+    bool has_current_map;          /* The node's map has caught up with the leader's since start. */
     bool is_stopping;
 };
 

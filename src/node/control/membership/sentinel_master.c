@@ -64,7 +64,9 @@ struct sentinel_view node_sentinel_view(const struct control *control)
     if (shard == NULL) {
         return (struct sentinel_view){0};
     }
-    struct sentinel_view view = {.group = shard->group, .leader = find_leader(control, shard)};
+    struct sentinel_view view = {.group = shard->group,
+                                 .leader = find_leader(control, shard),
+                                 .silence_ms = control->ctx->options.election_min_ms};
     if (!control->membership->has_current_map ||
         !node_has_version(control->ctx, CLUSTER_VERSION_6)) {
         return view;
@@ -91,7 +93,8 @@ void node_resign_as_master(struct control *control)
 bool node_is_sentinel_master(const struct control *control)
 {
     const struct cluster_shard *shard = find_shard(control);
-    return shard != NULL && shard->master == control->ctx->self;
+    return shard != NULL && shard->master == control->ctx->self &&
+           replicas_that(control, shard, node_takes_clients).count > 1;
 }
 
 bool sentinel_master_is_fit(const struct control *control, node_id id)

@@ -21,13 +21,15 @@ struct sentinel_view {
     /* No master is recorded, and no leader hands over to a preferred replica. Sentinel then names
      * the leader, which its first client's question makes the master. */
     bool prefers_leader;
+    uint32_t silence_ms; /* A new leader replaces a master that does not answer for this long. */
 };
 
 struct sentinel_view node_sentinel_view(const struct control *control);
 
 /* Reports that this node is stopping, so that it has another master recorded in its place. */
 void node_resign_as_master(struct control *control);
-/* Whether the cluster map records this node as the Sentinel shard's master. */
+/* Whether the cluster map records this node as the Sentinel shard's master, and another replica
+ * could take over. */
 bool node_is_sentinel_master(const struct control *control);
 
 /* Whether a node is up, is not known to be stopping, and has a disk that is neither slow nor

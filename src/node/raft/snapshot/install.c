@@ -124,8 +124,8 @@ void installation_begin(struct replica *replica, raft_index index, raft_term ind
         .keeps_log = replica->fence.is_up && index <= replica->raft.commit_index,
     };
     if (snapshot_freezes_log(replica)) {
-        /* Not left to the reset of the log, because a restart before it forgets the commit index.
-         */
+        /* The log is kept for the archives now, and not when it is reset: a restart in between
+         * would forget the commit index. */
         const struct raft *raft = &replica->raft;
         kept_log_add(replica->groups, replica->group,
                      min_u64(raft->commit_index, raft->stable_index));
