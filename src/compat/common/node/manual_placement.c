@@ -233,9 +233,13 @@ static bool is_dead(const struct control *control, node_id id)
 }
 
 /* Returns whether the shard's move only drops dead nodes and is blocked by a dead node that stays
- * in the cluster. No keys are being copied then, so the placement need not wait for the move. */
-static bool is_held_by_dead(const struct control *control, const struct cluster_shard *shard)
+ * in the cluster. No keys are being copied then, so the placement need not wait for the move. It
+ * does wait for a replica that it has dropped itself, which may have writes that the others lack.
+ */
+static bool is_held_by_dead(const struct manual_placement *seating,
+                            const struct cluster_shard *shard)
 {
+    const struct control *control = seating->control;
     const struct cluster_members *had[] = {&shard->replicas, &shard->abandoned};
     for (size_t k = 0; k < 2; k++) {
         for (size_t i = 0; i < had[k]->count; i++) {
@@ -249,7 +253,8 @@ static bool is_held_by_dead(const struct control *control, const struct cluster_
     for (size_t i = 0; i < shard->abandoned.count; i++) {
         const struct cluster_node *node =
             cluster_map_node(control->ctx->view.map, shard->abandoned.nodes[i]);
-        has_dead = has_dead || node->state != CLUSTER_NODE_REMOVING;
+        has_dead = has_dead || (node->state != CLUSTER_NODE_REMOVING &&
+                                !node_set_has(&seating->holders, node->id));
     }
     for (size_t i = 0; i < shard->target.count; i++) {
         if (!cluster_members_have(&shard->replicas, shard->target.nodes[i])) {
@@ -301,9 +306,13 @@ static bool is_told(struct manual_placement *seating,
             finish_placement(seating, Q_ESTALE, "somebody else has asked for other shards");
             return false;
         }
+        for (size_t k = 0; k < shard->replicas.count && seating->holders.count < CLUSTER_NODES_MAX;
+             k++) {
+            (void)node_set_add(&seating->holders, shard->replicas.nodes[k]); /* May be known. */
+        }
         const struct cluster_members *wanted = &seating->shards[shard->index];
-        *out_is_moving = *out_is_moving || (cluster_shard_is_moving(shard) &&
-                                            !is_held_by_dead(seating->control, shard));
+        *out_is_moving =
+            *out_is_moving || (cluster_shard_is_moving(shard) && !is_held_by_dead(seating, shard));
         if (cluster_members_same(&shard->target, wanted)) {
             continue;
         }
@@ -671,6 +680,7 @@ void node_place_replicas(struct control *control, struct manual_placement *seati
     seating->known_count = read_targets(seating, seating->known);
     seating->are_gone = false;
     seating->silent = NODE_NONE;
+    seating->holders.count = 0;
     (void)snprintf(seating->text, sizeof seating->text,
                    "it is not known yet which nodes are alive");
     seating->deadline_ms = control->ctx->now_ms + seating->timeout_ms;

@@ -26,6 +26,7 @@
 #ifndef Q_COMPAT_COMMON_NODE_MANUAL_PLACEMENT_H
 #define Q_COMPAT_COMMON_NODE_MANUAL_PLACEMENT_H
 
+#include "core/cluster/epoch.h"
 #include "core/cluster/placement.h"
 #include "node/router/map/map_change.h"
 
@@ -85,6 +86,7 @@ struct manual_placement {
     /* The shards' targets as this placement found them or has set them since. */
     uint16_t known_count;
     struct cluster_members known[MANUAL_PLACEMENT_SHARDS_MAX];
+    struct node_set holders; /* The nodes that had a replica at some time during this placement. */
     size_t telling; /* Subject of the pending map change: a shard index, or a TELLS_ constant. */
     struct map_change change;
 };
