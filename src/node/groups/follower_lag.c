@@ -205,9 +205,10 @@ node_id follower_best_except(const struct replica *leader, node_id excluded)
     raft_index best_position = 0;
     for (size_t i = 0; i < raft->progress_count; i++) {
         const struct raft_progress *progress = &raft->progress[i];
-        /* CheckQuorum clears recently_active of healthy followers, too. */
+        /* CheckQuorum clears recently_active of healthy followers, too. Those of a quiesced group
+         * send no replies, but the silence of their nodes would have woken it. */
         const bool answers =
-            progress->recently_active ||
+            raft->quiet || progress->recently_active ||
             (progress->heard_at_ms > 0 &&
              leader->ctx->now_ms < progress->heard_at_ms + raft->config.election_min_ms);
         if (progress->id == raft->config.self || progress->id == excluded || !answers ||

@@ -2,6 +2,8 @@
 #include "harness/node_inside.h"
 #include "harness/node_world.h"
 #include "harness/test.h"
+#include "node/raft/leadership.h"
+#include "node/raft/replica.h"
 #include "node/raft/stall_keepalive.h"
 
 #define GROUPS 20
@@ -391,7 +393,25 @@ TEST(repeated_long_work_on_the_survivors_does_not_hide_a_dead_leader)
     world_close(&world);
 }
 
-TEST_MAIN(CASE(quiet_groups_cost_a_sign_of_life_between_their_nodes_and_nothing_else),
+TEST(a_quiet_leader_can_resign_although_its_followers_have_not_replied_for_long)
+{
+    open_quietly();
+    const node_id leader = raft_at(1, GROUP_FIRST)->leader;
+    struct groups *groups = world.places[leader].node->groups;
+    struct raft *raft = &groups_replica(groups, GROUP_FIRST)->raft;
+    for (size_t i = 0; i < raft->progress_count; i++) {
+        raft->progress[i].recently_active = false; /* As after a CheckQuorum just before. */
+    }
+    world_run_for(&world, 2000);
+    REQUIRE(raft->quiet);
+    node_resign(groups);
+    world_run_for(&world, 100);
+    EXPECT(raft->leader != leader && raft->leader != NODE_NONE);
+    world_close(&world);
+}
+
+TEST_MAIN(CASE(a_quiet_leader_can_resign_although_its_followers_have_not_replied_for_long),
+          CASE(quiet_groups_cost_a_sign_of_life_between_their_nodes_and_nothing_else),
           CASE(without_the_setting_no_group_is_quiet_and_nobody_gives_signs),
           CASE(the_pause_before_quiet_is_never_too_short_to_be_a_proof),
           CASE(a_write_wakes_its_group_alone_and_is_done_at_once),
