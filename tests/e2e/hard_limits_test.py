@@ -119,7 +119,7 @@ def refused_cache():
         # A false status hides what the process has mapped, so that the cache runs into the limit.
         status = node.directory / "status"
         status.write_text("VmSize: 0 kB\n")
-        node.start_after(f"mount --bind {status} /proc/$$/status && ulimit -v {400 * 1024}",
+        node.start_after(f"mount --bind {status} /proc/$$/status && ulimit -v {370 * 1024}",
                          mounts=True)
         wait_until(lambda: "event=allocation_failed" in node.log(), LIMIT_S, "the node logs it")
         allowed = int(re.search(r"event=allocation_failed .*table=(\d+)", node.log())[1])
