@@ -30,6 +30,8 @@
 
 /* Each range that is unmapped may split a mapping, and a process may have only about 65,000. */
 #define UNMAPS_MAX 8192
+/* Shorter ranges stay mapped, because unmapping one wastes a page. */
+#define UNMAPPED_PAGES_MIN 16
 
 /* jemalloc's default hooks for pages, except for `dalloc`. They belong to the process. */
 static extent_hooks_t page_hooks;
@@ -70,12 +72,24 @@ static unsigned ask_for_arena(const char *name)
     return arena;
 }
 
+/* Unmaps free pages but the last, which is never used again. jemalloc takes the pages behind a gap
+ * for a part of whatever it maps into that gap, even for another arena, and would merge the two. */
+static bool unmap_pages(uint8_t *pages, size_t size)
+{
+    const size_t page_size = (size_t)sysconf(_SC_PAGESIZE);
+    if (size < UNMAPPED_PAGES_MIN * page_size || munmap(pages, size - page_size) != 0) {
+        return false;
+    }
+    (void)madvise(pages + size - page_size, page_size, MADV_DONTNEED); /* Or one page is lost. */
+    return true;
+}
+
 /* jemalloc calls this for free pages before it returns them to the kernel. Returns false if they
  * were unmapped. */
 static bool return_pages(
     extent_hooks_t *hooks, void *pages, size_t size, bool is_committed, unsigned arena)
 {
-    if (atomic_load(&unmaps_left) > 0 && munmap(pages, size) == 0) {
+    if (atomic_load(&unmaps_left) > 0 && unmap_pages(pages, size)) {
         atomic_fetch_sub(&unmaps_left, 1);
         return false;
     }
