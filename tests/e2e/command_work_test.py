@@ -69,12 +69,15 @@ class Counter:
         self.node, self.size, self.small = node, size, small
         self.steps, self.cliffs, self.calls = {}, {}, 0
 
-    def count(self, name, run, spare=0, calls=1):
+    def count(self, name, run, spare=0, calls=1, per_fetch=0):
         """A call is one step by itself, even if its batch has read its rows already."""
         self.calls += calls
+        fetches = self.node.metric("table_fetches_total") if per_fetch else 0
         before = self.node.work()
         run()
         work = self.node.work_since(before)
+        if per_fetch:
+            spare += per_fetch * (self.node.metric("table_fetches_total") - fetches)
         steps = self.steps[name] = calls + steps_of(work)
         short_runs = min(work["skipped"], 2 * GAP_ROWS * min(calls, work["seeks"]))
         if self.small and steps > GROWTH_MAX * self.small[name] + spare + short_runs:
@@ -86,10 +89,11 @@ class Counter:
         return steps_of(self.node.work_since(before)) == 0
 
     def once(self, lines):
-        """A command that outlasts its time slice starts again, and so can do its work twice."""
+        """A command that outlasts its time slice starts again, and so can do its work twice.
+        While the disk counts as slow, it also starts again after each fetch by another thread."""
         for line in map(str.strip, lines.split(";")):
             repeated = GROWTH_MAX * self.small[line] if self.small else 0
-            self.count(line, lambda: self.node.send([line.split()]), repeated)
+            self.count(line, lambda: self.node.send([line.split()]), repeated, per_fetch=repeated)
 
     def often(self, state, lines, numbers, spare=0, per_key=None):
         wait_until(self.is_idle, LIMIT_S, "the node has purged expired and trimmed rows")

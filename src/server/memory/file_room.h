@@ -18,8 +18,7 @@ struct file_room_sample {
     uint64_t rows_max;    /* The rows' limit if no room is left for the files. */
     uint64_t rows_needed; /* The limit that would hold all rows. */
     uint64_t reads;
-    uint64_t
-        misses; /* Reads that found their row in the files while the cache was full. */
+    uint64_t misses; /* Reads that found their row in the files while the cache was full. */
     uint64_t now_ms;
 };
 
