@@ -13,7 +13,8 @@ VALUE_SIZE = 6000
 BATCH = 100
 MARK = f"key{KEYS - 1}"  # Written last.
 CATCH_UP_LIMIT_S = 60
-SPARE_ROUNDS = 6  # While every installation was over before the kill.
+WATCH_S = 2
+SPARE_ROUNDS = 20  # While every installation was over before the kill.
 
 
 def pipeline(port, commands):
@@ -61,25 +62,29 @@ def is_installing(cluster, node):
     return (cluster.data_directory(node) / "snapshots" / "ingest").exists()
 
 
-def kill_while_installing(cluster, victim):
-    """Starts the node and kills it in the middle of its installation. False when it was done
-    before it could be hit."""
+def kill_while_installing(cluster, victim, delay_max_s):
+    """Starts the node and kills it up to `delay_max_s` into its installation. False when it was
+    done before it could be hit."""
     process = cluster.start(victim)
 
     def has_news():
-        if cluster.is_ready(victim) or "snapshot_installed" in process.stderr():
-            return True
-        for _ in range(300):  # An installation takes only milliseconds.
-            if is_installing(cluster, victim):
+        # An installation takes only milliseconds, and could pass while /readyz is asked.
+        until = time.monotonic() + WATCH_S
+        while time.monotonic() < until:
+            for _ in range(500):
+                if is_installing(cluster, victim):
+                    return True
+                time.sleep(0.0001)
+            if "snapshot_installed" in process.stderr():
                 return True
-            time.sleep(0.001)
-        return False
+        return cluster.is_ready(victim)
     try:
         wait_until(has_news, CATCH_UP_LIMIT_S, f"node {victim} installs a snapshot")
     except AssertionError:
         note(process.stderr()[-4000:])
         raise
-    time.sleep(random.uniform(0, 0.005))
+    if delay_max_s:
+        time.sleep(random.uniform(0, delay_max_s))
     hit = is_installing(cluster, victim)
     process.stop(signal.SIGKILL)
     return hit and "snapshot_installed" not in process.stderr()
@@ -99,7 +104,8 @@ def catch_up():
             victim = lead % 3 + 1
             cluster.processes[victim].stop(signal.SIGKILL)
             values = write_all(cluster, cluster.resp(lead), generation)
-            while kill_while_installing(cluster, victim):
+            # A delay can outlast the whole installation, so the first hit has none.
+            while kill_while_installing(cluster, victim, 0.005 if hits else 0):
                 hits += 1
                 if hits % 3 == 0:
                     break
