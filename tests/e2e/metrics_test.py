@@ -199,8 +199,8 @@ def alert_for_each_check():
         names = set(re.findall(r"\w+", alerts))
         expect(when.startswith(" never") or names and names <= shipped, row)
         listed.update(re.findall(r"[\w-]+", checks) if names else ())
-    source = (ROOT / "src/cli/admin/doctor/doctor.c").read_text()
-    failing = set(re.findall(r'"([\w-]+)",[^,"]*\bWRONG\b', source))
+    source = "".join(path.read_text() for path in (ROOT / "src/cli/admin/doctor").glob("*.c"))
+    failing = set(re.findall(r'"([\w-]+)",[^,"]*\bDOCTOR_WRONG\b', source))
     expect(len(failing) > 10 and failing <= listed, f"no alert for {failing - listed}")
 
 

@@ -6,7 +6,6 @@
 #include <stdlib.h>
 #include <string.h>
 
-#define TEXT_SIZE  400
 #define SEARCH_MS  2000
 #define SCAN_COUNT "2000"
 /* The most streams that one request asks about. */
@@ -33,43 +32,40 @@ static double value_of(const char *page, const char *name, const char *keyspace)
     return rest != NULL ? strtod(rest + strcspn(rest, " \n"), NULL) : 0;
 }
 
-static void check_keyspace(const char *page,
-                           const char *keyspace,
-                           doctor_quota_fn report,
-                           void *context)
+static void check_keyspace(struct doctor *doctor,
+                           int64_t node,
+                           const char *page,
+                           const char *keyspace)
 {
     static const char ALLKEYS_LABEL[] = ",policy=\"" ALLKEYS;
     const double quota = value_of(page, "quota_bytes", keyspace);
     const char *policy = find_series(page, "eviction_policy", keyspace);
     const bool is_full = policy != NULL ? value_of(page, "out_of_memory", keyspace) > 0
                                         : value_of(page, "size_bytes", keyspace) >= quota;
-    char text[TEXT_SIZE];
     if (is_full) {
-        (void)snprintf(text, sizeof text,
-                       "keyspace %s has reached its quota of %.0f bytes and refuses writes with "
-                       "%s: delete keys, or raise it with quorate keyspace alter --quota",
-                       keyspace, quota,
-                       policy != NULL ? "OOM, because no key may be evicted" : "NOSPACE");
-        report(context, DOCTOR_QUOTA_REACHED, text);
+        doctor_find(doctor, node, "quota", DOCTOR_WRONG,
+                    "keyspace %s has reached its quota of %.0f bytes and refuses writes with "
+                    "%s: delete keys, or raise it with quorate keyspace alter --quota",
+                    keyspace, quota,
+                    policy != NULL ? "OOM, because no key may be evicted" : "NOSPACE");
     }
     const double consumers = value_of(page, "consumers", keyspace);
     if (consumers > 0 && policy != NULL &&
         strncmp(policy, ALLKEYS_LABEL, sizeof ALLKEYS_LABEL - 1) == 0) {
-        (void)snprintf(text, sizeof text,
-                       "%.0f %s blocked or consuming in keyspace %s, and " ADVICE, consumers,
-                       consumers == 1 ? "client is" : "clients are", keyspace);
-        report(context, DOCTOR_QUEUE_AT_RISK, text);
+        doctor_find(doctor, node, "eviction", DOCTOR_AT_RISK,
+                    "%.0f %s blocked or consuming in keyspace %s, and " ADVICE, consumers,
+                    consumers == 1 ? "client is" : "clients are", keyspace);
     }
 }
 
-void doctor_quota_check_node(const char *page, doctor_quota_fn report, void *context)
+void doctor_quota_check_node(struct doctor *doctor, int64_t node, const char *page)
 {
     static const char SERIES[] = "\nquorate_keyspace_quota_bytes{keyspace=\"";
     for (const char *at = strstr(page, SERIES); at != NULL; at = strstr(at + 1, SERIES)) {
         char keyspace[KEYSPACE_NAME_SIZE];
         const char *label = at + strlen(SERIES);
         (void)snprintf(keyspace, sizeof keyspace, "%.*s", (int)strcspn(label, "\"\n"), label);
-        check_keyspace(page, keyspace, report, context);
+        check_keyspace(doctor, node, page, keyspace);
     }
 }
 
@@ -139,46 +135,36 @@ static enum search_state search_page(struct search *search)
     return state;
 }
 
-static void search_keyspace(const struct cluster_client *client,
-                            const char *keyspace,
-                            doctor_quota_fn report,
-                            void *context)
+static void search_keyspace(struct doctor *doctor, const char *keyspace)
 {
     struct search search = {
-        .client = client, .cursor = "0", .until_ms = clock_monotonic_ms() + SEARCH_MS};
+        .client = doctor->client, .cursor = "0", .until_ms = clock_monotonic_ms() + SEARCH_MS};
     (void)snprintf(search.path, sizeof search.path, "/v1/cluster/keyspaces/%.63s/commands",
                    keyspace);
     enum search_state state = SEARCH_GOES_ON;
     while (state == SEARCH_GOES_ON && clock_monotonic_ms() < search.until_ms) {
         state = search_page(&search);
     }
-    char text[TEXT_SIZE];
     if (state == SEARCH_FOUND) {
-        (void)snprintf(text, sizeof text,
-                       "stream %s in keyspace %.63s has a consumer group, and " ADVICE,
-                       search.stream, keyspace);
-        report(context, DOCTOR_QUEUE_AT_RISK, text);
+        doctor_find(doctor, 0, "eviction", DOCTOR_AT_RISK,
+                    "stream %s in keyspace %.63s has a consumer group, and " ADVICE, search.stream,
+                    keyspace);
     } else if (state != SEARCH_ENDED) {
-        (void)snprintf(text, sizeof text,
-                       "keyspace %.63s was not searched to its end for consumer groups, %s",
-                       keyspace,
-                       state == SEARCH_FAILED ? "because SCAN or XINFO failed or is not permitted"
-                                              : "because it is large; its first keys have none");
-        report(context, DOCTOR_QUEUE_UNCERTAIN, text);
+        doctor_find(doctor, 0, "eviction", DOCTOR_WORTH_KNOWING,
+                    "keyspace %.63s was not searched to its end for consumer groups, %s", keyspace,
+                    state == SEARCH_FAILED ? "because SCAN or XINFO failed or is not permitted"
+                                           : "because it is large; its first keys have none");
     }
 }
 
-void doctor_quota_check_groups(const struct cluster_client *client,
-                               const json_t *status,
-                               doctor_quota_fn report,
-                               void *context)
+void doctor_quota_check_groups(struct doctor *doctor, const json_t *status)
 {
     const json_t *keyspaces = json_object_get(status, "keyspaces");
     for (size_t i = 0; i < json_array_size(keyspaces); i++) {
         const json_t *keyspace = json_array_get(keyspaces, i);
         char scratch[24];
         if (strncmp(cluster_field(keyspace, "eviction", scratch), ALLKEYS, strlen(ALLKEYS)) == 0) {
-            search_keyspace(client, cluster_field(keyspace, "name", scratch), report, context);
+            search_keyspace(doctor, cluster_field(keyspace, "name", scratch));
         }
     }
 }

@@ -1,0 +1,249 @@
+#include "cli/admin/doctor/cluster_checks.h"
+
+#include "cli/admin/doctor/lagging_replicas.h"
+#include "cli/admin/status.h"
+#include "cli/admin/upgrade.h"
+#include "cli/connect/member_addresses.h"
+
+#include <string.h>
+
+static bool is_raft(const json_t *status, const json_t *shard)
+{
+    const char *name = json_string_value(json_object_get(shard, "keyspace"));
+    const json_t *keyspaces = json_object_get(status, "keyspaces");
+    for (size_t i = 0; name != NULL && i < json_array_size(keyspaces); i++) {
+        const json_t *keyspace = json_array_get(keyspaces, i);
+        const char *engine = json_string_value(json_object_get(keyspace, "engine"));
+        const char *its_name = json_string_value(json_object_get(keyspace, "name"));
+        if (engine != NULL && its_name != NULL && strcmp(its_name, name) == 0) {
+            return strcmp(engine, "raft") == 0;
+        }
+    }
+    return false;
+}
+
+static bool holds(const json_t *node, const json_t *shard)
+{
+    const json_t *replicas = json_object_get(shard, "replicas");
+    for (size_t i = 0; i < json_array_size(replicas); i++) {
+        if (json_equal(json_array_get(replicas, i), json_object_get(node, "number"))) {
+            return true;
+        }
+    }
+    return false;
+}
+
+static json_t *leader_in(const json_t *cluster, int64_t id)
+{
+    const json_t *shards = json_object_get(cluster, "shards");
+    for (size_t i = 0; i < json_array_size(shards); i++) {
+        if (cluster_number(json_array_get(shards, i), "id") == id) {
+            return json_object_get(json_array_get(shards, i), "leader");
+        }
+    }
+    return json_null();
+}
+
+/* The queried node may not know the leader of a shard of which it has no replica (its term is null
+ * in `status`). Fills in such leaders by asking `node`, for the shards that `node` holds. */
+static void learn_leaders(const struct doctor *doctor, json_t *status, const json_t *node)
+{
+    const struct cluster_client client = cluster_client_at(doctor->client, member_address(node));
+    const json_t *shards = json_object_get(status, "shards");
+    json_t *cluster = NULL;
+    for (size_t i = 0; client.http != NULL && i < json_array_size(shards); i++) {
+        json_t *shard = json_array_get(shards, i);
+        if (!json_is_null(json_object_get(shard, "leader")) ||
+            !json_is_null(json_object_get(shard, "term")) || !holds(node, shard) ||
+            !is_raft(status, shard)) {
+            continue;
+        }
+        cluster = cluster != NULL ? cluster : cluster_fetch(&client, NULL);
+        if (cluster == NULL) {
+            return; /* doctor_check_node reports the failure. */
+        }
+        (void)json_object_set(shard, "leader", leader_in(cluster, cluster_number(shard, "id")));
+    }
+    json_decref(cluster);
+}
+
+/* Adds one finding for each node that cannot reach `node`. Returns whether any broken link begins
+ * or ends at `node`. */
+static bool check_links(struct doctor *doctor, const json_t *status, const json_t *node)
+{
+    const json_t *links = json_object_get(status, "broken_links");
+    const int64_t number = cluster_number(node, "number");
+    bool has_any = false;
+    for (size_t i = 0; i < json_array_size(links); i++) {
+        const int64_t from = cluster_number(json_array_get(links, i), "from");
+        const int64_t to = cluster_number(json_array_get(links, i), "to");
+        char scratch[24];
+        has_any = has_any || from == number || to == number;
+        if (to == number) {
+            doctor_find(
+                doctor, number, "peers", DOCTOR_WRONG,
+                "it runs, but node %lld cannot reach its peer address %.200s: check that address, "
+                "its name and the firewalls between them",
+                (long long)from,
+                cluster_field(json_object_get(node, "addresses"), "peer", scratch));
+        }
+    }
+    return has_any;
+}
+
+static void found_refill(void *context, int64_t node, bool is_wrong, const char *text)
+{
+    doctor_find(context, node, "refill", is_wrong ? DOCTOR_WRONG : DOCTOR_WORTH_KNOWING, "%s",
+                text);
+}
+
+/* Checks peer links, leaders and lagging replicas, as the queried node sees them. */
+static void check_shards(struct doctor *doctor, json_t *status)
+{
+    const json_t *nodes = json_object_get(status, "nodes");
+    const json_t *shards = json_object_get(status, "shards");
+    size_t leaderless = 0;
+    for (size_t i = 0; i < json_array_size(nodes); i++) {
+        const json_t *node = json_array_get(nodes, i);
+        const char *state = json_string_value(json_object_get(node, "state"));
+        const bool has_broken_links = check_links(doctor, status, node);
+        if (state != NULL && strcmp(state, "unreachable") == 0 && !has_broken_links) {
+            char scratch[24];
+            doctor_find(
+                doctor, cluster_number(node, "number"), "peers", DOCTOR_WRONG,
+                "the asked node does not hear it: it is down, or its peer address %.200s cannot be "
+                "reached",
+                cluster_field(json_object_get(node, "addresses"), "peer", scratch));
+        } else if (doctor->client != NULL) {
+            learn_leaders(doctor, status, node);
+        }
+    }
+    for (size_t i = 0; i < json_array_size(shards); i++) {
+        const json_t *shard = json_array_get(shards, i);
+        const bool can_tell =
+            doctor->client != NULL || !json_is_null(json_object_get(shard, "term"));
+        leaderless +=
+            can_tell && json_is_null(json_object_get(shard, "leader")) && is_raft(status, shard)
+                ? 1
+                : 0;
+    }
+    if (leaderless > 0) {
+        doctor_find(
+            doctor, 0, "leaders", DOCTOR_WRONG,
+            "%zu of %zu shards have no known leader: most of their replicas are away, or an "
+            "election is under way",
+            leaderless, json_array_size(shards));
+    }
+    doctor_check_lagging_replicas(status, found_refill, doctor);
+}
+
+static size_t count_processes(const json_t *status)
+{
+    const json_t *nodes = json_object_get(status, "nodes");
+    size_t count = 0;
+    for (size_t i = 0; i < json_array_size(nodes); i++) {
+        count += json_object_get(json_array_get(nodes, i), "first_cell") == NULL;
+    }
+    return count;
+}
+
+static void check_keyspaces(struct doctor *doctor, const json_t *status)
+{
+    const json_t *keyspaces = json_object_get(status, "keyspaces");
+    const size_t nodes = count_processes(status);
+    for (size_t i = 0; i < json_array_size(keyspaces); i++) {
+        const json_t *keyspace = json_array_get(keyspaces, i);
+        char scratch[24];
+        const char *name = cluster_field(keyspace, "name", scratch);
+        const size_t unavailable = status_unavailable_count(status, keyspace);
+        if (unavailable > 0) {
+            doctor_find(
+                doctor, 0, "keyspace", DOCTOR_WRONG,
+                "%zu of %lld shards of keyspace %.63s have too few running replicas, and requests "
+                "for their keys fail: start the nodes that hold them",
+                unavailable, (long long)cluster_number(keyspace, "shards"), name);
+        }
+        if (cluster_number(keyspace, "rf") == 1 && nodes > 1) {
+            doctor_find(
+                doctor, 0, "keyspace", DOCTOR_AT_RISK,
+                "keyspace %.63s has one replica in a cluster of %zu nodes, so one lost disk loses "
+                "its data: quorate keyspace alter %.63s --rf %d",
+                name, nodes, name, nodes > 2 ? 3 : 2);
+        }
+    }
+}
+
+static int64_t count_staying_nodes(const json_t *status)
+{
+    const json_t *nodes = json_object_get(status, "nodes");
+    int64_t count = 0;
+    for (size_t i = 0; i < json_array_size(nodes); i++) {
+        char scratch[24];
+        const char *state = cluster_field(json_array_get(nodes, i), "member", scratch);
+        count += strcmp(state, "draining") != 0 && strcmp(state, "removing") != 0;
+    }
+    return count;
+}
+
+/* A Raft keyspace with one shard uses as many nodes as it has replicas, and one leader. */
+static void check_sharding(struct doctor *doctor, const json_t *status)
+{
+    const json_t *keyspaces = json_object_get(status, "keyspaces");
+    const int64_t nodes = count_staying_nodes(status);
+    const json_t *first = json_array_get(keyspaces, 0);
+    const int64_t replicas = cluster_number(first, "rf");
+    char scratch[24];
+    const bool keeps_slot_rule =
+        json_object_get(first, "cross_shard") != NULL ||
+        cluster_number(json_object_get(status, "upgrade"), "cluster_version") < 3;
+    long long shards = 2;
+    while (shards < nodes) {
+        shards *= 2;
+    }
+    if (cluster_number(first, "shards") == 1 && replicas > 0 && replicas < nodes) {
+        const char *name = cluster_field(first, "name", scratch);
+        doctor_find(doctor, 0, "sharding", DOCTOR_WORTH_KNOWING,
+                    "keyspace %.63s has one shard, so %lld of %lld nodes hold none of its data: "
+                    "quorate reshard %.63s --shards %lld would spread it%s",
+                    name, (long long)(nodes - replicas), (long long)nodes, name, shards,
+                    keeps_slot_rule && json_is_true(json_object_get(first, "cross_slot"))
+                        ? ", but its cross-slot operations would then fail"
+                        : "");
+    }
+}
+
+static void check_evicted_leaders(struct doctor *doctor, const json_t *status)
+{
+    const json_t *nodes = json_object_get(status, "nodes");
+    for (size_t i = 0; i < json_array_size(nodes); i++) {
+        const int64_t number = cluster_number(json_array_get(nodes, i), "number");
+        if (cluster_truth(json_array_get(nodes, i), "evicted")) {
+            doctor_find(
+                doctor, number, "leaders", DOCTOR_WORTH_KNOWING,
+                "leaders are evicted from it: after the maintenance run quorate leader evict %lld "
+                "--undo",
+                (long long)number);
+        }
+    }
+}
+
+static void check_upgrade(struct doctor *doctor, const json_t *status)
+{
+    char summary[UPGRADE_SUMMARY_SIZE];
+    if (upgrade_summarize(json_object_get(status, "upgrade"), summary)) {
+        doctor_find(doctor, 0, "upgrade", DOCTOR_WORTH_KNOWING, "%s", summary);
+    }
+}
+
+void doctor_check_cluster(struct doctor *doctor, json_t *status)
+{
+    check_shards(doctor, status);
+    check_keyspaces(doctor, status);
+    check_sharding(doctor, status);
+    check_evicted_leaders(doctor, status);
+    check_upgrade(doctor, status);
+    char text[STATUS_SET_ASIDE_SIZE];
+    for (size_t i = 0; status_describe_set_aside(status, i, text); i++) {
+        doctor_find(doctor, 0, "set-aside", DOCTOR_AT_RISK, "%s", text);
+    }
+}
