@@ -1,12 +1,17 @@
 #!/usr/bin/python3
-"""`make bench NAME=eviction`: hit ratios beside Valkey, and the rate of SET while evicting.
+"""`make bench NAME=eviction`: hit ratios beside Valkey and exact LRU, and SET while evicting.
 
-usage: tests/bench/eviction.py [--keys N] [--hit-keys N] [--rounds N] [--seconds N] [ROW...]
+usage: tests/bench/eviction.py [--keys N] [--hit-keys N] [--rounds N] [--seconds N]
+                               [--shapes TEXT] [ROW...]
 
-The rows are hits, one and three. The cache holds --hit-keys keys in the first, else --keys.
+The rows are hits, shapes, one and three. The cache holds --hit-keys keys in the first, and --keys
+in the last two.
 
 - hits: one client reads Zipf keys, and writes those that it misses. Both servers get the same
   trace in step, and Valkey's `maxmemory` is adjusted until they hold equally many keys.
+- shapes: the same client, and caches of many shapes, each beside an exact LRU with the same quota.
+  --shapes chooses those whose line has that text. It also counts the misses of hot keys: those
+  that the exact LRU would have kept with half of the quota.
 - one, three: SET on that many nodes, in turns with a twin cluster that has no quota or policy.
   The CPU time is that of all nodes, and includes the flush of what a turn has written.
 
@@ -14,6 +19,7 @@ Prints Markdown.
 """
 import argparse
 import collections
+import dataclasses
 import itertools
 import pathlib
 import random
@@ -24,6 +30,7 @@ import sys
 ROOT = pathlib.Path(__file__).resolve().parent.parent.parent
 sys.path.insert(0, str(ROOT / "tests" / "e2e"))
 from harness import QUORATE, Error, encode, equal, expect, run, wait_until  # noqa: E402
+from settling import wait_settled  # noqa: E402
 import probes  # noqa: E402
 from generator import run_load  # noqa: E402
 from report.systems import Quorate, Redis  # noqa: E402
@@ -37,10 +44,12 @@ READS_AT_ONCE = 200
 ADJUST_EVERY = 25  # Batches of reads.
 NEW_KEYS = 10**9  # A uniform draw from so many keys nearly always writes a new one.
 HIT_POINTS_MAX, RATE_RATIO_MIN = 2, 0.7
+SHAPE_POINTS_MAX, HOT_MISSES_MAX = 3, 0.005  # The second is a share of the reads of hot keys.
+KB, MB = 1000, 1000000
 
 
-def set_policy(system, policy, keys):
-    quota = keys * (KEY_SIZE + VALUE_SIZE)
+def set_policy(system, policy, keys, value_size=VALUE_SIZE):
+    quota = keys * (KEY_SIZE + value_size)
     code, _, err = run([QUORATE, "keyspace", "alter", "default", "--quota", quota, "--eviction",
                         policy, "--http", f"127.0.0.1:{system.http(1)}"])
     equal(code, 0, err)
@@ -133,6 +142,99 @@ def hit_rows(options):
         compare_hits(options, policy)
 
 
+@dataclasses.dataclass(frozen=True)
+class Shape:
+    shards: int
+    keys: int  # That fit in a shard, on average.
+    sizes: tuple  # Of values. Keys take them in turn.
+    nodes: int = 1
+    policy: str = "allkeys-lru"
+    has_tags: bool = False  # Half of the keys share one hash tag, and the most popular another.
+
+    def capacity(self):
+        return self.shards * self.keys
+
+    def key(self, number):
+        tag = b"{hot}" if number < self.capacity() // 4 else b"{big}" if number % 2 else b"other"
+        return b"%s:%010d" % (tag if self.has_tags else b"bench", number)
+
+    def size(self, number):
+        return self.sizes[number % len(self.sizes)]
+
+    def cells(self):
+        sizes = " to ".join(f"{size:,}" for size in sorted({min(self.sizes), max(self.sizes)}))
+        return (f"| {self.nodes} | {self.shards} | {self.keys:,} | {sizes} | "
+                f"{self.policy}{', hash tags' * self.has_tags} |")
+
+
+MIXED = (100, 100, 100, 100, KB, 10 * KB, 100 * KB)
+SHAPES = [
+    Shape(1, 4, (5 * MB,)), Shape(16, 4, (100, 100 * KB, 10 * KB, 100, 250 * KB, KB, 5 * MB)),
+    Shape(1, 10000, (100,)), Shape(16, 10000, (100,)), Shape(64, 1000, (100,)),
+    Shape(1, 256, MIXED), Shape(16, 16, (16 * KB,)), Shape(64, 4, (100,)), Shape(64, 4, MIXED),
+    Shape(16, 16, MIXED, has_tags=True), Shape(64, 100, (100,), has_tags=True),
+    Shape(16, 4, (16 * KB,), nodes=3), Shape(64, 4, MIXED, nodes=3),
+    Shape(16, 1000, (100,), nodes=3, has_tags=True),
+    Shape(16, 16, MIXED, nodes=3, policy="allkeys-lfu"),
+    Shape(16, 16, MIXED, nodes=3, policy="volatile-lru"),
+    Shape(64, 4, (KB,), policy="volatile-lfu")]
+
+
+class ExactLru:
+    def __init__(self, quota):
+        self.sizes, self.room = collections.OrderedDict(), quota
+
+    def use(self, number, size):
+        self.room += self.sizes.pop(number, 0) - size
+        self.sizes[number] = size
+        while self.room < 0:
+            self.room += self.sizes.popitem(last=False)[1]
+
+
+def run_shape(shape, client, quota):
+    """Returns the counts of reads and hits after the warm-up. A batch is small beside the cache."""
+    draw, capacity = random.Random(99), shape.capacity()
+    numbers = range(RANGE_FACTOR * capacity)
+    sums = list(itertools.accumulate((number + 1) ** -ZIPF_EXPONENT for number in numbers))
+    at_once = min(capacity // 16 + 1, 5 * READS_AT_ONCE)
+    batches = max(4 * capacity, 1000 if max(shape.sizes) < MB else 250) // at_once
+    exact, hot, counts = ExactLru(quota), ExactLru(quota // 2), collections.Counter()
+    for batch in range(2 * batches):
+        drawn = draw.choices(numbers, cum_weights=sums, k=at_once)
+        client.send(b"".join(encode("GETRANGE", shape.key(each), 0, 0) for each in drawn))
+        missed = [each for each in drawn if client.read() == b""]
+        if batch >= batches:
+            counts.update(reads=at_once, ours=at_once - len(missed),
+                          exact=sum(each in exact.sizes for each in drawn),
+                          hot=sum(each in hot.sizes for each in drawn),
+                          hot_missed=sum(each in hot.sizes for each in missed))
+        client.send(b"".join(encode("SET", shape.key(each), b"v" * shape.size(each), "EX", 100000)
+                             for each in missed))
+        equal([client.read() for _ in missed], ["OK"] * len(missed))
+        for each, model in itertools.product(drawn, (exact, hot)):
+            model.use(each, KEY_SIZE + shape.size(each))
+    return counts
+
+
+def shape_rows(options):
+    print("\n| nodes | shards | keys in a shard | bytes of a value | policy | hits | exact LRU | "
+          f"misses of hot keys | at most {SHAPE_POINTS_MAX} points below, and "
+          f"{100 * HOT_MISSES_MAX} % of such misses |\n{'|---' * 9}|")
+    for shape in SHAPES:
+        if options.shapes not in shape.cells():
+            continue
+        mean_size = sum(shape.sizes) // len(shape.sizes)
+        with Quorate(shape.nodes, 0, shards=shape.shards) as system, system.client(1) as client:
+            set_policy(system, shape.policy, shape.capacity(), mean_size)
+            wait_settled(system)
+            counts = run_shape(shape, client, shape.capacity() * (KEY_SIZE + mean_size))
+        ours, exact = (100 * counts[side] / counts["reads"] for side in ("ours", "exact"))
+        is_met = (ours >= exact - SHAPE_POINTS_MAX
+                  and counts["hot_missed"] <= HOT_MISSES_MAX * counts["hot"])
+        print(f"{shape.cells()} {ours:.1f} % | {exact:.1f} % | "
+              f"{counts['hot_missed']} of {counts['hot']:,} | {verdict(is_met)} |", flush=True)
+
+
 def turn(system, options, load):
     """Returns the rate, the µs of CPU time for a request, and the evictions for a request."""
     with system.client(system.leader()) as client:
@@ -182,17 +284,20 @@ def main():
     parser.add_argument("--hit-keys", type=int, default=20000)
     parser.add_argument("--rounds", type=int, default=3)
     parser.add_argument("--seconds", type=int, default=2)
+    parser.add_argument("--shapes", default="")
     parser.add_argument("rows", nargs="*", metavar="ROW")
     options = parser.parse_args()
     zipf = {"keys": RANGE_FACTOR * options.keys, "distribution": "zipf"}
     zipf_loads = {"Zipf keys": zipf, "Zipf keys, pipeline 16": {**zipf, "pipeline": 16}}
     worst = {"new keys, pipeline 16": {"keys": NEW_KEYS, "pipeline": 16}}
     rows = {"hits": lambda: hit_rows(options),
+            "shapes": lambda: shape_rows(options),
             "one": lambda: rate_rows(options, 1, {**zipf_loads, **worst}),
             "three": lambda: rate_rows(options, 3, {**zipf_loads, **worst})}
     if set(options.rows) - set(rows):
         parser.error(f"the rows are {', '.join(rows)}")
-    print(f"# Eviction of values of {VALUE_SIZE} bytes\n\n- {probes.machine()}")
+    print(f"# Eviction\n\n- Values have {VALUE_SIZE} bytes, except in the table of shapes.\n"
+          f"- {probes.machine()}")
     for name in options.rows or rows:
         rows[name]()
 

@@ -3,7 +3,6 @@
 #include "base/check.h"
 #include "base/inline.h"
 #include "base/os/heap.h"
-#include "db/machine/eviction.h"
 #include "db/machine/machine_private.h"
 
 #define LISTINGS_MAX 3 /* Also the mask of the two bits that hold a listing's number. */
@@ -36,7 +35,6 @@ struct accesses *accesses_new(struct accesses_options options)
     prng_init(&accesses->prng, options.seed);
     list_init(&accesses->report_link);
     accesses->began_at_ms = accesses_clock(accesses).now_ms;
-    accesses->least_expiry_ms = UINT64_MAX;
     accesses->reference_count = 1;
     return accesses;
 }
@@ -56,7 +54,7 @@ void accesses_release(struct accesses *accesses)
     }
     list_remove(&accesses->report_link);
     buf_deinit(&accesses->report);
-    key_fifo_deinit(&accesses->queue);
+    key_heap_deinit(&accesses->queue);
     heat_table_deinit(&accesses->table);
     heap_free(accesses);
 }
@@ -66,7 +64,7 @@ void accesses_clear(struct accesses *accesses)
     if (is_leader(accesses)) {
         heat_table_clear(&accesses->table);
     }
-    key_fifo_clear(&accesses->queue);
+    key_heap_clear(&accesses->queue);
     list_remove(&accesses->report_link);
     buf_deinit(&accesses->report);
 }
@@ -87,16 +85,30 @@ uint64_t accesses_size(const struct accesses *accesses)
 void accesses_set_limit(struct accesses *accesses, uint64_t size_max)
 {
     accesses->size_max = max_u64(size_max, SIZE_MIN);
-    accesses->table.size_max = accesses->size_max;
-    if (accesses->listing != 0 && accesses_size(accesses) > accesses->size_max) {
-        accesses_end_listing(accesses);
-    }
+    accesses->table.size_max = accesses->size_max / 4 * 3;
+}
+
+/* The queue has the memory that the table leaves. */
+static uint64_t queue_size_max(const struct accesses *accesses)
+{
+    return minus_u64(accesses->size_max, heat_table_size(&accesses->table));
 }
 
 bool accesses_shrink(struct accesses *accesses)
 {
-    return is_leader(accesses) && (key_fifo_shrink(&accesses->queue) ||
-                                   heat_table_shrink(&accesses->table, accesses_clock(accesses)));
+    struct key_heap *queue = &accesses->queue;
+    if (!is_leader(accesses)) {
+        return false;
+    }
+    if (key_heap_shrink(queue) || heat_table_shrink(&accesses->table, accesses_clock(accesses))) {
+        return true;
+    }
+    const uint64_t size = queue->size;
+    while (queue->count > 1 && queue->size > queue_size_max(accesses) &&
+           size - queue->size < SIZE_MIN / 4) {
+        accesses_drop(accesses, key_heap_take_leaf(queue, prng_next(&accesses->prng)));
+    }
+    return queue->size < size;
 }
 
 /* ---- the shard ---- */
@@ -114,25 +126,36 @@ uint64_t accesses_shard_ms(const struct machine *machine)
     return max_u64(machine_ms(machine), *accesses->options.now_ms + accesses->wall_offset_ms);
 }
 
-uint64_t accesses_written_at_ms(const struct machine *machine, hlc_time version)
+/* Returns the time on the heat_clock at which the machine wrote this version. */
+static uint64_t written_at_ms_of(const struct machine *machine, hlc_time version)
 {
     const uint64_t age_ms =
         minus_u64(accesses_shard_ms(machine), shard_time_at(&machine->time, version));
     return accesses_clock(machine->accesses).now_ms - min_u64(age_ms, HEAT_EPOCH_MS / 2);
 }
 
+/* Returns the score of the last known access to the key with this hash and version. */
+static uint64_t score_of_use(const struct machine *machine, uint32_t hash, hlc_time version)
+{
+    const struct heat_clock clock = accesses_clock(machine->accesses);
+    const struct heat_entry *entry = heat_table_find(&machine->accesses->table, hash);
+    return entry != NULL && entry->heat != 0
+               ? heat_score(clock, entry->heat)
+               : score_of(clock, written_at_ms_of(machine, version), FREQUENCY_INITIAL);
+}
+
 /* ---- listing ---- */
 
 void accesses_begin_listing(struct accesses *accesses)
 {
-    key_fifo_clear(&accesses->queue);
+    key_heap_clear(&accesses->queue);
     accesses->last_listing = accesses->last_listing % LISTINGS_MAX + 1;
     accesses->listing = accesses->last_listing;
 }
 
 void accesses_end_listing(struct accesses *accesses)
 {
-    key_fifo_clear(&accesses->queue);
+    key_heap_clear(&accesses->queue);
     accesses->listing = 0;
 }
 
@@ -153,19 +176,91 @@ static struct heat_entry *adopt(struct accesses *accesses, uint32_t hash, uint64
     return entry;
 }
 
-static void append_key(struct accesses *accesses, struct queued_key key, struct heat_entry *entry)
+static bool is_listed(const struct accesses *accesses, const struct heat_entry *entry)
 {
-    key_fifo_append(&accesses->queue, key);
+    return entry != NULL && accesses->listing != 0 && entry->listing == accesses->listing;
+}
+
+/* Returns the score of a key that has not been accessed since it was written. A random score
+ * follows the first in the queue, so that old keys do not outlast all new ones. */
+static uint64_t first_score(struct accesses *accesses, uint64_t written_at_ms, uint64_t expires_ms)
+{
+    if (accesses_decide(accesses)) {
+        return score_of(accesses_clock(accesses), written_at_ms, FREQUENCY_INITIAL);
+    }
+    return accesses->options.policy == EVICTION_VOLATILE_TTL
+               ? expires_ms
+               : accesses->queue.first_score + (prng_next(&accesses->prng) >> 40);
+}
+
+void accesses_drop(struct accesses *accesses, struct queued_key key)
+{
+    struct heat_entry *entry = heat_table_find(&accesses->table, key.name->hash);
+    if (entry != NULL && entry->heat == 0) {
+        heat_table_remove(&accesses->table, entry);
+    } else {
+        accesses->dropped_count++;
+    }
+    if (entry != NULL) {
+        entry->listing = 0;
+    }
+    heap_free(key.name);
+}
+
+/* A full queue compares the key with a random leaf, and drops the one with the higher score. It is
+ * full a little below its limit, so that accesses_shrink need not follow each change of that. */
+static void list_key(struct accesses *accesses,
+                     struct bytes key,
+                     uint32_t hash,
+                     uint64_t score,
+                     struct heat_entry *entry)
+{
+    struct key_heap *queue = &accesses->queue;
+    const bool lacks_memory =
+        queue->cleared_count == 0 && queue->size + queue->size / 8 >= queue_size_max(accesses);
+    if (queue->count > 0 && (lacks_memory || queue->count >= accesses->listed_max)) {
+        const uint64_t random = prng_next(&accesses->prng);
+        if (score >= key_heap_leaf_score(queue, random)) {
+            accesses->dropped_count++;
+            return;
+        }
+        accesses_drop(accesses, key_heap_take_leaf(queue, random));
+    }
+    key_heap_add(queue, queued_key_new(key, hash, score));
     if (entry != NULL) {
         entry->listing = accesses->listing & LISTINGS_MAX;
     }
 }
 
-void accesses_list(struct accesses *accesses, struct queued_key key, uint64_t written_at_ms)
+bool accesses_offer(struct machine *machine, const struct scanned_key *scanned)
 {
-    if (accesses->listing != 0) {
-        append_key(accesses, key, adopt(accesses, key.hash, written_at_ms));
+    struct accesses *accesses = machine->accesses;
+    const struct heat_clock clock = accesses_clock(accesses);
+    const uint64_t written_at_ms = written_at_ms_of(machine, scanned->candidate.version);
+    struct heat_entry *entry = adopt(accesses, scanned->hash, written_at_ms);
+    if (accesses->listing == 0 || is_listed(accesses, entry)) {
+        return true;
     }
+    const uint64_t heat = max_u64(score_of(clock, written_at_ms, FREQUENCY_INITIAL),
+                                  entry != NULL ? heat_score(clock, entry->heat) : 0);
+    list_key(accesses, scanned->key, scanned->hash,
+             accesses_decide(accesses)
+                 ? heat
+                 : first_score(accesses, written_at_ms, scanned->candidate.expires_ms),
+             entry);
+    return heat_table_is_coldest(&accesses->table, clock, scanned->hash, heat);
+}
+
+uint64_t accesses_score(const struct machine *machine,
+                        struct queued_key key,
+                        const struct eviction_candidate *candidate)
+{
+    const struct accesses *accesses = machine->accesses;
+    if (!accesses_decide(accesses)) {
+        return accesses->options.policy == EVICTION_VOLATILE_TTL ? candidate->expires_ms
+                                                                 : key.score;
+    }
+    return max_u64(key.score, score_of_use(machine, key.name->hash, candidate->version));
 }
 
 /* ---- accesses ---- */
@@ -186,7 +281,7 @@ static struct heat_entry *touch(struct accesses *accesses, uint32_t hash, bool i
     unsigned frequency = FREQUENCY_INITIAL;
     if (clock.has_frequency) {
         const bool is_known = entry != NULL && entry->heat != 0;
-        frequency = is_known ? score_frequency(heat_score(clock, entry->heat)) : frequency;
+        frequency = is_known ? score_frequency(clock, heat_score(clock, entry->heat)) : frequency;
         if (is_read || (is_known && hash != accesses->last_read)) {
             frequency = raise_frequency(accesses, frequency);
         }
@@ -260,7 +355,8 @@ static bool records_writes(const struct machine *machine)
 
 Q_NOINLINE void accesses_note_write(struct machine *machine,
                                     struct placed_key key,
-                                    const struct value_header *header)
+                                    const struct value_header *header,
+                                    uint64_t old_expires_ms)
 {
     struct accesses *accesses = machine->accesses;
     const uint64_t expires_ms = key_own_expiry(header->expires_ms, &header->field_times);
@@ -271,18 +367,21 @@ Q_NOINLINE void accesses_note_write(struct machine *machine,
         accesses_note_delete(machine, key.place);
         return;
     }
-    accesses->write_count++;
-    accesses->least_expiry_ms = min_u64(accesses->least_expiry_ms, expires_ms);
     const uint32_t hash = heat_hash(key.place);
     const uint16_t op = machine->overlay.tag;
+    const bool is_access = !op_only_moves_keys(op) && op != OP_EXPIRE_FIELDS;
+    const uint64_t at_ms =
+        is_access ? accesses_clock(accesses).now_ms : written_at_ms_of(machine, header->hlc);
     struct heat_entry *entry =
-        op_only_moves_keys(op) || op == OP_EXPIRE_FIELDS
-            ? adopt(accesses, hash, accesses_written_at_ms(machine, header->hlc))
-            : touch(accesses, hash, false);
-    if (accesses->listing == 0 || (entry != NULL && entry->listing == accesses->listing)) {
+        is_access ? touch(accesses, hash, false) : adopt(accesses, hash, at_ms);
+    /* The picker corrects only scores that have risen. A key that may now be due earlier, which
+     * includes one that was deleted, is listed a second time. */
+    const bool is_due_earlier = accesses->options.policy == EVICTION_VOLATILE_TTL &&
+                                (old_expires_ms == 0 || expires_ms < old_expires_ms);
+    if (accesses->listing == 0 || (is_listed(accesses, entry) && !is_due_earlier)) {
         return;
     }
-    append_key(accesses, (struct queued_key){key.key, hash}, entry);
+    list_key(accesses, key.key, hash, first_score(accesses, at_ms, expires_ms), entry);
     if (accesses->queue.count > 2 * accesses_covered_keys(machine) + STALE_KEYS_MIN) {
         accesses_end_listing(accesses);
     }
@@ -304,7 +403,7 @@ Q_NOINLINE void accesses_note_delete(struct machine *machine, uint64_t place)
         return;
     }
     struct heat_entry *entry = heat_table_find(&accesses->table, heat_hash(place));
-    if (entry != NULL && accesses->listing != 0 && entry->listing == accesses->listing) {
+    if (is_listed(accesses, entry)) {
         heat_table_set(&accesses->table, entry, 0);
     } else if (entry != NULL) {
         heat_table_remove(&accesses->table, entry);
@@ -332,14 +431,10 @@ bool accesses_describe(const struct machine *machine,
         !covers(accesses, key_own_expiry(value->expires_ms, &value->field_times))) {
         return false;
     }
-    const struct heat_entry *entry =
-        heat_table_find(&accesses->table, heat_hash(machine->met_key.place));
-    const uint64_t score =
-        entry != NULL && entry->heat != 0
-            ? heat_score(clock, entry->heat)
-            : score_of(clock, accesses_written_at_ms(machine, value->hlc), FREQUENCY_INITIAL);
+    const uint64_t score = score_of_use(machine, heat_hash(machine->met_key.place), value->hlc);
     /* An earlier leader may have served reads of which this one knows nothing. */
     const uint64_t used_at_ms = max_u64(score_time_ms(score), accesses->began_at_ms);
-    *out_number = wants_frequency ? score_frequency(score) : (clock.now_ms - used_at_ms) / 1000;
+    *out_number =
+        wants_frequency ? score_frequency(clock, score) : (clock.now_ms - used_at_ms) / 1000;
     return true;
 }

@@ -5,9 +5,9 @@
  * table counts as last used when it was written. A follower keeps only the hashes of the keys that
  * it has read for clients, until the node reports them to the leader.
  *
- * While it evicts, and if memory allows, the leader also *lists* the covered keys in a queue, so
- * that it finds them without reading the engine (picker.h). The queue can have deleted keys and
- * duplicates, and can lack keys.
+ * Once the quota is near, the leader also *lists* the covered keys in a priority queue, from which
+ * it takes its victims (picker.h). An access does not update the queue, so a key's score there can
+ * be too low. The queue can have deleted keys and duplicates. When it is full it *drops* keys.
  */
 #ifndef Q_DB_EVICTION_ACCESSES_H
 #define Q_DB_EVICTION_ACCESSES_H
@@ -15,9 +15,9 @@
 #include "base/list.h"
 #include "base/prng.h"
 #include "core/cluster/eviction_policy.h"
+#include "db/eviction/candidate_scan.h"
 #include "db/eviction/heat_table.h"
-#include "db/eviction/key_fifo.h"
-#include "db/machine/machine.h"
+#include "db/eviction/key_heap.h"
 
 /* A follower ignores further reads until it has reported these. */
 #define ACCESS_REPORT_KEYS_MAX 16384
@@ -32,20 +32,20 @@ struct accesses_options {
 
 struct accesses {
     struct heat_table table; /* Unused at a follower. */
-    struct key_fifo queue;
+    struct key_heap queue;
     /* The number of the present listing, from 1 to 3; 0 = keys are not listed. A key is in the
      * queue if its entry has that number, so a new listing need not visit the table. */
     unsigned listing;
     unsigned last_listing;
+    size_t listed_max;      /* Set by the picker. The queue is full at this many keys. */
+    uint64_t dropped_count; /* Since the picker reset this. */
     struct accesses_options options;
     struct prng prng;
-    uint64_t began_at_ms;     /* On the heat_clock. */
-    uint64_t wall_offset_ms;  /* Shard time less the monotonic clock, modulo 2^64. */
-    uint64_t size_max;        /* Bytes for the table and the queue. */
-    uint32_t last_read;       /* A write of this hash is part of the same access. */
-    uint64_t write_count;     /* Writes of covered keys. */
-    uint64_t least_expiry_ms; /* The earliest expiry time written since the picker reset this. */
-    struct buf report;        /* Owned: hashes, u32 each. */
+    uint64_t began_at_ms;    /* On the heat_clock. */
+    uint64_t wall_offset_ms; /* Shard time less the monotonic clock, modulo 2^64. */
+    uint64_t size_max;       /* Bytes for the table and the queue. */
+    uint32_t last_read;      /* A write of this hash is part of the same access. */
+    struct buf report;       /* Owned: hashes, u32 each. */
     struct list report_link;
     size_t reference_count;
     void *owner; /* For the node. */
@@ -75,19 +75,32 @@ static inline struct heat_clock accesses_clock(const struct accesses *accesses)
                                policy == EVICTION_ALLKEYS_LFU || policy == EVICTION_VOLATILE_LFU};
 }
 
+/* Whether the policy orders keys by their accesses. */
+static inline bool accesses_decide(const struct accesses *accesses)
+{
+    const enum eviction_policy policy = accesses->options.policy;
+    return policy == EVICTION_ALLKEYS_LRU || policy == EVICTION_VOLATILE_LRU ||
+           accesses_clock(accesses).has_frequency;
+}
+
 /* Returns the number of the machine's keys that its policy covers. */
 uint64_t accesses_covered_keys(const struct machine *machine);
 /* Returns the present time on the scale of shard time, which stands still without entries. */
 uint64_t accesses_shard_ms(const struct machine *machine);
-/* Returns the time on the heat_clock at which the machine wrote this version. */
-uint64_t accesses_written_at_ms(const struct machine *machine, hlc_time version);
 
 /* Starts a new listing with an empty queue. Keys are then listed when they are written. */
 void accesses_begin_listing(struct accesses *accesses);
 void accesses_end_listing(struct accesses *accesses);
-/* Appends a key that has not been accessed to the queue, unless `listing` is 0. A key without an
- * entry gets one, as if it had been created at `written_at_ms`. */
-void accesses_list(struct accesses *accesses, struct queued_key key, uint64_t written_at_ms);
+/* Lists a key that a scan has found, unless it is listed. Returns whether it was listed before, or
+ * is colder than a few random keys. */
+bool accesses_offer(struct machine *machine, const struct scanned_key *scanned);
+/* Frees a key that was taken from the queue. A write or a scan can list it again. */
+void accesses_drop(struct accesses *accesses, struct queued_key key);
+/* Returns the score that a listed key has by its row: under `volatile-ttl` its expiry time, and
+ * otherwise the higher of its score in the queue and that of its last access. */
+uint64_t accesses_score(const struct machine *machine,
+                        struct queued_key key,
+                        const struct eviction_candidate *candidate);
 
 /* Records the reads in a follower's `report`. */
 void accesses_merge_report(struct accesses *accesses, struct bytes report);
@@ -101,9 +114,11 @@ struct value;
 void accesses_note_read(struct machine *machine, const struct value *value);
 /* As accesses_note_read, whatever the operation is. */
 void accesses_note_use(struct machine *machine, const struct value *value);
+/* `old_expires_ms` is the key's own expiry time before the write; 0 = it had none. */
 void accesses_note_write(struct machine *machine,
                          struct placed_key key,
-                         const struct value_header *header);
+                         const struct value_header *header,
+                         uint64_t old_expires_ms);
 void accesses_note_delete(struct machine *machine, uint64_t place);
 void accesses_note_flush(struct machine *machine);
 /* Hints that the keys are about to be accessed. */

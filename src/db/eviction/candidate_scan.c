@@ -93,15 +93,6 @@ void candidate_scan_begin_by_expiry(struct candidate_scan *scan, uint64_t from_m
     go_to(scan, storage_key_bytes(&from));
 }
 
-uint64_t candidate_scan_expiry_ms(const struct candidate_scan *scan)
-{
-    Q_CHECK(scan->is_by_expiry);
-    struct reader r = reader_of(buf_bytes(&scan->next));
-    (void)read_bytes(&r, sizeof(group_id) + 1); /* The group and the space. */
-    const uint64_t big_endian = read_u64(&r);
-    return r.failed ? UINT64_MAX : __builtin_bswap64(big_endian);
-}
-
 int candidate_scan_read(struct candidate_scan *scan, struct engine *view)
 {
     Q_CHECK(buf_size(&scan->next) > 0 && scan->count_max > 0 && scan->size_max > 0);

@@ -26,8 +26,6 @@ struct candidate_scan {
 void candidate_scan_deinit(struct candidate_scan *scan);
 void candidate_scan_begin_by_place(struct candidate_scan *scan);
 void candidate_scan_begin_by_expiry(struct candidate_scan *scan, uint64_t from_ms);
-/* Returns the time that a pass by expiry has reached; UINT64_MAX at its end. */
-uint64_t candidate_scan_expiry_ms(const struct candidate_scan *scan);
 /* Reads the next slice from `view`, whose gets and iterators must see one state. Returns Q_OK,
  * Q_ECORRUPT or the engine's error; after an error the slice can be read again. */
 int candidate_scan_read(struct candidate_scan *scan, struct engine *view);

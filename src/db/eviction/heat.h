@@ -8,7 +8,11 @@
  * Redis. The frequency is the logarithmic counter that Redis documents, with its default settings:
  * it starts at 5, rises ever more rarely, and falls by one about every minute.
  *
- * A key's *score* orders it for eviction: the lowest goes first.
+ * A key's *score* orders it for eviction: the lowest goes first. It changes only with an access,
+ * and then rises. A *period* is the time in which a frequency falls by one. Without LFU, every
+ * frequency is 0.
+ *
+ *     the period in which the frequency reaches 0 | 255 - frequency, 8 bits | ms in period, 16 bits
  */
 #ifndef Q_DB_EVICTION_HEAT_H
 #define Q_DB_EVICTION_HEAT_H
@@ -28,8 +32,7 @@
 /* An older access is recorded with this age, so that its time does not wrap at once. */
 #define HEAT_AGE_MS_MAX (UINT64_C(1) << 30)
 /* The start of a heat_clock. It exceeds every age, so times never fall below 0. */
-#define HEAT_EPOCH_MS   (UINT64_C(1) << 44)
-#define SCORE_TIME_BITS 48
+#define HEAT_EPOCH_MS (UINT64_C(1) << 44)
 
 struct heat_clock {
     uint64_t now_ms;
@@ -61,13 +64,13 @@ static inline uint64_t heat_time_ms(struct heat_clock clock, uint32_t heat)
     return (now - ((now - heat) & heat_tick_mask(clock))) << heat_tick_shift(clock);
 }
 
-/* Returns the score of a key that had `frequency` when it was last used. A score is the present
- * frequency, or 0 without one, followed by SCORE_TIME_BITS of that time. */
+/* Returns the score of a key that had `frequency` when it was last used. */
 static inline uint64_t score_of(struct heat_clock clock, uint64_t used_at_ms, unsigned frequency)
 {
-    const uint64_t decay =
-        (clock.now_ms >> FREQUENCY_DECAY_SHIFT) - (used_at_ms >> FREQUENCY_DECAY_SHIFT);
-    return (clock.has_frequency ? minus_u64(frequency, decay) << SCORE_TIME_BITS : 0) | used_at_ms;
+    const uint64_t counted = clock.has_frequency ? frequency : 0;
+    const uint64_t last_period = (used_at_ms >> FREQUENCY_DECAY_SHIFT) + counted;
+    return (last_period << 8 | (FREQUENCY_MAX - counted)) << FREQUENCY_DECAY_SHIFT |
+           (uint16_t)used_at_ms;
 }
 
 /* The score of heat 0 is 0. */
@@ -76,14 +79,18 @@ static inline uint64_t heat_score(struct heat_clock clock, uint32_t heat)
     return heat != 0 ? score_of(clock, heat_time_ms(clock, heat), heat >> (HEAT_BITS - 8)) : 0;
 }
 
-static inline unsigned score_frequency(uint64_t score)
+/* Returns the present frequency. */
+static inline unsigned score_frequency(struct heat_clock clock, uint64_t score)
 {
-    return (unsigned)(score >> SCORE_TIME_BITS);
+    return (unsigned)minus_u64(score >> (FREQUENCY_DECAY_SHIFT + 8),
+                               clock.now_ms >> FREQUENCY_DECAY_SHIFT);
 }
 
 static inline uint64_t score_time_ms(uint64_t score)
 {
-    return score & ((UINT64_C(1) << SCORE_TIME_BITS) - 1);
+    const uint64_t frequency = FREQUENCY_MAX - (uint8_t)(score >> FREQUENCY_DECAY_SHIFT);
+    const uint64_t period = (score >> (FREQUENCY_DECAY_SHIFT + 8)) - frequency;
+    return period << FREQUENCY_DECAY_SHIFT | (uint16_t)score;
 }
 
 #endif

@@ -6,8 +6,6 @@
 #define SEGMENT_SIZE (HEAT_SEGMENT_BUCKETS * sizeof(struct heat_bucket))
 /* The mean number of keys in a bucket below which the table shrinks. */
 #define SPARSE_LOAD 2
-/* A sample reads at most this many buckets for each score that is wanted. */
-#define SAMPLE_BUCKETS 2
 
 _Static_assert(sizeof(struct heat_bucket) == 64, "a bucket is one cache line");
 
@@ -144,22 +142,17 @@ bool heat_table_shrink(struct heat_table *table, struct heat_clock clock)
     return true;
 }
 
-size_t heat_table_sample(const struct heat_table *table,
-                         struct heat_clock clock,
-                         uint64_t random,
-                         size_t count,
-                         uint64_t *out_scores)
+bool heat_table_is_coldest(const struct heat_table *table,
+                           struct heat_clock clock,
+                           uint32_t hash,
+                           uint64_t score)
 {
-    size_t found = 0;
-    size_t index = random % table->bucket_count;
-    for (size_t step = 0; step < SAMPLE_BUCKETS * count && found < count; step++) {
-        const struct heat_entry *entries = heat_table_at(table, index)->entries;
-        for (size_t i = 0; i < HEAT_BUCKET_ENTRIES && found < count; i++) {
-            if (entries[i].heat != 0) {
-                out_scores[found++] = heat_score(clock, entries[i].heat);
-            }
+    const struct heat_entry *entries = heat_table_bucket(table, hash)->entries;
+    for (size_t i = 0; i < HEAT_BUCKET_ENTRIES; i++) {
+        if (entries[i].heat != 0 && entries[i].hash != hash &&
+            heat_score(clock, entries[i].heat) < score) {
+            return false;
         }
-        index = index + 1 < table->bucket_count ? index + 1 : 0;
     }
-    return found;
+    return true;
 }

@@ -94,12 +94,10 @@ struct heat_entry *heat_table_add(struct heat_table *table,
                                   bool may_fail);
 /* Frees one segment, if the table is sparse or above `size_max`. Returns whether it did. */
 bool heat_table_shrink(struct heat_table *table, struct heat_clock clock);
-/* Outputs the scores of up to `count` entries, from the bucket that `random` selects on, and
- * returns their number. The entries of a small table repeat. */
-size_t heat_table_sample(const struct heat_table *table,
-                         struct heat_clock clock,
-                         uint64_t random,
-                         size_t count,
-                         uint64_t *out_scores);
+/* Whether no key in the hash's bucket has a lower score. A bucket is a random sample of keys. */
+bool heat_table_is_coldest(const struct heat_table *table,
+                           struct heat_clock clock,
+                           uint32_t hash,
+                           uint64_t score);
 
 #endif

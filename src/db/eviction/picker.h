@@ -1,77 +1,83 @@
 /* Picks the keys that a shard's leader evicts (docs/internals/eviction.md).
  *
- * The picker goes round the keys that the policy covers, like the hand of CLOCK, and takes those
- * whose score is at or below the cutoff (cutoff.h). A random policy takes each with a fixed chance,
- * and `volatile-ttl` takes all, in the order of the expiry index.
+ * Every victim is the first key of the shard's priority queue (accesses.h). A key whose score has
+ * risen since it was listed goes back into the queue instead. So while the queue has all keys, they
+ * are evicted in the exact order of their scores.
  *
- * The first round is a scan (candidate_scan.h), whose slices the caller has another thread read. If
- * memory allows, the keys that the scan spares are listed (accesses.h), and later rounds go through
- * that queue instead, where no deleted rows lie between the keys. The picker scans again once the
- * queue lacks too many keys, or a listed key's row is not in memory.
+ * A scan (candidate_scan.h) fills the queue at first, and writes add new keys. Another thread reads
+ * the scan's slices. While the queue lacks keys, as when memory is short, the scan goes round and
+ * round, and the queue keeps the coldest keys that it finds. Each victim then needs *credit*, which
+ * the scan earns for each cold key.
  */
 #ifndef Q_DB_EVICTION_PICKER_H
 #define Q_DB_EVICTION_PICKER_H
 
-#include "db/eviction/candidate_scan.h"
-#include "db/eviction/cutoff.h"
+#include "db/eviction/accesses.h"
+
+/* The rank of a shard whose keys have yet to be scanned. They may be the coldest of all. */
+#define RANK_UNKNOWN (UINT64_MAX - 1)
 
 enum pick_status {
-    PICK_ENOUGH,
-    PICK_MORE,  /* The step has ended, and another can follow at once. */
-    PICK_WAITS, /* For a slice, for victims to be evicted, or for keys to be unlocked. */
-    PICK_NONE
+    PICK_ENOUGH, /* The pick has reached one of its limits. */
+    PICK_MORE,   /* The step has ended, and another can follow at once. */
+    PICK_WAITS,  /* For a slice, for victims to be evicted, or for keys to be unlocked. */
+    PICK_NONE    /* The policy covers no key of the shard, or eviction is on hold. */
 };
 
-/* The victims of one entry. The caller sets the fields up to `list`, and zeroes the others. */
+/* The victims of one entry. The caller sets the fields up to `list`, and zeroes the others. The
+ * last victim may exceed a limit on bytes. */
 struct pick {
     uint64_t live_bytes_wanted;
-    size_t count_max;
+    uint64_t rank_min; /* Keys of a lower rank are spared. */
+    size_t count_max;  /* At most EVICTION_VICTIMS_MAX. */
     size_t list_size_max;
-    size_t pending_count; /* Earlier victims whose entries have not been applied. */
-    struct buf *list;     /* Borrowed: the argument of OP_EVICT. */
+    struct buf *list; /* Borrowed: the argument of OP_EVICT. */
     size_t count;
-    uint64_t live_bytes;
+    uint64_t live_bytes; /* What evicting all victims takes off machine_live_bytes. */
+    uint64_t rank;       /* Of the first victim. */
     size_t visits;
 };
 
 enum picker_slice { SLICE_UNWANTED, SLICE_WANTED, SLICE_UNDER_WAY };
 
-/* A zeroed struct is ready for use. */
+/* A zeroed struct is ready for use. Times are on the heat_clock. */
 struct picker {
-    struct cutoff cutoff;
     struct candidate_scan scan;
     enum picker_slice slice;
-    struct buf found;          /* Owned: scanned keys that have not been visited. */
-    bool is_scanning;          /* The round is a scan. */
-    bool has_missed_row;       /* The next scan lists nothing, since rows are only on disk. */
-    size_t key_size;           /* The mean in the last slice. */
-    uint64_t pass_key_count;   /* Keys that the scan has found. */
-    uint64_t pass_write_count; /* The record's `write_count` when the scan began. */
-    uint64_t unlisted_count;   /* Keys that the queue lacked when the scan ended. */
-    uint64_t empty_until_ms;   /* A scan has found no key, and is not repeated before this time. */
-    uint64_t busy_count;       /* Keys in a row that were locked or moving. */
-    uint64_t slice_began_ms;
-    uint64_t rewind_at_ms; /* volatile-ttl does not go back in the index before this time. */
-    uint64_t next_expiry_ms;
-    bool has_rewound; /* The next slice is the first since going back. */
+    bool is_scanning;        /* A pass has begun, and has not ended. */
+    uint64_t pass_key_count; /* Keys that the pass has found. */
+    size_t credit;
+    /* Victims that may still be stored. The caller zeroes it when their entries are applied. */
+    uint64_t pending_count;
+    /* Keys that count as covered, but that the last pass did not find: hashes that expire only by
+     * their fields. If no other key is left, they are counted again at `recount_at_ms`. */
+    uint64_t unlistable_count;
+    uint64_t recount_at_ms;
+    uint64_t waits_until_ms;  /* No victim is taken during the first pass before this time. */
+    uint64_t nearby_until_ms; /* Until then the queue is short, since rows are only on disk. */
 };
 
 /* In all functions, `machine` has a leader's `accesses`, and no uncommitted entries. */
 
 void picker_deinit(struct picker *picker);
 uint64_t picker_size(const struct picker *picker);
-/* Visits a few dozen keys, and adds the victims among them to `pick`. Returns Q_OK, Q_ECORRUPT or
- * the engine's error. A read that gets Q_EAGAIN is no error. */
+/* Begins the first scan. */
+void picker_start(struct picker *picker, struct machine *machine);
+/* Visits a few keys, and adds the victims among them to `pick`. Returns Q_OK, Q_ECORRUPT or the
+ * engine's error. A read that gets Q_EAGAIN is no error. */
 int picker_step(struct picker *picker,
                 struct machine *machine,
                 struct pick *pick,
                 enum pick_status *out_status);
-/* Returns how little the next victims are worth keeping, as victims_rank does
+/* Whether the reads of picker_step should get Q_EAGAIN instead of waiting for a slow disk. */
+bool picker_avoids_disk(const struct picker *picker, const struct machine *machine);
+/* Returns how little the next victim is worth keeping, as victims_rank does
  * (node/raft/eviction/victims.h). */
-uint64_t picker_rank(struct picker *picker, struct machine *machine);
+uint64_t picker_rank(const struct picker *picker, const struct machine *machine);
 
-/* After either function above, `slice` may be SLICE_WANTED. The caller then calls
- * picker_begin_slice, has candidate_scan_read run on `scan`, and calls picker_end_slice. */
+/* After picker_start, picker_step and picker_end_slice, `slice` may be SLICE_WANTED. The caller
+ * then calls picker_begin_slice, has candidate_scan_read run on `scan`, and calls picker_end_slice.
+ */
 void picker_begin_slice(struct picker *picker, const struct machine *machine);
 void picker_end_slice(struct picker *picker, struct machine *machine, bool is_read);
 

@@ -285,12 +285,10 @@ Q_FLATTEN bool key_row_put(struct machine *machine,
     const bool is_new = layout->is_on && !is_stored(machine, key, place, row);
     layout->key_count += is_new && place < layout->counted_to;
     if (place < layout->live.counted_to) {
-        if (!is_new) {
-            live_bytes_subtract(machine, key, row);
-        }
+        const uint64_t old_expires_ms = is_new ? 0 : live_bytes_subtract(machine, key, row);
         live_bytes_add(machine, place, live_size_of(key, header->type, contents));
         if (machine->accesses != NULL) {
-            accesses_note_write(machine, (struct placed_key){key, place}, header);
+            accesses_note_write(machine, (struct placed_key){key, place}, header, old_expires_ms);
         }
     }
     machine->met_key.is_known = false;
@@ -305,7 +303,7 @@ void key_row_delete(struct machine *machine, struct bytes key)
     const struct bytes row = reserve_key(machine, place, key);
     layout->key_count -= place < layout->counted_to;
     if (place < layout->live.counted_to) {
-        live_bytes_subtract(machine, key, row);
+        (void)live_bytes_subtract(machine, key, row); /* The expiry time goes with the key. */
         if (machine->accesses != NULL) {
             accesses_note_delete(machine, place);
         }

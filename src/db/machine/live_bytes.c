@@ -40,12 +40,13 @@ Q_NOINLINE struct live_size live_size_of(struct bytes key, uint8_t tag, struct b
     return size;
 }
 
-static struct live_size size_of_row(struct bytes key, struct bytes row)
+static struct live_size size_of_row(struct bytes key,
+                                    struct bytes row,
+                                    struct value_header *out_header)
 {
     struct reader r = reader_of(row);
-    struct value_header header;
-    value_header_read(&r, &header);
-    return live_size_of(key, header.type, read_bytes(&r, reader_left(&r)));
+    value_header_read(&r, out_header);
+    return live_size_of(key, out_header->type, read_bytes(&r, reader_left(&r)));
 }
 
 Q_NOINLINE void live_bytes_add(struct machine *machine, uint64_t place, struct live_size size)
@@ -61,20 +62,22 @@ Q_NOINLINE void live_bytes_add(struct machine *machine, uint64_t place, struct l
     }
 }
 
-Q_NOINLINE void live_bytes_subtract(struct machine *machine,
-                                    struct bytes key,
-                                    struct bytes storage_key)
+Q_NOINLINE uint64_t live_bytes_subtract(struct machine *machine,
+                                        struct bytes key,
+                                        struct bytes storage_key)
 {
     struct value row;
+    struct value_header header = {0};
     machine_fail(machine, row_read(machine, storage_key, &row));
     if (row.exists) {
         struct live_bytes *live = &machine->meta.layout.live;
-        const struct live_size size = size_of_row(key, row.contents);
+        const struct live_size size = size_of_row(key, row.contents, &header);
         /* After damage to the rows, a count that wrapped around would evict every key. */
         live->bytes -= min_u64(live->bytes, size.bytes);
         live->unmeasured_keys -= min_u64(live->unmeasured_keys, size.is_partial);
     }
     value_release(machine, &row);
+    return key_own_expiry(header.expires_ms, &header.field_times);
 }
 
 /* ---- catching up ---- */
@@ -84,7 +87,8 @@ static int count_more(struct machine *machine)
     struct key_walk walk;
     key_walk_begin(&walk, machine, machine->meta.layout.live.counted_to);
     while (key_walk_next(&walk)) {
-        live_bytes_add(machine, walk.place, size_of_row(walk.key, walk.row));
+        struct value_header header;
+        live_bytes_add(machine, walk.place, size_of_row(walk.key, walk.row, &header));
     }
     machine->meta.layout.live.counted_to = walk.place;
     Q_MARK_IF(LIVE_BYTES_COUNTED_LATER, walk.place < KEY_PLACE_END);
@@ -136,7 +140,8 @@ static int measure_more(struct machine *machine)
     key_walk_begin(&walk, machine, live->measure_from);
     while (err == Q_OK && live->unmeasured_keys > 0 && !leaf_budget_is_spent(&budget) &&
            key_walk_next(&walk)) {
-        if (size_of_row(walk.key, walk.row).is_partial) {
+        struct value_header header;
+        if (size_of_row(walk.key, walk.row, &header).is_partial) {
             err = measure_key(machine, walk.key, &budget);
         }
     }

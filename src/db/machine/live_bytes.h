@@ -37,9 +37,10 @@ struct live_size {
 struct live_size live_size_of(struct bytes key, uint8_t tag, struct bytes contents);
 
 /* These two are for keys below `counted_to`. live_bytes_subtract reads the row `storage_key` of
- * `key`, which is about to be replaced or deleted. An error fails the entry. */
+ * `key`, which is about to be replaced or deleted, and returns its own expiry time; 0 = none. An
+ * error fails the entry. */
 void live_bytes_add(struct machine *machine, uint64_t place, struct live_size size);
-void live_bytes_subtract(struct machine *machine, struct bytes key, struct bytes storage_key);
+uint64_t live_bytes_subtract(struct machine *machine, struct bytes key, struct bytes storage_key);
 
 /* Whether live_bytes_catch_up would find work. */
 bool live_bytes_are_behind(const struct machine *machine);

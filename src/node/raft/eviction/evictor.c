@@ -12,7 +12,8 @@
  * write to a full keyspace would need an entry, and a commit, of its own. */
 #define MARGIN_PART 64
 #define MARGIN_MAX  ((uint64_t)1024 * 1024)
-/* One entry takes at most 1/BATCH_PART of a shard's bytes, so that its rank stays meaningful. */
+/* One entry takes at most 1/BATCH_PART of a shard's bytes. Other nodes do not know of victims in
+ * flight, and would evict too much if there were many. */
 #define BATCH_PART      32
 #define BATCH_KEYS_MAX  256
 #define BATCH_BYTES_MAX ((size_t)64 * 1024)
@@ -20,24 +21,37 @@
 #define RANK_PART 4
 /* A shard with expired keys to remove outranks all others. */
 #define RANK_EXPIRED UINT64_MAX
-/* Near the quota, the ranks of RANKED_SHARDS shards are refreshed at this interval, until the
- * keyspace has not changed for IDLE_MS. */
-#define RANK_EVERY_MS 100
-#define RANKED_SHARDS 4
-#define IDLE_MS       2000
+/* Near the quota, ranks are reported until the keyspace has not changed for this long. */
+#define IDLE_MS 2000
 /* A node that has not reported for this long, or a shard that has not applied an entry, is passed
  * over. */
 #define PATIENCE_MS 500
 /* A shard that has offered no victim for STUCK_MS, as when its keys are locked, has the lowest rank
- * until STUCK_END_MS have passed. */
-#define STUCK_MS     100
-#define STUCK_END_MS 1000
+ * for PATIENCE_MS. */
+#define STUCK_MS 100
 /* The pause after an attempt to remove expired keys has removed none: they may be locked. */
 #define PURGE_PAUSE_MS 100
 
+/* The choice of the shard that takes the next step. */
+struct draw {
+    struct shard_usage *shard; /* NULL = none can. */
+    uint64_t rank;
+    uint64_t rival_rank; /* The highest of all other shards, on any node. */
+};
+
+static uint64_t lowest_near(uint64_t highest)
+{
+    return highest - highest / RANK_PART;
+}
+
 static bool is_near(uint64_t rank, uint64_t highest)
 {
-    return rank > 0 && rank >= highest - highest / RANK_PART;
+    return rank > 0 && rank >= lowest_near(highest);
+}
+
+static uint64_t rank_of_peer(const struct peer_usage *peer, uint64_t now_ms)
+{
+    return now_ms < peer->heard_at_ms + PATIENCE_MS ? peer->usage.rank : 0;
 }
 
 /* ---- the shards of this node ---- */
@@ -59,27 +73,22 @@ static bool has_expired_keys(const struct shard_lead *lead, uint64_t now_ms)
     return now_ms >= lead->purges_from_ms && shard_time_has_expired_keys(&lead->replica->machine);
 }
 
-static uint64_t rank_of(const struct shard_usage *shard, uint64_t now_ms)
+/* The shard must be one that may evict. */
+static uint64_t rank_of(const struct shard_lead *lead, uint64_t now_ms)
 {
-    if (!may_evict(shard, now_ms)) {
-        return 0;
-    }
-    const struct shard_lead *lead = &shard->lead;
     if (has_expired_keys(lead, now_ms)) {
         return RANK_EXPIRED;
     }
-    const bool is_stuck =
-        now_ms < lead->stuck_until_ms && now_ms + STUCK_END_MS >= lead->stuck_until_ms + STUCK_MS;
-    return is_stuck ? min_u64(lead->rank, 1) : lead->rank;
+    const bool is_stuck = lead->failed_at_ms >= lead->failing_from_ms + STUCK_MS &&
+                          now_ms < lead->failed_at_ms + PATIENCE_MS;
+    return min_u64(victims_rank(lead->replica), is_stuck ? 1 : UINT64_MAX);
 }
 
-static uint64_t highest_rank(const struct keyspace_usage *keyspace, uint64_t now_ms)
+static void note_failure(struct shard_lead *lead)
 {
-    uint64_t highest = 0;
-    for (size_t i = 0; i < keyspace->led_count; i++) {
-        highest = max_u64(highest, rank_of(keyspace->shards[i], now_ms));
-    }
-    return highest;
+    const uint64_t now_ms = lead->replica->ctx->now_ms;
+    lead->failing_from_ms = now_ms > lead->failed_at_ms + STUCK_MS ? now_ms : lead->failing_from_ms;
+    lead->failed_at_ms = now_ms;
 }
 
 static bool takes_step(const struct shard_usage *shard, uint64_t now_ms)
@@ -87,37 +96,33 @@ static bool takes_step(const struct shard_usage *shard, uint64_t now_ms)
     const struct shard_lead *lead = &shard->lead;
     /* Only the applied state shows whether more expired keys are left. */
     const size_t steps_max = has_expired_keys(lead, now_ms) ? 1 : STEPS_IN_FLIGHT_MAX;
-    return lead->step_count < steps_max && now_ms >= lead->rests_until_ms;
+    return lead->step_count < steps_max && now_ms >= lead->failed_at_ms + VICTIMS_RETRY_MS;
 }
 
-/* Draws a shard with a chance in proportion to its bytes, among those that can take a step and
- * whose rank is near `highest`. With a `highest` of 0 any rank will do. Returns NULL if there is
- * none. */
-static struct shard_usage *draw_shard(struct node_context *ctx,
-                                      const struct keyspace_usage *keyspace,
-                                      uint64_t highest)
+/* Draws the coldest shard that can take a step. Those of equal rank, as under a random policy, have
+ * a chance in proportion to their bytes. */
+static struct draw draw_shard(struct node_context *ctx, const struct keyspace_usage *keyspace)
 {
-    struct shard_usage *drawn = NULL;
+    struct draw draw = {0};
     uint64_t sum = 0;
     for (size_t i = 0; i < keyspace->led_count; i++) {
         struct shard_usage *shard = keyspace->shards[i];
-        const bool is_wanted = highest > 0 ? is_near(rank_of(shard, ctx->now_ms), highest)
-                                           : may_evict(shard, ctx->now_ms);
-        if (is_wanted && takes_step(shard, ctx->now_ms)) {
-            sum += shard->size.bytes + 1;
-            drawn = prng_below(&ctx->prng, sum) <= shard->size.bytes ? shard : drawn;
+        if (!may_evict(shard, ctx->now_ms)) {
+            continue;
         }
+        const uint64_t rank = rank_of(&shard->lead, ctx->now_ms);
+        bool is_drawn = rank >= draw.rank && takes_step(shard, ctx->now_ms);
+        if (is_drawn) {
+            sum = (rank == draw.rank ? sum : 0) + shard->size.bytes + 1;
+            is_drawn = prng_below(&ctx->prng, sum) <= shard->size.bytes;
+        }
+        draw = is_drawn ? (struct draw){shard, rank, max_u64(draw.rival_rank, draw.rank)}
+                        : (struct draw){draw.shard, draw.rank, max_u64(draw.rival_rank, rank)};
     }
-    return drawn;
-}
-
-/* Refreshes the rank of a random shard, as Redis samples random keys. */
-static void sample_rank(struct node_context *ctx, const struct keyspace_usage *keyspace)
-{
-    struct shard_usage *shard = draw_shard(ctx, keyspace, 0);
-    if (shard != NULL) {
-        shard->lead.rank = victims_rank(shard->lead.replica);
+    for (size_t i = 0; i < keyspace->peer_count; i++) {
+        draw.rival_rank = max_u64(draw.rival_rank, rank_of_peer(&keyspace->peers[i], ctx->now_ms));
     }
+    return draw;
 }
 
 static bool is_under_pressure(const struct keyspace_usage *keyspace, uint64_t now_ms)
@@ -129,31 +134,23 @@ static bool is_under_pressure(const struct keyspace_usage *keyspace, uint64_t no
            now_ms < keyspace->changed_at_ms + IDLE_MS;
 }
 
-/* The coldest shard is ranked again too, because reads may have warmed its keys. */
-static void refresh_ranks(struct node_context *ctx, struct keyspace_usage *keyspace)
-{
-    struct shard_usage *coldest = draw_shard(ctx, keyspace, highest_rank(keyspace, ctx->now_ms));
-    if (coldest != NULL) {
-        coldest->lead.rank = victims_rank(coldest->lead.replica);
-    }
-    for (size_t i = 1; i < min_u64(RANKED_SHARDS, 2 * keyspace->led_count - 1); i++) {
-        sample_rank(ctx, keyspace);
-    }
-    keyspace->ranks_at_ms = ctx->now_ms + RANK_EVERY_MS;
-}
-
+/* Victims count until their entry is applied. Other nodes still see their bytes as an excess, and
+ * would otherwise evict for it again. */
 uint64_t evictor_rank(const struct groups *groups, const struct keyspace_usage *keyspace)
 {
     const uint64_t now_ms = groups->ctx->now_ms;
-    return is_under_pressure(keyspace, now_ms) ? highest_rank(keyspace, now_ms) : 0;
+    uint64_t highest = 0;
+    for (size_t i = 0; i < keyspace->led_count && is_under_pressure(keyspace, now_ms); i++) {
+        const struct shard_usage *shard = keyspace->shards[i];
+        if (may_evict(shard, now_ms)) {
+            const uint64_t leaving = shard->lead.step_count > 0 ? shard->lead.steps[0].rank : 0;
+            highest = max_u64(highest, max_u64(leaving, rank_of(&shard->lead, now_ms)));
+        }
+    }
+    return highest;
 }
 
 /* ---- this node's part ---- */
-
-static uint64_t rank_of_peer(const struct peer_usage *peer, uint64_t now_ms)
-{
-    return now_ms < peer->heard_at_ms + PATIENCE_MS ? peer->usage.rank : 0;
-}
 
 /* Orders the nodes by rank, then by size, then by id. */
 static bool is_colder(const struct peer_usage *peer, const struct node_usage *own, node_id self)
@@ -190,8 +187,10 @@ static uint64_t bytes_to_evict(const struct node_context *ctx,
         const struct peer_usage *peer = &keyspace->peers[i];
         sum += is_near(rank_of_peer(peer, ctx->now_ms), highest) ? peer->usage.led_bytes : 0;
     }
+    const uint64_t margin = min_u64(keyspace->quota / MARGIN_PART, MARGIN_MAX);
+    /* The last victim exceeds what is wanted, so a large one is margin enough. */
     const uint64_t excess =
-        keyspace->live_bytes - keyspace->quota + min_u64(keyspace->quota / MARGIN_PART, MARGIN_MAX);
+        keyspace->live_bytes - keyspace->quota + minus_u64(margin, keyspace->victim_size);
     const uint64_t thousandths = (keyspace->led_bytes + 1) * 1000 / sum;
     const uint64_t part = excess / 1000 * thousandths + excess % 1000 * thousandths / 1000;
     const uint64_t left = minus_u64(part, keyspace->evicting);
@@ -204,18 +203,22 @@ static uint64_t bytes_to_evict(const struct node_context *ctx,
 
 /* ---- steps ---- */
 
-static bool propose_step(struct shard_usage *shard, const struct request *entry, uint64_t bytes)
+static bool propose_step(struct shard_usage *shard,
+                         const struct request *entry,
+                         struct eviction_step step)
 {
     struct shard_lead *lead = &shard->lead;
     struct replica *replica = lead->replica;
     if (!shard_clock_propose(replica, entry)) {
-        lead->rests_until_ms = replica->ctx->now_ms + VICTIMS_RETRY_MS;
+        note_failure(lead);
         return false;
     }
     replica_touch(replica);
-    lead->steps[lead->step_count++] = (struct eviction_step){
-        .index = replica->raft.log.last_index, .bytes = bytes, .proposed_ms = replica->ctx->now_ms};
-    shard->keyspace->evicting += bytes;
+    lead->failing_from_ms = replica->ctx->now_ms;
+    step.index = replica->raft.log.last_index;
+    step.proposed_ms = replica->ctx->now_ms;
+    lead->steps[lead->step_count++] = step;
+    shard->keyspace->evicting += step.bytes;
     return true;
 }
 
@@ -223,7 +226,8 @@ static void purge_expired(struct shard_usage *shard)
 {
     Q_MARK(EVICTION_PURGES_FIRST);
     shard->lead.expiring_before = shard->lead.replica->machine.meta.expiring_count;
-    (void)propose_step(shard, &(struct request){.op = OP_TICK}, 0); /* A later turn retries. */
+    /* If it fails, a later turn retries. */
+    (void)propose_step(shard, &(struct request){.op = OP_TICK}, (struct eviction_step){0});
 }
 
 /* A hash that expires with its last field counts among the keys with a TTL, but is no victim. */
@@ -238,36 +242,34 @@ static void note_exhausted(struct shard_usage *shard, bool is_exhausted, uint64_
 }
 
 /* Returns the bytes of the victims that it has proposed. */
-static uint64_t evict_batch(struct groups *groups, struct shard_usage *shard, uint64_t wanted)
+static uint64_t evict_batch(struct draw draw, uint64_t wanted)
 {
-    struct shard_lead *lead = &shard->lead;
-    const struct victims_limits limits = {.live_bytes =
-                                              min_u64(wanted, shard->size.bytes / BATCH_PART + 1),
-                                          .count = BATCH_KEYS_MAX,
-                                          .list_size = BATCH_BYTES_MAX};
+    struct shard_usage *shard = draw.shard;
     struct buf list = {0};
-    const struct victims_choice choice = victims_choose(lead->replica, limits, &list);
+    struct pick pick = {.live_bytes_wanted = min_u64(wanted, shard->size.bytes / BATCH_PART + 1),
+                        .rank_min = lowest_near(draw.rival_rank),
+                        .count_max = BATCH_KEYS_MAX,
+                        .list_size_max = BATCH_BYTES_MAX,
+                        .list = &list};
+    const enum pick_status status = victims_choose(shard->lead.replica, &pick);
     const struct bytes argument = buf_bytes(&list);
     const bool is_proposed =
-        choice.count > 0 &&
-        propose_step(shard, &(struct request){.op = OP_EVICT, .args = &argument, .arg_count = 1},
-                     max_u64(choice.live_bytes, 1));
+        pick.count > 0 &&
+        propose_step(
+            shard, &(struct request){.op = OP_EVICT, .args = &argument, .arg_count = 1},
+            (struct eviction_step){.bytes = max_u64(pick.live_bytes, 1), .rank = pick.rank});
     buf_deinit(&list);
-    if (choice.status == VICTIMS_NOT_YET || choice.status == VICTIMS_NONE) {
-        lead->rests_until_ms = groups->ctx->now_ms + VICTIMS_RETRY_MS;
+    if (pick.count == 0 && status != PICK_ENOUGH) {
+        note_failure(&shard->lead);
     }
-    if (is_proposed || groups->ctx->now_ms >= lead->stuck_until_ms) {
-        lead->stuck_until_ms = is_proposed ? 0 : groups->ctx->now_ms + STUCK_END_MS;
+    if (pick.count > 0 || status == PICK_NONE) {
+        note_exhausted(shard, pick.count == 0, shard->lead.replica->ctx->now_ms);
     }
-    if (choice.count > 0 || choice.status == VICTIMS_NONE) {
-        note_exhausted(shard, choice.count == 0, groups->ctx->now_ms);
-    }
-    lead->rank = choice.status == VICTIMS_NONE ? 0 : victims_rank(lead->replica);
     if (!is_proposed) {
         return 0;
     }
-    shard->keyspace->victim_size = choice.live_bytes / choice.count;
-    return choice.live_bytes;
+    shard->keyspace->victim_size = pick.live_bytes / pick.count;
+    return pick.live_bytes;
 }
 
 static bool spend_step(const struct node_context *ctx, struct evictor_budget *budget)
@@ -280,33 +282,6 @@ static bool spend_step(const struct node_context *ctx, struct evictor_budget *bu
     return true;
 }
 
-/* Returns when it can go on. */
-static uint64_t evict(struct groups *groups,
-                      struct keyspace_usage *keyspace,
-                      uint64_t wanted,
-                      struct evictor_budget *budget)
-{
-    struct node_context *ctx = groups->ctx;
-    while (wanted > 0) {
-        if (!spend_step(ctx, budget)) {
-            return ctx->now_ms;
-        }
-        if (keyspace->led_count > 1 || highest_rank(keyspace, ctx->now_ms) == 0) {
-            sample_rank(ctx, keyspace);
-        }
-        struct shard_usage *shard = draw_shard(ctx, keyspace, highest_rank(keyspace, ctx->now_ms));
-        if (shard == NULL) {
-            return ctx->now_ms + VICTIMS_RETRY_MS;
-        }
-        if (has_expired_keys(&shard->lead, ctx->now_ms)) {
-            purge_expired(shard);
-        } else {
-            wanted = minus_u64(wanted, evict_batch(groups, shard, wanted));
-        }
-    }
-    return UINT64_MAX;
-}
-
 uint64_t evictor_turn(struct groups *groups,
                       struct keyspace_usage *keyspace,
                       struct evictor_budget *budget)
@@ -315,11 +290,21 @@ uint64_t evictor_turn(struct groups *groups,
     if (keyspace->led_count == 0 || !is_under_pressure(keyspace, ctx->now_ms)) {
         return UINT64_MAX;
     }
-    if (ctx->now_ms >= keyspace->ranks_at_ms) {
-        refresh_ranks(ctx, keyspace);
+    for (uint64_t wanted = bytes_to_evict(ctx, keyspace); wanted > 0;) {
+        if (!spend_step(ctx, budget)) {
+            return ctx->now_ms;
+        }
+        const struct draw draw = draw_shard(ctx, keyspace);
+        if (draw.shard == NULL || draw.rank < lowest_near(draw.rival_rank)) {
+            return ctx->now_ms + VICTIMS_RETRY_MS;
+        }
+        if (has_expired_keys(&draw.shard->lead, ctx->now_ms)) {
+            purge_expired(draw.shard);
+        } else {
+            wanted = minus_u64(wanted, evict_batch(draw, wanted));
+        }
     }
-    return min_u64(keyspace->ranks_at_ms,
-                   evict(groups, keyspace, bytes_to_evict(ctx, keyspace), budget));
+    return UINT64_MAX;
 }
 
 uint64_t evictor_end_steps(struct shard_usage *shard)

@@ -2,7 +2,8 @@
  *
  * The quota is the keyspace's, not a shard's, so the coldest keys go first wherever they are. The
  * nodes whose rank (usage.h) is near the highest divide the excess by their sizes, and each takes
- * its part from its coldest shards, a batch at a time. Bytes that are being evicted count as gone.
+ * its part from its coldest shard, a batch at a time. A batch ends at the first key that is much
+ * warmer than the coldest of any other shard. Bytes that are being evicted count as gone.
  */
 #ifndef Q_NODE_RAFT_EVICTION_EVICTOR_H
 #define Q_NODE_RAFT_EVICTION_EVICTOR_H

@@ -1,7 +1,7 @@
 /* What a node knows of the keyspaces that have an eviction policy: the live bytes of each shard,
  * and what the leaders, here and on other nodes, are doing about them. Private to this folder.
  *
- * A *rank* says how cold a shard's next victims are (victims.h); 0 = it offers none.
+ * A *rank* says how cold a shard's next victim is (victims.h); 0 = it offers none.
  */
 #ifndef Q_NODE_RAFT_EVICTION_USAGE_H
 #define Q_NODE_RAFT_EVICTION_USAGE_H
@@ -23,6 +23,7 @@ struct replica;
 struct eviction_step {
     raft_index index;
     uint64_t bytes; /* The size of its victims; 0 = it removes expired keys. */
+    uint64_t rank;  /* Of its first victim. */
     uint64_t proposed_ms;
 };
 
@@ -34,10 +35,9 @@ struct shard_lead {
     raft_index applied_to;
     raft_index logged_to;
     uint64_t incoming;
-    uint64_t admitted; /* The size of the writes admitted after `logged_to`. */
-    uint64_t rank;
-    uint64_t rests_until_ms;  /* Until then it is not asked for victims, having found none. */
-    uint64_t stuck_until_ms;  /* Set when it offers no victim, and cleared when it offers one. */
+    uint64_t admitted;        /* The size of the writes admitted after `logged_to`. */
+    uint64_t failed_at_ms;    /* When it last offered no victim, or could not propose. */
+    uint64_t failing_from_ms; /* When that series of failures began. */
     uint64_t purges_from_ms;  /* Until then it removes no expired keys, having removed none. */
     uint64_t expiring_before; /* Its count of expiring keys when it last proposed to remove some. */
     struct eviction_step steps[STEPS_IN_FLIGHT_MAX]; /* Oldest first. */
@@ -111,7 +111,6 @@ struct keyspace_usage {
     struct eviction_counts own_counts; /* Of the leaders on this node. */
     struct eviction_counts all_counts; /* Also of those on other nodes. */
     uint64_t changed_at_ms;            /* When the live bytes last changed. */
-    uint64_t ranks_at_ms;              /* When ranks are next refreshed. */
     uint64_t work_at_ms;               /* When eviction_turn next has work for it. */
 };
 

@@ -2,7 +2,6 @@
 
 #include "base/check.h"
 #include "base/os/heap.h"
-#include "db/eviction/picker.h"
 #include "node/background/bulk_scan.h"
 #include "node/context/context.h"
 #include "node/links/peers.h"
@@ -16,20 +15,10 @@
 /* The limits of one call of victims_choose. */
 #define CHOICE_VISITS_MAX 8192
 #define CHOICE_MS_MAX     2
-/* The number of lists in flight that are told apart. */
-#define PENDING_LISTS_MAX 8
-/* Victims whose entry has not been applied after this time count as never proposed. */
-#define PENDING_MS_MAX 1000
 
 #define REVIEW_MS    1000 /* How often idle shards get their share of the memory. */
 #define SHRINK_STEPS 256  /* Calls of accesses_shrink in one turn. */
 #define REPORT_MS    20   /* How often followers report their reads. */
-
-/* Victims that were chosen for one entry. */
-struct pending_list {
-    raft_index index;
-    size_t count;
-};
 
 /* What the node keeps for one shard with a policy, while its replica has one role. */
 struct shard_victims {
@@ -42,8 +31,7 @@ struct shard_victims {
     /* Only for the leader: */
     struct picker *picker;  /* Owned; NULL until it is needed. */
     struct bulk_scan *scan; /* Owned; comes with `picker`. */
-    struct pending_list pending[PENDING_LISTS_MAX];
-    uint64_t chosen_at_ms;
+    raft_index chosen_for;  /* The entry of the last victims. */
 };
 
 struct victims {
@@ -138,6 +126,23 @@ static void shrink_shards(struct victims *victims)
 
 /* ---- scans ---- */
 
+/* Writers wait for victims, so a slice does not wait for the pacer. */
+static void end_picking(struct shard_victims *shard, const struct replica *replica)
+{
+    if (shard->picker->slice == SLICE_WANTED) {
+        bulk_scan_request(shard->scan, 0);
+    }
+    note_replica(shard, replica);
+}
+
+/* Victims that were never proposed end with the last entry of the log. */
+static void end_pending(struct shard_victims *shard, const struct replica *replica)
+{
+    if (replica->raft.applied_index >= min_u64(shard->chosen_for, replica->raft.log.last_index)) {
+        shard->picker->pending_count = 0;
+    }
+}
+
 static bool begin_slice(void *owner)
 {
     struct shard_victims *shard = owner;
@@ -159,7 +164,9 @@ static void end_slice(void *owner, int err)
     struct shard_victims *shard = owner;
     struct replica *replica = replica_of(shard);
     if (replica != NULL) {
+        end_pending(shard, replica);
         picker_end_slice(shard->picker, &replica->machine, err == Q_OK);
+        end_picking(shard, replica);
     }
 }
 
@@ -167,7 +174,6 @@ static void end_slice(void *owner, int err)
 static struct shard_victims *begin_picking(struct replica *replica)
 {
     static const struct bulk_scan_ops OPS = {begin_slice, read_slice, end_slice};
-    victims_follow(replica);
     struct accesses *accesses = replica->machine.accesses;
     if (accesses == NULL || accesses->options.reporters != NULL) {
         return NULL;
@@ -176,45 +182,14 @@ static struct shard_victims *begin_picking(struct replica *replica)
     if (shard->picker == NULL) {
         shard->picker = heap_alloc(sizeof *shard->picker);
         shard->scan = bulk_scan_new(replica->ctx, JOB_EVICTION, &OPS, shard);
+        picker_start(shard->picker, &replica->machine);
+        end_picking(shard, replica);
     }
+    end_pending(shard, replica);
     return shard;
 }
 
-/* Writers wait for victims, so a slice does not wait for the pacer. */
-static void end_picking(struct shard_victims *shard, const struct replica *replica)
-{
-    if (shard->picker->slice == SLICE_WANTED) {
-        bulk_scan_request(shard->scan, 0);
-    }
-    note_replica(shard, replica);
-}
-
 /* ---- choosing ---- */
-
-static size_t count_pending(struct shard_victims *shard, const struct replica *replica)
-{
-    const bool has_lapsed = replica->ctx->now_ms > shard->chosen_at_ms + PENDING_MS_MAX;
-    size_t count = 0;
-    for (size_t i = 0; i < PENDING_LISTS_MAX; i++) {
-        struct pending_list *list = &shard->pending[i];
-        list->count = has_lapsed || list->index <= replica->raft.applied_index ? 0 : list->count;
-        count += list->count;
-    }
-    return count;
-}
-
-/* Adds victims to the list of the next entry, to an unused one, or else to the last. */
-static void note_pending(struct shard_victims *shard, const struct replica *replica, size_t count)
-{
-    const raft_index index = replica->raft.log.last_index + 1;
-    struct pending_list *list = shard->pending;
-    while (list->count > 0 && list->index != index &&
-           list < &shard->pending[PENDING_LISTS_MAX - 1]) {
-        list++;
-    }
-    *list = (struct pending_list){index, list->count + count};
-    shard->chosen_at_ms = replica->ctx->now_ms;
-}
 
 /* Steps until the pick is done, or the call has had its share of the turn. */
 static enum pick_status run_picker(struct picker *picker,
@@ -223,7 +198,8 @@ static enum pick_status run_picker(struct picker *picker,
 {
     const struct env *env = replica->ctx->env;
     const uint64_t until_ms = env->monotonic_ms(env->context) + CHOICE_MS_MAX;
-    if (env->fetcher != NULL) {
+    const bool is_try = env->fetcher != NULL && picker_avoids_disk(picker, &replica->machine);
+    if (is_try) {
         env->fetcher->begin_try(env->fetcher->context);
     }
     enum pick_status status = PICK_MORE;
@@ -233,48 +209,32 @@ static enum pick_status run_picker(struct picker *picker,
         err = picker_step(picker, &replica->machine, pick, &status);
     }
     struct engine_miss miss;
-    if (env->fetcher != NULL) {
+    if (is_try) {
         (void)env->fetcher->end_try(env->fetcher->context, &miss); /* The picker scans instead. */
     }
     node_check_read(replica->ctx, err);
     return err == Q_OK ? status : PICK_WAITS;
 }
 
-struct victims_choice victims_choose(struct replica *replica,
-                                     struct victims_limits limits,
-                                     struct buf *list)
+enum pick_status victims_choose(struct replica *replica, struct pick *pick)
 {
-    static const enum victims_status STATUSES[] = {[PICK_ENOUGH] = VICTIMS_ENOUGH,
-                                                   [PICK_MORE] = VICTIMS_MORE,
-                                                   [PICK_WAITS] = VICTIMS_NOT_YET,
-                                                   [PICK_NONE] = VICTIMS_NONE};
-    Q_CHECK(replica->machine.overlay.operation_count == 0 && limits.count <= EVICTION_VICTIMS_MAX);
+    Q_CHECK(replica->machine.overlay.operation_count == 0 &&
+            pick->count_max <= EVICTION_VICTIMS_MAX);
+    victims_follow(replica);
     struct shard_victims *shard = begin_picking(replica);
     if (shard == NULL) {
-        return (struct victims_choice){.status = VICTIMS_NONE};
+        return PICK_NONE;
     }
-    struct pick pick = {.live_bytes_wanted = limits.live_bytes,
-                        .count_max = limits.count,
-                        .list_size_max = buf_size(list) + limits.list_size,
-                        .pending_count = count_pending(shard, replica),
-                        .list = list};
-    const enum pick_status status = run_picker(shard->picker, replica, &pick);
-    if (pick.count > 0) {
-        note_pending(shard, replica, pick.count);
-    }
+    const enum pick_status status = run_picker(shard->picker, replica, pick);
+    shard->chosen_for = pick->count > 0 ? replica->raft.log.last_index + 1 : shard->chosen_for;
     end_picking(shard, replica);
-    return (struct victims_choice){STATUSES[status], pick.count, pick.live_bytes};
+    return status;
 }
 
 uint64_t victims_rank(struct replica *replica)
 {
-    struct shard_victims *shard = begin_picking(replica);
-    if (shard == NULL) {
-        return 0;
-    }
-    const uint64_t rank = picker_rank(shard->picker, &replica->machine);
-    end_picking(shard, replica);
-    return rank;
+    const struct shard_victims *shard = begin_picking(replica);
+    return shard != NULL ? picker_rank(shard->picker, &replica->machine) : 0;
 }
 
 /* ---- life cycle ---- */

@@ -10,49 +10,28 @@
 #define Q_NODE_RAFT_EVICTION_VICTIMS_H
 
 #include "base/cursor.h"
-#include "base/os/buf.h"
+#include "db/eviction/picker.h"
 #include "node/parts.h"
 
 struct replica;
 
-/* After VICTIMS_NOT_YET, ask again in the node's next turn, and after this time at the latest. The
+/* After PICK_WAITS, ask again in the node's next turn, and after this time at the latest. The
  * end of a disk read causes a turn. */
 #define VICTIMS_RETRY_MS 5
 
-enum victims_status {
-    VICTIMS_ENOUGH,  /* The victims reach one of the limits that the caller gave. */
-    VICTIMS_MORE,    /* The call has done its share of work. Another call can go on at once. */
-    VICTIMS_NOT_YET, /* Keys are being read from the disk, or are locked or moving. */
-    VICTIMS_NONE     /* The policy covers no key of the shard, or eviction is on hold. */
-};
-
-struct victims_limits {
-    uint64_t live_bytes; /* Wanted; the last victim may exceed it. */
-    size_t count;        /* At most EVICTION_VICTIMS_MAX. */
-    size_t list_size;    /* Bytes to append; the last victim may exceed it. */
-};
-
-/* Every status but VICTIMS_NONE can come with victims. */
-struct victims_choice {
-    enum victims_status status;
-    size_t count;
-    uint64_t live_bytes; /* What evicting all of them takes off machine_live_bytes. */
-};
-
-/* Appends victims to `list`, the argument of an OP_EVICT (db/machine/eviction.h). The replica must
- * lead, and must not be applying a batch. Does a bounded amount of work, and never waits for the
- * disk. A storage error fails the node, and gives VICTIMS_NOT_YET.
+/* Adds victims to `pick`, for an OP_EVICT (db/machine/eviction.h). Any status but PICK_NONE can
+ * come with some. The replica must lead, and must not be applying a batch. Does a bounded amount of
+ * work. A storage error fails the node, and gives PICK_WAITS.
  *
  * Several entries may be in flight: later calls move on to other keys, provided that the list is
  * the shard's next entry. A victim is rarely named twice, or has changed already; OP_EVICT then
  * skips it, and frees less than `live_bytes`. Victims that are never proposed need no notice. */
-struct victims_choice victims_choose(struct replica *replica,
-                                     struct victims_limits limits,
-                                     struct buf *list);
-/* Returns how little the leader's next victims are worth keeping; 0 = it has none. Ranks under one
+enum pick_status victims_choose(struct replica *replica, struct pick *pick);
+/* Returns how little the leader's next victim is worth keeping; 0 = it has none. Ranks under one
  * policy compare as ratios, also between nodes: they are the idle time for LRU, that time divided
  * by the number of accesses for LFU, the inverse of the remaining lifetime for `volatile-ttl`, and
- * 1 for a random policy. */
+ * 1 for a random policy. A rank is too high if the key has been used since victims_choose last saw
+ * it. The first call starts the shard's scan. */
 uint64_t victims_rank(struct replica *replica);
 
 /* ---- for the node ---- */

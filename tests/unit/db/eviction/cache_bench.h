@@ -6,6 +6,8 @@
 #include "unit/db/machine/eviction_bench.h"
 
 #define AMPLE_MEMORY ((uint64_t)1 << 30)
+/* Locked keys are scanned again and again. */
+#define FRUITLESS_WAITS_MAX 10
 
 struct cache {
     struct bench bench; /* Its `ms` is also the monotonic clock. */
@@ -68,13 +70,23 @@ static inline size_t cache_pick(struct cache *cache, size_t count, struct buf *l
                         .count_max = count,
                         .list_size_max = SIZE_MAX,
                         .list = list};
-    bool goes_on = true;
-    while (goes_on) {
+    if (cache->picker.scan.group == 0) {
+        picker_start(&cache->picker, &cache->bench.machine);
+    }
+    cache->picker.pending_count = 0;
+    for (size_t waits = 0; waits < FRUITLESS_WAITS_MAX;) {
+        const size_t count_before = pick.count;
         REQUIRE(picker_step(&cache->picker, &cache->bench.machine, &pick, &cache->status) == Q_OK);
-        const bool wants_slice = cache->picker.slice == SLICE_WANTED;
-        goes_on = cache->status == PICK_MORE || (cache->status == PICK_WAITS && wants_slice);
-        if (wants_slice) {
+        waits = pick.count > count_before ? 0 : waits + (cache->status == PICK_WAITS);
+        if (cache->status == PICK_MORE) {
+            continue;
+        }
+        const bool goes_on = cache->status == PICK_WAITS && cache->picker.slice == SLICE_WANTED;
+        while (cache->picker.slice == SLICE_WANTED) {
             cache_read_slice(cache);
+        }
+        if (!goes_on) {
+            break;
         }
     }
     cache->visits += pick.visits;

@@ -1,11 +1,7 @@
-/* db/eviction/heat_table and key_fifo: what they keep as they grow and shrink. */
-#include "base/limits.h"
+/* db/eviction/heat_table: what it keeps as it grows and shrinks. */
 #include "base/prng.h"
 #include "db/eviction/heat_table.h"
-#include "db/eviction/key_fifo.h"
 #include "harness/test.h"
-
-#include <string.h>
 
 #define KEYS 50000
 
@@ -71,38 +67,29 @@ TEST(heats_keep_their_order_when_the_time_wraps)
     }
 }
 
-static struct queued_key key_of(uint32_t number)
-{
-    static uint8_t bytes[KEY_SIZE_MAX];
-    const size_t size = number % 997 == 0 ? KEY_SIZE_MAX : number % 40;
-    memset(bytes, (uint8_t)number, size);
-    return (struct queued_key){bytes_of(bytes, size), number};
-}
-
-TEST(a_queue_returns_keys_of_any_size_in_order)
+TEST(a_score_keeps_its_time_and_orders_keys_by_their_present_frequency)
 {
     struct prng prng;
     prng_init(&prng, 5);
-    struct key_fifo queue = {0};
-    uint32_t first = 0;
-    for (uint32_t next = 0; next < KEYS || queue.count > 0;) {
-        for (size_t i = prng_below(&prng, 8); i > 0 && next < KEYS; i--) {
-            key_fifo_append(&queue, key_of(next++));
+    const struct heat_clock clock = {HEAT_EPOCH_MS + 12345678, true};
+    uint64_t last = score_of(clock, clock.now_ms, FREQUENCY_INITIAL);
+    for (size_t i = 0; i < KEYS; i++) {
+        const uint64_t at_ms = clock.now_ms - prng_below(&prng, 1000000);
+        const unsigned frequency = (unsigned)prng_below(&prng, FREQUENCY_MAX + 1);
+        const uint64_t score = score_of(clock, at_ms, frequency);
+        const uint64_t decay =
+            (clock.now_ms >> FREQUENCY_DECAY_SHIFT) - (at_ms >> FREQUENCY_DECAY_SHIFT);
+        const unsigned present = score_frequency(clock, score);
+        EXPECT(score_time_ms(score) == at_ms && present == minus_u64(frequency, decay));
+        if (present != score_frequency(clock, last)) {
+            EXPECT((score < last) == (present < score_frequency(clock, last)));
+        } else if (present > 0) {
+            EXPECT((score < last) == (at_ms < score_time_ms(last)));
         }
-        struct queued_key keys[8];
-        const size_t peeked = key_fifo_peek(&queue, 8, keys);
-        const size_t count = prng_below(&prng, peeked + 1);
-        EXPECT((peeked == 0) == (first == next));
-        for (size_t i = 0; i < count; i++, first++) {
-            EXPECT(keys[i].hash == first && bytes_equal(keys[i].key, key_of(first).key));
-        }
-        key_fifo_trim(&queue, keys, count);
-        EXPECT(queue.count == next - first);
+        last = score;
     }
-    EXPECT(queue.size == 0);
-    key_fifo_deinit(&queue);
 }
 
 TEST_MAIN(CASE(a_table_keeps_nearly_all_keys_and_the_newest_when_it_must_shrink),
           CASE(heats_keep_their_order_when_the_time_wraps),
-          CASE(a_queue_returns_keys_of_any_size_in_order))
+          CASE(a_score_keeps_its_time_and_orders_keys_by_their_present_frequency))

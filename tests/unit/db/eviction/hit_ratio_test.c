@@ -197,7 +197,7 @@ TEST(lru_is_within_a_point_of_exact_lru_and_of_sampling)
     print_message("exact LRU: %.1f %%; sampled: %.1f %%\n", exact, sampled);
     const double wanted = fmax(exact, sampled) - 1;
     const struct outcome listed = run_picker((struct setup){EVICTION_ALLKEYS_LRU, AMPLE_MEMORY, 0});
-    EXPECT(listed.hit_percent > wanted && listed.visits < 8 && listed.scanned_keys < 0.2);
+    EXPECT(listed.hit_percent > wanted && listed.visits < 2 && listed.scanned_keys < 0.2);
     const struct outcome tagged =
         run_picker((struct setup){EVICTION_VOLATILE_LRU, TABLE_MEMORY, true});
     EXPECT(tagged.hit_percent > wanted && tagged.scanned_keys > 1 && tagged.scanned_keys < 8);
@@ -209,7 +209,7 @@ TEST(lfu_is_within_a_point_of_sampling)
     const double sampled = run_model(SAMPLED_LFU);
     print_message("sampled LFU: %.1f %%\n", sampled);
     const struct outcome listed = run_picker((struct setup){EVICTION_ALLKEYS_LFU, AMPLE_MEMORY, 0});
-    EXPECT(listed.hit_percent > sampled - 1 && listed.visits < 8 && listed.scanned_keys < 0.2);
+    EXPECT(listed.hit_percent > sampled - 1 && listed.visits < 2 && listed.scanned_keys < 0.2);
     const struct outcome tagged =
         run_picker((struct setup){EVICTION_VOLATILE_LFU, TABLE_MEMORY, true});
     EXPECT(tagged.hit_percent > sampled - 1 && tagged.scanned_keys < 8);

@@ -198,36 +198,91 @@ static int get_from_disk(struct engine *engine, struct bytes key, struct engine_
     return Q_EAGAIN;
 }
 
-TEST(a_listed_row_that_is_not_in_memory_makes_the_picker_scan)
+TEST(a_small_row_on_a_slow_disk_keeps_the_queue_short_for_a_while)
 {
     struct cache c;
     cache_open(&c, EVICTION_ALLKEYS_LRU, AMPLE_MEMORY);
-    cache_fill(&c, "k", 200, 0);
-    EXPECT(cache_evict(&c, 100, 1) == 100 && !c.picker.is_scanning && c.slices == 1);
+    struct machine *machine = &c.bench.machine;
+    cache_fill(&c, "k", 10000, 0);
+    EXPECT(cache_evict(&c, 100, 10) == 100 && picker_avoids_disk(&c.picker, machine));
     const struct engine_ops *usual = c.bench.engine->ops;
     struct engine_ops cold = *usual;
     cold.get = get_from_disk;
     c.bench.engine->ops = &cold;
-    struct buf list = {0};
-    EXPECT(cache_pick(&c, 5, &list) == 5 && c.slices == 2);
+    struct pick pick = {.live_bytes_wanted = 1, .count_max = 1, 1, &(struct buf){0}};
+    EXPECT(picker_step(&c.picker, machine, &pick, &c.status) == Q_OK && pick.count == 0);
     c.bench.engine->ops = usual;
-    buf_deinit(&list);
+    EXPECT(!picker_avoids_disk(&c.picker, machine));
+    EXPECT(cache_evict(&c, 1000, 100) == 1000 && machine->accesses->queue.count < 5000);
+    EXPECT(cache_count(&c, "k", 5000, 10000) == 5000);
+    c.bench.ms += 60000;
+    EXPECT(cache_evict(&c, 4000, 100) == 4000 && picker_avoids_disk(&c.picker, machine));
+    EXPECT(machine->accesses->queue.count > cache_key_count(&c) * 9 / 10);
     cache_close(&c);
 }
 
-TEST(the_rank_of_a_shard_is_the_idle_time_of_its_next_victims)
+/* The scan meets all hot keys in a row, and the queue holds only a few hundred keys. */
+TEST(hot_keys_of_one_hash_tag_stay_when_the_queue_is_short_of_memory)
+{
+    struct cache c;
+    cache_open(&c, EVICTION_ALLKEYS_LRU, (uint64_t)64 * 1024);
+    cache_fill(&c, "{hot}", 2000, 0);
+    cache_fill(&c, "{cold}", 2000, 0);
+    for (size_t round = 0; round < 10; round++) {
+        c.bench.ms += 1000;
+        cache_fill(&c, "{hot}", 2000, 0);
+        EXPECT(cache_evict(&c, 100, 10) == 100);
+        EXPECT(cache_count(&c, "{hot}", 0, 2000) == 2000);
+    }
+    cache_close(&c);
+}
+
+TEST(volatile_ttl_keeps_its_order_when_the_queue_is_short_of_memory)
+{
+    struct cache c;
+    cache_open(&c, EVICTION_VOLATILE_TTL, (uint64_t)16 * 1024);
+    cache_fill(&c, "k", 3000, HOUR_MS);
+    for (size_t i = 0; i < 1000; i++) {
+        cache_set(&c, numbered_key("late", i), (int64_t)2 * HOUR_MS);
+        EXPECT(cache_evict(&c, 1, 1) == 1);
+    }
+    EXPECT(cache_count(&c, "late", 0, 1000) == 1000 && cache_count(&c, "k", 1200, 3000) == 1800);
+    cache_close(&c);
+}
+
+TEST(volatile_ttl_follows_a_changed_expiry_time_in_both_directions)
+{
+    struct cache c;
+    cache_open(&c, EVICTION_VOLATILE_TTL, AMPLE_MEMORY);
+    cache_fill(&c, "k", 100, HOUR_MS);
+    EXPECT(cache_evict(&c, 1, 1) == 1);
+    (void)line_run(&c.bench, "expire k1 100000");
+    (void)line_run(&c.bench, "expire k99 100");
+    (void)line_run(&c.bench, "del k98");
+    (void)line_run(&c.bench, "set k98 v ex 100");
+    EXPECT(cache_evict(&c, 3, 1) == 3 && cache_count(&c, "k", 3, 98) == 95);
+    EXPECT(cache_count(&c, "k", 1, 2) == 1);
+    cache_close(&c);
+}
+
+TEST(a_shard_ranks_by_its_first_key_and_spares_keys_below_the_wanted_rank)
 {
     struct cache c;
     cache_open(&c, EVICTION_ALLKEYS_LRU, AMPLE_MEMORY);
     cache_fill(&c, "k", 500, 0);
     c.bench.ms += HOUR_MS;
-    const uint64_t rank = picker_rank(&c.picker, &c.bench.machine);
-    EXPECT(rank > HOUR_MS && rank < HOUR_MS + 510);
     cache_take_over(&c, AMPLE_MEMORY);
-    EXPECT(picker_rank(&c.picker, &c.bench.machine) > 0);
+    picker_start(&c.picker, &c.bench.machine);
+    EXPECT(picker_rank(&c.picker, &c.bench.machine) == RANK_UNKNOWN);
     cache_read_slice(&c);
-    EXPECT(picker_rank(&c.picker, &c.bench.machine) > HOUR_MS);
+    EXPECT(picker_rank(&c.picker, &c.bench.machine) == HOUR_MS + 500);
     cache_fill(&c, "k", 500, 0);
+    struct buf list = {0};
+    struct pick pick = {UINT64_MAX, .rank_min = 1000, 10, SIZE_MAX, &list};
+    do {
+        REQUIRE(picker_step(&c.picker, &c.bench.machine, &pick, &c.status) == Q_OK);
+    } while (c.status == PICK_MORE);
+    EXPECT(c.status == PICK_ENOUGH && pick.count == 0);
     EXPECT(picker_rank(&c.picker, &c.bench.machine) < 1000);
     cache_close(&c);
 }
@@ -243,5 +298,8 @@ TEST_MAIN(CASE(a_new_leader_takes_old_writes_first_and_spares_what_it_has_read),
           CASE(a_hash_that_expires_only_by_its_fields_is_no_victim_of_a_volatile_policy),
           CASE(victims_that_were_never_proposed_are_found_again),
           CASE(keys_that_come_and_go_without_evictions_do_not_grow_the_queue),
-          CASE(a_listed_row_that_is_not_in_memory_makes_the_picker_scan),
-          CASE(the_rank_of_a_shard_is_the_idle_time_of_its_next_victims))
+          CASE(a_small_row_on_a_slow_disk_keeps_the_queue_short_for_a_while),
+          CASE(hot_keys_of_one_hash_tag_stay_when_the_queue_is_short_of_memory),
+          CASE(volatile_ttl_keeps_its_order_when_the_queue_is_short_of_memory),
+          CASE(volatile_ttl_follows_a_changed_expiry_time_in_both_directions),
+          CASE(a_shard_ranks_by_its_first_key_and_spares_keys_below_the_wanted_rank))

@@ -1,4 +1,5 @@
 /* node/raft/eviction/evictor: the shards of a keyspace share one quota, and cold keys go first. */
+#include "base/os/heap.h"
 #include "cache_world.h"
 
 static struct cache cache;
@@ -77,6 +78,63 @@ TEST(shards_that_nobody_uses_give_way_to_one_that_is_written)
     const uint64_t new_count = cache.key_count - old_count;
     EXPECT(cache_count(&cache, "{hot}", old_count, cache.key_count) >= new_count * 9 / 10);
     world_close(&cache.world);
+}
+
+/* Writes the counters together, and returns how many of them did not exist. */
+static size_t use_counters(size_t count, uint64_t ttl_ms)
+{
+    struct answer *answers = heap_alloc(count * sizeof *answers);
+    for (size_t i = 0; i < count; i++) {
+        char text[64];
+        (void)snprintf(text, sizeof text, "SET counter%zu 1 GET PX %llu", i,
+                       (unsigned long long)ttl_ms);
+        cache_ask(&cache, 1, &answers[i], text);
+    }
+    size_t missing = 0;
+    for (size_t i = 0; i < count; i++) {
+        answer_wait(&cache.world, &answers[i]);
+        missing += answers[i].item.kind != REPLY_BULK;
+        answer_deinit(&answers[i]);
+    }
+    heap_free(answers);
+    return missing;
+}
+
+/* The quota holds 64 pages. The counters are used after every fourth new page, and expire later
+ * than any page. Returns how often one was evicted. */
+static size_t lost_counters(size_t nodes,
+                            uint16_t shards,
+                            enum eviction_policy policy,
+                            size_t count)
+{
+    const struct load pages = {32 * KIB, 8 * KIB, .writer_count = 1, .ttl_ms = 1000000};
+    open_cache(nodes, shards, policy, 512 * KIB);
+    REQUIRE(use_counters(count, 10 * pages.ttl_ms) == count);
+    size_t lost = 0;
+    for (size_t round = 0; round < 48; round++) {
+        (void)cache_write(&cache, pages);
+        root_run_for(&cache.world, 10);
+        lost += use_counters(count, 10 * pages.ttl_ms);
+    }
+    REQUIRE(cache_settles_at(&cache, 512 * KIB));
+    print_message("%s, %u shards: %zu lost\n", eviction_policy_name(policy), shards, lost);
+    world_close(&cache.world);
+    return lost;
+}
+
+TEST(hot_keys_stay_when_each_shard_has_only_a_few_keys)
+{
+    EXPECT(lost_counters(3, 16, EVICTION_ALLKEYS_LRU, 16) == 0);
+    EXPECT(lost_counters(3, 16, EVICTION_ALLKEYS_LFU, 16) == 0);
+    EXPECT(lost_counters(3, 16, EVICTION_VOLATILE_TTL, 16) == 0);
+    EXPECT(lost_counters(3, 3, EVICTION_VOLATILE_LFU, 16) == 0);
+    EXPECT(lost_counters(5, 40, EVICTION_VOLATILE_LRU, 16) == 0);
+}
+
+TEST(many_small_hot_keys_stay_beside_a_few_large_cold_ones)
+{
+    EXPECT(lost_counters(3, 1, EVICTION_ALLKEYS_LRU, 600) == 0);
+    EXPECT(lost_counters(3, 6, EVICTION_ALLKEYS_LRU, 600) == 0);
 }
 
 TEST(shards_without_a_ttl_leave_a_volatile_policy_to_the_others)
@@ -183,6 +241,8 @@ TEST_MAIN(CASE(every_policy_keeps_a_keyspace_within_a_tenth_of_its_quota),
           CASE(a_node_that_cannot_hear_a_leader_learns_the_size_from_its_followers),
           CASE(one_shard_or_one_value_may_take_most_of_the_quota),
           CASE(shards_that_nobody_uses_give_way_to_one_that_is_written),
+          CASE(hot_keys_stay_when_each_shard_has_only_a_few_keys),
+          CASE(many_small_hot_keys_stay_beside_a_few_large_cold_ones),
           CASE(shards_without_a_ttl_leave_a_volatile_policy_to_the_others),
           CASE(a_quota_of_few_keys_loses_one_key_for_each_new_one),
           CASE(expired_keys_are_removed_before_a_live_key_is_evicted),

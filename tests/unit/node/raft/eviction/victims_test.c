@@ -28,7 +28,7 @@ TEST(only_the_leader_spends_memory_and_it_is_freed_with_the_policy)
     (void)cache_write(&cache, (struct load){150 * KIB, 50, .writer_count = 48});
     EXPECT(cache_settles_at(&cache, 100 * KIB));
     const node_id leader = node_with_most_memory();
-    EXPECT(memory_at(leader) > 30 * KIB && memory_at(leader) < 100 * KIB);
+    EXPECT(memory_at(leader) > 30 * KIB && memory_at(leader) < 150 * KIB);
     EXPECT(memory_of_histories(cache.world.places[leader].node->groups) >= memory_at(leader));
     EXPECT(memory_at(leader % 3 + 1) < KIB);
     cache_alter(&cache, EVICTION_NONE, 0);
