@@ -79,57 +79,44 @@ struct oldest_ids {
     bool is_stale;    /* The next entry must reread them: these may not be the first rows. */
 };
 
+struct entry_state {
+#include "db/machine/entry_state.def"
+};
+
 struct machine {
-    struct engine *engine;               /* Borrowed. */
-    struct notifications *notifications; /* Borrowed (notify.h); NULL = none are collected. */
+    /* Commands use the fields of `entry` by their own names, as in machine->overlay. */
+    union {
+        struct entry_state entry;
+        struct {
+#include "db/machine/entry_state.def"
+        };
+    };
+    /* A command that can give way (slice.h) changes none of the following before it has ended. */
+    struct engine *engine; /* Borrowed. */
     /* A reference (db/eviction/accesses.h); NULL = accesses to keys are not recorded. */
     struct accesses *accesses;
     struct computed *computed; /* Borrowed (db/script/computed.h); may be NULL. */
     group_id group;
     bool is_speculative;       /* Another machine will apply the same entries. */
     bool defers_own_rows;      /* Commits omit the rows of `meta`, `dependencies` and `time`. */
-    bool overlay_has_ids;      /* The overlay has rows of request ids. */
     bool has_new_dependencies; /* `dependencies` has changed since it was stored. */
     bool owns_args;            /* Owns `args` and `caches`; else both are borrowed. */
-    struct shard_meta meta;
     struct shard_time time;
     struct message_stamp message_stamp;
     struct id_store ids;
     struct oldest_ids oldest_ids;
-    struct overlay overlay;
     struct machine_caches *caches; /* May be NULL. */
-    struct bytes *args;            /* Scratch for decoding REQUEST_ARGS_MAX arguments. */
     struct list *tables; /* Borrowed: the shared placement tables of reshards; may be NULL. */
     struct slot_ownership ownership; /* Which keys the shard owns. */
     struct token *dependencies; /* Owned: the causal dependencies of its values; NULL = none. */
-    struct buf value;           /* Scratch for values under construction. */
-    hlc_time entry_hlc;         /* Timestamp of the entry being applied. */
-    size_t entry_start;         /* The overlay's operation count before that entry. */
-    hlc_time met_hlc;           /* Version of the value that was read last; 0 = it was absent. */
-    struct met_key met_key;
-    /* The running request's first key and its place, from machine_prefetch. It is matched by
-     * address, so the caller clears it after the request. */
-    struct placed_key placed;
-    uint64_t rows_read;  /* Number of point gets; only grows. */
-    uint64_t work_steps; /* Only grows: see db/types/work.h. */
-    size_t rows_deleted; /* Element rows deleted by the entry being applied. */
-    int failure;         /* An error of that entry, from a function that cannot return one. */
-    struct slowest_command slowest; /* The slowest command of the last transaction. */
     /* Owned: the cluster map as of the last entry applied; NULL except in group 0. Its version is 0
      * until the first entry that sets it. */
     struct cluster_map *map;
-    /* The overlay has rows of EXPIRY. */
-    bool overlay_has_expiry;
     /* For tests: lowers the limits on the keys that one entry removes (expired or migrated) and on
      * the rows of background work, and makes pages tiny; 0 = the usual limits. The state depends on
      * it. Set it after machine_init. */
     uint32_t purge_max;
-    bool is_applying;       /* A write is running, so expired keys that it reads are removed. */
-    bool follows_version_3; /* Copied from the request that is being served. */
-    bool follows_version_4; /* Also copied from that request. */
-    bool has_locks;         /* A transaction holds locks, or is about to be granted some. */
-    uint64_t read_now_ms;   /* `now_ms` of the running machine_read_at; 0 = none. */
-    uint64_t read_due_ms;
+    bool has_locks; /* A transaction holds locks, or is about to be granted some. */
     /* Transactions across shards (db/cross_shard/locks.h). */
     struct lock_table *locks;   /* Owned; NULL until the shard takes part in one. */
     raft_index last_lock_index; /* Index of the last lock entry that this replica has proposed. */
@@ -139,8 +126,6 @@ struct machine {
     /* Caches the result of machine_next_expiry for one applied index. */
     raft_index next_expiry_index;
     uint64_t next_expiry_ms;
-    struct meter meter;
-    struct time_slice slice;
 };
 
 /* Returns the number of stored keys that have an expiry time. */

@@ -4,8 +4,8 @@
 #include "base/os/radix_sort.h"
 #include "db/transaction.h"
 
-/* Whether the operation changes only what entry_undo.c can undo and long_entry.c can set aside.
- * OP_TICK stands for the removal of expired keys before any entry. */
+/* Whether the operation changes nothing in the machine but its struct entry_state. OP_TICK
+ * stands for the removal of expired keys before any entry. */
 static bool may_give_way(enum op op)
 {
     return op != 0 && (transaction_takes(op) || op == OP_EXEC || op == OP_EFFECTS ||

@@ -1,10 +1,34 @@
 #include "db/machine/memory/entry_undo.h"
 
+#include "base/inline.h"
 #include "base/mark.h"
 #include "db/machine/notify.h"
 
-/* Until its command has ended, an entry changes only the shard's metadata, the overlay and the
- * notifications. */
+struct entry_state entry_state_at_rest(const struct entry_state *state)
+{
+    return (struct entry_state){
+        .meta = state->meta,
+        .entry_hlc = state->entry_hlc,
+        .rows_read = state->rows_read,
+        .work_steps = state->work_steps,
+        .notifications = state->notifications,
+        .args = state->args,
+        .meter = {.node = state->meter.node, .long_entry = state->meter.long_entry}};
+}
+
+/* Drops all that the running entry has left in `state`, but for its changes to the fields that are
+ * kept from one entry to the next. The batch keeps its earlier entries. */
+Q_NOINLINE static void drop_entry(struct entry_state *state)
+{
+    overlay_rewind(&state->overlay, state->entry_start);
+    struct entry_state rest = entry_state_at_rest(state);
+    rest.overlay = state->overlay;
+    rest.value = state->value;
+    rest.overlay_has_ids = state->overlay_has_ids;
+    rest.overlay_has_expiry = state->overlay_has_expiry;
+    *state = rest;
+}
+
 int machine_try_apply(struct machine *machine,
                       raft_index index,
                       const struct raft_entry *entry,
@@ -36,10 +60,9 @@ int machine_try_apply(struct machine *machine,
     if (machine->notifications != NULL) {
         notifications_discard(machine, expired_count);
     }
-    overlay_rewind(&machine->overlay, machine->entry_start);
     buf_chop_to(reply, reply_start);
+    drop_entry(&machine->entry);
     machine->meta = meta;
     machine->entry_hlc = entry_hlc;
-    machine->failure = Q_OK;
     return is_interrupted ? SLICE_INTERRUPTED : err;
 }

@@ -5,6 +5,9 @@
 
 #include "db/machine/machine.h"
 
+/* Returns `state` as it is between two entries, without a batch. The result owns nothing. */
+struct entry_state entry_state_at_rest(const struct entry_state *state);
+
 /* As machine_apply, but reserves memory under the shard's claim in the node's memory ledger, and
  * limits the entry by `plan`, which may be NULL. After METER_WAITS or SLICE_INTERRUPTED the machine
  * and `reply` are as before the entry, and the batch must be committed before the next attempt. */

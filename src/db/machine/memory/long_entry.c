@@ -26,7 +26,8 @@ struct long_entry {
     struct notifications *notifications;
     struct bytes *args;
     struct machine *machine; /* NULL = no entry is under way. */
-    struct machine aside;    /* Only the fields that `swap_machine_state` names. */
+    /* The entry's state while it is suspended, and the readers' state while it runs. */
+    struct entry_state aside;
     struct raft_entry entry;
     struct slice_plan plan;
     struct buf reply;
@@ -36,47 +37,19 @@ struct long_entry {
     bool awaits_grant;
 };
 
-#define EXCHANGE(type, field)                                                                      \
-    do {                                                                                           \
-        type held = run->machine->field;                                                           \
-        run->machine->field = run->aside.field;                                                    \
-        run->aside.field = held;                                                                   \
-    } while (0)
-
-/* Swaps with `aside` all fields that an entry changes before its command has ended, or that a read
- * overwrites. */
-static void swap_machine_state(struct long_entry *run)
+static void swap_entry_state(struct long_entry *run)
 {
-    EXCHANGE(struct shard_meta, meta);
-    EXCHANGE(struct overlay, overlay);
-    EXCHANGE(struct buf, value);
-    EXCHANGE(struct meter, meter);
-    EXCHANGE(struct time_slice, slice);
-    EXCHANGE(struct slowest_command, slowest);
-    EXCHANGE(struct placed_key, placed);
-    EXCHANGE(hlc_time, entry_hlc);
-    EXCHANGE(size_t, entry_start);
-    EXCHANGE(uint64_t, work_steps);
-    EXCHANGE(size_t, rows_deleted);
-    EXCHANGE(struct notifications *, notifications);
-    EXCHANGE(struct bytes *, args);
-    EXCHANGE(struct met_key, met_key);
-    EXCHANGE(hlc_time, met_hlc);
-    EXCHANGE(int, failure);
-    EXCHANGE(bool, overlay_has_ids);
-    EXCHANGE(bool, overlay_has_expiry);
-    EXCHANGE(bool, has_new_dependencies);
-    EXCHANGE(bool, is_applying);
-    EXCHANGE(bool, follows_version_3);
-    EXCHANGE(bool, follows_version_4);
+    const struct entry_state held = run->machine->entry;
+    run->machine->entry = run->aside;
+    run->aside = held;
 }
 
 static void suspend_entry(struct long_entry *run)
 {
     Q_MARK(ENTRY_SUSPENDED);
-    swap_machine_state(run);
+    swap_entry_state(run);
     fiber_yield(run->fiber);
-    swap_machine_state(run);
+    swap_entry_state(run);
     slice_restart(&run->machine->slice);
 }
 
@@ -136,12 +109,7 @@ static void begin_entry(struct long_entry *run,
 {
     run->machine = machine;
     machine->meter.long_entry = run;
-    run->aside = (struct machine){.meta = machine->meta,
-                                  .meter = machine->meter,
-                                  .notifications = machine->notifications,
-                                  .entry_hlc = machine->entry_hlc,
-                                  .work_steps = machine->work_steps,
-                                  .args = machine->args};
+    run->aside = entry_state_at_rest(&machine->entry);
     run->entry = *entry;
     run->is_cancelled = false;
     machine->notifications = run->notifications;
