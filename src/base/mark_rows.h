@@ -231,6 +231,7 @@
     X(ENTRY_AWAITS_MEMORY, "an entry is undone until there is memory for it")                      \
     X(ENTRY_SUSPENDED, "a long entry is suspended")                                                \
     X(ENTRY_INTERRUPTED, "an entry is undone because its time slice has ended")                    \
+    X(ENTRY_WOULD_SPILL, "an entry's first try ends because its result is large")                  \
     X(ENTRY_CANCELLED, "the replica of a suspended entry is stopped or replaced")                  \
     X(READ_SUSPENDED, "a long read is suspended")                                                  \
     X(READ_DISCARDED, "the run of a suspended read is discarded")                                  \

@@ -4,6 +4,9 @@
  * The engine holds the writes of all earlier entries, so after a crash the same entry is applied
  * next, and writes the same pages again. The moments of spilling decide the page numbers, so they
  * must be the same on all replicas.
+ *
+ * An entry's first try is part of a batch, and writes nothing to the engine: it is interrupted
+ * where it would spill (db/machine/slice.h).
  */
 #include "base/err.h"
 #include "base/mark.h"
@@ -80,14 +83,20 @@ void collection_spill(struct collection *collection)
         meter->engine_err = Q_ENOMEM;
     }
     meter->is_exceeded |= collection->machine->is_speculative || collection->load_count > LOADS_MAX;
-    if (collection_fits(collection)) {
-        Q_MARK(COLLECTION_SPILLS);
-        collection->spill_count++;
-        collection_write_trees(collection);
-        keep_only_roots(collection);
-        if (meter->long_entry != NULL && meter->engine_err == Q_OK) {
-            note_result(meter, long_entry_yield_grant(meter->long_entry));
-        }
+    if (!collection_fits(collection)) {
+        return;
+    }
+    if (slice_is_first_try(&collection->machine->slice)) {
+        Q_MARK(ENTRY_WOULD_SPILL);
+        slice_interrupt(&collection->machine->slice);
+        return;
+    }
+    Q_MARK(COLLECTION_SPILLS);
+    collection->spill_count++;
+    collection_write_trees(collection);
+    keep_only_roots(collection);
+    if (meter->long_entry != NULL && meter->engine_err == Q_OK) {
+        note_result(meter, long_entry_yield_grant(meter->long_entry));
     }
 }
 

@@ -417,8 +417,8 @@ static int prepare_engine_walk(struct machine *machine, const struct request *re
     /* Each SPOP on a set in the old layout searches all of the batch's operations. */
     const bool pops = request != NULL && request->op == OP_SPOP && pending > POP_OPERATIONS_MAX &&
                       machine->meta.list_count > 0;
-    const bool spills =
-        request != NULL && meter_may_spill(request->op, machine->meta.layout.memory_limit);
+    const bool spills = request != NULL && !slice_is_first_try(&machine->slice) &&
+                        meter_may_spill(request->op, machine->meta.layout.memory_limit);
     if (forgets || cleans || pops || spills || (purges && machine->overlay_has_expiry)) {
         Q_MARK_IF(MACHINE_COMMIT_BETWEEN, forgets);
         Q_MARK_IF(MACHINE_COMMIT_TO_PURGE, purges);

@@ -78,6 +78,19 @@ static inline bool slice_end(struct time_slice *slice)
     return is_interrupted;
 }
 
+/* Whether the running command is on its first try, which its caller can undo and repeat. */
+static inline bool slice_is_first_try(const struct time_slice *slice)
+{
+    return slice->plan != NULL && slice->plan->extend == NULL;
+}
+
+/* Interrupts a first try at once, because the command has reached work that needs a fiber. */
+static inline void slice_interrupt(struct time_slice *slice)
+{
+    slice->is_interrupted = true;
+    slice->steps_left = 0;
+}
+
 /* Notes that operation `op` begins. The outermost one decides whether the command may give way.
  * Returns the argument for slice_leave. */
 static inline uint16_t slice_enter(struct time_slice *slice, uint16_t op)

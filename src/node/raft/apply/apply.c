@@ -141,10 +141,7 @@ bool replica_entry_is_long(const struct replica *replica,
 {
     return index == replica->long_index ||
            (entry->payload.size >= LONG_ENTRY_SIZE && replica->group != CLUSTER_GROUP_ROOT &&
-            !is_fiber_taken(replica)) ||
-           (entry->kind == RAFT_ENTRY_COMMAND &&
-            meter_may_spill(request_peek_op(entry->payload),
-                            replica->machine.meta.layout.memory_limit));
+            !is_fiber_taken(replica));
 }
 
 static bool engine_is_stalled(void *context)
@@ -164,9 +161,9 @@ static int await_fiber(struct replica *replica, const struct replica *holder)
     return ledger_yield(ledger, claim_for(replica)) ? METER_WAITS : Q_EAGAIN;
 }
 
-/* Applies the next slice of a long entry, one that may spill to the engine or whose first try was
- * interrupted. A node suspends one such entry at a time. Long entries of other shards wait for it,
- * unless its replica has stopped applying. */
+/* Applies the next slice of a long entry, one that is large or whose first try was interrupted. A
+ * node suspends one such entry at a time. Long entries of other shards wait for it, unless its
+ * replica has stopped applying. */
 static int apply_long(struct replica *replica, raft_index index, const struct raft_entry *entry)
 {
     struct groups *groups = replica->groups;

@@ -5,6 +5,10 @@
 #include "unit/db/machine/filled.h"
 
 #define COUNT_OF(array) (sizeof(array) / sizeof *(array))
+/* A slice that no command here fills. */
+#define STEPS_MANY (1U << 24)
+/* A memory limit at which the copy of a collection spills. */
+#define SPILLING_LIMIT 300000
 
 static const char *const MORE_LINES[] = {
     "BITOP AND to bits bits",         "SORT list BY nosort GET # STORE to",
@@ -53,7 +57,16 @@ static void open_in_batch(struct bench *b, const struct bench *origin, int64_t l
     buf_deinit(&payload);
 }
 
-/* Applies the entry in slices, with reads in between. Returns the number of suspensions. */
+/* Appends the keyspace events of the entry that was just applied, and the count of expired keys. */
+static void append_events(struct bench *b, struct buf *out)
+{
+    struct reader events = notifications_take(&b->machine);
+    buf_append(out, read_bytes(&events, reader_left(&events)));
+    buf_append_uint(out, notifications_expired_count(b->machine.notifications), 8);
+}
+
+/* Applies the entry in slices, with reads in between, and appends its reply and its events. Returns
+ * the number of suspensions. */
 static size_t apply_in_slices(struct bench *b,
                               const struct raft_entry *entry,
                               uint32_t steps,
@@ -69,54 +82,114 @@ static size_t apply_in_slices(struct bench *b,
             struct buf seen = outcome_of(b);
             REQUIRE(bytes_equal(buf_bytes(&seen), buf_bytes(&before)));
             buf_deinit(&seen);
+            (void)line_run(b, "LPOS list none");
         }
     }
-    (void)notifications_take(&b->machine);
+    append_events(b, reply);
     b->machine.notifications = NULL;
     long_entry_free(run);
     buf_deinit(&before);
     return count;
 }
 
-/* Returns the number of interruptions and suspensions. */
-static size_t try_write(const struct bench *origin, const char *text, int64_t limit)
+/* Applies the entry as a node does, and appends its reply and its events. Returns the number of
+ * interruptions and suspensions. */
+static size_t apply_giving_way(struct bench *b,
+                               const struct raft_entry *entry,
+                               uint32_t steps,
+                               struct buf *outcome)
+{
+    struct notifications *shared = notifications_new();
+    b->machine.notifications = shared;
+    const struct slice_plan plan = {.fixed_steps = steps};
+    const int err =
+        machine_try_apply(&b->machine, b->index + 1, entry, steps > 0 ? &plan : NULL, outcome);
+    size_t count = 0;
+    if (err == SLICE_INTERRUPTED) {
+        struct reader left = notifications_take(&b->machine);
+        REQUIRE(reader_left(&left) == 0 && notifications_expired_count(shared) == 0);
+        b->machine.notifications = NULL;
+        REQUIRE(machine_commit(&b->machine) == Q_OK);
+        count = 1 + apply_in_slices(b, entry, steps, outcome);
+    } else {
+        REQUIRE(err == Q_OK);
+        append_events(b, outcome);
+    }
+    b->machine.notifications = NULL;
+    notifications_free(shared);
+    REQUIRE(machine_commit(&b->machine) == Q_OK);
+    return count;
+}
+
+/* Tries slices of `steps` and longer ones. Returns the number of interruptions and suspensions. */
+static size_t try_write(const struct bench *origin, const char *text, int64_t limit, uint32_t steps)
 {
     struct buf payload = {0};
-    struct buf reply = {0};
+    struct buf wanted = {0};
+    struct buf outcome = {0};
     struct bench whole;
     open_in_batch(&whole, origin, limit);
     const struct raft_entry entry = entry_of(&whole, text, "1700000000000-second", &payload);
-    REQUIRE(machine_apply(&whole.machine, whole.index + 1, &entry, &whole.reply) == Q_OK);
-    REQUIRE(machine_commit(&whole.machine) == Q_OK);
+    REQUIRE(apply_giving_way(&whole, &entry, 0, &wanted) == 0);
     size_t count = 0;
-    for (uint32_t steps = 70, is_long = true; is_long; steps *= 3) {
+    for (size_t more = 1; more > 0 && steps <= STEPS_MANY; steps *= 3) {
         struct bench b;
         open_in_batch(&b, origin, limit);
-        buf_clear(&reply);
-        const int err = machine_try_apply(&b.machine, b.index + 1, &entry,
-                                          &(struct slice_plan){.fixed_steps = steps}, &reply);
-        is_long = err == SLICE_INTERRUPTED;
-        REQUIRE((is_long || err == Q_OK) && machine_commit(&b.machine) == Q_OK);
-        count += is_long ? 1 + apply_in_slices(&b, &entry, steps, &reply) : 0;
-        REQUIRE(machine_commit(&b.machine) == Q_OK);
-        REQUIRE(bytes_equal(buf_bytes(&reply), buf_bytes(&whole.reply)));
+        buf_clear(&outcome);
+        more = apply_giving_way(&b, &entry, steps, &outcome);
+        count += more;
+        REQUIRE(bytes_equal(buf_bytes(&outcome), buf_bytes(&wanted)));
         REQUIRE(machine_hash(&b.machine) == machine_hash(&whole.machine));
         bench_close(&b);
     }
     bench_close(&whole);
     buf_deinit(&payload);
-    buf_deinit(&reply);
+    buf_deinit(&wanted);
+    buf_deinit(&outcome);
     return count;
 }
 
-TEST(an_interrupted_entry_ends_in_slices_with_its_usual_reply_and_state)
+TEST(an_interrupted_entry_ends_in_slices_with_its_usual_reply_state_and_events)
 {
     struct bench origin;
     open_filled(&origin);
     for (size_t i = 0; i < COUNT_OF(LINES) + COUNT_OF(MORE_LINES); i++) {
         const char *line = i < COUNT_OF(LINES) ? LINES[i] : MORE_LINES[i - COUNT_OF(LINES)];
-        EXPECT(try_write(&origin, line, i % 2 == 0 ? 0 : 4000000) > 0);
+        EXPECT(try_write(&origin, line, i % 2 == 0 ? 0 : 4000000, 70) > 0);
     }
+    bench_close(&origin);
+}
+
+TEST(a_command_that_stores_a_result_is_interrupted_only_if_the_result_spills)
+{
+    static const char *const STORES[] = {"COPY list to REPLACE", "COPY zset to REPLACE",
+                                         "SUNIONSTORE to set odd", "ZUNIONSTORE to 2 zset set",
+                                         "ZRANGESTORE to zset 0 -1"};
+    struct bench origin;
+    open_filled(&origin);
+    for (size_t i = 0; i < COUNT_OF(STORES); i++) {
+        EXPECT(try_write(&origin, STORES[i], 0, STEPS_MANY) == 0);
+        EXPECT(try_write(&origin, STORES[i], 100 * SPILLING_LIMIT, STEPS_MANY) == 0);
+        EXPECT(try_write(&origin, STORES[i], SPILLING_LIMIT, STEPS_MANY) > 0);
+    }
+    bench_close(&origin);
+}
+
+TEST(a_first_try_that_would_spill_writes_nothing_to_the_engine)
+{
+    struct bench origin;
+    struct bench b;
+    struct buf payload = {0};
+    open_filled(&origin);
+    open_limited(&b, &origin, SPILLING_LIMIT);
+    const uint64_t before = machine_hash(&b.machine);
+    const struct raft_entry copy = entry_of(&b, "COPY zset to REPLACE", "", &payload);
+    EXPECT(machine_try_apply(&b.machine, b.index + 1, &copy,
+                             &(struct slice_plan){.fixed_steps = STEPS_MANY},
+                             &b.reply) == SLICE_INTERRUPTED);
+    EXPECT(machine_hash(&b.machine) == before && b.machine.overlay.operation_count == 0);
+    buf_deinit(&payload);
+    bench_close(&b);
     bench_close(&origin);
 }
 
@@ -276,7 +349,9 @@ TEST(commands_on_a_dense_bitmap_read_few_chunks_in_each_slice)
     bench_close(&b);
 }
 
-TEST_MAIN(CASE(an_interrupted_entry_ends_in_slices_with_its_usual_reply_and_state),
+TEST_MAIN(CASE(an_interrupted_entry_ends_in_slices_with_its_usual_reply_state_and_events),
+          CASE(a_command_that_stores_a_result_is_interrupted_only_if_the_result_spills),
+          CASE(a_first_try_that_would_spill_writes_nothing_to_the_engine),
           CASE(an_undone_entry_keeps_the_request_ids_of_its_batch),
           CASE(a_del_with_a_request_id_gives_way),
           CASE(a_read_gives_way_and_is_interrupted_without_a_trace),

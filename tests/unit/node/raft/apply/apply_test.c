@@ -1,6 +1,7 @@
 /* Long entries of two shards, which share their node's one fiber and its memory ledger. */
 #include "base/resources/ledger.h"
 #include "node/groups/disk_private.h"
+#include "node/raft/private.h"
 #include "unit/node/router/caller.h"
 
 #define LIMIT       ((uint64_t)4 << 20)
@@ -8,6 +9,8 @@
 #define ELEMENTS    6000
 #define SLICE_STEPS 300
 #define SHARDS      2
+/* A slice that is long enough for a command on a few short keys. */
+#define ROOMY_SLICE_STEPS 4000
 
 static struct world world;
 
@@ -29,19 +32,22 @@ static void store_list(const char *key)
     answer_deinit(&push);
 }
 
-/* Starts a node whose slices are tiny, with the lists "a" and "b" in different shards. */
-static struct memory_ledger *open_with_lists(void)
+/* Starts a node whose slices are tiny, with the lists "a" and "b" in different shards. A `limit` of
+ * 0 means no memory budget. */
+static struct memory_ledger *open_with_lists(uint64_t limit, uint32_t slice_steps)
 {
     world_prepare(&world, 1);
     world.options.shard_count = SHARDS;
-    world.options.command_memory_max = LIMIT;
-    world.options.command_slice_steps = SLICE_STEPS;
+    world.options.command_memory_max = limit;
+    world.options.command_slice_steps = slice_steps;
     world_start(&world, 1);
     world_run_for(&world, 2000);
     store_list("a");
     store_list("b");
     struct memory_ledger *ledger = world.places[1].node->ctx->ledger;
-    ledger_open(ledger, 2 * LIMIT, LIMIT, (struct ledger_host){.sync = keep_accounts});
+    if (limit > 0) {
+        ledger_open(ledger, 2 * limit, limit, (struct ledger_host){.sync = keep_accounts});
+    }
     return ledger;
 }
 
@@ -72,7 +78,7 @@ struct contest {
 static void begin_contest(struct contest *contest)
 {
     static const char *const LINES[SHARDS] = {"LREM a 1 last", "LREM b 1 last"};
-    contest->ledger = open_with_lists();
+    contest->ledger = open_with_lists(LIMIT, SLICE_STEPS);
     for (size_t i = 0; i < SHARDS; i++) {
         contest->callers[i] = (struct caller){.world = &world, .node = 1};
         contest->answers[i] = caller_send(&contest->callers[i], LINES[i]);
@@ -139,6 +145,42 @@ TEST(it_lends_the_grant_to_a_compaction_that_waits_for_memory)
     EXPECT(end_contest(&contest) == GRANT);
 }
 
-TEST_MAIN(CASE(a_long_entry_keeps_its_grant_until_it_gets_the_fiber),
+/* Returns whether every short command was answered while the long entry was suspended. */
+static bool short_entries_overtake(uint64_t limit)
+{
+    static const char *const LINES[] = {"COPY {b}byte {b}copy", "BITOP NOT {b}bits {b}byte",
+                                        "ZUNIONSTORE {b}all 1 {b}set", "SORT {b}set STORE {b}list"};
+    (void)open_with_lists(limit, ROOMY_SLICE_STEPS);
+    REQUIRE(node_says(&world, 1, "APPEND {b}byte x", "1"));
+    REQUIRE(node_says(&world, 1, "SADD {b}set 7", "1"));
+    struct caller slow = {.world = &world, .node = 1};
+    struct caller quick = {.world = &world, .node = 1};
+    const struct answer *removal = caller_send(&slow, "LREM a 0 e");
+    const struct groups *groups = world.places[1].node->groups;
+    for (int ms = 0; ms < 1000 && groups->long_entry == NULL; ms++) {
+        world_step(&world);
+    }
+    for (size_t i = 0; i < sizeof LINES / sizeof *LINES; i++) {
+        (void)caller_send(&quick, LINES[i]);
+    }
+    for (size_t i = 0; i < quick.count; i++) {
+        REQUIRE(answer_says(&world, &quick.answers[i], "1"));
+    }
+    const bool is_suspended = removal->count == 0;
+    REQUIRE(answer_says(&world, removal, "5999"));
+    caller_close(&slow);
+    caller_close(&quick);
+    world_close(&world);
+    return is_suspended;
+}
+
+TEST(a_short_entry_does_not_wait_for_the_long_entry_of_another_shard)
+{
+    EXPECT(short_entries_overtake(0));
+    EXPECT(short_entries_overtake(LIMIT));
+}
+
+TEST_MAIN(CASE(a_short_entry_does_not_wait_for_the_long_entry_of_another_shard),
+          CASE(a_long_entry_keeps_its_grant_until_it_gets_the_fiber),
           CASE(it_keeps_the_grant_on_a_full_disk_while_the_suspended_entry_runs),
           CASE(it_lends_the_grant_to_a_compaction_that_waits_for_memory))
