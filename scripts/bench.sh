@@ -46,6 +46,8 @@ incremental   bytes that an incremental backup fetches and stores, and its memor
     tests/bench/incremental.py test-all quorate
 keys          DBSIZE, INFO, KEYS and FLUSHDB in a large keyspace
     tests/bench/keys.py test-all quorate
+long-writes   waits of short writes while another database runs a long one
+    tests/bench/long_writes.py test-all quorate
 memory        write rates of a container with and without a 256 MB limit (needs root)
     tests/bench/memory.py test-long quorate tools
 overload      1 MiB writes, a million arguments and long pipelines
