@@ -1,5 +1,7 @@
 /* Samples the state of nodes, links and groups during the fault phase, for the progress checker
  * (check/progress.h). */
+#include "sim/audit/progress_watch.h"
+
 #include "sim/world/world.h"
 
 /* Above this rate of message loss, no progress is required. */

@@ -44,6 +44,7 @@ static uint64_t apply_log(struct host *host,
     struct buf reply = {0};
     uint64_t replies = 0;
     machine->purge_max = host->world->options.purge_max;
+    machine->work_max = host->world->options.work_max;
     machine_set_members(machine, &raft->base);
     while (machine->meta.applied_index < before->applied) {
         const raft_index index = machine->meta.applied_index + 1;

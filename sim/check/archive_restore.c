@@ -212,6 +212,7 @@ static void restore(const struct archive_check *check,
                                            .queue_size_max =
                                                until_ms % 2 == 0 ? 1024 : ARCHIVE_LOG_SIZE_MAX,
                                            .purge_max = world->options.purge_max,
+                                           .work_max = world->options.work_max,
                                            .on_stop = compare_checksum,
                                            .context = &check};
     struct replay *replay = replay_new(&options);

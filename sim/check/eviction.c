@@ -6,7 +6,7 @@
 #include "db/machine/eviction.h"
 #include "db/machine/machine_private.h"
 #include "db/machine/notify.h"
-#include "node/raft/apply/apply.h"
+#include "node/raft/replica.h"
 #include "sim/world/world.h"
 
 struct policy_entry {
@@ -116,14 +116,14 @@ static bool is_named(struct bytes victims, struct bytes key, hlc_time version)
     return false;
 }
 
-static bool is_announced(const struct machine *machine, struct bytes key)
+static bool is_announced(const struct machine *machine, struct bytes key, const char *name)
 {
     struct reader r = notifications_taken(machine);
     struct notification next;
     bool is_found = false;
     while (notification_read(&r, &next)) {
         for (event_list events = next.events; events != 0; events >>= 8) {
-            is_found |= bytes_equal(next.key, key) && strcmp(event_name(events), "evicted") == 0;
+            is_found |= bytes_equal(next.key, key) && strcmp(event_name(events), name) == 0;
         }
     }
     return is_found;
@@ -145,7 +145,7 @@ static const char *objection_to(const struct applied *entry, struct bytes key)
         !slot_ownership_may_change(machine, key)) {
         return "while it is locked or moving";
     }
-    if (!is_announced(machine, key)) {
+    if (!is_announced(machine, key, "evicted")) {
         return "without the event `evicted`";
     }
     if (!read_deleted(entry, key, &header)) {
@@ -159,12 +159,26 @@ static const char *objection_to(const struct applied *entry, struct bytes key)
                                                              : "at a version that it does not name";
 }
 
+/* Returns why the key must not have been removed as expired, or NULL. */
+static const char *objection_to_expiry(const struct applied *entry, struct bytes key)
+{
+    struct value_header header;
+    if (!is_announced(entry->machine, key, "expired")) {
+        return "as expired, without that event";
+    }
+    const bool is_live =
+        read_deleted(entry, key, &header) &&
+        (header.expires_ms == 0 || header.expires_ms > machine_expiry_ms(entry->machine));
+    return is_live ? "as expired, before its time" : NULL;
+}
+
 static void check_evicted(const struct applied *entry)
 {
     struct machine_change change;
     for (size_t at = 0; machine_next_change(entry->machine, &at, &change);) {
-        const bool has_expired = change.op == OP_TICK || change.op == OP_EXPIRE_FIELDS;
-        const char *objection = has_expired ? NULL : objection_to(entry, change.key);
+        const char *objection = change.op == OP_EXPIRE_FIELDS ? NULL
+                                : change.op == OP_TICK ? objection_to_expiry(entry, change.key)
+                                                       : objection_to(entry, change.key);
         if (objection != NULL) {
             oracle_report(&entry->host->world->oracles[entry->machine->group], "eviction",
                           "node %u: entry %llu evicts '%.*s' %s", entry->host->id,
@@ -176,14 +190,12 @@ static void check_evicted(const struct applied *entry)
 
 /* ---- following a node ---- */
 
-static void check_entry(void *context, const struct replica *replica, raft_index index)
+void eviction_check_entry(struct host *host, const struct replica *replica, raft_index index)
 {
-    struct host *host = context;
     const struct raft_entry *logged = raft_log_at(&replica->raft.log, index);
     const enum op op =
         logged->kind == RAFT_ENTRY_COMMAND ? request_peek_op(logged->payload) : OP_TICK;
-    if ((op != OP_EVICT && op != OP_EVICTION_POLICY) || replica->group >= SIM_GROUPS_MAX ||
-        damage_is_checked_here(host, replica->group)) {
+    if ((op != OP_EVICT && op != OP_EVICTION_POLICY) || !host->world->options.evicts) {
         return;
     }
     struct applied entry = {.host = host, .machine = &replica->machine, .index = index};
@@ -193,13 +205,6 @@ static void check_entry(void *context, const struct replica *replica, raft_index
         check_evicted(&entry);
     } else {
         note_policy(&entry);
-    }
-}
-
-void eviction_checker_watch(struct host *host)
-{
-    if (host->world->options.evicts) {
-        apply_observe(host->node->groups, check_entry, host);
     }
 }
 

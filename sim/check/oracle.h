@@ -103,6 +103,14 @@ struct mirror {
     raft_index unsaved_from; /* Lowest index that changed after the last job took its entries. */
 };
 
+/* What an entry gave on the first node that applied it (entries.h). */
+struct entry_outcome {
+    uint64_t reply_hash;
+    uint64_t events_hash;
+    node_id node; /* NODE_NONE = none yet. */
+    bool is_sliced;
+};
+
 struct index_record {
     struct link_hash *seen; /* Owned: one per term that had an entry here. */
     uint32_t count;
@@ -113,6 +121,7 @@ struct index_record {
     node_id state_from;
     uint64_t digest;     /* The engine's digest after a turn that ended at this index. */
     node_id digest_from; /* The node of `digest`; NODE_NONE = none yet. */
+    struct entry_outcome outcome;
 };
 
 struct term_record {

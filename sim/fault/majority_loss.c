@@ -156,6 +156,7 @@ static struct node_options ward_options(const struct rest *rest)
     out.log_keep_bytes = options->log_keep_bytes;
     out.wal_segment_size = options->wal_segment_size;
     out.purge_max = options->purge_max;
+    out.work_max = options->work_max;
     out.seed = options->seed;
     return out;
 }

@@ -170,6 +170,14 @@ void features_draw_budget(struct sim_options *out, uint64_t seed)
     }
 }
 
+/* The model clients' commands would exceed the limit, and a short queue of requests has no room for
+ * the feeds of the subscribers that come with it. */
+static bool may_lower_work_limit(const struct sim_options *options)
+{
+    return options->command_slice_steps > 0 && options->model_client_count == 0 &&
+           options->parked_max >= 1000;
+}
+
 void features_draw_command_memory(struct sim_options *out, uint64_t seed)
 {
     struct prng prng;
@@ -178,6 +186,8 @@ void features_draw_command_memory(struct sim_options *out, uint64_t seed)
         const uint64_t drawn = prng_between(&prng, 500000, 700000);
         const uint64_t least = (uint64_t)(METER_ENTRY_COPIES + 1) * out->filler_size;
         out->command_memory = drawn > least ? drawn : least;
+    } else if (may_lower_work_limit(out) && prng_chance(&prng, 3, 4)) {
+        out->work_max = (uint32_t)prng_between(&prng, 8000, 16000);
     }
 }
 
@@ -189,6 +199,10 @@ void features_draw_eviction(struct sim_options *out, uint64_t seed)
         /* Writes and changes must be dense, so that they meet evictions in flight. */
         out->duration_us = min_u64(out->duration_us, 30 * SECOND);
         out->steward_every_us = min_nonzero(out->steward_every_us, out->duration_us / 100);
+    }
+    if (seed % 48 == 41) {
+        /* Expired keys stay stored for a while, and become victims. */
+        out->purge_max = (uint32_t)min_nonzero(out->purge_max, 2);
     }
 }
 

@@ -33,7 +33,8 @@ void features_draw_hot_path(struct sim_options *out, uint64_t seed);
 /* A log memory budget so small that startup compacts the log while reading it. */
 void features_draw_budget(struct sim_options *out, uint64_t seed);
 /* Memory limits for one command that differ between nodes. Even the lowest limit has room for a
- * request that writes one of the workload's large values. */
+ * request that writes one of the workload's large values. Some other runs get a low work limit,
+ * which would hide the memory limits. Slices and clients must be drawn already. */
 void features_draw_command_memory(struct sim_options *out, uint64_t seed);
 /* A keyspace with eviction policies, and the admin client that it needs. */
 void features_draw_eviction(struct sim_options *out, uint64_t seed);

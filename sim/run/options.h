@@ -95,7 +95,9 @@
     X(uint32_t, script_slice_steps, "script_slice", 0, 100000, 0,                                  \
       "steps after which a script is suspended; adds clients that kill long ones")                 \
     X(uint32_t, command_slice_steps, "command_slice", 0, 100000, 0,                                \
-      "steps after which a command is interrupted or suspended")                                   \
+      "steps after which a command is interrupted or suspended, on two nodes in three")            \
+    X(uint32_t, work_max, "work_max", 0, 100000, 0,                                                \
+      "a low work limit, with its workload; not for model_clients or a low parked_max")            \
     X(bool, functions, "functions", 0, 1, 0, "clients that load and call a function")              \
     X(bool, expiry_hold, "expiry_hold", 0, 1, 0, "a client that holds and resumes expiry")         \
     X(uint64_t, memory_room, "memory_room", 0, 1073741824, 0, "larger commands reserve")           \

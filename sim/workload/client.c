@@ -4,6 +4,7 @@
 #include "base/err.h"
 #include "base/hash.h"
 #include "base/os/heap.h"
+#include "sim/audit/progress_watch.h"
 #include "sim/fault/budget.h"
 #include "sim/workload/versions.h"
 #include "sim/world/draw.h"

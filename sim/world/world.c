@@ -8,6 +8,7 @@
 #include "sim/audit/footprint.h"
 #include "sim/audit/heap_count.h"
 #include "sim/audit/live_bytes.h"
+#include "sim/audit/progress_watch.h"
 #include "sim/fault/budget.h"
 #include "sim/fault/stranded_writes.h"
 #include "sim/workload/admin/archiver.h"
@@ -626,6 +627,7 @@ struct world *world_new(const struct sim_options *options)
     hot_key_clients_init(world);
     tracking_clients_init(world);
     large_commands_init(world);
+    work_limit_init(world);
     move_key_init(world);
     swap_db_init(world);
     expiry_hold_init(world);

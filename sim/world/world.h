@@ -54,6 +54,7 @@
 #include "sim/workload/transactions/cross_shard.h"
 #include "sim/workload/transactions/group_commit.h"
 #include "sim/workload/transactions/hot_keys.h"
+#include "sim/workload/transactions/work_limit.h"
 #include "sim/workload/workload.h"
 #include "sim/world/events.h"
 #include "sim/world/host/host.h"
@@ -140,6 +141,7 @@ struct world {
     struct kill_client killer;
     struct tracking_client cachers[CACHERS];
     struct large_commands large_commands;
+    struct work_limit work_limit;
     struct move_key mover;
     struct swap_db swapper;
     struct expiry_hold expiry_hold;
@@ -243,14 +245,6 @@ void solo_restart_check(struct world *world);
 
 /* In some seeds, reruns a part of the run and then loses a majority of the disks for good. */
 void majority_loss_check(struct world *world);
-
-/* progress_watch.c: */
-/* Checks that a healthy majority keeps committing during the faults (sim/check/progress.h). */
-void watch_progress(struct world *world);
-/* Returns a time that nearly always covers a message, a log sync and the reply. */
-uint64_t watch_round_trip_us(const struct sim_options *options);
-/* Records in `writes_asked` that node `id` has been given the operation. */
-void watch_asked(struct world *world, node_id id, const struct operation *operation);
 
 /* faults.c, fault/links.c: */
 void faults_init(struct world *world);

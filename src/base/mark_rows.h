@@ -245,6 +245,7 @@
     X(LIVE_BYTES_MEASURED, "the pages of a collection are measured for the live bytes")            \
     X(EVICTION_TAKES_KEY, "a key is evicted")                                                      \
     X(EVICTION_SKIPS_CHANGED, "a key to be evicted has changed since it was chosen")               \
+    X(EVICTION_MEETS_EXPIRED, "a key to be evicted has expired")                                   \
     X(EVICTION_SKIPS_BUSY, "a key to be evicted is locked or moving")                              \
     X(MACHINE_FIELDS_PURGED, "expired fields are removed from a hash")                             \
     X(MACHINE_PURGED, "keys whose time has come are removed by an entry")                          \

@@ -123,20 +123,25 @@ static void draw_victims(struct host *host, group_id group, struct prng *prng, s
     ops->iterator_free(iterator);
 }
 
-void cache_admin_propose_stray(struct host *host, struct prng *prng)
+static bool is_serving(const struct host *host)
 {
     const char *error = NULL;
-    if (!host_has_booted(host) || host_is_paused(host) || host->stop.stage != STOP_NONE ||
-        node_health(host->node->ctx, &error) != Q_OK || host_group_count(host) == 0 ||
-        !node_has_version(host->node->ctx, CLUSTER_VERSION_6)) {
-        return;
-    }
-    struct replica *replica =
-        groups_replica_at(host->node->groups, prng_below(prng, host_group_count(host)));
+    return host_has_booted(host) && !host_is_paused(host) && host->stop.stage == STOP_NONE &&
+           node_health(host->node->ctx, &error) == Q_OK && host_group_count(host) > 0 &&
+           node_has_version(host->node->ctx, CLUSTER_VERSION_6);
+}
+
+/* `first` is a list of victims that come before the drawn ones. */
+static void propose_stray(struct host *host,
+                          struct replica *replica,
+                          struct bytes first,
+                          struct prng *prng)
+{
     if (!may_propose(replica)) {
         return;
     }
     struct buf victims = {0};
+    buf_append(&victims, first);
     draw_victims(host, replica->group, prng, &victims);
     const struct bytes list = buf_bytes(&victims);
     const struct request request = {.op = OP_EVICT, .args = &list, .arg_count = 1};
@@ -147,4 +152,27 @@ void cache_admin_propose_stray(struct host *host, struct prng *prng)
         host_touch(host);
     }
     buf_deinit(&victims);
+}
+
+void cache_admin_propose_stray(struct host *host, struct prng *prng)
+{
+    if (is_serving(host)) {
+        const size_t at = prng_below(prng, host_group_count(host));
+        propose_stray(host, groups_replica_at(host->node->groups, at), (struct bytes){0}, prng);
+    }
+}
+
+void cache_admin_propose_stray_after(struct world *world, struct bytes victims, struct prng *prng)
+{
+    const struct cluster_map *map = world->maps.map;
+    for (node_id id = 1; id <= world->options.node_count; id++) {
+        struct host *host = &world->hosts[id];
+        for (size_t i = 0; is_serving(host) && i < host_group_count(host); i++) {
+            struct replica *replica = groups_replica_at(host->node->groups, i);
+            const struct cluster_shard *shard = cluster_map_shard(map, replica->group);
+            if (shard != NULL && shard->keyspace == cache_admin_keyspace(map)->id) {
+                propose_stray(host, replica, victims, prng);
+            }
+        }
+    }
 }

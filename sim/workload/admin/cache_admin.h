@@ -34,5 +34,8 @@ bool cache_admin_hurries(struct world *world);
  * policies, TTLs and locks, and partly at wrong versions. The state machine alone must then protect
  * them. */
 void cache_admin_propose_stray(struct host *host, struct prng *prng);
+/* Likewise for every leader of the cache, which must exist. Each entry begins with `victims`
+ * (db/machine/eviction.h). */
+void cache_admin_propose_stray_after(struct world *world, struct bytes victims, struct prng *prng);
 
 #endif

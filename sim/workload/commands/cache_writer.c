@@ -1,11 +1,16 @@
 #include "sim/workload/commands/cache_writer.h"
 
+#include "db/machine/eviction.h"
 #include "sim/world/world.h"
 
 #define BATCHES         60
 #define COMMANDS_MAX    6
 #define KEYS_PER_TYPE   6
 #define VALUE_SIZE_MOST 240
+
+/* Keys that expire together. With `purge_max` they stay stored for several entries. */
+static const char *const BRIEF_KEYS[] = {"{b}1", "{b}2", "{b}3", "{b}4",
+                                         "{b}5", "{b}6", "{b}7", "{b}8"};
 
 /* The script fails after its first write if its second key is no list. */
 #define SCRIPT                                                                                     \
@@ -122,6 +127,15 @@ static void fill_cache(struct actor *actor)
     }
 }
 
+static void set_brief_keys(struct actor *actor)
+{
+    actor_send(actor, "MULTI");
+    for (size_t i = 0; i < sizeof BRIEF_KEYS / sizeof *BRIEF_KEYS; i++) {
+        actor_send(actor, "SET %s 1 PX 1", BRIEF_KEYS[i]);
+    }
+    actor_send(actor, "EXEC");
+}
+
 static void fill_batch(struct actor *actor)
 {
     struct world *world = actor->world;
@@ -136,6 +150,9 @@ static void fill_batch(struct actor *actor)
     if (!actor->is_greeted) {
         writer->step = CACHE_SELECTS;
         actor_send(actor, "SELECT %u", CACHE_DATABASE);
+    } else if (has_faults && world->options.purge_max > 0 && prng_chance(&actor->prng, 1, 8)) {
+        writer->step = CACHE_SETS_BRIEF;
+        set_brief_keys(actor);
     } else if (has_faults && prng_chance(&actor->prng, 7, 8)) {
         writer->step = CACHE_FILLS;
         fill_cache(actor);
@@ -161,9 +178,19 @@ static void check_kept(const struct actor *actor, const struct resp_reply *reply
     }
 }
 
+/* Proposes evictions in which live victims follow expired ones. */
+static void evict_brief_keys(struct actor *actor)
+{
+    struct buf victims = {0};
+    for (size_t i = 0; i < sizeof BRIEF_KEYS / sizeof *BRIEF_KEYS; i++) {
+        eviction_victim_append(&victims, (struct eviction_victim){bytes_of_text(BRIEF_KEYS[i]), 0});
+    }
+    cache_admin_propose_stray_after(actor->world, buf_bytes(&victims), &actor->prng);
+    buf_deinit(&victims);
+}
+
 static void on_reply(struct actor *actor, uint32_t at, const struct resp_reply *reply)
 {
-    (void)at;
     struct world *world = actor->world;
     struct cache_writer *writer = writer_of_actor(actor);
     const bool is_out_of_memory = resp_is_error(reply, "OOM ");
@@ -181,6 +208,11 @@ static void on_reply(struct actor *actor, uint32_t at, const struct resp_reply *
         }
         break;
     case CACHE_FILLS: break;
+    case CACHE_SETS_BRIEF:
+        if (at + 1 == actor->reply_count && world->phase == PHASE_FIRE && has_cache(world)) {
+            evict_brief_keys(actor);
+        }
+        break;
     case CACHE_SETS_KEPT:
         writer->has_kept_key |= reply->kind == RESP_STATUS;
         writer->is_closed |=

@@ -16,7 +16,7 @@
 #define CACHE_DATA_SIZE ((uint64_t)128 * 1024)
 
 /* What a batch consists of. */
-enum cache_step { CACHE_SELECTS, CACHE_FILLS, CACHE_SETS_KEPT, CACHE_READS_KEPT };
+enum cache_step { CACHE_SELECTS, CACHE_FILLS, CACHE_SETS_BRIEF, CACHE_SETS_KEPT, CACHE_READS_KEPT };
 
 struct cache_writer {
     enum cache_step step;

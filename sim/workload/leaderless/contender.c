@@ -3,6 +3,7 @@
 #include "base/os/heap.h"
 #include "node/leaderless/inspect/replica_status.h"
 #include "node/leaderless/time/clock_driver.h"
+#include "sim/audit/progress_watch.h"
 #include "sim/fault/budget.h"
 #include "sim/workload/session_token.h"
 #include "sim/world/world.h"

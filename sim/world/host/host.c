@@ -341,6 +341,7 @@ void host_turn(struct host *host)
         return;
     }
     host_memory_check(host);
+    work_limit_prompt_readers(host);
     host_access_start(host);
     front_turn(&host->front);
     host_follow_links(host);

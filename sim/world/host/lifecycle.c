@@ -6,6 +6,7 @@
 #include "node/links/pieces.h"
 #include "node/router/blocking/stream_history.h"
 #include "sim/audit/health.h"
+#include "sim/check/entries.h"
 #include "sim/workload/mixed/mixed.h"
 #include "sim/world/host/access.h"
 #include "sim/world/host/process.h"
@@ -107,7 +108,8 @@ static void set_node_options(struct host *host, struct node_options *out)
         .apply_size_max = options->apply_size_max,
         .purge_max = options->purge_max,
         .script_slice_steps = options->script_slice_steps,
-        .command_slice_steps = options->command_slice_steps,
+        .command_slice_steps = entries_slice_steps(host),
+        .work_max = options->work_max,
         .changes_bytes_max = options->changes_size,
         .parked_max = options->parked_max,
         .waiting_bytes_max = host_waiting_bytes_max(options),
@@ -242,7 +244,7 @@ static bool start_node(struct host *host)
         advertise(host);
         health_watch(host);
         host_limits_watch(host);
-        eviction_checker_watch(host);
+        entries_watch(host);
         page_set_keys_max(host->node->leaderless, world->options.page_keys);
         return true;
     }

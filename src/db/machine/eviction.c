@@ -156,6 +156,7 @@ static int evict_key(struct eviction *eviction, struct eviction_victim victim)
     eviction->read_size += value.contents.size;
     Q_MARK_IF(EVICTION_SKIPS_CHANGED, value.hlc != victim.version);
     if (expiry_is_over(machine, value.expires_ms)) {
+        Q_MARK(EVICTION_MEETS_EXPIRED);
         machine->overlay.tag = OP_TICK; /* The key is reported as expired. */
         err = expiry_remove_key(machine, victim.key, &value);
         machine->overlay.tag = OP_EVICT;

@@ -113,6 +113,7 @@ int machine_init_with(struct machine *machine,
                                 .caches = shared->caches,
                                 .tables = &shared->tables,
                                 .history = shared->history,
+                                .work_max = shared->work_max,
                                 .meter.node = shared->memory.limit != 0 ? &shared->memory : NULL};
     return load_state(machine);
 }

@@ -69,6 +69,7 @@ struct machine_shared {
     struct command_memory memory;
     struct machine_caches *caches; /* Borrowed; may be NULL. */
     struct slice_plan first_slice; /* For a command's first try, which is not on a fiber. */
+    uint32_t work_max;             /* For machine.work_max. */
 };
 
 /* The first rows of ID_ORDER, read ahead (ids_evict.c). */
@@ -116,6 +117,8 @@ struct machine {
      * the rows of background work, and makes pages tiny; 0 = the usual limits. The state depends on
      * it. Set it after machine_init. */
     uint32_t purge_max;
+    /* For tests: a lower work limit (db/types/work.h); 0 = none. The state depends on it. */
+    uint32_t work_max;
     bool has_locks; /* A transaction holds locks, or is about to be granted some. */
     /* Transactions across shards (db/cross_shard/locks.h). */
     struct lock_table *locks;   /* Owned; NULL until the shard takes part in one. */

@@ -29,7 +29,8 @@ struct work {
 
 static inline uint64_t work_steps_max(const struct machine *machine)
 {
-    return machine->follows_version_3 ? WORK_STEPS_MAX : WORK_STEPS_VERSION_2;
+    return min_nonzero(machine->follows_version_3 ? WORK_STEPS_MAX : WORK_STEPS_VERSION_2,
+                       machine->work_max);
 }
 
 /* Also true for an interrupted command, whose reply is discarded. */
@@ -64,8 +65,9 @@ static inline bool work_write(struct work *work, size_t size)
  * would exceed the limit, the work is marked as spent at once, and the result is false. */
 static inline bool work_expect(struct work *work, uint64_t count, uint64_t steps)
 {
-    if (work->machine->follows_version_3 && work->steps + count * steps > WORK_STEPS_MAX) {
-        work->steps = WORK_STEPS_MAX + 1;
+    const uint64_t most = work_steps_max(work->machine);
+    if (work->machine->follows_version_3 && work->steps + count * steps > most) {
+        work->steps = most + 1;
     }
     return !work_is_spent(work);
 }

@@ -33,6 +33,7 @@ struct node_context *node_context_new(const struct node_options *options, const 
                                                   .clock_context = env->context,
                                                   .ms = FIRST_SLICE_MS,
                                                   .fixed_steps = options->command_slice_steps};
+    ctx->shared.work_max = options->work_max;
     list_init(&ctx->shared.tables);
     ctx->started_at_ms = ctx->now_ms;
     view_init(&ctx->view);

@@ -49,6 +49,7 @@ struct node_options {
     uint32_t request_timeout_ms; /* Deadline of a request without its own; default 5000. */
     uint32_t linger_ms;          /* Longest delay to batch writes for replication; 0 = none. */
     uint32_t purge_max; /* For tests: most keys that one entry removes; equal on all nodes. */
+    uint32_t work_max;  /* For tests: a lower work limit for commands; equal on all nodes. */
     size_t snapshot_chunk_size; /* Bytes of rows in a compressed chunk; 0 = default. */
     uint64_t background_rate;   /* Bytes a second for a snapshot or checksum; 0 = no limit. */
     uint64_t value_size_max;

@@ -4,6 +4,7 @@
 #define Q_NODE_RAFT_PRIVATE_H
 
 #include "node/groups/groups.h"
+#include "node/raft/apply/apply.h"
 #include "node/raft/leader_notices.h"
 #include "node/raft/log/append_batching.h"
 #include "node/raft/log/group_commit.h"
@@ -56,8 +57,7 @@ struct groups {
     struct node_context *ctx;
     struct links *links;
     struct groups_events events;
-    /* From apply_observe; may be NULL. */
-    void (*observe_entry)(void *context, const struct replica *replica, raft_index index);
+    observe_entry_fn observe_entry; /* From apply_observe; may be NULL. */
     void *observer;
 
     struct disk_space *disk_space; /* Owned. */

@@ -42,6 +42,7 @@ static int find_or_load(struct replay *replay, group_id group, struct replay_sha
         return err;
     }
     shard->machine.purge_max = replay->options.purge_max;
+    shard->machine.work_max = replay->options.work_max;
     shard->queue = replay_queue_of(engine, group, shard->machine.meta.applied_index + 1);
     shard->last_stamp = shard->machine.meta.shard_time;
     list_init(&shard->waiting_link);

@@ -30,6 +30,7 @@ struct replay_options {
     keyspace_id keyspace;  /* The only one to replay; KEYSPACE_NONE = all. */
     size_t queue_size_max; /* Bytes of waiting entries in memory; more go to the engine. */
     uint32_t purge_max;    /* Must equal the cluster's setting (struct machine). */
+    uint32_t work_max;     /* Likewise. */
     /* Called at each stop. Any result but Q_OK ends the replay, which returns it. */
     int (*on_stop)(void *context, const struct replay_stop *stop);
     void *context;

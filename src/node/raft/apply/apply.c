@@ -266,11 +266,11 @@ static void note_applied(struct replica *replica,
 {
     struct groups *groups = replica->groups;
     changes_note(replica, index);
-    if (groups->observe_entry != NULL) {
-        groups->observe_entry(groups->observer, replica, index);
-    }
     const struct bytes replies = buf_bytes(&groups->replies);
     const struct bytes reply = bytes_of(replies.data + reply_start, replies.size - reply_start);
+    if (groups->observe_entry != NULL) {
+        groups->observe_entry(groups->observer, replica, index, reply);
+    }
     reply_cache_note(replica, index, entry, before.time, reply);
     recent_messages_note(replica, entry, reply);
     if (machine_eviction_policy(&replica->machine) != EVICTION_NONE) {
@@ -453,9 +453,7 @@ void replica_apply(struct replica *replica, raft_index first, raft_index last)
     groups->events.state_advanced(groups->events.owner, replica);
 }
 
-void apply_observe(struct groups *groups,
-                   void (*observe)(void *context, const struct replica *replica, raft_index index),
-                   void *context)
+void apply_observe(struct groups *groups, observe_entry_fn observe, void *context)
 {
     groups->observe_entry = observe;
     groups->observer = context;

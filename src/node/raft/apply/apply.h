@@ -11,10 +11,13 @@ bool replica_capture_before(struct replica *replica,
                             const struct request *read,
                             struct buf *reply);
 
+typedef void (*observe_entry_fn)(void *context,
+                                 const struct replica *replica,
+                                 raft_index index,
+                                 struct bytes reply);
+
 /* For tests. `observe` is called after each entry that a running replica has applied, before its
  * batch is committed. */
-void apply_observe(struct groups *groups,
-                   void (*observe)(void *context, const struct replica *replica, raft_index index),
-                   void *context);
+void apply_observe(struct groups *groups, observe_entry_fn observe, void *context);
 
 #endif

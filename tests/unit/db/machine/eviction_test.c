@@ -191,6 +191,28 @@ TEST(an_eviction_is_a_deletion_with_its_own_event_unless_the_key_has_expired)
     bench_close(&b);
 }
 
+TEST(a_victim_after_an_expired_one_is_reported_as_evicted)
+{
+    struct bench b;
+    open_with(&b, EVICTION_ALLKEYS_LRU);
+    b.machine.purge_max = 1;
+    (void)line_run(&b, "set purged v px 1");
+    (void)line_run(&b, "set late v px 2");
+    (void)line_run(&b, "set live v");
+    struct buf victims = {0};
+    EXPECT(add_victim(&b, T("late"), &victims) && add_victim(&b, T("live"), &victims));
+    b.ms += 10;
+    b.machine.notifications = notifications_new();
+    EXPECT(apply_victims(&b, &victims) == 1);
+    struct reader r = notifications_take(&b.machine);
+    EXPECT(is_next_event(&r, "purged", "expired", 'x') &&
+           is_next_event(&r, "late", "expired", 'x'));
+    EXPECT(is_next_event(&r, "live", "evicted", 'e') && reader_left(&r) == 0);
+    notifications_free(b.machine.notifications);
+    buf_deinit(&victims);
+    bench_close(&b);
+}
+
 TEST(a_list_that_is_malformed_or_too_long_evicts_nothing)
 {
     struct bench b;
@@ -261,6 +283,7 @@ TEST_MAIN(CASE(a_victim_is_taken_once_and_only_at_the_named_version),
           CASE(locked_keys_stay_and_so_do_all_keys_while_writes_are_paused),
           CASE(a_key_that_is_moving_to_another_shard_stays),
           CASE(an_eviction_is_a_deletion_with_its_own_event_unless_the_key_has_expired),
+          CASE(a_victim_after_an_expired_one_is_reported_as_evicted),
           CASE(a_list_that_is_malformed_or_too_long_evicts_nothing),
           CASE(an_entry_stops_once_it_has_read_large_values),
           CASE(victims_are_read_as_they_were_written_and_a_cut_list_is_malformed))
