@@ -45,6 +45,7 @@ struct positions {
     const struct bytes *timeout;
     const struct bytes *count;
     const struct bytes *group;
+    const struct bytes *claim;
     size_t first_key;
     size_t key_count;
 };
@@ -63,6 +64,8 @@ static struct positions stream_positions(const struct request *request)
             positions.timeout = &request->args[++at];
         } else if (bytes_equal_word(*word, "COUNT")) {
             positions.count = &request->args[++at];
+        } else if (bytes_equal_word(*word, "CLAIM")) {
+            positions.claim = &request->args[++at];
         } else if (bytes_equal_word(*word, "GROUP")) {
             positions.group = word + 1;
             at += 2;
@@ -147,9 +150,14 @@ bool blocking_init(struct blocking *blocking, const struct request *command)
     const size_t word_count = command->arg_count + 2 * positions.key_count;
     blocking->words = heap_alloc(word_count * sizeof *blocking->words);
     copy_words(blocking, command);
-    const struct bytes detail = positions.group != NULL
-                                    ? blocking->words[positions.group - command->args]
-                                    : bytes_of_text("");
+    struct bytes detail = positions.group != NULL ? blocking->words[positions.group - command->args]
+                                                  : bytes_of_text("");
+    int64_t idle_min_ms = 0;
+    if (positions.claim != NULL && bytes_to_int64(*positions.claim, &idle_min_ms)) {
+        buf_append_uint(&blocking->claim_detail, (uint64_t)idle_min_ms, 8);
+        buf_append(&blocking->claim_detail, detail);
+        detail = buf_bytes(&blocking->claim_detail);
+    }
     const struct bytes *keys = blocking->words + positions.first_key;
     struct bytes *pairs = blocking->words + command->arg_count;
     for (size_t i = 0; i < positions.key_count; i++) {
@@ -163,13 +171,13 @@ bool blocking_init(struct blocking *blocking, const struct request *command)
     blocking->command.token = bytes_of(NULL, 0);
     blocking->condition = (struct request){.op = OP_PEEK,
                                            .keyspace = command->keyspace,
-                                           .a = form->kind,
+                                           .a = positions.claim != NULL ? WAIT_CLAIM : form->kind,
                                            .b = demand_of(form, &positions),
                                            .args = pairs,
                                            .arg_count = 2 * positions.key_count};
     const size_t condition_size = request_encoded_size(&blocking->condition);
-    blocking->memory =
-        blocking->text.capacity + word_count * sizeof *blocking->words + condition_size;
+    blocking->memory = blocking->text.capacity + blocking->claim_detail.capacity +
+                       word_count * sizeof *blocking->words + condition_size;
     return condition_size <= WAIT_CONDITION_SIZE_MAX;
 }
 
@@ -178,6 +186,7 @@ void blocking_deinit(struct blocking *blocking)
     heap_free(blocking->words);
     buf_deinit(&blocking->text);
     buf_deinit(&blocking->last_ids);
+    buf_deinit(&blocking->claim_detail);
 }
 
 bool blocking_needs_last_ids(const struct blocking *blocking)
@@ -330,7 +339,7 @@ bool condition_holds(struct bytes reply)
 bool condition_fits(const struct request *condition)
 {
     return condition->arg_count % 2 == 0 && condition->arg_count / 2 <= WAIT_KEYS_MAX &&
-           condition->a >= WAIT_LIST && condition->a <= WAIT_LAST_ID && condition->b >= 0 &&
+           condition->a >= WAIT_LIST && condition->a <= WAIT_CLAIM && condition->b >= 0 &&
            condition->b <= WAIT_DEMAND_MAX;
 }
 
@@ -350,16 +359,19 @@ int wait_supply(struct machine *machine,
                 enum wait_kind kind,
                 struct bytes key,
                 struct bytes detail,
-                int64_t *out_supply)
+                uint64_t now_ms,
+                struct supply *out_supply)
 {
+    *out_supply = (struct supply){0};
+    int64_t *count = &out_supply->count;
     switch (kind) {
-    case WAIT_LIST: return length_of(machine, OP_LLEN, key, out_supply);
-    case WAIT_SORTED_SET: return length_of(machine, command_rows[CMD_ZCARD].op, key, out_supply);
-    case WAIT_STREAM: return stream_has_entry_after(machine, key, detail, out_supply);
-    case WAIT_GROUP: return stream_count_undelivered(machine, key, detail, NULL, out_supply);
+    case WAIT_LIST: return length_of(machine, OP_LLEN, key, count);
+    case WAIT_SORTED_SET: return length_of(machine, command_rows[CMD_ZCARD].op, key, count);
+    case WAIT_STREAM: return stream_has_entry_after(machine, key, detail, count);
+    case WAIT_GROUP: return stream_count_undelivered(machine, key, detail, NULL, count);
+    case WAIT_CLAIM: return stream_count_claimable(machine, key, detail, now_ms, out_supply);
     case WAIT_LAST_ID: break;
     }
-    *out_supply = 0;
     return Q_OK;
 }
 
@@ -369,15 +381,15 @@ int condition_peek(struct machine *machine, const struct request *request, struc
     int err = Q_OK;
     reply_array(reply, request->arg_count / 2);
     for (size_t i = 0; i < request->arg_count && err == Q_OK; i += 2) {
-        int64_t supply = 0;
+        struct supply supply;
         if (request->a == WAIT_LAST_ID) {
             buf_clear(&id);
             err = stream_print_last_id(machine, request->args[i], &id);
             reply_bulk(reply, buf_bytes(&id));
         } else {
             err = wait_supply(machine, (enum wait_kind)request->a, request->args[i],
-                              request->args[i + 1], &supply);
-            reply_integer(reply, supply);
+                              request->args[i + 1], 0, &supply);
+            reply_integer(reply, supply.count);
         }
     }
     buf_deinit(&id);

@@ -20,10 +20,18 @@ struct machine;
 enum wait_kind {
     WAIT_LIST = 1,
     WAIT_SORTED_SET = 2,
-    WAIT_STREAM = 3, /* A stream entry after a given id. */
-    WAIT_GROUP = 4,  /* An entry not yet delivered to a consumer group. */
-    WAIT_LAST_ID = 5 /* No condition: the reply has the last id of each stream. */
+    WAIT_STREAM = 3,  /* A stream entry after a given id. */
+    WAIT_GROUP = 4,   /* An entry not yet delivered to a consumer group. */
+    WAIT_LAST_ID = 5, /* No condition: the reply has the last id of each stream. */
+    /* As WAIT_GROUP, or a pending entry that is released or idle. The detail is the least idle time
+     * in ms, u64, and the group's name. Cluster version 7. */
+    WAIT_CLAIM = 6
 };
+
+static inline bool wait_is_for_group(int64_t kind)
+{
+    return kind == WAIT_GROUP || kind == WAIT_CLAIM;
+}
 
 /* The most keys of one blocking command, and the largest encoded size of its condition. */
 #define WAIT_KEYS_MAX           ((size_t)16384)
@@ -47,6 +55,7 @@ struct blocking {
     struct bytes *words; /* The arguments of `command`, then those of `condition`. */
     struct buf text;
     struct buf last_ids;
+    struct buf claim_detail;
 };
 
 /* Whether the request is a blocking command in a form that can wait. Its arguments need not be
@@ -89,12 +98,19 @@ bool condition_holds(struct bytes reply);
 
 /* Whether a decoded OP_PEEK is well formed. */
 bool condition_fits(const struct request *condition);
-/* Sets *out_supply to how many elements the key has for a waiter of this kind and detail, or to
- * WAIT_FAILS. Returns Q_OK or the engine's error. */
+
+struct supply {
+    int64_t count;        /* Elements that the key has for a waiter, or WAIT_FAILS. */
+    uint64_t grows_in_ms; /* When time alone will add one; 0 = never. */
+};
+
+/* Finds the supply for a waiter of this kind and detail, at `now_ms` or at the machine's time if
+ * that is later. Returns Q_OK or the engine's error. */
 int wait_supply(struct machine *machine,
                 enum wait_kind kind,
                 struct bytes key,
                 struct bytes detail,
-                int64_t *out_supply);
+                uint64_t now_ms,
+                struct supply *out_supply);
 
 #endif

@@ -98,12 +98,24 @@ static bool writes_bitmap(enum command_id id)
     return id == CMD_SETBIT || id == CMD_BITFIELD || id == CMD_BITOP || id == CMD_Q_BITRESTORE;
 }
 
+static bool sees_released_entries(enum command_id id)
+{
+    return id == CMD_XCLAIM || id == CMD_XAUTOCLAIM || id == CMD_XPENDING ||
+           (id >= CMD_XINFO_CONSUMERS && id <= CMD_XINFO_STREAM);
+}
+
+static bool has_version(const struct request *request, uint16_t version)
+{
+    return request->parsed_at_version == 0 || request->parsed_at_version >= version;
+}
+
 bool command_parse(struct parse *parse)
 {
     const struct command *command = parse->command;
     Q_CHECK(command_takes_options(command) && command_arity_fits(command, parse->arg_count));
     struct request *request = parse->request;
     request->op = command->op;
+    request->parsed_at_version = parse->cluster_version;
     request->args = parse->args + 1;
     request->arg_count = parse->arg_count - 1;
     if ((command->flags & COMMAND_RANDOM) != 0) {
@@ -117,9 +129,10 @@ bool command_parse(struct parse *parse)
     } else if (command->id == CMD_XINFO_CONSUMERS || command->id == CMD_XINFO_STREAM) {
         request->a = parse->has_newer_replies;
     } else if (writes_bitmap(command->id)) {
-        request->a = parse->lacks_version_5 ? 0 : parse->bitmap_size_max;
-    } else if (parse->lacks_version_5 && !parse_trim_before_version_5(parse)) {
-        return false;
+        request->a = has_version(request, CLUSTER_VERSION_5) ? parse->bitmap_size_max : 0;
+    }
+    if (sees_released_entries(command->id) && has_version(request, CLUSTER_VERSION_7)) {
+        request->b = STREAM_KNOWS_RELEASED;
     }
     return (command->id != CMD_COPY || parse_copy(parse)) &&
            ((command->id != CMD_SORT && command->id != CMD_SORT_RO) || parse_sort(parse)) &&
@@ -167,6 +180,19 @@ bool parse_key_count(const struct request *request,
     }
     *out_count = (size_t)count;
     return true;
+}
+
+bool parse_needs_version(const struct request *request,
+                         uint16_t version,
+                         const char *option,
+                         struct buf *error)
+{
+    if (has_version(request, version)) {
+        return true;
+    }
+    reply_error(error, "ERR", "%s needs cluster version %u: run `quorate upgrade finalize` first",
+                option, (unsigned)version);
+    return false;
 }
 
 bool parse_refuse(struct buf *error, const char *text)

@@ -29,7 +29,7 @@ struct parse {
     uint64_t value_size_max;  /* Limit for the values in a RESTORE payload; 0 = the maximum. */
     bool has_newer_replies;   /* XINFO has the fields that Redis 7.2 added. Cluster version 3. */
     bool lacks_version_4;     /* The options that need cluster version 4 are refused. */
-    bool lacks_version_5;     /* The options that need cluster version 5 are refused. */
+    uint16_t cluster_version; /* The options of later versions are refused; 0 = none is. */
     uint32_t bitmap_size_max; /* From cluster version 5 on; 0 = VALUE_SIZE_MAX. */
     /* Results. */
     bool reads_any_key;     /* The command may read keys that it does not name. */
@@ -60,6 +60,11 @@ bool parse_key_count(const struct request *request,
                      const char *refusal,
                      size_t *out_count,
                      struct buf *error);
+/* The version gate of an option. Call it before the command reads a key. */
+bool parse_needs_version(const struct request *request,
+                         uint16_t version,
+                         const char *option,
+                         struct buf *error);
 bool parse_refuse(struct buf *error, const char *text);
 bool parse_syntax_error(struct buf *error);
 

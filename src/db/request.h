@@ -27,10 +27,10 @@ enum level {
 };
 
 enum request_flag {
-    REQUEST_NX = 1 << 0,         /* Only if the key does not exist. */
-    REQUEST_XX = 1 << 1,         /* Only if it exists. */
-    REQUEST_RETURN_OLD = 1 << 2, /* SET ... GET. */
-    REQUEST_IFEQ = 1 << 3, /* Only if the value equals args[2] (differs, if b = CONDITION_NOT). */
+    REQUEST_NX = 1 << 0,           /* Only if the key does not exist. */
+    REQUEST_XX = 1 << 1,           /* Only if it exists. */
+    REQUEST_RETURN_OLD = 1 << 2,   /* SET ... GET. */
+    REQUEST_IFEQ = 1 << 3,         /* Only if the value matches args[2]; see CONDITION_NOT. */
     REQUEST_SCAN_STRING = 1 << 4,  /* SCAN TYPE string. */
     REQUEST_SCAN_LIST = 1 << 5,    /* SCAN TYPE list. */
     REQUEST_SCAN_SET = 1 << 14,    /* SCAN TYPE set. */
@@ -79,9 +79,12 @@ enum request_flag {
     REQUEST_PACK_ID = 1 << 23
 };
 
-#define CONDITION_NOT 1 /* `b` of SET IFEQ and DELETE_IF. */
-#define LIST_NAMES    1 /* Bit in `a` of HGETALL: list the field names. */
-#define LIST_VALUES   2 /* Bit in `a` of HGETALL: list the values, each after its name. */
+/* Bits in `b` of SET IFEQ and DELETE_IF. */
+#define CONDITION_NOT    1 /* The value must differ. */
+#define CONDITION_DIGEST 2 /* Its DIGEST is compared. Cluster version 7. */
+
+#define LIST_NAMES  1 /* Bit in `a` of HGETALL: list the field names. */
+#define LIST_VALUES 2 /* Bit in `a` of HGETALL: list the values, each after its name. */
 /* `a` of SORT when the command has patterns. Cluster version 3. */
 #define SORT_READS_ANY_KEY 1
 #define PICK_ONE           INT64_MIN
@@ -96,6 +99,9 @@ enum request_flag {
  * the write at another replica, without the first attempt being stamped later. */
 /* `a` of XREADGROUP: only register the consumer, and read nothing. Cluster version 4. */
 #define XREADGROUP_ONLY_REGISTERS 1
+/* `b` of XCLAIM, XAUTOCLAIM, XPENDING and XINFO: they tell released entries (XNACK) from those of a
+ * consumer with the empty name. Cluster version 7. */
+#define STREAM_KNOWS_RELEASED 1
 /* `b` of CHANGES: wait until there are changes from the entry `a` on. */
 #define CHANGES_WAIT 0
 
@@ -134,6 +140,9 @@ struct request {
      * transaction or script inherit this. */
     bool follows_version_3;
     bool follows_version_4; /* That node knew of version 4: commands behave as in Redis 7.4. */
+    /* The cluster's version when the command was parsed: its function refuses newer options
+     * (parse_needs_version). 0 = any. Not encoded, so replicas accept every option. */
+    uint16_t parsed_at_version;
     /* KEYSPACE_NONE = the keyspace of database 0. Not encoded: a log entry or forwarded request
      * belongs to one group, and the group determines the keyspace, because group ids are never
      * reused. */

@@ -87,7 +87,8 @@ static bool add_command(void *context, const struct request *command)
     }
     (void)key_spec_each(&info->keys, command->args, command->arg_count, add_key, summary);
     summary->has_more_keys |= op == command_rows[CMD_SORT].op && sort_has_patterns(command);
-    const char *condition = command->b == CONDITION_NOT ? " IFNE " : " IFEQ ";
+    static const char *const conditions[] = {" IFEQ ", " IFNE ", " IFDEQ ", " IFDNE "};
+    const char *condition = conditions[command->b & (CONDITION_NOT | CONDITION_DIGEST)];
     for (size_t i = 0; i < command->arg_count; i++) {
         const bool is_expected = (op == OP_SET && i == 2) || (op == OP_DELETE_IF && i == 1);
         append_word(summary, is_expected ? condition : " ",

@@ -43,7 +43,8 @@ setrange @to 2000000 x; strlen @string; substr @string 0 -1
 setbit {a}bits 134217727 1; bitcount {a}bits; bitfield @to SET,u8,1%00000,1*1000; get {a}bits
 bitfield_ro {a}bits GET u8 0; bitop OR @to @strings; bitop NOT @to {a}bits; bitpos {a}bits 1
 getbit {a}bits 7; pfadd {a}sketch @value*4; pfcount {a}sketch*500; pfmerge @to {a}sketch*500
-q.bitrestore @to 1%0000,x*3500
+q.bitrestore @to 1%0000,x*3500; bitop ONE @to @strings; bitop DIFF @to {a}bits @strings
+digest {a}bits; digest @string; set {a}bits x IFDEQ 0000000000000000
 publish news @value; spublish @to @value
 eval @loop 80 @strings PUBLISH @value; eval @loop 80 @strings SET @value; eval @repeat 0 @value
 evalsha @loop_sha 80 @strings GETEX EX 100000; eval_ro @keep 80 @strings; eval_ro @repeat 0 @value
@@ -93,6 +94,7 @@ geoadd @zset 0 0 x; geodist @zset x x; geohash @zset x; geopos @zset x
 georadius @zset 0 0 30000 km STORE @to; georadius_ro @zset 0 0 30000 km ASC
 georadiusbymember @zset x 30000 km; georadiusbymember_ro @zset x 30000 km WITHCOORD
 geosearch @zset FROMMEMBER x BYRADIUS 30000 km
+geosearch @zset BYPOLYGON 4 -180 -85.05112878 -180 85 180 85 180 -85.05112878
 geosearchstore @to @zset FROMMEMBER x BYRADIUS 30000 km
 bzpopmax @zset 1; bzpopmin @zset 1; bzmpop 1 1 @zset MIN COUNT @all; zmpop 1 @zset MAX COUNT @all
 zpopmax @zset @all; zpopmin @zset @all; !zremrangebylex @zset - +; !zremrangebyrank @zset 5 -5
@@ -103,6 +105,7 @@ xread STREAMS @stream 0
 xreadgroup GROUP g c STREAMS @stream >; xclaim @stream g c 0 %-1*7000 FORCE
 xclaim @stream g c 0 %-1*7000 FORCE JUSTID; xreadgroup GROUP g c STREAMS @stream 0
 xautoclaim @stream g d 0 0 COUNT 10000; xpending @stream g - + @all; xinfo consumers @stream g
+xnack @stream g FAIL IDS 7000 %-1*7000 FORCE; xreadgroup GROUP g d CLAIM 0 STREAMS @stream >
 xinfo groups @stream; xinfo stream @stream FULL COUNT 0; xgroup create @to g 0 MKSTREAM
 xgroup createconsumer @stream g e; xgroup delconsumer @stream g d; xgroup setid @stream g 0
 xdelex @stream ACKED IDS 7000 %-1*7000; !xackdel @stream g DELREF IDS 7000 %-1*7000

@@ -8,7 +8,9 @@ import signal
 import released
 import released_0_6
 from archiver import Archiver, url_of
-from harness import QUORATE, case, contains, equal, expect, main, resp, wait_until
+from differential import lines
+from harness import (QUORATE, Error, Resp, case, contains, equal, expect, main, resp, settled,
+                     wait_until)
 from released import NEWEST
 from upgrade_cluster import (NODES, cluster, expect_refusal, expect_restored, expect_same_replicas,
                              quorate, replace, restorable_point, start_released_cluster,
@@ -51,6 +53,35 @@ def expect_eviction(cache, node):
     cache.wait_within_quota(node)
 
 
+NEWER = """SET {new}a x IFDNE 0000000000000000; DELEX {new}a IFDEQ 0000000000000000; DIGEST {new}a
+    BITOP DIFF {new}b {new}a {new}c; BITOP ONE {new}b {new}a; ZUNION 1 {new}z AGGREGATE COUNT
+    ZINTERSTORE {new}y 1 {new}z AGGREGATE COUNT; GEOSEARCH {new}z BYPOLYGON 3 0 0 0 5 4 0
+    GEOSEARCHSTORE {new}y {new}z BYPOLYGON 3 0 0 0 5 4 0; XNACK {new}s g FAIL IDS 1 1 FORCE
+    XREADGROUP GROUP g c CLAIM 0 STREAMS {new}s >
+    XREADGROUP GROUP g c BLOCK 1 CLAIM 9999 STREAMS {new}s >"""
+CALL = "return redis.call(unpack(ARGV))"
+LIBRARY = f"#!lua name=newer\nredis.register_function('newer', function(_, ARGV) {CALL} end)"
+
+
+def expect_gated(node, is_refused):
+    """The commands and options of version 7: alone, in a script, a function and a transaction."""
+    for words in lines("XADD {new}s * f v; XGROUP CREATE {new}s g 0; GEOADD {new}z 1 1 a"):
+        settled(cluster.resp(node), *words)
+    settled(cluster.resp(node), "FUNCTION", "LOAD", "REPLACE", LIBRARY)
+    for words in lines(NEWER):
+        forms = [[words], [("MULTI",), words, ("EXEC",)]]
+        if "BLOCK" not in words:
+            forms += [[(*head, 1, "{new}", *words)]
+                      for head in (("EVAL", CALL), ("FCALL", "newer"))]
+        for commands in forms:
+            def is_as_expected():
+                with Resp(cluster.resp(node)) as server:
+                    errors = [str(reply) for reply in [server.command(*each) for each in commands]
+                              if isinstance(reply, Error)]
+                return "needs cluster version 7" in str(errors) if is_refused else not errors
+            wait_until(is_as_expected, 60, str(commands))
+
+
 @case("upgrading from 0.6.0, a rollback and finalizing lose nothing, in the cluster or its archive")
 def rolling_upgrade():
     start_released_cluster()
@@ -83,6 +114,7 @@ def rolling_upgrade():
         for node in (1, 3, 4):
             replace(load, node, cluster.start)
         wait_announced(cluster, 2, [NEWEST] * 4)
+        expect_gated(2, is_refused=True)
         before = restorable_point(archiver, load)
 
         archiver.stop()
@@ -92,6 +124,7 @@ def rolling_upgrade():
         wait_finalized(cluster, NODES)
         load.wait_served()
         load.check_new_commands(3)
+        expect_gated(2, is_refused=False)
         expect_eviction(cache, 3)
         after = restorable_point(archiver, load)
     for node in NODES:

@@ -7,6 +7,7 @@
 /* The entry's number, padded so that five entries fill a page. */
 #define VALUE     "%0180u"
 #define CONSUMERS 3
+#define RELEASED  (CONSUMERS + 1) /* The owner of an entry that XNACK has released. */
 
 static void expect_id(const struct model_entry *entry, struct model_step *step)
 {
@@ -65,8 +66,8 @@ static const char *const POLICY_WORDS[] = {"", " KEEPREF", " DELREF", " ACKED"};
 
 static enum policy draw_policy(const struct value_model *model, struct prng *prng)
 {
-    return model->has_version_5 ? (enum policy)prng_between(prng, POLICY_NONE, POLICY_ACKED)
-                                : POLICY_NONE;
+    return model->is_upgraded ? (enum policy)prng_between(prng, POLICY_NONE, POLICY_ACKED)
+                              : POLICY_NONE;
 }
 
 /* Deletes an entry if the policy allows it. Returns what XDELEX replies for that entry. */
@@ -129,14 +130,39 @@ void stream_model_read_all(const struct value_model *model, struct model_step *s
 
 /* ---- the group ---- */
 
+/* The entry that was released first, among those that still exist; NULL = none. */
+static struct model_entry *first_released(struct stream_model *stream)
+{
+    struct model_entry *first = NULL;
+    for (struct model_entry *entry = stream->entries; entry < stream->entries + stream->count;
+         entry++) {
+        if (entry->owner == RELEASED && !entry->is_deleted &&
+            (first == NULL || entry->release < first->release)) {
+            first = entry;
+        }
+    }
+    return first;
+}
+
+/* With CLAIM, only released entries are idle for long enough. */
 static void deliver_new(struct value_model *model, struct prng *prng, struct model_step *step)
 {
     struct stream_model *stream = &model->stream;
     const uint8_t consumer = draw_consumer(prng);
     const uint32_t count = (uint32_t)prng_between(prng, 1, 6);
-    buf_append_format(&step->command, "XREADGROUP GROUP g c%u COUNT %u STREAMS %s >", consumer,
-                      count, model->key);
+    const bool claims = model->is_upgraded && prng_chance(prng, 1, 2);
+    buf_append_format(&step->command, "XREADGROUP GROUP g c%u COUNT %u%s STREAMS %s >", consumer,
+                      count, claims ? " CLAIM 99999999999" : "", model->key);
     uint32_t found = 0;
+    for (struct model_entry *entry = first_released(stream);
+         claims && entry != NULL && found < count; entry = first_released(stream)) {
+        if (found++ == 0) {
+            model_expect(step, "%s", model->key);
+        }
+        entry->owner = consumer;
+        expect_entry(stream, (uint32_t)(entry - stream->entries), step);
+        model_expect(step, "#,#");
+    }
     for (; stream->delivered < stream->count && found < count; stream->delivered++) {
         if (stream->entries[stream->delivered].is_deleted) {
             continue;
@@ -147,6 +173,9 @@ static void deliver_new(struct value_model *model, struct prng *prng, struct mod
         stream->entries[stream->delivered].owner = consumer;
         stream->read = stream->delivered + 1;
         expect_entry(stream, stream->delivered, step);
+        if (claims) {
+            model_expect(step, "0,0");
+        }
     }
     if (found == 0) {
         model_expect(step, "(nil)");
@@ -169,15 +198,24 @@ static void deliver_pending(const struct value_model *model,
     }
 }
 
-static void acknowledge(struct value_model *model, struct prng *prng, struct model_step *step)
+static void acknowledge_or_release(struct value_model *model,
+                                   struct prng *prng,
+                                   struct model_step *step)
 {
     uint32_t count = 0;
-    buf_append_format(&step->command, "XACK %s g", model->key);
-    for (uint64_t left = prng_between(prng, 1, 4); left > 0; left--) {
+    const uint32_t id_count = (uint32_t)prng_between(prng, 1, 4);
+    const bool releases = model->is_upgraded && prng_chance(prng, 1, 2);
+    if (releases) {
+        buf_append_format(&step->command, "XNACK %s g FAIL IDS %u", model->key, id_count);
+    } else {
+        buf_append_format(&step->command, "XACK %s g", model->key);
+    }
+    for (uint32_t i = 0; i < id_count; i++) {
         struct model_entry *entry = &model->stream.entries[prng_below(prng, model->stream.count)];
         buf_append_format(&step->command, " " ID, entry->ms, entry->sequence);
         count += entry->owner != 0;
-        entry->owner = 0;
+        entry->owner = releases && entry->owner != 0 ? RELEASED : 0;
+        entry->release = model->stream.releases++;
     }
     model_expect(step, "%u", count);
 }
@@ -197,7 +235,7 @@ static void claim(struct value_model *model, struct prng *prng, struct model_ste
 
 static void count_pending(const struct value_model *model, struct model_step *step)
 {
-    uint32_t counts[CONSUMERS + 1] = {0};
+    uint32_t counts[RELEASED + 1] = {0};
     const struct model_entry *first = NULL;
     const struct model_entry *last = NULL;
     for (uint32_t i = 0; i < model->stream.count; i++) {
@@ -240,7 +278,7 @@ void stream_model_draw(struct value_model *model, struct prng *prng, struct mode
     case 2: delete_entry(model, prng, step); break;
     case 3: trim_entries(model, prng, step); break;
     case 4: deliver_pending(model, prng, step); break;
-    case 5: acknowledge(model, prng, step); break;
+    case 5: acknowledge_or_release(model, prng, step); break;
     case 6: claim(model, prng, step); break;
     case 7:
     case 8:

@@ -66,7 +66,7 @@ static void read_bits(const struct value_model *model, struct model_step *step)
 static void set_bit(struct value_model *model, struct prng *prng, struct model_step *step)
 {
     if (!model->exists) {
-        model->is_wide = model->has_version_5 && prng_chance(prng, 1, 2);
+        model->is_wide = model->is_upgraded && prng_chance(prng, 1, 2);
     }
     const uint32_t i = (uint32_t)prng_below(prng, BITS);
     const bool is_set = prng_chance(prng, 3, 4);
@@ -237,6 +237,21 @@ void value_model_read_all(const struct value_model *model, struct model_step *ou
     }
 }
 
+static bool matches(struct bytes reply, struct bytes expected)
+{
+    size_t at = 0;
+    for (size_t i = 0; i < expected.size; i++) {
+        if (expected.data[i] != '#' && (at == reply.size || reply.data[at++] != expected.data[i])) {
+            return false;
+        }
+        while (expected.data[i] == '#' && at < reply.size && reply.data[at] >= '0' &&
+               reply.data[at] <= '9') {
+            at++;
+        }
+    }
+    return at == reply.size;
+}
+
 bool value_model_accepts(struct value_model *model,
                          const struct model_step *step,
                          struct bytes reply)
@@ -248,5 +263,5 @@ bool value_model_accepts(struct value_model *model,
     case EXPECT_NEW_ID: return stream_model_take_id(&model->stream, reply);
     case EXPECT_TEXT: break;
     }
-    return bytes_equal(reply, buf_bytes(&step->expected));
+    return matches(reply, buf_bytes(&step->expected));
 }

@@ -32,7 +32,8 @@ struct sorted_set_model {
 struct model_entry {
     int64_t ms;
     int64_t sequence;
-    uint8_t owner; /* The consumer for which the entry is pending, from 1; 0 = none. */
+    uint32_t release; /* If XNACK has released it: its place in the order of releases. */
+    uint8_t owner;    /* The consumer for which the entry is pending, from 1; 0 = none. */
     bool is_deleted;
 };
 
@@ -40,6 +41,7 @@ struct model_entry {
 struct stream_model {
     struct model_entry entries[MODEL_ENTRIES_MAX]; /* All that were ever added. */
     uint32_t count;
+    uint32_t releases;
     uint32_t delivered; /* The group's next read starts at this entry. */
     uint32_t read;      /* Number of entries up to the last one delivered to the group. */
 };
@@ -53,10 +55,10 @@ struct hash_model {
 /* The model has no pointers, so a copy saves the state from before a command. */
 struct value_model {
     enum model_type type;
-    char key[32];       /* Its last character alternates, as the value is renamed or copied. */
-    bool exists;        /* The key certainly exists. */
-    bool has_version_5; /* Every node has the commands and limits of cluster version 5. */
-    bool is_wide;       /* Bitmap: its bits span 2^32. */
+    char key[32];     /* Its last character alternates, as the value is renamed or copied. */
+    bool exists;      /* The key certainly exists. */
+    bool is_upgraded; /* Every node has the commands and limits of the newest cluster version. */
+    bool is_wide;     /* Bitmap: its bits span 2^32. */
     struct hash_model hash;
     struct sorted_set_model sorted_set;
     struct stream_model stream;
@@ -92,7 +94,7 @@ bool value_model_accepts(struct value_model *model,
 
 /* ---- for the models of the types; the step is empty at first ---- */
 
-/* Appends an element to the expected reply. */
+/* Appends an element to the expected reply. A "#" stands for any digits. */
 void model_expect(struct model_step *step, const char *format, ...)
     __attribute__((format(printf, 2, 3)));
 

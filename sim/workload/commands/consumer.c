@@ -151,8 +151,11 @@ static void pop(struct consumer *consumer)
     const uint32_t ms =
         TIMEOUTS_MS[prng_below(&consumer->prng, sizeof TIMEOUTS_MS / sizeof TIMEOUTS_MS[0])];
     if (type == QUEUE_STREAM) {
-        (void)snprintf(text, sizeof text, "XREADGROUP GROUP g c%u COUNT 1 BLOCK %u STREAMS %s %s",
-                       consumer->number, ms, keys, consumer->list_count > 1 ? "> >" : ">");
+        /* No job is idle for so long, so CLAIM changes only how the leader queues the reader. */
+        const bool claims = consumer->number % 2 == 0 && !consumer->world->options.upgrades;
+        (void)snprintf(text, sizeof text, "XREADGROUP GROUP g c%u COUNT 1 BLOCK %u%s STREAMS %s %s",
+                       consumer->number, ms, claims ? " CLAIM 99999999999" : "", keys,
+                       consumer->list_count > 1 ? "> >" : ">");
     } else {
         (void)snprintf(text, sizeof text, "%s %s %u.%03u",
                        type == QUEUE_LIST ? "BLPOP" : "BZPOPMIN", keys, ms / 1000, ms % 1000);
@@ -259,7 +262,10 @@ static void find_jobs(struct consumer *consumer, struct bytes text)
             continue;
         }
         int64_t job = 0;
-        if (bytes_to_int64(bytes_of(text.data + from, to - from), &job)) {
+        /* The integers that CLAIM adds to an entry do not follow its field. */
+        const bool may_be_job = queue_type_of(consumer->world) != QUEUE_STREAM ||
+                                (from >= 4 && memcmp(text.data + from - 4, "job,", 4) == 0);
+        if (may_be_job && bytes_to_int64(bytes_of(text.data + from, to - from), &job)) {
             deliveries_found(&consumer->world->consumers.deliveries, job, consumer->began_us);
         }
         from = to + 1;

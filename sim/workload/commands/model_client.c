@@ -39,7 +39,7 @@ static void draw_step(struct actor *actor)
     struct model_client *client = client_of(actor);
     const bool is_early = world->options.database != 0 && client->steps < PROVISIONAL_STEPS;
     client->next = client->model;
-    client->next.has_version_5 = !world->options.upgrades;
+    client->next.is_upgraded = !world->options.upgrades;
     client->steps++;
     if (world->phase != PHASE_FIRE || is_early) {
         value_model_read_all(&client->next, &client->step);

@@ -127,9 +127,14 @@ static size_t count_kind(const struct stored_pair *pairs, size_t count, enum rdb
 static bool write_consumers(struct rdb_writer *writer, struct stored_pair *pairs, size_t count)
 {
     qsort(pairs, count, sizeof *pairs, compare_owners);
-    rdb_write_length(writer, count_kind(pairs, count, RDB_ITEM_CONSUMER));
+    /* Entries that XNACK has released sort first, and get a consumer with the empty name. */
+    const struct stream_pair placeholder = {.item = {.kind = RDB_ITEM_CONSUMER, .consumer = {{0}}}};
+    const bool needs_placeholder =
+        count > 0 && decode(pairs).item.kind == RDB_ITEM_PENDING && decode(pairs).owner.size == 0;
+    rdb_write_length(writer, count_kind(pairs, count, RDB_ITEM_CONSUMER) + needs_placeholder);
     for (size_t at = 0; at < count;) {
-        const struct stream_pair consumer = decode(&pairs[at++]);
+        const struct stream_pair consumer =
+            at == 0 && needs_placeholder ? placeholder : decode(&pairs[at++]);
         if (consumer.item.kind != RDB_ITEM_CONSUMER) {
             return false;
         }

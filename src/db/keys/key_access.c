@@ -58,6 +58,7 @@ static const bool WRITE_ONLY[CMD_LIMIT] = {[CMD_APPEND] = true,
                                            [CMD_XGROUP_DELCONSUMER] = true,
                                            [CMD_XGROUP_DESTROY] = true,
                                            [CMD_XGROUP_SETID] = true,
+                                           [CMD_XNACK] = true,
                                            [CMD_XSETID] = true,
                                            [CMD_XTRIM] = true,
                                            [CMD_ZADD] = true,
@@ -93,7 +94,8 @@ static enum key_access access_of(const struct command *command,
 {
     if (command->id == CMD_SET) { /* A comparison reveals the value, too. */
         const bool reads = has_word(args, 3, count, "GET") || has_word(args, 3, count, "IFEQ") ||
-                           has_word(args, 3, count, "IFNE");
+                           has_word(args, 3, count, "IFNE") || has_word(args, 3, count, "IFDEQ") ||
+                           has_word(args, 3, count, "IFDNE");
         return reads ? KEY_ACCESS_BOTH : KEY_ACCESS_WRITE;
     }
     if (command->id == CMD_BITFIELD) {

@@ -483,8 +483,7 @@ struct script_reply calls_run(void *context, struct bytes *args, size_t arg_coun
                           .keyspace = calls->evaluation->host->keyspace,
                           .is_run_at_once = true,
                           .lacks_version_4 = !machine->follows_version_4,
-                          .lacks_version_5 =
-                              calls->evaluation->host->cluster_version < CLUSTER_VERSION_5,
+                          .cluster_version = calls->evaluation->host->cluster_version,
                           .bitmap_size_max = calls->evaluation->host->bitmap_size_max,
                           .may_cross_shards = calls->evaluation->host->has_several_shards &&
                                               calls->evaluation->host->are_together == NULL,

@@ -40,8 +40,10 @@ bool parse_setex(struct parse *parse);
 bool parse_copy(struct parse *parse);
 bool parse_sort(struct parse *parse);
 
-/* Refuses XADD and XTRIM with KEEPREF, DELREF or ACKED, and accepts any other command. */
-bool parse_trim_before_version_5(struct parse *parse);
+/* Returns the CONDITION_* bits of IFEQ, IFNE, IFDEQ or IFDNE; -1 for any other word. */
+int64_t condition_named(struct bytes word);
+/* Puts such bits into the request. Returns false after appending an error reply. */
+bool parse_condition(struct parse *parse, int64_t condition);
 /* Appends the error for a wrong number of arguments, and returns false. */
 bool parse_wrong_arity(struct parse *parse);
 

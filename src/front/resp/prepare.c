@@ -1,6 +1,7 @@
 /* The checks that a command on data passes on its way to becoming a request. */
 #include "base/inline.h"
 #include "base/mark.h"
+#include "base/min_max.h"
 #include "db/parse.h"
 #include "front/acl/directory.h"
 #include "front/acl/resp_access.h"
@@ -10,6 +11,7 @@
 #include "front/resp/handlers.h"
 #include "front/resp/options.h"
 #include "front/resp/session.h"
+#include "node/links/upgrade.h"
 
 bool call_arity_fits(struct call *call)
 {
@@ -107,7 +109,8 @@ static bool find_scope(struct call *call, struct call_scope *out_scope)
         .has_newer_replies =
             session->listener->mode != LISTENER_CLUSTER && node_has_version(ctx, CLUSTER_VERSION_3),
         .lacks_version_4 = !node_has_version(ctx, CLUSTER_VERSION_4),
-        .lacks_version_5 = !node_has_version(ctx, CLUSTER_VERSION_5),
+        /* A node without a map has the version 0, which would allow every option. */
+        .cluster_version = (uint16_t)max_u64(node_cluster_version(ctx), CLUSTER_VERSION_1),
         .crosses_shards = keyspace_crosses_shards(ctx, call->keyspace)};
     return true;
 }
@@ -158,7 +161,7 @@ static bool parse_arguments(struct call *call, const struct call_scope *scope)
         .value_size_max = scope->value_size_max,
         .has_newer_replies = scope->has_newer_replies,
         .lacks_version_4 = scope->lacks_version_4,
-        .lacks_version_5 = scope->lacks_version_5,
+        .cluster_version = scope->cluster_version,
         .bitmap_size_max = session->front->bitmap_size_max,
         .may_cross_shards = scope->crosses_shards && (command->flags & COMMAND_FAST) == 0,
         .may_read_any_key = !session->front->checks_access || may_read_any_key(call)};

@@ -174,9 +174,9 @@ struct call_scope {
     enum level level; /* The level of a request that names none. */
     uint64_t value_size_max;
     bool may_redirect;
-    bool has_newer_replies; /* This and the two version flags are copied to struct parse. */
+    bool has_newer_replies; /* This and the next two are copied to struct parse. */
     bool lacks_version_4;
-    bool lacks_version_5;
+    uint16_t cluster_version;
     bool crosses_shards;
 };
 

@@ -17,7 +17,7 @@ struct bench {
     uint64_t ms;              /* Leader's wall clock; shard time is bound to it. */
     bool follows_version_3;   /* All requests do. */
     bool follows_version_4;   /* All requests do. */
-    bool lacks_version_5;     /* For parsing command lines. */
+    uint16_t cluster_version; /* For parsing command lines; 0 = the newest. */
     uint32_t bitmap_size_max; /* Likewise. */
 };
 

@@ -34,7 +34,7 @@ static inline bool line_parse(struct bench *bench, const char *text, struct line
                           .request = &out_line->request,
                           .error = &bench->reply,
                           .keyspace = &keyspace,
-                          .lacks_version_5 = bench->lacks_version_5,
+                          .cluster_version = bench->cluster_version,
                           .bitmap_size_max = bench->bitmap_size_max,
                           .may_read_any_key = true};
     const bool is_good = command_parse(&parse);

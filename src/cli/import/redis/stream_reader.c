@@ -132,11 +132,13 @@ static void append_sized(struct buf *out, struct bytes bytes, size_t width)
     buf_append(out, bytes);
 }
 
-/* XINFO STREAM FULL reports absolute times, and the other commands report ages. */
+/* XINFO STREAM FULL reports absolute times, and the other commands report ages. An entry that
+ * XNACK has released has the time 0, and the age -1. */
 static void append_time(struct walk *walk, const struct resp_reply_item *item)
 {
     const int64_t told_ms = item->number > 0 ? item->number : 0;
-    const int64_t time_ms = walk->is_whole ? told_ms : (int64_t)clock_wall_ms() - told_ms;
+    const int64_t time_ms =
+        walk->is_whole || item->number < 0 ? told_ms : (int64_t)clock_wall_ms() - told_ms;
     buf_append_uint(&walk->value, time_ms > 0 ? (uint64_t)time_ms : 0, TIME_SIZE);
 }
 
@@ -345,7 +347,11 @@ int import_stream_read(const struct stream_reader *reader, struct bytes key)
 uint64_t import_stream_digest(struct bytes name, struct bytes value, bool is_rough)
 {
     const bool is_of_group = name.size > 1 && name.data[0] == PAIR_GROUPS;
-    if (is_rough && is_of_group && name.data[1] == KIND_CONSUMER) {
+    struct reader r = reader_of(name);
+    (void)read_u16(&r);                 /* Skips PAIR_GROUPS and the kind. */
+    (void)read_bytes(&r, read_u16(&r)); /* Skips the group. */
+    /* A consumer without a name may be the placeholder that owns released entries. */
+    if (is_of_group && name.data[1] == KIND_CONSUMER && (is_rough || reader_is_done(&r))) {
         return 0;
     }
     if (is_rough && (is_of_group || name.size == 0) && value.size > ID_SIZE) {

@@ -17,12 +17,15 @@
 #define WINDOW_SIZE      (WINDOW_CHUNKS * CHUNK_SIZE)
 #define FIRST_SOURCE     2 /* Index of the first source key among the arguments. */
 
-enum bit_operator { BIT_AND, BIT_OR, BIT_XOR, BIT_NOT };
+/* The operators from BIT_ONE on need cluster version 7. Those from BIT_DIFF on combine the first
+ * source with the OR of the others, so the first source is read last. */
+enum bit_operator { BIT_AND, BIT_OR, BIT_XOR, BIT_NOT, BIT_ONE, BIT_DIFF, BIT_DIFF1, BIT_ANDOR };
 
 struct combination {
     const struct request *request;
     struct buf result;
-    size_t shortest; /* The shortest source so far; SIZE_MAX before the first. */
+    struct buf seen;  /* For BIT_ONE: the OR of the sources so far. */
+    size_t mask_size; /* The shortest source that masks the result; SIZE_MAX = none. */
     size_t bytes_read;
     enum bit_operator kind;
     bool is_refused;
@@ -31,51 +34,89 @@ struct combination {
 
 static bool parse_operator(const struct request *request, enum bit_operator *out, struct buf *error)
 {
-    static const char *const names[] = {"AND", "OR", "XOR", "NOT"};
-    for (enum bit_operator kind = BIT_AND; kind <= BIT_NOT; kind++) {
-        if (bytes_equal_word(request->args[0], names[kind])) {
-            *out = kind;
-            return kind != BIT_NOT || request->arg_count == 3 ||
-                   parse_refuse(error, "BITOP NOT must be called with a single source key.");
+    static const char *const names[] = {"AND", "OR", "XOR", "NOT", "ONE", "DIFF", "DIFF1", "ANDOR"};
+    enum bit_operator kind = BIT_AND;
+    for (; !bytes_equal_word(request->args[0], names[kind]); kind++) {
+        if (kind == BIT_ANDOR) {
+            return parse_syntax_error(error);
         }
     }
-    return parse_syntax_error(error);
+    const bool has_one_source = request->arg_count == FIRST_SOURCE + 1;
+    if (has_one_source ? kind >= BIT_DIFF : kind == BIT_NOT) {
+        reply_error(error, "ERR", "BITOP %s must be called with %s.", names[kind],
+                    has_one_source ? "at least two source keys" : "a single source key");
+        return false;
+    }
+    *out = kind;
+    return kind < BIT_ONE || parse_needs_version(request, CLUSTER_VERSION_7, names[kind], error);
+}
+
+/* One step of BITOP, which combines a source with the result so far. That begins as zeros. */
+struct step {
+    struct bytes key;
+    enum bit_operator kind;
+};
+
+static struct step step_at(const struct request *request, enum bit_operator kind, size_t index)
+{
+    const size_t count = request->arg_count - FIRST_SOURCE;
+    const size_t source = kind >= BIT_DIFF ? (index + 1) % count : index;
+    const bool gathers = kind >= BIT_DIFF ? source > 0 : kind == BIT_AND && source == 0;
+    return (struct step){request->args[FIRST_SOURCE + source], gathers ? BIT_OR : kind};
+}
+
+/* Whether the step leaves zeros wherever its source has zeros, or has ended. */
+static bool is_mask(enum bit_operator kind)
+{
+    return kind == BIT_AND || kind == BIT_DIFF || kind == BIT_ANDOR;
 }
 
 typedef uint64_t block __attribute__((vector_size(16)));
 
-static inline block apply_operator(enum bit_operator kind, block result, block source)
+static inline block apply_operator(enum bit_operator kind, block result, block source, block seen)
 {
     switch (kind) {
-    case BIT_AND: return result & source;
+    case BIT_AND:
+    case BIT_ANDOR: return result & source;
     case BIT_OR: return result | source;
     case BIT_XOR: return result ^ source;
+    case BIT_ONE: return (result & ~source) | (source & ~seen);
+    case BIT_DIFF: return source & ~result;
+    case BIT_DIFF1: return result & ~source;
     case BIT_NOT: break;
     }
     return ~source;
 }
 
 /* `size` is at most that of a block. */
-static inline void operate_on_block(enum bit_operator kind,
-                                    uint8_t *result,
-                                    const uint8_t *source,
-                                    size_t size)
+static inline void operate_on_block(
+    enum bit_operator kind, uint8_t *result, const uint8_t *source, uint8_t *seen, size_t size)
 {
-    block blocks[2] = {{0}};
+    block blocks[3] = {{0}};
     memcpy(&blocks[0], result, size);
     memcpy(&blocks[1], source, size);
-    blocks[0] = apply_operator(kind, blocks[0], blocks[1]);
+    if (kind == BIT_ONE) {
+        memcpy(&blocks[2], seen, size);
+        const block seen_now = blocks[2] | blocks[1];
+        memcpy(seen, &seen_now, size);
+    }
+    blocks[0] = apply_operator(kind, blocks[0], blocks[1], blocks[2]);
     memcpy(result, &blocks[0], size);
 }
 
-static void operate_on_bytes(enum bit_operator kind, uint8_t *result, struct bytes source)
+/* For BIT_ONE, `seen` is the OR of the earlier sources, and is updated. */
+static void operate_on_bytes(enum bit_operator kind,
+                             uint8_t *result,
+                             struct bytes source,
+                             uint8_t *seen)
 {
+    seen = kind == BIT_ONE ? seen : result;
     size_t at = 0;
     for (; at + sizeof(block) <= source.size; at += sizeof(block)) {
-        operate_on_block(kind, result + at, source.data + at, sizeof(block));
+        operate_on_block(kind, result + at, source.data + at, seen + at, sizeof(block));
     }
     if (at < source.size) {
-        operate_on_block(kind, result + at, source.data + at, source.size - at);
+        operate_on_block(kind, result + at, source.data + at, seen + at, source.size - at);
     }
 }
 
@@ -100,17 +141,23 @@ static bool source_is_usable(const struct string *source,
 
 /* ---- a result in one row ---- */
 
-static void combine_source(struct combination *all, struct bytes source)
+static void pad_with_zeros(struct buf *buf, size_t size)
 {
-    const enum bit_operator kind =
-        all->kind == BIT_AND && all->shortest == SIZE_MAX ? BIT_OR : all->kind;
-    all->shortest = source.size < all->shortest ? source.size : all->shortest;
-    if (source.size > buf_size(&all->result)) {
-        const size_t more = source.size - buf_size(&all->result);
-        memset(buf_reserve(&all->result, more), 0, more);
-        buf_added(&all->result, more);
+    if (size > buf_size(buf)) {
+        const size_t more = size - buf_size(buf);
+        memset(buf_reserve(buf, more), 0, more);
+        buf_added(buf, more);
     }
-    operate_on_bytes(kind, all->result.data, source);
+}
+
+static void combine_source(struct combination *all, enum bit_operator kind, struct bytes source)
+{
+    pad_with_zeros(&all->result, source.size);
+    pad_with_zeros(&all->seen, kind == BIT_ONE ? source.size : 0);
+    operate_on_bytes(kind, all->result.data, source, all->seen.data);
+    if (is_mask(kind)) {
+        all->mask_size = min_u64(all->mask_size, source.size);
+    }
 }
 
 static bool needs_chunks(const struct string *source, const struct request *request)
@@ -121,12 +168,12 @@ static bool needs_chunks(const struct string *source, const struct request *requ
 }
 
 static int add_source(struct machine *machine,
-                      struct bytes key,
+                      struct step step,
                       struct combination *all,
                       struct buf *reply)
 {
     struct string string;
-    int err = string_open(machine, key, &string);
+    int err = string_open(machine, step.key, &string);
     all->bytes_read += string.size;
     all->needs_chunks = needs_chunks(&string, all->request);
     const bool is_wanted = err == Q_OK && !all->needs_chunks;
@@ -134,7 +181,7 @@ static int add_source(struct machine *machine,
     if (is_wanted && !all->is_refused) {
         struct bytes source = {0};
         err = string_view(&string, 0, string.size, &source);
-        combine_source(all, source);
+        combine_source(all, step.kind, source);
         work_add(machine, 0, source.size);
     }
     string_close(&string);
@@ -144,8 +191,8 @@ static int add_source(struct machine *machine,
 static int store_result(struct machine *machine, struct bytes key, struct combination *all)
 {
     const size_t size = buf_size(&all->result);
-    if (all->kind == BIT_AND && all->shortest < size) {
-        memset(all->result.data + all->shortest, 0, size - all->shortest);
+    if (all->mask_size < size) {
+        memset(all->result.data + all->mask_size, 0, size - all->mask_size);
     }
     int64_t removed = 0;
     /* The result is one row, which flushes and compactions copy whole. If that exceeds the memory
@@ -163,14 +210,16 @@ static int store_result(struct machine *machine, struct bytes key, struct combin
 /* Only one source is open at a time, so memory does not grow with their number or their sizes. */
 struct merge {
     struct work work;
-    const struct bytes *keys;
+    const struct request *request;
     size_t key_count;
     uint32_t *resume_at; /* Owned. For each source, the offset of its next unread data. */
     size_t size;         /* Size of the result. */
     enum bit_operator kind;
     size_t window_offset;
-    uint8_t *window;                       /* Owned: WINDOW_SIZE bytes. */
-    uint32_t source_counts[WINDOW_CHUNKS]; /* How many sources store each chunk. */
+    uint8_t *window; /* Owned: WINDOW_SIZE bytes. */
+    uint8_t *seen;   /* Owned, for BIT_ONE: the OR of the sources so far, as large as the window. */
+    /* For each chunk: 1 + the index of the last step that has changed it; 0 = it is all zeros. */
+    uint32_t last_steps[WINDOW_CHUNKS];
 };
 
 static size_t stored_size(const struct string *string)
@@ -200,13 +249,14 @@ static bool result_fits(struct machine *machine, size_t stored, struct buf *repl
 }
 
 /* Sets merge->size, which stays 0 after an error reply. */
-static int measure_sources(struct merge *merge, const struct request *request, struct buf *reply)
+static int measure_sources(struct merge *merge, struct buf *reply)
 {
+    const struct request *request = merge->request;
     size_t size = 0;
     size_t bytes_read = 0;
     for (size_t i = 0; i < merge->key_count; i++) {
         struct string source;
-        const int err = string_open(merge->work.machine, merge->keys[i], &source);
+        const int err = string_open(merge->work.machine, request->args[FIRST_SOURCE + i], &source);
         bytes_read += stored_size(&source);
         size = max_u64(size, source.size);
         const bool is_usable = err == Q_OK && source_is_usable(&source, request, bytes_read, reply);
@@ -222,16 +272,26 @@ static int measure_sources(struct merge *merge, const struct request *request, s
 
 /* Merges a piece of a source, which begins a chunk of the window. NOT is applied later, when the
  * chunk is stored. */
-static void merge_piece(struct merge *merge, struct string_piece piece)
+static void merge_piece(struct merge *merge,
+                        size_t index,
+                        enum bit_operator kind,
+                        struct string_piece piece)
 {
     const size_t at = piece.offset - merge->window_offset;
-    const bool is_first = merge->source_counts[at / CHUNK_SIZE]++ == 0;
-    if (is_first) {
-        memcpy(merge->window + at, piece.bytes.data, piece.bytes.size);
-    } else {
-        operate_on_bytes(merge->kind, merge->window + at, piece.bytes);
+    uint32_t *last_step = &merge->last_steps[at / CHUNK_SIZE];
+    uint8_t *seen = kind == BIT_ONE ? merge->seen + at : NULL;
+    if (kind == BIT_AND && *last_step < index) {
+        return; /* An earlier source lacks the chunk. */
     }
-    if (is_first || merge->kind == BIT_AND) {
+    if (*last_step == 0) {
+        memset(merge->window + at, 0, CHUNK_SIZE);
+    }
+    if (*last_step == 0 && seen != NULL) {
+        memset(seen, 0, CHUNK_SIZE);
+    }
+    *last_step = (uint32_t)index + 1;
+    operate_on_bytes(kind == BIT_NOT ? BIT_OR : kind, merge->window + at, piece.bytes, seen);
+    if (is_mask(kind)) {
         memset(merge->window + at + piece.bytes.size, 0, CHUNK_SIZE - piece.bytes.size);
     }
 }
@@ -244,12 +304,13 @@ static int merge_source(struct merge *merge, size_t index)
     }
     struct string source;
     struct string_piece piece = {0};
-    int err = string_open(merge->work.machine, merge->keys[index], &source);
+    const struct step step = step_at(merge->request, merge->kind, index);
+    int err = string_open(merge->work.machine, step.key, &source);
     /* Each window reads the whole row again. The caller checks the work limit. */
     (void)work_read(&merge->work, WORK_ROW, source.value.contents.size);
     err = err == Q_OK ? string_next_piece(&source, merge->resume_at[index], &piece) : err;
     while (err == Q_OK && piece.bytes.size > 0 && piece.offset < end) {
-        merge_piece(merge, piece);
+        merge_piece(merge, index, step.kind, piece);
         err = string_next_piece(&source, piece.offset + CHUNK_SIZE, &piece);
     }
     merge->resume_at[index] = piece.bytes.size > 0 ? (uint32_t)piece.offset : UINT32_MAX;
@@ -262,13 +323,13 @@ static void store_window(struct merge *merge, struct collection *result)
 {
     const size_t size = min_u64(merge->size - merge->window_offset, WINDOW_SIZE);
     for (size_t at = 0; at < size && result->err == Q_OK; at += CHUNK_SIZE) {
-        const size_t source_count = merge->source_counts[at / CHUNK_SIZE];
+        const size_t last_step = merge->last_steps[at / CHUNK_SIZE];
         const struct bytes chunk = bytes_of(merge->window + at, min_u64(size - at, CHUNK_SIZE));
-        if (merge->kind == BIT_NOT && source_count == 0) {
+        if (merge->kind == BIT_NOT && last_step == 0) {
             memset(merge->window + at, UINT8_MAX, chunk.size);
         } else if (merge->kind == BIT_NOT) {
-            operate_on_bytes(BIT_NOT, merge->window + at, chunk);
-        } else if (source_count < (merge->kind == BIT_AND ? merge->key_count : 1)) {
+            operate_on_bytes(BIT_NOT, merge->window + at, chunk, NULL);
+        } else if (last_step < (is_mask(merge->kind) ? merge->key_count : 1)) {
             continue;
         }
         if (!bytes_are_zero(chunk)) {
@@ -289,7 +350,7 @@ static int merge_windows(struct merge *merge, struct chunks *result, struct buf 
             work_refuse(&merge->work, reply);
             return Q_OK;
         }
-        memset(merge->source_counts, 0, sizeof merge->source_counts);
+        memset(merge->last_steps, 0, sizeof merge->last_steps);
         for (size_t i = 0; i < merge->key_count; i++) {
             const int err = merge_source(merge, i);
             if (err != Q_OK) {
@@ -313,10 +374,10 @@ static int operate_in_chunks(struct machine *machine,
                              struct buf *reply)
 {
     struct merge merge = {.work = {.machine = machine},
-                          .keys = request->args + FIRST_SOURCE,
+                          .request = request,
                           .key_count = request->arg_count - FIRST_SOURCE,
                           .kind = kind};
-    int err = measure_sources(&merge, request, reply);
+    int err = measure_sources(&merge, reply);
     if (merge.size == 0) {
         return err;
     }
@@ -324,11 +385,13 @@ static int operate_in_chunks(struct machine *machine,
                      merge.key_count * sizeof *merge.resume_at); /* Checked by the next read. */
     merge.resume_at = heap_alloc(merge.key_count * sizeof *merge.resume_at);
     merge.window = heap_alloc_raw(WINDOW_SIZE);
+    merge.seen = kind == BIT_ONE ? heap_alloc_raw(WINDOW_SIZE) : NULL;
     struct chunks result = {0};
     collection_open_new(&result.collection, machine, request->args[1], VALUE_STRING_TREE);
     result.collection.always_spills = true;
     err = merge_windows(&merge, &result, reply);
     heap_free(merge.window);
+    heap_free(merge.seen);
     heap_free(merge.resume_at);
     const int close_err = chunks_close(&result);
     return err != Q_OK ? err : close_err;
@@ -336,16 +399,17 @@ static int operate_in_chunks(struct machine *machine,
 
 int bitmap_operate(struct machine *machine, const struct request *request, struct buf *reply)
 {
-    struct combination all = {.request = request, .shortest = SIZE_MAX};
+    struct combination all = {.request = request, .mask_size = SIZE_MAX};
     if (!parse_operator(request, &all.kind, reply)) {
         return Q_OK;
     }
     int err = Q_OK;
     bool is_flat = true;
-    for (size_t i = FIRST_SOURCE; i < request->arg_count && is_flat; i++) {
-        err = add_source(machine, request->args[i], &all, reply);
+    for (size_t i = 0; FIRST_SOURCE + i < request->arg_count && is_flat; i++) {
+        err = add_source(machine, step_at(request, all.kind, i), &all, reply);
         is_flat = err == Q_OK && !all.is_refused && !all.needs_chunks;
     }
+    buf_deinit(&all.seen);
     if (is_flat) {
         err = store_result(machine, request->args[1], &all);
         reply_integer(reply, (int64_t)buf_size(&all.result));

@@ -62,6 +62,21 @@ static double arcsine(double x)
     return M_PI_2 - (2 * small_arcsine(x < 1 ? sqrt((1 - x) / 2) : 0) - HALF_PI_REST);
 }
 
+static double sine(double x)
+{
+    return x < 0 ? -sine_of_magnitude(x) : sine_of_magnitude(x);
+}
+
+/* As atan2, in degrees. The arcsine is taken of the shorter side, where it is precise. */
+static double angle_of(double y, double x)
+{
+    const double length = sqrt(x * x + y * y);
+    const double least = length > 0 ? arcsine(fmin(fabs(x), fabs(y)) / length) : 0;
+    const double acute = fabs(y) <= fabs(x) ? least : M_PI_2 - least;
+    const double degrees = (x < 0 ? M_PI - acute : acute) / RADIANS_PER_DEGREE;
+    return y < 0 ? -degrees : degrees;
+}
+
 double geo_latitude_distance(double from, double to)
 {
     return EARTH_RADIUS_M * fabs(to * RADIANS_PER_DEGREE - from * RADIANS_PER_DEGREE);
@@ -95,4 +110,19 @@ double geo_longitude_span(double meters, double latitude)
     const double ratio =
         sine_of_magnitude(meters / EARTH_RADIUS_M) / cosine(latitude * RADIANS_PER_DEGREE);
     return arcsine(ratio) / RADIANS_PER_DEGREE;
+}
+
+struct geo_point geo_centroid(const struct geo_point *points, size_t count)
+{
+    double x = 0;
+    double y = 0;
+    double z = 0;
+    for (size_t i = 0; i < count; i++) {
+        const double longitude = points[i].longitude * RADIANS_PER_DEGREE;
+        const double latitude = points[i].latitude * RADIANS_PER_DEGREE;
+        x += cosine(latitude) * cosine(longitude);
+        y += cosine(latitude) * sine(longitude);
+        z += sine(latitude);
+    }
+    return (struct geo_point){angle_of(y, x), angle_of(z, sqrt(x * x + y * y))};
 }

@@ -7,6 +7,8 @@
 #ifndef Q_DB_TYPES_GEO_DISTANCE_H
 #define Q_DB_TYPES_GEO_DISTANCE_H
 
+#include <stddef.h>
+
 /* In degrees. */
 struct geo_point {
     double longitude;
@@ -23,5 +25,7 @@ double geo_latitude_span(double meters);
  * also bounds the difference to a point at this distance in any direction. 180 if the distance
  * reaches a pole. */
 double geo_longitude_span(double meters, double latitude);
+/* Returns the point of the surface above the mean of the points in space. */
+struct geo_point geo_centroid(const struct geo_point *points, size_t count);
 
 #endif

@@ -93,8 +93,49 @@ void geohash_text(struct geo_point point, char out_text[GEOHASH_TEXT_SIZE])
 
 /* ---- shapes ---- */
 
+struct geo_shape geo_polygon(const struct geo_point *vertices, size_t count)
+{
+    struct geo_point low = vertices[0];
+    struct geo_point high = vertices[0];
+    for (size_t i = 1; i < count; i++) {
+        low.longitude = fmin(low.longitude, vertices[i].longitude);
+        low.latitude = fmin(low.latitude, vertices[i].latitude);
+        high.longitude = fmax(high.longitude, vertices[i].longitude);
+        high.latitude = fmax(high.latitude, vertices[i].latitude);
+    }
+    const struct geo_point center = geo_centroid(vertices, count);
+    const struct geo_point corners[] = {
+        low, high, {low.longitude, high.latitude}, {high.longitude, low.latitude}};
+    double radius = 0;
+    for (size_t i = 0; i < sizeof corners / sizeof corners[0]; i++) {
+        radius = fmax(radius, geo_distance(center, corners[i]));
+    }
+    return (struct geo_shape){center, radius, radius, false, vertices, count, low, high};
+}
+
+/* The even-odd rule: a point is inside if an odd number of edges cross its parallel east of it. */
+static bool polygon_contains(const struct geo_shape *shape, struct geo_point point)
+{
+    size_t crossings = 0;
+    struct geo_point before = shape->vertices[shape->vertex_count - 1];
+    for (size_t i = 0; i < shape->vertex_count; i++) {
+        const struct geo_point vertex = shape->vertices[i];
+        if ((vertex.latitude > point.latitude) != (before.latitude > point.latitude)) {
+            const double eastward = (before.longitude - vertex.longitude) *
+                                    (point.latitude - vertex.latitude) /
+                                    (before.latitude - vertex.latitude);
+            crossings += point.longitude < vertex.longitude + eastward;
+        }
+        before = vertex;
+    }
+    return crossings % 2 == 1;
+}
+
 bool geo_shape_contains(const struct geo_shape *shape, struct geo_point point, double *out_distance)
 {
+    if (shape->vertex_count > 0 && !polygon_contains(shape, point)) {
+        return false;
+    }
     const struct geo_point abreast = {shape->center.longitude, point.latitude};
     if (shape->is_box &&
         (geo_latitude_distance(point.latitude, shape->center.latitude) > shape->half_height ||
@@ -102,7 +143,7 @@ bool geo_shape_contains(const struct geo_shape *shape, struct geo_point point, d
         return false;
     }
     *out_distance = geo_distance(shape->center, point);
-    return shape->is_box || *out_distance <= shape->half_width;
+    return shape->is_box || shape->vertex_count > 0 || *out_distance <= shape->half_width;
 }
 
 /* The cells [first, last] that the bounding box of a shape touches. Columns wrap around. */
@@ -115,7 +156,14 @@ struct extent {
 
 static struct extent extent_of(const struct geo_shape *shape, int bits)
 {
-    const struct geo_point center = shape->center;
+    struct geo_point center = shape->center;
+    if (shape->vertex_count > 0) {
+        /* The center of a polygon around a pole can be off the map. */
+        center.latitude = fmax(fmin(center.latitude, GEO_LATITUDE_MAX), -GEO_LATITUDE_MAX);
+        return (struct extent){square_of(center, GEO_LATITUDE_MAX, bits),
+                               square_of(shape->southwest, GEO_LATITUDE_MAX, bits),
+                               square_of(shape->northeast, GEO_LATITUDE_MAX, bits), bits};
+    }
     const double height = geo_latitude_span(shape->half_height);
     const double width =
         geo_longitude_span(shape->half_width, fabs(center.latitude) + (shape->is_box ? height : 0));

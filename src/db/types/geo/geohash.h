@@ -16,12 +16,18 @@
 #define GEOHASH_TEXT_SIZE 11
 #define GEO_RANGES_MAX    36
 
-/* A circle, or a box whose sides follow meridians and parallels. In meters. */
+/* A circle, a box whose sides follow meridians and parallels, or a polygon whose edges are straight
+ * on a map of longitudes and latitudes. Sizes are in meters. */
 struct geo_shape {
     struct geo_point center;
-    double half_width; /* For a circle, both halves are its radius. */
+    double half_width; /* For a circle, both halves are its radius; a polygon fits into it. */
     double half_height;
     bool is_box;
+    /* For a polygon only. */
+    const struct geo_point *vertices; /* Borrowed. */
+    size_t vertex_count;
+    struct geo_point southwest; /* The corners of its bounding box. */
+    struct geo_point northeast;
 };
 
 /* Scores [from, end). */
@@ -37,6 +43,8 @@ struct geo_point geohash_point(double score);
 /* Prints the standard geohash in base 32, whose latitudes reach the poles. */
 void geohash_text(struct geo_point point, char out_text[GEOHASH_TEXT_SIZE]);
 
+/* `count` is at least 1. */
+struct geo_shape geo_polygon(const struct geo_point *vertices, size_t count);
 /* *out_distance is the point's distance from the shape's center. */
 bool geo_shape_contains(const struct geo_shape *shape,
                         struct geo_point point,

@@ -61,6 +61,31 @@ static bool take_shape(struct parser *parser, bool is_box)
     return true;
 }
 
+static bool take_polygon(struct parser *parser)
+{
+    struct geo_query *query = parser->query;
+    int64_t count = 0;
+    if (!bytes_to_int64(*take_operands(parser, 1), &count)) {
+        return parse_refuse(parser->error, "invalid number of vertices");
+    }
+    if (count < 3 || (uint64_t)count > (parser->request->arg_count - parser->at) / 2) {
+        return parse_refuse(parser->error, "GEOSEARCH BYPOLYGON must have at least 3 vertices");
+    }
+    buf_clear(&query->vertices);
+    for (int64_t i = 0; i < count; i++) {
+        struct geo_point vertex;
+        if (!parse_geo_point(take_operands(parser, 2), &vertex, parser->error)) {
+            return false;
+        }
+        buf_append(&query->vertices, bytes_of(&vertex, sizeof vertex));
+    }
+    parser->has_point = true;
+    parser->has_shape = true;
+    query->shape = geo_polygon((const void *)query->vertices.data, (size_t)count);
+    query->unit = 1;
+    return parse_needs_version(parser->request, CLUSTER_VERSION_7, "BYPOLYGON", parser->error);
+}
+
 static bool take_count(struct parser *parser)
 {
     int64_t count = 0;
@@ -77,6 +102,15 @@ static bool take_search_option(struct parser *parser)
     if (query->destination != NULL && take_word(parser, "STOREDIST", 0)) {
         query->options |= GEO_STORES_DISTANCE;
         return true;
+    }
+    /* A polygon is both the center and the shape. */
+    const bool is_polygon = query->shape.vertex_count > 0;
+    const bool has_either = parser->has_point || parser->has_shape || query->member != NULL;
+    if ((is_polygon || !has_either) && take_word(parser, "BYPOLYGON", 2)) {
+        return take_polygon(parser);
+    }
+    if (is_polygon) {
+        return parse_syntax_error(parser->error);
     }
     if (!parser->has_point && take_word(parser, "FROMMEMBER", 1)) {
         query->member = take_operands(parser, 1);
@@ -174,6 +208,7 @@ bool parse_geo_query(const struct request *request,
         is_good = take_option(&parser);
     }
     if (!is_good || !check_options(&parser)) {
+        buf_deinit(&query.vertices);
         return false;
     }
     /* COUNT alone asks for the nearest ones. */

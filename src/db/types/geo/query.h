@@ -2,10 +2,9 @@
 #ifndef Q_DB_TYPES_GEO_QUERY_H
 #define Q_DB_TYPES_GEO_QUERY_H
 
+#include "base/os/buf.h"
 #include "db/request.h"
 #include "db/types/geo/geohash.h"
-
-struct buf;
 
 enum geo_syntax { GEO_RADIUS, GEO_RADIUS_BY_MEMBER, GEO_SEARCH };
 
@@ -27,12 +26,14 @@ struct geo_query {
     const struct bytes *destination; /* NULL = the members are the reply. */
     const struct bytes *member;      /* The member at the center; NULL = `shape` has the center. */
     struct geo_shape shape;
-    double unit;    /* The unit of distances, in meters. */
-    uint64_t count; /* UINT64_MAX = all. */
+    struct buf vertices; /* Owned: the struct geo_point of a polygon. */
+    double unit;         /* The unit of distances, in meters. */
+    uint64_t count;      /* UINT64_MAX = all. */
     unsigned options;
 };
 
-/* The request's operation tells whether it may store. False after appending an error reply. */
+/* The request's operation tells whether it may store. False after appending an error reply.
+ * Otherwise the caller frees `vertices`. */
 bool parse_geo_query(const struct request *request,
                      enum geo_syntax syntax,
                      struct geo_query *out_query,

@@ -44,10 +44,11 @@ static double distance_at(const struct search *search, size_t index)
 static void search_range(struct search *search, struct geo_range range)
 {
     const uint64_t most = (search->query.options & GEO_ANY) != 0 ? search->query.count : UINT64_MAX;
+    const uint64_t steps = WORK_DISTANCE + search->query.shape.vertex_count;
     struct zset_member member;
     for (uint64_t rank = zset_count_below(&search->source, range.from, false);
          search->count < most && zset_at(&search->source, rank, &member) &&
-         member.score < range.end && work_read(&search->work, WORK_DISTANCE, member.name.size);
+         member.score < range.end && work_read(&search->work, steps, member.name.size);
          rank++) {
         double distance = 0;
         if (geo_shape_contains(&search->query.shape, geohash_point(member.score), &distance)) {
@@ -149,34 +150,44 @@ static int store_hits(struct search *search, const char *event, struct buf *repl
     return zset_close(&target);
 }
 
+/* The source is open. */
+static int search_source(struct search *search,
+                         const struct request *request,
+                         enum geo_syntax syntax,
+                         struct buf *reply)
+{
+    struct geo_query *query = &search->query;
+    if (query->member != NULL && zset_count(&search->source) > 0 &&
+        !geo_locate(&search->source, *query->member, &query->shape.center)) {
+        reply_error(reply, "ERR", "could not decode requested zset member");
+        return Q_OK;
+    }
+    find_hits(search);
+    if (work_is_spent(&search->work)) {
+        work_refuse(&search->work, reply);
+    } else if (query->destination != NULL) {
+        return store_hits(search, syntax == GEO_SEARCH ? "geosearchstore" : "georadiusstore",
+                          reply);
+    } else {
+        reply_hits(search, op_writes(request->op) ? WRITE_REPLY_SIZE_MAX : REPLY_SIZE_MAX, reply);
+    }
+    return Q_OK;
+}
+
 static int run_search(struct machine *machine,
                       const struct request *request,
                       enum geo_syntax syntax,
                       struct buf *reply)
 {
     struct search search = {.work = {.machine = machine}};
-    struct geo_query *query = &search.query;
-    if (!parse_geo_query(request, syntax, query, reply)) {
+    if (!parse_geo_query(request, syntax, &search.query, reply)) {
         return Q_OK;
     }
-    if (!zset_open(&search.source, machine, query->source, reply)) {
-        return zset_close(&search.source);
-    }
-    if (query->member != NULL && zset_count(&search.source) > 0 &&
-        !geo_locate(&search.source, *query->member, &query->shape.center)) {
-        reply_error(reply, "ERR", "could not decode requested zset member");
-        return zset_close(&search.source);
-    }
-    find_hits(&search);
-    int err = Q_OK;
-    if (work_is_spent(&search.work)) {
-        work_refuse(&search.work, reply);
-    } else if (query->destination != NULL) {
-        err =
-            store_hits(&search, syntax == GEO_SEARCH ? "geosearchstore" : "georadiusstore", reply);
-    } else {
-        reply_hits(&search, op_writes(request->op) ? WRITE_REPLY_SIZE_MAX : REPLY_SIZE_MAX, reply);
-    }
+    work_add(machine, WORK_DISTANCE * search.query.shape.vertex_count, 0);
+    const int err = zset_open(&search.source, machine, search.query.source, reply)
+                        ? search_source(&search, request, syntax, reply)
+                        : Q_OK;
+    buf_deinit(&search.query.vertices);
     buf_deinit(&search.hits);
     const int source_err = zset_close(&search.source);
     return source_err != Q_OK ? source_err : err;

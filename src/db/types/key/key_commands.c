@@ -139,9 +139,12 @@ int key_rename(struct machine *machine, const struct request *request, struct bu
 static int delete_if(struct string *string, const void *parsed, struct buf *reply)
 {
     const struct request *request = parsed;
-    bool is_equal = false;
-    const int err = string_equals(string, request->args[1], &is_equal);
-    const bool does = string->value.exists && is_equal != (request->b == CONDITION_NOT);
+    if (!string_can_compare(string, request->b, request->args[1], reply)) {
+        return Q_OK;
+    }
+    bool does = false;
+    const int err =
+        string->value.exists ? string_meets(string, request->b, request->args[1], &does) : Q_OK;
     reply_integer(reply, does);
     return err == Q_OK && does ? key_remove(string->machine, string->key, &string->value) : err;
 }
@@ -236,15 +239,14 @@ bool parse_delex(struct parse *parse)
     if (parse->arg_count == 2) {
         return true;
     }
-    const bool differs = bytes_equal_word(parse->args[2], "IFNE");
-    if (parse->arg_count != 4 || (!differs && !bytes_equal_word(parse->args[2], "IFEQ"))) {
+    const int64_t condition = condition_named(parse->args[2]);
+    if (parse->arg_count != 4 || condition < 0) {
         return parse_syntax_error(parse->error);
     }
     parse->args[2] = parse->args[3];
     parse->request->op = OP_DELETE_IF;
     parse->request->arg_count = 2;
-    parse->request->b = differs ? CONDITION_NOT : 0;
-    return true;
+    return parse_condition(parse, condition);
 }
 
 bool parse_memory_usage(struct parse *parse)

@@ -174,8 +174,17 @@ static void write_group(struct dumping *dumping,
                                         group->entries_read});
     write_pending(dumping, stream, group, NULL);
     const struct stream_ranks consumers = stream_consumers(stream, group);
-    struct stream_consumer consumer;
-    rdb_write_length(&dumping->writer, consumers.end - consumers.from);
+    /* In this RDB type every pending entry needs a consumer, so released ones get a placeholder. */
+    struct stream_consumer consumer = {0};
+    const struct pending_run unnamed =
+        stream_pending_in(stream, group, &consumer.name, STREAM_ALL_IDS);
+    const bool needs_placeholder =
+        pending_run_count(&unnamed) > 0 && !stream_consumer_exists(stream, group, &consumer.name);
+    rdb_write_length(&dumping->writer, consumers.end - consumers.from + needs_placeholder);
+    if (needs_placeholder) {
+        rdb_write_consumer(&dumping->writer, &(struct rdb_consumer){.seen_ms = 0});
+        write_pending(dumping, stream, group, &consumer.name);
+    }
     for (uint64_t rank = consumers.from;
          rank < consumers.end && has_room(dumping) && stream_consumer_at(stream, rank, &consumer);
          rank++) {

@@ -1,23 +1,27 @@
-/* Commands that change pending entries: XACK, XCLAIM and XAUTOCLAIM. */
+/* Commands that change pending entries: XACK, XNACK, XCLAIM and XAUTOCLAIM. */
 #include "base/err.h"
 #include "db/machine/machine_private.h"
 #include "db/machine/notify.h"
 #include "db/parse.h"
+#include "db/types/stream/delete.h"
 #include "db/types/stream/group.h"
 
 #define AUTOCLAIM_COUNT_DEFAULT 100
 #define AUTOCLAIM_COUNT_MAX     (INT64_MAX / 16) /* The most that Redis accepts. */
 #define AUTOCLAIM_LOOKS         10 /* Pending entries looked at, for each one asked for. */
 
+static bool refuse_option(const char *command, struct bytes word, struct buf *error)
+{
+    reply_error(error, "ERR", "Unrecognized %s option '%.*s'", command, (int)word.size,
+                word.size > 0 ? (const char *)word.data : "");
+    return false;
+}
+
 int stream_acknowledge(struct machine *machine, const struct request *request, struct buf *reply)
 {
     struct stream_group group;
-    stream_id id = 0;
-    bool is_good = parse_stream_name(request->args[1], &group.name, reply);
-    for (size_t i = 2; i < request->arg_count && is_good; i++) {
-        is_good = parse_stream_id(request->args[i], &id, reply);
-    }
-    if (!is_good) {
+    if (!parse_stream_name(request->args[1], &group.name, reply) ||
+        !check_stream_ids(request->args + 2, request->arg_count - 2, reply)) {
         return Q_OK;
     }
     notify_no_event(machine);
@@ -25,6 +29,7 @@ int stream_acknowledge(struct machine *machine, const struct request *request, s
     if (stream_open(&stream, machine, request->args[0], reply)) {
         int64_t count = 0;
         for (size_t i = 2; i < request->arg_count; i++) {
+            stream_id id = 0;
             count += stream_id_from_text(request->args[i], &id) &&
                      stream_pending_remove(&stream, &group, id);
         }
@@ -32,6 +37,123 @@ int stream_acknowledge(struct machine *machine, const struct request *request, s
     }
     return stream_close(&stream);
 }
+
+/* ---- XNACK ---- */
+
+enum release_mode { RELEASE_SILENT, RELEASE_FAIL, RELEASE_FATAL, RELEASE_UNKNOWN };
+
+struct release {
+    struct stream_group group;
+    const struct bytes *ids;
+    size_t id_count;
+    int64_t deliveries; /* The delivery count to set; negative = the mode decides. */
+    enum release_mode mode;
+    bool is_forced;
+};
+
+/* Parses the option at args[*at], and advances *at past it. */
+static bool parse_release_option(const struct request *request,
+                                 size_t *at,
+                                 struct release *release,
+                                 struct buf *error)
+{
+    const struct bytes word = request->args[(*at)++];
+    const bool has_value = *at < request->arg_count;
+    if (bytes_equal_word(word, "FORCE")) {
+        release->is_forced = true;
+        return true;
+    }
+    if (has_value && bytes_equal_word(word, "RETRYCOUNT")) {
+        return parse_integer(request->args[(*at)++], &release->deliveries, error) &&
+               (release->deliveries >= 0 ||
+                parse_refuse(error, "Invalid RETRYCOUNT value, must be >= 0"));
+    }
+    if (!has_value || !bytes_equal_word(word, "IDS")) {
+        return refuse_option("XNACK", word, error);
+    }
+    int64_t count = 0;
+    if (!bytes_to_int64(request->args[(*at)++], &count) || count < 1) {
+        return parse_refuse(error, "numids must be a positive integer");
+    }
+    if ((uint64_t)count > request->arg_count - *at) {
+        return parse_refuse(error, "number of IDs doesn't match numids");
+    }
+    release->ids = request->args + *at;
+    release->id_count = (size_t)count;
+    *at += release->id_count;
+    return true;
+}
+
+static bool parse_release(const struct request *request, struct release *release, struct buf *error)
+{
+    static const char *const modes[] = {"SILENT", "FAIL", "FATAL"};
+    while (!bytes_equal_word(request->args[2], modes[release->mode])) {
+        if (++release->mode == RELEASE_UNKNOWN) {
+            return parse_refuse(error, "mode must be SILENT, FAIL, or FATAL");
+        }
+    }
+    for (size_t at = 3; at < request->arg_count;) {
+        if (!parse_release_option(request, &at, release, error)) {
+            return false;
+        }
+    }
+    return (release->ids != NULL || parse_refuse(error, "syntax error, expected IDS keyword")) &&
+           check_stream_ids(release->ids, release->id_count, error) &&
+           parse_stream_name(request->args[1], &release->group.name, error);
+}
+
+/* Returns false if the entry is not pending, and FORCE does not make it so. */
+static bool release_id(struct stream *stream, const struct release *release, stream_id id)
+{
+    struct stream_pending pending = {.id = id};
+    struct stream_entry entry;
+    if (!stream_pending_find(stream, &release->group, id, &pending) &&
+        (!release->is_forced || !stream_entry_find(stream, id, &entry))) {
+        return false;
+    }
+    if (release->deliveries >= 0 || release->mode == RELEASE_FATAL) {
+        pending.deliveries = release->deliveries >= 0 ? release->deliveries : INT64_MAX;
+    } else if (release->mode == RELEASE_SILENT && pending.deliveries > 0) {
+        pending.deliveries--;
+    }
+    stream_time_index_build(stream, &release->group);
+    const struct pending_run released = stream_pending_until(stream, &release->group, -1);
+    struct stream_pending last;
+    pending.owner.size = 0;
+    pending.delivered_ms =
+        stream_pending_at(stream, &released, pending_run_count(&released) - 1, &last)
+            ? last.delivered_ms + (last.delivered_ms < RELEASE_ORDER_LIMIT - 1)
+            : 0;
+    stream_pending_put(stream, &release->group, &pending);
+    return true;
+}
+
+int stream_release(struct machine *machine, const struct request *request, struct buf *reply)
+{
+    struct release release = {.deliveries = -1};
+    if (!parse_release(request, &release, reply)) {
+        return Q_OK;
+    }
+    notify_no_event(machine);
+    struct stream stream;
+    if (stream_open(&stream, machine, request->args[0], reply) &&
+        stream_group_require(&stream, &release.group, NO_KEY_OR_GROUP, reply) &&
+        stream_time_index_fits(&stream, &release.group, reply)) {
+        struct work work = {.machine = machine};
+        int64_t count = 0;
+        for (size_t i = 0; i < release.id_count && work_write(&work, 3 * release.group.name.size);
+             i++) {
+            stream_id id = 0;
+            count += stream_id_from_text(release.ids[i], &id) && release_id(&stream, &release, id);
+        }
+        if (stream_work_fits(&stream, &work, buf_size(reply), reply)) {
+            reply_integer(reply, count);
+        }
+    }
+    return stream_close(&stream);
+}
+
+/* ---- claims ---- */
 
 struct claim {
     struct stream_group group;
@@ -48,6 +170,7 @@ struct claim {
     bool is_time_relative;
     bool is_forced;
     bool wants_ids_only;
+    bool takes_released; /* Whatever idle_min_ms is. */
 };
 
 typedef void (*claim_fn)(struct stream *stream, struct claim *claim, struct buf *reply);
@@ -72,6 +195,7 @@ static int run_claim(struct machine *machine,
         return Q_OK;
     }
     notify_no_event(machine);
+    claim->takes_released = request->b == STREAM_KNOWS_RELEASED;
     const size_t start = buf_size(reply);
     struct stream stream;
     if (stream_open(&stream, machine, request->args[0], reply) &&
@@ -93,6 +217,7 @@ static bool is_idle(const struct stream *stream,
                     const struct stream_pending *pending)
 {
     return claim->idle_min_ms <= 0 ||
+           (claim->takes_released && stream_pending_is_released(pending)) ||
            stream_now_ms(stream) - pending->delivered_ms >= claim->idle_min_ms;
 }
 
@@ -155,9 +280,7 @@ static bool parse_claim_option(const struct request *request,
             return parse_stream_id(value, &claim->id, error);
         }
     }
-    reply_error(error, "ERR", "Unrecognized XCLAIM option '%.*s'", (int)word.size,
-                word.size > 0 ? (const char *)word.data : "");
-    return false;
+    return refuse_option("XCLAIM", word, error);
 }
 
 static bool parse_claim(const struct request *request, struct claim *claim, struct buf *error)

@@ -186,17 +186,6 @@ uint64_t stream_remove_acknowledged(struct stream *stream,
 
 /* ---- XDEL ---- */
 
-static bool check_ids(const struct bytes *ids, size_t count, struct buf *error)
-{
-    stream_id id = 0;
-    for (size_t i = 0; i < count; i++) {
-        if (!parse_stream_id(ids[i], &id, error)) {
-            return false;
-        }
-    }
-    return true;
-}
-
 static bool delete_entry(struct stream *stream, stream_id id)
 {
     const bool is_deleted = stream_entry_remove(stream, id);
@@ -208,7 +197,7 @@ static bool delete_entry(struct stream *stream, stream_id id)
 
 int stream_delete(struct machine *machine, const struct request *request, struct buf *reply)
 {
-    if (!check_ids(request->args + 1, request->arg_count - 1, reply)) {
+    if (!check_stream_ids(request->args + 1, request->arg_count - 1, reply)) {
         return Q_OK;
     }
     struct stream stream;
@@ -256,7 +245,7 @@ static bool parse_deletion(const struct request *request,
         deletion->id_count = (size_t)count;
         at += deletion->id_count;
     }
-    return check_ids(deletion->ids, deletion->id_count, error);
+    return check_stream_ids(deletion->ids, deletion->id_count, error);
 }
 
 static enum outcome delete_one(struct group_walk walk,
@@ -291,7 +280,7 @@ static void delete_all(struct stream *stream, const struct deletion *deletion, s
     reply_array(reply, deletion->id_count);
     for (size_t i = 0; i < deletion->id_count && !work_is_spent(&work); i++) {
         stream_id id = 0;
-        (void)stream_id_from_text(deletion->ids[i], &id); /* check_ids has accepted it. */
+        (void)stream_id_from_text(deletion->ids[i], &id); /* check_stream_ids has accepted it. */
         reply_integer(reply, delete_one(groups, deletion, id));
     }
     if (stream_work_fits(stream, &work, start, reply) && stream_length(stream) < length) {

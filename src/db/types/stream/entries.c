@@ -2,7 +2,7 @@
 #include "base/err.h"
 #include "db/machine/machine_private.h"
 #include "db/machine/notify.h"
-#include "db/types/encodings.h"
+#include "db/parse.h"
 #include "db/types/stream/delete.h"
 
 #define TRIM_LIMIT_DEFAULT 10000 /* The default LIMIT of an approximate trim ("~"). */
@@ -62,6 +62,8 @@ static bool parse_trim(const struct request *request,
             trim->has_limit = true;
             *at += 2;
         } else if (delete_policy_take(word, &trim->policy)) {
+            is_good =
+                parse_needs_version(request, CLUSTER_VERSION_5, "KEEPREF, DELREF or ACKED", error);
             (*at)++;
         } else {
             break;
@@ -300,22 +302,6 @@ int stream_add(struct machine *machine, const struct request *request, struct bu
         add_entry(&stream, &addition, reply);
     }
     return stream_close(&stream);
-}
-
-bool parse_trim_before_version_5(struct parse *parse)
-{
-    if (parse->command->id != CMD_XADD && parse->command->id != CMD_XTRIM) {
-        return true;
-    }
-    /* The options of XTRIM are a subset of those of XADD. */
-    struct addition addition = {0};
-    struct buf error = {0};
-    size_t at = 1;
-    (void)parse_options(parse->request, &at, &addition, &error); /* The command reports errors. */
-    buf_deinit(&error);
-    return addition.trim.policy == DELETE_DEFAULT ||
-           parse_refuse(parse->error, "KEEPREF, DELREF or ACKED needs cluster version 5: run "
-                                      "`quorate upgrade finalize` first");
 }
 
 /* ---- XSETID ---- */

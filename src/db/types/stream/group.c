@@ -14,6 +14,14 @@
  * version 3 on. */
 #define CONSUMER_UNUSED 1
 
+/* In a key of STREAM_OWNED, in place of the size of a consumer's name: the row belongs to the time
+ * index. The key that ends here marks that the group has one. */
+#define TIME_INDEX_TAG 0xffff
+/* The bytes of a row of the time index besides the group's name, and the most that one command
+ * builds. */
+#define TIME_INDEX_ROW_SIZE  (2 + 2 + 8 + STREAM_ID_SIZE)
+#define TIME_INDEX_BUILD_MAX ((uint64_t)32 * 1024 * 1024)
+
 #define NAME_SHOWN_MAX 200 /* Bytes of a name quoted in an error. */
 
 /* A key or a value under construction. Do not copy the struct: `w` points into `data`. */
@@ -433,6 +441,40 @@ static bool pending_decode(struct tree_entry entry,
            out_pending->deliveries >= 0;
 }
 
+static struct bytes time_index_marker(struct row *row, const struct stream_group *group)
+{
+    write_name(row_begin(row), &group->name);
+    write_u16(&row->w, TIME_INDEX_TAG);
+    return row_bytes(row);
+}
+
+static struct bytes time_index_key(struct row *row,
+                                   const struct stream_group *group,
+                                   uint64_t order,
+                                   stream_id id)
+{
+    (void)time_index_marker(row, group);
+    write_u64(&row->w, __builtin_bswap64(order));
+    stream_id_write(&row->w, id);
+    return row_bytes(row);
+}
+
+static uint64_t time_order_of(const struct stream_pending *pending)
+{
+    return (uint64_t)pending->delivered_ms +
+           (stream_pending_is_released(pending) ? 0 : RELEASE_ORDER_LIMIT);
+}
+
+static void time_index_put(struct stream *stream,
+                           const struct stream_group *group,
+                           const struct stream_pending *pending)
+{
+    struct row key;
+    (void)tree_put(tree_of(stream, STREAM_OWNED),
+                   time_index_key(&key, group, time_order_of(pending), pending->id),
+                   bytes_of(NULL, 0));
+}
+
 struct pending_run stream_pending_in(struct stream *stream,
                                      const struct stream_group *group,
                                      const struct stream_name *owner,
@@ -464,9 +506,9 @@ bool stream_pending_at(struct stream *stream,
     if (run->tree == STREAM_PENDING) {
         return pending_decode(entry, &name, out_pending) || stream_corrupt(stream);
     }
+    /* Every key of a run ends with an id. */
     struct reader key = reader_of(entry.key);
-    read_name(&key, &name);
-    read_name(&key, &name);
+    (void)read_bytes(&key, entry.key.size - STREAM_ID_SIZE);
     return stream_pending_find(stream, run->group, stream_id_read(&key), out_pending) ||
            stream_corrupt(stream);
 }
@@ -495,6 +537,12 @@ void stream_pending_put(struct stream *stream,
     const bool has_old = stream_pending_find(stream, group, pending->id, &old);
     const bool keeps_owner =
         has_old && bytes_equal(stream_name_bytes(&old.owner), stream_name_bytes(&pending->owner));
+    if (stream_has_time_index(stream, group)) {
+        if (has_old) {
+            stream_time_index_remove(stream, group, &old);
+        }
+        time_index_put(stream, group, pending);
+    }
     if (has_old && !keeps_owner) {
         (void)tree_remove(owned, pending_key(&key, group, &old.owner, old.id));
     }
@@ -518,6 +566,9 @@ bool stream_pending_remove(struct stream *stream, const struct stream_group *gro
     if (!stream_pending_find(stream, group, id, &old)) {
         return false;
     }
+    if (stream_has_time_index(stream, group)) {
+        stream_time_index_remove(stream, group, &old);
+    }
     (void)tree_remove(tree_of(stream, STREAM_OWNED), pending_key(&key, group, &old.owner, id));
     (void)tree_remove(tree_of(stream, STREAM_PENDING), pending_key(&key, group, NULL, id));
     stream->is_changed = true;
@@ -533,13 +584,22 @@ bool stream_consumer_remove(struct stream *stream,
     const struct pending_run own = stream_pending_in(stream, group, consumer, STREAM_ALL_IDS);
     struct row key;
     *out_count = pending_run_count(&own);
+    /* The time index follows the rows of `own`, so removing from it keeps their ranks. */
+    const bool is_indexed = stream_has_time_index(stream, group);
     if (*out_count == pending_run_count(&all)) {
+        if (is_indexed) {
+            remove_ranks(stream, STREAM_OWNED,
+                         stream_pending_until(stream, group, INT64_MAX).ranks);
+        }
         remove_ranks(stream, STREAM_PENDING, all.ranks);
     } else if (*out_count > STREAM_ITEMS_MAX) {
         return false;
     } else {
         struct stream_pending pending;
         for (uint64_t i = 0; stream_pending_at(stream, &own, i, &pending); i++) {
+            if (is_indexed) {
+                stream_time_index_remove(stream, group, &pending);
+            }
             (void)tree_remove(tree_of(stream, STREAM_PENDING),
                               pending_key(&key, group, NULL, pending.id));
         }
@@ -550,6 +610,79 @@ bool stream_consumer_remove(struct stream *stream,
     }
     return true;
 }
+
+/* ---- the time index ---- */
+
+bool stream_has_time_index(struct stream *stream, const struct stream_group *group)
+{
+    /* Without any time index, both trees have one row for each pending entry. */
+    struct tree *owned = tree_of(stream, STREAM_OWNED);
+    struct row key;
+    return tree_count(owned) > tree_count(tree_of(stream, STREAM_PENDING)) &&
+           tree_find(owned, time_index_marker(&key, group), NULL, NULL);
+}
+
+bool stream_time_index_fits(struct stream *stream,
+                            const struct stream_group *group,
+                            struct buf *reply)
+{
+    if (stream_has_time_index(stream, group)) {
+        return true;
+    }
+    const struct pending_run all = stream_pending_in(stream, group, NULL, STREAM_ALL_IDS);
+    const uint64_t count_max = TIME_INDEX_BUILD_MAX / (TIME_INDEX_ROW_SIZE + group->name.size);
+    if (pending_run_count(&all) > count_max) {
+        reply_error(reply, "TOOBIG",
+                    "a group may have at most %llu pending entries at its first XNACK or CLAIM; "
+                    "acknowledge some first",
+                    (unsigned long long)count_max);
+    }
+    return pending_run_count(&all) <= count_max;
+}
+
+void stream_time_index_build(struct stream *stream, const struct stream_group *group)
+{
+    if (stream_has_time_index(stream, group)) {
+        return;
+    }
+    struct row key;
+    (void)tree_put(tree_of(stream, STREAM_OWNED), time_index_marker(&key, group),
+                   bytes_of(NULL, 0));
+    const struct pending_run all = stream_pending_in(stream, group, NULL, STREAM_ALL_IDS);
+    struct stream_pending pending;
+    for (uint64_t i = 0; stream_pending_at(stream, &all, i, &pending); i++) {
+        work_add(stream->machine, WORK_WRITE, group->name.size);
+        time_index_put(stream, group, &pending);
+    }
+    stream->is_changed = true;
+}
+
+void stream_time_index_remove(struct stream *stream,
+                              const struct stream_group *group,
+                              const struct stream_pending *pending)
+{
+    struct row key;
+    (void)tree_remove(tree_of(stream, STREAM_OWNED),
+                      time_index_key(&key, group, time_order_of(pending), pending->id));
+    stream->is_changed = true;
+}
+
+struct pending_run stream_pending_until(struct stream *stream,
+                                        const struct stream_group *group,
+                                        int64_t until_ms)
+{
+    const uint64_t order = (uint64_t)(until_ms < 0 ? -1 : until_ms) + RELEASE_ORDER_LIMIT;
+    struct row first;
+    struct row last;
+    work_add(stream->machine, WORK_ROW, 0);
+    return (struct pending_run){
+        .group = group,
+        .tree = STREAM_OWNED,
+        .ranks = ranks_between(tree_of(stream, STREAM_OWNED), time_index_key(&first, group, 0, 0),
+                               time_index_key(&last, group, order, STREAM_ID_MAX))};
+}
+
+/* ---- restoring ---- */
 
 bool stream_group_restore(struct stream *stream, enum stream_tree tree, struct tree_entry entry)
 {

@@ -33,6 +33,15 @@ struct stream_pending {
     struct stream_name owner;
 };
 
+/* An entry that XNACK has released has an owner with the empty name. Its `delivered_ms` is below
+ * this limit, and gives the order of releases (docs/decisions/0201). */
+#define RELEASE_ORDER_LIMIT (INT64_C(1) << 36)
+
+static inline bool stream_pending_is_released(const struct stream_pending *pending)
+{
+    return pending->owner.size == 0 && pending->delivered_ms < RELEASE_ORDER_LIMIT;
+}
+
 static inline struct bytes stream_name_bytes(const struct stream_name *name)
 {
     return bytes_of(name->data, name->size);
@@ -103,7 +112,8 @@ bool stream_consumer_remove(struct stream *stream,
                             const struct stream_name *consumer,
                             uint64_t *out_count);
 
-/* A run of the pending entries of a group, or of one of its consumers, in the order of ids. */
+/* A run of the pending entries of a group, or of one of its consumers, in the order of ids; or
+ * a run of its time index. */
 struct pending_run {
     const struct stream_group *group; /* Borrowed. */
     struct stream_ranks ranks;
@@ -139,6 +149,27 @@ void stream_pending_put(struct stream *stream,
                         const struct stream_group *group,
                         const struct stream_pending *pending);
 bool stream_pending_remove(struct stream *stream, const struct stream_group *group, stream_id id);
+
+/* A group's *time index* has its released entries in the order of release, and then its other
+ * pending entries by time of delivery. It is built when XNACK or XREADGROUP CLAIM first needs it,
+ * so that other groups do not pay for it. Needs cluster version 7. */
+
+bool stream_has_time_index(struct stream *stream, const struct stream_group *group);
+/* Whether the group has a time index, or one command can build it. If not, replies TOOBIG. */
+bool stream_time_index_fits(struct stream *stream,
+                            const struct stream_group *group,
+                            struct buf *reply);
+/* Does nothing if the group has a time index. */
+void stream_time_index_build(struct stream *stream, const struct stream_group *group);
+/* Removes a pending entry from the time index alone, until it is stored again. */
+void stream_time_index_remove(struct stream *stream,
+                              const struct stream_group *group,
+                              const struct stream_pending *pending);
+/* Returns the start of the time index: the released entries, and those that were delivered up to
+ * `until_ms`, which may be negative. */
+struct pending_run stream_pending_until(struct stream *stream,
+                                        const struct stream_group *group,
+                                        int64_t until_ms);
 
 /* Stores an entry copied from the STREAM_GROUPS or STREAM_PENDING tree of another stream. Returns
  * false if the entry is malformed. The group and consumer that it refers to may be restored

@@ -122,6 +122,17 @@ static bool parse_end(struct bytes text, bool is_last, stream_id *out_id, struct
     return true;
 }
 
+bool check_stream_ids(const struct bytes *ids, size_t count, struct buf *error)
+{
+    stream_id id = 0;
+    for (size_t i = 0; i < count; i++) {
+        if (!parse_stream_id(ids[i], &id, error)) {
+            return false;
+        }
+    }
+    return true;
+}
+
 bool parse_stream_interval(struct bytes first,
                            struct bytes last,
                            struct stream_interval *out_interval,

@@ -36,6 +36,7 @@ bool stream_id_from_text(struct bytes text, stream_id *out_id);
 
 /* The parse_ functions below return false after appending an error reply. */
 bool parse_stream_id(struct bytes text, stream_id *out_id, struct buf *error);
+bool check_stream_ids(const struct bytes *ids, size_t count, struct buf *error);
 /* Like parse_stream_id, but also accepts "-" and "+" for the least and the greatest id. */
 bool parse_stream_position(struct bytes text, stream_id *out_id, struct buf *error);
 /* Parses the two ends of a range. Each is a position, or "(" and an id that is excluded. An end

@@ -18,20 +18,22 @@ struct report {
     uint64_t item_count;
     const char *refusal; /* Error text once a work limit is exceeded; else NULL. */
     bool has_consumer;
+    bool knows_released;
     bool tells_activity; /* Include the activity fields that Redis 7.2 added. */
 };
 
 typedef void (*report_fn)(struct report *report);
 
 static int run_report(struct machine *machine,
-                      struct bytes key,
+                      const struct request *request,
                       struct report *report,
                       report_fn work,
                       struct buf *reply)
 {
     report->reply = reply;
     report->start = buf_size(reply);
-    if (stream_open(&report->stream, machine, key, reply)) {
+    report->knows_released = request->b == STREAM_KNOWS_RELEASED;
+    if (stream_open(&report->stream, machine, request_first_key(request), reply)) {
         work(report);
         if (report->refusal != NULL) {
             stream_refuse_too_big(&report->stream, report->start, report->refusal, reply);
@@ -63,6 +65,22 @@ static int64_t idle_ms(const struct report *report, int64_t since_ms)
     return now_ms > since_ms ? now_ms - since_ms : 0;
 }
 
+static bool is_released(const struct report *report, const struct stream_pending *pending)
+{
+    return report->knows_released && stream_pending_is_released(pending);
+}
+
+/* Leaves out the placeholder that RESTORE and imports create as the owner of released entries. */
+static struct stream_ranks consumers_of(struct report *report)
+{
+    struct stream_ranks ranks = stream_consumers(&report->stream, &report->group);
+    struct stream_consumer first;
+    ranks.from += report->knows_released && ranks.from < ranks.end &&
+                  stream_consumer_at(&report->stream, ranks.from, &first) && first.name.size == 0 &&
+                  first.seen_ms == 0;
+    return ranks;
+}
+
 static struct pending_run pending_of(struct report *report, const struct stream_name *owner)
 {
     return stream_pending_in(&report->stream, &report->group, owner, STREAM_ALL_IDS);
@@ -78,7 +96,7 @@ static int64_t pending_count(struct report *report, const struct stream_name *ow
 
 static void reply_owners(struct report *report)
 {
-    const struct stream_ranks ranks = stream_consumers(&report->stream, &report->group);
+    const struct stream_ranks ranks = consumers_of(report);
     const uint64_t count = admit_items(report, ranks.end - ranks.from);
     struct buf owners = {0};
     size_t owner_count = 0;
@@ -158,8 +176,9 @@ static void list_pending(struct report *report)
             report->refusal = "XPENDING would look at more than 1000000 entries; narrow the range";
             break;
         }
-        const int64_t age_ms = idle_ms(report, pending.delivered_ms);
-        if (age_ms >= report->idle_min_ms) {
+        const int64_t age_ms =
+            is_released(report, &pending) ? -1 : idle_ms(report, pending.delivered_ms);
+        if (age_ms < 0 || age_ms >= report->idle_min_ms) {
             reply_pending(&pending, true, age_ms, &listed);
             count++;
         }
@@ -199,8 +218,8 @@ int stream_list_pending(struct machine *machine, const struct request *request, 
         (!is_summary && !parse_listing(request, &report, reply))) {
         return Q_OK;
     }
-    return run_report(machine, request->args[0], &report,
-                      is_summary ? summarize_pending : list_pending, reply);
+    return run_report(machine, request, &report, is_summary ? summarize_pending : list_pending,
+                      reply);
 }
 
 /* ---- XINFO: args[0] is the subcommand, and args[1] the key ---- */
@@ -230,13 +249,14 @@ static void describe_pending(struct report *report, const struct stream_name *ow
     for (uint64_t i = 0;
          i < count && has_room(report) && stream_pending_at(&report->stream, &run, i, &pending);
          i++) {
-        reply_pending(&pending, owner == NULL, pending.delivered_ms, report->reply);
+        reply_pending(&pending, owner == NULL,
+                      is_released(report, &pending) ? 0 : pending.delivered_ms, report->reply);
     }
 }
 
 static void describe_consumers(struct report *report, bool is_full)
 {
-    const struct stream_ranks ranks = stream_consumers(&report->stream, &report->group);
+    const struct stream_ranks ranks = consumers_of(report);
     const uint64_t count = admit_items(report, ranks.end - ranks.from);
     reply_array(report->reply, count);
     struct stream_consumer consumer;
@@ -296,7 +316,7 @@ static void describe_groups(struct report *report, bool is_full)
             (void)begin_field(report, "consumers");
             describe_consumers(report, true);
         } else {
-            const struct stream_ranks consumers = stream_consumers(stream, &report->group);
+            const struct stream_ranks consumers = consumers_of(report);
             reply_integer(begin_field(report, "consumers"),
                           (int64_t)(consumers.end - consumers.from));
             reply_integer(begin_field(report, "pending"), pending_count(report, NULL));
@@ -317,7 +337,7 @@ int stream_list_consumers(struct machine *machine, const struct request *request
 {
     struct report report = {.tells_activity = request->a != 0};
     return parse_stream_name(request->args[2], &report.group.name, reply)
-               ? run_report(machine, request->args[1], &report, list_consumers, reply)
+               ? run_report(machine, request, &report, list_consumers, reply)
                : Q_OK;
 }
 
@@ -331,7 +351,7 @@ static void list_groups(struct report *report)
 int stream_list_groups(struct machine *machine, const struct request *request, struct buf *reply)
 {
     struct report report = {0};
-    return run_report(machine, request->args[1], &report, list_groups, reply);
+    return run_report(machine, request, &report, list_groups, reply);
 }
 
 /* Appends the first seven fields of XINFO STREAM. Quorate has no radix tree, so the two radix-tree
@@ -406,6 +426,6 @@ int stream_describe(struct machine *machine, const struct request *request, stru
                             .count_max = wanted < 0    ? FULL_COUNT_DEFAULT
                                          : wanted == 0 ? INT64_MAX
                                                        : wanted};
-    return run_report(machine, args[1], &report, is_full ? describe_fully : describe_briefly,
+    return run_report(machine, request, &report, is_full ? describe_fully : describe_briefly,
                       reply);
 }

@@ -12,7 +12,8 @@ struct reading {
     struct stream_name consumer;
     const struct bytes *keys; /* The id arguments follow the keys. */
     size_t key_count;
-    int64_t count_max; /* Limit per stream; 0 or less = no limit. */
+    int64_t count_max;     /* Limit per stream; 0 or less = no limit. */
+    int64_t claim_idle_ms; /* CLAIM; negative = none. */
     struct machine *machine;
     struct buf served; /* The replies of the streams served so far. */
     size_t served_count;
@@ -30,6 +31,19 @@ static bool refuse_in_xread(const char *option, struct buf *error)
     reply_error(error, "ERR",
                 "The %s option is only supported by XREADGROUP. You called XREAD instead.", option);
     return false;
+}
+
+static bool parse_claim(const struct request *request,
+                        struct bytes text,
+                        struct reading *reading,
+                        struct buf *error)
+{
+    if (!bytes_to_int64(text, &reading->claim_idle_ms)) {
+        return parse_refuse(error, "min-idle-time is not an integer or out of range");
+    }
+    return reading->claim_idle_ms >= 0
+               ? parse_needs_version(request, CLUSTER_VERSION_7, "CLAIM", error)
+               : parse_refuse(error, "min-idle-time must be a positive integer");
 }
 
 /* Parses the option at args[*at], and advances *at past it. */
@@ -55,6 +69,11 @@ static bool parse_option(const struct request *request,
         return reading->is_for_group ? parse_stream_name(words[1], &reading->group.name, error) &&
                                            parse_stream_name(words[2], &reading->consumer, error)
                                      : refuse_in_xread("GROUP", error);
+    }
+    if (left >= 2 && bytes_equal_word(words[0], "CLAIM")) {
+        *at += 2;
+        return reading->is_for_group ? parse_claim(request, words[1], reading, error)
+                                     : refuse_in_xread("CLAIM", error);
     }
     if (bytes_equal_word(words[0], "NOACK")) {
         *at += 1;
@@ -137,6 +156,7 @@ static bool parse_reading(const struct request *request, struct reading *reading
 struct batch {
     struct buf entries;
     size_t count;
+    size_t claimed_count; /* The first entries, which were pending before. */
 };
 
 static bool has_room(const struct reading *reading, const struct batch *batch)
@@ -155,19 +175,27 @@ static bool has_room(const struct reading *reading, const struct batch *batch)
            (!reading->is_for_group || reading->delivered + batch->count < STREAM_BATCH_MAX);
 }
 
-/* Appends the entry to the batch. Returns false if it does not fit in the reply of XREADGROUP. */
+/* Appends the entry to the batch. Returns false if it does not fit in the reply of XREADGROUP. With
+ * CLAIM, `before` is the entry's state before this delivery; otherwise it is NULL. */
 static bool add_entry(struct stream *stream,
                       struct reading *reading,
                       const struct stream_entry *entry,
+                      const struct stream_pending *before,
                       struct batch *batch)
 {
-    const size_t before = buf_size(&batch->entries);
-    reply_stream_entry(stream, entry, &batch->entries);
+    const size_t start = buf_size(&batch->entries);
+    reply_array(&batch->entries, before != NULL ? 4 : 2);
+    reply_stream_entry_items(stream, entry, &batch->entries);
+    if (before != NULL) {
+        const int64_t since_ms = stream_pending_is_released(before) ? 0 : before->delivered_ms;
+        reply_integer(&batch->entries, stream_now_ms(stream) - since_ms);
+        reply_integer(&batch->entries, before->deliveries);
+    }
     reading->is_full =
         reading->is_for_group && !reading->reads_batches &&
         buf_size(&reading->served) + buf_size(&batch->entries) > STREAM_DELIVERY_BYTES;
     if (reading->is_full) {
-        buf_chop_to(&batch->entries, before);
+        buf_chop_to(&batch->entries, start);
     }
     return !reading->is_full;
 }
@@ -186,24 +214,67 @@ static void read_after(struct stream *stream,
     }
 }
 
+static void record_delivery(struct stream *stream,
+                            const struct reading *reading,
+                            struct stream_pending *pending)
+{
+    pending->owner = reading->consumer;
+    pending->delivered_ms = stream_now_ms(stream);
+    pending->deliveries += pending->deliveries < INT64_MAX ? 1 : 0;
+    stream_pending_put(stream, &reading->group, pending);
+}
+
+/* Delivers the group's released and idle entries. As in Redis, an id whose entry was deleted stays
+ * pending. It leaves the time index, so that no later read passes over it again. */
+static void deliver_idle(struct stream *stream, struct reading *reading, struct batch *batch)
+{
+    stream_time_index_build(stream, &reading->group);
+    const struct pending_run run = stream_pending_until(
+        stream, &reading->group, stream_now_ms(stream) - reading->claim_idle_ms);
+    struct stream_pending pending;
+    struct stream_entry entry;
+    uint64_t passed = 0;
+    for (; has_room(reading, batch) && passed - batch->count < STREAM_ITEMS_MAX &&
+           stream_pending_at(stream, &run, passed, &pending);
+         passed++) {
+        const bool exists = stream_entry_find(stream, pending.id, &entry);
+        if (exists && !add_entry(stream, reading, &entry, &pending, batch)) {
+            break;
+        }
+        batch->count += exists;
+    }
+    batch->claimed_count = batch->count;
+    /* A delivery moves an entry toward the end of the index. Going backwards keeps the remaining
+     * ranks valid. */
+    for (; passed > 0 && stream_pending_at(stream, &run, passed - 1, &pending); passed--) {
+        if (stream_entry_find(stream, pending.id, &entry)) {
+            record_delivery(stream, reading, &pending);
+        } else {
+            stream_time_index_remove(stream, &reading->group, &pending);
+        }
+    }
+}
+
 static void deliver_new(struct stream *stream, struct reading *reading, struct batch *batch)
 {
     struct stream_group *group = &reading->group;
-    const struct stream_ranks ranks = stream_entries_after(stream, group->last_id);
-    if (ranks.from == ranks.end || reading->only_registers) {
+    struct stream_ranks ranks = stream_entries_after(stream, group->last_id);
+    if (ranks.from == ranks.end) {
         return;
     }
     const stream_id first_id = stream_first_id(stream);
-    struct stream_pending pending = {
-        .delivered_ms = stream_now_ms(stream), .deliveries = 1, .owner = reading->consumer};
+    struct stream_pending pending = {.delivered_ms = stream_now_ms(stream),
+                                     .owner = reading->consumer};
     struct stream_entry entry;
-    while (has_room(reading, batch) && stream_entry_at(stream, ranks.from + batch->count, &entry) &&
-           add_entry(stream, reading, &entry, batch)) {
+    while (
+        has_room(reading, batch) && stream_entry_at(stream, ranks.from++, &entry) &&
+        add_entry(stream, reading, &entry, reading->claim_idle_ms >= 0 ? &pending : NULL, batch)) {
         batch->count++;
         stream_group_advance(stream, first_id, entry.id, group);
         if (!reading->skips_pending) {
             pending.id = entry.id;
-            stream_pending_put(stream, group, &pending);
+            record_delivery(stream, reading, &pending);
+            pending.deliveries = 0;
         }
     }
     stream_group_put(stream, group);
@@ -223,12 +294,10 @@ static void deliver_history(struct stream *stream,
          batch->count++) {
         struct stream_entry entry;
         if (stream_entry_find(stream, pending.id, &entry)) {
-            if (!add_entry(stream, reading, &entry, batch)) {
+            if (!add_entry(stream, reading, &entry, NULL, batch)) {
                 return;
             }
-            pending.delivered_ms = stream_now_ms(stream);
-            pending.deliveries += pending.deliveries < INT64_MAX ? 1 : 0;
-            stream_pending_put(stream, &reading->group, &pending);
+            record_delivery(stream, reading, &pending);
         } else {
             reply_array(&batch->entries, 2);
             reply_stream_id(&batch->entries, pending.id);
@@ -258,10 +327,13 @@ static void serve_stream(struct stream *stream, struct reading *reading, stream_
     }
     if (is_history) {
         deliver_history(stream, reading, after, &batch);
-    } else if (reading->is_for_group) {
-        deliver_new(stream, reading, &batch);
-    } else {
+    } else if (!reading->is_for_group) {
         read_after(stream, reading, after, &batch);
+    } else if (!reading->only_registers) {
+        if (reading->claim_idle_ms >= 0) {
+            deliver_idle(stream, reading, &batch);
+        }
+        deliver_new(stream, reading, &batch);
     }
     const bool is_served = batch.count > 0 || (is_history && !reading->is_full);
     if (is_served) {
@@ -273,7 +345,8 @@ static void serve_stream(struct stream *stream, struct reading *reading, stream_
         reading->delivered += batch.count;
     }
     if (reading->is_for_group) {
-        const bool has_new_pending = batch.count > 0 && !is_history && !reading->skips_pending;
+        const bool has_new_pending =
+            batch.claimed_count > 0 || (batch.count > 0 && !is_history && !reading->skips_pending);
         note_consumer(stream, reading, is_served, has_new_pending);
     }
     buf_deinit(&batch.entries);
@@ -294,6 +367,8 @@ static int visit_streams(struct machine *machine,
         if (stream_open(&stream, machine, reading->keys[i], reply) &&
             (!reading->is_for_group ||
              stream_group_require(&stream, &reading->group, NO_KEY_OR_GROUP_TO_READ, reply)) &&
+            (reading->claim_idle_ms < 0 ||
+             stream_time_index_fits(&stream, &reading->group, reply)) &&
             serves && parse_after(reading, i, &after, reply)) {
             const bool reads_last = wants_last_entry(reading, i) && stream_length(&stream) > 0;
             serve_stream(&stream, reading, reads_last ? stream_top_id(&stream) - 1 : after);
@@ -306,6 +381,7 @@ static int visit_streams(struct machine *machine,
 int stream_read(struct machine *machine, const struct request *request, struct buf *reply)
 {
     struct reading reading = {.machine = machine,
+                              .claim_idle_ms = -1,
                               .is_for_group = op_writes(request->op),
                               .reads_batches = !machine->follows_version_3,
                               .only_registers = request->a == XREADGROUP_ONLY_REGISTERS};

@@ -183,11 +183,18 @@ size_t stream_fields_count(struct bytes fields)
 
 void reply_stream_entry(struct stream *stream, const struct stream_entry *entry, struct buf *reply)
 {
+    reply_array(reply, 2);
+    reply_stream_entry_items(stream, entry, reply);
+}
+
+void reply_stream_entry_items(struct stream *stream,
+                              const struct stream_entry *entry,
+                              struct buf *reply)
+{
     const size_t count = stream_fields_count(entry->fields);
     if (count == 0) {
         (void)stream_corrupt(stream);
     }
-    reply_array(reply, 2);
     reply_stream_id(reply, entry->id);
     reply_array(reply, count);
     struct reader r = reader_of(entry->fields);

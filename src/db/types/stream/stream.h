@@ -2,8 +2,9 @@
  *
  * A stream is a collection of four trees (docs/formats/storage.md): its entries by id; its consumer
  * groups and their consumers; the pending entries of each group by id; and an index of the pending
- * entries by consumer. A rank is a position in a tree. Every count and every range of ids is a
- * difference of ranks, so trimming a stream or destroying a group takes logarithmic time.
+ * entries by consumer and, for some groups, by time. A rank is a position in a tree. Every count
+ * and every range of ids is a difference of ranks, so trimming a stream or destroying a group takes
+ * logarithmic time.
  *
  * Storage errors are sticky, as in collection.h: stream_close returns the first one.
  */
@@ -117,6 +118,10 @@ bool stream_entry_remove(struct stream *stream, stream_id id);
 /* The number of fields and values; 0 when they are malformed. */
 size_t stream_fields_count(struct bytes fields);
 void reply_stream_entry(struct stream *stream, const struct stream_entry *entry, struct buf *reply);
+/* Appends the entry's id and its fields, as two items of an array that the caller has begun. */
+void reply_stream_entry_items(struct stream *stream,
+                              const struct stream_entry *entry,
+                              struct buf *reply);
 /* Replies with an array of the first `count_max` entries of `ranks`, or of the last ones in reverse
  * order. Stops early once the reply is so large that stream_reply_fits will fail. */
 void reply_stream_entries(struct stream *stream,

@@ -1,5 +1,6 @@
 #include "db/types/stream/wait.h"
 
+#include "base/min_max.h"
 #include "db/machine/machine_private.h"
 #include "db/types/stream/group.h"
 
@@ -53,6 +54,38 @@ int stream_count_undelivered(struct machine *machine,
                         (consumer == NULL || (stream_name_set(&name, *consumer) &&
                                               stream_consumer_exists(&stream, &found, &name)));
     *out_count = exists ? count_after(&stream, found.last_id) : -1;
+    return stream_close(&stream);
+}
+
+int stream_count_claimable(struct machine *machine,
+                           struct bytes key,
+                           struct bytes detail,
+                           uint64_t now_ms,
+                           struct supply *out_supply)
+{
+    struct reader r = reader_of(detail);
+    const int64_t idle_min_ms = (int64_t)(read_u64(&r) & INT64_MAX);
+    struct stream stream;
+    struct stream_group group;
+    if (!open_quietly(&stream, machine, key) ||
+        !stream_name_set(&group.name, read_bytes(&r, reader_left(&r))) ||
+        !stream_group_find(&stream, &group)) {
+        *out_supply = (struct supply){.count = WAIT_FAILS};
+        return stream_close(&stream);
+    }
+    const int64_t until_ms =
+        (int64_t)max_u64(now_ms, (uint64_t)stream_now_ms(&stream)) - idle_min_ms;
+    /* Without a time index, any pending entry counts. The attempt then builds the index. */
+    struct pending_run run = stream_has_time_index(&stream, &group)
+                                 ? stream_pending_until(&stream, &group, until_ms)
+                                 : stream_pending_in(&stream, &group, NULL, STREAM_ALL_IDS);
+    const uint64_t count = pending_run_count(&run);
+    struct stream_pending next;
+    run = stream_pending_until(&stream, &group, INT64_MAX);
+    *out_supply = (struct supply){.count = count_after(&stream, group.last_id) + (int64_t)count};
+    if (stream_pending_at(&stream, &run, count, &next)) {
+        out_supply->grows_in_ms = (uint64_t)next.delivered_ms - (uint64_t)until_ms;
+    }
     return stream_close(&stream);
 }
 

@@ -3,6 +3,7 @@
 #ifndef Q_DB_TYPES_STREAM_WAIT_H
 #define Q_DB_TYPES_STREAM_WAIT_H
 
+#include "db/blocking.h"
 #include "db/machine/machine.h"
 
 /* Appends the id that "$" stands for, as text. Appends "0-0" if the key is missing or has another
@@ -21,6 +22,13 @@ int stream_count_undelivered(struct machine *machine,
                              struct bytes group,
                              const struct bytes *consumer,
                              int64_t *out_count);
+/* As wait_supply for WAIT_CLAIM. The count may include entries that were deleted, until a read has
+ * passed over them. */
+int stream_count_claimable(struct machine *machine,
+                           struct bytes key,
+                           struct bytes detail,
+                           uint64_t now_ms,
+                           struct supply *out_supply);
 /* Runs a stream read on the committed rows, even if the key is locked by a transaction or frozen by
  * a slot migration. */
 int stream_read_committed(struct machine *machine, const struct request *read, struct buf *reply);

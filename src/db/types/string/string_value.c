@@ -2,11 +2,15 @@
 
 #include "base/check.h"
 #include "base/err.h"
+#include "base/hash.h"
 #include "base/inline.h"
 #include "base/min_max.h"
 #include "base/os/heap.h"
 #include "db/collection/rows.h"
+#include "db/parse.h"
 #include "db/types/work.h"
+
+#include <stdio.h>
 
 /* Replaces STRING_FLAT_MAX when tests and simulations use small pages, so that their short values
  * get chunked too. */
@@ -81,12 +85,56 @@ int string_view(struct string *string, size_t offset, size_t size, struct bytes 
     return string->chunks->collection.err;
 }
 
-int string_equals(struct string *string, struct bytes other, bool *out_is_equal)
+/* Reads a string in parts, so that a large bitmap is never in memory whole. */
+struct hashing {
+    struct string *string;
+    size_t offset;
+    int err;
+};
+
+static struct bytes next_part(void *context)
 {
-    struct bytes all = {0};
-    const bool may_be = string->value.exists && string->size == other.size;
-    const int err = may_be ? string_view(string, 0, string->size, &all) : Q_OK;
-    *out_is_equal = may_be && bytes_equal(all, other);
+    struct hashing *hashing = context;
+    struct bytes part = {0};
+    hashing->err = string_view(hashing->string, hashing->offset, STRING_FLAT_MAX, &part);
+    hashing->offset += part.size;
+    return hashing->err == Q_OK ? part : (struct bytes){0};
+}
+
+int string_hash(struct string *string, uint64_t *out_hash)
+{
+    struct hashing hashing = {.string = string};
+    work_add(string->machine, 0, string->size);
+    *out_hash = hash_parts_seeded(next_part, &hashing, 0);
+    return hashing.err;
+}
+
+bool string_can_compare(const struct string *string,
+                        int64_t condition,
+                        struct bytes operand,
+                        struct buf *reply)
+{
+    return (condition & CONDITION_DIGEST) == 0 || !string->value.exists ||
+           operand.size == DIGEST_TEXT_SIZE ||
+           parse_refuse(reply, "must be exactly 16 hexadecimal characters");
+}
+
+int string_meets(struct string *string, int64_t condition, struct bytes operand, bool *out_meets)
+{
+    int err = Q_OK;
+    bool is_equal = false;
+    if (string->value.exists && (condition & CONDITION_DIGEST) != 0) {
+        char digest[DIGEST_TEXT_SIZE + 1];
+        uint64_t hash = 0;
+        err = string_hash(string, &hash);
+        (void)snprintf(digest, sizeof digest, "%016llX", (unsigned long long)hash);
+        is_equal = bytes_equal_word(operand, digest);
+    } else if (string->value.exists && string->size == operand.size) {
+        struct bytes all = {0};
+        err = string_view(string, 0, string->size, &all);
+        is_equal = bytes_equal(all, operand);
+    }
+    *out_meets = is_equal != ((condition & CONDITION_NOT) != 0);
     return err;
 }
 

@@ -13,6 +13,7 @@
 /* The longest string that stays in one row when it is edited. A dense HyperLogLog fits. */
 #define STRING_FLAT_MAX    ((size_t)16 * 1024)
 #define COMMAND_CHUNKS_MAX (TRANSACTION_WRITES_MAX / CHUNK_SIZE)
+#define DIGEST_TEXT_SIZE   16
 
 struct string {
     struct machine *machine;
@@ -39,8 +40,16 @@ void string_close(struct string *string);
 
 /* The part of [offset, offset + size) that is inside the string. Borrowed until the next call. */
 int string_view(struct string *string, size_t offset, size_t size, struct bytes *out_part);
-/* Compares the string with `other`. A missing key is not equal to anything. */
-int string_equals(struct string *string, struct bytes other, bool *out_is_equal);
+/* Computes the number that DIGEST prints. */
+int string_hash(struct string *string, uint64_t *out_hash);
+/* Whether string_meets can compare the string with `operand`. If not, appends an error reply. */
+bool string_can_compare(const struct string *string,
+                        int64_t condition,
+                        struct bytes operand,
+                        struct buf *reply);
+/* Compares the string with `operand` by the CONDITION_* bits of `condition`. A missing key is not
+ * equal to anything. */
+int string_meets(struct string *string, int64_t condition, struct bytes operand, bool *out_meets);
 /* Finds the first stored bytes at or after `offset`, up to the end of their chunk. All bytes
  * between `offset` and the piece are zero. If nothing more is stored, the piece is empty and at the
  * string's end. The piece is borrowed until the next call. The string must have no edits. */

@@ -11,6 +11,8 @@
 #include "db/types/string/chunks.h"
 #include "db/types/string/string_value.h"
 
+#include <stdio.h>
+
 const struct type type_string = {.tag = VALUE_STRING,
                                  .tree_tag = VALUE_STRING_TREE,
                                  .name = "string",
@@ -119,10 +121,7 @@ static int set_may_write(const struct request *request, struct string *old, bool
     if (!*out_may || (request->flags & REQUEST_IFEQ) == 0) {
         return Q_OK;
     }
-    bool is_equal = false;
-    const int err = string_equals(old, request->args[2], &is_equal);
-    *out_may = is_equal != (request->b == CONDITION_NOT);
-    return err;
+    return string_meets(old, request->b, request->args[2], out_may);
 }
 
 /* Replaces the old value with the string of a SET. If the new expiry time has already passed, only
@@ -157,11 +156,13 @@ static int set_write(struct machine *machine,
 static int set_over(struct string *old, const struct request *request, struct buf *reply)
 {
     const bool returns_old = (request->flags & REQUEST_RETURN_OLD) != 0;
-    if (old->is_wrong_type && (returns_old || (request->flags & REQUEST_IFEQ) != 0)) {
+    const bool compares = (request->flags & REQUEST_IFEQ) != 0;
+    if (old->is_wrong_type && (returns_old || compares)) {
         reply_wrong_type(reply);
         return Q_OK;
     }
-    if (returns_old && !string_fits_reply(old, old->size, reply)) {
+    if ((compares && !string_can_compare(old, request->b, request->args[2], reply)) ||
+        (returns_old && !string_fits_reply(old, old->size, reply))) {
         return Q_OK;
     }
     bool writes = false;
@@ -217,6 +218,26 @@ static int get_length(struct string *string, const void *parsed, struct buf *rep
 int string_length(struct machine *machine, const struct request *request, struct buf *reply)
 {
     return string_run(machine, request->args[0], get_length, NULL, reply);
+}
+
+static int get_digest(struct string *string, const void *parsed, struct buf *reply)
+{
+    (void)parsed;
+    if (!string->value.exists) {
+        reply_nil(reply);
+        return Q_OK;
+    }
+    char digest[DIGEST_TEXT_SIZE + 1];
+    uint64_t hash = 0;
+    const int err = string_hash(string, &hash);
+    (void)snprintf(digest, sizeof digest, "%016llx", (unsigned long long)hash);
+    reply_bulk(reply, bytes_of_text(digest));
+    return err;
+}
+
+int string_digest(struct machine *machine, const struct request *request, struct buf *reply)
+{
+    return string_run(machine, request->args[0], get_digest, NULL, reply);
 }
 
 /* Returns the size of the part that GETRANGE selects from a string of `string_size` bytes, and its
@@ -340,6 +361,23 @@ int string_set_many(struct machine *machine, const struct request *request, stru
 
 /* ---- parsers (encodings.h) ---- */
 
+int64_t condition_named(struct bytes word)
+{
+    static const char *const names[] = {"IFEQ", "IFNE", "IFDEQ", "IFDNE"};
+    int64_t condition = CONDITION_NOT | CONDITION_DIGEST;
+    while (condition >= 0 && !bytes_equal_word(word, names[condition])) {
+        condition--;
+    }
+    return condition;
+}
+
+bool parse_condition(struct parse *parse, int64_t condition)
+{
+    parse->request->b = condition;
+    return (condition & CONDITION_DIGEST) == 0 ||
+           parse_needs_version(parse->request, CLUSTER_VERSION_7, "IFDEQ or IFDNE", parse->error);
+}
+
 static bool take_version(struct parse *parse, struct bytes text)
 {
     if (version_parse(text, &parse->request->b)) {
@@ -354,6 +392,7 @@ static bool set_option(struct parse *parse, size_t *at)
 {
     const uint32_t conditions = REQUEST_NX | REQUEST_XX | REQUEST_IFEQ | REQUEST_IF_VERSION;
     const struct bytes option = parse->args[(*at)++];
+    const int64_t condition = *at < parse->arg_count ? condition_named(option) : -1;
     uint32_t flag = 0;
     if (bytes_equal_word(option, "GET")) {
         parse->request->flags |= REQUEST_RETURN_OLD;
@@ -363,10 +402,12 @@ static bool set_option(struct parse *parse, size_t *at)
         flag = REQUEST_NX;
     } else if (bytes_equal_word(option, "XX")) {
         flag = REQUEST_XX;
-    } else if (*at < parse->arg_count &&
-               (bytes_equal_word(option, "IFEQ") || bytes_equal_word(option, "IFNE"))) {
+    } else if (condition >= 0 &&
+               (parse->request->arg_count == 2 || condition == parse->request->b)) {
         flag = REQUEST_IFEQ;
-        parse->request->b = bytes_equal_word(option, "IFNE") ? CONDITION_NOT : 0;
+        if (!parse_condition(parse, condition)) {
+            return false;
+        }
         /* args[3] may be overwritten: it is this option or an earlier one, so it was already
          * read. */
         parse->args[3] = parse->args[(*at)++];
@@ -377,7 +418,8 @@ static bool set_option(struct parse *parse, size_t *at)
             return false;
         }
     }
-    if (flag == 0 || (parse->request->flags & conditions) != 0) {
+    /* As in Redis, the same condition may be repeated. */
+    if (flag == 0 || (parse->request->flags & conditions & (~flag | REQUEST_IF_VERSION)) != 0) {
         return parse_syntax_error(parse->error);
     }
     parse->request->flags |= flag;

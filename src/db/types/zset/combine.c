@@ -20,7 +20,7 @@
 
 enum algebra { UNION, INTERSECTION, DIFFERENCE };
 enum output { OUTPUT_LIST, OUTPUT_STORE, OUTPUT_COUNT };
-enum aggregate { AGGREGATE_SUM, AGGREGATE_MIN, AGGREGATE_MAX, AGGREGATE_UNKNOWN };
+enum aggregate { AGGREGATE_SUM, AGGREGATE_MIN, AGGREGATE_MAX, AGGREGATE_COUNT, AGGREGATE_UNKNOWN };
 
 struct source {
     struct bytes key;
@@ -50,7 +50,7 @@ struct combination {
 
 static enum aggregate aggregate_named(struct bytes word)
 {
-    static const char *const names[] = {"SUM", "MIN", "MAX"};
+    static const char *const names[] = {"SUM", "MIN", "MAX", "COUNT"};
     size_t i = 0;
     while (i < AGGREGATE_UNKNOWN && !bytes_equal_word(word, names[i])) {
         i++;
@@ -118,7 +118,9 @@ static bool parse_combination(struct combination *c,
             (struct source){.key = request->args[at + 1 + i], .weight = 1, .position = i};
     }
     const size_t used = at + 1 + c->source_count;
-    return parse_options(c, request->args + used, request->arg_count - used, error);
+    return parse_options(c, request->args + used, request->arg_count - used, error) &&
+           (c->aggregate != AGGREGATE_COUNT ||
+            parse_needs_version(request, CLUSTER_VERSION_7, "AGGREGATE COUNT", error));
 }
 
 /* ---- comparisons ---- */
@@ -138,9 +140,15 @@ static int compare_sources(const void *left, const void *right)
 
 /* ---- computing ---- */
 
+/* AGGREGATE COUNT is the sum in which every score counts as 1. */
+static double weigh_score(const struct combination *c, double score, double weight)
+{
+    return c->aggregate == AGGREGATE_COUNT ? weight : score * weight;
+}
+
 static double aggregate_scores(enum aggregate aggregate, double kept, double next)
 {
-    if (aggregate == AGGREGATE_SUM) {
+    if (aggregate == AGGREGATE_SUM || aggregate == AGGREGATE_COUNT) {
         return isnan(kept + next) ? 0 : kept + next;
     }
     return (aggregate == AGGREGATE_MIN ? next < kept : next > kept) ? next : kept;
@@ -192,7 +200,7 @@ static bool load_item(void *context, struct zset_member member)
         c->is_cut_short = true;
         return false;
     }
-    const double score = member.score * c->weight;
+    const double score = weigh_score(c, member.score, c->weight);
     zset_batch_add(&c->batch, (struct zset_member){member.name, isnan(score) ? 0 : score});
     return true;
 }
@@ -257,8 +265,8 @@ static int filter_items(struct combination *c, const struct source *source)
         }
         const bool is_there = zset_input_score(&input, item.member.name, &score);
         if (is_there) {
-            item.member.score =
-                aggregate_scores(c->aggregate, item.member.score, score * source->weight);
+            item.member.score = aggregate_scores(c->aggregate, item.member.score,
+                                                 weigh_score(c, score, source->weight));
         }
         if (is_there == (c->algebra == INTERSECTION)) {
             c->batch.items[kept++] = item;

@@ -13,7 +13,8 @@ static bool reads_streams_at_once(const struct call *call)
     for (size_t i = 1; i < call->arg_count; i++) {
         if (bytes_equal_word(call->args[i], "GROUP")) {
             i += 2;
-        } else if (bytes_equal_word(call->args[i], "COUNT")) {
+        } else if (bytes_equal_word(call->args[i], "COUNT") ||
+                   bytes_equal_word(call->args[i], "CLAIM")) {
             i++;
         } else if (!bytes_equal_word(call->args[i], "NOACK")) {
             return bytes_equal_word(call->args[i], "STREAMS");

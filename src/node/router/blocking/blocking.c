@@ -2,6 +2,7 @@
  * client's node, sessions and queues at the leader. */
 #include "node/router/blocking/blocking.h"
 
+#include "base/min_max.h"
 #include "base/os/heap.h"
 #include "db/machine/layout.h"
 #include "db/machine/notify.h"
@@ -282,6 +283,7 @@ void blocking_turn(struct router *router)
         channels_tick(router);
         waiters_place(router);
     }
+    queues_expire(waits, router->ctx->now_ms);
     blocking_serve(router);
     waiters_expire(router);
 }
@@ -292,7 +294,8 @@ uint64_t blocking_deadline(const struct router *router)
     if (waits == NULL || has_work(waits)) {
         return waits == NULL ? UINT64_MAX : router->ctx->now_ms;
     }
-    const uint64_t due_ms = timer_heap_next_ms(&waits->timers);
+    const uint64_t due_ms =
+        min_u64(timer_heap_next_ms(&waits->timers), timer_heap_next_ms(&waits->queue_timers));
     return due_ms < waits->tick_at_ms ? due_ms : waits->tick_at_ms;
 }
 
@@ -308,6 +311,7 @@ void blocking_stop(struct router *router)
     stream_history_expire(router, UINT64_MAX);
     buf_deinit(&waits->loopback);
     timer_heap_deinit(&waits->timers);
+    timer_heap_deinit(&waits->queue_timers);
     heap_free(waits);
     router->waits = NULL;
 }

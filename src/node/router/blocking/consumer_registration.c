@@ -31,12 +31,12 @@ static void on_registered(struct node_request *request, struct bytes reply)
 
 size_t registration_memory(const struct waiter *waiter)
 {
-    return waiter->blocking.condition.a == WAIT_GROUP ? sizeof(struct registration) : 0;
+    return wait_is_for_group(waiter->blocking.condition.a) ? sizeof(struct registration) : 0;
 }
 
 void registration_schedule(struct waiter *waiter)
 {
-    if (waiter->blocking.condition.a != WAIT_GROUP || waiter->registration != NULL ||
+    if (!wait_is_for_group(waiter->blocking.condition.a) || waiter->registration != NULL ||
         !node_has_version(waiter->router->ctx, CLUSTER_VERSION_4)) {
         return;
     }

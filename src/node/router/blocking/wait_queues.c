@@ -3,6 +3,7 @@
 #include "base/check.h"
 #include "base/hash.h"
 #include "base/mark.h"
+#include "base/min_max.h"
 #include "base/os/heap.h"
 #include "db/reply.h"
 #include "node/context/context.h"
@@ -11,10 +12,14 @@
 #include "node/router/blocking/stream_history.h"
 #include "node/router/private.h"
 
+/* The longest delay of a queue's timer, because the shard's clock can be stepped. */
+#define RECHECK_MS_MAX 10000
+
 struct wait_queue {
     struct hash_link bucket_link;
     struct list changed_link;
     struct list uncaptured_link;
+    struct timer timer; /* In waits->queue_timers: when the key's supply grows by itself. */
     struct list places;
     struct list *last_added; /* Where the search for the next waiter's position begins. */
     /* The session (client node) whose waiters were granted an attempt to pop, but have not
@@ -102,6 +107,7 @@ static struct wait_queue *queue_for(struct waits *waits,
     queue->detail = bytes_of(queue->text + key.size, detail.size);
     queue->group = group;
     queue->kind = kind;
+    queue->timer.rank = ++waits->last_id;
     list_init(&queue->changed_link);
     list_init(&queue->uncaptured_link);
     list_init(&queue->places);
@@ -142,6 +148,7 @@ static void dequeue_place(struct wait_place *place)
     list_remove(&place->link);
     if (list_is_empty(&queue->places)) {
         Q_CHECK(queue->demand == 0 && queue->promised == 0 && queue->awaited_count == 0);
+        timer_heap_clear(&waits_of(place->entry->session->router)->queue_timers, &queue->timer);
         hash_link_remove(&queue->bucket_link);
         list_remove(&queue->changed_link);
         list_remove(&queue->uncaptured_link);
@@ -227,14 +234,28 @@ void queues_all_changed(struct waits *waits, group_id group)
     }
 }
 
+void queues_expire(struct waits *waits, uint64_t now_ms)
+{
+    for (struct timer *timer = timer_heap_take(&waits->queue_timers, now_ms); timer != NULL;
+         timer = timer_heap_take(&waits->queue_timers, now_ms)) {
+        mark_changed(waits, LIST_ITEM(timer, struct wait_queue, timer));
+    }
+}
+
 /* ---- grants ---- */
 
-/* A key that cannot be read is left to the waiter's attempt, which reports the error. */
-static int64_t supply_of(struct replica *replica, const struct wait_queue *queue)
+/* A key that cannot be read is left to the waiter's attempt, which reports the error. Also sets
+ * the queue's timer. */
+static int64_t supply_of(struct router *router, struct replica *replica, struct wait_queue *queue)
 {
-    int64_t supply = 0;
-    const int err = wait_supply(&replica->machine, queue->kind, queue->key, queue->detail, &supply);
-    return err == Q_OK ? supply : INT64_MAX;
+    const uint64_t now_ms = queue->kind == WAIT_CLAIM ? time_tick_clock_ms(router, replica) : 0;
+    struct supply supply;
+    const int err =
+        wait_supply(&replica->machine, queue->kind, queue->key, queue->detail, now_ms, &supply);
+    const uint64_t delay_ms = min_u64(supply.grows_in_ms, RECHECK_MS_MAX);
+    timer_heap_set(&waits_of(router)->queue_timers, &queue->timer,
+                   delay_ms > 0 ? router->ctx->now_ms + delay_ms : UINT64_MAX);
+    return err == Q_OK ? supply.count : INT64_MAX;
 }
 
 static void grant_place(const struct replica *replica, struct wait_place *place, uint32_t key)
@@ -274,11 +295,11 @@ static void take_back_grant(struct wait_entry *entry)
     }
 }
 
-static void serve_queue(struct replica *replica, struct wait_queue *queue)
+static void serve_queue(struct router *router, struct replica *replica, struct wait_queue *queue)
 {
-    int64_t supply = supply_of(replica, queue);
+    int64_t supply = supply_of(router, replica, queue);
     /* As in Redis, only a consumer group's waiters are woken when their key has become unusable. */
-    if (supply == WAIT_FAILS && queue->kind == WAIT_GROUP) {
+    if (supply == WAIT_FAILS && wait_is_for_group(queue->kind)) {
         supply = INT64_MAX;
     }
     for (struct list *link = queue->places.next; link != &queue->places && supply > queue->promised;
@@ -311,7 +332,7 @@ void queues_serve(struct router *router)
         /* A replica that fails this test is about to drop all its waiters, so it grants nothing. */
         if (replica != NULL && replica->raft.role == RAFT_LEADER &&
             !snapshot_is_installing(replica)) {
-            serve_queue(replica, queue);
+            serve_queue(router, replica, queue);
         }
     }
 }
@@ -325,8 +346,8 @@ static bool grant_on_arrival(struct router *router,
 {
     bool has_passed_supply = false;
     for (uint32_t i = 0; i < entry->place_count; i++) {
-        const struct wait_queue *queue = entry->places[i].queue;
-        const int64_t supply = supply_of(replica, queue);
+        struct wait_queue *queue = entry->places[i].queue;
+        const int64_t supply = supply_of(router, replica, queue);
         if (supply == WAIT_FAILS || supply > queue->demand - entry->demand) {
             grant_place(replica, &entry->places[i], has_passed_supply ? i : WAIT_ALL_KEYS);
             return true;

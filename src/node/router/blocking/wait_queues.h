@@ -55,6 +55,8 @@ void queues_entries_removed(struct waits *waits, group_id group, struct bytes ke
 /* Marks the key's queues for queues_serve. Returns whether an XREAD waits for the key. */
 bool queues_key_changed(struct waits *waits, group_id group, struct bytes key);
 void queues_all_changed(struct waits *waits, group_id group);
+/* Marks the queues whose timers are due. */
+void queues_expire(struct waits *waits, uint64_t now_ms);
 /* Call it before entry `index` is applied. Captures (copies) the stream entries that have arrived
  * for blocked readers, in case they are deleted before the readers' attempts. */
 void queues_capture(struct router *router,

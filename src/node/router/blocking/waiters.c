@@ -366,7 +366,7 @@ static bool can_outlast(const struct waiter *waiter, struct bytes reply)
 
 static bool has_lost_group(const struct waiter *waiter, struct bytes reply)
 {
-    return waiter->blocking.condition.a == WAIT_GROUP && !waiter->is_new &&
+    return wait_is_for_group(waiter->blocking.condition.a) && !waiter->is_new &&
            (reply_is_error(reply, "NOGROUP") || reply_is_error(reply, "WRONGTYPE"));
 }
 

@@ -23,7 +23,7 @@ struct waits {
      * because it is efficient only if nearly all timeouts are equally long. */
     struct timer_heap timers;
     size_t memory;    /* Bytes of all waiters. */
-    uint64_t last_id; /* The last number used as a waiter's id or a channel's epoch. */
+    uint64_t last_id; /* The last number used as an id, an epoch or a timer's rank. */
 
     /* As a leader. */
     struct hash_table sessions; /* By group and node. */
@@ -32,6 +32,7 @@ struct waits {
     struct hash_table queues;  /* Queues of registered waiters, by key. */
     /* Per-key queues of waiters, to be checked for attempts that can be granted. */
     struct list changed;
+    struct timer_heap queue_timers; /* When a pending stream entry becomes idle enough to claim. */
     /* Queues of XREAD waiters whose stream has just changed. The new stream entries must be copied
      * before the next log entry is applied, which might delete them. */
     struct list uncaptured;

@@ -23,13 +23,15 @@ static const char *const LINES[] = {
     "XCLAIM stream g d 0 1-1 90-1 FORCE", "XGROUP DELCONSUMER stream g c", "XACK stream g 1-1",
     "XDEL stream 5-1", "SETBIT bits 900000 1", "BITOP NOT to bits", "RENAME hash to",
     "XTRIM stream MAXLEN 3 DELREF", "XTRIM stream MAXLEN 3 ACKED", "BITOP OR bits bits none",
+    "XNACK stream g FAIL IDS 2 1-1 90-1 FORCE", "XREADGROUP GROUP g d CLAIM 0 STREAMS stream >",
+    "BITOP ONE to bits bits", "BITOP DIFF1 to none bits", "SET bits x IFDNE 0000000000000000",
     "XACKDEL stream g ACKED IDS 2 1-1 30-1", "XDELEX stream DELREF IDS 2 1-1 90-1", "DEL zset to"};
 static const char *const READS[] = {
     "LRANGE list 0 -1", "HGETALL hash", "SMEMBERS set", "SRANDMEMBER set -300", "SUNION set odd",
     "ZRANGE zset 0 -1", "ZINTERCARD 2 zset odd LIMIT 500", "ZUNION 2 zset set", "ZSCAN zset 0",
     "XRANGE stream - +", "XINFO STREAM stream FULL", "XPENDING stream g", "XREAD STREAMS stream 0",
     "DUMP stream", "DUMP hash", "DUMP zset", "GET bits", "LPOS list e1 COUNT 0", "HSCAN hash 0",
-    "HRANDFIELD hash 50 WITHVALUES", "XINFO CONSUMERS stream g"};
+    "HRANDFIELD hash 50 WITHVALUES", "XINFO CONSUMERS stream g", "DIGEST bits"};
 /* clang-format on */
 static const char *const KEYS[] = {"to", "list", "set", "odd", "hash", "zset", "stream", "bits"};
 

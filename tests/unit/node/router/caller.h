@@ -8,7 +8,7 @@
 #include "harness/test.h"
 
 #define CALLER_COMMANDS_MAX 8
-#define CALLER_WORDS_MAX    12
+#define CALLER_WORDS_MAX    16
 
 /* Zeroed but for the first two = new. */
 struct caller {

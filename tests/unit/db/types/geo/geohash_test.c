@@ -99,5 +99,41 @@ TEST(every_point_of_a_shape_is_in_exactly_one_of_its_ranges)
     EXPECT(inside > 4 * seeds.count || seeds.count < 100);
 }
 
+TEST(the_ranges_of_a_polygon_hold_all_its_points_anywhere_on_the_map)
+{
+    struct prng prng;
+    prng_init(&prng, 7);
+    size_t inside = 0;
+    for (int round = 0; round < 2000; round++) {
+        /* The points lie in a box of any size, which often reaches the map's edges. */
+        const double size = 400.0 / (double)(UINT64_C(1) << prng_below(&prng, 16));
+        const double west = (double)prng_below(&prng, 400) - 200 - size / 2;
+        const double south = (double)prng_below(&prng, 200) - 100 - size / 2;
+        struct geo_point points[40];
+        for (size_t i = 0; i < 40; i++) {
+            const double longitude = west + size * (double)prng_below(&prng, 1000) / 1000;
+            const double latitude = south + size * (double)prng_below(&prng, 1000) / 1000;
+            points[i].longitude = fmax(fmin(longitude, GEO_LONGITUDE_MAX), -GEO_LONGITUDE_MAX);
+            points[i].latitude = fmax(fmin(latitude, GEO_LATITUDE_MAX), -GEO_LATITUDE_MAX);
+        }
+        const struct geo_shape shape = geo_polygon(points, 3 + (size_t)round % 4);
+        struct geo_range ranges[GEO_RANGES_MAX];
+        const size_t range_count = geo_shape_cover(&shape, ranges);
+        for (size_t i = 0; i < 40; i++) {
+            const double score = geohash_score(points[i]);
+            double distance = 0;
+            size_t found = 0;
+            for (size_t k = 0; k < range_count; k++) {
+                found += score >= ranges[k].from && score < ranges[k].end;
+            }
+            const bool is_inside = geo_shape_contains(&shape, geohash_point(score), &distance);
+            REQUIRE(found == 1 || !is_inside);
+            inside += is_inside;
+        }
+    }
+    EXPECT(inside > 5000);
+}
+
 TEST_MAIN(CASE(distances_agree_with_the_c_library_and_have_the_same_bits_everywhere),
-          CASE(every_point_of_a_shape_is_in_exactly_one_of_its_ranges))
+          CASE(every_point_of_a_shape_is_in_exactly_one_of_its_ranges),
+          CASE(the_ranges_of_a_polygon_hold_all_its_points_anywhere_on_the_map))

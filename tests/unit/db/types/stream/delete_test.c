@@ -80,7 +80,7 @@ TEST(bad_arguments_and_options_before_version_5_never_become_a_request)
     };
     struct bench bench;
     open_filled(&bench);
-    bench.lacks_version_5 = true;
+    bench.cluster_version = CLUSTER_VERSION_4;
     for (size_t i = 0; i < sizeof rows / sizeof *rows; i++) {
         EXPECT(line_is_refused(&bench, rows[i][0], rows[i][1]));
     }

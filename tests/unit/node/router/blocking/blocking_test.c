@@ -540,6 +540,37 @@ TEST(a_message_that_is_read_is_written_back_as_the_same_bytes)
     EXPECT(accepted > 100);
 }
 
+static bool has_entry(const struct answer *answer, const char *id)
+{
+    const struct bytes reply = buf_bytes(&answer->reply);
+    return answer->count == 1 && memmem(reply.data, reply.size, id, strlen(id)) != NULL;
+}
+
+TEST(a_reader_with_claim_wakes_when_an_entry_is_released_or_has_become_idle)
+{
+    static const char *const read = "XREADGROUP GROUP g d COUNT 1 BLOCK 0 CLAIM 5000 STREAMS s >";
+    for (int elects = 0; elects <= 1; elects++) {
+        const node_id leader = open_one_shard(&world, 5);
+        const node_id follower = node_beside(&world, leader, true);
+        EXPECT(node_says(&world, leader, "XADD s 1 f v", "1-0"));
+        EXPECT(node_says(&world, leader, "XADD s 2 f v", "2-0"));
+        EXPECT(node_says(&world, leader, "XGROUP CREATE s g 2", "OK"));
+        EXPECT(node_says(&world, leader, "XCLAIM s g c 0 1 2 FORCE JUSTID", "1-0 2-0"));
+        const struct answer *first = block(follower, read);
+        const struct answer *second = block(node_beside(&world, leader, false), read);
+        EXPECT(first->count == 0 && node_says(&world, leader, "XNACK s g FAIL IDS 1 2", "1"));
+        world_run_for(&world, 200);
+        EXPECT(has_entry(first, "2-0"));
+        const raft_index before = last_index(leader);
+        isolate(&world, leader, elects);
+        world_run_for(&world, 4500);
+        EXPECT(second->count == 0 && last_index(leader) == before);
+        world_run_for(&world, 400);
+        EXPECT(has_entry(second, "1-0"));
+        close_all();
+    }
+}
+
 TEST_MAIN(CASE(a_direct_reply_does_not_overtake_a_relayed_entry),
           CASE(a_relayed_reply_does_not_overtake_a_direct_entry),
           CASE(a_reader_gets_a_trimmed_entry_although_a_change_of_path_ends_its_session),
@@ -561,4 +592,5 @@ TEST_MAIN(CASE(a_direct_reply_does_not_overtake_a_relayed_entry),
           CASE(a_reader_gets_all_its_streams_if_only_older_entries_were_trimmed),
           CASE(an_error_that_ends_a_wait_halts_a_strict_pipeline),
           CASE(waiters_follow_their_keys_through_reshards),
-          CASE(a_message_that_is_read_is_written_back_as_the_same_bytes))
+          CASE(a_message_that_is_read_is_written_back_as_the_same_bytes),
+          CASE(a_reader_with_claim_wakes_when_an_entry_is_released_or_has_become_idle))
