@@ -167,6 +167,7 @@ if [[ $1 == test-long || $1 == bench ]]; then
 fi
 if [[ $1 == test-all || $1 == test-long ]]; then
     install_peer redis74 redis-server=7.4.7
+    install_peer redis8 redis-server=8.8
     install_peer minio minio-server=2025.01.20.14.49.07 minio
     install_peer helm kubernetes-helm=4.2 helm
 fi
@@ -174,7 +175,6 @@ if [[ $1 == test-long || $1 == test-machines ]]; then
     install_peer compose docker-compose=2.40
 fi
 if [ "$1" = test-long ]; then
-    install_peer redis8 redis-server=8.8
     install_peer redis6 redis-server=6.2.6
     install_peer redis-py redis-py=7.4 python
     install_peer kubernetes kubernetes-server=1.34 kube-apiserver

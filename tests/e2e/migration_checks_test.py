@@ -316,7 +316,7 @@ def newer_options():
                      "HSETEX h FIELDS 2 f 1 g 2 EX 900 FNX", "HEXPIRE h 999 FIELDS 1 f XX"):
             source.ok(*line.split())
         importer.catch_up(source)
-        importer.says("a client sends", 3)
+        importer.says("a client sends", 2)
         expect_same(database(source.port), database(cluster.resp(1)))
         importer.verify()
         contains(importer.run("--check"), "xadd is not supported with IDMP or IDMPAUTO")

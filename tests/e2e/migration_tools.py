@@ -33,3 +33,15 @@ def takes_writes(server):
     with contextlib.suppress(TimeoutError), Resp(server.port, 0.2) as client:
         return client.command("SET", "late", 1) == "OK"
     return False
+
+
+def subscribe(port):
+    """Listens to the events of the key s."""
+    listener = Resp(port, LIMIT_S)
+    listener.ok("CONFIG", "SET", "notify-keyspace-events", "KA")
+    listener.ok("SUBSCRIBE", "__keyspace@0__:s")
+    return listener
+
+
+def events_until_deletion(listener):
+    return list(iter(lambda: listener.read()[2].decode(), "del"))

@@ -5,23 +5,12 @@ import random
 
 from following import LIMIT_S, Importer, Redis
 from harness import Error, Resp, case, contains, encode, equal, main
-from migration_tools import new_cluster, send
+from migration_tools import events_until_deletion, new_cluster, send, subscribe
 from redis_sources import REDIS_8
 
 GROUPS = "g", "h", "i"
 # With MAXLEN and ACKED, Redis may stop early at the end of a block.
 NO_BLOCKS = "--stream-node-max-entries", 1
-
-
-def subscribe(port):
-    listener = Resp(port, LIMIT_S)
-    listener.ok("CONFIG", "SET", "notify-keyspace-events", "KA")
-    listener.ok("SUBSCRIBE", "__keyspace@0__:s")
-    return listener
-
-
-def events_until_deletion(listener):
-    return list(iter(lambda: listener.read()[2].decode(), "del"))
 
 
 @case("only a command that deletes an entry sends an event")

@@ -99,14 +99,14 @@ static int repeat(struct replay *replay)
 
 /* ---- options that the replay drops or reorders ---- */
 
-enum newer_form { FORM_IDEMPOTENCE, FORM_DIGEST, FORM_ORDER };
+enum newer_form { FORM_IDEMPOTENCE, FORM_ORDER };
 
 /* Warns once per form of command. The copy is correct, but the client that sent the command would
  * fail after the cut-over. */
 static void warn_once(const struct replay *replay, enum newer_form form)
 {
-    static const char *const TEXTS[] = {[FORM_IDEMPOTENCE] = "XADD with IDMP or IDMPAUTO",
-                                        [FORM_DIGEST] = "SET with IFDEQ or IFDNE",
+    static const char *const TEXTS[] = {[FORM_IDEMPOTENCE] =
+                                            "XCFGSET, or XADD with IDMP or IDMPAUTO",
                                         [FORM_ORDER] = "options after the FIELDS of a hash"};
     if ((replay->follower->warned_forms & 1U << form) == 0) {
         replay->follower->warned_forms |= 1U << form;
@@ -118,7 +118,7 @@ static void warn_once(const struct replay *replay, enum newer_form form)
 }
 
 /* Returns the number of words at `at` that have no effect on the copy. A master makes an
- * approximate trim exact but leaves its LIMIT, and does not send an XADD that was a duplicate. */
+ * approximate trim exact but leaves its LIMIT. */
 static size_t needless_stream_words(const struct replay *replay, size_t at)
 {
     if (word_is(replay, at, "KEEPREF")) {
@@ -133,12 +133,13 @@ static size_t needless_stream_words(const struct replay *replay, size_t at)
 
 static int repeat_stream_write(struct replay *replay)
 {
-    for (size_t at = 2; at < replay->count;) {
+    size_t at = 2;
+    while (at < replay->count) {
         const size_t needless = needless_stream_words(replay, at);
         if (needless > 0 && at + needless <= replay->count) {
             drop_words(replay, at, needless);
         } else if (word_is(replay, at, "MAXLEN") || word_is(replay, at, "MINID")) {
-            at += word_is(replay, at + 1, "=") ? 3 : 2;
+            at += word_is(replay, at + 1, "=") || word_is(replay, at + 1, "~") ? 3 : 2;
         } else if (word_is(replay, at, "NOMKSTREAM") || word_is(replay, at, "DELREF") ||
                    word_is(replay, at, "ACKED")) {
             at++;
@@ -146,18 +147,30 @@ static int repeat_stream_write(struct replay *replay)
             break;
         }
     }
-    return repeat(replay);
+    /* A master replaces the id `*`, unless it has added nothing because IDMP found a duplicate. */
+    return word_is(replay, at, "*") ? Q_OK : repeat(replay);
 }
 
-/* A master sends SET only if its condition has held. */
+/* XCFGSET and XIDMPRECORD change only how the source detects duplicates of XADD. */
+static int skip_idempotence(struct replay *replay)
+{
+    if (replay->space != NULL) {
+        warn_once(replay, FORM_IDEMPOTENCE);
+    }
+    return Q_OK;
+}
+
+/* A master sends SET only if its condition has held, so the copy needs no comparison. A cluster
+ * before version 7 would refuse those of digests. */
 static int repeat_set(struct replay *replay)
 {
-    for (size_t at = 3; at + 1 < replay->count; at++) {
-        if (word_is(replay, at, "IFDEQ") || word_is(replay, at, "IFDNE")) {
-            warn_once(replay, FORM_DIGEST);
+    for (size_t at = 3; at + 1 < replay->count;) {
+        if (word_is(replay, at, "IFEQ") || word_is(replay, at, "IFNE") ||
+            word_is(replay, at, "IFDEQ") || word_is(replay, at, "IFDNE")) {
             drop_words(replay, at, 2);
+        } else {
+            at++;
         }
-        at += word_is(replay, at, "IFEQ") || word_is(replay, at, "IFNE");
     }
     return repeat(replay);
 }
@@ -385,6 +398,8 @@ static const struct {
     {"FLUSHDB", flush_database, 1, true},
     {"XADD", repeat_stream_write, 3, true},
     {"XTRIM", repeat_stream_write, 3, true},
+    {"XCFGSET", skip_idempotence, 2, true},
+    {"XIDMPRECORD", skip_idempotence, 2, true},
     {"SET", repeat_set, 5, true},
     {"HPEXPIREAT", repeat_fields_last, 6, true},
     {"HSETEX", repeat_fields_last, 6, true},

@@ -104,29 +104,20 @@ static void assess_options(struct assessment *assessment, struct bytes commandst
         const char *commands;
         const char *options;
         int64_t since;
-        bool is_of_valkey;
     } NEWER[] = {
-        {"xadd", "IDMP or IDMPAUTO", 80600, false},
-        {"bitop", "DIFF, DIFF1, ANDOR or ONE", 80200, false},
-        {"set", "IFDEQ or IFDNE", 80400, false},
-        {"xreadgroup", "CLAIM", 80400, false},
-        {"hexpire hpexpire hexpireat hpexpireat hsetex hgetex", "options after FIELDS", 80400,
-         false},
-        {"zunion zinter zunionstore zinterstore", "AGGREGATE COUNT", 80600, false},
-        {"geosearch geosearchstore", "BYPOLYGON", 90000, true},
+        {"xadd", "IDMP or IDMPAUTO", 80600},
+        {"hexpire hpexpire hexpireat hpexpireat hsetex hgetex", "options after FIELDS", 80400},
     };
     for (size_t i = 0; i < sizeof NEWER / sizeof NEWER[0]; i++) {
-        const int64_t release =
-            NEWER[i].is_of_valkey ? assessment->valkey_release : assessment->redis_release;
         for (struct bytes rest = bytes_of_text(NEWER[i].commands);
-             rest.size > 0 && release >= NEWER[i].since;) {
+             rest.size > 0 && assessment->redis_release >= NEWER[i].since;) {
             char name[IMPORT_EXAMPLE_SIZE];
             import_print_key(resp_info_take(&rest, ' '), name);
             if (redis_has_run(commandstats, name)) {
                 add_finding(
                     assessment, WARNING, "commands",
                     "%s is not supported with %s. The server does not tell whether clients use "
-                    "that; if so, --follow may stop",
+                    "that; if so, change them before the cut-over",
                     name, NEWER[i].options);
             }
         }
