@@ -104,8 +104,8 @@ bool accesses_shrink(struct accesses *accesses)
         return true;
     }
     const uint64_t size = queue->size;
-    while (queue->count > 1 && queue->size > queue_size_max(accesses) &&
-           size - queue->size < SIZE_MIN / 4) {
+    while (queue->count > 1 && size - queue->size < SIZE_MIN / 4 &&
+           (queue->size > queue_size_max(accesses) || queue->count > accesses->listed_max)) {
         accesses_drop(accesses, key_heap_take_leaf(queue, prng_next(&accesses->prng)));
     }
     return queue->size < size;

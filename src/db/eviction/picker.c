@@ -119,7 +119,7 @@ static void end_pass(struct picker *picker, const struct machine *machine)
     candidate_scan_deinit(&picker->scan);
 }
 
-/* A pass runs at full speed while the queue has room. Otherwise the next slice is read before the
+/* A pass goes on while the queue has room. Otherwise the next slice is read before the
  * credit is used up. Half of the queue never has credit: it may hold hot keys. */
 static void plan_slice(struct picker *picker, struct machine *machine)
 {
@@ -127,6 +127,7 @@ static void plan_slice(struct picker *picker, struct machine *machine)
     accesses->listed_max = now_ms(machine) < picker->nearby_until_ms ? SLICE_KEYS_MAX : SIZE_MAX;
     picker->credit = min_u64(picker->credit, (accesses->queue.count + 1) / 2);
     const bool needs_credit = picker->credit <= accesses->queue.count / 8;
+    picker->is_awaited = needs_credit || now_ms(machine) < picker->waits_until_ms;
     if (picker->slice != SLICE_UNWANTED) {
         return;
     }
@@ -134,8 +135,7 @@ static void plan_slice(struct picker *picker, struct machine *machine)
         (needs_credit && !picker->is_scanning && lacks_keys(picker, machine))) {
         begin_pass(picker, machine);
     }
-    if (picker->is_scanning && (needs_credit || accesses->dropped_count == 0 ||
-                                now_ms(machine) < picker->waits_until_ms)) {
+    if (picker->is_scanning && (picker->is_awaited || accesses->dropped_count == 0)) {
         picker->slice = SLICE_WANTED;
     }
 }
@@ -254,7 +254,6 @@ static int visit_keys(struct picker *picker,
     machine->placed = (struct placed_key){0};
     if (err == Q_EAGAIN) {
         picker->nearby_until_ms = now_ms(machine) + NEARBY_MS;
-        accesses_end_listing(accesses);
     }
     return err == Q_EAGAIN ? Q_OK : err;
 }
@@ -294,8 +293,10 @@ int picker_step(struct picker *picker,
     }
     const struct key_heap *queue = &machine->accesses->queue;
     const bool is_drained = queue->count == 0 && picker->pending_count == 0;
-    if (is_drained && now_ms(machine) >= picker->recount_at_ms) {
+    if (is_drained && picker->unlistable_count > 0 && now_ms(machine) >= picker->recount_at_ms) {
         picker->unlistable_count = 0;
+        /* Listing numbers repeat, so a key may also have been taken for listed. */
+        accesses_end_listing(machine->accesses);
     }
     const size_t allowed = lacks_keys(picker, machine) ? picker->credit : SIZE_MAX;
     enum pick_status status = is_drained && allowed == SIZE_MAX ? PICK_NONE : PICK_WAITS;

@@ -44,6 +44,7 @@ enum picker_slice { SLICE_UNWANTED, SLICE_WANTED, SLICE_UNDER_WAY };
 struct picker {
     struct candidate_scan scan;
     enum picker_slice slice;
+    bool is_awaited;         /* The wanted slice is needed for the next victims. */
     bool is_scanning;        /* A pass has begun, and has not ended. */
     uint64_t pass_key_count; /* Keys that the pass has found. */
     size_t credit;

@@ -126,11 +126,11 @@ static void shrink_shards(struct victims *victims)
 
 /* ---- scans ---- */
 
-/* Writers wait for victims, so a slice does not wait for the pacer. */
+/* Writers wait for victims, so a slice that those need does not wait for the pacer. */
 static void end_picking(struct shard_victims *shard, const struct replica *replica)
 {
     if (shard->picker->slice == SLICE_WANTED) {
-        bulk_scan_request(shard->scan, 0);
+        bulk_scan_request(shard->scan, shard->picker->is_awaited ? 0 : BULK_SCAN_PATIENT);
     }
     note_replica(shard, replica);
 }

@@ -213,6 +213,8 @@ TEST(a_small_row_on_a_slow_disk_keeps_the_queue_short_for_a_while)
     EXPECT(picker_step(&c.picker, machine, &pick, &c.status) == Q_OK && pick.count == 0);
     c.bench.engine->ops = usual;
     EXPECT(!picker_avoids_disk(&c.picker, machine));
+    while (accesses_shrink(machine->accesses)) {
+    }
     EXPECT(cache_evict(&c, 1000, 100) == 1000 && machine->accesses->queue.count < 5000);
     EXPECT(cache_count(&c, "k", 5000, 10000) == 5000);
     c.bench.ms += 60000;
