@@ -45,6 +45,17 @@ static void sift_up(struct key_heap *queue, size_t index, struct queued_key key)
     *key_at(queue, index) = key;
 }
 
+/* Returns the index of the lowest score among a node's children, of which `count` exist at most. */
+static size_t least_of(const struct queued_key *children, size_t count)
+{
+    const size_t left = count > 1 && children[1].score < children[0].score;
+    if (count < CHILDREN) {
+        return count > 2 && children[2].score < children[left].score ? 2 : left;
+    }
+    const size_t right = 2 + (size_t)(children[3].score < children[2].score);
+    return children[right].score < children[left].score ? right : left;
+}
+
 /* Moves the vacancy down to a leaf, and fills that with the last key. */
 static struct queued_key take_at(struct key_heap *queue, size_t index)
 {
@@ -54,10 +65,7 @@ static struct queued_key take_at(struct key_heap *queue, size_t index)
     const size_t last = --queue->count;
     for (size_t first = CHILDREN * index + 1; first < last; first = CHILDREN * index + 1) {
         struct queued_key *children = key_at(queue, first);
-        size_t least = 0;
-        for (size_t i = 1; i < min_u64(CHILDREN, last - first); i++) {
-            least = children[i].score < children[least].score ? i : least;
-        }
+        const size_t least = least_of(children, last - first);
         *vacant = children[least];
         vacant = &children[least];
         index = first + least;
