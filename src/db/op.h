@@ -51,6 +51,8 @@ enum command_flag {
 /* More flags of operations, which do not fit into an enum's int. */
 #define COMMAND_RUNS_NO_LUA (UINT64_C(1) << 31) /* Allowed while scripts are off. */
 #define COMMAND_OF_REPLICA  (UINT64_C(1) << 32) /* Each replica answers for itself alone. */
+/* A write that can add a little data, but that Redis accepts when it is out of memory. */
+#define COMMAND_ALLOWS_OOM (UINT64_C(1) << 33)
 
 /* The top byte of the flags is the version gate: the cluster version of the release that added the
  * command or operation, minus 1. A row has at most one gate. */
@@ -99,7 +101,7 @@ static inline bool op_writes(enum op op)
     return op_has(op, COMMAND_WRITE);
 }
 
-/* Whether the operation is a write that is refused on a full disk or at the memory limit. */
+/* Whether the operation is a write that needs room, and is refused on a full disk. */
 static inline bool op_adds_data(enum op op)
 {
     return op_writes(op) && !op_has(op, COMMAND_FREES);

@@ -17,7 +17,7 @@ bool request_adds_data(const struct request *request, struct bytes *spare, size_
 static bool is_allowed(void *unused, const struct request *command)
 {
     return adds_no_data(unused, command) || command->op == OP_STAGE_PAGES ||
-           op_has(command->op, COMMAND_MAY_HAVE_SCRIPT | COMMAND_LOCKS);
+           op_has(command->op, COMMAND_ALLOWS_OOM | COMMAND_MAY_HAVE_SCRIPT | COMMAND_LOCKS);
 }
 
 bool request_is_denied_out_of_memory(const struct request *request,

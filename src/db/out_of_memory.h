@@ -8,8 +8,9 @@
 /* False if all of the request's commands only remove or move data. `spare` is scratch space for
  * their arguments, as for request_all_commands. */
 bool request_adds_data(const struct request *request, struct bytes *spare, size_t spare_count);
-/* As request_adds_data, but false for scripts, which get OOM only from a command that they call,
- * and for the steps of a transaction across shards, whose coordinator decides. */
+/* As request_adds_data, but false for COMMAND_ALLOWS_OOM, for scripts, which get OOM only from a
+ * command that they call, and for the steps of a transaction across shards, whose coordinator
+ * decides. */
 bool request_is_denied_out_of_memory(const struct request *request,
                                      struct bytes *spare,
                                      size_t spare_count);

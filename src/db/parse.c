@@ -146,7 +146,8 @@ bool command_word_is_value(const struct command *command, size_t place)
 
 bool command_adds_data(const struct command *command)
 {
-    return op_adds_data(command->op) && command->op != OP_SCRIPT && command->op != OP_EXEC;
+    return op_adds_data(command->op) &&
+           !op_has(command->op, COMMAND_ALLOWS_OOM | COMMAND_MAY_HAVE_SCRIPT);
 }
 
 uint32_t command_request_flags(const struct command *command)

@@ -289,6 +289,33 @@ def expect_oom_only_for_additions(client):
     equal(client.ok("STRLEN", "large"), 64 * KIB)
 
 
+@case("with nothing to evict, the writes that Redis accepts above maxmemory succeed too")
+def _():
+    script = "redis.call('DEL', KEYS[1]) return redis.call('SET', KEYS[#KEYS], 1)"
+    for shards in (1, 4):
+        with Cache("volatile-lru", 64 * KIB, shards) as cache, cache.connect() as client:
+            client.ok("MSET", "{a}1", 1, "{a}2", 2)
+            client.ok("HSET", "hash", "field", 1)
+            client.ok("XGROUP", "CREATE", "stream", "group", "$", "MKSTREAM")
+            client.ok("RPUSH", "{a}list", 1)
+            with Resp(cache.cluster.resp(1)) as other:
+                other.ok("SET", "moved", 1)
+                cache.overfill()
+                equal(other.ok("MOVE", "moved", cache.number), 1)
+            for line in ("RENAME {a}1 {a}3", "RENAME {a}3 {b}3", "RENAMENX {a}2 {c}2",
+                         "HEXPIRE hash 1000 FIELDS 1 field", "HPEXPIRE hash 9000000 FIELDS 1 field",
+                         "HEXPIREAT hash 9999999999 FIELDS 1 field",
+                         "HPEXPIREAT hash 9999999999000 FIELDS 1 field",
+                         "HGETEX hash EX 1000 FIELDS 1 field", "XGROUP SETID stream group 0",
+                         "LMOVE {a}list {a}list LEFT RIGHT"):
+                client.ok(*line.split())
+            client.ok("EVAL", "return redis.call('RENAME', KEYS[1], KEYS[2])", 2, "{b}3", "{b}4")
+            for keys in (["{a}5"], ["{a}6", "{b}6"]):
+                equal(client.ok("EVAL", script, len(keys), *keys), "OK")
+            equal(client.ok("EXISTS", "moved", "{b}4", "{c}2", "{a}5", "{b}6"), 5)
+            expect(is_oom(client.command("SET", "new", 1)))
+
+
 @case("under Q.HOLDEXPIRY nothing is evicted and writes get OOM, until it ends")
 def _():
     with Cache("allkeys-lru", 64 * KIB) as cache, cache.connect() as client:

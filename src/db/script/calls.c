@@ -194,6 +194,7 @@ static bool run_operation(struct calls *calls,
     /* The log entry does not repeat a read, so a read must not remove the expired keys that it
      * meets. */
     machine->is_applying = op_writes(request->op);
+    calls->has_written |= machine->is_applying;
     machine->meter.is_exceeded = false;
     calls->err = calls_memory_max(calls) != 0
                      ? calls_operate_metered(calls, request, key, reply)
@@ -208,7 +209,6 @@ static bool run_operation(struct calls *calls,
     if (op_writes(request->op) && (machine->overlay.operation_count > operations ||
                                    machine->meta.layout.expiry_held_ms != held_ms)) {
         effects_add(&evaluation->writes, request, own);
-        calls->has_written = true;
         overlay_recycle(&machine->overlay, 0);
     }
     const char *limit = exceeded_limit(calls, own.size);

@@ -30,7 +30,7 @@ struct calls {
     const struct request *script; /* The script that is running. */
     bool is_read_only;
     bool is_out_of_memory; /* The script may not add data, unless it has written already. */
-    bool has_written;
+    bool has_written;      /* It has called a write command, even one that changed nothing. */
     struct prng random;
     struct walk_layer walk;
     struct reply_samples *samples; /* Owned; NULL outside a trial run. */
