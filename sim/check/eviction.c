@@ -48,8 +48,9 @@ static void note_policy(const struct applied *entry)
     struct world *world = entry->host->world;
     const group_id group = entry->machine->group;
     const struct policy_entry last = last_before(policies_of(entry), UINT64_MAX);
-    const struct policy_entry next = {entry->index, (uint64_t)entry->request.b,
-                                      (enum eviction_policy)entry->request.a};
+    const struct policy_entry next = {
+        entry->index, (uint64_t)entry->request.b,
+        (enum eviction_policy)(entry->request.a & ~EVICTION_COUNTS_MOVES)};
     if (next.index > last.index && next.map_version >= last.map_version) {
         buf_append(policies_of(entry), bytes_of(&next, sizeof next));
     }

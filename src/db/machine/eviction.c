@@ -121,7 +121,8 @@ size_t eviction_victim_count(struct bytes victims)
 
 int eviction_set_policy(struct machine *machine, const struct request *request, struct buf *reply)
 {
-    if (request->a < 0 || request->a > EVICTION_POLICY_MAX || request->b < 0) {
+    const int64_t policy = request->a & ~EVICTION_COUNTS_MOVES;
+    if (policy < 0 || policy > EVICTION_POLICY_MAX || request->b < 0) {
         reply_error(reply, "ERR", "malformed request to set the eviction policy");
         return Q_OK;
     }
@@ -131,7 +132,8 @@ int eviction_set_policy(struct machine *machine, const struct request *request, 
         return Q_OK;
     }
     layout->eviction_map_version = (uint64_t)request->b;
-    layout->eviction_policy = (uint8_t)request->a;
+    layout->eviction_policy = (uint8_t)policy;
+    layout->counts_moves |= policy != request->a;
     if (layout->eviction_policy == EVICTION_NONE) {
         layout->live = (struct live_bytes){0};
     }

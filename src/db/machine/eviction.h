@@ -17,6 +17,10 @@
 #include "core/cluster/eviction_policy.h"
 #include "db/machine/machine.h"
 
+/* Cluster version 7: a flag in `a` of OP_EVICTION_POLICY. From then on the shard counts moved bytes
+ * (live_bytes.h). */
+#define EVICTION_COUNTS_MOVES (INT64_C(1) << 8)
+
 /* The most victims in one entry. An entry with more, or with a malformed list, evicts nothing and
  * replies with an error. */
 #define EVICTION_VICTIMS_MAX 1024

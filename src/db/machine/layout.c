@@ -22,6 +22,9 @@ static void write_eviction(const struct layout *layout, struct writer *w)
     write_u64(w, layout->live.unmeasured_keys);
     write_u64(w, layout->live.measure_from);
     write_u8(w, layout->live.must_wrap);
+    if (layout->counts_moves) {
+        write_u64(w, (uint64_t)layout->live.moved);
+    }
 }
 
 static void read_eviction(struct reader *r, struct layout *layout)
@@ -34,6 +37,8 @@ static void read_eviction(struct reader *r, struct layout *layout)
     layout->live.measure_from = read_u64(r);
     const uint8_t must_wrap = read_u8(r);
     layout->live.must_wrap = must_wrap != 0;
+    layout->counts_moves = reader_left(r) > 0;
+    layout->live.moved = layout->counts_moves ? (int64_t)read_u64(r) : 0;
     r->failed = r->failed || must_wrap > 1 || layout->eviction_policy > EVICTION_POLICY_MAX ||
                 layout->live.counted_to > KEY_PLACE_END ||
                 layout->live.measure_from >= KEY_PLACE_END;
@@ -286,7 +291,7 @@ Q_FLATTEN bool key_row_put(struct machine *machine,
     layout->key_count += is_new && place < layout->counted_to;
     if (place < layout->live.counted_to) {
         const uint64_t old_expires_ms = is_new ? 0 : live_bytes_subtract(machine, key, row);
-        live_bytes_add(machine, place, live_size_of(key, header->type, contents));
+        live_bytes_add(machine, key, place, live_size_of(key, header->type, contents));
         if (machine->accesses != NULL) {
             accesses_note_write(machine, (struct placed_key){key, place}, header, old_expires_ms);
         }
@@ -380,6 +385,7 @@ void machine_remove_all_keys(struct machine *machine)
                                    .eviction_map_version = meta->layout.eviction_map_version,
                                    .live.counted_to = has_policy ? KEY_PLACE_END : 0,
                                    .eviction_policy = meta->layout.eviction_policy,
+                                   .counts_moves = meta->layout.counts_moves,
                                    .is_on = true};
     machine->met_key.is_known = false;
 }

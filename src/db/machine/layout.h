@@ -40,11 +40,12 @@ struct layout {
     uint64_t eviction_map_version;
     struct live_bytes live;
     uint8_t eviction_policy; /* An enum eviction_policy. */
+    bool counts_moves;       /* `live.moved` is counted. Cluster version 7. */
     bool is_converting;      /* A key at `convert_place` is partly converted. */
     bool is_on;
 };
 
-#define LAYOUT_SIZE (17 * 8 + 3)
+#define LAYOUT_SIZE (18 * 8 + 3)
 
 struct machine;
 struct request;

@@ -49,10 +49,22 @@ static struct live_size size_of_row(struct bytes key,
     return live_size_of(key, out_header->type, read_bytes(&r, reader_left(&r)));
 }
 
-Q_NOINLINE void live_bytes_add(struct machine *machine, uint64_t place, struct live_size size)
+static void count_move(struct machine *machine, struct bytes key, int64_t change)
+{
+    if (machine->meta.layout.counts_moves && migration_is_open(&machine->ownership) &&
+        !slot_ownership_has(&machine->ownership, key)) {
+        machine->meta.layout.live.moved += change;
+    }
+}
+
+Q_NOINLINE void live_bytes_add(struct machine *machine,
+                               struct bytes key,
+                               uint64_t place,
+                               struct live_size size)
 {
     struct live_bytes *live = &machine->meta.layout.live;
     live->bytes += size.bytes;
+    count_move(machine, key, (int64_t)size.bytes);
     if (size.is_partial) {
         /* Moving back would let repeated copies keep later keys from being measured. */
         live->measure_from = live->unmeasured_keys > 0 ? live->measure_from : place;
@@ -74,6 +86,7 @@ Q_NOINLINE uint64_t live_bytes_subtract(struct machine *machine,
         const struct live_size size = size_of_row(key, row.contents, &header);
         /* After damage to the rows, a count that wrapped around would evict every key. */
         live->bytes -= min_u64(live->bytes, size.bytes);
+        count_move(machine, key, -(int64_t)size.bytes);
         live->unmeasured_keys -= min_u64(live->unmeasured_keys, size.is_partial);
     }
     value_release(machine, &row);
@@ -88,7 +101,7 @@ static int count_more(struct machine *machine)
     key_walk_begin(&walk, machine, machine->meta.layout.live.counted_to);
     while (key_walk_next(&walk)) {
         struct value_header header;
-        live_bytes_add(machine, walk.place, size_of_row(walk.key, walk.row, &header));
+        live_bytes_add(machine, walk.key, walk.place, size_of_row(walk.key, walk.row, &header));
     }
     machine->meta.layout.live.counted_to = walk.place;
     Q_MARK_IF(LIVE_BYTES_COUNTED_LATER, walk.place < KEY_PLACE_END);

@@ -7,6 +7,10 @@
  *
  * OP_MAINTAIN entries catch up with what was stored without a policy, in bounded steps: they first
  * count all rows, and then *measure* each collection whose row lacks a part of its size.
+ *
+ * A reshard stores a moving key twice for a while. From cluster version 7 on, a shard also sums the
+ * changes of keys that it does not own: copies that arrive, and keys that have left and are
+ * deleted. Over all shards, these *moved* bytes add up to the size of the second copies.
  */
 #ifndef Q_DB_MACHINE_LIVE_BYTES_H
 #define Q_DB_MACHINE_LIVE_BYTES_H
@@ -24,6 +28,7 @@ struct live_bytes {
     uint64_t counted_to;      /* A place; KEY_PLACE_END = all keys are counted. */
     uint64_t unmeasured_keys; /* Counted keys whose size is partial. */
     uint64_t measure_from;    /* The place at which measuring goes on. */
+    int64_t moved;            /* The moved bytes of the last reshard that the shard has joined. */
     bool must_wrap;           /* A key with a partial size has appeared below `measure_from`. */
 };
 
@@ -39,7 +44,10 @@ struct live_size live_size_of(struct bytes key, uint8_t tag, struct bytes conten
 /* These two are for keys below `counted_to`. live_bytes_subtract reads the row `storage_key` of
  * `key`, which is about to be replaced or deleted, and returns its own expiry time; 0 = none. An
  * error fails the entry. */
-void live_bytes_add(struct machine *machine, uint64_t place, struct live_size size);
+void live_bytes_add(struct machine *machine,
+                    struct bytes key,
+                    uint64_t place,
+                    struct live_size size);
 uint64_t live_bytes_subtract(struct machine *machine, struct bytes key, struct bytes storage_key);
 
 /* Whether live_bytes_catch_up would find work. */

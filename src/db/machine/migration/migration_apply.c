@@ -163,6 +163,7 @@ static bool take_part(struct machine *machine, struct bytes plan, uint16_t index
     slot_ownership_deinit(ownership);
     ownership->tables = tables;
     ownership->index = index;
+    machine->meta.layout.live.moved = 0;
     ownership->received = heap_alloc(tables->before.shard_count * sizeof *ownership->received);
     store_ownership(machine);
     return true;

@@ -81,6 +81,15 @@ bool migration_is_done(const struct slot_ownership *ownership);
 /* Whether the shard knows that the reshard is over everywhere, and so has all that the new table
  * gives it. */
 bool migration_is_settled(const struct slot_ownership *ownership);
+/* Whether the shard has joined a reshard, and has not had its MIGRATION_SETTLE. Unlike
+ * migration_is_settled, it takes constant time. */
+static inline bool migration_is_open(const struct slot_ownership *ownership)
+{
+    /* Only that entry makes an old shard receive from itself, or a new shard pass a slot. */
+    return ownership->tables != NULL && (ownership->index < ownership->tables->before.shard_count
+                                             ? ownership->received[ownership->index]
+                                             : ownership->passed) == 0;
+}
 /* Whether no key has left or arrived yet, so that the reshard may have been cancelled. */
 bool migration_is_untouched(const struct slot_ownership *ownership);
 void slot_ownership_copy(struct slot_ownership *to, const struct slot_ownership *from);

@@ -31,8 +31,10 @@ void eviction_deinit(struct groups *groups)
 
 /* ---- local replicas ---- */
 
-static struct shard_size size_of(const struct replica *replica, enum eviction_policy policy)
+static struct shard_size size_of(const struct replica *replica,
+                                 const struct keyspace_usage *keyspace)
 {
+    const enum eviction_policy policy = keyspace->policy;
     const struct machine *machine = &replica->machine;
     const uint64_t bytes = machine_live_bytes(machine);
     const bool is_complete = machine_live_bytes_are_complete(machine);
@@ -41,9 +43,12 @@ static struct shard_size size_of(const struct replica *replica, enum eviction_po
     /* A shard whose policy is about to change may have victims then. */
     const bool has_victims =
         machine_eviction_policy(machine) != policy || (has_keys && machine_may_evict(machine));
+    const bool is_moving =
+        keyspace->reshard != 0 && migration_job(&machine->ownership) == keyspace->reshard;
     return (struct shard_size){.group = replica->group,
                                .index = replica->raft.applied_index,
                                .bytes = min_u64(bytes, USAGE_BYTES_MAX),
+                               .moved = is_moving ? machine->meta.layout.live.moved : 0,
                                .is_complete = is_complete,
                                .has_victims = has_victims};
 }
@@ -99,13 +104,14 @@ static void follow_shard(struct shard_usage *shard, struct replica *replica)
         (leads && shard->lead.term != replica->raft.hard.term)) {
         usage_set_leader(shard, leads ? replica : NULL);
     }
-    /* In a reshard a size counts only together with its leader's count of copied bytes. */
+    /* Before cluster version 7, a size in a reshard counts only together with its leader's count of
+     * copied bytes. */
     if (!is_sound || replica->raft.applied_index == 0 ||
-        (!leads && shard->keyspace->reshard != 0)) {
+        (!leads && shard->keyspace->estimates_copies)) {
         return;
     }
     const struct shard_size before = shard->size;
-    struct shard_size size = size_of(replica, shard->keyspace->policy);
+    struct shard_size size = size_of(replica, shard->keyspace);
     size.is_exhausted = before.is_exhausted && (!leads || usage_is_over_quota(shard->keyspace));
     const bool has_changed = usage_set_size(shard, &size, replica->ctx->now_ms);
     if (!leads) {
@@ -128,7 +134,7 @@ Q_NOINLINE static void follow_replica(struct replica *replica)
 {
     struct shard_usage *shard = usage_of_shard(replica->groups->eviction, replica->group);
     const enum eviction_policy wanted = shard != NULL ? shard->keyspace->policy : EVICTION_NONE;
-    if (wanted != machine_eviction_policy(&replica->machine)) {
+    if (shard_policy_differs(replica, wanted)) {
         shard_policy_follow_map(replica);
     }
     if (shard != NULL) {

@@ -46,13 +46,22 @@ static size_t count_exhausted(const struct shard_size *size)
     return size->has_victims && size->is_exhausted;
 }
 
+static uint64_t size_of_copies(const struct keyspace_usage *keyspace)
+{
+    if (keyspace->estimates_copies) {
+        return minus_u64(keyspace->copied_bytes, keyspace->cleaned_bytes);
+    }
+    /* The sum is negative if a source's deletions are reported before the target's copies. */
+    return keyspace->reshard != 0 && keyspace->moved_bytes > 0 ? (uint64_t)keyspace->moved_bytes
+                                                               : 0;
+}
+
 /* Computes the live bytes and the ceiling. The ceiling is normally the quota plus its slack. It is
  * higher only while an excess is evicted that writes have not caused, and then follows the live
  * bytes down. */
 static void update_totals(struct keyspace_usage *keyspace)
 {
-    const uint64_t copies =
-        keyspace->reshard != 0 ? minus_u64(keyspace->copied_bytes, keyspace->cleaned_bytes) : 0;
+    const uint64_t copies = size_of_copies(keyspace);
     keyspace->live_bytes = keyspace->stored_bytes - min_u64(copies, keyspace->stored_bytes / 2);
     const uint64_t slack = usage_slack(keyspace);
     keyspace->ceiling =
@@ -67,11 +76,13 @@ bool usage_set_size(struct shard_usage *shard, const struct shard_size *size, ui
         return false;
     }
     shard->size = *size;
-    if (size->bytes == before.bytes && size->has_victims == before.has_victims &&
-        size->is_complete == before.is_complete && size->is_exhausted == before.is_exhausted) {
+    if (size->bytes == before.bytes && size->moved == before.moved &&
+        size->has_victims == before.has_victims && size->is_complete == before.is_complete &&
+        size->is_exhausted == before.is_exhausted) {
         return false;
     }
     keyspace->stored_bytes += size->bytes - before.bytes;
+    keyspace->moved_bytes += size->moved - before.moved;
     keyspace->led_bytes += shard->lead.replica != NULL ? size->bytes - before.bytes : 0;
     keyspace->with_victims += (size_t)size->has_victims - (size_t)before.has_victims;
     keyspace->exhausted += count_exhausted(size) - count_exhausted(&before);
@@ -102,6 +113,7 @@ void usage_count(struct keyspace_usage *keyspace, struct eviction_counts more, b
 static void sum_shards(struct keyspace_usage *keyspace)
 {
     keyspace->stored_bytes = 0;
+    keyspace->moved_bytes = 0;
     keyspace->led_bytes = 0;
     keyspace->with_victims = 0;
     keyspace->exhausted = 0;
@@ -111,6 +123,7 @@ static void sum_shards(struct keyspace_usage *keyspace)
     for (size_t i = 0; i < keyspace->shard_count; i++) {
         struct shard_usage *shard = keyspace->shards[i];
         keyspace->stored_bytes += shard->size.bytes;
+        keyspace->moved_bytes += shard->size.moved;
         keyspace->with_victims += shard->size.has_victims;
         keyspace->exhausted += count_exhausted(&shard->size);
         if (shard->lead.replica == NULL) {
@@ -177,6 +190,7 @@ static void follow_keyspaces(struct eviction *eviction, const struct cluster_map
         const uint64_t reshard = wanted->next_count > 0 ? wanted->reshard : 0;
         if (keyspace->reshard != reshard) {
             keyspace->reshard = reshard;
+            keyspace->estimates_copies = reshard != 0 && map->cluster_version < CLUSTER_VERSION_7;
             keyspace->copied_bytes = 0;
             keyspace->cleaned_bytes = 0;
         }

@@ -74,14 +74,18 @@ struct keyspace_usage {
     size_t leader_count; /* The nodes that lead its shards; at least 1. */
 
     /* A reshard stores a key twice for a while. `live_bytes` is `stored_bytes` without these
-     * copies, which are estimated from what leaders have copied and cleaned since it began. */
+     * copies, whose size is `moved_bytes`. */
     uint64_t live_bytes;
     uint64_t reshard; /* The map version in which the running reshard began; 0 = none. */
+    /* The reshard began before cluster version 7, so its copies are estimated from what leaders
+     * have copied and cleaned since. A restart loses these counts. */
+    bool estimates_copies;
     uint64_t copied_bytes;
     uint64_t cleaned_bytes;
 
     /* Sums over the shards. */
     uint64_t stored_bytes;
+    int64_t moved_bytes;
     uint64_t led_bytes;
     size_t with_victims;
     size_t exhausted;  /* The shards of `with_victims` that are exhausted. */

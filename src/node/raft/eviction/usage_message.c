@@ -6,7 +6,8 @@ enum {
     ROW_HAS_ROOM = 4,
     ROW_IS_EXHAUSTED = 8,
     ROW_IS_FROM_FOLLOWER = 16,
-    ROW_FLAGS = 31
+    ROW_HAS_MOVED = 32,
+    ROW_FLAGS = 63
 };
 
 void usage_head_write(struct buf *out, keyspace_id keyspace, const struct node_usage *usage)
@@ -32,8 +33,12 @@ void usage_row_write(struct buf *out, const struct usage_row *row)
                         (row->size.has_victims ? ROW_HAS_VICTIMS : 0) |
                         (row->has_room ? ROW_HAS_ROOM : 0) |
                         (row->size.is_exhausted ? ROW_IS_EXHAUSTED : 0) |
-                        (row->is_from_follower ? ROW_IS_FROM_FOLLOWER : 0),
+                        (row->is_from_follower ? ROW_IS_FROM_FOLLOWER : 0) |
+                        (row->size.moved != 0 ? ROW_HAS_MOVED : 0),
                     1);
+    if (row->size.moved != 0) {
+        buf_append_uint(out, (uint64_t)row->size.moved, 8);
+    }
 }
 
 struct node_usage usage_head_read(struct reader *r, keyspace_id *out_keyspace)
@@ -64,6 +69,11 @@ struct usage_row usage_row_read(struct reader *r)
     row.size.is_exhausted = (flags & ROW_IS_EXHAUSTED) != 0;
     row.is_from_follower = (flags & ROW_IS_FROM_FOLLOWER) != 0;
     row.has_room = (flags & ROW_HAS_ROOM) != 0;
+    if ((flags & ROW_HAS_MOVED) != 0) {
+        const uint64_t moved = read_u64(r);
+        row.size.moved = (int64_t)moved;
+        r->failed |= moved == 0 || moved + USAGE_BYTES_MAX > 2 * USAGE_BYTES_MAX;
+    }
     r->failed |= flags > ROW_FLAGS || row.size.bytes > USAGE_BYTES_MAX;
     return row;
 }

@@ -32,6 +32,7 @@ struct shard_size {
     group_id group;
     uint64_t index; /* The last applied entry. */
     uint64_t bytes;
+    int64_t moved;     /* In the running reshard (db/machine/live_bytes.h). Cluster version 7. */
     bool is_complete;  /* All keys have been counted. */
     bool has_victims;  /* The policy covers some of its keys, and expiry is not held. */
     bool is_exhausted; /* Its leader has found no victim all the same. */

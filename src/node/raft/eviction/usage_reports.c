@@ -107,7 +107,7 @@ static void send_report(struct groups *groups,
     buf_clear(body);
     usage_head_write(body, keyspace->id, now);
     append_rows(keyspace, is_all, has_room, body);
-    if (is_all && keyspace->reshard == 0) {
+    if (is_all && !keyspace->estimates_copies) {
         append_followed(groups, keyspace, body);
     }
     /* A report that resumes writes must not overtake the replies that sent them back. */
