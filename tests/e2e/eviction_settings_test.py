@@ -1,50 +1,17 @@
 #!/usr/bin/python3
 """Setting an eviction policy, and what clients, tools and backups learn of it."""
 # takes: 20 s
-import json
 import os
 import re
 import signal
 
 import redis_sources
 from archiver import Archiver, url_of
-from harness import (QUORATE, Error, Resp, case, contains, encode, equal, expect, http_get, main,
-                     new_directory, run, wait_until)
+from harness import (Error, Resp, case, contains, encode, equal, expect, http_get, main,
+                     new_directory, wait_until)
 from migration_tools import new_cluster, send, tool
-
-QUOTA = 200_000
-VALUE_SIZE = 1000
-
-
-def create_cache(cluster, policy="allkeys-lru"):
-    return tool(cluster, "keyspace", "create", "cache", "--number", 1, "--shards", 2,
-                "--quota", QUOTA, "--eviction", policy)
-
-
-def described(cluster, name="cache"):
-    keyspaces = json.loads(tool(cluster, "keyspace", "list", "-o", "json"))
-    return next(each for each in keyspaces if each["name"] == name)
-
-
-def connect(cluster, database=1):
-    client = Resp(cluster.resp(1), 60)
-    client.ok("SELECT", database)
-    return client
-
-
-def fields_of(info):
-    return dict(line.split(":", 1) for line in info.decode().splitlines() if ":" in line)
-
-
-def fill(client, size):
-    for i in range(size // VALUE_SIZE):
-        client.ok("SET", f"key:{i}", os.urandom(VALUE_SIZE))
-
-
-def findings(cluster, check):
-    _, out, _ = run([QUORATE, "doctor", "-o", "json"], env=url_of(cluster))
-    return [(each["result"], each["text"]) for each in json.loads(out)["findings"]
-            if each["check"] == check]
+from small_cache import (QUOTA, VALUE_SIZE, connect, create_cache, described, fields_of, fill,
+                         findings)
 
 
 @case("a policy needs a quota and the Raft engine, outlasts a crash, and is not inherited")
@@ -199,13 +166,15 @@ def recovery():
             wait_until(lambda: client.ok("DBSIZE") <= QUOTA // VALUE_SIZE, 30, "keys are evicted")
 
 
-@case("import reports the source's policy, and sets none")
+@case("import reports the source's policy, sets none, and advises the imported size as the quota")
 def importing():
     with new_cluster() as cluster, redis_sources.one_server() as servers:
         port = servers[0].port
         send(port, "CONFIG SET maxmemory 64mb maxmemory-policy allkeys-lfu; SET a 1")
-        contains(tool(cluster, "import", "redis", f"127.0.0.1:{port}"),
-                 "--quota 67108864 --eviction allkeys-lfu")
+        send(port, "HSET page body 0123456789")
+        output = tool(cluster, "import", "redis", f"127.0.0.1:{port}")
+        contains(output, "--quota SIZE --eviction allkeys-lfu")
+        contains(output, "in keyspace 0, about `--quota 20` holds as much")
         expect("eviction" not in described(cluster, "default"))
         create_cache(cluster)
         with Resp(port) as client:

@@ -337,6 +337,13 @@ static enum cli_exit report_all(const struct import_request *request,
             (import == imports || strcmp(eviction, import[-1].source->eviction) != 0)) {
             cluster_error(&request->client, "%s", eviction);
         }
+        if (eviction[0] != '\0' && import->source->cluster_id[0] == '\0' &&
+            import->source->bytes > 0) {
+            cluster_error(
+                &request->client,
+                "in keyspace %s, about `--quota %llu` holds as much as the source does now",
+                import->reader.label, (unsigned long long)import->source->bytes);
+        }
     }
     if (request->client.output == CLI_JSON) {
         cluster_print_json(request->is_of_many ? reports : json_array_get(reports, 0),

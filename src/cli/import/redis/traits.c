@@ -120,14 +120,16 @@ bool redis_describe_eviction(struct bytes info, char out[IMPORT_ERROR_SIZE])
     char printed[IMPORT_EXAMPLE_SIZE];
     char quota[24] = "SIZE";
     import_print_key(name, printed);
-    if (limit > 0) {
+    /* Redis's limit also counts its overhead, which for small keys is most of it. */
+    if (is_quorate && limit > 0) {
         (void)snprintf(quota, sizeof quota, "%lld", (long long)limit);
     }
     (void)snprintf(out, IMPORT_ERROR_SIZE,
                    "the source's eviction policy is %s, and %lld keys were evicted. The policy is "
                    "not imported: if a keyspace holds only a cache, run `quorate keyspace alter "
-                   "NAME --quota %s --eviction %s` after the import",
+                   "NAME --quota %s --eviction %s` after the import%s",
                    printed, (long long)(evicted > 0 ? evicted : 0), quota,
-                   policy != EVICTION_NONE ? eviction_policy_name(policy) : "POLICY");
+                   policy != EVICTION_NONE ? eviction_policy_name(policy) : "POLICY",
+                   is_quorate ? "" : ". SIZE counts only keys and values, unlike maxmemory");
     return true;
 }
