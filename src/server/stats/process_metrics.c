@@ -145,6 +145,9 @@ static void print_residency(const struct server *server, struct buf *out)
         buf_append_format(out, "quorate_table_allowed_bytes{limit=\"%s\"} %" PRIu64 "\n",
                           limit->hard.name, limit->by_hard_limits);
     }
+    metrics_number(out, "quorate_table_maxmemory_bytes", "gauge",
+                   "What maxmemory leaves it; 0 without that limit.",
+                   limit->by_maxmemory != UINT64_MAX ? (double)limit->by_maxmemory : 0);
     metrics_number(out, "quorate_table_needed_bytes", "gauge",
                    "Estimate of the memory that it needs to hold all data.",
                    (double)residency->memory_needed);

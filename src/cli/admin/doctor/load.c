@@ -72,7 +72,19 @@ bool doctor_load_check_cache(const char *metrics, struct doctor_cache *out_cache
     out_cache->is_too_small = ratio < 1 && needed > max && !is_loading;
     const double budget = value_of(page, "quorate_table_budget_bytes");
     const struct metrics_line allowed = line_of(page, "quorate_table_allowed_bytes");
-    if (out_cache->is_too_small && allowed.value >= 0 && allowed.value < fmin(needed, budget)) {
+    /* Releases before 0.7.0 lack this metric. */
+    const double by_maxmemory = value_of(page, "quorate_table_maxmemory_bytes");
+    const double by_kernel = allowed.value >= 0 ? allowed.value : INFINITY;
+    if (out_cache->is_too_small && by_maxmemory > 0 && by_maxmemory < fmin(budget, by_kernel) &&
+        by_maxmemory < needed) {
+        (void)snprintf(
+            out_cache->text, sizeof out_cache->text,
+            "%.0f %% of its data is in memory, and the rest is read from disk: maxmemory "
+            "leaves it %.0f MiB for all databases, and evicts nothing. Send CONFIG SET "
+            "maxmemory 0, and limit a cache with `quorate keyspace alter NAME --quota "
+            "SIZE --eviction POLICY`",
+            floor(ratio * 100), by_maxmemory / MIB);
+    } else if (out_cache->is_too_small && by_kernel < fmin(needed, budget)) {
         (void)snprintf(out_cache->text, sizeof out_cache->text,
                        "%.0f %% of its data is in memory, and the rest is read from disk: %s "
                        "allows its cache %.0f MiB; raise that limit by %.0f MiB",
@@ -82,9 +94,8 @@ bool doctor_load_check_cache(const char *metrics, struct doctor_cache *out_cache
         (void)snprintf(
             out_cache->text, sizeof out_cache->text,
             "%.0f %% of its data is in memory, and the rest is read from disk: its budget "
-            "would hold it all, but maxmemory or the host's free memory keeps its cache "
-            "at %.0f MiB",
-            floor(ratio * 100), max / MIB);
+            "would hold it all, but %sthe host's free memory keeps its cache at %.0f MiB",
+            floor(ratio * 100), by_maxmemory < 0 ? "maxmemory or " : "", max / MIB);
     } else if (out_cache->is_too_small) {
         (void)snprintf(out_cache->text, sizeof out_cache->text,
                        "%.0f %% of its data fits into its cache of %.0f MiB, and the rest is read "

@@ -18,7 +18,7 @@ struct doctor_load doctor_load_of(const char *metrics);
 
 struct doctor_cache {
     bool is_too_small; /* The cache cannot hold all of the node's data. */
-    char text[256];
+    char text[320];
 };
 
 /* False for releases before 0.6.0, which do not tell how much data is in memory. */

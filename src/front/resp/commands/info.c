@@ -145,15 +145,21 @@ uint64_t info_client_memory(const struct front *front)
     return size;
 }
 
+/* Dashboards divide `used_memory_dataset` by `maxmemory`, so for a cache these are its live bytes
+ * and, unless the node has a limit, its quota. */
 static void info_eviction(struct buf *out, const struct report *report)
 {
-    const struct cluster_keyspace *keyspace =
-        node_keyspace(report->front->node->ctx, report->selected);
+    const struct node *node = report->front->node;
+    const struct cluster_keyspace *keyspace = node_keyspace(node->ctx, report->selected);
     const enum eviction_policy policy = keyspace != NULL ? keyspace->eviction : EVICTION_NONE;
+    const bool is_cache = policy != EVICTION_NONE;
+    const struct eviction_stats stats =
+        is_cache ? eviction_stats_of(node->groups, keyspace->id) : (struct eviction_stats){0};
+    const uint64_t limit = report->front->settings.memory_max;
+    buf_append_format(out, "used_memory_dataset:%" PRIu64 "\r\n", stats.live_bytes);
+    print_size(out, "maxmemory", limit == 0 && is_cache ? keyspace->quota : limit);
     buf_append_format(out, "maxmemory_policy:%s\r\n", eviction_policy_name(policy));
-    if (policy != EVICTION_NONE) {
-        const struct eviction_stats stats =
-            eviction_stats_of(report->front->node->groups, keyspace->id);
+    if (is_cache) {
         print_size(out, "keyspace_quota", keyspace->quota);
         print_size(out, "keyspace_live_bytes", stats.live_bytes);
         buf_append_format(out, "keyspace_evicted_keys:%" PRIu64 "\r\n", stats.evicted_keys);
@@ -194,7 +200,6 @@ static void info_memory(struct buf *out, const struct report *report)
                       (unsigned)(10000 * residency_ratio(&preload.residency)) / 100.0,
                       preload.is_loading);
     print_size(out, "cache_needed", preload.residency.memory_needed);
-    print_size(out, "maxmemory", report->front->settings.memory_max);
     info_eviction(out, report);
 }
 

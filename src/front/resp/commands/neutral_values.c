@@ -12,7 +12,7 @@ static const struct {
     {"CLIENTS", "cluster_connections:0 clients_in_timeout_table:0 total_blocking_keys:0 "
                 "total_blocking_keys_on_nokey:0 "},
     {"MEMORY",
-     "used_memory_overhead:0 used_memory_startup:0 used_memory_dataset:0 "
+     "used_memory_overhead:0 used_memory_startup:0 "
      "used_memory_dataset_perc:0.00% allocator_active:0 allocator_muzzy:0 used_memory_lua:0 "
      "used_memory_vm_eval:0 used_memory_lua_human:0B used_memory_scripts_eval:0 "
      "used_memory_vm_functions:0 used_memory_vm_total:0 used_memory_vm_total_human:0B "

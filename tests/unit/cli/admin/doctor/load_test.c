@@ -44,6 +44,26 @@ TEST(a_budget_is_advised_only_for_data_that_does_not_fit)
     EXPECT(strcmp(cache.text, "99 % of its data is in memory, and the rest would fit") == 0);
 }
 
+static bool names_maxmemory(const char *metrics)
+{
+    struct doctor_cache cache;
+    return doctor_load_check_cache(metrics, &cache) && strstr(cache.text, "maxmemory") != NULL &&
+           strstr(cache.text, "keyspace alter NAME --quota SIZE --eviction POLICY`") != NULL;
+}
+
+#define LIMITS(budget, maxmemory)                                                                  \
+    "quorate_table_budget_bytes " #budget "\nquorate_table_maxmemory_bytes " #maxmemory "\n"
+
+TEST(maxmemory_is_named_only_if_it_is_what_keeps_data_out_of_memory)
+{
+    EXPECT(names_maxmemory(CACHE(0.5, 2e8, 0) LIMITS(6e9, 1e8)));
+    EXPECT(names_maxmemory(CACHE(0.01, 9e9, 0) LIMITS(6e9, 1e8)));
+    EXPECT(!names_maxmemory(CACHE(1, 1e6, 0) LIMITS(6e9, 1e8)));
+    EXPECT(!names_maxmemory(CACHE(0.5, 2e8, 0) LIMITS(6e9, 0)));
+    EXPECT(!names_maxmemory(CACHE(0.5, 2e8, 0) LIMITS(6e9, 1e9)));
+    EXPECT(!names_maxmemory(CACHE(0.5, 2e8, 0) LIMITS(1e8, 1.5e8)));
+}
+
 TEST(a_hard_limit_is_named_only_if_it_is_what_keeps_data_out_of_memory)
 {
     struct doctor_cache cache;
@@ -74,6 +94,7 @@ TEST(an_unreadable_limit_and_much_swap_are_reported)
 }
 
 TEST_MAIN(CASE(an_unreadable_limit_and_much_swap_are_reported),
+          CASE(maxmemory_is_named_only_if_it_is_what_keeps_data_out_of_memory),
           CASE(a_hard_limit_is_named_only_if_it_is_what_keeps_data_out_of_memory),
           CASE(a_budget_is_advised_only_for_data_that_does_not_fit),
           CASE(totals_count_only_for_a_release_without_recent_figures))
