@@ -66,6 +66,11 @@ groups:
         for: 1m
         annotations:
           summary: "Keyspace {{ $labels.keyspace }} is over its quota and may evict no key, so writes get OOM."
+      - alert: QuorateMaxmemoryTooLow
+        expr: quorate_maxmemory_refusing == 1
+        for: 1m
+        annotations:
+          summary: "{{ $labels.instance }} refuses writes with OOM, because a client has set its maxmemory too low."
       - alert: QuorateDiskSlow
         expr: histogram_quantile(0.99, rate(quorate_log_write_seconds_bucket[5m])) > 0.05
         for: 5m

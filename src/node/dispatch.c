@@ -49,6 +49,7 @@
 #include "node/router/forward/forward_check.h"
 #include "node/router/forward/large_replies.h"
 #include "node/router/forward/outcome_lookup.h"
+#include "node/router/key_stats/hit_counts.h"
 #include "node/router/request/requests.h"
 
 /* Records the sender's incarnation. Returns false if the message is from an earlier incarnation. */
@@ -205,6 +206,7 @@ static void receive_by_type(struct node *node,
     case PEER_LINKS: reachability_receive(node->control, from, header, r); return;
     case PEER_SPACE: disk_space_receive(node->groups, from, r); return;
     case PEER_USAGE: usage_reports_receive(node->groups, from, header->from_incarnation, r); return;
+    case PEER_HITS: hit_counts_receive(node->router, from, header->from_incarnation, r); return;
     case PEER_DROP: replica_drop_receive(node->control, from, r); return;
     case PEER_MEMORY:
         memory_limits_receive(node->groups, from, header->from_incarnation, r);

@@ -59,6 +59,7 @@
 #include "node/raft/snapshot/snapshot.h"
 #include "node/router/blocking/blocking.h"
 #include "node/router/forward/large_replies.h"
+#include "node/router/key_stats/hit_counts.h"
 #include "node/router/key_stats/key_stats.h"
 #include "node/router/long_runs/long_runs.h"
 #include "node/router/map/map_change.h"
@@ -115,6 +116,7 @@ static void start_groups(struct node *node)
     X(control, map_fork_tick, map_fork_deadline)                                                   \
     X(control, map_tick, map_deadline)                                                             \
     X(links, upgrade_turn, upgrade_deadline)                                                       \
+    X(router, hit_counts_tick, hit_counts_deadline)                                                \
     X(router, largest_keys_turn, largest_keys_deadline)                                            \
     X(control, log_feed_turn, log_feed_deadline)                                                   \
     X(groups, archive_holds_tick, archive_holds_deadline)                                          \

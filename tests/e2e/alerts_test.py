@@ -75,6 +75,12 @@ def quotas():
                   ("QuotaNearlyReached", "plain"), ("NothingToEvict", "stuck"))
 
 
+@case("a node raises an alert while its maxmemory makes it refuse writes")
+def maxmemory():
+    expect_firing({f'quorate_maxmemory_refusing{{job="{job}", instance="db1"}}': f"{value}x30"
+                   for job, value in (("fine", 0), ("low", 1))}, ("MaxmemoryTooLow", "low"))
+
+
 @case("a keyspace raises an alert when no node can serve all of it")
 def keyspaces():
     expect_firing({f'quorate_keyspace_unavailable_shards{{job="{job}", instance="db{number}", '

@@ -117,11 +117,16 @@ def eviction():
     browser.set_eviction(keyspace="default", quota="512", policy="volatile-ttl",
                          warning=r"holds about .*iB.* 512 B it deletes about [\d.]+ [KM]iB")
     browser.look(view="overview", where=".verdict", text="Cache full.*to default fail with OOM")
+    browser.set_eviction(keyspace="default", quota="512", policy="noeviction",
+                         warning="refuses writes that add data")
+    browser.look(text="Quotas and eviction.*default512 B Full")
+    browser.look(view="overview", where=".verdict", text="Keyspace full.*default fail with NOSPACE")
     browser.set_eviction(keyspace="default", quota="0", policy="noeviction")
     wait_until(lambda: settings() == (None, None), 30, "the policy is gone")
     wait_for_all_nodes(browser)
     ask("SET", "greeting", "hello", "EX", 3600)  # It was evicted.
     equal(ask("GET", "greeting"), b"hello")
+    browser.look(view="usage", text=r"Hit ratios.*default\d+\.\d %\d")
 
 
 @case("a search finds all keys, and every type is read to its end in pages", long_only=True)

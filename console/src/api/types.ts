@@ -53,6 +53,7 @@ export interface Keyspace {
   reshard: { shards: number; percent: number; seconds_left: number | null } | null;
   provisional?: boolean;
   quota?: number;
+  full?: boolean; // It refuses writes because of its quota.
   eviction?: string;
 }
 
@@ -84,9 +85,11 @@ export interface Status {
   nodes: NodeStatus[];
   keyspaces: Keyspace[];
   keyspace_eviction?: Record<string, EvictionStatistics | undefined>;
+  keyspace_reads?: Record<string, { hits: number; misses: number }>;
   shards: Shard[];
   profile?: ProfileStatus;
   cluster_id?: string | null;
+  memory?: { over_maxmemory?: boolean };
   map_version: number;
   map_group: Shard | null;
   may_fail?: number; // Nodes before 0.4.0 lack this and `refills`.

@@ -1,6 +1,6 @@
 // What the status of one node means for the cluster.
 
-import type { ProfileStatus, Status } from "../api/types";
+import type { Keyspace, ProfileStatus, Status } from "../api/types";
 import { capitalize, plural } from "../ui/format";
 import { nodeTitle, shardTitle } from "./terms";
 
@@ -67,6 +67,30 @@ function profileService(status: Status, { shards }: ProfileStatus, isRaft: boole
   return { ...HEALTHY, summary, mayFail };
 }
 
+/** Why writes fail although their shards work. */
+function refusalOf(status: Status): { title: string; problem: string } | undefined {
+  const names = (keyspaces: Keyspace[]) => keyspaces.map(({ name }) => name).join(", ");
+  const caches = status.keyspaces.filter(
+    (one) => status.keyspace_eviction?.[one.name]?.out_of_memory,
+  );
+  const others = status.keyspaces.filter((one) => one.full && !one.eviction);
+  const refusals = [
+    status.memory?.over_maxmemory && {
+      title: "Memory full",
+      problem: `${nodeTitle(status.self)} is above its maxmemory, so its writes that add data fail with OOM.`,
+    },
+    others.length > 0 && {
+      title: "Keyspace full",
+      problem: `Writes that add data to ${names(others)} fail with NOSPACE: the quota is reached.`,
+    },
+    caches.length > 0 && {
+      title: "Cache full",
+      problem: `Writes that add data to ${names(caches)} fail with OOM: the quota is reached, and no key may be evicted.`,
+    },
+  ].flatMap((one) => one || []);
+  return refusals[0] && { ...refusals[0], problem: refusals.map((one) => one.problem).join(" ") };
+}
+
 export function healthOf(status: Status): Health {
   const down = downNodes(status);
   const profile = status.profile?.shards.length ? status.profile : undefined;
@@ -85,19 +109,9 @@ export function healthOf(status: Status): Health {
     return { ...health, tone: "bad", title: "Split brain", problem, summary: problem };
   }
   if (health.problem) return health;
-  const full = Object.entries(status.keyspace_eviction ?? {}).flatMap(([name, cache]) =>
-    cache?.out_of_memory ? [name] : [],
-  );
-  if (full.length > 0) {
-    const problem = `Writes that add data to ${full.join(", ")} fail with OOM: the quota is reached, and no key may be evicted.`;
-    return {
-      ...health,
-      tone: "bad",
-      title: "Cache full",
-      problem,
-      summary: `${problem} ${health.summary}`,
-    };
-  }
+  const refusal = refusalOf(status);
+  if (refusal)
+    return { ...health, ...refusal, tone: "bad", summary: `${refusal.problem} ${health.summary}` };
   if (down.size > 0) return { ...health, tone: "warn", title: "Degraded" };
   if (isRaft && status.verdict.includes("no leader"))
     return { ...health, tone: "warn", title: "Electing" };

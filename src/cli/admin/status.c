@@ -3,6 +3,7 @@
 #include "cli/admin/keyspace.h"
 #include "cli/admin/upgrade.h"
 #include "cli/script_numbers.h"
+#include "cli/text/plural.h"
 
 #include <string.h>
 
@@ -265,6 +266,20 @@ static void print_eviction(const json_t *status, FILE *out)
     }
 }
 
+static void print_hit_ratios(const json_t *status, FILE *out)
+{
+    const char *name = NULL;
+    const json_t *reads = NULL;
+    json_object_foreach(json_object_get(status, "keyspace_reads"), name, reads)
+    {
+        const double hits = (double)cluster_number(reads, "hits");
+        const double misses = (double)cluster_number(reads, "misses");
+        (void)fprintf(out, "keyspace %s has a hit ratio of %.1f %%: %.0f %s, %.0f %s\n", name,
+                      100 * hits / (hits + misses), hits, plural((uint64_t)hits, "hit", "hits"),
+                      misses, plural((uint64_t)misses, "miss", "misses"));
+    }
+}
+
 /* Of the node that has answered. Earlier releases do not tell. */
 static void print_memory(const json_t *status, FILE *out)
 {
@@ -315,6 +330,7 @@ static void print_table(const json_t *status, FILE *out)
     print_leader_zones(status, out);
     print_prefixes(status, out);
     print_eviction(status, out);
+    print_hit_ratios(status, out);
     script_numbers_print_notice(json_object_get(status, "keyspaces"), out);
     print_progress(status, out);
     print_refills(status, out);

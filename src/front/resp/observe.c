@@ -185,6 +185,14 @@ static struct bytes printed_error(struct bytes reply)
     return is_error && reply_read(&r, &item) ? item.bytes : bytes_of(NULL, 0);
 }
 
+/* Whether the command counts as a hit or a miss. As in Redis, GETEX and GETDEL do. */
+static bool looks_up_keys(const struct command *command)
+{
+    return (command->flags & COMMAND_READONLY) != 0
+               ? key_spec_has_keys(&command->keys)
+               : command->op == OP_GETEX || command->op == OP_GETDEL;
+}
+
 void resp_count_answered(const struct slot *slot, struct bytes reply)
 {
     struct session *session = slot->resp->session;
@@ -195,9 +203,13 @@ void resp_count_answered(const struct slot *slot, struct bytes reply)
     metrics_check(metrics, reply);
     if (metrics != NULL) {
         command_stats_add(&metrics->commands, slot->command, took_us, printed_error(reply));
-        if ((slot->command->flags & COMMAND_READONLY) != 0 &&
-            key_spec_has_keys(&slot->command->keys)) {
-            command_stats_count_read(&metrics->commands, slot->command, reply);
+    }
+    if (looks_up_keys(slot->command)) {
+        const struct hit_count count = command_hits_of(slot->command, reply);
+        hit_counts_add(session->front->node->router, slot->node_request.request.keyspace, count);
+        if (metrics != NULL) {
+            metrics->commands.hits += count.hits;
+            metrics->commands.misses += count.misses;
         }
     }
 }

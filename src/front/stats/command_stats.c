@@ -98,30 +98,28 @@ void command_stats_print_errors(const struct command_stats *stats, struct buf *o
     }
 }
 
-void command_stats_count_read(struct command_stats *stats,
-                              const struct command *command,
-                              struct bytes reply)
+struct hit_count command_hits_of(const struct command *command, struct bytes reply)
 {
     if (reply.size > 0 && reply.data[0] == REPLY_BULK) {
-        stats->hits++;
-        return;
+        return (struct hit_count){.hits = 1};
     }
+    struct hit_count count = {0};
     struct reader r = reader_of(reply);
     struct reply_item item;
     if (!reply_read(&r, &item) || item.kind == REPLY_ERROR) {
-        return;
+        return count;
     }
     if (command->id == CMD_MGET) {
         while (reply_read(&r, &item)) {
-            *(item.kind == REPLY_NIL ? &stats->misses : &stats->hits) += 1;
+            *(item.kind == REPLY_NIL ? &count.misses : &count.hits) += 1;
         }
-        return;
+        return count;
     }
     const bool is_collection =
         item.kind == REPLY_ARRAY || item.kind == REPLY_MAP || item.kind == REPLY_SET;
     const bool is_miss = item.kind == REPLY_NIL || item.kind == REPLY_NIL_ARRAY ||
                          ((is_collection || command->id == CMD_EXISTS) && item.integer == 0);
-    *(is_miss ? &stats->misses : &stats->hits) += 1;
+    return (struct hit_count){.hits = !is_miss, .misses = is_miss};
 }
 
 void command_rate_sample(struct command_rate *rate, uint64_t total, uint64_t now_ms)

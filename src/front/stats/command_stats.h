@@ -5,6 +5,7 @@
 
 #include "base/bytes.h"
 #include "base/os/buf.h"
+#include "node/router/key_stats/hit_counts.h"
 
 struct command;
 
@@ -87,11 +88,9 @@ void command_stats_add(struct command_stats *stats,
 void command_stats_reject(struct command_stats *stats,
                           const struct command *command,
                           struct bytes error);
-/* Counts a read of keys as a miss if its reply (db/reply.h) is nil or empty, else as a hit; MGET
+/* Judges a read of keys by its reply (db/reply.h): a miss if that is nil or empty, else a hit. MGET
  * counts once for each key. */
-void command_stats_count_read(struct command_stats *stats,
-                              const struct command *command,
-                              struct bytes reply);
+struct hit_count command_hits_of(const struct command *command, struct bytes reply);
 /* Takes a sample if the last one is a second old. */
 void command_rate_sample(struct command_rate *rate, uint64_t total, uint64_t now_ms);
 /* These print the lines of INFO commandstats and INFO errorstats. */

@@ -2,9 +2,11 @@
 
 #include "db/reply.h"
 #include "front/http/admin/outdated_backup.h"
+#include "front/memory_limit.h"
 #include "front/session/session.h"
 #include "front/stats/eviction_report.h"
 #include "front/stats/history.h"
+#include "front/stats/hit_report.h"
 #include "front/stats/lagging_replicas.h"
 #include "front/stats/metrics_time.h"
 #include "node/control/backup/backup_snapshot.h"
@@ -465,7 +467,11 @@ void metrics_print(struct buf *out, const struct front *front)
     print_availability(out, front->node);
     lagging_replicas_print_metrics(out, front->node);
     metrics_print_time(out, front->node);
+    hit_report_print_metrics(out, front->node);
     eviction_report_print_metrics(out, front);
+    metrics_number(out, "quorate_maxmemory_refusing", "gauge",
+                   "1 while a maxmemory below 32 MiB makes the node refuse writes.",
+                   memory_limit_is_reached_now(front));
     print_shard_requests(out, front);
     print_copies(out, front);
     if (front->metrics != NULL) {

@@ -5,6 +5,7 @@
 #define Q_NODE_ROUTER_PRIVATE_H
 
 #include "node/router/cross_shard/reservations.h"
+#include "node/router/key_stats/hit_counts.h"
 #include "node/router/key_stats/key_stats.h"
 #include "node/router/long_runs/long_runs.h"
 #include "node/router/map/map_change.h"
@@ -72,6 +73,7 @@ struct router {
     struct long_runs long_runs;
     struct long_scripts long_scripts;
     struct key_stats key_stats;
+    struct hit_counts hit_counts;
     struct {
         uint64_t executed_ms; /* Total time of all long commands. */
         uint64_t began_ms;    /* When the running command began, or a few small ones before it. */

@@ -44,6 +44,9 @@ struct router_peer {
      * forwards. */
     struct forwards_taken map_forwards;
     struct peer_path path;
+    /* Identify its last report of hits and misses (key_stats/hit_counts.h). */
+    uint64_t hits_incarnation;
+    uint64_t hits_sent_ms;
 };
 
 /* The router's state of a shard, with or without a local replica. */

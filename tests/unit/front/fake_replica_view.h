@@ -10,6 +10,7 @@
 #include "node/raft/inspect/replica_view.h"
 #include "node/raft/inspect/trace.h"
 #include "node/router/diagnosis.h"
+#include "node/router/key_stats/hit_counts.h"
 #include "node/router/read/watch_changes.h"
 
 void node_top_keys(struct router *router, struct top_keys *out)
@@ -55,6 +56,19 @@ struct eviction_stats eviction_stats_of(const struct groups *groups, keyspace_id
 struct eviction_stats eviction_stats_total(const struct groups *groups)
 {
     return eviction_stats_of(groups, KEYSPACE_NONE);
+}
+
+void hit_counts_add(struct router *router, keyspace_id id, struct hit_count more)
+{
+    (void)router;
+    (void)id;
+    (void)more;
+}
+
+struct keyspace_hits hit_counts_of(const struct router *router, keyspace_id id)
+{
+    (void)router;
+    return (struct keyspace_hits){.id = id};
 }
 
 enum shard_contact node_shard_contact(const struct router *router, group_id group)

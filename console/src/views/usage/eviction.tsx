@@ -80,7 +80,15 @@ export function Eviction({ session, status, base, sizes }: ViewProps & { sizes: 
           return (
             <tr key={name}>
               <td>{name}</td>
-              <td>{optional(keyspace.quota, size)}</td>
+              <td>
+                {optional(keyspace.quota, size)}
+                {keyspace.full && !eviction && (
+                  <>
+                    {" "}
+                    <Badge tone="bad">Full</Badge>
+                  </>
+                )}
+              </td>
               <td>
                 {eviction ?? NONE}{" "}
                 {statistics?.out_of_memory && <Badge tone="bad">Nothing to evict</Badge>}

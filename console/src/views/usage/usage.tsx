@@ -1,4 +1,5 @@
-// The busiest, most contended and largest keys of all nodes, and the keyspaces' sizes and quotas.
+// The busiest, most contended and largest keys of all nodes, and the keyspaces' sizes, hit ratios
+// and quotas.
 
 import { fromPercent } from "../../api/bytes";
 import type { RankedKey, TopKeys } from "../../api/types";
@@ -58,6 +59,30 @@ function Ranking(props: { title: string; aside: string; rows: RankedKey[]; unit:
   );
 }
 
+function HitRatios({ status }: ViewProps) {
+  const reads = Object.entries(status.keyspace_reads ?? {});
+  const [shown, pager] = usePages(reads, 10);
+  return (
+    <Card title="Hit ratios" aside={`Since node ${status.self} started`}>
+      {reads.length === 0 ? (
+        <Empty title="No key has been read" />
+      ) : (
+        <Table label="Hit ratios" head={["Keyspace", "Hit ratio", "Hits", "Misses"]}>
+          {shown.map(([name, { hits, misses }]) => (
+            <tr key={name}>
+              <td>{name}</td>
+              <td>{((100 * hits) / (hits + misses)).toFixed(1)} %</td>
+              <td>{count(hits)}</td>
+              <td>{count(misses)}</td>
+            </tr>
+          ))}
+        </Table>
+      )}
+      {pager}
+    </Card>
+  );
+}
+
 export function Usage(props: ViewProps) {
   const { members } = props;
   const nodes = useEach<TopKeys>(members, "/v1/cluster/top-keys", 1500);
@@ -92,6 +117,7 @@ export function Usage(props: ViewProps) {
         />
         <Ranking title="Keyspaces" aside="Stored in one replica" rows={sizes} unit="bytes" />
       </div>
+      <HitRatios {...props} />
       <Eviction {...props} sizes={merge(sizes, "bytes")} />
     </>
   );

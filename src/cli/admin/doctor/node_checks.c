@@ -151,6 +151,12 @@ static void check_memory(struct doctor *doctor, int64_t node, const struct docto
         doctor_find(doctor, node, "cache", cache.is_too_small ? DOCTOR_WORTH_KNOWING : DOCTOR_FINE,
                     "%s", cache.text);
     }
+    if (metric(page, "quorate_maxmemory_refusing") > 0) {
+        doctor_find(doctor, node, "maxmemory", DOCTOR_WRONG,
+                    "its maxmemory is less than a node needs, so it refuses writes to all "
+                    "databases with OOM. Send CONFIG SET maxmemory 0, and limit a cache with "
+                    "`quorate keyspace alter NAME --quota SIZE --eviction POLICY`");
+    }
     char text[DOCTOR_FINDING_SIZE];
     if (doctor_load_check_limits(text_on(page), text, sizeof text)) {
         doctor_find(doctor, node, "memory", DOCTOR_WORTH_KNOWING, "%s", text);

@@ -5,7 +5,9 @@
 #include "front/http/admin/upgrade.h"
 #include "front/http/answer.h"
 #include "front/http/console/profile.h"
+#include "front/memory_limit.h"
 #include "front/stats/eviction_report.h"
+#include "front/stats/hit_report.h"
 #include "front/stats/lagging_replicas.h"
 #include "node/background/preload.h"
 #include "node/control/health/availability.h"
@@ -13,8 +15,10 @@
 #include "node/control/map/events.h"
 #include "node/control/membership/set_aside.h"
 #include "node/control/rebalance/resharding.h"
+#include "node/groups/disk_space.h"
 #include "node/leaderless/inspect/replica_status.h"
 #include "node/leaderless/storage/conflicts.h"
+#include "node/raft/eviction/eviction_stats.h"
 
 #include <stdio.h>
 
@@ -34,6 +38,7 @@ struct overview {
     group_id spare_group;
     bool leads;     /* This node leads some group. */
     bool has_cells; /* Some process runs several nodes (--cells). */
+    bool is_over_maxmemory;
     /* The arrays are indexed like the map's nodes. */
     /* The shards that each node leads; owned until added to the page. */
     json_t *led[CLUSTER_NODES_MAX];
@@ -95,6 +100,7 @@ static void fill_overview(struct overview *overview)
 {
     const struct cluster_map *map = overview->map;
     overview->spare = CLUSTER_REPLICAS_MAX;
+    overview->is_over_maxmemory = memory_limit_is_reached_now(overview->front);
     if (map != NULL) {
         overview->tolerance = node_fault_tolerance(overview->front->node->control);
     }
@@ -223,6 +229,29 @@ static void print_known(struct buf *out, const struct overview *overview)
     print_broken_links(out, overview->front->node->control);
 }
 
+/* Whether the keyspace refuses writes that add data, because of its quota. */
+static bool is_full(const struct groups *groups, const struct cluster_keyspace *keyspace)
+{
+    const uint64_t quota = stored_quota_of(keyspace);
+    return quota > 0 ? node_keyspace_size(groups, keyspace->id) >= quota
+                     : eviction_stats_of(groups, keyspace->id).is_out_of_memory;
+}
+
+static void print_refusals(struct buf *out, const struct overview *overview)
+{
+    for (size_t i = 0; i < overview->map->keyspace_count; i++) {
+        const struct cluster_keyspace *keyspace = &overview->map->keyspaces[i];
+        if (keyspace->succeeds == KEYSPACE_NONE &&
+            is_full(overview->front->node->groups, keyspace)) {
+            buf_append_format(out, "; keyspace %s is full and refuses writes", keyspace->name.text);
+        }
+    }
+    if (overview->is_over_maxmemory) {
+        buf_append_format(out, "; node %u is above its maxmemory and refuses writes",
+                          overview->status.self);
+    }
+}
+
 /* One sentence a person can act on. */
 static json_t *make_verdict(const struct overview *overview)
 {
@@ -232,6 +261,7 @@ static json_t *make_verdict(const struct overview *overview)
         buf_append_format(&text, "starting: %s", waiting_for);
     } else {
         print_known(&text, overview);
+        print_refusals(&text, overview);
         http_split_brain_print_verdict(&text, overview->front->node);
         if (waiting_for[0] != '\0') {
             buf_append_format(&text, "; %s", waiting_for);
@@ -359,9 +389,12 @@ static json_t *make_keyspaces(const struct overview *overview)
     const struct cluster_map *map = overview->map;
     for (size_t i = 0; map != NULL && i < map->keyspace_count; i++) {
         if (map->keyspaces[i].succeeds == KEYSPACE_NONE) {
-            (void)json_array_append_new(
-                keyspaces,
-                http_keyspace_json(overview->front->node->control, map, &map->keyspaces[i]));
+            const struct node *node = overview->front->node;
+            json_t *json = http_keyspace_json(node->control, map, &map->keyspaces[i]);
+            if (is_full(node->groups, &map->keyspaces[i])) {
+                (void)json_object_set_new(json, "full", json_true());
+            }
+            (void)json_array_append_new(keyspaces, json);
         }
     }
     return keyspaces;
@@ -577,9 +610,9 @@ static json_t *make_handed_over(const struct control *control)
 }
 
 /* How much of this node's data is in its memory. */
-static json_t *make_memory(const struct node_context *ctx)
+static json_t *make_memory(const struct overview *overview)
 {
-    const struct preload_status status = preload_status(ctx);
+    const struct preload_status status = preload_status(overview->front->node->ctx);
     const struct residency *residency = &status.residency;
     json_t *json = json_object();
     (void)json_object_set_new(json, "data_percent",
@@ -588,6 +621,7 @@ static json_t *make_memory(const struct node_context *ctx)
     (void)json_object_set_new(json, "cache_needed_bytes",
                               make_known(residency->memory_needed, residency->is_known));
     (void)json_object_set_new(json, "loading", json_boolean(status.is_loading));
+    (void)json_object_set_new(json, "over_maxmemory", json_boolean(overview->is_over_maxmemory));
     return json;
 }
 
@@ -609,6 +643,7 @@ void http_status_print(struct buf *out, const struct front *front)
     (void)json_object_set_new(root, "broken_links", make_broken_links(front->node->control));
     (void)json_object_set_new(root, "keyspaces", make_keyspaces(&overview));
     eviction_report_add_json(root, front);
+    (void)json_object_set_new(root, "keyspace_reads", hit_report_json(front->node));
     (void)json_object_set_new(root, "shards", shards);
     console_profile_add_status(root, front);
     (void)json_object_set_new(root, "map_version", http_json_of_count(version));
@@ -618,7 +653,7 @@ void http_status_print(struct buf *out, const struct front *front)
     (void)json_object_set_new(root, "moves", make_moves(&overview));
     (void)json_object_set_new(root, "leaderless", make_copies(front->node->leaderless));
     (void)json_object_set_new(root, "handed_over", make_handed_over(front->node->control));
-    (void)json_object_set_new(root, "memory", make_memory(front->node->ctx));
+    (void)json_object_set_new(root, "memory", make_memory(&overview));
     (void)json_object_set_new(root, "listeners", listeners);
     (void)json_object_set_new(root, "self", http_json_of_count(overview.status.self));
     (void)json_object_set_new(root, "version", json_string(QUORATE_VERSION));

@@ -6,6 +6,7 @@
 #include "front/http/keys/condition.h"
 #include "front/http/keys/options.h"
 #include "front/http/refusal.h"
+#include "node/router/key_stats/hit_counts.h"
 
 #include <stdio.h>
 
@@ -79,6 +80,11 @@ static void on_reply(struct node_request *request, struct bytes reply)
     const struct http_outcome outcome = http_outcome_of(request, reply);
     const struct reply_item *item = &outcome.item;
     http_causal_add_header(http, request);
+    if (op == OP_GET && outcome.is_read && item->kind != REPLY_ERROR) {
+        const bool is_hit = item->kind == REPLY_BULK;
+        hit_counts_add(http->session->front->node->router, request->request.keyspace,
+                       (struct hit_count){.hits = is_hit, .misses = !is_hit});
+    }
     if (!outcome.is_read) {
         http_answer_error(http, 500, "internal", "the node gave no answer", bytes_of(NULL, 0));
     } else if (item->kind == REPLY_ERROR) {
