@@ -1,6 +1,6 @@
 #!/usr/bin/python3
-"""Django's cache and job queues in different databases of one cluster."""
-# takes: 30 s
+"""Caches and job queues in different databases of one cluster."""
+# takes: 45 s
 import json
 import re
 import time
@@ -12,6 +12,7 @@ from archiver import url_of
 from harness import (DEFAULT_SHARDS, LONG, QUORATE, ROOT, Process, case, equal, expect, main, need,
                      new_directory, note, run, wait_until)
 from migration_tools import new_cluster, tool
+from small_cache import described
 
 HERE = ROOT / "tests" / "e2e" / "applications"
 QUOTA = (32 if LONG else 4) << 20
@@ -78,6 +79,25 @@ def cache_beside_queues():
     expect(jobs["count"] > 0 and not jobs["lost"], str(jobs))
     expect("Eviction policy" not in queues.stderr(), queues.stderr())
     expect(0.9 <= min(held) and max(held) <= 1.1 and max(counted) <= 1.1 * QUOTA, str(held))
+
+
+@case("a rate limiter beside a page cache allows exactly its limit, and BullMQ sees no error")
+def limiter_beside_pages():
+    with new_cluster(nodes=3) as cluster:
+        tool(cluster, "keyspace", "create", "cache", "--number", 1, "--shards", 16,
+             "--quota", "64M", "--eviction", "allkeys-lru")
+        queues = start_queues(port=cluster.resp(1))
+        code, out, err = run([need("node"), HERE / "limiter_beside_pages.js", cluster.resp(1), 1],
+                             200, env=node_packages.ENVIRONMENT)
+        equal(code, 0, err)
+        equal(queues.stop(limit_s=90), 0, queues.stderr())
+        evicted = described(cluster)["evicted_keys"]
+
+    requests, jobs = json.loads(out), json.loads(queues.stdout().splitlines()[-1])
+    note(f"{evicted} keys evicted, {jobs['count']} jobs")
+    expect(evicted > 500 and jobs["count"] > 0)
+    equal((jobs["errors"], jobs["lost"]), ([], []))
+    equal(set(requests["allowed"]), {requests["limit"]})
 
 
 @case("Sidekiq and BullMQ warn of eviction only in the database that has a policy")
