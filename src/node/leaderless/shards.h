@@ -88,6 +88,7 @@ struct leaderless_replica {
     raft_index merged_until; /* Index of the last log entry that holds a CRDT value. */
     struct leaderless_replica_low low;
     struct transfer_progress progress;
+    struct transfer_patience patience;
     struct transfer_resume resume;
     uint64_t transfer_at_ms; /* Earliest time at which a peer may trigger another state transfer. */
     struct list senders;     /* Owned: scans of this replica (page_reader.h). */

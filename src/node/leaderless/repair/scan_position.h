@@ -17,6 +17,12 @@ struct transfer_resume {
     struct scan_position earlier; /* The furthest scan that could not keep up with new writes. */
 };
 
+/* How long a transfer waits for a page before it changes its source. */
+struct transfer_patience {
+    uint32_t given_up;  /* The number of the last attempt that timed out; 0 = none. */
+    uint32_t doublings; /* Of the first timeout. */
+};
+
 /* Used to report a stalled transfer. */
 struct transfer_progress {
     uint64_t place;       /* The furthest place reached. */

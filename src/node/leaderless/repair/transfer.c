@@ -37,8 +37,10 @@
 #include "node/router/request/requests.h"
 
 #define ASK_AGAIN_MS 500
-/* After this long without an answer, another replica is asked. */
-#define GIVE_UP_MS 5000
+/* After this long without an answer, another replica is asked. If the answer then comes after all,
+ * the wait doubles until the transfer ends; otherwise a slow path would never deliver a page. */
+#define GIVE_UP_MS            5000
+#define GIVE_UP_DOUBLINGS_MAX 5
 /* For this long after a scan, peers may still consider the replica behind because of its earlier
  * reports. */
 #define SETTLE_MS 1000
@@ -307,8 +309,10 @@ void transfer_turn(struct leaderless_replica *replica)
 {
     const struct node_context *ctx = replica->ctx;
     const struct transfer *transfer = replica->transfer;
-    if (ctx->now_ms >= or_last_piece(replica, transfer->heard_at_ms) + GIVE_UP_MS ||
+    const uint64_t wait_ms = (uint64_t)GIVE_UP_MS << replica->patience.doublings;
+    if (ctx->now_ms >= or_last_piece(replica, transfer->heard_at_ms) + wait_ms ||
         cluster_node_is_lost(cluster_map_node(ctx->view.map, transfer->from))) {
+        replica->patience.given_up = transfer->number;
         switch_source(replica);
     } else if (transfer->owes_acknowledgement) {
         acknowledge_page(replica);
@@ -356,6 +360,7 @@ static void finish_transfer(struct leaderless_replica *replica, const struct vec
               transfer->from, (unsigned long long)transfer->count);
     leaderless_log_jump(replica, upto);
     replica->progress.tried_at_ms = 0;
+    replica->patience = (struct transfer_patience){0};
     /* Only a complete scan of a single replica brings all of its versions that no version vector
      * covers. */
     if (transfer->has_first) {
@@ -463,6 +468,10 @@ void transfer_answered(struct leaderless_replica *replica,
                        const struct leaderless_message *message,
                        const struct origin_operation *records)
 {
+    if (message->number <= replica->patience.given_up) {
+        replica->patience.given_up = 0;
+        replica->patience.doublings += replica->patience.doublings < GIVE_UP_DOUBLINGS_MAX;
+    }
     if (!is_next_page(replica, from, message)) {
         return;
     }

@@ -191,6 +191,30 @@ TEST(a_page_is_read_once_by_another_thread_however_long_that_takes)
     finish_and_compare();
 }
 
+static uint64_t page_delay_ms;
+
+static enum world_verdict delay_pages(struct world *of, const struct world_message *message)
+{
+    if (message->to != 3 || message->size < LARGE_SIZE) {
+        return WORLD_PASS;
+    }
+    world_post(of, message, of->now_ms + page_delay_ms);
+    return WORLD_DROP;
+}
+
+TEST(a_transfer_ends_although_each_page_arrives_after_its_source_was_given_up)
+{
+    for (page_delay_ms = 7000; page_delay_ms <= 21000; page_delay_ms *= 3) {
+        open_behind(5);
+        world.judge = delay_pages;
+        for (int i = 0; i < 40 && !loose_agrees(); i++) {
+            root_run_for(&world, page_delay_ms);
+        }
+        EXPECT(loose_agrees());
+        loose_close();
+    }
+}
+
 TEST(a_transfer_resumes_after_a_long_cut)
 {
     open_behind(2);
@@ -425,6 +449,7 @@ TEST_MAIN(CASE(one_transfer_fills_a_saturated_receiver_under_heavy_writes),
           CASE(the_sender_keeps_more_writes_for_a_receiver_that_pauses),
           CASE(one_scan_brings_the_writes_that_are_made_during_it),
           CASE(a_page_is_read_once_by_another_thread_however_long_that_takes),
+          CASE(a_transfer_ends_although_each_page_arrives_after_its_source_was_given_up),
           CASE(a_transfer_resumes_after_a_long_cut),
           CASE(a_transfer_resumes_after_its_receiver_has_lost_power),
           CASE(replicas_agree_whatever_interrupts_a_transfer),
