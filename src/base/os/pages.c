@@ -9,18 +9,24 @@
 /* A multiple of the page size of any system. */
 #define MOVE_STEP ((size_t)256 * 1024)
 
-static void *map_pages(size_t size)
+static void *map_pages(size_t size, int flags)
 {
-    return mmap(NULL, size, PROT_READ | PROT_WRITE, MAP_PRIVATE | MAP_ANONYMOUS | MAP_NORESERVE, -1,
-                0);
+    void *pages =
+        mmap(NULL, size, PROT_READ | PROT_WRITE, MAP_PRIVATE | MAP_ANONYMOUS | flags, -1, 0);
+    return pages != MAP_FAILED ? pages : NULL;
+}
+
+void *pages_try_reserve(size_t size)
+{
+    return map_pages(size, 0);
 }
 
 void *pages_new(size_t size)
 {
-    void *pages = map_pages(size);
-    while (pages == MAP_FAILED) {
+    void *pages = map_pages(size, MAP_NORESERVE);
+    while (pages == NULL) {
         heap_handle_failure(size);
-        pages = map_pages(size);
+        pages = map_pages(size, MAP_NORESERVE);
     }
     (void)madvise(pages, size, MADV_NOHUGEPAGE); /* A failure only costs some memory. */
     return pages;

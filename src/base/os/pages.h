@@ -6,6 +6,9 @@
 
 /* Zero-filled. The caller owns it: pages_free. Never NULL, as heap_alloc. */
 void *pages_new(size_t size);
+/* Untouched pages that count against every limit of the process, also the commit limit. NULL if a
+ * limit refuses them. The caller owns them: pages_free. */
+void *pages_try_reserve(size_t size);
 /* Returns the pages of the range to the system; it then reads as zeros. `offset` is a multiple of
  * 64 KiB. */
 void pages_discard(void *pages, size_t offset, size_t size);

@@ -3,10 +3,11 @@
 #ifndef Q_BASE_OS_THREAD_H
 #define Q_BASE_OS_THREAD_H
 
+#include "base/os/pages.h"
+
 #include <errno.h>
 #include <pthread.h>
 #include <signal.h>
-#include <sys/mman.h>
 
 /* Room for a thread's stack, and for the allocator's arenas of the threads that are starting. */
 #define THREAD_ROOM_SIZE ((size_t)24 * 1024 * 1024)
@@ -34,12 +35,11 @@ static inline void thread_restore_signals(const sigset_t *before)
  * `ulimit -v` leaves little beside the stack: jemalloc would crash in the thread's first call. */
 static inline int thread_start(pthread_t *thread, void *(*run)(void *), void *argument)
 {
-    void *room =
-        mmap(NULL, THREAD_ROOM_SIZE, PROT_READ | PROT_WRITE, MAP_PRIVATE | MAP_ANONYMOUS, -1, 0);
-    if (room == MAP_FAILED) {
+    void *room = pages_try_reserve(THREAD_ROOM_SIZE);
+    if (room == NULL) {
         return EAGAIN;
     }
-    (void)munmap(room, THREAD_ROOM_SIZE); /* Fails only for an invalid mapping. */
+    pages_free(room, THREAD_ROOM_SIZE);
     const sigset_t before = thread_block_signals();
     const int result = pthread_create(thread, NULL, run, argument);
     thread_restore_signals(&before);

@@ -4,6 +4,7 @@
 
 #include "base/min_max.h"
 #include "base/os/heap_failure.h"
+#include "base/os/pages.h"
 
 #include <dlfcn.h>
 #include <inttypes.h>
@@ -12,7 +13,6 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <sys/mman.h>
 #include <unistd.h>
 
 #define MIB ((uint64_t)1024 * 1024)
@@ -65,7 +65,7 @@ static bool give_up_reserve(const struct hard_limit *met)
 {
     (void)pthread_mutex_lock(&state.lock); /* Neither call fails on a default mutex. */
     if (state.reserve != NULL) {
-        (void)munmap(state.reserve, RESERVE_SIZE); /* Fails only for an invalid mapping. */
+        pages_free(state.reserve, RESERVE_SIZE);
         state.reserve = NULL;
         atomic_store(&state.last_limit, met != NULL ? met->name : "unknown");
         atomic_fetch_add(&state.failures, 1);
@@ -146,9 +146,7 @@ void out_of_memory_keep_reserve(const struct hard_limits *limits)
     }
     (void)pthread_mutex_lock(&state.lock); /* Neither call fails on a default mutex. */
     if (state.reserve == NULL) {
-        void *pages =
-            mmap(NULL, RESERVE_SIZE, PROT_READ | PROT_WRITE, MAP_PRIVATE | MAP_ANONYMOUS, -1, 0);
-        state.reserve = pages != MAP_FAILED ? pages : NULL;
+        state.reserve = pages_try_reserve(RESERVE_SIZE);
     }
     (void)pthread_mutex_unlock(&state.lock);
 }
