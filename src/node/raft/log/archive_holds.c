@@ -349,6 +349,15 @@ void archive_holds_deinit(struct groups *groups)
     heap_free(groups->archive_holds);
 }
 
+int archive_holds_fail_to_read(const char *path, char *error, size_t error_size)
+{
+    (void)snprintf(error, error_size, /* A truncated message still names the file. */
+                   "cannot read the file '%s' in the data directory: %s. If the error lasts, "
+                   "remove the file; an archive that is behind may then get a gap",
+                   path, err_text(Q_EIO));
+    return Q_EIO;
+}
+
 int archive_holds_load(struct groups *groups, char *error, size_t error_size)
 {
     struct buf body = {0};
@@ -362,14 +371,7 @@ int archive_holds_load(struct groups *groups, char *error, size_t error_size)
         log_event(LOG_WARN, "archives_file_failed", "reason=\"%s\"", err_text(err));
     }
     buf_deinit(&body);
-    if (err != Q_EIO) {
-        return Q_OK;
-    }
-    (void)snprintf(error, error_size, /* A truncated message still names the file. */
-                   "cannot read the file '%s' in the data directory: %s. If the error lasts, "
-                   "remove the file; an archive that is behind may then get a gap",
-                   FILE_KIND.path, err_text(err));
-    return err;
+    return err == Q_EIO ? archive_holds_fail_to_read(FILE_KIND.path, error, error_size) : Q_OK;
 }
 
 void archive_holds_compare(struct groups *groups, node_id peer)

@@ -47,6 +47,8 @@ void archive_holds_deinit(struct groups *groups);
  * have the table too. Returns Q_EIO if a read has failed, because starting without the holds could
  * drop log that an archive needs. */
 int archive_holds_load(struct groups *groups, char *error, size_t error_size);
+/* Writes the error for a file that protects an archive's log and cannot be read. Returns Q_EIO. */
+int archive_holds_fail_to_read(const char *path, char *error, size_t error_size);
 /* Starts an exchange in which the peer and this node send each other the reports that either
  * lacks. */
 void archive_holds_compare(struct groups *groups, node_id peer);

@@ -9,8 +9,6 @@
 #include "node/raft/log/archive_holds.h"
 #include "node/raft/private.h"
 
-#include <stdio.h>
-
 #define RETRY_MS 2000
 
 static const struct whole_file FILE_KIND = {.path = "archives.kept",
@@ -131,12 +129,5 @@ int kept_log_load(struct groups *groups, char *error, size_t error_size)
     if (err == Q_ECORRUPT) {
         note_result(groups, err);
     }
-    if (err != Q_EIO) {
-        return Q_OK;
-    }
-    (void)snprintf(error, error_size, /* A truncated message still names the file. */
-                   "cannot read the file '%s' in the data directory: %s. If the error lasts, "
-                   "remove the file; an archive that is behind may then get a gap",
-                   FILE_KIND.path, err_text(err));
-    return err;
+    return err == Q_EIO ? archive_holds_fail_to_read(FILE_KIND.path, error, error_size) : Q_OK;
 }
