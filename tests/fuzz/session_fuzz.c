@@ -26,8 +26,6 @@
 #include "node/control/health/readiness.h"
 #include "node/control/map/events.h"
 #include "node/control/membership/join/joining.h"
-#include "node/control/membership/master_driver.h"
-#include "node/control/membership/sentinel_master.h"
 #include "node/control/rebalance/resharding.h"
 #include "node/leaderless/inspect/replica_status.h"
 #include "node/leaderless/storage/conflicts.h"
@@ -38,6 +36,7 @@
 #include "unit/front/fake_assembly.h"
 #include "unit/front/fake_checkpoint.h"
 #include "unit/front/fake_health.h"
+#include "unit/front/fake_masters.h"
 #include "unit/front/fake_replica_view.h"
 #include "unit/front/fake_scan_snapshot.h"
 #include "unit/front/fake_upgrade.h"
@@ -315,37 +314,6 @@ int64_t node_random_cursor(const struct node_context *ctx, keyspace_id keyspace,
     (void)ctx;
     (void)keyspace;
     return (int64_t)(random >> 2);
-}
-
-struct cluster_members node_preferred_leaders(const struct node_context *ctx, group_id group)
-{
-    (void)ctx;
-    (void)group;
-    return (struct cluster_members){0};
-}
-
-void node_shows_masters(struct control *control, const char *listener, keyspace_id keyspace)
-{
-    (void)control;
-    (void)listener;
-    (void)keyspace;
-}
-
-void node_shows_sentinel_master(struct control *control)
-{
-    (void)control;
-}
-
-struct sentinel_view node_sentinel_view(const struct control *control)
-{
-    (void)control;
-    return (struct sentinel_view){.group = 1, .leader = 1, .master = 1};
-}
-
-bool node_takes_clients(const struct control *control, node_id id)
-{
-    (void)control;
-    return id != NODE_NONE;
 }
 
 bool node_shard_view_has(const struct node_shard_view *view, node_id id)
@@ -759,6 +727,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     if (size < 2) {
         return 0;
     }
+    fake_sentinel_view = (struct sentinel_view){.group = 1, .leader = 1, .master = 1};
     const enum session_kind kind = data[0] % 4 == 3 ? SESSION_HTTP : SESSION_RESP;
     static struct fake_node node;
     const struct bytes in = bytes_of(data + 2, size - 2);

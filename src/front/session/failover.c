@@ -75,13 +75,9 @@ static void follow_master(struct front *front, uint64_t now_ms)
         return;
     }
     failover->change_count++;
-    /* A former master that hangs or stops is replaced up to silence_ms after the election. Its
-     * clients should not wait longer for that. */
-    const uint64_t window_ms = FAILOVER_ANNOUNCE_MS + view.silence_ms;
-    const bool follows_election = node_takes_clients(front->node->control, former) &&
-                                  now_ms < failover->leader_since_ms + window_ms;
+    const bool is_former_up = node_takes_clients(front->node->control, former);
     failover->announce_at_ms =
-        (follows_election ? failover->leader_since_ms : now_ms) + FAILOVER_ANNOUNCE_MS;
+        failover_announce_time(failover, is_former_up, view.silence_ms, now_ms);
 }
 
 void failover_turn(struct front *front, uint64_t now_ms)

@@ -56,6 +56,19 @@ struct failover {
     size_t name_count;                                  /* Names ever added. */
 };
 
+/* When to announce a master that has changed now. A former master that hangs or stops still counts
+ * as up, and is replaced up to `silence_ms` after the election. Its clients should not wait longer
+ * for that, so the delay then counts from the election. */
+static inline uint64_t failover_announce_time(const struct failover *failover,
+                                              bool is_former_up,
+                                              uint64_t silence_ms,
+                                              uint64_t now_ms)
+{
+    const uint64_t after_election_ms = failover->leader_since_ms + FAILOVER_ANNOUNCE_MS;
+    const bool follows_election = is_former_up && now_ms < after_election_ms + silence_ms;
+    return follows_election ? after_election_ms : now_ms + FAILOVER_ANNOUNCE_MS;
+}
+
 void failover_turn(struct front *front, uint64_t now_ms);
 /* When failover_turn must run next; UINT64_MAX = no deadline. */
 uint64_t failover_deadline(const struct failover *failover);

@@ -1,10 +1,12 @@
-/* A fake node that prefers and records no master, and takes all nodes for up. */
+/* A fake node that prefers no leader, and takes all nodes for up. */
 #ifndef Q_TESTS_UNIT_FRONT_FAKE_MASTERS_H
 #define Q_TESTS_UNIT_FRONT_FAKE_MASTERS_H
 
 #include "node/control/health/routing_hints.h"
 #include "node/control/membership/master_driver.h"
 #include "node/control/membership/sentinel_master.h"
+
+static struct sentinel_view fake_sentinel_view; /* No master, unless a test sets one. */
 
 struct cluster_members node_preferred_leaders(const struct node_context *ctx, group_id group)
 {
@@ -28,7 +30,7 @@ void node_shows_sentinel_master(struct control *control)
 struct sentinel_view node_sentinel_view(const struct control *control)
 {
     (void)control;
-    return (struct sentinel_view){0};
+    return fake_sentinel_view;
 }
 
 bool node_takes_clients(const struct control *control, node_id id)
