@@ -136,8 +136,8 @@ void server_advance_stop(struct server *server)
             status.peer_count <= 1 || (map != NULL && cluster_count_processes(map, NULL) == 1);
         const bool is_replaced = status.role != RAFT_LEADER && status.leader != NODE_NONE;
         /* Sentinel must name another master before this node's clients are disconnected. */
-        const bool is_relieved =
-            (!server->was_leader || is_replaced) && !node_is_sentinel_master(server->node->control);
+        const bool is_relieved = (!server->was_leader || is_replaced || status.is_sole_voter) &&
+                                 !node_is_sentinel_master(server->node->control);
         if (is_alone || is_relieved || now_ms >= server->resign_until_ms) {
             start_draining(server, &status);
         }

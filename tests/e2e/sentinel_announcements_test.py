@@ -53,8 +53,8 @@ while True:
 
 
 class Cluster(Serve):
-    def __init__(self, shards, has_cluster_port):
-        super().__init__(3, ["--shards", shards, *OPTIONS])
+    def __init__(self, shards, has_cluster_port, options=()):
+        super().__init__(3, ["--shards", shards, *OPTIONS, *options])
         self.has_cluster_port = has_cluster_port
         self.subscribers = {}
 
@@ -229,6 +229,15 @@ def other_causes():
         cluster.quorate("leader", "move", 1, "--undo")
         cluster.expect_announced(master, everyone)
         equal(cluster.wait_at_rest(), master)
+
+
+@case("a master that is its shard's only replica stops without waiting for a successor")
+def sole_replica():
+    with Cluster(1, False, ["--replication", 1, "--drain-ms", 60000]) as cluster:
+        master = cluster.wait_at_rest()
+        cluster.wait_recorded(master)
+        cluster.subscribers.pop(master).close()
+        equal(cluster.processes[master].stop(limit_s=25), 0)  # That wait would last 30 s.
 
 
 if __name__ == "__main__":
