@@ -3,7 +3,7 @@
 #
 # usage: scripts/install_deps.sh SET [--list]
 #        SET: run build runtime deb dist cross sysroot test test-all test-long bench chart cover
-#             test-machines guest guest-docker
+#             test-machines guest guest-docker guest-kubelet
 #
 # This is the only place that knows package names: make, .ci/run and the Dockerfile call it. All
 # output goes to stderr, so that the caller's stdout stays its own. --list prints the set instead.
@@ -57,6 +57,7 @@ guest_packages=(
     procps iproute2 e2fsprogs openssh-server openssh-client sudo
 )
 guest_docker_packages=(docker.io apparmor)
+guest_kubelet_packages=(containerd runc containernetworking-plugins iptables conntrack apparmor)
 test_long_packages=(
     "${machine_packages[@]}"
     podman runc netavark aardvark-dns iptables mmdebstrap etcd-server etcd-client prometheus
@@ -89,6 +90,7 @@ case ${1:-} in
     test-machines) packages+=("${machine_packages[@]}") ;;
     guest) packages=("${guest_packages[@]}") ;;
     guest-docker) packages=("${guest_docker_packages[@]}") ;;
+    guest-kubelet) packages=("${guest_kubelet_packages[@]}") ;;
     bench) packages+=("${bench_packages[@]}") ;;
     chart) packages+=("${chart_packages[@]}") ;;
     cover) packages+=("${cover_packages[@]}") ;;
@@ -169,17 +171,20 @@ if [[ $1 == test-all || $1 == test-long ]]; then
     install_peer redis74 redis-server=7.4.7
     install_peer redis8 redis-server=8.8
     install_peer minio minio-server=2025.01.20.14.49.07 minio
+fi
+if [[ $1 == test-all || $1 == test-long || $1 == test-machines ]]; then
     install_peer helm kubernetes-helm=4.2 helm
 fi
 if [[ $1 == test-long || $1 == test-machines ]]; then
     install_peer compose docker-compose=2.40
+    install_peer kubernetes kubernetes-server=1.34 kube-apiserver
+    install_peer kubectl kubernetes-client=1.34 kubectl
+    install_peer etcd etcd=3.4
+    install_peer coredns coredns=1.8
 fi
 if [ "$1" = test-long ]; then
     install_peer redis6 redis-server=6.2.6
     install_peer redis-py redis-py=7.4 python
-    install_peer kubernetes kubernetes-server=1.34 kube-apiserver
-    install_peer kubectl kubernetes-client=1.34 kubectl
-    install_peer etcd etcd=3.4
 fi
 
 fail() {

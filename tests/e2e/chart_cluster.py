@@ -16,7 +16,7 @@ import time
 
 import yaml
 
-from control_plane import ControlPlane
+from control_plane import PlaneWithStandIn
 from harness import (QUORATE, ROOT, Error, Process, Resp, case, equal, expect, new_directory, note,
                      wait_until)
 from kube_api import LIMIT_S, is_rolled_out
@@ -38,7 +38,7 @@ QUICK = {"image": IMAGE, "stopWaitSeconds": 20, "unreachableSeconds": 20,
 FUNCTIONS = """exec 2>&1
 quorate() { "$PROGRAM" "$@"; }
 kubectl() {
-    if [ "$1" != exec ]; then "$KUBECTL" "$@"; return; fi
+    if [[ $1 != exec || -z $ENTRIES ]]; then "$KUBECTL" "$@"; return; fi
     local input=/dev/null target
     shift
     if [ "$1" = -i ]; then input=/dev/stdin; shift; fi
@@ -69,7 +69,7 @@ _numbers = itertools.count(1)
 
 @functools.cache
 def _start_cases():
-    plane = ControlPlane({IMAGE: QUORATE})
+    plane = PlaneWithStandIn({IMAGE: QUORATE})
     pool = concurrent.futures.ThreadPoolExecutor(int(os.environ.get("QUORATE_CHART_JOBS", 4)))
 
     def run_case(sentence, function, options):
@@ -194,12 +194,12 @@ class Cluster:
                 "[a-z ]* may fail", self.attempt("admin status -o plain")[1])
         poll(is_settled, f"{count} nodes are up", 2)
 
-    def client(self, pod=0, user="admin", password=None, domain=".svc"):
+    def client(self, pod=0, user="admin", password=None, domain=".svc", limit_s=30):
         """A connection that has logged in. redis-py would load the system's CAs for each."""
         address = poll(lambda: self.pod(f"quorate-{pod}").address, f"pod {pod} has an address")
         context = ssl.create_default_context(cadata=self.namespace.secret("quorate-tls")["ca.crt"])
         password = password or self.namespace.secret("quorate-admin")["password"].strip()
-        client = Resp(7483, 30, address)
+        client = Resp(7483, limit_s, address)
         client.file.close()
         client.socket = context.wrap_socket(
             client.socket, server_hostname=f"quorate.{self.name}{domain}")

@@ -1,4 +1,4 @@
-"""A Kubernetes control plane on the loopback interface of a private network, with kubelet.py."""
+"""A Kubernetes control plane in a private network, for a real kubelet or for kubelet.py."""
 import json
 import secrets
 import time
@@ -8,10 +8,10 @@ from hosts import Network, do
 from kube_api import LIMIT_S, Api
 from kubelet import LOG_PORT, Kubelet
 
-SERVER = "https://127.0.0.1:6443"
 ETCD = "http://127.0.0.1:2379"
 CONTROLLERS = ("statefulset,deployment,replicaset,job,garbagecollector,serviceaccount,disruption,"
                "persistentvolume-binder,pvc-protection")
+SERVICE_NETWORK = "10.78.0.0/24"
 ZONES = "aaabbc"  # Of each machine.
 
 
@@ -24,9 +24,11 @@ def installed(peer, name=None):
 
 
 class ControlPlane:
-    """Runs until the test ends. `images` has the program of each image."""
+    """Runs at `address` until the test ends. The process must be in a Network of hosts.py."""
 
-    def __init__(self, images):
+    def __init__(self, address, controllers=CONTROLLERS):
+        self.address = address
+        self.server = f"https://{address}:6443"
         self.directory = new_directory()
         self.pki = self.directory / "pki"
         self.token = secrets.token_hex()
@@ -34,20 +36,15 @@ class ControlPlane:
         self.programs.update({name: installed("kubernetes", f"kube-{name}")
                               for name in ("apiserver", "controller-manager", "scheduler")})
         self.processes = []
-        network = Network([], are_containers=True).__enter__()
         do(QUORATE, "cert", "ca", "--dir", self.pki)
-        do(QUORATE, "cert", "node", "api", "127.0.0.1", "--dir", self.pki)
+        do(QUORATE, "cert", "node", "api", address, "--dir", self.pki)
         self.api = Api(self.write_config("default"))
         self.start_api_server()
         common = [f"--kubeconfig={self.write_config('default')}", "--leader-elect=false",
                   "--secure-port=0"]
-        self.start("controller-manager", *common, f"--controllers={CONTROLLERS}",
+        self.start("controller-manager", *common, f"--controllers={controllers}",
                    "--kube-api-qps=200", "--kube-api-burst=400")
         self.start("scheduler", *common)
-        for number, zone in enumerate(ZONES):
-            self.add_machine(f"machine{number}", zone)
-        self.kubelet = Kubelet(self.api, network, images, self.pki)
-        at_stop(self.kubelet.stop)
 
     def write_config(self, namespace):
         path = self.directory / f"{namespace}.kubeconfig"
@@ -55,7 +52,7 @@ class ControlPlane:
         path.write_text(json.dumps({
             "apiVersion": "v1", "kind": "Config", "current-context": "test",
             "clusters": [{"name": "test", "cluster": {
-                "server": SERVER, "certificate-authority": f"{self.pki}/ca.crt"}}],
+                "server": self.server, "certificate-authority": f"{self.pki}/ca.crt"}}],
             "users": [{"name": "test", "user": {"token": self.token}}],
             "contexts": [{"name": "test", "context": {
                 "cluster": "test", "user": "test", "namespace": namespace}}]}))
@@ -70,14 +67,15 @@ class ControlPlane:
         (pki / "tokens").write_text(f"{self.token},test,test,system:masters\n")
         self.start("etcd", "--data-dir=/run/etcd", f"--listen-client-urls={ETCD}",
                    f"--advertise-client-urls={ETCD}", "--listen-peer-urls=http://127.0.0.1:2380")
-        self.start("apiserver", f"--etcd-servers={ETCD}", "--bind-address=127.0.0.1",
-                   "--advertise-address=127.0.0.1", "--endpoint-reconciler-type=none",
+        self.start("apiserver", f"--etcd-servers={ETCD}", f"--bind-address={self.address}",
+                   f"--advertise-address={self.address}", "--endpoint-reconciler-type=none",
                    f"--tls-cert-file={pki}/api.crt", f"--tls-private-key-file={pki}/api.key",
                    f"--token-auth-file={pki}/tokens", "--anonymous-auth=false",
-                   f"--service-account-issuer={SERVER}",
+                   f"--service-account-issuer={self.server}",
                    f"--service-account-key-file={pki}/api.crt",
                    f"--service-account-signing-key-file={pki}/api.key",
-                   "--service-cluster-ip-range=10.78.0.0/24",
+                   f"--service-cluster-ip-range={SERVICE_NETWORK}",
+                   "--kubelet-preferred-address-types=InternalIP",
                    # The first needs a newer etcd; the second gives pods their zone.
                    "--feature-gates=WatchList=false,PodTopologyLabelsAdmission=true",
                    "--enable-admission-plugins=PodNodeSelector",
@@ -93,6 +91,26 @@ class ControlPlane:
             return self.api.call("GET", path)
         wait_until(exists, LIMIT_S, f"{path} answers")
 
+    def create_namespace(self, name, machines=""):
+        """Returns its kubeconfig. `machines` is a label selector."""
+        self.api.call("POST", "/api/v1/namespaces", {"metadata": {
+            "name": name, "labels": {"pod-security.kubernetes.io/enforce": "restricted"},
+            "annotations": {"scheduler.alpha.kubernetes.io/node-selector": machines}}})
+        self.wait_for(f"/api/v1/namespaces/{name}/serviceaccounts/default")
+        return self.write_config(name)
+
+
+class PlaneWithStandIn(ControlPlane):
+    """Its pods are processes of kubelet.py. `images` has the program of each image."""
+
+    def __init__(self, images):
+        network = Network([], are_containers=True).__enter__()
+        super().__init__("127.0.0.1")
+        for number, zone in enumerate(ZONES):
+            self.add_machine(f"machine{number}", zone)
+        self.kubelet = Kubelet(self.api, network, images, self.pki)
+        at_stop(self.kubelet.stop)
+
     def add_machine(self, name, zone):
         labels = {"kubernetes.io/hostname": name, "topology.kubernetes.io/zone": zone}
         self.api.call("POST", "/api/v1/nodes", {
@@ -102,10 +120,6 @@ class ControlPlane:
                        "daemonEndpoints": {"kubeletEndpoint": {"Port": LOG_PORT}}}})
 
     def add_namespace(self, name, is_ipv6=False, machines=""):
-        """Returns its kubeconfig, and its part of the kubelet. `machines` is a label selector."""
-        self.api.call("POST", "/api/v1/namespaces", {"metadata": {
-            "name": name, "labels": {"pod-security.kubernetes.io/enforce": "restricted"},
-            "annotations": {"scheduler.alpha.kubernetes.io/node-selector": machines}}})
-        self.wait_for(f"/api/v1/namespaces/{name}/serviceaccounts/default")
-        config = self.write_config(name)
+        """Returns its kubeconfig, and its part of the kubelet."""
+        config = self.create_namespace(name, machines)
         return config, self.kubelet.add_namespace(Api(config), is_ipv6)

@@ -79,6 +79,12 @@ def _program_layer(layers):
     return _tar({name: pathlib.Path(path).read_bytes() for name, path in files.items()})
 
 
+def pause_image(name, busybox):
+    """What holds a pod's namespaces. `busybox` is the path of a static one."""
+    return _image(name, {"Entrypoint": ["/busybox", "sleep", "inf"]},
+                  [_tar({"busybox": busybox.read_bytes()})])
+
+
 def quorate_image(name):
     with tarfile.open(_built_archive()) as archive:
         (entry,) = [each for each in json.load(archive.extractfile("manifest.json"))
