@@ -3,7 +3,8 @@ import json
 import signal
 
 import released
-from harness import QUORATE, Resp, equal, free_base_port, http_get, resp, run, wait_until
+from harness import (QUORATE, Resp, contains, equal, expect, free_base_port, http_get, resp, run,
+                     wait_until)
 from released import NEWEST
 from upgrade_load import LEADERLESS, TAGS
 
@@ -103,3 +104,60 @@ def wait_for_shards(database):
             return (client.command("SELECT", database) == "OK"
                     and isinstance(client.command("DBSIZE"), int))
     wait_until(lambda: all(map(is_served, NODES)), 60, "every node serves the keyspace")
+
+
+def upgrade_half(load, version):
+    """Nodes 1 and 2 get the current program, which does not allow finalizing yet."""
+    load.wait_served()
+    for node in (1, 2):
+        replace(load, node, cluster.start)
+    wait_announced(cluster, 1, [NEWEST, NEWEST, version, version])
+    expect_refusal(1, [3, 4])
+
+
+def roll_back_and_upgrade_all(load, version, data):
+    """`data` is the module that fills and checks a keyspace with the release's features."""
+    wait_for_shards(data.DATABASE)
+    data.fill(cluster.resp(1), released.GENERATIONS[1])
+    # After a kill, the released program replays the log that the current one wrote.
+    replace(load, 1, cluster.start_released, signal.SIGKILL)
+    equal(cluster.data_version(1), f"quorate-data {version}")
+    load.check(1)
+    wait_for_shards(data.DATABASE)
+    data.check(cluster.resp(1))
+    for node in (1, 3, 4):
+        replace(load, node, cluster.start)
+    wait_announced(cluster, 2, [NEWEST] * 4)
+
+
+def upgrade_archiver(archiver):
+    archiver.stop()
+    archiver.program = QUORATE
+    archiver.start()
+
+
+def finalize(load):
+    contains(quorate(cluster, 2, "upgrade", "finalize")[1], f"finalized at version {NEWEST}")
+    wait_finalized(cluster, NODES)
+    load.wait_served()
+    load.check_new_commands(3)
+
+
+def expect_nothing_lost(load, data, archiver, before, after):
+    """`before` and `after` are the restorable points around finalizing."""
+    for node in NODES:
+        load.check(node)
+        expect_same_replicas(node)
+    wait_for_shards(data.DATABASE)
+    data.check(cluster.resp(3))
+    equal(archiver.listing()["gaps"], [])
+    archiver.backup("--verify")
+    expect_restored(archiver, "before", *before)
+    expect_restored(archiver, "after", *after)
+
+
+def expect_directory_refused():
+    cluster.processes[2].stop()
+    process = cluster.start_released(2)
+    expect(process.wait() != 0)
+    contains(process.stderr(), f"has format version 'quorate-data {NEWEST}'")

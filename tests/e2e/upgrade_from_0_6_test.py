@@ -3,18 +3,15 @@
 # time limit: 1200 s
 """A rolling upgrade from release 0.6.0 under load, with a cache, a Redis Cluster port and a running
 archiver."""
-import signal
-
 import released
 import released_0_6
 from archiver import Archiver, url_of
 from differential import lines
-from harness import (QUORATE, Error, Resp, case, contains, equal, expect, main, resp, settled,
-                     wait_until)
-from released import NEWEST
-from upgrade_cluster import (NODES, cluster, expect_refusal, expect_restored, expect_same_replicas,
-                             quorate, replace, restorable_point, start_released_cluster,
-                             wait_announced, wait_finalized, wait_for_shards)
+from harness import Error, Resp, case, main, resp, settled, wait_until
+from upgrade_cluster import (NODES, cluster, expect_directory_refused, expect_nothing_lost,
+                             finalize, restorable_point, roll_back_and_upgrade_all,
+                             start_released_cluster, upgrade_archiver, upgrade_half,
+                             wait_for_shards)
 from upgrade_load import Cache, Load
 
 cluster.release = "0.6.0"
@@ -95,60 +92,24 @@ def rolling_upgrade():
     archiver.quorate(*Cache.SET_POLICY)
     expect_eviction(cache, 1)
     with archiver, Load(cluster) as load:
-        load.wait_served()
-        for node in (1, 2):
-            replace(load, node, cluster.start)
-        wait_announced(cluster, 1, [NEWEST, NEWEST, VERSION, VERSION])
-        if NEWEST > VERSION:
-            expect_refusal(1, [3, 4])
+        upgrade_half(load, VERSION)
         expect_masters_recorded(load, 4)
         expect_eviction(cache, 1)
-        wait_for_shards(released_0_6.DATABASE)
-        released_0_6.fill(cluster.resp(1), released.GENERATIONS[1])
-        # After a kill, the released program replays the log that the current one wrote.
-        replace(load, 1, cluster.start_released, signal.SIGKILL)
-        equal(cluster.data_version(1), f"quorate-data {VERSION}")
-        load.check(1)
-        wait_for_shards(released_0_6.DATABASE)
-        released_0_6.check(cluster.resp(1))
-        for node in (1, 3, 4):
-            replace(load, node, cluster.start)
-        wait_announced(cluster, 2, [NEWEST] * 4)
+        roll_back_and_upgrade_all(load, VERSION, released_0_6)
         expect_gated(2, is_refused=True)
         before = restorable_point(archiver, load)
 
-        archiver.stop()
-        archiver.program = QUORATE
-        archiver.start()
-        contains(quorate(cluster, 2, "upgrade", "finalize")[1], f"finalized at version {NEWEST}")
-        wait_finalized(cluster, NODES)
-        load.wait_served()
-        load.check_new_commands(3)
+        upgrade_archiver(archiver)
+        finalize(load)
         expect_gated(2, is_refused=False)
         expect_eviction(cache, 3)
         after = restorable_point(archiver, load)
-    for node in NODES:
-        load.check(node)
-        expect_same_replicas(node)
-    wait_for_shards(released_0_6.DATABASE)
-    released_0_6.check(cluster.resp(3))
-    equal(archiver.listing()["gaps"], [])
-    archiver.backup("--verify")
-    expect_restored(archiver, "before", *before)
-    expect_restored(archiver, "after", *after)
+    expect_nothing_lost(load, released_0_6, archiver, before, after)
 
 
-@case("0.6.0 serves a finalized directory of its own version, and refuses a newer one")
+@case("0.6.0 refuses a finalized directory")
 def old_program_on_finalized_directory():
-    cluster.processes[2].stop()
-    process = cluster.start_released(2)
-    if NEWEST > VERSION:
-        expect(process.wait() != 0)
-        contains(process.stderr(), f"has format version 'quorate-data {NEWEST}'")
-    else:
-        cluster.wait_ready([2])
-        wait_for_shards(released_0_6.DATABASE)
-        released_0_6.check(cluster.resp(2))
+    expect_directory_refused()
 
 
 if __name__ == "__main__":
