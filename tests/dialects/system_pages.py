@@ -24,10 +24,15 @@ def session_of(name):
 
 
 def paste(pairs, directory):
+    paste_into(lambda script: run(["bash", "-c", script], 240, cwd=directory)[1], pairs)
+
+
+def paste_into(shell, pairs):
+    """`shell` runs a script, and returns its output."""
     expect(any(comment for _, comment in pairs), "no command has an expected output")
     script = "exec 2>&1\n" + "".join(f'{command}\necho "<exit $?>"\n' for command, _ in pairs)
     script = re.sub(r"(?<=\s)build/release/quorate", shlex.quote(QUORATE), script)
-    parts = re.split(r"<exit (\d+)>\n", run(["bash", "-c", script], 240, cwd=directory)[1])
+    parts = re.split(r"<exit (\d+)>\n", shell(script))
     equal(len(parts) // 2, len(pairs), f"commands that ran; then: {parts[-1]}")
     previous = ""  # curl exits with 0 after an HTTP error, which then shows in the next command.
     for (command, comment), output, code in zip(pairs, parts[::2], parts[1::2]):

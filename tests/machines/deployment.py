@@ -19,6 +19,7 @@ from switch import Switch
 from volatile_disk import VolatileDisk
 
 HOSTS = ("db1", "db2", "db3")
+SPARE_HOST = "db4"
 HTTP_PORT, APPLICATION_PORT = 7481, 7483
 MEMORY_MIB = 512  # The least that the guide asks for.
 PACKAGES = ("chrony",)
@@ -45,7 +46,7 @@ quorate() {{ command quorate "$@" $([ $1 = cert ] || echo --timeout-ms 60000); }
 
 
 class NodeFailed(AssertionError):
-    """A node has ended by itself."""
+    """A node has ended by itself, or refuses its data."""
 
 
 def wait_slowly(predicate, what):
@@ -56,7 +57,7 @@ class Deployment:
     """Follows the guide's steps 1 to 6 with `package`, and adds the leaderless keyspace `carts`."""
 
     def __init__(self, package):
-        self.switch = Switch([*HOSTS, "workstation"])
+        self.switch = Switch([*HOSTS, SPARE_HOST, "workstation"])
         self.workstation = Guest("workstation", MEMORY_MIB, PACKAGES, switch=self.switch)
         self.hosts = {}
         self.disks = {}
@@ -65,7 +66,7 @@ class Deployment:
         self.workstation.write("/root/.ssh/config", SSH_CONFIG)
         self._ssh_key = self.workstation.sh(
             "ssh-keygen -q -t ed25519 -N '' -f .ssh/id_ed25519; cat .ssh/id_ed25519.pub")
-        self._add_hosts()
+        self.add_hosts(*HOSTS)
         self.give_package(package)
         with self.logs_on_failure():
             self.follow(*(heading for heading, _ in sections() if heading[0].isdigit()))
@@ -77,8 +78,8 @@ class Deployment:
         guest.write("/etc/chrony/chrony.conf", settings)
         guest.sh("systemctl restart chrony; systemctl start ssh")
 
-    def _add_hosts(self):
-        for name in HOSTS:
+    def add_hosts(self, *names):
+        for name in names:
             self.disks[name] = VolatileDisk(images.system(*PACKAGES).disk)
             self.hosts[name] = Guest(name, MEMORY_MIB, PACKAGES, (HTTP_PORT, APPLICATION_PORT),
                                      switch=self.switch, root=self.disks[name].drive)
@@ -91,8 +92,8 @@ class Deployment:
             host.write("/root/.ssh/authorized_keys", self._ssh_key + "\n")
             host.write("/etc/systemd/system/quorate.service.d/emulation.conf", SERVICE_OVERRIDE)
             host.sh("sync")
-        with concurrent.futures.ThreadPoolExecutor(len(HOSTS)) as pool:
-            list(pool.map(prepare, HOSTS))
+        with concurrent.futures.ThreadPoolExecutor(len(names)) as pool:
+            list(pool.map(prepare, names))
 
     @contextlib.contextmanager
     def logs_on_failure(self):
@@ -206,9 +207,9 @@ class Deployment:
             self.hosts[name].wait_booted()
 
     def expect_no_failure(self, name):
-        """systemd would hide one by a restart."""
+        """systemd would hide one by a restart, and a node with damaged data keeps running."""
         log = self.hosts[name].sh("journalctl --boot --unit quorate --output cat")
-        if "Main process exited" in log or "Failed with result" in log:
+        if re.search("Main process exited|Failed with result|event=damaged", log):
             raise NodeFailed(f"{name}: {log[-2000:]}")
 
     def wait_ready(self):

@@ -1,7 +1,8 @@
 #!/usr/bin/python3
 # time limit: 3600 s
-"""The image under Debian's Docker: the classroom and Compose, by the lines of the container
-guide. The browser runs outside the guest. The cases share one guest."""
+"""The image under Debian's Docker, by the lines of the container guide, of the Compose files, and
+of the pages of `partitioned` and `sharded`. The browser runs outside the guest. The cases share
+one guest."""
 import contextlib
 import functools
 import json
@@ -13,7 +14,9 @@ from container_guide import block_with, console, sees_every_node, uses_the_lab
 from container_host import publish
 from control_plane import installed
 from guest import LIMIT_S
-from harness import ROOT, case, contains, equal, http_get, main, note, wait_until
+from harness import ROOT, Resp, case, contains, equal, http_get, main, note, wait_until
+from overfill import overfill
+from system_pages import commands, paste_into
 from wired_guest import INSIDE, boot_wired, packages_of
 
 LIMIT = 256 << 20
@@ -35,7 +38,8 @@ def start():
         guest = boot_wired(packages_of("guest-docker"), memory_mib=3072,
                            disks=[quorate_image("quorate:latest")])
         guest.write("/usr/local/lib/docker/cli-plugins/docker-compose", compose, 0o755)
-        guest.write("/root/packaging/compose.yaml", ROOT / "packaging" / "compose.yaml")
+        for name in "compose.yaml", "compose.dialects.yaml", "ring-nodes.txt":
+            guest.write(f"/root/packaging/{name}", ROOT / "packaging" / name)
         guest.sh(f"systemctl start docker; docker load < /dev/vdb; {OPEN_LOOPBACK}",
                  limit_s=3 * LIMIT_S)
         note(guest.sh("docker info --format 'Docker {{.ServerVersion}} {{.SecurityOptions}}'; "
@@ -130,6 +134,97 @@ def compose():
         contains(eventually(guest, "redis-cli -e -p 7503 get greeting"), "hello")
         expect_limits(guest, 3)
         guest.sh(down)
+
+
+@case("the guide's single node takes more data than its 256 MB, and keeps them through a kill")
+def single_node():
+    (line,) = block_with("--memory 256m")
+    with docker() as guest:
+        guest.sh(line)
+        eventually(guest, "redis-cli -e -p 7483 set greeting hello")
+        equal(published_hosts(guest), {"127.0.0.1"})
+        with Resp(7483, LIMIT_S) as client:
+            expect_data = overfill(client, LIMIT)
+        expect_limits(guest, 1)
+        guest.sh(f"docker rm --force quorate; {line}")
+        eventually(guest, "redis-cli -e -p 7483 set greeting again")
+        with Resp(7483, LIMIT_S) as client:
+            expect_data(client)
+        wait_healthy(guest, "quorate")
+        expect_limits(guest, 1)
+
+
+@case("the guide's line for the host's network forms a cluster, and outlives Docker's restart")
+def host_network():
+    (line,) = block_with("--network host")
+    with docker() as guest:
+        # The guest is 10.0.0.1 on this network, and two containers stand for the other hosts.
+        guest.sh(f"docker network create --subnet 10.0.0.0/24 hosts; {WITH_LIMIT}; {line}")
+        for number in 2, 3:
+            other = (line.replace("--network host", f"--network hosts --ip 10.0.0.{number}")
+                     .replace("--name quorate", f"--name host{number}")
+                     .replace("--volume quorate", f"--volume host{number}"))
+            guest.sh(WITH_LIMIT + "; " + re.sub(r"=10\.0\.0\.1(?!,)", f"=10.0.0.{number}", other))
+        eventually(guest, "redis-cli -e -h 10.0.0.1 -p 7483 set greeting hello")
+        guest.sh("systemctl restart docker")
+        contains(eventually(guest, "redis-cli -e -h 10.0.0.3 -p 7483 get greeting"), "hello")
+        eventually(guest, "docker exec quorate quorate status | grep '3/3 nodes'")
+        expect_limits(guest, 3)
+
+
+@case("any user can run a node on a new volume, and a flag of redis-server gets advice")
+def first_start():
+    with docker() as guest:
+        guest.sh("docker run --detach --name other --user 1000 quorate")
+        eventually(guest, "docker exec other quorate put greeting hello")
+        code, _, advice = guest.run("docker run --rm quorate --requirepass secret")
+        equal(code, 2)
+        contains(advice, "--admin-password-file")
+
+
+def paste_page(name, count):
+    """The page's session, without and with a limit for each of its `count` containers."""
+    (build, _), *session, remove_containers, remove_network = commands(name, "bash")
+    equal(build, "docker build -t quorate .")  # That image is loaded.
+    for prelude in "", WITH_LIMIT:
+        with docker() as guest:
+            paste_into(lambda script: guest.run(f"set +e; {prelude}\n{{\n{script}}} </dev/null",
+                                                limit_s=2 * LIMIT_S)[1], session)
+            equal(published_hosts(guest), {"127.0.0.1"})
+            if prelude:
+                expect_limits(guest, count)
+            guest.sh(f"{remove_containers[0]}; {remove_network[0]}")
+
+
+@case("the Docker session of `partitioned` works as pasted, also within 256 MB")
+def partitioned():
+    paste_page("partitioned", 5)
+
+
+@case("the Docker session of `sharded` works as pasted, also within 256 MB")
+def sharded():
+    paste_page("sharded", 6)
+
+
+@case("each profile of compose.dialects.yaml becomes healthy, and answers on its published ports")
+def dialects():
+    json_body = "curl -fs -H Content-Type:application/json"
+    for profile, request in {
+        "sharded": f"""{json_body} -X PUT -d '{{"value": 1, "causal-metadata": null}}' """
+                   "127.0.0.1:8087/kvs/pet",
+        "partitioned": "curl -fs -X PUT -d 'key=pet&value=cat&causal_payload=' 127.0.0.1:8083/kvs",
+        "raft-keys": f"""{json_body} -d '{{"type": "PUT", "value": ["cat"]}}' """
+                     "127.0.0.1:8082/keys/pets",
+        "ring": "echo put 7 seven quorum | docker run --rm --interactive --network host quorate "
+                "shell --profile ring 127.0.0.1:9003 | grep SUCCESS",
+        "replicas": "curl -s -w '%{http_code}' 127.0.0.1:5000/nodes | grep 403",  # Wants a token.
+    }.items():
+        with docker() as guest:
+            command = f"docker compose -f packaging/compose.dialects.yaml --profile {profile}"
+            guest.sh(f"{command} up --detach --wait")
+            eventually(guest, request)
+            equal(published_hosts(guest), {"127.0.0.1"})
+            guest.sh(f"{command} down")
 
 
 if __name__ == "__main__":

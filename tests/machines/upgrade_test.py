@@ -1,13 +1,21 @@
 #!/usr/bin/python3
-# time limit: 1200 s
-"""The package of the last release, deployed on three guests and upgraded as the guide says."""
+# time limit: 2400 s
+"""The package of the last release, deployed on three guests and upgraded as the guide says. The
+same cluster then goes through the rest of the guide's "Day two"."""
+import functools
+
 import debs
 import released
 from clients import Clients
-from deployment import Deployment, sections
+from deployment import SPARE_HOST, Deployment, sections
 from harness import case, expect, main, note
 
 RELEASE, COMMIT = "0.6.0", "44e5c4ca0"
+
+
+@functools.cache
+def deployment():
+    return Deployment(debs.package(released.program(RELEASE), COMMIT))
 
 
 def runs_installed_program(host):
@@ -18,8 +26,7 @@ def runs_installed_program(host):
 
 @case(f"an upgrade of the package from {RELEASE} loses no write, nor does a power cut after it")
 def upgrade():
-    cluster = Deployment(debs.package(released.program(RELEASE), COMMIT))
-    with cluster.logs_on_failure(), Clients(cluster) as clients:
+    with deployment().logs_on_failure() as cluster, Clients(cluster) as clients:
         cluster.give_package(debs.package())
         cluster.follow(sections()[0][0])
         for host in cluster.hosts.values():
@@ -32,6 +39,20 @@ def upgrade():
         clients.wait_for_progress()
         note(f"{cluster.cut_power(list(cluster.hosts), tears=True)} sectors lost")
         cluster.restore_power(cluster.hosts)
+
+
+@case("monitoring, a backup and a new CA work as the guide says, and lose no write")
+def maintenance():
+    with deployment().logs_on_failure() as cluster, Clients(cluster):
+        cluster.follow("Monitor", "Back up", "Renew certificates or rotate the CA")
+
+
+@case("a lost host is replaced, and a keyspace and the whole cluster are restored")
+def repairs():
+    with deployment().logs_on_failure() as cluster:
+        cluster.hosts.pop("db3").power_off()
+        cluster.add_hosts(SPARE_HOST)
+        cluster.follow("Replace a host", "Restore a keyspace", "Restore the whole cluster")
 
 
 if __name__ == "__main__":
