@@ -198,15 +198,17 @@ def cached_names():
 @case("a node shrinks and answers when MemoryHigh is lowered to 60 MiB below its use")
 def lowered_high():
     with service() as machine:
-        before = machine.group_mib("anon")
-        began = time.monotonic()
-        machine.sh(f"echo {before - 60}M > {GROUP}/memory.high")
-        with Resp(machine.guest.ports[RESP_PORT], 240) as client:
-            equal(client.ok("STRLEN", 1), VALUE_SIZE)
-        wait_until(lambda: machine.group_mib("anon") < before - 60, 240, "the node shrinks")
-        note(f"{before} to {machine.group_mib('anon')} MiB, and an answer, "
-             f"in {time.monotonic() - began:.1f} s")
-        machine.sh(f"echo max > {GROUP}/memory.high")
+        for _ in range(3):  # What the node is doing at that moment varies.
+            wait_until(lambda: machine.metric("data_in_memory_ratio") == 1, LIMIT_S, "rows return")
+            limit = machine.group_mib("anon") - 60
+            began = time.monotonic()
+            machine.sh(f"echo {limit}M > {GROUP}/memory.high")
+            with Resp(machine.guest.ports[RESP_PORT], 240) as client:
+                equal(client.ok("STRLEN", 1), VALUE_SIZE)
+            wait_until(lambda n=limit: machine.group_mib("anon") < n, 240, "the node shrinks")
+            note(f"{limit + 60} to {machine.group_mib('anon')} MiB, and an answer, "
+                 f"in {time.monotonic() - began:.1f} s")
+            machine.sh(f"echo max > {GROUP}/memory.high")
 
 
 @case("the service is not swapped; if swap is allowed, swapped rows do not count as in memory")

@@ -2,13 +2,71 @@
 #include "server/memory/kernel_file.h"
 
 #include "base/bytes.h"
+#include "base/hash.h"
 
 #include <errno.h>
 #include <fcntl.h>
 #include <limits.h>
+#include <linux/magic.h>
+#include <pthread.h>
 #include <stdio.h>
 #include <string.h>
+#include <sys/vfs.h>
 #include <unistd.h>
+
+/* Enough for the files of /proc, and for those of six nested cgroups with limits. */
+#define OPEN_FILES_MAX 32
+
+/* The kernel's files stay open. The first read of an open file takes a buffer that is charged to
+ * the cgroup, and above memory.high each such charge is delayed by seconds. */
+static struct {
+    pthread_mutex_t lock;
+    size_t count;
+    struct open_file {
+        uint64_t path_hash;
+        int fd;
+    } files[OPEN_FILES_MAX];
+} kept = {.lock = PTHREAD_MUTEX_INITIALIZER};
+
+static bool read_start(struct kernel_file *file, int fd)
+{
+    const ssize_t size = pread(fd, file->text, sizeof file->text - 1, 0);
+    file->text[size > 0 ? size : 0] = '\0';
+    return size >= 0;
+}
+
+/* A file of any other file system could be replaced while it is open. */
+static bool is_of_kernel(int fd)
+{
+    struct statfs system;
+    return fstatfs(fd, &system) == 0 &&
+           (system.f_type == PROC_SUPER_MAGIC || system.f_type == CGROUP2_SUPER_MAGIC);
+}
+
+/* Returns 0 or an error number. The caller holds the lock. */
+static int read_path(struct kernel_file *file, const char *path)
+{
+    const uint64_t path_hash = hash_bytes(bytes_of_text(path));
+    for (size_t i = 0; i < kept.count; i++) {
+        if (kept.files[i].path_hash != path_hash) {
+            continue;
+        }
+        if (read_start(file, kept.files[i].fd)) {
+            return 0;
+        }
+        (void)close(kept.files[i].fd); /* Its cgroup has lost the memory controller. */
+        kept.files[i] = kept.files[--kept.count];
+        break;
+    }
+    const int fd = open(path, O_RDONLY | O_CLOEXEC);
+    const int error = fd >= 0 && read_start(file, fd) ? 0 : errno;
+    if (error == 0 && kept.count < OPEN_FILES_MAX && is_of_kernel(fd)) {
+        kept.files[kept.count++] = (struct open_file){path_hash, fd};
+    } else if (fd >= 0) {
+        (void)close(fd); /* Nothing was written. */
+    }
+    return error;
+}
 
 bool kernel_file_read(struct kernel_file *file, const char *directory, const char *name)
 {
@@ -18,16 +76,11 @@ bool kernel_file_read(struct kernel_file *file, const char *directory, const cha
         errno = ENAMETOOLONG;
         return false;
     }
-    const int fd = open(path, O_RDONLY | O_CLOEXEC);
-    if (fd < 0) {
-        return false;
-    }
-    const ssize_t size = read(fd, file->text, sizeof file->text - 1);
-    const int read_errno = errno;
-    (void)close(fd); /* Nothing was written. */
-    errno = read_errno;
-    file->text[size > 0 ? size : 0] = '\0';
-    return size >= 0;
+    (void)pthread_mutex_lock(&kept.lock); /* Neither call fails on a default mutex. */
+    const int error = read_path(file, path);
+    (void)pthread_mutex_unlock(&kept.lock);
+    errno = error;
+    return error == 0;
 }
 
 uint64_t kernel_file_number(const struct kernel_file *file, const char *key)

@@ -21,14 +21,18 @@ static size_t span_of(const struct row_directory *directory, uint32_t segment_de
     return (size_t)1 << (directory->depth - segment_depth);
 }
 
-/* Makes an empty segment the owner of its entries, which begin at `first`. */
-static void add_segment(struct row_directory *directory, size_t first, uint32_t depth)
+/* Makes a segment the owner of its entries, which begin at `first`. */
+static void place_segment(struct row_directory *directory, size_t first, struct row_segment segment)
 {
-    const struct row_segment segment = {
-        .slots = heap_alloc((directory->slot_mask + 1) * sizeof(struct row_slot)), .depth = depth};
-    for (size_t i = 0; i < span_of(directory, depth); i++) {
+    for (size_t i = 0; i < span_of(directory, segment.depth); i++) {
         directory->entries[first + i] = segment;
     }
+}
+
+static void add_segment(struct row_directory *directory, size_t first, uint32_t depth)
+{
+    struct row_slot *slots = heap_alloc((directory->slot_mask + 1) * sizeof *slots);
+    place_segment(directory, first, (struct row_segment){.slots = slots, .depth = depth});
     directory->segment_count++;
     directory->deepest_count += depth == directory->depth;
 }
@@ -64,13 +68,18 @@ static void set_depth(struct row_directory *directory, uint32_t depth)
     struct row_segment *old = directory->entries;
     const bool grows = depth > directory->depth;
     directory->depth = depth;
-    directory->entries = heap_alloc_raw(entry_count(directory) * sizeof *old);
+    const size_t size = entry_count(directory) * sizeof *old;
+    directory->entries = grows ? heap_alloc_raw(size) : old;
     directory->deepest_count = 0;
     for (size_t i = 0; i < entry_count(directory); i++) {
         directory->entries[i] = old[grows ? i / 2 : i * 2];
         directory->deepest_count += directory->entries[i].depth == depth;
     }
-    heap_free(old);
+    if (grows) {
+        heap_free(old);
+    } else {
+        directory->entries = heap_realloc(old, size);
+    }
 }
 
 Q_NOINLINE static void grow_segment(struct row_directory *directory, uint64_t hash)
@@ -139,15 +148,16 @@ void row_directory_merge(struct row_directory *directory, struct row_segment *se
 {
     size_t index = (size_t)(segment - directory->entries);
     while (directory->entries[index].depth > 0) {
-        const struct row_segment half = directory->entries[index];
+        struct row_segment half = directory->entries[index];
         const size_t span = span_of(directory, half.depth);
         const struct row_segment other = directory->entries[index ^ span];
         if (other.depth != half.depth || half.count + other.count > MERGED_COUNT_MAX) {
             break;
         }
         index &= ~span;
-        add_segment(directory, index, half.depth - 1);
-        dissolve_segment(directory, half, ROW_SEGMENT_SLOTS);
+        directory->deepest_count -= half.depth == directory->depth;
+        half.depth--;
+        place_segment(directory, index, half);
         dissolve_segment(directory, other, ROW_SEGMENT_SLOTS);
     }
     while (directory->deepest_count == 0) {

@@ -75,7 +75,8 @@ void row_directory_remove(const struct row_directory *directory,
                           struct row_segment *segment,
                           size_t at);
 /* After removals: merges the segment with its other half if both are sparse. That invalidates
- * pointers to segments and slots. */
+ * pointers to segments and slots. It reuses one half's slots, because above a cgroup's memory.high
+ * each new page would delay the shrinking cache by seconds. */
 void row_directory_merge(struct row_directory *directory, struct row_segment *segment);
 
 #endif

@@ -160,14 +160,23 @@ void row_slab_free_row(struct row *row)
     }
 }
 
+/* Only the first open slab can have slots that were never used. It goes first, because rows that
+ * moved there would take new pages, each of which costs seconds above a cgroup's memory.high. */
+static struct row_slab *slab_to_drain(const struct row_slab_class *size_class)
+{
+    struct row_slab *first = LIST_ITEM(size_class->open_slabs.next, struct row_slab, link);
+    return first->carved_count < size_class->capacity
+               ? first
+               : LIST_ITEM(size_class->open_slabs.previous, struct row_slab, link);
+}
+
 struct row_slab *row_slabs_begin_drain(struct row_slabs *slabs)
 {
     for (size_t i = 0; i < ROW_SLAB_CLASSES; i++) {
         struct row_slab_class *size_class = &slabs->classes[slabs->next_class];
         slabs->next_class = (slabs->next_class + 1) % ROW_SLAB_CLASSES;
         if (size_class->free_count >= size_class->capacity) {
-            struct row_slab *slab =
-                LIST_ITEM(size_class->open_slabs.previous, struct row_slab, link);
+            struct row_slab *slab = slab_to_drain(size_class);
             take_free_slots(slab, size_class->capacity - slab->used_count);
             slab->is_draining = true;
             slab->used_count++;
