@@ -8,7 +8,7 @@
 /* A slice that no command here fills. */
 #define STEPS_MANY (1U << 24)
 /* A memory limit at which the copy of a collection spills. */
-#define SPILLING_LIMIT 300000
+#define SPILLING_LIMIT INT64_C(300000)
 
 static const char *const MORE_LINES[] = {
     "BITOP AND to bits bits",         "SORT list BY nosort GET # STORE to",
