@@ -235,6 +235,8 @@
     X(ENTRY_CANCELLED, "the replica of a suspended entry is stopped or replaced")                  \
     X(READ_SUSPENDED, "a long read is suspended")                                                  \
     X(READ_DISCARDED, "the run of a suspended read is discarded")                                  \
+    X(WAITING_READ_REROUTED, "a reshard or a rewind sends back a long read that has no snapshot")  \
+    X(ATTACHING_AWAITS_SNAPSHOTS, "a read is not attached, because snapshots fill the memory")     \
     X(ATTACHED_READ_IS_LONG, "a read between two writes of a pipeline continues on a snapshot")    \
     X(ROW_SCAN_CONTINUES, "a scan opens a new iterator within a run of deleted rows")              \
     X(MACHINE_EXPIRED_MET, "an operation meets a key whose time has come")                         \

@@ -16,6 +16,8 @@
     X(MIGRATION_TAKEN_ALREADY, "a part of keys comes to a shard that has them")                    \
     X(MIGRATION_CLEANS_LATER, "more keys have gone than one entry deletes")                        \
     X(PRELOAD_AFTER_EVICTION, "evicted rows are loaded again when there is room")                  \
+    X(SNAPSHOT_RELEASES_LAYER, "a snapshot reads the data files in place of a flushed layer")      \
+    X(ITERATOR_SEEKS_AGAIN, "an iterator goes on after its snapshot has released a layer")         \
     X(PRELOAD_FULL, "loading pauses because the cache is full")                                    \
     X(PRELOAD_OVER_FLUSH, "loaded rows arrive after a flush that followed their snapshot")         \
     X(MIGRATION_AWAITS_SCAN, "a follower delays a deletion until it has read the moved keys")      \

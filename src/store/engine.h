@@ -99,6 +99,10 @@ struct engine_ops {
     /* For an iterator that has ended: the key from which another one can continue, or empty if it
      * has not ended early. Borrowed until iterator_free. May be NULL: use engine_iterator_rest. */
     struct bytes (*iterator_rest)(const struct engine_iterator *iterator);
+    /* May be NULL: use engine_snapshot_lend. */
+    void (*snapshot_lend)(struct engine_snapshot *snapshot, bool is_lent);
+    /* May be NULL: use engine_is_full_of_snapshots. */
+    bool (*is_full_of_snapshots)(struct engine *engine);
 };
 
 /* The first member of every engine's own struct. */
@@ -186,12 +190,29 @@ static inline bool engine_may_have(struct engine *engine, struct bytes key)
 }
 
 /* Returns a handle for reading the engine from another thread. The handle takes one snapshot at a
- * time, which that thread may read with `get_at` and iterators. Only one thread uses the handle at
- * a time, and the engine owner's thread takes and frees the snapshots. Values do not outlive their
- * snapshot. An engine without threads is its own reader. */
+ * time, which that thread may read with `get_at` and iterators while it is lent. Only one thread
+ * uses the handle at a time, and the engine owner's thread takes and frees the snapshots. Values do
+ * not outlive their snapshot. An engine without threads is its own reader. */
 static inline struct engine *engine_reader_new(struct engine *engine)
 {
     return engine->ops->reader_new != NULL ? engine->ops->reader_new(engine) : engine;
+}
+
+/* The owner's thread calls this before another thread reads a reader's snapshot, and after that
+ * thread has stopped. Only a snapshot that is not lent can give memory back. */
+static inline void engine_snapshot_lend(const struct engine *reader,
+                                        struct engine_snapshot *snapshot,
+                                        bool is_lent)
+{
+    if (reader->ops->snapshot_lend != NULL) {
+        reader->ops->snapshot_lend(snapshot, is_lent);
+    }
+}
+
+/* Whether open snapshots keep so much in memory that work which can wait should take no more. */
+static inline bool engine_is_full_of_snapshots(struct engine *engine)
+{
+    return engine->ops->is_full_of_snapshots != NULL && engine->ops->is_full_of_snapshots(engine);
 }
 
 static inline void engine_reader_free(const struct engine *engine, struct engine *reader)

@@ -177,6 +177,7 @@ void fault_engine_init(struct fault_engine *fault, struct engine *real)
     fault->ops.iterator_new_limited = NULL;
     fault->ops.iterator_rest = NULL;
     fault->ops.reader_new = NULL;
+    fault->ops.is_full_of_snapshots = NULL;
     fault->ops.iterator_free = fault_iterator_free;
     fault->ops.error_text = fault_error_text;
     fault->ops.close = fault_close;

@@ -59,6 +59,11 @@ static struct engine *wrapped_reader_new(struct engine *engine)
     return engine_reader_new(inner_of(engine));
 }
 
+static bool wrapped_is_full_of_snapshots(struct engine *engine)
+{
+    return engine_is_full_of_snapshots(inner_of(engine));
+}
+
 void wrapped_engine_init(struct wrapped_engine *wrapped, struct engine *inner)
 {
     wrapped->inner = inner;
@@ -71,5 +76,6 @@ void wrapped_engine_init(struct wrapped_engine *wrapped, struct engine *inner)
     wrapped->ops.iterator_new_limited = wrapped_iterator_new_limited;
     wrapped->ops.prefetch = wrapped_prefetch;
     wrapped->ops.reader_new = inner->ops->reader_new != NULL ? wrapped_reader_new : NULL;
+    wrapped->ops.is_full_of_snapshots = wrapped_is_full_of_snapshots;
     wrapped->base.ops = &wrapped->ops;
 }

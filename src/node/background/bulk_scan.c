@@ -52,7 +52,10 @@ static struct bulk_scan *scan_at(struct list *link)
 
 static void make_idle(struct bulk_scan *scan)
 {
-    scan->all->running_count -= bulk_scan_is_running(scan);
+    if (bulk_scan_is_running(scan)) {
+        scan->all->running_count--;
+        engine_snapshot_lend(scan->view.reader, scan->view.snapshot, false);
+    }
     scan->state = SLICE_IDLE;
     list_remove(&scan->link);
     if (!scan->is_pinned) {
@@ -106,6 +109,7 @@ static void begin_slice(struct bulk_scans *scans, struct bulk_scan *scan)
     }
     Q_CHECK(scan->state == SLICE_IDLE);
     scan_view_open(&scan->view);
+    engine_snapshot_lend(scan->view.reader, scan->view.snapshot, true);
     scan->view.read_size = 0;
     scan->size_max = pacer_slice_size(ctx->pacer, &scan->pace);
     scan->output_size = SIZE_MAX;

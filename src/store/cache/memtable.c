@@ -20,6 +20,7 @@ struct memtable {
     size_t rewritten_count;
     uint64_t first_epoch;
     uint64_t epoch;
+    uint64_t written_epoch; /* Of its last write. */
     /* The next row for memtable_move_rows to copy into the row cache's slabs. */
     struct order_position moved_to;
     size_t moved_count; /* Rows before `moved_to`. */
@@ -165,6 +166,11 @@ uint64_t memtable_epoch(const struct memtable *memtable)
     return memtable->epoch;
 }
 
+bool memtable_changed_after(const struct memtable *memtable, uint64_t epoch)
+{
+    return memtable->written_epoch > epoch;
+}
+
 bool memtable_has(const struct memtable *memtable, const struct row *row)
 {
     return row_was_written(row) && row_epoch(row) >= memtable->first_epoch &&
@@ -182,6 +188,7 @@ void memtable_put(struct memtable *memtable,
     const struct bytes value = is_put ? operation->value : (struct bytes){0};
     struct row *old = slot->row;
     const bool is_again = owner == memtable;
+    memtable->written_epoch = memtable->epoch;
     memtable->written_size += key.size + value.size;
     memtable->written_size -= is_again ? old->key_size + old->value_size : 0;
     memtable->rewritten_count += is_again && !old->is_rewritten;
@@ -220,6 +227,7 @@ Q_NOINLINE void memtable_delete_range(struct memtable *memtable, struct bytes fr
         }
     }
     hide_range(memtable, from, to);
+    memtable->written_epoch = memtable->epoch;
 }
 
 bool memtable_has_ranges(const struct memtable *memtable)

@@ -43,6 +43,8 @@ void memtable_skip_moves(struct memtable *memtable);
 
 /* The epoch that new writes get. */
 uint64_t memtable_epoch(const struct memtable *memtable);
+/* True if the layer was written after `epoch`. */
+bool memtable_changed_after(const struct memtable *memtable, uint64_t epoch);
 /* True if the row was written in this layer. */
 bool memtable_has(const struct memtable *memtable, const struct row *row);
 /* Makes the value or tombstone the newest row of its key, in the key's slot of the cache. `owner`

@@ -25,7 +25,8 @@ struct row {
     uint16_t key_size;
     uint16_t queued_at; /* Its index in the queue of store/cache/row_order.h, if it is there. */
     uint32_t value_size;
-    /* Low 32 of the 48 bits of the epoch (memtable.h) of the write or caching. */
+    /* Low 32 of the 48 bits of an epoch (memtable.h) after which the key was not written: that of
+     * the write, or `forgotten_epoch` (row_cache.h) for a row that was read from below. */
     uint32_t epoch_low;
     uint16_t epoch_high;
     uint8_t kind : 2;          /* enum row_kind. */

@@ -317,6 +317,13 @@ static void count_evicted(struct row_cache *cache, struct row_total rows)
     cache->evicted_count += rows.count;
 }
 
+static void evict_at(struct row_cache *cache, struct row_segment *segment, size_t at)
+{
+    row_cache_forget(cache, row_epoch(segment->slots[at].row));
+    row_cache_free(cache, segment->slots[at].row);
+    remove_at(cache, segment, at);
+}
+
 /* Moves the hand of the large rows, or that of the small ones, over one group. */
 static void move_hand(struct row_cache *cache, bool of_large, row_test_fn must_stay, void *context)
 {
@@ -336,8 +343,7 @@ static void move_hand(struct row_cache *cache, bool of_large, row_test_fn must_s
             row->is_used = false;
         } else {
             count_evicted(cache, row_slot_total(&slots[at - 1]));
-            row_cache_free(cache, row);
-            remove_at(cache, group.segment, at - 1);
+            evict_at(cache, group.segment, at - 1);
         }
     }
     row_directory_merge(&cache->directory, group.segment);
@@ -364,8 +370,7 @@ void row_cache_evict_disposable(struct row_cache *cache, row_test_fn must_stay, 
     }
     for (size_t at = group.from + HAND_SLOTS; at > group.from; at--) {
         if (slots[at - 1].is_disposable && !must_stay(context, slots[at - 1].row)) {
-            row_cache_free(cache, slots[at - 1].row);
-            remove_at(cache, group.segment, at - 1);
+            evict_at(cache, group.segment, at - 1);
         }
     }
     row_directory_merge(&cache->directory, group.segment);

@@ -43,6 +43,8 @@ struct row_cache {
     size_t disposable_hand;
     /* Only grows. Its low 32 bits are the next hash that row_cache_sweep visits. */
     uint64_t sweep_position;
+    /* No key without a row has changed after this epoch (store/cache/memtable.h). Only grows. */
+    uint64_t forgotten_epoch;
     struct row_slabs slabs;
     /* The next three fields leave out disposable rows. store/cache/cache_loader.h reads them. */
     struct row_total values;  /* In the hash table. */
@@ -64,6 +66,12 @@ static inline void row_cache_uncount(struct row_cache *cache, struct row_total r
 {
     cache->values.count -= rows.count;
     cache->values.size -= rows.size;
+}
+
+/* Notes a change in `epoch` of which the hash table keeps no row. */
+static inline void row_cache_forget(struct row_cache *cache, uint64_t epoch)
+{
+    cache->forgotten_epoch = epoch > cache->forgotten_epoch ? epoch : cache->forgotten_epoch;
 }
 
 typedef bool (*row_test_fn)(void *context, struct row *row);

@@ -90,6 +90,7 @@ static void note_flushed(struct write_cache *write_cache)
         write_cache_begin_sweep(write_cache, layer);
     }
     write_cache_scans_note_flush(&write_cache->scans, layer);
+    write_cache_snapshots_note_flush(&write_cache->snapshots, layer);
     atomic_fetch_add(&write_cache->below_version, 1);
     cache_loader_note_flush(write_cache->loader, layer);
     write_cache->sealed_count--;
@@ -314,23 +315,36 @@ static int write_cache_write(struct engine *engine,
 
 /* ---- snapshots ---- */
 
+static struct write_cache_parts parts_of(struct write_cache *write_cache)
+{
+    return (struct write_cache_parts){.below = write_cache->below,
+                                      .scans = &write_cache->scans,
+                                      .lock = &write_cache->lock,
+                                      .layers = write_cache->layers,
+                                      .sealed_count = &write_cache->sealed_count,
+                                      .snapshots = &write_cache->snapshots};
+}
+
 static struct engine_snapshot *new_snapshot(struct engine *engine)
 {
-    struct write_cache *write_cache = write_cache_of(engine);
-    layer_lock_enter(&write_cache->lock);
-    struct engine_snapshot *snapshot =
-        write_cache_snapshot_new(write_cache->below, &write_cache->scans, write_cache->layers,
-                                 1 + write_cache->sealed_count);
-    layer_lock_leave(&write_cache->lock);
-    return snapshot;
+    return write_cache_snapshot_new(parts_of(write_cache_of(engine)));
 }
 
 static struct engine *new_reader(struct engine *engine)
 {
-    struct write_cache *write_cache = write_cache_of(engine);
-    return write_cache_reader_new(
-        (struct write_cache_parts){write_cache->below, &write_cache->scans, &write_cache->lock,
-                                   write_cache->layers, &write_cache->sealed_count});
+    return write_cache_reader_new(parts_of(write_cache_of(engine)));
+}
+
+static bool is_full_of_snapshots(struct engine *engine)
+{
+    const struct write_cache *write_cache = write_cache_of(engine);
+    size_t size = 0;
+    for (size_t i = 0; i < write_cache->pinned_count; i++) {
+        const struct memtable *layer = write_cache->pinned[i];
+        size += memtable_is_shared(layer) ? memtable_size(layer) : 0;
+    }
+    const struct write_cache_options *options = &write_cache->options;
+    return size > min_u64(options->unflushed_max, options->memory_max / SHARES);
 }
 
 static void free_snapshot(struct engine *engine, struct engine_snapshot *snapshot)
@@ -412,10 +426,12 @@ struct engine *write_cache_new(struct engine *below, const struct write_cache_op
         .close = write_cache_close,
         .prefetch = write_cache_prefetch,
         .reader_new = new_reader,
+        .is_full_of_snapshots = is_full_of_snapshots,
     };
     struct write_cache *write_cache = heap_alloc(sizeof *write_cache);
     write_cache->engine.ops = &ops;
     write_cache->below = below;
+    list_init(&write_cache->snapshots);
     write_cache->lock = (struct layer_lock){.mutex = PTHREAD_MUTEX_INITIALIZER};
     write_cache->options = *options;
     write_cache->options.unflushed_max =
@@ -496,6 +512,7 @@ void write_cache_end_vacancy(struct engine *engine)
     buf_deinit(&write_cache->vacant_from);
     buf_deinit(&write_cache->vacant_to);
     reset_gaps(&write_cache->scans, false);
+    row_cache_forget(&write_cache->cache, memtable_epoch(write_cache->layers[0]));
     atomic_fetch_add(&write_cache->below_version, 1);
     write_cache->vacating = NULL;
 }

@@ -14,6 +14,10 @@
  * always consists of all batches up to some point. Flushed rows stay in the hash table, beside the
  * rows that reads have found below, until they are evicted one by one.
  *
+ * A snapshot (store/cache/write_cache_view.h) reads the hash table for each key that provably has
+ * not changed since it was taken. Every row has an epoch after which its key was not written, and
+ * the row cache has one such epoch for all keys without a row.
+ *
  * When the layers have `unflushed_max` bytes, or all memory, a write waits for the flusher. After a
  * flush has failed, every later write and flush returns its error.
  */
@@ -41,9 +45,8 @@ struct flusher {
 
 struct write_cache_options {
     /* Limit of the bytes of all rows, the hash table and the layers. One write batch may exceed it.
-     * An open snapshot or iterator keeps the layers that were unflushed at its creation in memory.
-     * New layers are made smaller to compensate, but for no more than three quarters of the
-     * limit. */
+     * Flushed layers that snapshots still need count too. New layers are made smaller to
+     * compensate, but for no more than three quarters of the limit. */
     size_t memory_max;
     size_t unflushed_max; /* Limit of the bytes of all unflushed layers; 0 = none. */
     uint64_t hash_seed;   /* Secret, so that no client can choose keys that collide. */
@@ -73,7 +76,7 @@ struct write_cache_stats {
     uint64_t stalls;          /* Times that writes had to wait for the flusher. */
     uint64_t deleted_ranges;  /* Range deletions. What they delete is not counted in `freed`. */
     uint64_t seeks;           /* Seeks by scans. */
-    uint64_t rows;            /* Live rows of scans, and gets at a snapshot. */
+    uint64_t rows;            /* Live rows of scans, and gets that bypassed the hash table. */
     uint64_t skipped;         /* Deleted rows that scans have stepped over. */
     size_t unflushed;         /* Bytes of keys and values. */
     size_t dirty_layers;      /* Layers still to be flushed; 0 after a failed flush. */

@@ -50,7 +50,7 @@ struct row *write_cache_add_row(struct write_cache *write_cache,
     struct row_cache *cache = &write_cache->cache;
     const struct row_total before = cache->values;
     struct row *row = row_cache_new_row(cache, key, value.size);
-    row_set(row, kind, value, memtable_epoch(write_cache->layers[0]));
+    row_set(row, kind, value, cache->forgotten_epoch);
     row_cache_put(cache, row_cache_find(cache, hash, key), hash, row);
     cache->missing.count = minus_u64(cache->missing.count, cache->values.count - before.count);
     cache->missing.size = minus_u64(cache->missing.size, cache->values.size - before.size);
@@ -120,13 +120,13 @@ Q_NOINLINE static int get_if_replaced(struct write_cache *write_cache,
     return get_from_below(write_cache, hash, key, out_value);
 }
 
-Q_FLATTEN int write_cache_get(struct engine *engine,
-                              struct bytes key,
-                              struct engine_value *out_value)
+/* Reads the key's newest value. `row` is its row in the hash table, or NULL. */
+static int get_newest(struct write_cache *write_cache,
+                      uint64_t hash,
+                      struct bytes key,
+                      struct row *row,
+                      struct engine_value *out_value)
 {
-    struct write_cache *write_cache = write_cache_of(engine);
-    const uint64_t hash = row_cache_hash(&write_cache->cache, key);
-    struct row *row = row_cache_find_to_read(&write_cache->cache, hash, key);
     if (row == NULL && must_ask_below(write_cache, key)) {
         return get_from_below(write_cache, hash, key, out_value);
     }
@@ -142,6 +142,16 @@ Q_FLATTEN int write_cache_get(struct engine *engine,
     write_cache->has_read_large |= row->value_size >= LARGE_SIZE;
     *out_value = row->pin_count < ROW_PINS_MAX ? pin(row) : copy_of(write_cache, row_value(row));
     return Q_OK;
+}
+
+Q_FLATTEN int write_cache_get(struct engine *engine,
+                              struct bytes key,
+                              struct engine_value *out_value)
+{
+    struct write_cache *write_cache = write_cache_of(engine);
+    const uint64_t hash = row_cache_hash(&write_cache->cache, key);
+    struct row *row = row_cache_find_to_read(&write_cache->cache, hash, key);
+    return get_newest(write_cache, hash, key, row, out_value);
 }
 
 uint64_t write_cache_below_version(struct engine *engine)
@@ -205,13 +215,33 @@ void write_cache_value_release(struct engine_value *value)
     *value = (struct engine_value){.pin = NULL};
 }
 
+/* Whether the key certainly has the same value as in `epoch`. `row` is its row in the hash table,
+ * or NULL. Range deletions and ingestions change keys without changing their rows. */
+static bool is_unchanged_since(const struct write_cache *write_cache,
+                               uint64_t epoch,
+                               struct bytes key,
+                               const struct row *row)
+{
+    if ((row != NULL ? row_epoch(row) : write_cache->cache.forgotten_epoch) > epoch) {
+        return false;
+    }
+    const bool may_be_replaced =
+        row != NULL && write_cache->vacated_count > 0 && !write_cache_has_value(write_cache, row);
+    return !may_be_replaced && !write_cache_is_vacant(write_cache, key) &&
+           !write_cache_hides(write_cache, key, row);
+}
+
 int write_cache_get_at(struct engine *engine,
                        struct engine_snapshot *snapshot,
                        struct bytes key,
                        struct engine_value *out_value)
 {
     struct write_cache *write_cache = write_cache_of(engine);
-    write_cache->scans.rows++;
+    const uint64_t hash = row_cache_hash(&write_cache->cache, key);
+    struct row *row = row_cache_find_to_read(&write_cache->cache, hash, key);
+    if (is_unchanged_since(write_cache, write_cache_snapshot_epoch(snapshot), key, row)) {
+        return get_newest(write_cache, hash, key, row, out_value);
+    }
     struct engine_value found;
     const int err = write_cache_snapshot_get(snapshot, key, &found);
     if (err != Q_OK) {

@@ -44,6 +44,7 @@ struct write_cache {
     struct memtable **pinned;
     size_t pinned_count;
     size_t pinned_size;         /* Bytes of the pinned layers. */
+    struct list snapshots;      /* The open ones, also those of readers and iterators. */
     struct layer_sweep *sweeps; /* Owned array, oldest first. */
     size_t sweep_count;
     size_t vacated_count; /* Sweeps with a vacated range. */

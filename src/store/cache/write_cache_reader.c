@@ -1,6 +1,8 @@
 #include "store/cache/write_cache_reader.h"
 
+#include "base/err.h"
 #include "base/os/heap.h"
+#include "base/short_bytes.h"
 
 struct write_cache_reader {
     struct engine engine; /* First, so that a struct engine is a struct write_cache_reader. */
@@ -33,10 +35,10 @@ static struct engine_snapshot *reader_snapshot_new(struct engine *engine)
     follow_gaps(&reader->scans.gaps, &write_cache->scans->gaps);
     follow_gaps(&reader->scans.gaps_below, &write_cache->scans->gaps_below);
     reader->scans.ignores_gaps = write_cache->scans->ignores_gaps;
-    layer_lock_enter(write_cache->lock);
-    struct engine_snapshot *snapshot = write_cache_snapshot_new(
-        reader->below, &reader->scans, write_cache->layers, 1 + *write_cache->sealed_count);
-    layer_lock_leave(write_cache->lock);
+    struct write_cache_parts own = *write_cache;
+    own.below = reader->below;
+    own.scans = &reader->scans;
+    struct engine_snapshot *snapshot = write_cache_snapshot_new(own);
     write_cache->lock->snapshot_count++;
     return snapshot;
 }
@@ -54,13 +56,29 @@ static void reader_snapshot_free(struct engine *engine, struct engine_snapshot *
     reader->scans.skipped = 0;
 }
 
+/* Copies the value, because the snapshot may release the layer that has it. */
 static int reader_get_at(struct engine *engine,
                          struct engine_snapshot *snapshot,
                          struct bytes key,
                          struct engine_value *out_value)
 {
-    reader_of_engine(engine)->scans.rows++;
-    return write_cache_snapshot_get(snapshot, key, out_value);
+    struct engine_value found;
+    const int err = write_cache_snapshot_get(snapshot, key, &found);
+    if (err != Q_OK) {
+        return err;
+    }
+    uint8_t *copy = heap_alloc_raw(found.bytes.size + 1);
+    *out_value = (struct engine_value){short_bytes_copy(copy, found.bytes), copy};
+    if (found.pin != NULL) {
+        engine_value_release(reader_of_engine(engine)->below, &found);
+    }
+    return Q_OK;
+}
+
+static void reader_value_release(struct engine_value *value)
+{
+    heap_free(value->pin);
+    *value = (struct engine_value){.pin = NULL};
 }
 
 static struct engine_iterator *reader_iterator_new(struct engine *engine,
@@ -93,10 +111,10 @@ struct engine *write_cache_reader_new(struct write_cache_parts write_cache)
     reader->write_cache = write_cache;
     reader->below = engine_reader_new(write_cache.below);
     reader->scans.mutex = &write_cache.lock->mutex;
-    reader->ops = (struct engine_ops){/* Only values from the engine below need releasing. */
-                                      .value_release = reader->below->ops->value_release,
+    reader->ops = (struct engine_ops){.value_release = reader_value_release,
                                       .snapshot_new = reader_snapshot_new,
                                       .snapshot_free = reader_snapshot_free,
+                                      .snapshot_lend = write_cache_snapshot_lend,
                                       .get_at = reader_get_at,
                                       .iterator_new = reader_iterator_new,
                                       .iterator_next = write_cache_iterator_next,

@@ -10,15 +10,6 @@
 
 #include "store/cache/write_cache_view.h"
 
-/* The parts of the write-back cache that a reader borrows. */
-struct write_cache_parts {
-    struct engine *below;
-    struct write_cache_scans *scans;
-    struct layer_lock *lock;
-    struct memtable *const *layers;
-    const size_t *sealed_count;
-};
-
 /* The caller closes the result before it closes the cache. */
 struct engine *write_cache_reader_new(struct write_cache_parts write_cache);
 

@@ -2,12 +2,18 @@
 
 #include "base/check.h"
 #include "base/err.h"
+#include "base/mark.h"
 #include "base/os/heap.h"
+#include "base/short_bytes.h"
+
+/* No set of gaps has this version. */
+#define NO_GAPS_VERSION (UINT64_MAX - 1)
 
 struct engine_snapshot {
+    struct list link; /* In the cache's `snapshots`. */
+    uint64_t epoch;   /* The last one that it sees. */
     /* Kept alive by memtable_hold; newest first. */
     struct memtable *layers[WRITE_CACHE_LAYERS_MAX];
-    uint64_t epochs[WRITE_CACHE_LAYERS_MAX]; /* The epoch at which each layer is read. */
     bool has_ranges[WRITE_CACHE_LAYERS_MAX];
     size_t layer_count;
     struct engine *below;
@@ -19,10 +25,20 @@ struct engine_snapshot {
      * a later state. */
     struct gaps own_gaps;
     struct gaps own_gaps_below;
-    size_t user_count; /* Its creator, plus its iterators. */
+    struct list iterators;
+    bool has_owner; /* False once it is freed; it then ends with its last iterator. */
+    /* The remaining fields belong to the cache's own thread. */
+    bool is_lent; /* Another thread may be reading it. */
+    /* Taken while rows were ingested below, which later snapshots of that engine would show. */
+    bool keeps_below;
+    size_t flushed_count;               /* Its oldest layers that `next_below` makes needless. */
+    struct engine_snapshot *next_below; /* Owned; NULL if `flushed_count` is 0. */
+    /* Owned: pointers to the pinned rows at which iterators stood when layers were released. */
+    struct buf kept_rows;
 };
 
 struct engine_iterator {
+    struct list link; /* In its snapshot's `iterators`. */
     struct engine_snapshot *snapshot;
     struct memtable_cursor cursors[WRITE_CACHE_LAYERS_MAX];
     const struct engine_ops *below;
@@ -36,10 +52,13 @@ struct engine_iterator {
     struct buf rest;        /* Owned. Unless empty, the iterator ends early, before this key. */
     bool below_has_key;
     bool below_is_used; /* The key of `of_below` is consumed, but `key` may still borrow it. */
-    struct bytes key;
+    enum { ITERATOR_NEW, ITERATOR_AT_KEY, ITERATOR_ENDED } state;
+    bool must_seek;        /* Its snapshot has released layers since its last step. */
+    const struct row *row; /* The row of a layer that `key` and `value` borrow from, or NULL. */
+    struct bytes key;      /* Before the first step: the lower bound. */
     struct bytes value;
     size_t to_size;
-    uint8_t to[];
+    uint8_t to[]; /* The upper bound, and then the lower one. */
 };
 
 /* Only the newest layer (depth 0) can change, so only it is locked. The rows that the snapshot sees
@@ -66,8 +85,7 @@ static struct bytes layer_hides_until(const struct engine_snapshot *snapshot,
         return (struct bytes){0};
     }
     lock_layer(snapshot, depth);
-    const struct bytes end =
-        memtable_hides_until(snapshot->layers[depth], key, snapshot->epochs[depth]);
+    const struct bytes end = memtable_hides_until(snapshot->layers[depth], key, snapshot->epoch);
     unlock_layer(snapshot, depth);
     return end;
 }
@@ -178,7 +196,7 @@ static void seek_iterator(struct engine_iterator *iterator, struct bytes from)
     const struct engine_snapshot *snapshot = iterator->snapshot;
     for (size_t i = 0; i < snapshot->layer_count; i++) {
         lock_layer(snapshot, i);
-        iterator->cursors[i] = memtable_seek(snapshot->layers[i], snapshot->epochs[i], from);
+        iterator->cursors[i] = memtable_seek(snapshot->layers[i], snapshot->epoch, from);
         unlock_layer(snapshot, i);
     }
     iterator->below_is_used = true;
@@ -233,6 +251,7 @@ static bool step_iterator(struct engine_iterator *iterator, bool *out_is_live)
         order = row != NULL ? bytes_compare(row_key(row), iterator->key) : 1;
     }
     iterator->below_is_used = order >= 0;
+    iterator->row = order > 0 ? NULL : row;
     if (order > 0) {
         iterator->value = below->iterator_value(iterator->of_below);
         *out_is_live = true;
@@ -272,49 +291,146 @@ void write_cache_scans_note_flush(struct write_cache_scans *scans, const struct 
     }
 }
 
-struct engine_snapshot *write_cache_snapshot_new(struct engine *below,
-                                                 struct write_cache_scans *scans,
-                                                 struct memtable *const *layers,
-                                                 size_t layer_count)
+static struct engine_iterator *iterator_at(struct list *link)
+{
+    return LIST_ITEM(link, struct engine_iterator, link);
+}
+
+/* Pins the rows whose keys and values the iterators have handed out. Returns false if one of them
+ * can take no more pins. */
+static bool keep_rows(struct engine_snapshot *snapshot)
+{
+    for (struct list *at = snapshot->iterators.next; at != &snapshot->iterators; at = at->next) {
+        struct row *row = (struct row *)(uintptr_t)iterator_at(at)->row;
+        if (row == NULL) {
+            continue;
+        }
+        if (row->pin_count == ROW_PINS_MAX) {
+            return false;
+        }
+        row->pin_count++;
+        buf_append(&snapshot->kept_rows, bytes_of((const void *)&row, sizeof(struct row *)));
+        iterator_at(at)->row = NULL;
+    }
+    return true;
+}
+
+/* Replaces the flushed layers and `of_below` by `next_below`, unless the snapshot is in use. */
+static void release_flushed(struct engine_snapshot *snapshot)
+{
+    if (snapshot->flushed_count == 0 || snapshot->is_lent || !keep_rows(snapshot)) {
+        return;
+    }
+    Q_MARK(SNAPSHOT_RELEASES_LAYER);
+    for (; snapshot->flushed_count > 0; snapshot->flushed_count--) {
+        memtable_release(snapshot->layers[--snapshot->layer_count]);
+    }
+    snapshot->below->ops->snapshot_free(snapshot->below, snapshot->of_below);
+    snapshot->of_below = snapshot->next_below;
+    snapshot->next_below = NULL;
+    snapshot->gaps_below_version = NO_GAPS_VERSION;
+    gaps_clear(&snapshot->own_gaps_below);
+    for (struct list *at = snapshot->iterators.next; at != &snapshot->iterators; at = at->next) {
+        iterator_at(at)->must_seek = true;
+    }
+}
+
+static void free_if_unused(struct engine_snapshot *snapshot)
+{
+    if (snapshot->has_owner || !list_is_empty(&snapshot->iterators)) {
+        return;
+    }
+    list_remove(&snapshot->link);
+    snapshot->below->ops->snapshot_free(snapshot->below, snapshot->of_below);
+    snapshot->below->ops->snapshot_free(snapshot->below, snapshot->next_below);
+    for (size_t i = 0; i < snapshot->layer_count; i++) {
+        memtable_release(snapshot->layers[i]);
+    }
+    struct row *const *kept = (const void *)snapshot->kept_rows.data;
+    for (size_t i = 0; i < buf_size(&snapshot->kept_rows) / sizeof(struct row *); i++) {
+        row_unpin(kept[i]);
+    }
+    buf_deinit(&snapshot->kept_rows);
+    gaps_clear(&snapshot->own_gaps);
+    gaps_clear(&snapshot->own_gaps_below);
+    heap_free(snapshot);
+}
+
+struct engine_snapshot *write_cache_snapshot_new(struct write_cache_parts cache)
 {
     struct engine_snapshot *snapshot = heap_alloc(sizeof *snapshot);
-    Q_CHECK(layer_count <= WRITE_CACHE_LAYERS_MAX);
-    for (size_t i = 0; i < layer_count; i++) {
-        snapshot->layers[i] = layers[i];
-        snapshot->epochs[i] = memtable_hold(layers[i]);
-        snapshot->has_ranges[i] = memtable_has_ranges(layers[i]);
+    Q_CHECK(*cache.sealed_count < WRITE_CACHE_LAYERS_MAX);
+    layer_lock_enter(cache.lock);
+    snapshot->epoch = memtable_epoch(cache.layers[0]);
+    for (size_t i = 0; i <= *cache.sealed_count; i++) {
+        struct memtable *layer = cache.layers[i];
+        (void)memtable_hold(layer); /* The active layer begins a new epoch. */
+        if (memtable_is_dirty(layer)) {
+            snapshot->has_ranges[snapshot->layer_count] = memtable_has_ranges(layer);
+            snapshot->layers[snapshot->layer_count++] = layer;
+        } else {
+            memtable_release(layer);
+        }
     }
-    snapshot->layer_count = layer_count;
-    snapshot->below = below;
-    snapshot->of_below = below->ops->snapshot_new(below);
+    layer_lock_leave(cache.lock);
+    struct write_cache_scans *scans = cache.scans;
+    snapshot->below = cache.below;
+    snapshot->of_below = cache.below->ops->snapshot_new(cache.below);
+    snapshot->keeps_below = scans->ignores_gaps;
     snapshot->scans = scans;
     snapshot->gaps_version = scans->ignores_gaps ? UINT64_MAX : scans->gaps.version;
     snapshot->gaps_below_version = scans->ignores_gaps ? UINT64_MAX : scans->gaps_below.version;
-    snapshot->user_count = 1;
+    snapshot->has_owner = true;
+    list_init(&snapshot->iterators);
+    list_init(&snapshot->link);
+    list_append(cache.snapshots, &snapshot->link);
     return snapshot;
 }
 
 void write_cache_snapshot_free(struct engine_snapshot *snapshot)
 {
-    if (snapshot == NULL || --snapshot->user_count > 0) {
-        return;
+    if (snapshot != NULL) {
+        snapshot->has_owner = false;
+        free_if_unused(snapshot);
     }
-    snapshot->below->ops->snapshot_free(snapshot->below, snapshot->of_below);
-    for (size_t i = 0; i < snapshot->layer_count; i++) {
-        memtable_release(snapshot->layers[i]);
+}
+
+uint64_t write_cache_snapshot_epoch(const struct engine_snapshot *snapshot)
+{
+    return snapshot->epoch;
+}
+
+void write_cache_snapshot_lend(struct engine_snapshot *snapshot, bool is_lent)
+{
+    snapshot->is_lent = is_lent;
+    release_flushed(snapshot);
+}
+
+void write_cache_snapshots_note_flush(struct list *snapshots, const struct memtable *layer)
+{
+    for (struct list *at = snapshots->next; at != snapshots; at = at->next) {
+        struct engine_snapshot *snapshot = LIST_ITEM(at, struct engine_snapshot, link);
+        const size_t needed_count = snapshot->layer_count - snapshot->flushed_count;
+        if (needed_count > 0 && snapshot->layers[needed_count - 1] == layer &&
+            !memtable_changed_after(layer, snapshot->epoch) && !snapshot->keeps_below) {
+            struct engine *below = snapshot->below;
+            struct engine_snapshot *replaced = snapshot->next_below;
+            snapshot->next_below = below->ops->snapshot_new(below);
+            below->ops->snapshot_free(below, replaced);
+            snapshot->flushed_count++;
+        }
+        release_flushed(snapshot);
     }
-    gaps_clear(&snapshot->own_gaps);
-    gaps_clear(&snapshot->own_gaps_below);
-    heap_free(snapshot);
 }
 
 int write_cache_snapshot_get(const struct engine_snapshot *snapshot,
                              struct bytes key,
                              struct engine_value *out_value)
 {
+    snapshot->scans->rows++;
     for (size_t i = 0; i < snapshot->layer_count; i++) {
         lock_layer(snapshot, i);
-        const struct row *row = memtable_find(snapshot->layers[i], snapshot->epochs[i], key);
+        const struct row *row = memtable_find(snapshot->layers[i], snapshot->epoch, key);
         unlock_layer(snapshot, i);
         if (row != NULL && row->kind == ROW_VALUE) {
             *out_value = (struct engine_value){.bytes = row_value(row)};
@@ -336,19 +452,35 @@ static struct gap_scan choose_gaps(struct gaps *shared, uint64_t version, struct
     return (struct gap_scan){.gaps = own, .version = own->version};
 }
 
+/* Positions the iterator again, after its snapshot has released layers. */
+static void seek_again(struct engine_iterator *iterator)
+{
+    Q_MARK(ITERATOR_SEEKS_AGAIN);
+    struct buf from = {0};
+    buf_append(&from, iterator->key);
+    if (iterator->state == ITERATOR_AT_KEY) {
+        buf_append_uint(&from, 0, 1); /* The smallest key after it. */
+    }
+    buf_deinit(&iterator->scan_below.since);
+    iterator->scan_below = choose_gaps(&iterator->snapshot->scans->gaps_below, NO_GAPS_VERSION,
+                                       &iterator->snapshot->own_gaps_below);
+    iterator->must_seek = false;
+    seek_iterator(iterator, buf_bytes(&from));
+    buf_deinit(&from);
+}
+
 struct engine_iterator *write_cache_iterator_new(struct engine_snapshot *snapshot,
                                                  struct bytes from,
                                                  struct bytes to,
                                                  uint64_t skips_max)
 {
-    struct engine_iterator *iterator = heap_alloc(sizeof *iterator + to.size);
+    struct engine_iterator *iterator = heap_alloc(sizeof *iterator + to.size + from.size);
     iterator->skips_max = skips_max;
     iterator->snapshot = snapshot;
-    snapshot->user_count++;
-    iterator->to_size = to.size;
-    if (to.size > 0) {
-        memcpy(iterator->to, to.data, to.size);
-    }
+    list_init(&iterator->link);
+    list_append(&snapshot->iterators, &iterator->link);
+    iterator->to_size = short_bytes_copy(iterator->to, to).size;
+    iterator->key = short_bytes_copy(iterator->to + to.size, from);
     iterator->below = snapshot->below->ops;
     struct write_cache_scans *scans = snapshot->scans;
     iterator->scan = choose_gaps(&scans->gaps, snapshot->gaps_version, &snapshot->own_gaps);
@@ -362,6 +494,13 @@ struct engine_iterator *write_cache_iterator_new(struct engine_snapshot *snapsho
 
 bool write_cache_iterator_next(struct engine_iterator *iterator)
 {
+    if (iterator->state == ITERATOR_ENDED) {
+        return false;
+    }
+    if (iterator->must_seek) {
+        seek_again(iterator);
+    }
+    iterator->state = ITERATOR_AT_KEY;
     bool is_live = false;
     while (step_iterator(iterator, &is_live)) {
         if (is_live) {
@@ -386,6 +525,8 @@ bool write_cache_iterator_next(struct engine_iterator *iterator)
     if (write_cache_iterator_error(iterator) == Q_OK) {
         gap_scan_reach(&iterator->scan, bound_of(iterator));
     }
+    iterator->state = ITERATOR_ENDED;
+    iterator->row = NULL;
     return false;
 }
 
@@ -413,7 +554,8 @@ void write_cache_iterator_free(struct engine_iterator *iterator)
 {
     if (iterator != NULL) {
         iterator->below->iterator_free(iterator->of_below);
-        write_cache_snapshot_free(iterator->snapshot);
+        list_remove(&iterator->link);
+        free_if_unused(iterator->snapshot);
         buf_deinit(&iterator->scan.since);
         buf_deinit(&iterator->scan_below.since);
         buf_deinit(&iterator->below_until);

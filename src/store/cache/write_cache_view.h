@@ -1,9 +1,15 @@
 /* Snapshots and iterators of the write-back cache. They merge its unflushed layers, as of the
  * snapshot, with the engine below. A layer that is being flushed may already be in that engine;
- * seeing it twice changes nothing. */
+ * seeing it twice changes nothing.
+ *
+ * When a layer has been flushed, a snapshot releases it and reads a new snapshot of the engine
+ * below instead, if that has exactly the same versions. It has unless the layer was written after
+ * the snapshot, so a snapshot keeps at most one flushed layer in memory. It never forces a flush.
+ */
 #ifndef Q_STORE_CACHE_WRITE_CACHE_VIEW_H
 #define Q_STORE_CACHE_WRITE_CACHE_VIEW_H
 
+#include "base/list.h"
 #include "store/cache/gaps.h"
 #include "store/cache/memtable.h"
 
@@ -46,22 +52,36 @@ struct write_cache_scans {
     bool ignores_gaps;      /* The engine below is being written directly. */
     pthread_mutex_t *mutex; /* Borrowed from the layer_lock; NULL for the owner's scans. */
     uint64_t seeks;
-    uint64_t rows;    /* Live rows of scans, and gets at a snapshot. */
+    uint64_t rows;    /* Live rows of scans, and gets that bypassed the hash table. */
     uint64_t skipped; /* Deleted rows, in the layers and below. */
 };
 
 /* Updates the gaps after the layer has been flushed to the engine below. */
 void write_cache_scans_note_flush(struct write_cache_scans *scans, const struct memtable *layer);
 
-/* Takes a hold on the layers, which are given newest first. The caller frees the result with
- * write_cache_snapshot_free. */
-struct engine_snapshot *write_cache_snapshot_new(struct engine *below,
-                                                 struct write_cache_scans *scans,
-                                                 struct memtable *const *layers,
-                                                 size_t layer_count);
+/* The parts of the write-back cache that snapshots and readers borrow. */
+struct write_cache_parts {
+    struct engine *below;
+    struct write_cache_scans *scans;
+    struct layer_lock *lock;
+    struct memtable *const *layers; /* Newest first. */
+    const size_t *sealed_count;
+    struct list *snapshots;
+};
+
+/* The caller frees the result with write_cache_snapshot_free. */
+struct engine_snapshot *write_cache_snapshot_new(struct write_cache_parts cache);
 void write_cache_snapshot_free(struct engine_snapshot *snapshot);
-/* Like the engine's `get`. If the value's `pin` is set, the caller must release it to the engine
- * below. Otherwise the value is borrowed from the snapshot. */
+/* The last epoch (store/cache/memtable.h) that the snapshot sees. */
+uint64_t write_cache_snapshot_epoch(const struct engine_snapshot *snapshot);
+/* Implements `snapshot_lend` of store/engine.h. */
+void write_cache_snapshot_lend(struct engine_snapshot *snapshot, bool is_lent);
+/* Lets the listed snapshots release the layer, which has just been flushed. Call it before the
+ * engine below changes again. */
+void write_cache_snapshots_note_flush(struct list *snapshots, const struct memtable *layer);
+/* Like the engine's `get`, but bypasses the hash table. If the value's `pin` is set, the caller
+ * must release it to the engine below. Otherwise the value is borrowed until the snapshot releases
+ * a layer. */
 int write_cache_snapshot_get(const struct engine_snapshot *snapshot,
                              struct bytes key,
                              struct engine_value *out_value);

@@ -9,7 +9,6 @@ struct pinned {
     struct engine_ops ops; /* Values and iterators are those of `below`. */
     struct engine *below;
     struct engine_snapshot *snapshot; /* Owned. */
-    bool has_changed;
 };
 
 static struct engine_iterator *iterator_new_limited(struct engine *engine,
@@ -34,8 +33,12 @@ static struct engine_iterator *iterator_new(struct engine *engine,
 static int get(struct engine *engine, struct bytes key, struct engine_value *out_value)
 {
     const struct pinned *pinned = (struct pinned *)engine;
-    return engine_get_at(pinned->below, pinned->has_changed ? pinned->snapshot : NULL, key,
-                         out_value);
+    return engine_get_at(pinned->below, pinned->snapshot, key, out_value);
+}
+
+static void prefetch(struct engine *engine, const struct bytes *keys, size_t count)
+{
+    engine_prefetch(((struct pinned *)engine)->below, keys, count);
 }
 
 static void close_pinned(struct engine *engine)
@@ -58,14 +61,10 @@ struct engine *pinned_new(struct engine *below)
                                       .iterator_value = below->ops->iterator_value,
                                       .iterator_error = below->ops->iterator_error,
                                       .iterator_free = below->ops->iterator_free,
+                                      .prefetch = prefetch,
                                       .close = close_pinned};
     pinned->engine.ops = &pinned->ops;
     pinned->below = below;
     pinned->snapshot = below->ops->snapshot_new(below);
     return &pinned->engine;
-}
-
-void pinned_note_change(struct engine *engine)
-{
-    ((struct pinned *)engine)->has_changed = true;
 }

@@ -740,6 +740,7 @@ void forward_receive(struct router *router,
     remote->origin_id = id;
     remote->is_ordered = header->type == PEER_FORWARD_ORDERED;
     remote->has_reads = (order.stream & STREAM_HAS_READS) != 0;
+    remote->stream = order.stream % FORWARD_STREAMS;
     remote->follows_write = order.predecessor != 0;
     remote->origin_term = order.term;
     remote->waited_ms = order.waited_ms;

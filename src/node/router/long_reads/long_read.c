@@ -37,9 +37,16 @@ static bool suspend_read(void *context)
 static int read_once(struct long_read *read)
 {
     struct read_snapshot *snapshot = &read->snapshot;
+    if (snapshot->machine == NULL) {
+        read_snapshot_take(snapshot, &read->run);
+    }
+    if (read->run.err != Q_OK) {
+        reply_error(&read->reply, "ERR", "storage: %s", err_text(read->run.err));
+        return read->run.err;
+    }
     struct machine *machine = snapshot->machine;
     const struct request *asked = &read->run.request;
-    buf_deinit(&read->reply);
+    machine->args = read->run.args;
     machine->meter.claim = read->run.claim;
     slice_begin(&machine->slice, &read->plan);
     const struct raft_entry next = {.hlc = read->stamp};
@@ -50,30 +57,17 @@ static int read_once(struct long_read *read)
     return err;
 }
 
-/* Replaces the snapshot by one of the present state, unless a reshard has begun or ended: a scan
- * was admitted only for the reshard that its first snapshot shows. */
-static void renew_snapshot(struct long_read *read)
-{
-    if (migration_job(&long_run_replica(&read->run)->machine.ownership) ==
-        migration_job(&read->snapshot.machine->ownership)) {
-        read_snapshot_release(&read->snapshot);
-        read_snapshot_take(&read->snapshot, &read->run);
-    }
-}
-
-/* Returns false if the run is being freed. The snapshot keeps in memory what was unflushed when it
- * was taken, and the ledger cannot free that. So the read goes on with a new one, unless it is
- * attached, and must not see the write behind it. */
+/* Returns false if the run is being freed. */
 static bool await_memory(struct long_read *read)
 {
     struct long_run *run = &read->run;
     buf_deinit(&read->reply);
+    if (run->can_wait) {
+        read_snapshot_release(&read->snapshot);
+    }
     bool goes_on = suspend_read(run);
     while (goes_on && ledger_is_waiting(run->router->ctx->ledger, run->claim)) {
         goes_on = suspend_read(run);
-    }
-    if (goes_on && read->stamp == 0) {
-        renew_snapshot(read);
     }
     return goes_on;
 }
@@ -81,14 +75,12 @@ static bool await_memory(struct long_read *read)
 static void evaluate(struct long_run *run)
 {
     struct long_read *read = read_of(run);
-    while (run->err == Q_OK) {
-        const int err = read_once(read);
-        if (err != METER_WAITS || !await_memory(read)) {
-            run->err = err;
-            return;
-        }
+    long_run_decode(run);
+    int err = read_once(read);
+    while (err == METER_WAITS && await_memory(read)) {
+        err = read_once(read);
     }
-    reply_error(&read->reply, "ERR", "storage: %s", err_text(run->err));
+    run->err = err;
 }
 
 /* ---- for the scheduler ---- */
@@ -158,5 +150,10 @@ void long_read_start(struct router *router,
     read->plan.extend = suspend_read;
     read->plan.context = &read->run;
     read->stamp = stamp;
-    read_snapshot_take(&read->snapshot, &read->run);
+    read->run.can_wait = stamp == 0;
+    read_snapshot_init(&read->snapshot, &read->run);
+    if (stamp != 0) {
+        read_snapshot_take(&read->snapshot, &read->run);
+    }
+    long_run_charge(&read->run, sizeof *read + (stamp != 0 ? sizeof(struct machine) : 0));
 }

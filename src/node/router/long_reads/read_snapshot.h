@@ -1,15 +1,21 @@
 /* The snapshot on which a long run reads, for a long read (long_read.h) and for a long script that
- * only reads. */
+ * only reads.
+ *
+ * A snapshot can keep a layer of the write-back cache in memory, so a run has none while it waits
+ * for its turn or for memory. Any later state of the replica is as good for it, and the read itself
+ * finds out whether its keys have moved or are locked by then. Only an attached read
+ * (request/attached_reads.h) must keep the state before its write. */
 #ifndef Q_NODE_ROUTER_LONG_READS_READ_SNAPSHOT_H
 #define Q_NODE_ROUTER_LONG_READS_READ_SNAPSHOT_H
 
 #include "node/router/long_runs/long_runs.h"
 
 struct read_snapshot {
-    struct machine *machine; /* Owned. */
+    struct machine *machine; /* Owned; NULL while there is no snapshot. */
     /* Owned. While a script is suspended within KEYS or SCAN, its machine has another engine. */
     struct engine *pinned;
-    raft_index index; /* The last entry that the read sees. */
+    raft_index index; /* The last entry that the read sees; without a snapshot, must see. */
+    uint64_t job;     /* The replica's last reshard when the read was admitted. */
     uint64_t now_ms;  /* The time by which keys expire. */
     uint64_t due_ms;  /* The shard time that the reply must wait for; 0 = none. */
 };
@@ -22,11 +28,14 @@ enum read_ending {
                         */
 };
 
+/* Notes the state of the run's replica for which the read was admitted. Takes no snapshot. */
+void read_snapshot_init(struct read_snapshot *snapshot, const struct long_run *run);
 /* Takes a snapshot of the present state of the run's replica. A failure is left in run->err. */
 void read_snapshot_take(struct read_snapshot *snapshot, struct long_run *run);
+/* Does nothing if there is no snapshot. */
 void read_snapshot_release(struct read_snapshot *snapshot);
 /* Call it before each slice. Returns false if the run must be discarded. */
-bool read_snapshot_is_valid(struct read_snapshot *snapshot, const struct long_run *run);
+bool read_snapshot_is_valid(const struct read_snapshot *snapshot, const struct long_run *run);
 /* Ends the run's request with `reply`. If keys have expired or the clock was rewound meanwhile, the
  * request waits or starts over instead. */
 void read_snapshot_answer(const struct read_snapshot *snapshot,

@@ -71,10 +71,6 @@ void long_run_add(struct router *router,
     run->kind = kind;
     run->group = GROUP_SEVERAL;
     run->payload = payload;
-    run->args = pages_new(ARGS_SIZE);
-    const int err = request_decode(payload_bytes(payload), &run->request, run->args);
-    Q_CHECK(err == Q_OK);
-    run->has_script = request_has_script(&run->request);
     run->began_ms = router->ctx->now_ms;
     list_init(&run->waiter);
     list_append(&router->long_runs.all, &run->link);
@@ -90,6 +86,21 @@ void long_run_add_request(struct router *router,
     run->group = replica->group;
     run->claim = ledger_claim_of(CLAIM_SCRIPT, request->id);
     request_wait(request, REQUEST_RUNNING, &run->waiter);
+}
+
+void long_run_decode(struct long_run *run)
+{
+    run->args = pages_new(ARGS_SIZE);
+    const int err = request_decode(payload_bytes(run->payload), &run->request, run->args);
+    Q_CHECK(err == Q_OK);
+}
+
+void long_run_charge(const struct long_run *run, size_t size)
+{
+    struct node_request *request = long_run_waiter(run);
+    run->router->request_bytes -= request->body_size;
+    request->body_size = request_body_size(request) + size;
+    run->router->request_bytes += request->body_size;
 }
 
 void long_run_free(struct long_run *run)
@@ -141,6 +152,42 @@ void long_runs_deinit(struct router *router)
 
 /* ---- turns ---- */
 
+/* Whether an earlier read of the same connection is unanswered. It may yet see a later state than a
+ * snapshot that is taken now. Forwarded reads name only a hash of their connection. */
+static bool follows_read(const struct router *router, const struct node_request *read)
+{
+    if (!forward_is_ordered(read)) {
+        return read->order.previous != NULL;
+    }
+    const struct remote_request *own = (const struct remote_request *)read;
+    const struct list *all = &router->deadlines;
+    for (struct list *link = all->next; link != all; link = link->next) {
+        const struct node_request *request = LIST_ITEM(link, struct node_request, deadline_link);
+        const struct remote_request *other = (const struct remote_request *)request;
+        if (forward_is_ordered(request) && !request_is_write(request) &&
+            request->group == read->group && other->origin == own->origin &&
+            other->origin_incarnation == own->origin_incarnation && other->stream == own->stream &&
+            other->origin_id < own->origin_id) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* While snapshots fill the memory, the reads that can wait run one at a time. */
+static bool may_take_snapshot(const struct long_run *run,
+                              struct long_run *const *active,
+                              size_t count)
+{
+    bool has_other = false;
+    for (size_t i = 0; i < count; i++) {
+        has_other |= active[i]->can_wait;
+    }
+    const struct node_request *read = long_run_waiter(run);
+    return read != NULL && !follows_read(run->router, read) &&
+           !(has_other && engine_is_full_of_snapshots(run->router->ctx->engine));
+}
+
 /* Runs of one kind on the same data run one after the other, so that they leave fibers for other
  * shards. */
 static bool may_start(const struct long_run *run, struct long_run *const *active, size_t count)
@@ -156,7 +203,7 @@ static bool may_start(const struct long_run *run, struct long_run *const *active
             return false;
         }
     }
-    return alike < FIBERS_MAX;
+    return alike < FIBERS_MAX && (!run->can_wait || may_take_snapshot(run, active, count));
 }
 
 /* The oldest run that may start, or else the one that has waited longest for a slice. */

@@ -40,8 +40,9 @@ struct long_run {
     struct list waiter;   /* Holds its request; empty once that is cancelled or has timed out. */
 
     struct payload *payload; /* One reference: the encoded request. */
-    struct request request;  /* Borrows from `payload` and `args`. */
-    struct bytes *args;      /* Owned: room for REQUEST_ARGS_MAX arguments. */
+    /* Set by long_run_decode: */
+    struct request request; /* Borrows from `payload` and `args`. */
+    struct bytes *args;     /* Owned: room for REQUEST_ARGS_MAX arguments. */
 
     struct fiber *fiber; /* Owned; NULL unless `evaluate` is under way. */
     uint64_t began_ms;
@@ -49,6 +50,7 @@ struct long_run {
     int err;
     ledger_claim_id claim;
     bool has_script; /* Runs with and without a script have separate limits on their fibers. */
+    bool can_wait;   /* It takes its snapshot when it starts (long_reads/read_snapshot.h). */
     bool must_stop;  /* `evaluate` must return without yielding again. */
     bool has_returned;
 };
@@ -82,6 +84,11 @@ void long_run_add_request(struct router *router,
                           const struct long_run_kind *kind,
                           const struct replica *replica,
                           struct node_request *request);
+/* Decodes the run's request. Call it once, when the request is first needed. */
+void long_run_decode(struct long_run *run);
+/* Counts `size` bytes that a waiting run holds as part of its request, and so toward the limit on
+ * requests in flight and the memory budget. */
+void long_run_charge(const struct long_run *run, size_t size);
 /* Ends the run, and retries a request that still waits for it. */
 void long_run_free(struct long_run *run);
 /* The request that waits for the run, or NULL. */

@@ -52,6 +52,13 @@ Q_NOINLINE bool attached_reads_fit(const struct router *router, const struct nod
         !replica_is_running(replica) || replica->fence.is_up || !is_settled(replica)) {
         return false;
     }
+    /* A long attached read keeps its snapshot while it waits. So while snapshots fill the memory,
+     * writes wait for the reads before them. */
+    if (!list_is_empty(&router->long_runs.all) &&
+        engine_is_full_of_snapshots(router->ctx->engine)) {
+        Q_MARK(ATTACHING_AWAITS_SNAPSHOTS);
+        return false;
+    }
     if (replica->raft.role == RAFT_LEADER) {
         return request_keys_stay(replica);
     }

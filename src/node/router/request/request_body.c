@@ -18,7 +18,7 @@ static void replace_payload(struct node_request *request, struct payload *payloa
     request->payload = payload;
 }
 
-static size_t size_in_flight(const struct node_request *request)
+size_t request_body_size(const struct node_request *request)
 {
     const size_t count = request->heap_args != NULL ? request->request.arg_count : 0;
     return request->payload->size + count * sizeof *request->heap_args;
@@ -77,7 +77,7 @@ struct payload *request_body_payload(struct node_request *request)
 void request_body_encode(struct node_request *request)
 {
     encode(request);
-    request->body_size = size_in_flight(request);
+    request->body_size = request_body_size(request);
 }
 
 void request_body_copy(struct node_request *request, struct bytes encoded)
@@ -85,7 +85,7 @@ void request_body_copy(struct node_request *request, struct bytes encoded)
     struct payload *payload = payload_new(encoded.size);
     memcpy(payload->data, encoded.data, encoded.size);
     replace_payload(request, payload);
-    request->body_size = size_in_flight(request);
+    request->body_size = request_body_size(request);
 }
 
 void request_body_release(struct node_request *request)

@@ -14,6 +14,8 @@
 void request_body_take(struct node_request *request);
 /* The request's encoding, valid until its body changes. */
 struct payload *request_body_payload(struct node_request *request);
+/* Bytes of a body that has an encoding. */
+size_t request_body_size(const struct node_request *request);
 /* Encodes request->request as the new body. An earlier body, from which request->request may
  * borrow, is released afterwards. */
 void request_body_encode(struct node_request *request);

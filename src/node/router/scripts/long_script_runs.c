@@ -178,6 +178,9 @@ static bool read_is_valid(struct long_run *run)
 static void read_evaluate(struct long_run *run)
 {
     struct long_script *script = long_script_of(run);
+    read_snapshot_take(&script->snapshot, run);
+    script->evaluation.machine = script->snapshot.machine;
+    script->evaluation.machine->args = run->args;
     if (run->err != Q_OK) {
         reply_error(&script->evaluation.reply, "ERR", "storage: %s", err_text(run->err));
         return;
@@ -218,8 +221,10 @@ static const struct long_run_kind LONG_READ = {
 void long_scripts_take_read(struct router *router, const struct preempted_script *overrun)
 {
     struct long_script *script = take_request(router, &LONG_READ, overrun);
-    read_snapshot_take(&script->snapshot, &script->run);
-    script->evaluation.machine = script->snapshot.machine;
+    script->run.can_wait = true;
+    read_snapshot_init(&script->snapshot, &script->run);
+    long_run_charge(&script->run, sizeof *script + script->texts.capacity +
+                                      script->run.request.arg_count * sizeof(struct bytes));
 }
 
 /* ---- across shards ---- */

@@ -170,6 +170,8 @@ void long_script_init(struct long_script *script, keyspace_id keyspace)
 {
     struct long_run *run = &script->run;
     struct router *router = run->router;
+    long_run_decode(run);
+    run->has_script = request_has_script(&run->request);
     script->context =
         (struct script_context){.router = router, .keyspace = keyspace, .texts = &script->texts};
     script->slice = (struct script_slice){.memory = small_memory(router),

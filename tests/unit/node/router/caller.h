@@ -24,6 +24,16 @@ static inline void caller_ignore_blocked(struct node_request *request)
     (void)request;
 }
 
+static inline struct answer *caller_submit(struct caller *caller, struct request request)
+{
+    REQUIRE(caller->count < CALLER_COMMANDS_MAX);
+    struct answer *answer = &caller->answers[caller->count++];
+    answer->request.pipeline = &caller->pipeline;
+    answer->request.blocked = caller_ignore_blocked;
+    answer_ask(caller->world, caller->node, answer, request, 0);
+    return answer;
+}
+
 /* Words are separated by one space. An empty request id means none. */
 static inline struct answer *caller_send_with_id(struct caller *caller,
                                                  const char *text,
@@ -44,13 +54,9 @@ static inline struct answer *caller_send_with_id(struct caller *caller,
                           .arg_count = count,
                           .request = &request,
                           .error = &error};
-    REQUIRE(command_parse(&parse) && caller->count < CALLER_COMMANDS_MAX);
+    REQUIRE(command_parse(&parse));
     request.request_id = bytes_of_text(id);
-    struct answer *answer = &caller->answers[caller->count++];
-    answer->request.pipeline = &caller->pipeline;
-    answer->request.blocked = caller_ignore_blocked;
-    answer_ask(caller->world, caller->node, answer, request, 0);
-    return answer;
+    return caller_submit(caller, request);
 }
 
 static inline struct answer *caller_send(struct caller *caller, const char *text)

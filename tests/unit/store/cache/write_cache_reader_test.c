@@ -95,14 +95,19 @@ static void read_beside_writes(struct engine *table,
 {
     struct reading reading = {.reader = reader, .snapshot = reader->ops->snapshot_new(reader)};
     memcpy(reading.expected, values, sizeof reading.expected);
+    if (prng_chance(prng, 1, 2)) { /* Seals the active layer, which can then be released. */
+        REQUIRE(table->ops->flush(table, false) == Q_OK);
+    }
     for (int slice = 0; slice < SLICES; slice++) {
         pthread_t thread;
         atomic_store(&reading.is_done, false);
+        engine_snapshot_lend(reader, reading.snapshot, true);
         REQUIRE(pthread_create(&thread, NULL, read_slice, &reading) == 0);
         for (int i = 0; i < 100 || (i < 2000 && !atomic_load(&reading.is_done)); i++) {
             write_randomly(table, values, prng);
         }
         REQUIRE(pthread_join(thread, NULL) == 0);
+        engine_snapshot_lend(reader, reading.snapshot, false);
     }
     REQUIRE(reading.wrong_count == 0 && !reader->ops->iterator_next(reading.iterator));
     reader->ops->iterator_free(reading.iterator);

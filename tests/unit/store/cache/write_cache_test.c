@@ -7,129 +7,11 @@
 #include "harness/test.h"
 #include "server/threads/flush_thread.h"
 #include "store/cache/fetched_rows.h"
-#include "store/cache/write_cache.h"
+#include "unit/store/cache/cache_bench.h"
 
 #include <glob.h>
 #include <stdio.h>
 #include <unistd.h>
-
-#define MEMORY    ((size_t)128 * 1024)
-#define KEYS      1500
-#define KEY_SIZE  32
-#define BATCH_MAX 20
-
-/* A table over a memory engine whose flusher works only when it is let, or waited for. */
-struct bench {
-    struct engine *below;
-    struct engine *table;
-    int (*job)(void *argument);
-    void *argument;
-    bool may_flush;
-    int disk_error;
-};
-
-static void start(void *context, int (*job)(void *argument), void *argument)
-{
-    struct bench *bench = context;
-    REQUIRE(bench->job == NULL);
-    bench->job = job;
-    bench->argument = argument;
-}
-
-static bool finish(void *context, enum flusher_need need, int *out_result)
-{
-    struct bench *bench = context;
-    if (need != FLUSHER_NOW && !bench->may_flush) {
-        return false;
-    }
-    *out_result = bench->disk_error != Q_OK ? bench->disk_error : bench->job(bench->argument);
-    bench->job = NULL;
-    return true;
-}
-
-static void bench_open(struct bench *bench)
-{
-    *bench = (struct bench){.below = memory_engine_new()};
-    const struct write_cache_options options = {
-        .memory_max = MEMORY, .gap_rows_min = 1, .flusher = {bench, start, finish}};
-    bench->table = write_cache_new(bench->below, &options);
-}
-
-static void bench_close(struct bench *bench)
-{
-    bench->table->ops->close(bench->table);
-    bench->below->ops->close(bench->below);
-}
-
-/* In the order of their numbers. The upper half differ only behind what the order keeps at hand. */
-static struct bytes key_of(uint64_t number, char memory[KEY_SIZE])
-{
-    (void)snprintf(memory, KEY_SIZE, "%s%05u", number < KEYS / 2 ? "" : "the same beginning ",
-                   (unsigned)number);
-    return bytes_of_text(memory);
-}
-
-static int put(struct engine *engine, uint64_t number, uint64_t value)
-{
-    char key[KEY_SIZE];
-    const struct engine_operation operation = {ENGINE_PUT, key_of(number, key),
-                                               bytes_of(&value, sizeof value)};
-    return engine->ops->write(engine, &operation, 1);
-}
-
-/* 0 = there is none. */
-static uint64_t get_at(struct engine *engine, struct engine_snapshot *snapshot, uint64_t number)
-{
-    char key[KEY_SIZE];
-    struct engine_value value;
-    uint64_t found = 0;
-    if (engine_get_at(engine, snapshot, key_of(number, key), &value) == Q_OK) {
-        memcpy(&found, value.bytes.data, sizeof found);
-        engine_value_release(engine, &value);
-    }
-    return found;
-}
-
-static uint64_t get(struct engine *engine, uint64_t number)
-{
-    return get_at(engine, NULL, number);
-}
-
-static void write_random(struct prng *prng, struct engine *const pair[2])
-{
-    struct engine_operation operations[BATCH_MAX];
-    char keys[BATCH_MAX][2][KEY_SIZE];
-    uint64_t values[BATCH_MAX][40] = {{0}};
-    const size_t count = (size_t)prng_between(prng, 1, BATCH_MAX);
-    for (size_t i = 0; i < count; i++) {
-        const uint64_t number = prng_below(prng, prng_chance(prng, 1, 3) ? 40 : KEYS);
-        const uint64_t dice = prng_below(prng, 100);
-        values[i][0] = prng_next(prng);
-        operations[i] = (struct engine_operation){
-            dice < 85 ? ENGINE_PUT : ENGINE_DELETE, key_of(number, keys[i][0]),
-            bytes_of(values[i],
-                     (size_t)prng_between(prng, 8, number < 40 ? sizeof values[i] : 48))};
-        if (dice >= 97) {
-            operations[i].kind = ENGINE_DELETE_RANGE;
-            operations[i].value = key_of(number + prng_below(prng, 30), keys[i][1]);
-        }
-    }
-    for (size_t i = 0; i < 2; i++) {
-        REQUIRE(pair[i]->ops->write(pair[i], operations, count) == Q_OK);
-    }
-}
-
-/* False at the end of both. */
-static bool step_alike(struct engine *const pair[2], struct engine_iterator *const at[2])
-{
-    const struct engine_ops *a = pair[0]->ops;
-    const struct engine_ops *b = pair[1]->ops;
-    const bool has_more = a->iterator_next(at[0]);
-    REQUIRE(has_more == b->iterator_next(at[1]));
-    REQUIRE(!has_more || bytes_equal(a->iterator_key(at[0]), b->iterator_key(at[1])));
-    REQUIRE(!has_more || bytes_equal(a->iterator_value(at[0]), b->iterator_value(at[1])));
-    return has_more;
-}
 
 /* A scan without writes between its steps, which records gaps and uses them. */
 static void scan_at_rest(struct engine *const pair[2], uint64_t first, uint64_t end)
@@ -255,6 +137,26 @@ TEST(a_row_that_was_fetched_from_a_vacant_range_is_not_cached)
     write_cache_end_vacancy(bench.table);
     fetched_rows_deliver(&rows, bench.table);
     EXPECT(get(bench.table, 1) == 8);
+    bench_close(&bench);
+}
+
+/* After an ingestion, newly cached rows count as newer than the sealed layers. */
+TEST(a_fetched_row_is_not_cached_while_a_sealed_layer_deletes_its_range)
+{
+    struct bench bench;
+    bench_open(&bench);
+    char from[KEY_SIZE];
+    char to[KEY_SIZE];
+    REQUIRE(put(bench.below, 1, 7) == Q_OK);
+    REQUIRE(write_cache_vacate(bench.table, key_of(20, from), key_of(29, to), true) == Q_OK);
+    const struct engine_operation deletion = {ENGINE_DELETE_RANGE, key_of(0, from), key_of(9, to)};
+    REQUIRE(bench.table->ops->write(bench.table, &deletion, 1) == Q_OK);
+    REQUIRE(bench.table->ops->flush(bench.table, false) == Q_OK);
+    write_cache_end_vacancy(bench.table);
+    struct fetched_rows rows = {0};
+    fetch(&bench, &rows, 1);
+    fetched_rows_deliver(&rows, bench.table);
+    EXPECT(get(bench.table, 1) == 0);
     bench_close(&bench);
 }
 
@@ -757,6 +659,7 @@ TEST_MAIN(
     CASE(a_fetched_row_is_read_without_a_second_lookup),
     CASE(a_fetched_row_never_replaces_a_write_or_a_deletion),
     CASE(a_row_that_was_fetched_from_a_vacant_range_is_not_cached),
+    CASE(a_fetched_row_is_not_cached_while_a_sealed_layer_deletes_its_range),
     CASE(fetched_rows_take_bounded_memory),
     CASE(memory_beyond_that_of_the_layers_keeps_flushed_rows_and_a_full_cache_counts_its_misses),
     CASE(several_writes_after_a_check_for_a_stall_do_not_wait_for_the_flusher),

@@ -97,7 +97,6 @@ static struct engine *begin_scan(struct move *move)
 {
     slot_copy_begin_scan(move->copy);
     struct engine *view = pinned_new(move->source.machine.engine);
-    pinned_note_change(view);
     return view;
 }
 

@@ -90,6 +90,79 @@ TEST(a_long_read_sees_its_first_state_while_the_key_is_read_changed_and_flushed)
     world_close(&world);
 }
 
+TEST(a_queued_long_read_takes_its_snapshot_when_it_starts)
+{
+    struct caller first = {.world = &world, .node = open_with_list()};
+    struct caller second = first;
+    const struct answer *running = caller_send(&first, FIND_LAST);
+    await_running(running);
+    const struct answer *queued = caller_send(&second, FIND_LAST);
+    await_running(queued);
+    EXPECT(node_says(&world, first.node, "LPUSH list e", "6001") && running->count == 0);
+    EXPECT(answer_says(&world, running, LAST_INDEX) && answer_says(&world, queued, "6000"));
+    caller_close(&first);
+    caller_close(&second);
+    world_close(&world);
+}
+
+/* The script waits for another connection's, while the command behind it could start at once. */
+TEST(a_long_read_sees_no_older_state_than_the_queued_script_before_it_in_its_pipeline)
+{
+    const node_id leader = open_with_list();
+    const struct bytes code = bytes_of_text("return redis.call('lpos', KEYS[1], 'last')");
+    const struct script_sha sha = script_sha_of(code);
+    const struct bytes args[] = {script_sha_bytes(&sha), code, {0}, {0}, {0}, bytes_of_text("1"),
+                                 bytes_of_text("list")};
+    const struct request script = {.op = OP_SCRIPT_RO, .args = args, .arg_count = 7};
+    for (int round = 0; round < 2; round++) {
+        struct answer other = {0};
+        answer_ask(&world, leader, &other, script, 0);
+        await_running(&other);
+        struct caller caller = {.world = &world,
+                                .node = round == 0 ? leader : node_beside(&world, leader, true)};
+        const struct answer *before = caller_submit(&caller, script);
+        const struct answer *behind = caller_send(&caller, SORT_LAST);
+        world_run_for(&world, 20);
+        char line[32];
+        (void)snprintf(line, sizeof line, "LPUSH list z%d", round);
+        REQUIRE(node_says(&world, leader, line, round == 0 ? "6001" : "6002") && other.count == 0);
+        EXPECT(answer_says(&world, before, round == 0 ? "6000" : "6001"));
+        EXPECT(answer_says(&world, behind, round == 0 ? "z0" : "z1"));
+        answer_deinit(&other);
+        caller_close(&caller);
+    }
+    world_close(&world);
+}
+
+static bool is_always_full(struct engine *engine)
+{
+    (void)engine;
+    return true;
+}
+
+TEST(a_read_is_not_attached_while_snapshots_fill_the_memory)
+{
+    struct caller reader = {.world = &world, .node = open_with_list()};
+    struct caller caller = reader;
+    struct engine *engine = world.places[reader.node].node->ctx->engine;
+    const struct engine_ops *usual = engine->ops;
+    struct engine_ops full = *usual;
+    full.is_full_of_snapshots = is_always_full;
+    engine->ops = &full;
+    const struct answer *running = caller_send(&reader, FIND_LAST);
+    await_running(running);
+    (void)caller_send(&caller, "INCR a");
+    const struct answer *read = caller_send(&caller, FIND_LAST);
+    const struct answer *write = caller_send(&caller, "LPUSH list e");
+    EXPECT(read->request.state == REQUEST_HELD && write->request.state == REQUEST_HELD);
+    EXPECT(answer_says(&world, running, LAST_INDEX) && answer_says(&world, read, LAST_INDEX));
+    EXPECT(answer_says(&world, write, "6001"));
+    engine->ops = usual;
+    caller_close(&reader);
+    caller_close(&caller);
+    world_close(&world);
+}
+
 TEST(a_script_that_is_suspended_within_keys_sees_no_later_write)
 {
     const node_id leader = open_with_list();
@@ -322,6 +395,9 @@ TEST(a_large_entry_does_not_queue_behind_the_long_entry_of_another_shard)
 }
 
 TEST_MAIN(CASE(a_long_read_sees_its_first_state_while_the_key_is_read_changed_and_flushed),
+          CASE(a_queued_long_read_takes_its_snapshot_when_it_starts),
+          CASE(a_long_read_sees_no_older_state_than_the_queued_script_before_it_in_its_pipeline),
+          CASE(a_read_is_not_attached_while_snapshots_fill_the_memory),
           CASE(a_script_that_is_suspended_within_keys_sees_no_later_write),
           CASE(a_long_read_ends_at_a_node_that_has_lost_its_peers),
           CASE(a_long_local_read_is_repeated_when_a_snapshot_replaces_its_replica),
