@@ -7,6 +7,7 @@
 #include "base/os/heap.h"
 #include "db/machine/keys.h"
 #include "sim/audit/digest.h"
+#include "sim/audit/snapshot_audit.h"
 #include "sim/world/draw.h"
 #include "sim/world/storage/wrapped_engine.h"
 #include "store/cache/cache_loader.h"
@@ -35,6 +36,7 @@ struct sim_engine {
     uint64_t rotten_which; /* Keys whose hash % rotten_of equals this fail; rotten_of 0 = none. */
     uint64_t rotten_of;
     struct digest digest; /* Digest of the inner engine's contents. */
+    struct snapshot_audit snapshots;
     uint64_t persisted_indexes[SIM_GROUPS_MAX];
 };
 
@@ -78,6 +80,7 @@ static void open_write_cache(struct sim_engine *sim)
 
 static void close_write_cache(struct sim_engine *sim)
 {
+    snapshot_audit_close_own(&sim->snapshots);
     fetched_rows_deinit(&sim->fetched);
     sim->loader = NULL;
     if (sim->wrapped.inner != sim->memory) {
@@ -134,6 +137,9 @@ static int sim_write(struct engine *engine, const struct engine_operation *opera
     if (sim->is_off) {
         return Q_EIO;
     }
+    if (sim->table_memory > 0) {
+        snapshot_audit_write(&sim->snapshots, sim->wrapped.inner, operations, count);
+    }
     const int err = digest_write(&sim->digest, sim->wrapped.inner, operations, count);
     if (sim->loader != NULL && prng_chance(&sim->prng, 1, SQUEEZE_EVERY_WRITES)) {
         sim_engine_squeeze(engine);
@@ -161,6 +167,24 @@ static int sim_flush(struct engine *engine, bool wait)
     return sim->wrapped.inner->ops->flush(sim->wrapped.inner, true);
 }
 
+static struct engine_snapshot *sim_snapshot_new(struct engine *engine)
+{
+    return snapshot_audit_open(&of(engine)->snapshots, of(engine)->wrapped.inner);
+}
+
+static void sim_snapshot_free(struct engine *engine, struct engine_snapshot *snapshot)
+{
+    snapshot_audit_close(&of(engine)->snapshots, snapshot);
+}
+
+/* The simulator's snapshots seldom fill the memory, so at times the engine only says so. */
+static bool sim_is_full_of_snapshots(struct engine *engine)
+{
+    struct sim_engine *sim = of(engine);
+    return engine_is_full_of_snapshots(sim->wrapped.inner) ||
+           prng_chance(&sim->snapshots.prng, 1, 2);
+}
+
 static void sim_close(struct engine *engine)
 {
     sim_engine_free(engine);
@@ -180,6 +204,12 @@ struct engine *sim_engine_new(uint64_t seed,
     sim->flush_ppm = flush_ppm;
     sim->flush_polls_max = flush_polls_max;
     prng_init(&sim->prng, seed);
+    snapshot_audit_init(&sim->snapshots, ~seed);
+    if (table_memory > 0) {
+        wrapped->ops.snapshot_new = sim_snapshot_new;
+        wrapped->ops.snapshot_free = sim_snapshot_free;
+    }
+    wrapped->ops.is_full_of_snapshots = sim_is_full_of_snapshots;
     wrapped->ops.get = sim_get;
     wrapped->ops.get_persisted = sim_get_persisted;
     wrapped->ops.write = sim_write;
