@@ -68,6 +68,8 @@ scaling       large scripts and commands at two sizes; fails unless the cost is 
     tests/bench/scaling.py test-all quorate tools
 slow-readers  memory and latency while 10,000 clients do not read their replies
     tests/chaos/slow_readers_test.py test-all quorate tools
+snapshots     CPU time of a large MGET beside a writer; memory with waiting reads or a backup
+    tests/bench/snapshots.py test-all quorate
 soak          two hours of libraries, an archiver and restarts; fails unless costs level off
     tests/bench/soak.py test-all quorate
 steady        mass expiry, latency during each background job, a slow disk, 5,000 TLS clients
