@@ -100,7 +100,7 @@ static bool writes_bitmap(enum command_id id)
 
 static bool sees_released_entries(enum command_id id)
 {
-    return id == CMD_XCLAIM || id == CMD_XAUTOCLAIM || id == CMD_XPENDING ||
+    return id == CMD_XCLAIM || id == CMD_XAUTOCLAIM || id == CMD_XPENDING || id == CMD_DUMP ||
            (id >= CMD_XINFO_CONSUMERS && id <= CMD_XINFO_STREAM);
 }
 

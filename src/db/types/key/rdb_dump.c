@@ -15,7 +15,9 @@ struct dumping {
     struct buf *reply;  /* For WRONGTYPE, which cannot occur: the key's type is known. */
     struct buf payload; /* Owned. */
     uint16_t version;
-    bool is_too_big; /* A part was left out for its size. */
+    bool
+        knows_released; /* Whether to look for a stream's released entries, which counts as work. */
+    bool is_too_big;    /* A part was left out for its size. */
     /* For a hash or a set. */
     struct fields fields;
     uint64_t earliest_ms; /* The earliest expiry time of a field; 0 = none expires. */
@@ -177,7 +179,8 @@ static void write_group(struct dumping *dumping,
     /* In this RDB type every pending entry needs a consumer, so released ones get a placeholder. */
     struct stream_consumer consumer = {0};
     const struct pending_run unnamed =
-        stream_pending_in(stream, group, &consumer.name, STREAM_ALL_IDS);
+        dumping->knows_released ? stream_pending_in(stream, group, &consumer.name, STREAM_ALL_IDS)
+                                : (struct pending_run){0};
     const bool needs_placeholder =
         pending_run_count(&unnamed) > 0 && !stream_consumer_exists(stream, group, &consumer.name);
     rdb_write_length(&dumping->writer, consumers.end - consumers.from + needs_placeholder);
@@ -255,6 +258,8 @@ int key_dump(struct machine *machine, const struct request *request, struct buf 
                               .machine = machine,
                               .key = request->args[0],
                               .reply = reply,
+                              .knows_released = request->op == OP_KEY_EXPORT ||
+                                                request->b == STREAM_KNOWS_RELEASED,
                               .version = RDB_VERSION_REDIS_7_0};
     err = dump_value_of(&dumping, type);
     rdb_end_payload(&dumping.writer, dumping.version);

@@ -157,7 +157,21 @@ TEST(before_version_7_a_consumer_without_a_name_is_like_any_other)
     bench_close(&bench);
 }
 
-TEST_MAIN(CASE(claim_takes_released_entries_then_the_longest_idle_and_then_new_ones),
+TEST(before_version_7_dump_adds_no_consumer_for_released_entries)
+{
+    struct bench bench;
+    open_filled(&bench, 1);
+    EXPECT(line_says(&bench, RESP2, "XNACK s g FAIL IDS 1 1 FORCE", ":1"));
+    (void)line_run(&bench, "DUMP s");
+    const size_t size = buf_size(&bench.reply);
+    bench.cluster_version = CLUSTER_VERSION_6;
+    (void)line_run(&bench, "DUMP s");
+    EXPECT(buf_size(&bench.reply) < size);
+    bench_close(&bench);
+}
+
+TEST_MAIN(CASE(before_version_7_dump_adds_no_consumer_for_released_entries),
+          CASE(claim_takes_released_entries_then_the_longest_idle_and_then_new_ones),
           CASE(every_change_of_pending_entries_keeps_the_time_index_complete_and_sorted),
           CASE(the_work_of_a_claim_does_not_grow_with_fresh_or_deleted_pending_entries),
           CASE(a_group_that_is_too_large_to_index_is_refused_until_it_has_shrunk),
