@@ -64,6 +64,7 @@ struct node_context {
     uint64_t claims_from_ms; /* Since when requests have waited for memory; 0 = none waits. */
     struct apply_timer apply_timer;
     struct node_counters counters;
+    uint64_t maxmemory; /* This cell's part of CONFIG SET maxmemory, set by the server; 0 = none. */
 
     /* Scratch memory, valid within one call. */
     struct bytes *args;           /* Owned: scratch of REQUEST_ARGS_MAX, for decoding requests. */

@@ -1,6 +1,7 @@
 #include "node/raft/eviction/victims.h"
 
 #include "base/check.h"
+#include "base/min_max.h"
 #include "base/os/heap.h"
 #include "node/background/bulk_scan.h"
 #include "node/context/context.h"
@@ -8,7 +9,8 @@
 #include "node/raft/private.h"
 #include "node/raft/replica.h"
 
-/* The records of all shards may take this part of the memory budget, or else a fixed size. */
+/* The records of all shards may take this part of the memory budget, or else a fixed size, and at
+ * most this part of maxmemory. */
 #define MEMORY_PART      8
 #define UNBUDGETED_BYTES ((uint64_t)256 * 1024 * 1024)
 
@@ -64,8 +66,10 @@ static void note_use(struct shard_victims *shard, uint64_t key_count)
     struct victims *victims = shard->groups->victims;
     victims->key_count = victims->key_count - shard->noted_keys + key_count;
     shard->noted_keys = key_count;
-    const uint64_t capacity = shard->groups->ctx->ledger->capacity;
-    const uint64_t limit = capacity != 0 ? capacity / MEMORY_PART : UNBUDGETED_BYTES;
+    const struct node_context *ctx = shard->groups->ctx;
+    const uint64_t by_budget =
+        ctx->ledger->capacity != 0 ? ctx->ledger->capacity / MEMORY_PART : UNBUDGETED_BYTES;
+    const uint64_t limit = min_nonzero(by_budget, ctx->maxmemory / MEMORY_PART);
     /* Until the next call, a shard with no keys may gain a batch of them. */
     const double part = (double)(key_count + 1) / (double)(victims->key_count + 1);
     accesses_set_limit(shard->accesses, (uint64_t)((double)limit * part));

@@ -54,5 +54,27 @@ TEST(a_report_of_reads_that_is_cut_or_names_another_group_changes_nothing)
     world_close(&cache.world);
 }
 
-TEST_MAIN(CASE(only_the_leader_spends_memory_and_it_is_freed_with_the_policy),
+/* The leader's memory for a full cache of small keys. */
+static uint64_t memory_under(uint64_t maxmemory)
+{
+    cache_open(&cache, 3,
+               (struct cluster_keyspace){
+                   .shard_count = 1, .eviction = EVICTION_ALLKEYS_LRU, .quota = 400 * KIB});
+    for (node_id id = 1; id <= 3; id++) {
+        cache.world.places[id].node->ctx->maxmemory = maxmemory;
+    }
+    (void)cache_write(&cache, (struct load){450 * KIB, 50, .writer_count = 48});
+    REQUIRE(cache_settles_at(&cache, 400 * KIB));
+    const uint64_t memory = memory_at(node_with_most_memory());
+    world_close(&cache.world);
+    return memory;
+}
+
+TEST(maxmemory_limits_the_records_and_the_quota_still_holds)
+{
+    EXPECT(memory_under(256 * KIB) < memory_under(0) * 3 / 4);
+}
+
+TEST_MAIN(CASE(maxmemory_limits_the_records_and_the_quota_still_holds),
+          CASE(only_the_leader_spends_memory_and_it_is_freed_with_the_policy),
           CASE(a_report_of_reads_that_is_cut_or_names_another_group_changes_nothing))
