@@ -170,9 +170,7 @@ void features_draw_budget(struct sim_options *out, uint64_t seed)
     }
 }
 
-/* The model clients' commands would exceed the limit, and a short queue of requests has no room for
- * the feeds of the subscribers that come with it. */
-static bool may_lower_work_limit(const struct sim_options *options)
+bool features_may_lower_work_limit(const struct sim_options *options)
 {
     return options->command_slice_steps > 0 && options->model_client_count == 0 &&
            options->parked_max >= 1000;
@@ -186,7 +184,7 @@ void features_draw_command_memory(struct sim_options *out, uint64_t seed)
         const uint64_t drawn = prng_between(&prng, 500000, 700000);
         const uint64_t least = (uint64_t)(METER_ENTRY_COPIES + 1) * out->filler_size;
         out->command_memory = drawn > least ? drawn : least;
-    } else if (may_lower_work_limit(out) && prng_chance(&prng, 3, 4)) {
+    } else if (features_may_lower_work_limit(out) && prng_chance(&prng, 3, 4)) {
         out->work_max = (uint32_t)prng_between(&prng, 8000, 16000);
     }
 }

@@ -42,4 +42,8 @@ void features_draw_eviction(struct sim_options *out, uint64_t seed);
  * predecessor's lease to end. */
 void features_draw_leases(struct sim_options *out, uint64_t seed);
 
+/* Whether a run can have `work_max`. The model clients' commands would exceed it, and a short queue
+ * of requests has no room for the feeds of the subscribers that come with it. */
+bool features_may_lower_work_limit(const struct sim_options *options);
+
 #endif

@@ -2,6 +2,7 @@
 
 #include "base/check.h"
 #include "sim/fault/catch_up.h"
+#include "sim/run/features.h"
 #include "sim/run/focused.h"
 #include "sim/run/partitions.h"
 
@@ -301,6 +302,10 @@ bool option_changes_resolve(const struct option_changes *changes,
         if (changes->is_given[i]) {
             option_put(out, i, changes->values[i]);
         }
+    }
+    if (!option_changes_are_empty(changes) && !changes->is_given[option_find("work_max")] &&
+        !features_may_lower_work_limit(out)) {
+        out->work_max = 0;
     }
     if (changes->has_faults) {
         out->only_faults = changes->faults;
