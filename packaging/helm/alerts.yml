@@ -48,6 +48,11 @@ groups:
         for: 15s
         annotations:
           summary: "Keyspace {{ $labels.keyspace }} has shards with too few running replicas, and requests for their keys fail."
+      - alert: QuorateZonesNotSpanned
+        expr: min by (job, keyspace) (quorate_keyspace_spans_zones) == 0
+        for: 5m
+        annotations:
+          summary: "Keyspace {{ $labels.keyspace }} has --span-zones, but the rule is not in force, so the loss of one zone can lose writes. `quorate status` says what it waits for."
       - alert: QuorateDiskFull
         expr: quorate_disk_low == 1 or quorate_disk_needed_bytes > 0
         annotations:

@@ -99,6 +99,8 @@ users: {}
 # a new one. A number that is in use needs its keyspace's name. An omitted quota or policy is
 # removed, but removing an entry drops nothing. A policy needs a finalized upgrade to 0.6.0:
 #   cache: {number: 1, quota: 2G, eviction: allkeys-lru}
+# `rf` and `spanZones` stay as they are if omitted. Two zones of two pods each need both:
+#   default: {number: 0, rf: 4, spanZones: true}
 keyspaces: {}
 
 # Scheduled backups.

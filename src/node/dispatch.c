@@ -272,6 +272,7 @@ static bool receive_from_anybody(struct node *node,
     } else if (header->type == PEER_INVITE) {
         joining_invited(node->control, cluster_id, r);
     } else if (header->type == PEER_JOIN_ANSWER && node->ctx->booted) {
+        joining_refused_as_member(node->control, *r);
         excluded_nodes_receive_notice(node->ctx, cluster_id, r);
     } else if (header->type == PEER_JOIN_ANSWER) {
         joining_answered(node->control, r);

@@ -54,6 +54,13 @@ def never_seen():
                   ("TargetDown", "quorate"))
 
 
+@case("a required rule of zones raises an alert if it stays out of force, but not for a short move")
+def zones_not_spanned():
+    name = 'quorate_keyspace_spans_zones{{job="{}", keyspace="default"}}'.format
+    expect_firing({name("recovered"): "0x30", name("moving"): "1x17 0x2 1x10"},
+                  ("ZonesNotSpanned", "recovered"))
+
+
 @case("one cluster does not hide another, and other programs raise no alert")
 def jobs():
     expect_firing({'quorate_shard_leader{job="a", shard="1"}': "2x30",

@@ -7,7 +7,8 @@ import yaml
 
 from chart import PACKAGING, objects_of, pod_of, render, template
 from control_plane import installed
-from harness import QUORATE, ROOT, Serve, case, contains, equal, expect, main, new_directory, run
+from harness import (QUORATE, ROOT, Serve, case, contains, equal, expect, main, new_directory, run,
+                     wait_until)
 from hosts import do
 from pod import expand, pod_environment, service_links
 
@@ -47,6 +48,7 @@ def refusals():
             ("keyspaces: {cache: {eviction: lru, quota: 1Gi}}", "'number'",
              "/keyspaces/cache/eviction", "/keyspaces/cache/quota"),
             ("keyspaces: {cache: {number: 1, eviction: allkeys-lru}}", "needs a quota"),
+            ("keyspaces: {a: {number: 1, spanZones: true}}", "needs zones: true"),
             ("keyspaces: {a: {number: 1}, b: {number: 1}}", "the same number"),
             ("secrets: {generate: true, tls: mine}", "cannot be combined"),
             ("backup: {s3: 's3://b/p'}", "needs backup.s3Secret"),
@@ -284,6 +286,22 @@ def keyspaces_hook():
             equal(apply(values), {"cache": (1, 2, 64 << 20, "allkeys-lru"),
                                   "default": (0, 16, 5000000000, None)})
         equal(apply("{cache: {number: 2}}")["cache"], (2, 2, None, None))
+
+
+@case("the keyspaces hook sets --span-zones, and keeps it unless the values remove it")
+def span_zones_hook():
+    with Serve(2) as nodes:
+        for number, zone in ((1, "east"), (2, "west")):
+            nodes.start(number, zone=zone)
+        nodes.wait_ready()
+        wait_until(lambda: len(nodes.status(1)["zones"]) == 2, 30, "the map has the zones")
+        real = f'exec env -i "{QUORATE}" "$@" --url http://127.0.0.1:{nodes.http(1)}'
+        for settings, wanted in (("rf: 2, spanZones: true", True), ("", True),
+                                 ("spanZones: false", None)):
+            values = f"{{zones: true, keyspaces: {{default: {{number: 0, {settings}}}}}}}"
+            code, output = run_hook("keyspaces", values, keyspace_list=real)
+            equal(code, 0, output)
+            equal(nodes.status(1)["keyspaces"][0].get("span_zones"), wanted)
 
 
 @case("an installation drains like an upgrade, because it may take over running pods")

@@ -157,12 +157,13 @@ def registered_archive():
 @case("alarms and dashboard use metrics and labels that there are, and no others")
 def used():
     make_leaderless()
-    # These have samples only during a fault or an import, or with an eviction policy.
+    # These have samples only during a fault or an import, or with a keyspace setting.
     labels = {"quorate_refill_snapshot_attempts": {"shard", "node", "state"},
               "quorate_shard_time_ahead_seconds": {"shard"},
               "quorate_shard_ids_refused_from_seconds": {"shard"},
               "quorate_keyspace_live_bytes": {"keyspace"},
               "quorate_keyspace_out_of_memory": {"keyspace"},
+              "quorate_keyspace_spans_zones": {"keyspace"},
               "quorate_keyspace_expiry_held": {"keyspace"}}
     expect(set(labels) <= set(page(1)[1]), "they are declared")
     with registered_archive():

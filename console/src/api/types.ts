@@ -80,6 +80,12 @@ export interface Refill {
   text: string;
 }
 
+export interface Zone {
+  name: string;
+  loss: "nothing" | "stops_writes" | "loses_writes";
+  text: string;
+}
+
 export interface Status {
   verdict: string;
   nodes: NodeStatus[];
@@ -94,6 +100,8 @@ export interface Status {
   map_group: Shard | null;
   may_fail?: number; // Nodes before 0.4.0 lack this and `refills`.
   refills?: Refill[];
+  zones?: Zone[]; // Nodes before 0.7.0 lack this and `span_zones`.
+  span_zones?: { keyspace: string; in_force: boolean; text: string }[];
   moves: { done: number; left: number; seconds_left: number | null } | null;
   upgrade: {
     cluster_version: number;

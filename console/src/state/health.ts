@@ -113,6 +113,11 @@ export function healthOf(status: Status): Health {
   if (refusal)
     return { ...health, ...refusal, tone: "bad", summary: `${refusal.problem} ${health.summary}` };
   if (down.size > 0) return { ...health, tone: "warn", title: "Degraded" };
+  const lapsed = status.span_zones?.find((rule) => !rule.in_force);
+  if (lapsed) {
+    const summary = `${capitalize(lapsed.text)}. ${health.summary}`;
+    return { ...health, tone: "warn", title: "Zones not spanned", summary };
+  }
   if (isRaft && status.verdict.includes("no leader"))
     return { ...health, tone: "warn", title: "Electing" };
   if (status.refills?.some((one) => !one.new))

@@ -90,6 +90,8 @@
             - {{ ternary $quota (int64 $quota) (kindIs "string" $quota) | quote }}
             - {{ $settings.eviction | default "noeviction" }}
             - {{ $settings.shards | default 16 | int | quote }}
+            - {{ $settings.rf | default "" | toString | quote }}
+            - {{ ternary (toString $settings.spanZones) "" (hasKey $settings "spanZones") | quote }}
             {{- end }}
           {{- include "quorate.tool" (list $ (merge (dict "script" true) $tool)) | nindent 10 }}
       {{- include "quorate.toolVolumes" (list $ $tool) | nindent 6 }}

@@ -35,6 +35,9 @@
   {{- if and (ne ($settings.eviction | default "noeviction") "noeviction") (regexMatch "^0+[KMGT]?$" ($settings.quota | default 0 | toString)) }}
     {{- fail (printf "keyspaces.%s.eviction needs a quota" $keyspace) }}
   {{- end }}
+  {{- if and $settings.spanZones (not $.Values.zones) }}
+    {{- fail (printf "keyspaces.%s.spanZones needs zones: true" $keyspace) }}
+  {{- end }}
   {{- $number := toString (int $settings.number) }}
   {{- if hasKey $numbers $number }}
     {{- fail (printf "keyspaces.%s and keyspaces.%s have the same number" (get $numbers $number) $keyspace) }}

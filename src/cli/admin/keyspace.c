@@ -117,6 +117,18 @@ void keyspace_print_eviction(const json_t *keyspace, const json_t *statistics, F
                                                    : "");
 }
 
+/* Prints the settings for which the table has no column. */
+static void print_notes(const json_t *keyspace, FILE *out)
+{
+    char scratch[24];
+    keyspace_print_eviction(keyspace, keyspace, out);
+    if (cluster_truth(keyspace, "span_zones")) {
+        (void)fprintf(out,
+                      "keyspace %s has --span-zones: quorate status shows whether it is in force\n",
+                      cluster_field(keyspace, "name", scratch));
+    }
+}
+
 enum cli_exit keyspace_list(const struct cluster_client *client)
 {
     json_t *cluster = cluster_fetch(client, client->errors);
@@ -133,8 +145,7 @@ enum cli_exit keyspace_list(const struct cluster_client *client)
         }
     }
     for (size_t i = 0; i < json_array_size(keyspaces) && client->output == CLI_TABLE; i++) {
-        const json_t *keyspace = json_array_get(keyspaces, i);
-        keyspace_print_eviction(keyspace, keyspace, client->out);
+        print_notes(json_array_get(keyspaces, i), client->out);
     }
     json_decref(cluster);
     return CLI_OK;
@@ -162,7 +173,7 @@ static enum cli_exit show_keyspace(const struct cluster_client *client,
         print_row(client, keyspaces, NULL);
         print_row(client, keyspaces, keyspace);
         if (client->output == CLI_TABLE) {
-            keyspace_print_eviction(keyspace, keyspace, client->out);
+            print_notes(keyspace, client->out);
         }
         print_reshard(client, keyspace);
     }

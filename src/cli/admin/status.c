@@ -229,6 +229,15 @@ static void print_prefixes(const json_t *status, FILE *out)
     }
 }
 
+/* Prints the `text` of each item. */
+static void print_sentences(const json_t *items, FILE *out)
+{
+    for (size_t i = 0; i < json_array_size(items); i++) {
+        char scratch[24];
+        (void)fprintf(out, "%s\n", cluster_field(json_array_get(items, i), "text", scratch));
+    }
+}
+
 static void print_leader_zones(const json_t *status, FILE *out)
 {
     char scratch[24];
@@ -328,6 +337,8 @@ static void print_table(const json_t *status, FILE *out)
     print_set_aside(status, "", out);
     print_leader_settings(status, out);
     print_leader_zones(status, out);
+    print_sentences(json_object_get(status, "span_zones"), out);
+    print_sentences(json_object_get(status, "zones"), out);
     print_prefixes(status, out);
     print_eviction(status, out);
     print_hit_ratios(status, out);

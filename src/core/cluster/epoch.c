@@ -204,6 +204,7 @@ static void begin_group(struct cluster_shard *shard,
     shard->target = *members;
     shard->first = *members;
     shard->abandoned = (struct cluster_members){0};
+    shard->spans_zones = false;
     shard->changed = version;
 }
 

@@ -146,7 +146,7 @@ bool cluster_map_is_gone(const struct cluster_map *map, enum cluster_gone_kind k
     return false;
 }
 
-static bool shard_names(const struct cluster_shard *shard, node_id id)
+bool cluster_shard_names(const struct cluster_shard *shard, node_id id)
 {
     return cluster_members_have(&shard->replicas, id) || cluster_members_have(&shard->target, id) ||
            cluster_members_have(&shard->abandoned, id);
@@ -154,9 +154,9 @@ static bool shard_names(const struct cluster_shard *shard, node_id id)
 
 size_t cluster_map_node_load(const struct cluster_map *map, node_id id)
 {
-    size_t load = shard_names(&map->root, id) ? 1 : 0;
+    size_t load = cluster_shard_names(&map->root, id) ? 1 : 0;
     for (size_t i = 0; i < map->shard_count; i++) {
-        load += shard_names(&map->shards[i], id);
+        load += cluster_shard_names(&map->shards[i], id);
     }
     return load;
 }

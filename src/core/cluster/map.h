@@ -95,7 +95,8 @@ struct cluster_keyspace {
     bool has_cross_slot;
     bool has_legacy_numbers;  /* Scripts get numbers with 17 digits. Cluster version 5. */
     bool refuses_cross_shard; /* Atomic operations stay in one slot. Cluster version 3. */
-    uint8_t replication;      /* 1..CLUSTER_REPLICAS_MAX, CLUSTER_RF_ALL or CLUSTER_RF_GIVEN. */
+    bool must_span_zones; /* zones.h; needs Raft, a fixed `replication` and cluster version 7. */
+    uint8_t replication;  /* 1..CLUSTER_REPLICAS_MAX, CLUSTER_RF_ALL or CLUSTER_RF_GIVEN. */
     uint16_t shard_count;
     uint16_t first_count;   /* Slots: the number of shards at creation, in equal ranges. */
     uint16_t virtual_nodes; /* Ring: tokens per shard; 0 otherwise. */
@@ -144,7 +145,7 @@ struct cluster_shard {
     keyspace_id keyspace; /* KEYSPACE_NONE for group 0. */
     uint16_t index; /* Position in the keyspace. Invariant: group ids ascend with the index. */
     uint64_t changed;
-    uint64_t epoch; /* Starts at 1, and increases with each change of `replicas`. */
+    uint64_t epoch; /* Starts at 1, and increases with each PLACED command. */
     struct cluster_members replicas;
     struct cluster_members target;
     /* Nodes of targets that were given up in this epoch. They may hold data of the group until the
@@ -155,6 +156,7 @@ struct cluster_shard {
      * state. */
     struct cluster_members first;
     struct cluster_split split; /* Ranges: the first key; empty for index 0. */
+    bool spans_zones;           /* The rule of zones.h is in force for this group. */
     /* During a reshard, a Raft shard migrates its keys in the order of their hash slots. Slots
      * below `passed` have been reported as migrated; later ones may have been migrated too. */
     bool is_giving; /* Migration has begun or is about to, and cannot be cancelled. */
@@ -204,9 +206,6 @@ struct cluster_map {
     struct cluster_shard shards[CLUSTER_SHARDS_MAX];
     struct cluster_user users[CLUSTER_USERS_MAX];
 };
-
-/* Encoded size of the largest whole map. A delta of one change is about 100 bytes to 2 KiB. */
-#define CLUSTER_MAP_ENCODED_MAX ((size_t)2330 * 1024)
 
 /* The initial map of a cluster: the nodes of `genesis`, all normal, and keyspace `default`, number
  * 0, in `shard_count` equal ranges of slots with min(replication, nodes) replicas each. Every node
@@ -263,13 +262,14 @@ uint32_t cluster_reshard_percent(const struct cluster_map *map,
  * number of processes, and CLUSTER_RF_GIVEN to the size of the keyspace's largest target. */
 size_t cluster_map_replication(const struct cluster_map *map, const struct cluster_keyspace *of);
 
-/* The number of voters that group 0 should have: 1 with up to two nodes, 3 with up to four, and
- * otherwise 5. */
+/* Group 0's usual number of voters: 1 with up to two nodes, 3 with up to four, and otherwise 5. */
 size_t cluster_voters_wanted(size_t nodes);
 
 bool cluster_members_have(const struct cluster_members *members, node_id node);
 /* Whether both lists have the same nodes, in any order. */
 bool cluster_members_same(const struct cluster_members *a, const struct cluster_members *b);
+/* Whether the node is among the shard's replicas, target or abandoned nodes. */
+bool cluster_shard_names(const struct cluster_shard *shard, node_id id);
 /* Whether the shard's target differs from its replicas as a set, or it has abandoned nodes. */
 bool cluster_shard_is_moving(const struct cluster_shard *shard);
 bool cluster_shard_is_leaderless(const struct cluster_map *map, const struct cluster_shard *shard);

@@ -4,6 +4,7 @@
 #include "core/cluster/masters.h"
 #include "core/cluster/placement.h"
 #include "core/cluster/processes.h"
+#include "core/cluster/zones.h"
 
 static bool name_is_in_use(const struct cluster_name *name)
 {
@@ -126,6 +127,15 @@ static bool eviction_is_valid(const struct cluster_map *map,
             map->cluster_version >= CLUSTER_VERSION_6);
 }
 
+static bool span_zones_is_valid(const struct cluster_map *map,
+                                const struct cluster_keyspace *keyspace)
+{
+    return !keyspace->must_span_zones ||
+           (keyspace->engine == CLUSTER_ENGINE_RAFT && !keyspace->is_provisional &&
+            keyspace->replication <= CLUSTER_REPLICAS_MAX &&
+            map->cluster_version >= CLUSTER_VERSION_7);
+}
+
 static bool keyspace_is_valid(const struct cluster_map *map, size_t at)
 {
     const struct cluster_keyspace *keyspace = &map->keyspaces[at];
@@ -138,7 +148,8 @@ static bool keyspace_is_valid(const struct cluster_map *map, size_t at)
             replication == CLUSTER_RF_GIVEN) &&
            keyspace->value_size_max > 0 && keyspace->value_size_max <= VALUE_SIZE_MAX &&
            placement_fits(keyspace) && reshard_is_valid(keyspace) &&
-           eviction_is_valid(map, keyspace) && keyspace_is_new(map, at);
+           eviction_is_valid(map, keyspace) && span_zones_is_valid(map, keyspace) &&
+           keyspace_is_new(map, at);
 }
 
 static bool members_are_valid(const struct cluster_map *map, const struct cluster_members *members)
@@ -188,7 +199,8 @@ static bool shard_is_valid(const struct cluster_map *map, const struct cluster_s
            members_are_valid(map, &shard->target) && members_are_valid(map, &shard->abandoned) &&
            cluster_members_are_apart(map, &shard->replicas) &&
            cluster_members_are_apart(map, &shard->target) && first_is_valid(map, shard) &&
-           shard->split.size <= CLUSTER_SPLIT_SIZE_MAX;
+           shard->split.size <= CLUSTER_SPLIT_SIZE_MAX &&
+           (!shard->spans_zones || zones_rule_is_required(map, shard));
 }
 
 static struct bytes split_of(const struct cluster_shard *shard)

@@ -21,9 +21,10 @@
 #define GIVEN_UP       0x40U /* Since cluster version 5. */
 #define BY_CLIENT      0x20U /* Since cluster version 6. */
 /* Flags of a shard. */
-#define SHARD_IS_GIVING  1U
-#define SHARD_IS_PINNED  2U /* Since cluster version 3: the pinned node's id follows. */
-#define SHARD_HAS_MASTER 4U /* Since cluster version 6: the master and its version follow. */
+#define SHARD_IS_GIVING   1U
+#define SHARD_IS_PINNED   2U /* Since cluster version 3: the pinned node's id follows. */
+#define SHARD_HAS_MASTER  4U /* Since cluster version 6: the master and its version follow. */
+#define SHARD_SPANS_ZONES 8U /* Since cluster version 7. */
 
 /* The header of a delta. */
 struct head {
@@ -97,7 +98,9 @@ static void write_node(struct writer *w, const struct cluster_node *node)
 #define ENGINE_MORE 0x08
 /* The eviction policy follows. */
 #define MORE_EVICTION 0x01U
-#define MORE_KNOWN    MORE_EVICTION
+/* For must_span_zones; since cluster version 7. */
+#define MORE_SPAN_ZONES 0x02U
+#define MORE_KNOWN      (MORE_EVICTION | MORE_SPAN_ZONES)
 /* Bits of the placement byte; since cluster version 2. */
 #define PLACEMENT_PROVISIONAL 0x80U
 #define PLACEMENT_CROSS_SLOT  0x40U
@@ -107,7 +110,8 @@ static void write_node(struct writer *w, const struct cluster_node *node)
 
 static unsigned more_flags_of(const struct cluster_keyspace *keyspace)
 {
-    return keyspace->eviction != EVICTION_NONE ? MORE_EVICTION : 0;
+    return (keyspace->eviction != EVICTION_NONE ? MORE_EVICTION : 0) |
+           (keyspace->must_span_zones ? MORE_SPAN_ZONES : 0);
 }
 
 /* Writes the MORE_* flags and the fields that they announce, unless there are none. */
@@ -198,7 +202,8 @@ static void write_shard(struct writer *w, const struct cluster_shard *shard)
     const bool is_pinned = shard->pinned_leader != NODE_NONE;
     const bool has_master = shard->master_changed != 0;
     write_u8(w, (uint8_t)((shard->is_giving ? SHARD_IS_GIVING : 0) |
-                          (is_pinned ? SHARD_IS_PINNED : 0) | (has_master ? SHARD_HAS_MASTER : 0)));
+                          (is_pinned ? SHARD_IS_PINNED : 0) | (has_master ? SHARD_HAS_MASTER : 0) |
+                          (shard->spans_zones ? SHARD_SPANS_ZONES : 0)));
     write_u16(w, shard->passed);
     if (is_pinned) {
         write_u32(w, shard->pinned_leader);
@@ -400,6 +405,7 @@ static void read_more(struct reader *r, struct cluster_keyspace *out_keyspace)
 {
     const unsigned flags = read_u8(r);
     r->failed = r->failed || flags == 0 || (flags & ~MORE_KNOWN) != 0;
+    out_keyspace->must_span_zones = (flags & MORE_SPAN_ZONES) != 0;
     if ((flags & MORE_EVICTION) != 0) {
         out_keyspace->eviction = (enum eviction_policy)map_read_choice(r, EVICTION_POLICY_MAX);
     }
@@ -495,6 +501,7 @@ static void read_shard(struct reader *r, struct cluster_shard *out_shard)
     }
     const unsigned flags = read_u8(r);
     out_shard->is_giving = (flags & SHARD_IS_GIVING) != 0;
+    out_shard->spans_zones = (flags & SHARD_SPANS_ZONES) != 0;
     out_shard->passed = read_u16(r);
     if ((flags & SHARD_IS_PINNED) != 0) {
         out_shard->pinned_leader = read_u32(r);
@@ -505,7 +512,8 @@ static void read_shard(struct reader *r, struct cluster_shard *out_shard)
         out_shard->master_changed = read_u64(r);
         r->failed = r->failed || out_shard->master_changed == 0;
     }
-    r->failed = r->failed || flags > (SHARD_IS_GIVING | SHARD_IS_PINNED | SHARD_HAS_MASTER);
+    r->failed = r->failed ||
+                flags > (SHARD_IS_GIVING | SHARD_IS_PINNED | SHARD_HAS_MASTER | SHARD_SPANS_ZONES);
 }
 
 static void read_gone(struct reader *r, struct cluster_gone *out_gone)

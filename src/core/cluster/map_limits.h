@@ -4,6 +4,7 @@
 
 #include "base/ids.h"
 
+#include <stddef.h>
 #include <stdint.h>
 
 /* docs/reference/limits.md explains the limits. A node takes about 1.5 KiB, a shard 230 bytes. */
@@ -18,6 +19,8 @@
 #define CLUSTER_SPLIT_SIZE_MAX 63
 /* Highest keyspace number for SELECT. */
 #define CLUSTER_NUMBER_MAX 9999
+/* Encoded size of the largest whole map. A delta of one change is about 100 bytes to 2 KiB. */
+#define CLUSTER_MAP_ENCODED_MAX ((size_t)2330 * 1024)
 
 typedef uint32_t keyspace_id;
 #define KEYSPACE_NONE ((keyspace_id)0)

@@ -43,25 +43,30 @@ bool cluster_members_are_apart(const struct cluster_map *map, const struct clust
     return true;
 }
 
-/* Whether a node before nodes[place] has already been counted for the same process. The first node
- * of a process joins before its other nodes, so it needs no search. */
-static bool is_counted_already(const struct cluster_map *map, const bool *counts, size_t place)
+bool cluster_node_stays(const struct cluster_node *node)
+{
+    return node->state == CLUSTER_NODE_NORMAL ||
+           (node->state == CLUSTER_NODE_JOINING && node->replaces != NODE_NONE);
+}
+
+/* The first node of a process joins before its other nodes, so it needs no search. */
+bool cluster_counts_as_process(const struct cluster_map *map, const bool *counts, size_t place)
 {
     const struct cluster_node *node = &map->nodes[place];
     for (size_t i = 0; node->first_cell != 0 && i < place; i++) {
         if ((counts == NULL || counts[i]) &&
             cluster_node_process(&map->nodes[i]) == cluster_node_process(node)) {
-            return true;
+            return false;
         }
     }
-    return false;
+    return counts == NULL || counts[place];
 }
 
 size_t cluster_count_processes(const struct cluster_map *map, const bool *counts)
 {
     size_t count = 0;
     for (size_t i = 0; i < map->node_count; i++) {
-        count += (counts == NULL || counts[i]) && !is_counted_already(map, counts, i);
+        count += cluster_counts_as_process(map, counts, i);
     }
     return count;
 }

@@ -25,6 +25,11 @@ bool cluster_members_have_process(const struct cluster_map *map,
 bool cluster_members_are_apart(const struct cluster_map *map,
                                const struct cluster_members *members);
 
+/* Whether the node stays in the cluster: it is normal, or a joining replacement. */
+bool cluster_node_stays(const struct cluster_node *node);
+/* Whether map->nodes[place] is the first node of its process with counts[i] true. NULL counts all
+ * nodes. */
+bool cluster_counts_as_process(const struct cluster_map *map, const bool *counts, size_t place);
 /* Counts the processes that have a node map->nodes[i] with counts[i] true. NULL counts all
  * processes. */
 size_t cluster_count_processes(const struct cluster_map *map, const bool *counts);

@@ -27,6 +27,11 @@
         "leader-zone", OPTION_TEXT, false, "", "the zone that its leaders should be in, or none",  \
             0, 0, NULL                                                                             \
     }
+#define SPAN_ZONES_OPTION                                                                          \
+    {                                                                                              \
+        "span-zones", OPTION_SWITCH, false, "false",                                               \
+            "require that every majority has replicas in two zones; =false undoes it", 0, 0, NULL  \
+    }
 #define QUOTA_OPTION                                                                               \
     {                                                                                              \
         "quota", OPTION_SIZE, false, "",                                                           \
@@ -70,6 +75,7 @@ static const struct option_spec create_specs[] = {
     QUOTA_OPTION,
     EVICTION_OPTION,
     LEADER_ZONE_OPTION,
+    SPAN_ZONES_OPTION,
     {"value-size-max", OPTION_SIZE, false, "", "largest value that the keyspace accepts", 1,
      16777216, NULL},
     {"split", OPTION_TEXTS, false, "",
@@ -96,6 +102,7 @@ static const struct option_spec alter_specs[] = {
     QUOTA_OPTION,
     EVICTION_OPTION,
     LEADER_ZONE_OPTION,
+    SPAN_ZONES_OPTION,
     {"value-size-max", OPTION_SIZE, false, "", "largest value that the keyspace accepts", 1,
      16777216, NULL},
     {"script-numbers", OPTION_CHOICE, false, "",
@@ -225,6 +232,10 @@ static json_t *make_body(const struct options *options)
     set_number(body, "value_size_max", options, "value-size-max");
     set_number(body, "quota", options, "quota");
     set_text(body, "eviction", options, "eviction");
+    if (strcmp(options_origin(options, "span-zones"), "default") != 0) {
+        (void)json_object_set_new(body, "span_zones",
+                                  json_boolean(options_switch(options, "span-zones")));
+    }
     if (options_is_set(options, "leader-zone")) {
         const char *zone = options_text(options, "leader-zone");
         /* Text that is not UTF-8 becomes a value that the node refuses. */

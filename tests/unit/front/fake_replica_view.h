@@ -3,6 +3,7 @@
 #define Q_TESTS_UNIT_FRONT_FAKE_REPLICA_VIEW_H
 
 #include "node/control/health/placement_view.h"
+#include "node/control/health/zone_loss.h"
 #include "node/groups/disk_space.h"
 #include "node/leaderless/inspect/key_copy.h"
 #include "node/leaderless/inspect/replica_status.h"
@@ -51,6 +52,21 @@ struct eviction_stats eviction_stats_of(const struct groups *groups, keyspace_id
     (void)groups;
     (void)id;
     return (struct eviction_stats){0};
+}
+
+void node_zone_forecasts(const struct control *control, struct zone_forecasts *out)
+{
+    (void)control;
+    out->zones.count = 0;
+}
+
+void node_span_zones_wait(const struct control *control,
+                          const struct cluster_keyspace *keyspace,
+                          char out[SPAN_ZONES_WAIT_SIZE])
+{
+    (void)control;
+    (void)keyspace;
+    out[0] = '\0';
 }
 
 struct eviction_stats eviction_stats_total(const struct groups *groups)

@@ -15,6 +15,7 @@ import { Activity } from "./activity";
 import { Charts } from "./charts";
 import { Findings } from "./findings";
 import { SlowLog } from "./slow_log";
+import { Zones } from "./zones";
 
 const INTERVAL_MS = 2000;
 
@@ -137,6 +138,7 @@ export function Overview(props: ViewProps) {
         </Table>
         {pager}
       </Card>
+      <Zones status={status} />
       <div class="grid halves">
         <Findings members={members} self={status.self} intervalMs={pace(10000)} />
         <Activity status={status} base={props.base} histories={histories} />

@@ -227,6 +227,25 @@ static void check_evicted_leaders(struct doctor *doctor, const json_t *status)
     }
 }
 
+static void check_zones(struct doctor *doctor, const json_t *status)
+{
+    char scratch[24];
+    const json_t *rules = json_object_get(status, "span_zones");
+    for (size_t i = 0; i < json_array_size(rules); i++) {
+        const json_t *rule = json_array_get(rules, i);
+        doctor_find(doctor, 0, "zones",
+                    cluster_truth(rule, "in_force") ? DOCTOR_FINE : DOCTOR_WRONG, "%s",
+                    cluster_field(rule, "text", scratch));
+    }
+    const json_t *zones = json_object_get(status, "zones");
+    for (size_t i = 0; i < json_array_size(zones); i++) {
+        const json_t *zone = json_array_get(zones, i);
+        const bool is_harmless = strcmp(cluster_field(zone, "loss", scratch), "nothing") == 0;
+        doctor_find(doctor, 0, "zones", is_harmless ? DOCTOR_FINE : DOCTOR_WORTH_KNOWING, "%s",
+                    cluster_field(zone, "text", scratch));
+    }
+}
+
 static void check_upgrade(struct doctor *doctor, const json_t *status)
 {
     char summary[UPGRADE_SUMMARY_SIZE];
@@ -241,6 +260,7 @@ void doctor_check_cluster(struct doctor *doctor, json_t *status)
     check_keyspaces(doctor, status);
     check_sharding(doctor, status);
     check_evicted_leaders(doctor, status);
+    check_zones(doctor, status);
     check_upgrade(doctor, status);
     char text[STATUS_SET_ASIDE_SIZE];
     for (size_t i = 0; status_describe_set_aside(status, i, text); i++) {

@@ -261,7 +261,10 @@ static bool take_first(struct restore *restore, const json_t *cluster, int64_t p
     json_t *body = json_object();
     (void)json_object_set_new(body, "name", json_string(restore->marker));
     if (wanted != NULL) {
-        (void)json_object_set_new(body, "rf", choose_rf(restore, wanted, processes));
+        /* With --span-zones, the keyspace already has a number of replicas that fits the zones. */
+        if (!cluster_truth(there, "span_zones") || restore->request->rf[0] != '\0') {
+            (void)json_object_set_new(body, "rf", choose_rf(restore, wanted, processes));
+        }
         (void)json_object_set_new(body, "value_size_max", json_integer(VALUE_SIZE_ANY));
         remove_policy(body, there);
         if (json_object_get(there, "eviction") != NULL &&
@@ -481,7 +484,31 @@ static void keep_cross_slot(const struct cluster_client *client,
     json_decref(answer);
 }
 
-bool restore_mark_cross_slot(const struct restore *restore)
+/* Gives --span-zones to the restored keyspace `there`, or warns with the cluster's reason. `name`
+ * is the keyspace's final name. */
+static void keep_span_zones(const struct cluster_client *client,
+                            const json_t *there,
+                            const char *name)
+{
+    char path[PATH_SIZE];
+    json_t *body = json_pack("{s:b}", "span_zones", 1);
+    json_t *answer = NULL;
+    bool was_in_doubt = false;
+    (void)snprintf(path, sizeof path, "/v1/cluster/keyspaces/%s", name_of(there));
+    const int status =
+        cluster_ask_until_served(client, "PATCH", path, body, &answer, &was_in_doubt);
+    if (status != 200) {
+        cluster_error(client,
+                      "warning: keyspace %s is restored without --span-zones. Set it later with "
+                      "`quorate keyspace alter %s --span-zones`. The reason:",
+                      name, name);
+        (void)cluster_error_of(client, status, answer); /* The restore goes on. */
+    }
+    json_decref(answer);
+    json_decref(body);
+}
+
+bool restore_optional_settings(const struct restore *restore)
 {
     const struct cluster_client *client = &restore->request->client;
     const json_t *keyspaces = json_object_get(restore->manifest, "keyspaces");
@@ -495,12 +522,16 @@ bool restore_mark_cross_slot(const struct restore *restore)
         const json_t *there =
             restore_find_keyspace(json_object_get(cluster, "keyspaces"), "number", number);
         json_decref(number);
+        const char *name = restore->name[0] != '\0' ? restore->name : name_of(keyspace);
+        if (there != NULL && cluster_truth(keyspace, "span_zones")) {
+            keep_span_zones(client, there, name);
+        }
         if (there != NULL && cluster_truth(keyspace, "cross_slot") &&
             cluster_number(keyspace, "shards") == 1) {
             keep_cross_slot(client, there,
                             cluster_number(cluster, "cluster_version") >= 3 &&
                                 json_object_get(keyspace, "cross_shard") == NULL,
-                            restore->name[0] != '\0' ? restore->name : name_of(keyspace));
+                            name);
         }
     }
     json_decref(cluster);

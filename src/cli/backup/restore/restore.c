@@ -336,7 +336,7 @@ static bool restore_all(struct restore *restore)
     progress_begin(&restore->progress, request->client.errors, "restore");
     is_done = is_done && run_pass(restore, "restore", restore->total_keys, fill) &&
               run_pass(restore, "compare", restore->total_keys, restore_check) &&
-              restore_mark_cross_slot(restore) &&
+              restore_optional_settings(restore) &&
               (is_single ||
                backup_scripts_restore(&request->client, &restore->session, restore->manifest)) &&
               (is_single ? restore_single_name(restore) : restore_name_keyspaces(restore));

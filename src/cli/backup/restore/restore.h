@@ -152,9 +152,9 @@ bool restore_may_begin(struct restore *restore);
 bool restore_first_is_empty(struct restore *restore, const char *name);
 /* Creates or prepares all keyspaces, with settings that accept any restored data. */
 bool restore_make_keyspaces(struct restore *restore);
-/* Restores the `cross_slot` mark of keyspaces in which clients used keys of several hash slots
- * together. */
-bool restore_mark_cross_slot(const struct restore *restore);
+/* Restores the settings that the cluster may refuse, with a warning if it does: `span_zones`, and
+ * the `cross_slot` mark of keyspaces in which clients used keys of several hash slots together. */
+bool restore_optional_settings(const struct restore *restore);
 /* Gives the keyspaces their final names and settings. */
 bool restore_name_keyspaces(struct restore *restore);
 

@@ -8,6 +8,7 @@
 #include "core/cluster/change/change_private.h"
 #include "core/cluster/change/map_edit.h"
 #include "core/cluster/processes.h"
+#include "core/cluster/zones.h"
 
 int change_none(struct change *change, uint32_t id)
 {
@@ -99,8 +100,13 @@ static int check_target(struct change *change, const struct cluster_shard *shard
         return change_refuse(change, "two of these nodes are cells of one process, and would fail "
                                      "together: choose nodes of different processes");
     }
-    if (shard->group == CLUSTER_GROUP_ROOT && wanted->count % 2 == 0) {
+    if (shard->group == CLUSTER_GROUP_ROOT && wanted->count % 2 == 0 &&
+        wanted->count != shard->replicas.count && !zones_rule_is_required(change->map, shard)) {
         return change_refuse(change, "the cluster map has an odd number of voters");
+    }
+    if (zones_rule_binds(change->map, shard) && !zones_are_spanned(change->map, wanted)) {
+        return change_refuse(change, "with --span-zones, each of these nodes needs a zone, and no "
+                                     "zone may have more than half of them");
     }
     return Q_OK;
 }
@@ -182,10 +188,12 @@ int change_placed(struct change *change)
     if (!is_of_now || !cluster_members_same(&shard->target, &command->members)) {
         return change_stale(change, "shard", shard->group, shard->changed);
     }
-    if (!cluster_shard_is_moving(shard)) {
+    const bool begins_to_span = zones_rule_awaits_report(change->map, shard);
+    if (!cluster_shard_is_moving(shard) && !begins_to_span) {
         return change_none(change, shard->group);
     }
     shard->changed = change_begin(change, shard->group);
+    shard->spans_zones = shard->spans_zones || begins_to_span;
     const struct cluster_members drained = shard->abandoned;
     shard->abandoned = who_must_drain(change, shard);
     shard->replicas = shard->target;

@@ -39,7 +39,8 @@ enum cluster_command_kind {
     CLUSTER_COMMAND_DROP,
     /* The planner sets the target replicas of a shard or of group 0. */
     CLUSTER_COMMAND_TARGET,
-    /* A group's leader reports that the group's members are exactly the target. */
+    /* A group's leader reports that the group's members are exactly the target. That also puts the
+     * rule of zones.h in force, even if nothing has moved. */
     CLUSTER_COMMAND_PLACED,
     /* Changes a keyspace's number of shards. Asking for the current number cancels a reshard, which
      * is possible until the first shard begins to migrate keys. */

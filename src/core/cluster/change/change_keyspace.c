@@ -238,6 +238,9 @@ static int check_description(struct change *change, keyspace_id self)
         result = check_number(change, self);
     }
     if (result == Q_OK) {
+        result = change_check_span_zones(change, self);
+    }
+    if (result == Q_OK) {
         result = check_replication(change, self);
     }
     if (result == Q_OK) {
@@ -386,7 +389,7 @@ static bool is_same(const struct cluster_keyspace *a, const struct cluster_keysp
            a->value_size_max == b->value_size_max && a->quota == b->quota &&
            a->eviction == b->eviction && a->refuses_cross_shard == b->refuses_cross_shard &&
            memcmp(&a->leader_zone, &b->leader_zone, sizeof a->leader_zone) == 0 &&
-           a->is_provisional == b->is_provisional;
+           a->must_span_zones == b->must_span_zones && a->is_provisional == b->is_provisional;
 }
 
 void change_set_splits(struct change *change, keyspace_id id, size_t first)
@@ -431,6 +434,27 @@ static void drop_provisional(struct cluster_map *map, const struct cluster_keysp
     }
 }
 
+/* Sets the fields of a new keyspace that its creator does not choose. */
+static void derive_fields(const struct cluster_map *map, struct cluster_keyspace *wanted)
+{
+    const struct cluster_keyspace *first = cluster_map_keyspace_by_number(map, 0);
+    wanted->has_legacy_numbers = first != NULL && first->has_legacy_numbers;
+    wanted->is_provisional =
+        wanted->is_provisional && wanted->eviction == EVICTION_NONE && !wanted->must_span_zones;
+    wanted->has_cross_slot = false;
+    wanted->restore_id = 0;
+    wanted->import = (struct import_record){0};
+    wanted->first_count =
+        wanted->placement == CLUSTER_PLACEMENT_SLOTS ? wanted->shard_count : (uint16_t)0;
+    wanted->next_count = 0;
+    wanted->next_prefixes = (struct prefix_rules){0};
+    wanted->reshard = 0;
+    wanted->succeeds = KEYSPACE_NONE;
+    wanted->sealed = 0;
+    wanted->filled = 0;
+    wanted->since = 0;
+}
+
 int change_create(struct change *change)
 {
     const struct cluster_command *command = change->command;
@@ -446,21 +470,7 @@ int change_create(struct change *change)
     if (wanted.is_provisional && there != NULL) {
         return change_none(change, there->id);
     }
-    const struct cluster_keyspace *first = cluster_map_keyspace_by_number(change->map, 0);
-    wanted.has_legacy_numbers = first != NULL && first->has_legacy_numbers;
-    wanted.is_provisional = wanted.is_provisional && wanted.eviction == EVICTION_NONE;
-    wanted.has_cross_slot = false;
-    wanted.restore_id = 0;
-    wanted.import = (struct import_record){0};
-    wanted.first_count =
-        wanted.placement == CLUSTER_PLACEMENT_SLOTS ? wanted.shard_count : (uint16_t)0;
-    wanted.next_count = 0;
-    wanted.next_prefixes = (struct prefix_rules){0};
-    wanted.reshard = 0;
-    wanted.succeeds = KEYSPACE_NONE;
-    wanted.sealed = 0;
-    wanted.filled = 0;
-    wanted.since = 0;
+    derive_fields(change->map, &wanted);
     int result = check_description(change, KEYSPACE_NONE);
     if (result == Q_OK) {
         result = change_check_shards(change, &wanted, wanted.shard_count);
@@ -480,6 +490,10 @@ int change_create(struct change *change)
                              "too few nodes are alive for the replicas: bring the others back "
                              "first, or ask for fewer replicas");
     }
+    result = change_check_live_zones(change, &wanted, is_dead);
+    if (result != Q_OK) {
+        return result;
+    }
     wanted.id = change->map->next_keyspace++;
     wanted.created = change_begin(change, wanted.id);
     wanted.changed = wanted.created;
@@ -490,6 +504,9 @@ int change_create(struct change *change)
     change_set_splits(change, wanted.id, 1);
     if (wanted.replication == CLUSTER_RF_GIVEN) {
         change_set_placement(change, wanted.id);
+    }
+    if (wanted.must_span_zones) {
+        change_note_span_zones(change->map, wanted.id);
     }
     return Q_OK;
 }
@@ -575,6 +592,10 @@ int change_alter(struct change *change)
     keyspace->quota = command->keyspace.quota;
     keyspace->eviction = command->keyspace.eviction;
     keyspace->restore_id = command->keyspace.restore_id;
+    if (keyspace->must_span_zones != command->keyspace.must_span_zones) {
+        keyspace->must_span_zones = command->keyspace.must_span_zones;
+        change_note_span_zones(change->map, keyspace->id);
+    }
     const struct cluster_keyspace *successor = cluster_map_successor(change->map, keyspace->id);
     if (successor != NULL) {
         struct cluster_keyspace *too = map_edit_keyspace(change->map, successor->id);
@@ -610,9 +631,13 @@ int change_drop(struct change *change)
         text_word(&change->text, command->key_count == 1 ? " key" : " keys");
         return change_refuse(change, "; delete them first, or drop it with --force");
     }
+    const bool had_rule = keyspace->must_span_zones;
     (void)change_begin(change, id);
     successor_end(change->map, id);
     map_edit_let_go(change->map, CLUSTER_GONE_KEYSPACE, id);
+    if (had_rule) {
+        change_note_span_zones(change->map, id);
+    }
     return Q_OK;
 }
 

@@ -213,7 +213,14 @@ int change_update(struct change *change)
     if (holder != NULL && holder->id != node->replaces) {
         return refuse_address(change, holder);
     }
+    const bool has_new_zone = memcmp(&node->zone, &command->node.zone, sizeof node->zone) != 0;
+    if (has_new_zone && change_check_new_zone(change, node) != Q_OK) {
+        return Q_EINVAL;
+    }
     node->changed = change_begin(change, node->id);
+    if (has_new_zone) {
+        change_note_new_zone(change->map, node->id);
+    }
     node->zone = command->node.zone;
     node->peer = command->node.peer;
     node->listener_count = command->node.listener_count;
@@ -236,6 +243,9 @@ static struct cluster_node *replacer_of(struct cluster_map *map, node_id old)
 /* Checks that every keyspace has enough processes for its replicas without `node`. */
 static int check_enough(struct change *change, const struct cluster_node *node, const char *verb)
 {
+    if (change_check_zones_left(change, node, NULL, verb) != Q_OK) {
+        return Q_EINVAL;
+    }
     bool stays[CLUSTER_NODES_MAX] = {false};
     for (size_t i = 0; i < change->map->node_count; i++) {
         const struct cluster_node *other = &change->map->nodes[i];
@@ -473,7 +483,7 @@ static bool has_normal_cell(const struct cluster_map *map,
 }
 
 /* The cluster loses a process if the process's last normal cell is replaced by a cell of a process
- * that is already counted. */
+ * that is already counted. A zone loses one if the replacement is in another zone. */
 static int check_processes_left(struct change *change,
                                 const struct cluster_node *old,
                                 const struct cluster_node *replacer)
@@ -481,7 +491,9 @@ static int check_processes_left(struct change *change,
     const bool is_one_less = old->first_cell != 0 && old->state == CLUSTER_NODE_NORMAL &&
                              !has_normal_cell(change->map, old, old) &&
                              has_normal_cell(change->map, replacer, old);
-    return is_one_less ? check_enough(change, old, "replaced by that cell") : Q_OK;
+    return is_one_less
+               ? check_enough(change, old, "replaced by that cell")
+               : change_check_zones_left(change, old, replacer, "replaced from outside its zone");
 }
 
 /* Replacing a first cell replaces its whole process, so the other cells become removing. */

@@ -76,6 +76,28 @@ void successor_note_drained(struct cluster_map *map,
  * over from it. */
 void successor_advance(struct cluster_map *map, keyspace_id id);
 
+/* change_zones.c: the rule of --span-zones. Each check returns Q_OK, or Q_EINVAL with a refusal. */
+
+/* Checks the command's keyspace settings. `self` is KEYSPACE_NONE for a new keyspace. */
+int change_check_span_zones(struct change *change, keyspace_id self);
+/* Checks that the live nodes can hold new shards of the keyspace. `is_dead` is indexed like
+ * map->nodes. */
+int change_check_live_zones(struct change *change,
+                            const struct cluster_keyspace *keyspace,
+                            const bool *is_dead);
+/* Checks that the zones keep enough nodes if `node` leaves, and `heir` (may be NULL) takes its
+ * place. `verb` completes "node N cannot be". */
+int change_check_zones_left(struct change *change,
+                            const struct cluster_node *node,
+                            const struct cluster_node *heir,
+                            const char *verb);
+/* Checks that `node` may change to the command's zone. */
+int change_check_new_zone(struct change *change, const struct cluster_node *node);
+/* Call when node `id` has changed its zone. The leaders of its groups must report again. */
+void change_note_new_zone(struct cluster_map *map, node_id id);
+/* Call when keyspace `id` has got or lost the rule, or was created or dropped with it. */
+void change_note_span_zones(struct cluster_map *map, keyspace_id id);
+
 int change_join(struct change *change);
 int change_update(struct change *change);
 int change_state(struct change *change);

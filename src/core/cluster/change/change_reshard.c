@@ -165,6 +165,9 @@ static int begin_reshard(struct change *change, struct cluster_keyspace *keyspac
                              "too few nodes are alive for the replicas of new shards: bring the "
                              "others back first");
     }
+    if (after > before && change_check_live_zones(change, keyspace, is_dead) != Q_OK) {
+        return Q_EINVAL;
+    }
     keyspace->changed = change_begin(change, keyspace->id);
     keyspace->is_provisional = false;
     keyspace->reshard = keyspace->changed;

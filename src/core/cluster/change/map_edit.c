@@ -2,6 +2,7 @@
 
 #include "base/check.h"
 #include "core/cluster/planner/spread.h"
+#include "core/cluster/zones.h"
 
 /* An array of items that begin with a 32-bit id and are sorted by it. */
 struct items {
@@ -178,6 +179,7 @@ void map_edit_add_shards(struct cluster_map *map,
     struct spread spread;
     spread_init(&spread, map, is_dead, NULL);
     spread_count(&spread, keyspace->id);
+    spread.zone_limit = keyspace->must_span_zones ? wanted / 2 : 0;
     for (size_t i = first; i < end; i++) {
         struct cluster_shard *shard = &map->shards[map->shard_count++];
         *shard = (struct cluster_shard){.group = map->next_group++,
@@ -189,6 +191,7 @@ void map_edit_add_shards(struct cluster_map *map,
         Q_CHECK(shard->replicas.count > 0);
         shard->target = shard->replicas;
         shard->first = shard->replicas;
+        shard->spans_zones = zones_rule_binds(map, shard); /* It has no earlier entries. */
     }
 }
 

@@ -40,6 +40,23 @@ size_t planner_replicas(const struct planner *planner, const struct cluster_shar
                : shard->replicas.count;
 }
 
+size_t planner_zone_limit(const struct planner *planner,
+                          const struct cluster_shard *shard,
+                          size_t wanted)
+{
+    const bool has_limit = zones_rule_is_required(planner->map, shard) &&
+                           (zone_sizes_fit(&planner->zones, wanted) ||
+                            zones_are_spanned(planner->map, &shard->replicas));
+    return has_limit ? wanted / 2 : 0;
+}
+
+bool planner_breaks_span(const struct planner *planner,
+                         const struct cluster_shard *shard,
+                         const struct cluster_members *members)
+{
+    return zones_rule_binds(planner->map, shard) && !zones_are_spanned(planner->map, members);
+}
+
 /* Counts a move for each node that is in only one of the two sets. */
 static void count_moves(struct planner *planner,
                         const struct cluster_members *a,
@@ -100,9 +117,7 @@ static size_t count_staying(const struct cluster_map *map)
 {
     bool stays[CLUSTER_NODES_MAX] = {false};
     for (size_t i = 0; i < map->node_count; i++) {
-        const struct cluster_node *node = &map->nodes[i];
-        stays[i] = node->state == CLUSTER_NODE_NORMAL ||
-                   (node->state == CLUSTER_NODE_JOINING && node->replaces != NODE_NONE);
+        stays[i] = cluster_node_stays(&map->nodes[i]);
     }
     const size_t count = cluster_count_processes(map, stays);
     return count > 0 ? count : 1;
@@ -120,6 +135,7 @@ static void begin_plan(struct planner *planner)
         is_given_up[i] = view->replace_after_ms > 0 && view->silent_ms[i] >= view->replace_after_ms;
     }
     planner->size = count_staying(map);
+    zone_sizes_count_staying(map, &planner->zones);
     spread_init(&planner->spread, map, planner->is_silent, is_given_up);
     spread_count(&planner->spread, KEYSPACE_NONE);
     planner->has_suspect = false;

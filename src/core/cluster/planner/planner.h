@@ -20,6 +20,10 @@
  * dead voters are replaced one at a time, if a live node is available; the group's leader first
  * adds the new node as a learner.
  *
+ * A group with --span-zones (core/cluster/zones.h) gets at most half of its replicas in one zone,
+ * which may give group 0 an even number of voters. Once it spans zones, it changes as many replicas
+ * at a time as it takes to keep that, or waits.
+ *
  * No step lowers fault tolerance: a replica goes only to a node that answers, a group that shrinks
  * drops its silent members first, and a replacement does not change the size of the cluster.
  *

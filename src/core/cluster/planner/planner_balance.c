@@ -262,17 +262,14 @@ static void try_receivers(const struct planner *planner,
         move.gain = affinity_gain(affinity, &move.replica, i);
         move.excess = affinity_excess(affinity, &move.replica, i);
         move.load = node->load;
-        if (is_better_move(&move, best) &&
-            !cluster_members_have_process(planner->map, &others, planner->map->nodes[i].id) &&
+        if (is_better_move(&move, best) && planner_may_join(planner, &others, i) &&
             spread_in_zone(&planner->spread, &others, node->zone) < zone_max) {
             *best = move;
         }
     }
 }
 
-static struct move find_move(const struct planner *planner,
-                             const struct affinity *affinity,
-                             size_t from)
+static struct move find_move(struct planner *planner, const struct affinity *affinity, size_t from)
 {
     const struct cluster_map *map = planner->map;
     struct move best = {0};
@@ -281,6 +278,7 @@ static struct move find_move(const struct planner *planner,
         if (planner->is_settled[i] && cluster_members_have(&shard->replicas, map->nodes[from].id) &&
             planner_may_place(planner, shard) && !planner_is_ranked(planner, shard) &&
             !planner_is_stalled(planner, shard)) {
+            planner->spread.zone_limit = planner_zone_limit(planner, shard, shard->replicas.count);
             try_receivers(planner, affinity, shard, from, &best);
         }
     }

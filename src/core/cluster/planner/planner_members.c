@@ -1,6 +1,7 @@
 /* The planner's queries about a group's members: which are alive, and which node replaces which. */
 #include "core/cluster/epoch.h"
 #include "core/cluster/planner/planner_private.h"
+#include "core/cluster/processes.h"
 
 size_t planner_place(const struct planner *planner,
                      const struct cluster_members *members,
@@ -17,15 +18,31 @@ void planner_drop_member(struct cluster_members *members, size_t at)
     members->nodes[members->count] = NODE_NONE;
 }
 
+/* The number of members that are up beyond a majority. Negative without a majority. */
+static int count_spare(const struct planner *planner,
+                       const struct cluster_members *members,
+                       const bool *is_down)
+{
+    int up = 0;
+    for (size_t i = 0; i < members->count; i++) {
+        up += !is_down[planner_place(planner, members, i)];
+    }
+    return up - (members->count / 2 + 1);
+}
+
 bool planner_has_majority(const struct planner *planner,
                           const struct cluster_members *members,
                           const bool *is_down)
 {
-    size_t up = 0;
-    for (size_t i = 0; i < members->count; i++) {
-        up += !is_down[planner_place(planner, members, i)];
-    }
-    return 2 * up > members->count;
+    return count_spare(planner, members, is_down) >= 0;
+}
+
+bool planner_weakens(const struct planner *planner,
+                     const struct cluster_members *from,
+                     const struct cluster_members *to)
+{
+    const int spare = count_spare(planner, to, planner->is_silent);
+    return spare < count_spare(planner, from, planner->is_silent) && spare < (to->count - 1) / 2;
 }
 
 size_t planner_replacer(const struct planner *planner, node_id old)
@@ -56,6 +73,16 @@ size_t planner_replacer(const struct planner *planner, node_id old)
         old = map->nodes[place].id;
     }
     return SPREAD_NOBODY;
+}
+
+bool planner_may_join(const struct planner *planner,
+                      const struct cluster_members *others,
+                      size_t place)
+{
+    const struct spread *spread = &planner->spread;
+    return !cluster_members_have_process(planner->map, others, planner->map->nodes[place].id) &&
+           spread_has_room(spread, place,
+                           spread_in_zone(spread, others, spread->nodes[place].zone));
 }
 
 bool planner_is_stalled(const struct planner *planner, const struct cluster_shard *shard)

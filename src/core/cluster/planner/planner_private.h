@@ -5,6 +5,7 @@
 
 #include "core/cluster/planner/planner.h"
 #include "core/cluster/planner/spread.h"
+#include "core/cluster/zones.h"
 
 /* The number of replicas that a node holds in an even distribution. `most` is `least` + 1 if the
  * division has a remainder. */
@@ -21,6 +22,7 @@ struct planner {
     struct spread spread; /* Loads, including the moves planned so far. */
     /* Processes that stay in the cluster: those with a normal node or a joining replacement. */
     size_t size;
+    struct zone_sizes zones;           /* The same processes, by zone. */
     bool is_dead[CLUSTER_NODES_MAX];   /* By place: silent for dead_after_ms, or lost. */
     bool is_silent[CLUSTER_NODES_MAX]; /* Dead or unresponsive. */
     /* A node that may hold replicas is unresponsive and not dead yet. Optional moves wait. */
@@ -46,6 +48,15 @@ bool planner_may_place(const struct planner *planner, const struct cluster_shard
 size_t planner_replication(const struct planner *planner, const struct cluster_keyspace *keyspace);
 /* The number of replicas that the shard should have. */
 size_t planner_replicas(const struct planner *planner, const struct cluster_shard *shard);
+/* The spread.zone_limit for a group that should have `wanted` replicas. It is 0 without
+ * --span-zones, and also while the group neither spans zones nor has the nodes to do so. */
+size_t planner_zone_limit(const struct planner *planner,
+                          const struct cluster_shard *shard,
+                          size_t wanted);
+/* Whether the map would refuse `members` as the shard's target, because of --span-zones. */
+bool planner_breaks_span(const struct planner *planner,
+                         const struct cluster_shard *shard,
+                         const struct cluster_members *members);
 /* Whether the shard's list of abandoned nodes lacks room for a move to `members`. The target must
  * then first be reset to the current replicas, because the list is emptied when the shard is
  * reported as placed. Never true of a settled shard. */
@@ -69,9 +80,19 @@ void planner_drop_member(struct cluster_members *members, size_t at);
 bool planner_has_majority(const struct planner *planner,
                           const struct cluster_members *members,
                           const bool *is_down);
+/* Whether `to` would tolerate fewer further failures than `from`, and fewer than its size allows.
+ */
+bool planner_weakens(const struct planner *planner,
+                     const struct cluster_members *from,
+                     const struct cluster_members *to);
 /* Returns the place of the node that takes over from `old`, following a chain of replacements to
  * its end, or SPREAD_NOBODY. */
 size_t planner_replacer(const struct planner *planner, node_id old);
+/* Whether the node at `place` may join `others`: its process is not among them, and its zone has
+ * room. */
+bool planner_may_join(const struct planner *planner,
+                      const struct cluster_members *others,
+                      size_t place);
 /* Whether the shard cannot move until a silent replica returns or is removed. */
 bool planner_is_stalled(const struct planner *planner, const struct cluster_shard *shard);
 /* Whether the target must be given up: a node that it adds has died or is leaving, or it would cost

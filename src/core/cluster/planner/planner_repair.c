@@ -27,13 +27,15 @@ static uint64_t surplus_of(const struct planner *planner,
     const struct planner_view *view = planner->view;
     const bool is_lagging =
         view->is_lagging != NULL && view->is_lagging(view->context, shard, members->nodes[at]);
-    return (uint64_t)!node->may_keep << (drops_leavers_first ? 62 : 60) |
+    return (uint64_t)spread_is_over_limit(&planner->spread, members, place) << 63 |
+           (uint64_t)!node->may_keep << (drops_leavers_first ? 62 : 60) |
            (uint64_t)planner->is_silent[place] << 61 | crowd << 40 |
            (uint64_t)view->is_disk_low[place] << 39 | (uint64_t)is_lagging << 38 | excess;
 }
 
 /* Chooses the member that the shard needs least: a silent or leaving one, or else, in the most
- * crowded zone, a node with a low disk, a lagging replica or the highest load. */
+ * crowded zone, a node with a low disk, a lagging replica or the highest load. With --span-zones,
+ * the choice is among the members of zones that have too many. */
 static size_t choose_surplus_member(const struct planner *planner,
                                     const struct cluster_shard *shard,
                                     const struct cluster_members *members,
@@ -56,9 +58,11 @@ static size_t find_crowded_member(const struct planner *planner, const struct re
     const struct cluster_members *members = &repair->members;
     size_t worst = members->count;
     for (size_t i = 0; i < members->count; i++) {
-        const struct spread_node *node = &planner->spread.nodes[planner_place(planner, members, i)];
+        const size_t place = planner_place(planner, members, i);
+        const struct spread_node *node = &planner->spread.nodes[place];
         if (spread_in_zone(&planner->spread, members, node->zone) <=
-            planner->zone_max[repair->wanted]) {
+                planner->zone_max[repair->wanted] &&
+            !spread_is_over_limit(&planner->spread, members, place)) {
             continue;
         }
         if (worst == members->count ||
@@ -88,6 +92,11 @@ static bool add_replicas(struct planner *planner, struct repair *repair)
             break; /* No node is left, or the remaining ones are busy. */
         }
         spread_add(&planner->spread, &members, place);
+    }
+    while (members.count > repair->members.count &&
+           planner_breaks_span(planner, repair->shard, &members)) {
+        spread_remove(&planner->spread, &members,
+                      planner_place(planner, &members, members.count - 1u));
     }
     const bool grew = members.count > repair->members.count;
     repair->members = members;
@@ -128,10 +137,9 @@ static size_t heir_of(const struct planner *planner,
     if (place == SPREAD_NOBODY || planner->map->nodes[place].state == CLUSTER_NODE_JOINING) {
         return place;
     }
-    const bool is_fit =
-        planner->spread.nodes[place].may_keep &&
-        !(planner->is_dead[place] && planner_may_place(planner, repair->shard)) &&
-        !cluster_members_have_process(planner->map, others, planner->map->nodes[place].id);
+    const bool is_fit = planner->spread.nodes[place].may_keep &&
+                        !(planner->is_dead[place] && planner_may_place(planner, repair->shard)) &&
+                        planner_may_join(planner, others, place);
     return is_fit ? place : SPREAD_NOBODY;
 }
 
@@ -251,6 +259,23 @@ static void recount_loads(struct planner *planner,
     }
 }
 
+/* Extends a step that would give one zone the majority, such as from four replicas in two zones to
+ * three. Returns false if it has to wait, also if the zones would make it keep a silent replica at
+ * the cost of fault tolerance. */
+static bool keep_zones_spanned(struct planner *planner, struct repair *repair)
+{
+    const struct cluster_members *members = &repair->members;
+    while (planner_breaks_span(planner, repair->shard, members)) {
+        const size_t at = choose_surplus_member(planner, repair->shard, members, false);
+        if (!spread_is_over_limit(&planner->spread, members, planner_place(planner, members, at)) ||
+            !replace_member(planner, repair, at)) {
+            return false;
+        }
+    }
+    return planner->spread.zone_limit == 0 ||
+           !planner_weakens(planner, &repair->shard->replicas, members);
+}
+
 /* Plans the shard's next members, starting from its replicas. Returns false, leaving them
  * unchanged, if no step is needed or none could finish. */
 static bool plan_step(struct planner *planner, struct repair *repair)
@@ -260,14 +285,15 @@ static bool plan_step(struct planner *planner, struct repair *repair)
         !next_step(planner, repair)) {
         return false;
     }
-    while (!can_end(planner, shard, &repair->members)) {
-        if (!swap_leaver(planner, repair, true)) {
-            recount_loads(planner, &repair->members, &shard->replicas);
-            repair->members = shard->replicas;
-            return false;
-        }
+    bool is_possible = keep_zones_spanned(planner, repair);
+    while (is_possible && !can_end(planner, shard, &repair->members)) {
+        is_possible = swap_leaver(planner, repair, true);
     }
-    return true;
+    if (!is_possible) {
+        recount_loads(planner, &repair->members, &shard->replicas);
+        repair->members = shard->replicas;
+    }
+    return is_possible;
 }
 
 /* Plans a target without the dead leaving nodes, in one step. No live majority of the replicas is
@@ -278,13 +304,15 @@ static bool drop_dead_leavers(struct planner *planner, struct repair *repair)
     if (repair->members.count > repair->wanted) {
         (void)remove_replicas(planner, repair);
     }
-    while (planner_has_dead_leaver(planner, &repair->members)) {
-        if (!swap_leaver(planner, repair, true)) {
-            recount_loads(planner, &repair->members, &repair->shard->target);
-            return false;
-        }
+    bool is_possible = true;
+    while (is_possible && planner_has_dead_leaver(planner, &repair->members)) {
+        is_possible = swap_leaver(planner, repair, true);
     }
-    return true;
+    is_possible = is_possible && keep_zones_spanned(planner, repair);
+    if (!is_possible) {
+        recount_loads(planner, &repair->members, &repair->shard->target);
+    }
+    return is_possible;
 }
 
 /* A node that a dialect's client has removed stays out of its leaderless shard when the rest of
@@ -322,6 +350,7 @@ static void repair_shard(struct planner *planner, size_t at)
         (planner_target_is_lost(planner, shard) || !can_end(planner, shard, &shard->target));
     struct repair repair = {
         .shard = shard, .wanted = planner_replicas(planner, shard), .members = shard->replicas};
+    planner->spread.zone_limit = planner_zone_limit(planner, shard, repair.wanted);
     if (is_lost) {
         /* Plan from the current replicas. */
         recount_loads(planner, &shard->target, &shard->replicas);

@@ -7,8 +7,8 @@ enum reason {
     TO_REPLACE /* Leaving voters go first, then dead ones. */
 };
 
-/* Scores a voter; the lowest score is dropped first. Ties go against a voter in a crowded zone,
- * then against the largest id. */
+/* Scores a voter; the lowest score is dropped first. With --span-zones, that is one in a zone that
+ * has too many. Ties go against a voter in a crowded zone, then against the largest id. */
 static uint64_t worth_of(const struct planner *planner,
                          const struct cluster_members *voters,
                          size_t at,
@@ -19,8 +19,9 @@ static uint64_t worth_of(const struct planner *planner,
     const uint64_t answers = !planner->is_silent[place];
     const uint64_t alone =
         CLUSTER_REPLICAS_MAX - spread_in_zone(&planner->spread, voters, node->zone);
-    return answers << (reason == TO_SHRINK ? 63 : 60) | (uint64_t)node->may_keep << 62 |
-           (uint64_t)!planner->is_dead[place] << 61 | alone << 40 |
+    return (uint64_t)!spread_is_over_limit(&planner->spread, voters, place) << 63 |
+           answers << (reason == TO_SHRINK ? 62 : 59) | (uint64_t)node->may_keep << 61 |
+           (uint64_t)!planner->is_dead[place] << 60 | alone << 40 |
            (UINT32_MAX - voters->nodes[at]);
 }
 
@@ -43,7 +44,7 @@ static bool add_voter(const struct planner *planner,
 {
     size_t place = instead == NODE_NONE ? SPREAD_NOBODY : planner_replacer(planner, instead);
     if (place == SPREAD_NOBODY || !planner->spread.nodes[place].may_take ||
-        cluster_members_have_process(planner->map, voters, planner->map->nodes[place].id)) {
+        !planner_may_join(planner, voters, place)) {
         place = spread_choose(&planner->spread, voters);
     }
     if (place == SPREAD_NOBODY) {
@@ -83,22 +84,27 @@ static bool remove_voters(const struct planner *planner, struct cluster_members 
     return voters->count < before;
 }
 
-static bool replace_one(const struct planner *planner, struct cluster_members *voters)
+/* Replaces the voter at index `at` if it is dead or leaving. On failure `voters` may lack it. */
+static bool replace_voter(const struct planner *planner, struct cluster_members *voters, size_t at)
 {
-    const size_t least = least_worth(planner, voters, TO_REPLACE);
-    const size_t place = planner_place(planner, voters, least);
+    const size_t place = planner_place(planner, voters, at);
     if (planner->spread.nodes[place].may_keep && !planner->is_dead[place]) {
         return false;
     }
-    const node_id old = voters->nodes[least];
-    planner_drop_member(voters, least);
+    const node_id old = voters->nodes[at];
+    planner_drop_member(voters, at);
     struct cluster_members others = *voters;
     others.nodes[others.count++] = old; /* Keeps `old` from being chosen again. */
-    if (!add_voter(planner, &others, old)) {
+    if (planner->spread.zone_limit > 0 || !add_voter(planner, &others, old)) {
         return add_voter(planner, voters, old); /* Allow another cell of the same process. */
     }
     voters->nodes[voters->count++] = others.nodes[others.count - 1];
     return true;
+}
+
+static bool replace_one(const struct planner *planner, struct cluster_members *voters)
+{
+    return replace_voter(planner, voters, least_worth(planner, voters, TO_REPLACE));
 }
 
 /* Moves a vote to a zone that has at least two voters fewer. The founders become voters before
@@ -131,19 +137,81 @@ static bool drop_dead_leavers(const struct planner *planner, struct cluster_memb
     return true;
 }
 
+/* Plans `count` voters that span zones, in one step, and keeps as many present ones as it can.
+ * Returns false if too few nodes are alive for that. */
+static bool span_zones(struct planner *planner, size_t count, struct cluster_members *out_voters)
+{
+    if (count < 2 || !zones_rule_is_required(planner->map, &planner->map->root)) {
+        return false;
+    }
+    planner->spread.zone_limit = count / 2;
+    struct cluster_members voters = planner->map->root.replicas;
+    while (voters.count > 0) {
+        const size_t least = least_worth(planner, &voters, TO_SHRINK);
+        if (voters.count <= count &&
+            !spread_is_over_limit(&planner->spread, &voters,
+                                  planner_place(planner, &voters, least))) {
+            break;
+        }
+        planner_drop_member(&voters, least);
+    }
+    bool has_grown = true;
+    while (voters.count < count && has_grown) {
+        has_grown = add_voter(planner, &voters, NODE_NONE);
+    }
+    /* A voter that its zone cannot replace must not hold up the others. */
+    for (size_t i = voters.count; i-- > 0;) {
+        struct cluster_members trial = voters;
+        if (replace_voter(planner, &trial, i)) {
+            voters = trial;
+        }
+    }
+    const bool is_found = has_grown && planner_has_majority(planner, &voters, planner->is_silent) &&
+                          !planner_weakens(planner, &planner->map->root.replicas, &voters);
+    if (is_found && cluster_members_same(&voters, &planner->map->root.replicas)) {
+        (void)even_out_zones(planner, &voters);
+    }
+    planner->spread.zone_limit = 0;
+    if (is_found) {
+        *out_voters = voters;
+    }
+    return is_found;
+}
+
+/* Plans the voters by the rule of --span-zones. Returns false if the usual rules apply: also while
+ * group 0 neither spans zones nor can do so. */
+static bool follow_zones(struct planner *planner, struct cluster_members *voters)
+{
+    const struct cluster_map *map = planner->map;
+    if (span_zones(planner, zones_voters_wanted(map, planner->size), voters)) {
+        return true;
+    }
+    if (!zones_rule_binds(map, &map->root)) {
+        return false;
+    }
+    (void)span_zones(planner, voters->count, voters); /* Else the voters stay. */
+    return true;
+}
+
 void planner_vote(struct planner *planner)
 {
     const struct cluster_shard *root = &planner->map->root;
     const bool is_lost = planner_target_is_lost(planner, root);
     struct cluster_members voters = root->replicas;
     if (cluster_shard_is_moving(root) && !is_lost) {
-        if (planner_cannot_reach(planner, root) && drop_dead_leavers(planner, &voters)) {
+        if (planner_cannot_reach(planner, root) &&
+            (follow_zones(planner, &voters) ? !planner_has_dead_leaver(planner, &voters)
+                                            : drop_dead_leavers(planner, &voters))) {
             planner_propose(planner, root, &voters);
         }
         return;
     }
-    if (add_voters(planner, &voters) || remove_voters(planner, &voters) ||
-        replace_one(planner, &voters)) {
+    if (follow_zones(planner, &voters)) {
+        if (is_lost || !cluster_members_same(&voters, &root->replicas)) {
+            planner_propose(planner, root, &voters);
+        }
+    } else if (add_voters(planner, &voters) || remove_voters(planner, &voters) ||
+               replace_one(planner, &voters)) {
         planner_propose(planner, root, &voters);
     } else if (is_lost) {
         planner_propose(planner, root, &root->replicas); /* Cancel the move. */

@@ -66,6 +66,21 @@ size_t spread_in_zone(const struct spread *spread,
     return count;
 }
 
+bool spread_has_room(const struct spread *spread, size_t place, size_t others)
+{
+    return spread->zone_limit == 0 ||
+           (others < spread->zone_limit && spread->map->nodes[place].zone.text[0] != '\0');
+}
+
+bool spread_is_over_limit(const struct spread *spread,
+                          const struct cluster_members *members,
+                          size_t place)
+{
+    return spread->zone_limit > 0 &&
+           !spread_has_room(spread, place,
+                            spread_in_zone(spread, members, spread->nodes[place].zone) - 1);
+}
+
 /* A node's position in the round-robin order; 0 = next. */
 static size_t turns_until(const struct spread *spread, size_t place)
 {
@@ -101,6 +116,7 @@ size_t spread_choose(const struct spread *spread, const struct cluster_members *
             may_take = may_take && spread->nodes[places[j]].process != spread->nodes[i].process;
             in_zone += spread->nodes[places[j]].zone == spread->nodes[i].zone;
         }
+        may_take = may_take && spread_has_room(spread, i, in_zone);
         if (may_take && (best == SPREAD_NOBODY || in_zone < best_in_zone ||
                          (in_zone == best_in_zone && is_better(spread, i, best)))) {
             best = i;

@@ -31,6 +31,9 @@ struct spread {
     const struct cluster_map *map; /* Borrowed. */
     keyspace_id keyspace;          /* The keyspace that keyspace_load counts. */
     size_t last; /* Place of the node chosen last; initially the map's last node. */
+    /* If not 0, only nodes with a zone are chosen, and a zone gets at most this many replicas of a
+     * shard (core/cluster/zones.h). */
+    size_t zone_limit;
     struct spread_node nodes[CLUSTER_NODES_MAX]; /* By place in the map. */
 };
 
@@ -61,6 +64,12 @@ void spread_fill(struct spread *spread, size_t wanted, struct cluster_members *o
 size_t spread_in_zone(const struct spread *spread,
                       const struct cluster_members *members,
                       uint16_t zone);
+/* Whether zone_limit lets the node at `place` have a replica beside `others` in its zone. */
+bool spread_has_room(const struct spread *spread, size_t place, size_t others);
+/* Whether the member at `place` is in breach of zone_limit. */
+bool spread_is_over_limit(const struct spread *spread,
+                          const struct cluster_members *members,
+                          size_t place);
 /* Returns the place of node `id`, which must be in the map. */
 size_t spread_place(const struct spread *spread, node_id id);
 

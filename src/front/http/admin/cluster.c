@@ -235,6 +235,7 @@ static bool cluster_supports(struct http_session *http, const struct http_keyspa
         {wanted->has_script_numbers, CLUSTER_VERSION_5, "script_numbers", "script_numbers needs"},
         {said->eviction != EVICTION_NONE, CLUSTER_VERSION_6, "eviction",
          "an eviction policy needs"},
+        {said->must_span_zones, CLUSTER_VERSION_7, "span_zones", "span_zones needs"},
         {said->quota > 0, CLUSTER_VERSION_2, "quota", "a quota needs"},
         {said->placement == CLUSTER_PLACEMENT_RENDEZVOUS, CLUSTER_VERSION_2, "placement",
          "placement rendezvous needs"},

@@ -195,6 +195,9 @@ json_t *http_keyspace_json(const struct control *control,
     if (keyspace->leader_zone.text[0] != '\0') {
         (void)json_object_set_new(json, "leader_zone", json_string(keyspace->leader_zone.text));
     }
+    if (keyspace->must_span_zones) {
+        (void)json_object_set_new(json, "span_zones", json_true());
+    }
     if (map->cluster_version >= CLUSTER_VERSION_5) {
         (void)json_object_set_new(
             json, "script_numbers",

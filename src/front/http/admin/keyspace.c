@@ -107,6 +107,14 @@ static bool take_leader_zone(const json_t *value, void *out)
             cluster_name_set(&keyspace->said.leader_zone, bytes_of_json(value)) == Q_OK);
 }
 
+static bool take_span_zones(const json_t *value, void *out)
+{
+    struct http_keyspace *keyspace = out;
+    keyspace->has_span_zones = true;
+    keyspace->said.must_span_zones = json_is_true(value);
+    return json_is_boolean(value);
+}
+
 static bool take_order(const json_t *value, void *out)
 {
     struct http_keyspace *keyspace = out;
@@ -274,6 +282,7 @@ static const struct http_field fields[] = {
      "random",
      take_eviction},
     {"leader_zone", "the name of a zone, or null for none", take_leader_zone},
+    {"span_zones", "true or false", take_span_zones},
     {"script_numbers", "\"shortest\" or \"legacy\"", take_script_numbers},
     {"restore_id", "a number from 1 to 2^53 - 1", take_restore_id},
     {"cross_slot", "true: the mark cannot be taken back", take_cross_slot},
@@ -304,7 +313,7 @@ static bool has_other_settings(const struct http_keyspace *wanted)
            wanted->has_virtual_nodes || wanted->has_level || wanted->has_floor ||
            wanted->has_value_size || wanted->has_order || wanted->has_quota ||
            wanted->has_cross_shard || wanted->has_leader_zone || wanted->has_script_numbers ||
-           wanted->has_eviction || wanted->said.restore_id != 0;
+           wanted->has_eviction || wanted->has_span_zones || wanted->said.restore_id != 0;
 }
 
 bool http_keyspace_read(struct bytes body,
@@ -416,6 +425,7 @@ void http_keyspace_create(const struct http_keyspace *wanted,
                                    : (uint32_t)(is_raft ? VALUE_SIZE_MAX : VALUE_SIZE_DEFAULT);
     keyspace->refuses_cross_shard = said->refuses_cross_shard;
     keyspace->leader_zone = said->leader_zone;
+    keyspace->must_span_zones = said->must_span_zones;
     keyspace->quota = said->quota;
     keyspace->eviction = said->eviction;
     keyspace->prefixes = said->prefixes;
@@ -448,6 +458,8 @@ void http_keyspace_alter(const struct http_keyspace *wanted,
     keyspace->refuses_cross_shard =
         wanted->has_cross_shard ? said->refuses_cross_shard : present->refuses_cross_shard;
     keyspace->leader_zone = wanted->has_leader_zone ? said->leader_zone : present->leader_zone;
+    keyspace->must_span_zones =
+        wanted->has_span_zones ? said->must_span_zones : present->must_span_zones;
     keyspace->has_legacy_numbers =
         wanted->has_script_numbers ? said->has_legacy_numbers : present->has_legacy_numbers;
     keyspace->quota = wanted->has_quota ? said->quota : present->quota;

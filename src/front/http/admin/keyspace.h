@@ -26,6 +26,7 @@ struct http_keyspace {
     bool has_quota;
     bool has_eviction;
     bool has_leader_zone;
+    bool has_span_zones;
     bool has_script_numbers;
     bool has_cross_shard;
     bool has_prefixes;

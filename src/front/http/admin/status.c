@@ -9,6 +9,7 @@
 #include "front/stats/eviction_report.h"
 #include "front/stats/hit_report.h"
 #include "front/stats/lagging_replicas.h"
+#include "front/stats/zone_report.h"
 #include "node/background/preload.h"
 #include "node/control/health/availability.h"
 #include "node/control/health/move_progress.h"
@@ -649,6 +650,7 @@ void http_status_print(struct buf *out, const struct front *front)
     (void)json_object_set_new(root, "map_version", http_json_of_count(version));
     (void)json_object_set_new(root, "map_group", map_group);
     (void)json_object_set_new(root, "may_fail", json_integer(overview.tolerance.may_fail));
+    zone_report_add_json(root, front->node);
     (void)json_object_set_new(root, "refills", lagging_replicas_json(front->node));
     (void)json_object_set_new(root, "moves", make_moves(&overview));
     (void)json_object_set_new(root, "leaderless", make_copies(front->node->leaderless));

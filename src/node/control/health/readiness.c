@@ -1,6 +1,7 @@
 #include "node/control/health/readiness.h"
 
 #include "core/cluster/processes.h"
+#include "core/cluster/zones.h"
 #include "node/context/context.h"
 #include "node/control/health/availability.h"
 #include "node/control/health/local_status.h"
@@ -103,7 +104,7 @@ static bool is_short(const struct cluster_map *map,
                      size_t normal)
 {
     if (shard->group == CLUSTER_GROUP_ROOT) {
-        const size_t wanted = cluster_voters_wanted(normal);
+        const size_t wanted = zones_voters_wanted(map, normal);
         return shard->replicas.count < wanted || shard->target.count < wanted;
     }
     const struct cluster_keyspace *keyspace = cluster_map_keyspace(map, shard->keyspace);

@@ -2,6 +2,7 @@
 
 #include "base/err.h"
 #include "base/os/log.h"
+#include "core/cluster/zones.h"
 #include "node/context/context.h"
 #include "node/control/health/replica_health.h"
 #include "node/control/state.h"
@@ -88,6 +89,30 @@ static void extend_turn(struct demotion *demotion, const struct replica *leader)
     demotion->turn_until_ms = ctx->now_ms + (uint64_t)TURN_TIMEOUTS * ctx->options.election_max_ms;
 }
 
+/* Whether --span-zones forbids the next voters. The asking node then keeps its replica. */
+static bool breaks_span(struct demotion *demotion,
+                        const struct replica *leader,
+                        const struct cluster_shard *shard,
+                        const struct raft_configuration *next)
+{
+    const struct cluster_map *map = leader->ctx->view.map;
+    struct cluster_members voters = {.count = next->voter_count};
+    memcpy(voters.nodes, next->voters, next->voter_count * sizeof voters.nodes[0]);
+    if (!zones_rule_is_required(map, shard) || !zones_are_spanned(map, &shard->target) ||
+        zones_are_spanned(map, &voters)) {
+        return false;
+    }
+    if (demotion->refused_term != leader->raft.hard.term) {
+        demotion->refused_term = leader->raft.hard.term;
+        log_event(LOG_WARN, "demotion_refused",
+                  "group=%u replica=%u reason=\"without it one zone would have the majority, which "
+                  "--span-zones forbids: free space on that node, or replace it\"",
+                  leader->group, demotion->node);
+    }
+    demotion->node = NODE_NONE;
+    return true;
+}
+
 /* Makes the asking node the only learner. Another replica that is a learner votes again. */
 static bool demote_replica(struct demotion *demotion,
                            struct replica *leader,
@@ -105,7 +130,8 @@ static bool demote_replica(struct demotion *demotion,
         }
     }
     raft_index index = 0;
-    if (replica_change_members(leader, &next, &index) != Q_OK) {
+    if (breaks_span(demotion, leader, shard, &next) ||
+        replica_change_members(leader, &next, &index) != Q_OK) {
         return false;
     }
     extend_turn(demotion, leader);

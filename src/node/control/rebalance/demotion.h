@@ -22,6 +22,7 @@ struct demotion {
     uint32_t repeats;         /* How often the grant with that entry was repeated. */
     raft_term turn_term;      /* The term in which `turn_until_ms` was set. */
     uint64_t turn_until_ms;   /* No voter takes the learner's place before this time. */
+    raft_term refused_term;   /* The last term in which a refusal for --span-zones was logged. */
 };
 
 /* Notes a request, unless another is pending or it cannot be met. */

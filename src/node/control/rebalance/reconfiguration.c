@@ -5,6 +5,7 @@
 #include "base/mark.h"
 #include "base/os/heap.h"
 #include "base/os/log.h"
+#include "core/cluster/zones.h"
 #include "db/reply.h"
 #include "node/context/context.h"
 #include "node/control/health/lag.h"
@@ -434,11 +435,18 @@ static bool may_act(const struct replica *replica)
            !snapshot_is_installing(replica) && !replica->fence.is_up;
 }
 
-/* Whether the group is moving, has a pending demotion, or differs from the map's target. */
+/* Whether the map waits for a PLACED report of the shard. */
+static bool owes_report(const struct replica *replica, const struct cluster_shard *shard)
+{
+    return cluster_shard_is_moving(shard) ||
+           zones_rule_awaits_report(replica->ctx->view.map, shard);
+}
+
+/* Whether the group owes a report, has a pending demotion, or differs from the map's target. */
 static bool is_due(const struct replica *replica, const struct cluster_shard *shard)
 {
     const struct raft_configuration wanted = voters_only(&shard->target);
-    return cluster_shard_is_moving(shard) ||
+    return owes_report(replica, shard) ||
            demotion_is_pending(&replica->placing->demotion, replica) ||
            !raft_configuration_equal(&replica->raft.configuration, &wanted);
 }
@@ -473,7 +481,7 @@ static void advance_reconfig(struct control *control, struct replica *replica)
     if (is_settled && demotion_step(&replica->placing->demotion, control, replica)) {
         return;
     }
-    if (is_placed(raft, &wanted) && !cluster_shard_is_moving(shard)) {
+    if (is_placed(raft, &wanted) && !owes_report(replica, shard)) {
         return; /* Only a demotion is pending. */
     }
     if (is_placed(raft, &wanted)) {

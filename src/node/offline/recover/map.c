@@ -184,6 +184,7 @@ static void place_shard(const struct recover_plan *plan,
         shard->replicas = voters_left(plan, group, shard);
         shard->target = shard->replicas;
     }
+    shard->spans_zones = false;
     shard->epoch++;
     shard->changed = version;
 }

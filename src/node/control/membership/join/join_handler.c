@@ -8,6 +8,7 @@
 #include "base/os/log.h"
 #include "core/cluster/epoch.h"
 #include "core/cluster/planner/last_replica.h"
+#include "core/cluster/zones.h"
 #include "db/map_buf.h"
 #include "node/context/context.h"
 #include "node/control/membership/advertise.h"
@@ -482,7 +483,12 @@ static void move_member(struct control *control,
     struct cluster_command command = {
         .kind = CLUSTER_COMMAND_UPDATE, .made_for = member->changed, .node = *member};
     command.node.peer = asked->node.peer;
-    command.node.zone = asked->node.zone;
+    /* --span-zones may refuse or delay the zone, so a new address goes first, by itself. */
+    const struct cluster_map *map = control->ctx->view.map;
+    if (cluster_address_compare(&member->peer, &asked->node.peer) == 0 ||
+        !zones_rule_is_required(map, &map->root)) {
+        command.node.zone = asked->node.zone;
+    }
     propose_change(wish, &command);
 }
 

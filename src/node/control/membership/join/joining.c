@@ -5,6 +5,7 @@
 #include "base/os/heap.h"
 #include "base/os/log.h"
 #include "core/cluster/boot/boot.h"
+#include "core/cluster/zones.h"
 #include "db/map_buf.h"
 #include "node/context/context.h"
 #include "node/control/lifecycle/lifecycle.h"
@@ -240,6 +241,24 @@ void joining_answered(struct control *control, struct reader *r)
     }
     joining->answer = answer;
     joining->answered_at_ms = control->ctx->now_ms;
+}
+
+void joining_refused_as_member(struct control *control, struct reader r)
+{
+    struct node_context *ctx = control->ctx;
+    struct join_answer answer;
+    join_answer_read(&r, &answer);
+    const struct cluster_node *self = cluster_map_node(ctx->view.map, ctx->self);
+    if (r.failed || answer.nonce != ctx->identity.nonce || self == NULL) {
+        return;
+    }
+    struct join_request wish;
+    own_join_request(ctx, &wish);
+    char reason[JOIN_TEXT_MAX];
+    struct text text = text_of(reason, sizeof reason);
+    if (!zones_allow_change(ctx->view.map, self, &wish.node.zone, &text)) {
+        node_fail(ctx, Q_EINVAL, "%s", reason);
+    }
 }
 
 static void send_referral(struct control *control,

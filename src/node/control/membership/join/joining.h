@@ -47,6 +47,9 @@ void joining_stop(struct control *control);
 /* Handle the messages about joining, from any sender. */
 void joining_invited(struct control *control, uint64_t cluster_id, struct reader *r);
 void joining_answered(struct control *control, struct reader *r);
+/* Stops this member if the cluster has refused its new zone because of --span-zones. It would
+ * otherwise go on voting for a zone that it is not in. */
+void joining_refused_as_member(struct control *control, struct reader r);
 /* `cluster_id` is the sender's. With 0, the message is a referral and not an invitation. */
 void joining_asked_who(struct control *control, uint64_t cluster_id, struct reader *r);
 /* This node has started again empty after its removal from that cluster. */
