@@ -2,6 +2,7 @@
 
 #include "base/check.h"
 #include "core/cluster/epoch.h"
+#include "core/cluster/zones.h"
 #include "node/router/map/map_change.h"
 
 #define CHECKER "tolerance"
@@ -57,7 +58,7 @@ static size_t cluster_size(const struct cluster_map *map)
 static void note_asked(struct tolerance *tolerance, const struct cluster_map *map, uint64_t now_ms)
 {
     const size_t size = cluster_size(map);
-    tolerance->asked_at_ms[KEYSPACE_NONE][cluster_voters_wanted(size)] = now_ms;
+    tolerance->asked_at_ms[KEYSPACE_NONE][zones_voters_wanted(map, size)] = now_ms;
     for (size_t i = 0; i < map->keyspace_count; i++) {
         const struct cluster_keyspace *keyspace = &map->keyspaces[i];
         const size_t asked = keyspace->replication == CLUSTER_RF_ALL ? size : keyspace->replication;
@@ -76,6 +77,7 @@ struct step {
     const struct cluster_members *old_target;
     uint64_t since_ms; /* The target was decided after this time. */
     bool is_on_all;
+    bool must_span_zones;
 };
 
 static void check_size(const struct tolerance *tolerance, const struct step *step)
@@ -113,7 +115,12 @@ static void check_live(const struct tolerance *tolerance, const struct step *ste
     }
     const bool is_excused =
         step->is_on_all && target->count < step->from->count && 2 * live_after > target->count;
-    if (live_after < live_before && live_after < target->count && !is_excused) {
+    /* A group that shrinks evenly over its zones may have to give up a live voter, so there the
+     * voters beyond a majority are compared. */
+    const size_t shrinkage = step->must_span_zones && target->count < step->from->count
+                                 ? step->from->count / 2u - target->count / 2u
+                                 : 0;
+    if (live_after + shrinkage < live_before && live_after < target->count && !is_excused) {
         violation_report(tolerance->violation, CHECKER,
                          "group %u is to go from %zu live voters of %u to %zu of %u",
                          step->shard->group, live_before, step->from->count, live_after,
@@ -139,6 +146,7 @@ static void check_shard(const struct tolerance *tolerance,
                               .from = is_successor ? &old->replicas : &shard->replicas,
                               .old_target = &old->target,
                               .since_ms = steady_ms > DECISION_MS ? steady_ms - DECISION_MS : 0,
+                              .must_span_zones = zones_rule_is_required(before, old),
                               .is_on_all =
                                   keyspace != NULL && keyspace->replication == CLUSTER_RF_ALL};
     check_size(tolerance, &step);

@@ -6,6 +6,7 @@
  * - adds no node that is down;
  * - has as many live members as the replica set, or only live ones. A keyspace that is replicated
  *   on all nodes may lose live nodes that the operator removes, as long as a live majority stays.
+ *   A group with --span-zones may lose as many as its majority becomes smaller.
  *
  * The planner decides shortly before its target is committed. So a node counts as up or down only
  * if it was so throughout the window in which the decision can have been made, and the lowest

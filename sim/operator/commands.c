@@ -67,13 +67,13 @@ bool command_set_state(struct session *session, node_id number, enum cluster_nod
 
 /* ---- new machines ---- */
 
-static void set_up(struct session *session,
-                   node_id place,
-                   enum machine_command command,
-                   node_id via)
+static void set_up(
+    struct session *session, node_id place, enum machine_command command, node_id via, node_id old)
 {
     struct fleet *fleet = &session->fleet;
     fleet_wipe(fleet, place);
+    fleet->machines[place].zone =
+        (char)(fleet->zones != NULL ? zone_for_new_machine(session, old) : '\0');
     fleet->machines[place].command = command;
     fleet->machines[place].contact = via;
     session->mend_at_ms[place] = 0;
@@ -90,7 +90,7 @@ bool command_invite(struct session *session, node_id place, node_id old)
         return false;
     }
     fleet_trace(fleet, "operator: machine %u is invited, to replace node %u", place, old);
-    set_up(session, place, MACHINE_AWAITS, NODE_NONE);
+    set_up(session, place, MACHINE_AWAITS, NODE_NONE, old);
     session->is_answered = false;
     session->invitation =
         (struct node_invitation){.replaces = old, .done = on_invited, .owner = session};
@@ -106,7 +106,7 @@ void command_join(struct session *session, node_id place)
     const node_id via = fleet_draw_reachable(&session->fleet);
     if (via != NODE_NONE && place != NODE_NONE) {
         fleet_trace(&session->fleet, "operator: machine %u joins through machine %u", place, via);
-        set_up(session, place, MACHINE_JOINS, via);
+        set_up(session, place, MACHINE_JOINS, via, NODE_NONE);
     }
 }
 

@@ -47,6 +47,7 @@ static void describe_shard(const struct cluster_shard *shard, struct buf *out)
         describe_members(">", &shard->target, out);
     }
     describe_members("/abandoned ", &shard->abandoned, out);
+    buf_append_text(out, shard->spans_zones ? "/spans" : "");
 }
 
 void fleet_describe(const struct fleet *fleet, struct buf *out)
@@ -56,6 +57,7 @@ void fleet_describe(const struct fleet *fleet, struct buf *out)
     for (size_t i = 0; i < map->node_count; i++) {
         const struct cluster_node *node = &map->nodes[i];
         buf_append_format(out, " %u@%u", node->id, fleet_address_of(fleet, node));
+        buf_append_text(out, node->zone.text);
         if (node->state != CLUSTER_NODE_NORMAL) {
             buf_append_format(out, "/%s", cluster_node_state_text(node->state));
         }
@@ -70,8 +72,9 @@ void fleet_describe(const struct fleet *fleet, struct buf *out)
     describe_shard(&map->root, out);
     for (size_t k = 0; k < map->keyspace_count; k++) {
         const struct cluster_keyspace *keyspace = &map->keyspaces[k];
-        buf_append_format(out, "; %s %s rf %u%s", cluster_engine_text(keyspace->engine),
+        buf_append_format(out, "; %s %s rf %u%s%s", cluster_engine_text(keyspace->engine),
                           keyspace->name.text, keyspace->replication,
+                          keyspace->must_span_zones ? " span-zones" : "",
                           keyspace->next_count > 0 ? " resharding" : "");
         for (size_t i = 0; i < map->shard_count; i++) {
             if (map->shards[i].keyspace == keyspace->id) {
@@ -172,6 +175,7 @@ static void set_command_line(struct fleet *fleet, const struct fleet_machine *ma
     struct node_options *options = &fleet->testnet.options;
     *options = fleet->options;
     options->seed = prng_next(&fleet->prng);
+    options->zone[0] = machine->zone;
     options->await_invite = machine->command == MACHINE_AWAITS;
     if (machine->command == MACHINE_JOINS) {
         testnet_address(&fleet->testnet, machine->contact,
@@ -182,11 +186,17 @@ static void set_command_line(struct fleet *fleet, const struct fleet_machine *ma
     }
 }
 
-/* A node that has left the cluster or was abandoned exits. Nothing else may stop one. */
+/* A node that has left the cluster or was abandoned exits. So does one whose new zone is refused,
+ * which gets its former zone back. Nothing else may stop one. */
 static void handle_exit(struct fleet *fleet, node_id place, int result, const char *error)
 {
     fleet_trace(fleet, "machine %u exits: %s", place, error);
-    if (result != Q_EGONE || fleet_is_member(fleet, place)) {
+    struct fleet_machine *machine = &fleet->machines[place];
+    const struct cluster_node *member = cluster_map_node(fleet->map, machine->number);
+    if (fleet->zones != NULL && strstr(error, "cannot change to zone") != NULL) {
+        machine->zone = (char)(member != NULL ? member->zone.text[0] : machine->zone);
+        machine->is_refused = true;
+    } else if (result != Q_EGONE || fleet_is_member(fleet, place)) {
         violation_report(fleet->violation, FLEET_CHECKER, "node %u on machine %u stops: %s",
                          fleet->machines[place].number, place, error);
     }
@@ -222,8 +232,16 @@ void fleet_start(struct fleet *fleet, node_id place)
     node_advertise(testnet_node(&fleet->testnet, place)->control, &none, 0);
 }
 
+static void check_zones(struct fleet *fleet)
+{
+    if (fleet->zones != NULL) {
+        spanned_zones_check(fleet->zones, &fleet->testnet, fleet->map, fleet->violation);
+    }
+}
+
 void fleet_stop(struct fleet *fleet, node_id place)
 {
+    check_zones(fleet);
     testnet_power_off(&fleet->testnet, place, &fleet->machines[place].storage);
     fleet->testnet.places[place].is_isolated = false;
 }
@@ -244,6 +262,9 @@ void fleet_adopt(struct fleet *fleet, const struct cluster_map *map)
         if (fleet_is_member(fleet, place) && cluster_map_node(map, machine->number) != NULL) {
             machine->cluster_id = map->cluster_id;
         }
+    }
+    if (fleet->zones != NULL) {
+        memset(fleet->zones, 0, sizeof *fleet->zones);
     }
     cluster_map_copy(fleet->map, map);
     fleet->map_changes++;
@@ -316,9 +337,14 @@ void fleet_step(struct fleet *fleet)
         if (testnet_node(&fleet->testnet, place) != NULL) {
             check_machine(fleet, place);
         }
+        if (fleet->machines[place].is_refused) {
+            fleet->machines[place].is_refused = false;
+            fleet_start(fleet, place);
+        }
     }
     if (fleet->testnet.now_ms % SAMPLE_MS == 0) {
         sample(fleet);
+        check_zones(fleet);
     }
 }
 
@@ -336,6 +362,7 @@ void fleet_found(struct fleet *fleet)
     fleet->testnet.redial_ms = REDIAL_MS;
     for (node_id place = 1; place <= fleet->founder_count; place++) {
         fleet->machines[place].command = MACHINE_LISTED;
+        fleet->machines[place].zone = (char)(fleet->zones != NULL ? "ba"[place % 2] : '\0');
         fleet_start(fleet, place);
     }
 }
@@ -354,11 +381,26 @@ void fleet_init(struct fleet *fleet, uint64_t seed, bool is_verbose, struct viol
     fleet_found(fleet);
 }
 
+void fleet_init_in_zones(struct fleet *fleet,
+                         uint64_t seed,
+                         bool is_verbose,
+                         struct violation *violation)
+{
+    fleet_prepare(fleet, seed, is_verbose, violation);
+    fleet->zones = heap_alloc(sizeof *fleet->zones);
+    fleet->founder_count = prng_between(&fleet->prng, 4, 6);
+    profiles_draw_none(&fleet->prng, &fleet->options);
+    /* Only --replace-after lets the planner choose the zone of a lost node's replicas. */
+    fleet->options.replace_after_ms = prng_chance(&fleet->prng, 1, 2) ? 3000 : 0;
+    fleet_found(fleet);
+}
+
 void fleet_deinit(struct fleet *fleet)
 {
     for (node_id place = 1; place <= SIM_NODES_MAX; place++) {
         fleet_wipe(fleet, place);
     }
     testnet_deinit(&fleet->testnet);
+    heap_free(fleet->zones);
     heap_free(fleet->map);
 }

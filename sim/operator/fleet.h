@@ -11,6 +11,7 @@
 
 #include "core/cluster/epoch.h"
 #include "sim/check/one_cluster.h"
+#include "sim/check/spanned_zones.h"
 #include "sim/check/tolerance.h"
 #include "sim/world/testnet_storage.h"
 
@@ -26,6 +27,8 @@ enum machine_command {
 struct fleet_machine {
     enum machine_command command;
     node_id contact; /* The place of the machine to join through. */
+    char zone;       /* Its --zone, of one letter; 0 = none. */
+    bool is_refused; /* It has exited because of its zone, and is about to restart. */
     struct testnet_storage storage;
     /* The identity on its disk; 0 and NODE_NONE until it belongs to a cluster. */
     uint64_t cluster_id;
@@ -45,12 +48,18 @@ struct fleet {
     uint64_t map_changes; /* How often `map` has changed. */
     struct tolerance tolerance;
     struct one_cluster one_cluster;
+    struct spanned_zones *zones; /* Owned; NULL if the machines have no zones. */
     struct fleet_machine machines[SIM_NODES_MAX + 1]; /* By place, from 1. */
     struct testnet testnet;
 };
 
 /* Draws the founders and their profile, and starts them. */
 void fleet_init(struct fleet *fleet, uint64_t seed, bool is_verbose, struct violation *violation);
+/* Like fleet_init, with four to six founders that alternate between the zones a and b. */
+void fleet_init_in_zones(struct fleet *fleet,
+                         uint64_t seed,
+                         bool is_verbose,
+                         struct violation *violation);
 /* fleet_init in two steps. Between them the caller sets `founder_count` and `options`. */
 void fleet_prepare(struct fleet *fleet,
                    uint64_t seed,

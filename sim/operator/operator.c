@@ -142,6 +142,10 @@ static void create(struct session *session, node_id via, enum cluster_engine eng
     if (map->node_count >= 3 && prng_chance(&fleet->prng, 2, 3)) {
         command.keyspace.replication = 3;
     }
+    if (fleet->zones != NULL && engine == CLUSTER_ENGINE_RAFT) {
+        command.keyspace.must_span_zones = true;
+        command.keyspace.replication = 4;
+    }
     if (map->keyspace_count < KEYSPACES_MAX) {
         fleet_trace(fleet, "operator: create %s", command.keyspace.name.text);
         (void)command_send(session, via, &command);
@@ -243,8 +247,10 @@ static void issue_command(struct session *session)
 {
     struct fleet *fleet = &session->fleet;
     const node_id via = fleet_draw_reachable(fleet);
-    const uint64_t kind = prng_below(&fleet->prng, 33);
-    if (kind < 9) {
+    const uint64_t kind = prng_below(&fleet->prng, fleet->zones != NULL ? 48 : 33);
+    if (kind >= 33) {
+        zone_issue_command(session);
+    } else if (kind < 9) {
         replace(session);
     } else if (kind < 12) {
         add(session);
@@ -268,6 +274,7 @@ static void issue_command(struct session *session)
 static void play_command(struct session *session)
 {
     struct prng *prng = &session->fleet.prng;
+    session->is_repairing = false;
     if (prng_chance(prng, 1, 4)) {
         failures_strike(session);
         session_wait(session, prng_below(prng, 2500));
@@ -284,7 +291,7 @@ static void play_command(struct session *session)
 }
 
 /* Grows the cluster without failures: adds nodes and a leaderless keyspace, and usually gives
- * `default` three replicas. */
+ * `default` three replicas. With zones it gets four, and --span-zones. */
 static bool grow(struct session *session)
 {
     struct fleet *fleet = &session->fleet;
@@ -303,18 +310,20 @@ static bool grow(struct session *session)
     struct cluster_command command = {
         .kind = CLUSTER_COMMAND_ALTER, .made_for = first->changed, .keyspace = *first};
     command.keyspace.replication = 3;
-    if (first->replication < 3 && prng_chance(&fleet->prng, 4, 5)) {
+    if (fleet->zones != NULL) {
+        probe_keys_write(session);
+        zone_alter_rule(session, true, 4);
+    } else if (first->replication < 3 && prng_chance(&fleet->prng, 4, 5)) {
         (void)command_send(session, fleet_draw_reachable(fleet), &command);
     }
     return runbook_repair(session);
 }
 
-struct operator_result operator_run(uint64_t seed, bool is_verbose, struct violation *violation)
+/* Runs a session whose fleet has been started, and frees it. */
+static struct operator_result run_session(struct session *session)
 {
-    struct session *session = heap_alloc(sizeof *session);
     struct fleet *fleet = &session->fleet;
     struct operator_result result = {0};
-    fleet_init(fleet, seed ^ UINT64_C(0x4F50455241544F52), is_verbose, violation);
     bool is_whole = grow(session);
     for (size_t round = 0; round < ROUNDS && is_whole; round++) {
         const uint64_t count = prng_between(&fleet->prng, 1, COMMANDS_MAX);
@@ -325,7 +334,7 @@ struct operator_result operator_run(uint64_t seed, bool is_verbose, struct viola
         is_whole = runbook_repair(session);
     }
     /* Only a finalized cluster makes room in a full version vector. */
-    if (is_whole && fleet->map->cluster_version >= CLUSTER_VERSION_3 &&
+    if (is_whole && fleet->map->cluster_version >= CLUSTER_VERSION_3 && fleet->zones == NULL &&
         prng_chance(&fleet->prng, 1, CHURN_ONE_IN)) {
         churn(session);
         is_whole = runbook_repair(session);
@@ -339,4 +348,21 @@ struct operator_result operator_run(uint64_t seed, bool is_verbose, struct viola
     fleet_deinit(fleet);
     heap_free(session);
     return result;
+}
+
+struct operator_result operator_run(uint64_t seed, bool is_verbose, struct violation *violation)
+{
+    struct session *session = heap_alloc(sizeof *session);
+    fleet_init(&session->fleet, seed ^ UINT64_C(0x4F50455241544F52), is_verbose, violation);
+    return run_session(session);
+}
+
+struct operator_result operator_run_in_zones(uint64_t seed,
+                                             bool is_verbose,
+                                             struct violation *violation)
+{
+    struct session *session = heap_alloc(sizeof *session);
+    fleet_init_in_zones(&session->fleet, seed ^ UINT64_C(0x5350414E00000002), is_verbose,
+                        violation);
+    return run_session(session);
 }

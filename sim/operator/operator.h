@@ -23,5 +23,10 @@ struct operator_result {
 };
 
 struct operator_result operator_run(uint64_t seed, bool is_verbose, struct violation *violation);
+/* The same for a cluster in two zones with --span-zones. The operator also alters that setting,
+ * changes the zones of nodes, and recovers from the loss of a zone. */
+struct operator_result operator_run_in_zones(uint64_t seed,
+                                             bool is_verbose,
+                                             struct violation *violation);
 
 #endif

@@ -94,7 +94,7 @@ void profiles_tune(const char *name, struct node_options *options)
     }
 }
 
-const char *profiles_draw(struct prng *prng, size_t founders, struct node_options *out_options)
+static void set_common_options(struct node_options *out_options)
 {
     *out_options = testnet_default_options();
     out_options->rejoin = true;
@@ -102,13 +102,24 @@ const char *profiles_draw(struct prng *prng, size_t founders, struct node_option
     out_options->quiet_after_ms = 500;
     out_options->prefer_after_ms = 5000;
     out_options->wal_segment_size = UINT64_C(64) * 1024;
+}
+
+void profiles_draw_none(struct prng *prng, struct node_options *out_options)
+{
+    set_common_options(out_options);
+    out_options->shard_count = (uint32_t)prng_between(prng, 1, 3);
+    out_options->moves_max = (uint32_t)prng_between(prng, 1, 4);
+    out_options->dead_after_ms = prng_chance(prng, 1, 2) ? DEAD_AFTER_MS : 3000;
+    out_options->replace_after_ms = prng_chance(prng, 1, 6) ? DEAD_AFTER_MS : 0;
+}
+
+const char *profiles_draw(struct prng *prng, size_t founders, struct node_options *out_options)
+{
     if (prng_chance(prng, 1, 2)) {
-        out_options->shard_count = (uint32_t)prng_between(prng, 1, 3);
-        out_options->moves_max = (uint32_t)prng_between(prng, 1, 4);
-        out_options->dead_after_ms = prng_chance(prng, 1, 2) ? DEAD_AFTER_MS : 3000;
-        out_options->replace_after_ms = prng_chance(prng, 1, 6) ? DEAD_AFTER_MS : 0;
+        profiles_draw_none(prng, out_options);
         return "none";
     }
+    set_common_options(out_options);
     const size_t which = prng_below(prng, sizeof PROFILES / sizeof PROFILES[0]);
     profiles_tune(PROFILES[which].name, out_options);
     if (out_options->rebuilds_map) {

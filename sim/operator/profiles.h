@@ -14,5 +14,7 @@
 const char *profiles_draw(struct prng *prng, size_t founders, struct node_options *out_options);
 /* Applies the settings of the profile with that name. Any other name changes nothing. */
 void profiles_tune(const char *name, struct node_options *options);
+/* Draws the options of a cluster without a profile. */
+void profiles_draw_none(struct prng *prng, struct node_options *out_options);
 
 #endif

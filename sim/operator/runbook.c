@@ -8,6 +8,7 @@
  */
 #include "base/err.h"
 #include "compat/common/node/map_rebuild.h"
+#include "core/cluster/zones.h"
 #include "node/control/membership/epoch_fence.h"
 #include "sim/operator/session.h"
 
@@ -46,7 +47,8 @@ static bool is_in_service(const struct fleet *fleet, const struct cluster_node *
     const struct node *node = testnet_node(&fleet->testnet, fleet_place_of(fleet, member->id));
     return (member->state == CLUSTER_NODE_NORMAL || member->state == CLUSTER_NODE_DRAINING) &&
            fleet_is_reachable(fleet, member->id) && node_is_active(node->groups) &&
-           node_map(node->ctx)->version == fleet->map->version;
+           node_map(node->ctx)->version == fleet->map->version &&
+           member->zone.text[0] == fleet->machines[fleet_place_of(fleet, member->id)].zone;
 }
 
 bool runbook_is_whole(const struct session *session)
@@ -54,12 +56,14 @@ bool runbook_is_whole(const struct session *session)
     const struct cluster_map *map = session->fleet.map;
     bool is_whole =
         map->version > 0 &&
-        is_at_rest(map, &map->root, cluster_voters_wanted(cluster_map_normal_count(map)));
+        is_at_rest(map, &map->root, zones_voters_wanted(map, cluster_map_normal_count(map)));
     for (size_t i = 0; i < map->node_count; i++) {
         is_whole = is_whole && is_in_service(&session->fleet, &map->nodes[i]);
     }
     for (size_t i = 0; i < map->keyspace_count; i++) {
-        is_whole = is_whole && map->keyspaces[i].next_count == 0;
+        const struct cluster_keyspace *keyspace = &map->keyspaces[i];
+        is_whole = is_whole && keyspace->next_count == 0 &&
+                   (!keyspace->must_span_zones || zones_rule_is_in_force(map, keyspace));
     }
     for (size_t i = 0; i < map->shard_count; i++) {
         const struct cluster_shard *shard = &map->shards[i];
@@ -179,7 +183,7 @@ static bool lacks_nodes(const struct cluster_map *map)
         const size_t wanted = replicas_wanted(map, &map->shards[i]);
         needed = wanted > needed ? wanted : needed;
     }
-    return cluster_map_normal_count(map) < needed;
+    return cluster_map_normal_count(map) < needed || zone_find_cramped_keyspace(map) != NULL;
 }
 
 /* Adds a node, preferring to undo a drain over using another machine. */
@@ -279,6 +283,7 @@ bool runbook_repair(struct session *session)
     uint64_t changes = fleet->map_changes;
     fleet_trace(fleet, "the failures end");
     failures_end(session);
+    session->is_repairing = true;
     while (!session_is_over(session) && has_member(fleet)) {
         session_wait(session, LOOK_MS);
         const bool has_changed = changes != fleet->map_changes;

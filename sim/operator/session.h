@@ -39,6 +39,7 @@ struct session {
     struct probe_key keys[PROBE_KEYS_MAX];
     size_t key_count;
     uint64_t keys_checked_at; /* fleet.map_changes at the last probe_keys_excuse. */
+    bool is_repairing;        /* The operator follows the runbook, and makes no mistakes. */
     bool is_answered;         /* The current command has its answer. */
     struct map_change change;
     struct node_invitation invitation;
@@ -84,6 +85,18 @@ void command_join(struct session *session, node_id place);
 /* Runs `recover` on the members' disks, except for that of the place `abandoned` (which may be
  * NODE_NONE). */
 void command_recover(struct session *session, node_id abandoned);
+
+/* ---- zone_commands.c: for a fleet with zones ---- */
+
+/* The zone for a machine that is added, or that replaces node `old`. It is sometimes a wrong one.
+ */
+char zone_for_new_machine(struct session *session, node_id old);
+/* Returns a keyspace with --span-zones for which the zones have too few nodes, or NULL. */
+const struct cluster_keyspace *zone_find_cramped_keyspace(const struct cluster_map *map);
+/* `keyspace alter --span-zones --rf` for a random Raft keyspace. */
+void zone_alter_rule(struct session *session, bool is_required, uint8_t replication);
+/* Alters the rule, changes a node's zone, or loses a zone and recovers. */
+void zone_issue_command(struct session *session);
 
 /* ---- runbook.c: repairs by the documented commands ---- */
 

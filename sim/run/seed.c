@@ -19,6 +19,7 @@
 #include "sim/scenario/spreading_damage.h"
 
 #define OPERATOR_ONE_SEED_IN 8
+#define ZONES_SALT           UINT64_C(0x5350414E00000001)
 #define OPERATOR_SALT        UINT64_C(0x4F50455241544F53)
 
 /* A scenario builds a cluster of its own, for its share of the seeds. */
@@ -72,10 +73,13 @@ static void run_scenario(const struct scenario *scenario,
 
 static void run_operator(const struct sim_options *options, struct violation *violation)
 {
-    if (!is_chosen(options->seed, OPERATOR_ONE_SEED_IN, OPERATOR_SALT)) {
-        return;
+    struct operator_result result = {0};
+    if (is_chosen(options->seed, OPERATOR_ONE_SEED_IN, OPERATOR_SALT)) {
+        result = operator_run(options->seed, options->verbose, violation);
     }
-    const struct operator_result result = operator_run(options->seed, options->verbose, violation);
+    if (!violation->found && is_chosen(options->seed, OPERATOR_ONE_SEED_IN, ZONES_SALT)) {
+        result = operator_run_in_zones(options->seed, options->verbose, violation);
+    }
     if (violation->found) {
         violation->at_us = result.simulated_ms * MILLISECOND;
     }

@@ -19,7 +19,7 @@ static void begin(const char *zones, uint8_t replication)
     maps_init(&map, strlen(zones), 0, 4, replication);
     map.cluster_version = CLUSTER_VERSION_7;
     for (size_t i = 0; i < map.node_count; i++) {
-        map.nodes[i].zone.text[0] = zones[i] == '-' ? '\0' : zones[i];
+        map.nodes[i].zone.text[0] = (char)(zones[i] == '-' ? 0 : zones[i]);
     }
     view = (struct planner_view){
         .dead_after_ms = 1000, .replace_after_ms = 1000, .moves_max = PLANNER_MOVES_DEFAULT};
