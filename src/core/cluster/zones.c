@@ -79,7 +79,8 @@ static bool would_span(const struct cluster_map *map,
 
 bool zones_are_spanned(const struct cluster_map *map, const struct cluster_members *voters)
 {
-    return would_span(map, voters, NODE_NONE, NULL);
+    static const struct cluster_name NO_ZONE = {0};
+    return would_span(map, voters, NODE_NONE, &NO_ZONE);
 }
 
 bool zones_rule_is_required(const struct cluster_map *map, const struct cluster_shard *shard)
