@@ -43,11 +43,11 @@ static bool is_of_kernel(int fd)
            (system.f_type == PROC_SUPER_MAGIC || system.f_type == CGROUP2_SUPER_MAGIC);
 }
 
-/* Returns 0 or an error number. The caller holds the lock. */
-static int read_path(struct kernel_file *file, const char *path)
+/* Returns 0 or an error number. Without the lock, it neither uses nor adds a kept file. */
+static int read_path(struct kernel_file *file, const char *path, bool has_lock)
 {
     const uint64_t path_hash = hash_bytes(bytes_of_text(path));
-    for (size_t i = 0; i < kept.count; i++) {
+    for (size_t i = 0; has_lock && i < kept.count; i++) {
         if (kept.files[i].path_hash != path_hash) {
             continue;
         }
@@ -60,7 +60,9 @@ static int read_path(struct kernel_file *file, const char *path)
     }
     const int fd = open(path, O_RDONLY | O_CLOEXEC);
     const int error = fd >= 0 && read_start(file, fd) ? 0 : errno;
-    if (error == 0 && kept.count < OPEN_FILES_MAX && is_of_kernel(fd)) {
+    /* A standard stream that was closed must not come to read this file. */
+    if (error == 0 && has_lock && fd > STDERR_FILENO && kept.count < OPEN_FILES_MAX &&
+        is_of_kernel(fd)) {
         kept.files[kept.count++] = (struct open_file){path_hash, fd};
     } else if (fd >= 0) {
         (void)close(fd); /* Nothing was written. */
@@ -76,9 +78,12 @@ bool kernel_file_read(struct kernel_file *file, const char *directory, const cha
         errno = ENAMETOOLONG;
         return false;
     }
-    (void)pthread_mutex_lock(&kept.lock); /* Neither call fails on a default mutex. */
-    const int error = read_path(file, path);
-    (void)pthread_mutex_unlock(&kept.lock);
+    /* A signal handler may have interrupted the thread that has the lock. */
+    const bool has_lock = pthread_mutex_trylock(&kept.lock) == 0;
+    const int error = read_path(file, path, has_lock);
+    if (has_lock) {
+        (void)pthread_mutex_unlock(&kept.lock); /* Cannot fail for its holder. */
+    }
     errno = error;
     return error == 0;
 }

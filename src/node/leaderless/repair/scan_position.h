@@ -19,8 +19,8 @@ struct transfer_resume {
 
 /* How long a transfer waits for a page before it changes its source. */
 struct transfer_patience {
-    uint32_t given_up;  /* The number of the last attempt that timed out; 0 = none. */
-    uint32_t doublings; /* Of the first timeout. */
+    uint32_t given_up;  /* The number of the last attempt that was given up; 0 = none. */
+    uint32_t doublings; /* How often the wait has been doubled. */
 };
 
 /* Used to report a stalled transfer. */

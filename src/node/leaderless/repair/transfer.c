@@ -31,6 +31,7 @@
 #include "node/leaderless/storage/crdt_store.h"
 #include "node/leaderless/storage/expired_values.h"
 #include "node/leaderless/time/clock_driver.h"
+#include "node/links/peers.h"
 #include "node/links/pieces.h"
 #include "node/links/resend.h"
 #include "node/links/upgrade.h"
@@ -209,6 +210,7 @@ bool transfer_may_start(const struct leaderless_replica *replica)
 
 void transfer_stop(struct leaderless_replica *replica)
 {
+    replica->patience = (struct transfer_patience){0};
     replica->shards->transfer_count -= replica->transfer != NULL;
     replica->transfer_index = replica->last;
     heap_free(replica->transfer);
@@ -299,7 +301,10 @@ node_id transfer_choose_source(const struct leaderless_replica *replica, node_id
 static void switch_source(struct leaderless_replica *replica)
 {
     const node_id other = transfer_choose_source(replica, replica->transfer->from);
+    const struct transfer_patience patience = {.given_up = replica->transfer->number,
+                                               .doublings = replica->patience.doublings};
     transfer_stop(replica);
+    replica->patience = patience;
     if (other != NODE_NONE) {
         transfer_start(replica, other);
     }
@@ -309,10 +314,10 @@ void transfer_turn(struct leaderless_replica *replica)
 {
     const struct node_context *ctx = replica->ctx;
     const struct transfer *transfer = replica->transfer;
-    const uint64_t wait_ms = (uint64_t)GIVE_UP_MS << replica->patience.doublings;
+    const bool is_live = peer_is_live(replica->shards->links, transfer->from);
+    const uint64_t wait_ms = (uint64_t)GIVE_UP_MS << (is_live ? replica->patience.doublings : 0);
     if (ctx->now_ms >= or_last_piece(replica, transfer->heard_at_ms) + wait_ms ||
         cluster_node_is_lost(cluster_map_node(ctx->view.map, transfer->from))) {
-        replica->patience.given_up = transfer->number;
         switch_source(replica);
     } else if (transfer->owes_acknowledgement) {
         acknowledge_page(replica);
@@ -360,7 +365,6 @@ static void finish_transfer(struct leaderless_replica *replica, const struct vec
               transfer->from, (unsigned long long)transfer->count);
     leaderless_log_jump(replica, upto);
     replica->progress.tried_at_ms = 0;
-    replica->patience = (struct transfer_patience){0};
     /* Only a complete scan of a single replica brings all of its versions that no version vector
      * covers. */
     if (transfer->has_first) {
