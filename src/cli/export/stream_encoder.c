@@ -128,7 +128,8 @@ static bool write_consumers(struct rdb_writer *writer, struct stored_pair *pairs
 {
     qsort(pairs, count, sizeof *pairs, compare_owners);
     /* Entries that XNACK has released sort first, and get a consumer with the empty name. */
-    const struct stream_pair placeholder = {.item = {.kind = RDB_ITEM_CONSUMER, .consumer = {{0}}}};
+    const struct stream_pair placeholder = {
+        .item = {.kind = RDB_ITEM_CONSUMER, .consumer = {.seen_ms = 0}}};
     const bool needs_placeholder =
         count > 0 && decode(pairs).item.kind == RDB_ITEM_PENDING && decode(pairs).owner.size == 0;
     rdb_write_length(writer, count_kind(pairs, count, RDB_ITEM_CONSUMER) + needs_placeholder);

@@ -19,6 +19,11 @@ uint64_t log_memory_keep(const struct node_context *ctx)
     return min_nonzero(ctx->options.log_keep_bytes, ctx->log_keep_limit);
 }
 
+void node_set_maxmemory(struct node_context *ctx, uint64_t bytes)
+{
+    ctx->maxmemory = bytes;
+}
+
 void log_memory_limit_keep(struct node_context *ctx, uint64_t bytes)
 {
     ctx->log_keep_limit = bytes;

@@ -10,7 +10,6 @@
 #include <pthread.h>
 #include <stdatomic.h>
 #include <stdio.h>
-#include <stdlib.h>
 #include <sys/mman.h>
 #include <sys/prctl.h>
 #include <sys/resource.h>
@@ -227,13 +226,14 @@ void allocator_set_short(bool is_short)
 
 static uint64_t read_resident(bool counts_files)
 {
+    unsigned long long all = 0;
+    unsigned long long resident = 0;
+    unsigned long long files = 0;
     struct kernel_file file;
     (void)kernel_file_read(&file, "/proc/self", "statm"); /* An empty text gives 0. */
-    char *at = file.text;
-    (void)strtoull(at, &at, 10); /* All mapped pages. */
-    const uint64_t resident = strtoull(at, &at, 10);
-    const uint64_t files = strtoull(at, &at, 10);
-    return (resident - (counts_files ? 0 : files)) * (uint64_t)sysconf(_SC_PAGESIZE);
+    const int found = sscanf(file.text, "%llu %llu %llu", &all, &resident, &files);
+    resident -= counts_files ? 0 : files;
+    return found == 3 ? resident * (uint64_t)sysconf(_SC_PAGESIZE) : 0;
 }
 
 uint64_t allocator_resident_size(void)

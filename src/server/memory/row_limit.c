@@ -3,7 +3,6 @@
 #include "base/min_max.h"
 #include "base/os/clock.h"
 #include "base/os/log.h"
-#include "node/context/context.h"
 #include "node/context/log_memory.h"
 #include "server/memory/allocator.h"
 #include "server/memory/out_of_memory.h"
@@ -189,7 +188,7 @@ static void sample_maxmemory(struct server *server)
     }
     const uint64_t shrinkable = row_limit_shrinkable(server);
     const uint64_t cells = server->config.cell_count;
-    ctx->maxmemory = max / cells;
+    node_set_maxmemory(ctx, max / cells);
     if (max == 0) {
         limit->by_maxmemory = UINT64_MAX;
         log_memory_limit_keep(ctx, 0);
