@@ -27,35 +27,40 @@ static bool is_in_zone(const struct cluster_map *map, node_id id, const struct c
     return strcmp(cluster_map_node(map, id)->zone.text, zone->text) == 0;
 }
 
-/* Judges `members`, which are the shard's replicas or its target. */
-static enum zone_loss judge_members(const struct control *control,
-                                    const struct cluster_shard *shard,
-                                    const struct cluster_members *members,
-                                    const struct cluster_name *zone)
+/* Whether a replica in that state may have lost writes that it acknowledged. */
+static bool may_lack_copy(enum replica_state state)
 {
-    const struct cluster_map *map = node_map(control->ctx);
+    return state == REPLICA_DOWN || state == REPLICA_WAITING || state == REPLICA_TRANSFER ||
+           state == REPLICA_SNAPSHOT || state == REPLICA_INSTALLING;
+}
+
+enum zone_loss zone_loss_judge(const struct cluster_map *map,
+                               const struct cluster_shard *shard,
+                               const struct cluster_members *members,
+                               const enum replica_state *states,
+                               const struct cluster_name *zone)
+{
     size_t inside = 0;
     size_t current = 0; /* This and the next two count replicas outside the zone. */
-    size_t down = 0;
-    size_t behind = 0;
+    size_t without_copy = 0;
+    size_t behind_or_down = 0;
     for (size_t i = 0; i < members->count; i++) {
         if (is_in_zone(map, members->nodes[i], zone)) {
             inside++;
             continue;
         }
-        const enum replica_state state =
-            node_replica_health(control, shard, members->nodes[i]).state;
+        const enum replica_state state = states[i];
         current += state == REPLICA_CURRENT;
-        down += state == REPLICA_DOWN;
-        behind += state != REPLICA_CURRENT && state < REPLICA_UNREPORTED;
+        without_copy += may_lack_copy(state);
+        behind_or_down += state != REPLICA_CURRENT && state != REPLICA_UNREPORTED;
     }
     const bool is_present = members == &shard->replicas;
-    /* Without the rule, one replica that is behind may have lost its vote to free space. */
-    const bool may_lack_voter = is_present && behind > 0 && !shard->spans_zones &&
+    /* Without the rule, one replica that is behind or down may have lost its vote to free space. */
+    const bool may_lack_voter = is_present && behind_or_down > 0 && !shard->spans_zones &&
                                 shard->group != CLUSTER_GROUP_ROOT &&
                                 !cluster_shard_is_leaderless(map, shard);
     const size_t needed = count_acknowledging(map, shard, members->count - (size_t)may_lack_voter);
-    if (inside >= needed || (is_present && current == 0 && inside + down >= needed)) {
+    if (inside >= needed || (is_present && current == 0 && inside + without_copy >= needed)) {
         return ZONE_LOSS_LOSES_WRITES;
     }
     return is_present && current < shard_replicas_needed(map, shard) ? ZONE_LOSS_STOPS_WRITES
@@ -74,12 +79,16 @@ static void add_members(const struct control *control,
 {
     const struct cluster_map *map = node_map(control->ctx);
     const struct cluster_keyspace *keyspace = cluster_map_keyspace(map, shard->keyspace);
+    enum replica_state states[CLUSTER_REPLICAS_MAX] = {REPLICA_CURRENT};
+    for (size_t i = 0; i < members->count; i++) {
+        states[i] = node_replica_health(control, shard, members->nodes[i]).state;
+    }
     for (size_t i = 0; i < members->count; i++) {
         const struct cluster_name *zone = &cluster_map_node(map, members->nodes[i])->zone;
         const size_t at = zone_sizes_find(&forecasts->zones, zone);
         if (at < forecasts->zones.count) {
             struct zone_forecast *forecast = &forecasts->of_zone[at];
-            const enum zone_loss loss = judge_members(control, shard, members, zone);
+            const enum zone_loss loss = zone_loss_judge(map, shard, members, states, zone);
             raise_loss(&forecast->worst, loss);
             raise_loss(keyspace != NULL ? &forecast->of_keyspace[keyspace - map->keyspaces]
                                         : &forecast->of_map,

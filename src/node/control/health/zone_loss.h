@@ -10,6 +10,7 @@
 #define Q_NODE_CONTROL_HEALTH_ZONE_LOSS_H
 
 #include "core/cluster/zones.h"
+#include "node/control/health/health_report.h"
 #include "node/parts.h"
 
 /* In ascending order of harm. The metric quorate_zone_loss has these values. */
@@ -29,6 +30,13 @@ struct zone_forecasts {
 
 #define SPAN_ZONES_WAIT_SIZE 160
 
+/* Judges `members`, which point to the shard's replicas or its target. `states` has the state of
+ * each member. */
+enum zone_loss zone_loss_judge(const struct cluster_map *map,
+                               const struct cluster_shard *shard,
+                               const struct cluster_members *members,
+                               const enum replica_state *states,
+                               const struct cluster_name *zone);
 /* Finds no zones while the node belongs to no cluster. O(shards). */
 void node_zone_forecasts(const struct control *control, struct zone_forecasts *out);
 /* Writes what a keyspace with the rule waits for, such as "a node in zone west", or "" if it waits
