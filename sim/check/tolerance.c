@@ -2,6 +2,7 @@
 
 #include "base/check.h"
 #include "core/cluster/epoch.h"
+#include "core/cluster/processes.h"
 #include "core/cluster/zones.h"
 #include "node/router/map/map_change.h"
 
@@ -55,6 +56,17 @@ static size_t cluster_size(const struct cluster_map *map)
     return size;
 }
 
+/* Whether group 0 has yet to span zones, or to let a leaving voter go. For that it may shrink to
+ * the size of a keyspace with --span-zones. */
+static bool must_change_voters(const struct cluster_map *map)
+{
+    bool must = !zones_are_spanned(map, &map->root.replicas);
+    for (size_t i = 0; i < map->root.replicas.count; i++) {
+        must = must || !cluster_node_stays(cluster_map_node(map, map->root.replicas.nodes[i]));
+    }
+    return must;
+}
+
 static void note_asked(struct tolerance *tolerance, const struct cluster_map *map, uint64_t now_ms)
 {
     const size_t size = cluster_size(map);
@@ -65,6 +77,9 @@ static void note_asked(struct tolerance *tolerance, const struct cluster_map *ma
         Q_CHECK(keyspace->id < TOLERANCE_IDS_MAX);
         if (asked <= CLUSTER_REPLICAS_MAX) {
             tolerance->asked_at_ms[keyspace->id][asked] = now_ms;
+            if (keyspace->must_span_zones && must_change_voters(map)) {
+                tolerance->asked_at_ms[KEYSPACE_NONE][asked] = now_ms;
+            }
         }
     }
 }

@@ -178,18 +178,57 @@ static bool span_zones(struct planner *planner, size_t count, struct cluster_mem
     return is_found;
 }
 
+/* Whether a voter is leaving, and no node has been named to replace it. */
+static bool has_unreplaced_leaver(const struct planner *planner,
+                                  const struct cluster_members *voters)
+{
+    bool has = false;
+    for (size_t i = 0; i < voters->count; i++) {
+        has |= !cluster_node_stays(cluster_map_node(planner->map, voters->nodes[i])) &&
+               planner_replacer(planner, voters->nodes[i]) == SPREAD_NOBODY;
+    }
+    return has;
+}
+
+/* Plans fewer than `wanted` voters that span zones, because `wanted` counts dead nodes too. It
+ * takes at least as many as the smallest keyspace with the rule has replicas: with fewer live nodes
+ * the shards wait anyway, and group 0 would only tolerate fewer failures. */
+static bool span_with_fewer(struct planner *planner,
+                            size_t wanted,
+                            struct cluster_members *out_voters)
+{
+    size_t fewest = wanted;
+    for (size_t i = 0; i < planner->map->keyspace_count; i++) {
+        const struct cluster_keyspace *keyspace = &planner->map->keyspaces[i];
+        if (keyspace->must_span_zones && keyspace->replication < fewest) {
+            fewest = keyspace->replication;
+        }
+    }
+    for (size_t count = wanted; count-- > fewest && !planner->has_suspect;) {
+        struct cluster_members voters;
+        if (span_zones(planner, count, &voters) && !has_unreplaced_leaver(planner, &voters)) {
+            *out_voters = voters;
+            return true;
+        }
+    }
+    return false;
+}
+
 /* Plans the voters by the rule of --span-zones. Returns false if the usual rules apply: also while
  * group 0 neither spans zones nor can do so. */
 static bool follow_zones(struct planner *planner, struct cluster_members *voters)
 {
     const struct cluster_map *map = planner->map;
-    if (span_zones(planner, zones_voters_wanted(map, planner->size), voters)) {
-        return true;
+    const size_t wanted = zones_voters_wanted(map, planner->size);
+    if (!span_zones(planner, wanted, voters)) {
+        if (!zones_rule_binds(map, &map->root)) {
+            return span_with_fewer(planner, wanted, voters);
+        }
+        (void)span_zones(planner, voters->count, voters); /* Else the voters stay. */
     }
-    if (!zones_rule_binds(map, &map->root)) {
-        return false;
+    if (has_unreplaced_leaver(planner, voters)) {
+        (void)span_with_fewer(planner, wanted, voters); /* Else the leaving voter waits. */
     }
-    (void)span_zones(planner, voters->count, voters); /* Else the voters stay. */
     return true;
 }
 

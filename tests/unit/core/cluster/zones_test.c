@@ -255,6 +255,49 @@ TEST(fewer_replicas_wait_if_the_zones_would_make_them_rely_on_a_dead_node)
     EXPECT(shards_have_layout("111"));
 }
 
+TEST(the_rule_comes_into_force_whichever_of_six_nodes_is_dead)
+{
+    for (size_t dead = 0; dead < 6; dead++) {
+        begin("aaabbb", 3);
+        settle();
+        view.silent_ms[dead] = 5000;
+        settle();
+        EXPECT(alter(true, 4) == Q_OK);
+        settle();
+        EXPECT(is_in_force() && has_layout(&map.root, "220"));
+        view.silent_ms[dead] = 0;
+        settle();
+        EXPECT(is_in_force() && has_layout(&map.root, "330"));
+    }
+}
+
+TEST(the_cluster_map_keeps_its_voters_if_fewer_would_not_bring_the_rule_into_force)
+{
+    begin("aabb", 3);
+    settle();
+    view.silent_ms[3] = 5000;
+    settle();
+    EXPECT(alter(true, 4) == Q_OK);
+    settle();
+    EXPECT(!is_in_force() && has_layout(&map.root, "210"));
+}
+
+TEST(a_voter_is_drained_although_the_spare_node_of_its_zone_is_dead)
+{
+    for (node_id drained = 2; drained <= 4; drained++) {
+        begin_in_force("aaaabbbb", 4);
+        view.silent_ms[0] = 5000;
+        settle();
+        EXPECT(has_layout(&map.root, "330") && set_state(drained, CLUSTER_NODE_DRAINING) == Q_OK);
+        settle();
+        EXPECT(cluster_map_node_load(&map, drained) == 0);
+        EXPECT(is_in_force() && has_layout(&map.root, "220"));
+        view.silent_ms[0] = 0;
+        settle();
+        EXPECT(has_layout(&map.root, "330"));
+    }
+}
+
 TEST(a_zone_keeps_the_nodes_that_the_rule_needs)
 {
     begin_in_force("bbaaa", 4);
@@ -362,6 +405,9 @@ TEST_MAIN(CASE(the_cluster_map_gets_an_even_number_of_voters_only_in_two_zones),
           CASE(the_rule_and_its_state_survive_the_encoding_of_the_map),
           CASE(a_dead_node_is_replaced_only_within_its_zone),
           CASE(fewer_replicas_wait_if_the_zones_would_make_them_rely_on_a_dead_node),
+          CASE(the_rule_comes_into_force_whichever_of_six_nodes_is_dead),
+          CASE(the_cluster_map_keeps_its_voters_if_fewer_would_not_bring_the_rule_into_force),
+          CASE(a_voter_is_drained_although_the_spare_node_of_its_zone_is_dead),
           CASE(a_zone_keeps_the_nodes_that_the_rule_needs),
           CASE(a_harmless_change_of_zone_is_reported_anew),
           CASE(new_shards_span_zones_at_once_or_are_refused),
