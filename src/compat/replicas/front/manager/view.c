@@ -192,6 +192,19 @@ static bool holds_keys(const struct replicas_view *view, uint32_t member)
     return false;
 }
 
+/* With --span-zones the number of the map's voters depends on the zones, and on which nodes are
+ * alive. So any number that the planner has chosen counts. */
+static bool is_placed_over_zones(const struct replicas_view *view, const json_t *voters)
+{
+    const json_t *keyspaces = json_object_get(view->map, "keyspaces");
+    for (size_t i = 0; i < json_array_size(keyspaces); i++) {
+        if (json_is_true(json_object_get(json_array_get(keyspaces, i), "span_zones"))) {
+            return is_placed(view, voters, json_array_size(json_object_get(voters, "target")));
+        }
+    }
+    return false;
+}
+
 bool replicas_view_is_placed(const struct replicas_view *view)
 {
     const json_t *members = json_object_get(view->map, "nodes");
@@ -203,7 +216,8 @@ bool replicas_view_is_placed(const struct replicas_view *view)
     const json_t *voters = json_object_get(view->map, "map_group");
     bool is_done = view->has_keyspace && view->live_count > 0 &&
                    (is_placed(view, voters, cluster_voters_wanted(normal)) ||
-                    is_placed(view, voters, cluster_voters_wanted(view->live_count)));
+                    is_placed(view, voters, cluster_voters_wanted(view->live_count)) ||
+                    is_placed_over_zones(view, voters));
     const json_t *shards = json_object_get(view->map, "shards");
     size_t own_count = 0;
     for (size_t i = 0; i < json_array_size(shards) && is_done; i++) {
