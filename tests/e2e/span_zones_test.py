@@ -55,15 +55,18 @@ def metrics():
 
 @contextlib.contextmanager
 def writing():
-    """Writes through machine 3 meanwhile, and yields the errors."""
+    """Writes through machine 3 meanwhile, and yields the errors. A lost connection is the last."""
     stop, errors = threading.Event(), []
 
     def write():
-        with contextlib.suppress(OSError, EOFError), Resp(sites.resp(3)) as client:
-            while not stop.wait(0.01):
-                key = f"key:{len(acknowledged)}"
-                reply = client.command("SET", key, key)
-                (errors if isinstance(reply, Error) else acknowledged).append(key)
+        try:
+            with Resp(sites.resp(3)) as client:
+                while not stop.wait(0.01):
+                    key = f"key:{len(acknowledged)}"
+                    reply = client.command("SET", key, key)
+                    (errors if isinstance(reply, Error) else acknowledged).append(key)
+        except (OSError, EOFError) as error:
+            errors.append(repr(error))
 
     thread = threading.Thread(target=write)
     thread.start()
@@ -119,6 +122,7 @@ def set_online():
         tool("keyspace", "alter", "default", "--span-zones")
         tool("keyspace", "alter", "default", "--order", "full")
         wait_for_the_rule()
+        wait_for_writes()
     equal(errors, [])
     equal(sorted(sites.status(3)["map_group"]["replicas"]), [1, 2, 3, 4])
     for command in ("status", "doctor"):
