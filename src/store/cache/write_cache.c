@@ -335,6 +335,7 @@ static struct engine *new_reader(struct engine *engine)
     return write_cache_reader_new(parts_of(write_cache_of(engine)));
 }
 
+/* Counts every flushed layer that is held, so also those of a sweep or the cache loader. */
 static bool is_full_of_snapshots(struct engine *engine)
 {
     const struct write_cache *write_cache = write_cache_of(engine);

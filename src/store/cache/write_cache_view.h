@@ -4,7 +4,8 @@
  *
  * When a layer has been flushed, a snapshot releases it and reads a new snapshot of the engine
  * below instead, if that has exactly the same versions. It has unless the layer was written after
- * the snapshot, so a snapshot keeps at most one flushed layer in memory. It never forces a flush.
+ * the snapshot, so a snapshot keeps one flushed layer in memory at most. Only one that was taken
+ * during an ingestion keeps all its layers, up to WRITE_CACHE_LAYERS_MAX. None forces a flush.
  */
 #ifndef Q_STORE_CACHE_WRITE_CACHE_VIEW_H
 #define Q_STORE_CACHE_WRITE_CACHE_VIEW_H

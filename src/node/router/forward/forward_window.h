@@ -20,6 +20,13 @@ static inline bool is_in_window(const struct forwards_taken *taken, uint64_t id)
     return id <= taken->id_max && taken->id_max - id < FORWARD_WINDOW;
 }
 
+/* Whether the next forward of its connection may follow the one with that id: a write that is in
+ * the log, or a read that was answered in order. */
+static inline bool forward_is_chainable(const struct forwards_taken *taken, uint64_t id)
+{
+    return is_in_window(taken, id) && bit_is_set(taken->chainable, id);
+}
+
 /* True the first time an id of the peer's current incarnation is seen. */
 bool forward_is_new(struct forwards_taken *taken, uint64_t id);
 

@@ -33,6 +33,7 @@
 #include "node/router/forward/forward_window.h"
 #include "node/router/forward/large_replies.h"
 #include "node/router/forward/outcome_lookup.h"
+#include "node/router/forward/read_order.h"
 #include "node/router/forward/slowed_forwards.h"
 #include "node/router/private.h"
 #include "node/router/request/pipeline_lanes.h"
@@ -125,7 +126,9 @@ static void write_order(struct router *router,
     request->order.is_chainable = request->order.term != 0;
     write_u64(w, is_write ? request->order.term
                           : term_as_follower(router->groups, request->group, to));
-    write_u64(w, is_write && previous != NULL ? previous->id : 0);
+    const bool names_previous =
+        previous != NULL && (is_write || node_has_version(router->ctx, CLUSTER_VERSION_7));
+    write_u64(w, names_previous ? previous->id : 0);
     const uint64_t stream = (request->pipeline->id * 7 + request->group) % FORWARD_STREAMS;
     const bool has_reads = is_write && attached_reads_add(router, request);
     const bool has_waited = is_write && request->attempt.sent_ms != 0 &&
@@ -563,6 +566,22 @@ static void send_reply(struct router *router,
     }
 }
 
+static void send_term(struct router *router,
+                      const struct remote_request *remote,
+                      const struct replica *replica)
+{
+    uint8_t answer[16];
+    struct writer w = writer_of(answer, sizeof answer);
+    write_u64(&w, replica->raft.leader != NODE_NONE ? replica->raft.hard.term : 0);
+    write_u64(&w, replica->machine.meta.shard_time);
+    send_reply(router, remote, FORWARD_OUT_OF_ORDER, bytes_of(answer, sizeof answer));
+}
+
+struct received_forward {
+    struct remote_request remote; /* First, so that freeing it frees the whole. */
+    uint64_t predecessor;
+};
+
 static void remote_done(struct node_request *request, struct bytes reply)
 {
     struct remote_request *remote = remote_of(request);
@@ -578,8 +597,15 @@ static void remote_done(struct node_request *request, struct bytes reply)
     } else if (!large_reply_fits(router, request, remote->origin, reply.size, &too_big)) {
         reply = buf_bytes(&too_big);
     }
-    send_reply(router, remote, request->refused ? FORWARD_REFUSED : done_status(remote), reply);
     struct replica *replica = groups_replica(router->groups, request->group);
+    const uint64_t predecessor = LIST_ITEM(remote, struct received_forward, remote)->predecessor;
+    if (read_order_admit_reply(router, remote, predecessor, reply.size)) {
+        send_reply(router, remote, request->refused ? FORWARD_REFUSED : done_status(remote), reply);
+    } else if (replica != NULL) {
+        send_term(router, remote, replica);
+    } else {
+        forward_send_retry(router, remote);
+    }
     if (remote->has_reads && replica != NULL) {
         raft_send_delayed(&replica->raft, remote->origin);
         replica_touch(replica);
@@ -627,7 +653,7 @@ void forward_note_chainable(struct router *router, const struct node_request *re
 /* The ordering fields of a FORWARD_ORDERED. */
 struct forward_order {
     raft_term term;
-    uint64_t predecessor; /* Id of the write that must be in the log before it; 0 = none. */
+    uint64_t predecessor; /* Id of the forward that it must follow; 0 = none. */
     uint16_t waited_ms;
     uint8_t stream;
 };
@@ -657,17 +683,6 @@ static bool is_in_order(const struct router *router,
         return false;
     }
     return order->term == replica->raft.hard.term && has_predecessor && !predates_reshard;
-}
-
-static void send_term(struct router *router,
-                      const struct remote_request *remote,
-                      const struct replica *replica)
-{
-    uint8_t answer[16];
-    struct writer w = writer_of(answer, sizeof answer);
-    write_u64(&w, replica->raft.leader != NODE_NONE ? replica->raft.hard.term : 0);
-    write_u64(&w, replica->machine.meta.shard_time);
-    send_reply(router, remote, FORWARD_OUT_OF_ORDER, bytes_of(answer, sizeof answer));
 }
 
 /* An ordered forward without a body asks for the leader's term. */
@@ -732,7 +747,9 @@ void forward_receive(struct router *router,
         !forward_is_new(is_for_map ? &peer->map_forwards : &peer->forwards, id)) {
         return;
     }
-    struct remote_request *remote = heap_alloc(sizeof *remote);
+    struct received_forward *received = heap_alloc(sizeof *received);
+    received->predecessor = order.predecessor;
+    struct remote_request *remote = &received->remote;
     remote->base.group = group;
     remote->origin = from;
     remote->via = header->via;

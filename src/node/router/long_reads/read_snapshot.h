@@ -3,8 +3,9 @@
  *
  * A snapshot can keep a layer of the write-back cache in memory, so a run has none while it waits
  * for its turn or for memory. Any later state of the replica is as good for it, and the read itself
- * finds out whether its keys have moved or are locked by then. Only an attached read
- * (request/attached_reads.h) must keep the state before its write. */
+ * finds out whether its keys have moved or are locked by then. An attached read
+ * (request/attached_reads.h) must keep the state before its write. A script that has begun keeps
+ * its snapshot while it waits for memory, because it then continues instead of starting over. */
 #ifndef Q_NODE_ROUTER_LONG_READS_READ_SNAPSHOT_H
 #define Q_NODE_ROUTER_LONG_READS_READ_SNAPSHOT_H
 

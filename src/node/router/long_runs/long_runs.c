@@ -10,6 +10,7 @@
 #include "node/context/payload.h"
 #include "node/groups/groups.h"
 #include "node/raft/stall_keepalive.h"
+#include "node/router/forward/read_order.h"
 #include "node/router/private.h"
 #include "node/router/request/request_body.h"
 
@@ -152,28 +153,6 @@ void long_runs_deinit(struct router *router)
 
 /* ---- turns ---- */
 
-/* Whether an earlier read of the same connection is unanswered. It may yet see a later state than a
- * snapshot that is taken now. Forwarded reads name only a hash of their connection. */
-static bool follows_read(const struct router *router, const struct node_request *read)
-{
-    if (!forward_is_ordered(read)) {
-        return read->order.previous != NULL;
-    }
-    const struct remote_request *own = (const struct remote_request *)read;
-    const struct list *all = &router->deadlines;
-    for (struct list *link = all->next; link != all; link = link->next) {
-        const struct node_request *request = LIST_ITEM(link, struct node_request, deadline_link);
-        const struct remote_request *other = (const struct remote_request *)request;
-        if (forward_is_ordered(request) && !request_is_write(request) &&
-            request->group == read->group && other->origin == own->origin &&
-            other->origin_incarnation == own->origin_incarnation && other->stream == own->stream &&
-            other->origin_id < own->origin_id) {
-            return true;
-        }
-    }
-    return false;
-}
-
 /* While snapshots fill the memory, the reads that can wait run one at a time. */
 static bool may_take_snapshot(const struct long_run *run,
                               struct long_run *const *active,
@@ -184,7 +163,7 @@ static bool may_take_snapshot(const struct long_run *run,
         has_other |= active[i]->can_wait;
     }
     const struct node_request *read = long_run_waiter(run);
-    return read != NULL && !follows_read(run->router, read) &&
+    return read != NULL && !read_order_follows_read(run->router, read) &&
            !(has_other && engine_is_full_of_snapshots(run->router->ctx->engine));
 }
 

@@ -1,6 +1,9 @@
 /* Long commands at a node: others are served meanwhile, and a read sees one state to its end. */
+#include "base/os/heap.h"
 #include "base/resources/ledger.h"
 #include "db/script/evaluate.h"
+#include "harness/root_world.h"
+#include "node/links/pieces.h"
 #include "node/router/private.h"
 #include "unit/node/router/caller.h"
 
@@ -14,9 +17,10 @@
 static struct world world;
 
 /* Starts three nodes whose slices are tiny, and stores the list. Returns the leader. */
-static node_id open_with_limit(uint64_t command_memory_max)
+static node_id open_at_version(uint16_t version_max, uint64_t command_memory_max)
 {
     world_prepare(&world, 3);
+    world.options.version_max = version_max;
     world.options.command_memory_max = command_memory_max;
     world.options.replication = 3;
     world.options.command_slice_steps = SLICE_STEPS;
@@ -43,7 +47,7 @@ static node_id open_with_limit(uint64_t command_memory_max)
 
 static node_id open_with_list(void)
 {
-    return open_with_limit(0);
+    return open_at_version(0, 0);
 }
 
 static struct request find_last(void)
@@ -131,6 +135,179 @@ TEST(a_long_read_sees_no_older_state_than_the_queued_script_before_it_in_its_pip
         answer_deinit(&other);
         caller_close(&caller);
     }
+    world_close(&world);
+}
+
+static struct world_message *held_reply;
+
+static enum world_verdict hold_first_reply(struct world *judged,
+                                           const struct world_message *message)
+{
+    (void)judged;
+    if (world_message_type(message) == PEER_FORWARD_REPLY && held_reply == NULL) {
+        held_reply = heap_alloc(sizeof *message + message->size);
+        memcpy(held_reply, message, sizeof *message + message->size);
+        return WORLD_DROP;
+    }
+    return world_message_type(message) == PEER_FORWARD_CHECK ? WORLD_DROP : WORLD_PASS;
+}
+
+/* The leader serves the GETs while the long read is queued. The reply to the first GET arrives
+ * after that to the long read: never, once or twice. */
+TEST(a_forwarded_read_sees_no_older_state_than_the_queued_read_before_it)
+{
+    for (int copies = 0; copies <= 2; copies++) {
+        struct caller other = {.world = &world, .node = open_with_list()};
+        struct caller caller = {.world = &world, .node = node_beside(&world, other.node, true)};
+        await_running(caller_send(&other, FIND_LAST));
+        world.judge = hold_first_reply;
+        const struct answer *queued = caller_send(&caller, FIND_LAST);
+        const struct answer *second = caller_send(&caller, "GET short");
+        const struct answer *third = caller_send(&caller, "GET short");
+        world_run_for(&world, 10);
+        REQUIRE(held_reply != NULL && node_says(&world, other.node, "SET short 2", "OK"));
+        REQUIRE(node_says(&world, other.node, "LPUSH list e", "6001"));
+        EXPECT(answer_says(&world, queued, "6000"));
+        world.judge = NULL;
+        for (int i = 0; i < copies; i++) {
+            world_post(&world, held_reply, world.now_ms + 1);
+        }
+        EXPECT(answer_says(&world, second, "2") && answer_says(&world, third, "2"));
+        heap_free(held_reply);
+        held_reply = NULL;
+        caller_close(&other);
+        caller_close(&caller);
+        world_close(&world);
+    }
+}
+
+static enum world_verdict drop_pieces(struct world *judged, const struct world_message *message)
+{
+    (void)judged;
+    return world_message_type(message) == PEER_PIECE ? WORLD_DROP : WORLD_PASS;
+}
+
+TEST(a_reply_in_pieces_shows_no_older_state_than_the_queued_read_before_it)
+{
+    static char value[4096];
+    for (uint16_t version = CLUSTER_VERSION_6; version <= CLUSTER_VERSION_7; version++) {
+        struct caller other = {.world = &world, .node = open_at_version(version, 0)};
+        struct caller caller = {.world = &world, .node = node_beside(&world, other.node, true)};
+        struct answer set = {0};
+        memset(value, 'v', sizeof value - 1);
+        answer_set(&world, other.node, &set, "large", value);
+        answer_wait(&world, &set);
+        pieces_set_limit(world.places[other.node].node->links, 1024);
+        pieces_set_frame_limit(world.places[other.node].node->links, 2048, MEMORY_MAX);
+        await_running(caller_send(&other, FIND_LAST));
+        world.judge = drop_pieces;
+        const struct answer *queued = caller_send(&caller, FIND_LAST);
+        const struct answer *behind = caller_send(&caller, "GET large");
+        world_run_for(&world, 10);
+        REQUIRE(node_says(&world, other.node, "SET large new", "OK"));
+        REQUIRE(node_says(&world, other.node, "LPUSH list e", "6001"));
+        EXPECT(answer_says(&world, queued, "6000"));
+        world.judge = NULL;
+        EXPECT(answer_says(&world, behind, "new"));
+        answer_deinit(&set);
+        caller_close(&other);
+        caller_close(&caller);
+        world_close(&world);
+    }
+}
+
+TEST(a_forwarded_long_read_delays_no_pipeline_of_another_connection)
+{
+    struct caller slow = {.world = &world, .node = node_beside(&world, open_with_list(), true)};
+    struct caller quick = slow;
+    struct node *origin = world.places[slow.node].node;
+    const struct answer *read = caller_send(&slow, FIND_LAST);
+    world_run_for(&world, 5);
+    origin->router->lanes.last_pipeline_id += FORWARD_STREAMS - 1; /* They share a stream. */
+    const uint64_t forwarded = origin->ctx->counters.forwarded_total;
+    const struct answer *first = caller_send(&quick, "GET short");
+    const struct answer *second = caller_send(&quick, "GET short");
+    EXPECT(answer_says(&world, first, "1") && answer_says(&world, second, "1"));
+    EXPECT(read->count == 0 && origin->ctx->counters.forwarded_total == forwarded + 2);
+    caller_close(&slow);
+    caller_close(&quick);
+    world_close(&world);
+}
+
+/* While the node gives no slices, its long reads stay queued. */
+static void stop_slices(node_id id, bool is_stopped)
+{
+    world.places[id].node->router->long_runs.slice_at_ms = is_stopped ? UINT64_MAX : 0;
+}
+
+static void split_shard(void)
+{
+    const struct cluster_keyspace *keyspace = &root_map(&world)->keyspaces[0];
+    struct cluster_command command = {
+        .kind = CLUSTER_COMMAND_RESHARD, .made_for = keyspace->changed, .keyspace = *keyspace};
+    command.keyspace.shard_count = 2;
+    REQUIRE(root_change(&world, root_leader(&world), &command) == Q_OK);
+    for (int i = 0; i < 60000 && root_map(&world)->keyspaces[0].next_count > 0; i++) {
+        world_step(&world);
+    }
+    REQUIRE(root_map(&world)->keyspaces[0].shard_count == 2);
+}
+
+/* One key leaves the shard and one stays. Each read was admitted before the reshard. */
+TEST(queued_long_reads_are_rerouted_by_a_reshard)
+{
+    const node_id leader = open_with_list();
+    REQUIRE(node_says(&world, leader, "COPY list b", "1"));
+    stop_slices(leader, true);
+    struct caller first = {.world = &world, .node = leader};
+    struct caller second = first;
+    await_running(caller_send(&first, "LPOS b last"));
+    await_running(caller_send(&second, FIND_LAST));
+    const uint64_t queued_ms = world.now_ms;
+    split_shard();
+    const struct node *node = world.places[leader].node;
+    REQUIRE(node_group_of_key(node->ctx, KEYSPACE_NONE, bytes_of_text("b")) !=
+            node_group_of_key(node->ctx, KEYSPACE_NONE, bytes_of_text("list")));
+    REQUIRE(node_says(&world, leader, "LPUSH list e", "6001") && has_long_runs(leader));
+    stop_slices(leader, false);
+    world_step(&world);
+    const struct list *runs = &node->router->long_runs.all;
+    EXPECT(list_is_empty(runs) || long_run_at(runs->next)->began_ms > queued_ms);
+    EXPECT(answer_says(&world, &first.answers[0], LAST_INDEX));
+    EXPECT(answer_says(&world, &second.answers[0], "6000"));
+    caller_close(&first);
+    caller_close(&second);
+    world_close(&world);
+}
+
+TEST(a_queued_long_read_waits_for_a_lock_that_was_taken_meanwhile)
+{
+    (void)open_with_list();
+    split_shard();
+    world_run_for(&world, 2000);
+    const struct node *node = world.places[1].node;
+    const group_id group = node_group_of_key(node->ctx, KEYSPACE_NONE, bytes_of_text("list"));
+    char line[] = "MSET list 1 a 1";
+    char *other_key = strchr(line, 'a');
+    while (node_group_of_key(node->ctx, KEYSPACE_NONE, bytes_of(other_key, 1)) == group) {
+        REQUIRE(++*other_key <= 'z');
+    }
+    struct caller reader = {.world = &world, .node = node_raft(node->groups, group)->leader};
+    struct caller writer = {.world = &world, .node = world_other(&world, reader.node, NODE_NONE)};
+    const struct machine *machine =
+        &groups_replica(world.places[reader.node].node->groups, group)->machine;
+    stop_slices(reader.node, true);
+    const struct answer *read = caller_send(&reader, FIND_LAST);
+    await_running(read);
+    const struct answer *write = caller_send(&writer, line);
+    for (int i = 0; i < 1000 && !machine->has_locks; i++) {
+        world_step(&world);
+    }
+    REQUIRE(machine->has_locks && read->request.state == REQUEST_RUNNING);
+    stop_slices(reader.node, false);
+    EXPECT(answer_says(&world, write, "OK") && answer_says(&world, read, "WRONGTYPE"));
+    caller_close(&reader);
+    caller_close(&writer);
     world_close(&world);
 }
 
@@ -297,7 +474,7 @@ static bool sorts_after_waiting(const char *const *commands,
                                 uint64_t rewind_ms,
                                 const char *expected)
 {
-    struct caller caller = {.world = &world, .node = open_with_limit(MEMORY_MAX)};
+    struct caller caller = {.world = &world, .node = open_at_version(0, MEMORY_MAX)};
     struct memory_ledger *ledger = world.places[caller.node].node->ctx->ledger;
     ledger_open(ledger, 4 * MEMORY_MAX, MEMORY_MAX, (struct ledger_host){.sync = sync_nothing});
     ledger->accounts[LEDGER_OTHER].used = ledger->capacity;
@@ -397,6 +574,11 @@ TEST(a_large_entry_does_not_queue_behind_the_long_entry_of_another_shard)
 TEST_MAIN(CASE(a_long_read_sees_its_first_state_while_the_key_is_read_changed_and_flushed),
           CASE(a_queued_long_read_takes_its_snapshot_when_it_starts),
           CASE(a_long_read_sees_no_older_state_than_the_queued_script_before_it_in_its_pipeline),
+          CASE(a_forwarded_read_sees_no_older_state_than_the_queued_read_before_it),
+          CASE(a_reply_in_pieces_shows_no_older_state_than_the_queued_read_before_it),
+          CASE(a_forwarded_long_read_delays_no_pipeline_of_another_connection),
+          CASE(queued_long_reads_are_rerouted_by_a_reshard),
+          CASE(a_queued_long_read_waits_for_a_lock_that_was_taken_meanwhile),
           CASE(a_read_is_not_attached_while_snapshots_fill_the_memory),
           CASE(a_script_that_is_suspended_within_keys_sees_no_later_write),
           CASE(a_long_read_ends_at_a_node_that_has_lost_its_peers),
