@@ -124,7 +124,7 @@ TEST(wrong_conditions_of_set_are_refused)
 {
     struct bench *bench = bench_new(SESSION_RESP);
     const char *wrong[] = {"set k v nx xx\r\n", "set k v ifeq\r\n", "set k v ifeq a nx\r\n",
-                           "set k v what\r\n", "set k v ifeq a ifeq b\r\n"};
+                           "set k v what\r\n", "set k v ifeq a ifne b\r\n"};
     for (size_t i = 0; i < sizeof wrong / sizeof wrong[0]; i++) {
         EXPECT(bench_says(bench, wrong[i], "-ERR syntax error\r\n"));
     }
