@@ -19,8 +19,8 @@ export function refillsLowerHealth(): void {
   const shard = { id: 1, replicas: [1, 2, 3] };
   const nodes = shard.replicas.map((number) => ({ number, state: "up" }));
   const summary = (reported: object) => {
-    const status = { verdict: "", nodes, shards: [shard], map_group: shard, ...reported };
-    const { mayFail, title } = healthOf(status as Status);
+    const status = { verdict: "", nodes, keyspaces: [], shards: [shard], map_group: shard };
+    const { mayFail, title } = healthOf({ ...status, ...reported } as unknown as Status);
     return [mayFail, title];
   };
   assert.deepEqual(summary({ shards: [{ ...shard, available: false }] }), [-1, "No quorum"]);
