@@ -398,7 +398,8 @@ static void write_cache_close(struct engine *engine)
         memtable_release(write_cache->pinned[i]);
     }
     cache_loader_free(write_cache->loader);
-    write_cache_end_vacancy(engine);
+    buf_deinit(&write_cache->vacant_from);
+    buf_deinit(&write_cache->vacant_to);
     row_cache_deinit(&write_cache->cache);
     heap_free(write_cache->pinned);
     heap_free(write_cache);
