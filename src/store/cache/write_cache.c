@@ -391,6 +391,7 @@ static void write_cache_close(struct engine *engine)
         (void)flusher->finish(flusher->context, FLUSHER_NOW, &write_cache->failure);
     }
     write_cache_end_sweeps(write_cache);
+    write_cache_end_vacancy(engine); /* Frees the vacant range's keys, and the gaps of scans. */
     for (size_t i = 0; i <= write_cache->sealed_count; i++) {
         memtable_release(write_cache->layers[i]);
     }
@@ -398,8 +399,6 @@ static void write_cache_close(struct engine *engine)
         memtable_release(write_cache->pinned[i]);
     }
     cache_loader_free(write_cache->loader);
-    buf_deinit(&write_cache->vacant_from);
-    buf_deinit(&write_cache->vacant_to);
     row_cache_deinit(&write_cache->cache);
     heap_free(write_cache->pinned);
     heap_free(write_cache);
