@@ -30,8 +30,10 @@ def check(port):
         equal(client.ok("CONFIG", "GET", "maxmemory-policy")[1], POLICY.encode())
         equal(client.ok("MGET", *(f"{generation}:kept" for generation in GENERATIONS)),
               [b"no TTL"] * len(GENERATIONS))
-        pages = client.ok("KEYS", "*:page:*")
-        equal(set(client.ok("MGET", *pages)), {PAGE})
+        listed = client.ok("KEYS", "*:page:*")
+        values = dict(zip(listed, client.ok("MGET", *listed)))
+        pages = client.ok("KEYS", "*:page:*")  # Eviction may have removed some since the first.
+        equal({values[page] for page in pages}, {PAGE})
         expect(0.5 < len(pages) * len(PAGE) / QUOTA <= 1, f"{len(pages)} pages are left")
 
 
