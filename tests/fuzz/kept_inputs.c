@@ -40,5 +40,3 @@ TEST(the_kept_inputs_do_no_harm)
     }
     EXPECT(closedir(directory) == 0 && count > 0);
 }
-
-TEST_MAIN(CASE(the_kept_inputs_do_no_harm))

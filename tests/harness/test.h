@@ -1,6 +1,6 @@
 /* The only door to cmocka: include this, never <cmocka.h>, whose include order is fragile.
  *
- * A test file defines cases with TEST(sentence) and ends with TEST_MAIN(CASE(sentence), ...).
+ * A test file defines cases with TEST(sentence). They run in the order of the file.
  * The files of a layer share a program (test_main.c), except those of tests/standalone.txt.
  * scripts/run_tests.py runs each file in a new process, and counts the cases in its TAP output.
  */
@@ -18,9 +18,6 @@
 /* clang-format on */
 
 #include "harness/plant_env.h"
-
-#define TEST(sentence) static void sentence(void **state_)
-#define CASE(sentence) cmocka_unit_test(sentence)
 
 /* Ends the case. Known not to return, which tells clang-tidy what holds after an EXPECT. */
 static inline _Noreturn void test_failed(const char *expr, const char *file, int line)
@@ -44,31 +41,47 @@ static inline _Noreturn void test_failed(const char *expr, const char *file, int
 #define TEST_NAME __FILE__
 #endif
 
+struct test_case {
+    const char *file_name;
+    int line;
+    struct CMUnitTest test;
+    struct test_case *next;
+};
+
+/* A file that finds its cases at run time. */
 struct test_file {
     const char *name;
     int (*run)(void); /* Returns 0 if all its cases have passed. */
     struct test_file *next;
 };
 
-/* Adds a file to the program. `file` is borrowed for ever. */
-void test_register(struct test_file *file);
+/* Add a case or a file to the program, before main runs. The argument is borrowed for ever. */
+void test_register_case(struct test_case *added);
+void test_register_file(struct test_file *file);
 /* Runs the cases and prints their results. Returns 0 if all have passed. */
 int test_run_cases(const struct CMUnitTest *cases, size_t count);
 
-/* In place of TEST_MAIN, for a file that finds its cases at run time. */
+/* Begins the definition of a case, with cmocka's functions to run before and after it, or NULL. */
+#define TEST_WITH_FIXTURE(sentence, set_up, tear_down)                                             \
+    static void sentence(void **state_);                                                           \
+    __attribute__((constructor)) static void register_case_##sentence(void)                        \
+    {                                                                                              \
+        static struct test_case case_ = {                                                          \
+            .file_name = TEST_NAME,                                                                \
+            .line = __LINE__,                                                                      \
+            .test = cmocka_unit_test_setup_teardown(sentence, set_up, tear_down)};                 \
+        test_register_case(&case_);                                                                \
+    }                                                                                              \
+    static void sentence(void **state_)
+
+#define TEST(sentence) TEST_WITH_FIXTURE(sentence, NULL, NULL)
+
+/* In place of TEST, for a file whose `function` finds the cases and calls test_run_cases. */
 #define TEST_MAIN_FUNCTION(function)                                                               \
     __attribute__((constructor)) static void register_test_file(void)                              \
     {                                                                                              \
         static struct test_file file_ = {.name = TEST_NAME, .run = (function)};                    \
-        test_register(&file_);                                                                     \
+        test_register_file(&file_);                                                                \
     }
-
-#define TEST_MAIN(...)                                                                             \
-    static int run_test_file(void)                                                                 \
-    {                                                                                              \
-        const struct CMUnitTest tests[] = {__VA_ARGS__};                                           \
-        return test_run_cases(tests, sizeof tests / sizeof tests[0]);                              \
-    }                                                                                              \
-    TEST_MAIN_FUNCTION(run_test_file)
 
 #endif

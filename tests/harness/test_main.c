@@ -1,10 +1,11 @@
 /* The main function of every unit test program. A program holds one test file, or those of a layer.
  *
- * usage: PROGRAM [--no-fork] [NAME]
+ * usage: PROGRAM [--no-fork | --list] [NAME]
  *
  * It runs the file with that name, such as unit_core_raft_log, or all of them. The cases of a file
  * run in a child process. If one of them ends that process, it has failed, and a new child runs the
- * remaining ones. --no-fork runs them in this process, for a debugger.
+ * remaining ones. --no-fork runs them in this process, for a debugger. --list only prints their
+ * names. A file without cases is unknown to the program, so asking for it fails.
  */
 #include "harness/test.h"
 
@@ -19,9 +20,10 @@
 
 #define EXIT_USAGE 2
 
+static struct test_case *registered; /* Sorted by the file's name, and then by line. */
 static struct test_file *files;
-static struct test_file **files_end = &files;
 static bool is_forking = true;
+static bool is_listing;
 
 /* cmocka passes no context to a fixture, so the child's state is global. */
 static struct {
@@ -119,14 +121,40 @@ static void print_cause(int status)
     }
 }
 
-void test_register(struct test_file *file)
+static bool precedes(const struct test_case *a, const struct test_case *b)
 {
-    *files_end = file;
-    files_end = &file->next;
+    const int order = strcmp(a->file_name, b->file_name);
+    return order != 0 ? order < 0 : a->line < b->line;
+}
+
+/* The compiler may run a file's constructors in any order. */
+void test_register_case(struct test_case *added)
+{
+    static struct test_case *previous;
+    struct test_case **link =
+        previous != NULL && precedes(previous, added) ? &previous->next : &registered;
+    while (*link != NULL && precedes(*link, added)) {
+        link = &(*link)->next;
+    }
+    added->next = *link;
+    *link = added;
+    previous = added;
+}
+
+void test_register_file(struct test_file *file)
+{
+    file->next = files;
+    files = file;
 }
 
 int test_run_cases(const struct CMUnitTest *cases, size_t count)
 {
+    if (is_listing) {
+        for (size_t i = 0; i < count; i++) {
+            (void)printf("%s\n", cases[i].name);
+        }
+        return 0;
+    }
     if (!is_forking) {
         return _cmocka_run_group_tests("tests", cases, count, NULL, NULL);
     }
@@ -151,29 +179,66 @@ int test_run_cases(const struct CMUnitTest *cases, size_t count)
     return has_failed;
 }
 
+/* Runs the registered cases of one file. Returns 0 if all have passed. */
+static int run_registered(const struct test_case *first, size_t count)
+{
+    struct CMUnitTest *cases = calloc(count, sizeof *cases);
+    need(cases != NULL, "calloc");
+    const struct test_case *each = first;
+    for (size_t i = 0; i < count; i++) {
+        cases[i] = each->test;
+        each = each->next;
+    }
+    const int result = test_run_cases(cases, count);
+    free(cases);
+    return result;
+}
+
+/* Runs the file with that name, or all for NULL. Returns how many files ran. */
+static size_t run_files(const char *name, bool *out_has_failed)
+{
+    size_t file_count = 0;
+    bool has_failed = false;
+    for (const struct test_case *next = registered; next != NULL;) {
+        const struct test_case *first = next;
+        size_t count = 0;
+        for (; next != NULL && strcmp(next->file_name, first->file_name) == 0; next = next->next) {
+            count++;
+        }
+        if (name == NULL || strcmp(name, first->file_name) == 0) {
+            file_count++;
+            (void)printf("# %s\n", first->file_name);
+            has_failed |= run_registered(first, count) != 0;
+        }
+    }
+    for (const struct test_file *file = files; file != NULL; file = file->next) {
+        if (name == NULL || strcmp(name, file->name) == 0) {
+            file_count++;
+            (void)printf("# %s\n", file->name);
+            has_failed |= file->run() != 0;
+        }
+    }
+    *out_has_failed = has_failed;
+    return file_count;
+}
+
 int main(int argc, char **argv)
 {
     is_forking = argc < 2 || strcmp(argv[1], "--no-fork") != 0;
-    const int name_index = is_forking ? 1 : 2;
+    is_listing = argc >= 2 && strcmp(argv[1], "--list") == 0;
+    const int name_index = is_forking && !is_listing ? 1 : 2;
     if (argc > name_index + 1) {
-        (void)fprintf(stderr, "usage: %s [--no-fork] [NAME]\n", argv[0]);
+        (void)fprintf(stderr, "usage: %s [--no-fork | --list] [NAME]\n", argv[0]);
         return EXIT_USAGE;
     }
     const char *name = argv[name_index];
     /* A case that aborts must not take the results of those before it along. */
     (void)setvbuf(stdout, NULL, _IOLBF, 0);
     cmocka_set_message_output(CM_OUTPUT_TAP);
-    bool is_found = false;
     bool has_failed = false;
-    for (const struct test_file *file = files; file != NULL; file = file->next) {
-        if (name == NULL || strcmp(name, file->name) == 0) {
-            is_found = true;
-            (void)printf("# %s\n", file->name);
-            has_failed |= file->run() != 0;
-        }
-    }
-    if (!is_found) {
-        (void)fprintf(stderr, "%s has no test file named %s\n", argv[0], name);
+    if (run_files(name, &has_failed) == 0) {
+        (void)fprintf(stderr, "%s has no cases of %s\n", argv[0],
+                      name != NULL ? name : "any test file");
         return EXIT_USAGE;
     }
     if (is_forking) {

@@ -206,12 +206,3 @@ TEST(two_gaps_on_one_connection_without_a_returned_frame_are_a_stall)
     EXPECT(!stalls(&low, 10, 2));
     EXPECT(stalls(&low, 12, 2));
 }
-
-TEST_MAIN(CASE(a_peer_gets_numbers_only_while_it_shows_that_it_reads_them),
-          CASE(late_and_large_writes_take_the_own_connection),
-          CASE(a_fault_of_the_own_connection_is_not_hidden),
-          CASE(only_control_frames_leave_a_connection_that_has_not_delivered),
-          CASE(frames_keep_their_connection_however_many_are_unacknowledged),
-          CASE(data_frames_arrive_in_order_whatever_the_delays_and_past_the_last_number),
-          CASE(an_overtaken_control_frame_is_dropped_also_past_the_last_number),
-          CASE(two_gaps_on_one_connection_without_a_returned_frame_are_a_stall))

@@ -166,15 +166,3 @@ TEST(a_sender_without_a_number_may_ask_whomever_it_reaches)
     EXPECT(frame_is_for(&(struct frame){.from = 1, .to = NODE_NONE}, 2));
     EXPECT(!frame_is_for(&(struct frame){.from = 2, .to = NODE_NONE}, 2));
 }
-
-TEST_MAIN(CASE(a_sealed_frame_parses_to_what_was_sealed),
-          CASE(the_layout_is_the_documented_one),
-          CASE(a_number_needs_its_flag),
-          CASE(an_empty_body_is_a_frame),
-          CASE(every_proper_prefix_needs_more),
-          CASE(every_flipped_bit_is_noticed),
-          CASE(errors_are_told_apart),
-          CASE(the_size_limit_holds_on_it_and_one_past_it_from_the_header_alone),
-          CASE(a_frame_is_for_a_node_when_it_says_so_and_comes_from_another_one),
-          CASE(a_node_without_a_number_takes_any_frame),
-          CASE(a_sender_without_a_number_may_ask_whomever_it_reaches))

@@ -399,24 +399,3 @@ TEST(response_heads_are_printed_within_their_room)
                            "Allow: GET, HEAD\r\nA: b\r\n\r\n";
     EXPECT(bytes_equal(bytes_of(out, writer_size(&w)), bytes_of_text(expected)));
 }
-
-TEST_MAIN(CASE(a_get_is_read_with_path_query_and_headers),
-          CASE(headers_are_found_without_case_and_without_blanks_around_the_value),
-          CASE(a_body_with_a_length_is_a_slice_and_the_next_request_follows),
-          CASE(chunks_are_joined_into_one_body),
-          CASE(any_cut_into_pieces_gives_the_same_request),
-          CASE(what_could_be_read_in_two_ways_is_refused),
-          CASE(hosts_are_exactly_one_and_well_formed),
-          CASE(chunked_bodies_are_exact),
-          CASE(a_method_that_is_not_known_is_told_from_no_request),
-          CASE(an_answer_without_a_body_has_no_type_and_204_no_length),
-          CASE(lines_that_are_not_http_are_refused),
-          CASE(paths_are_decoded_with_their_length),
-          CASE(connections_are_kept_as_the_version_says),
-          CASE(an_upgrade_is_ignored),
-          CASE(the_head_may_fill_its_limit_and_not_one_byte_more),
-          CASE(a_request_may_have_a_hundred_headers_and_not_one_more),
-          CASE(a_body_may_fill_its_limit_and_not_one_byte_more),
-          CASE(chunk_frames_cannot_hold_many_times_the_limit),
-          CASE(query_values_are_found_by_whole_names),
-          CASE(response_heads_are_printed_within_their_room))

@@ -188,7 +188,3 @@ TEST(the_records_that_are_written_are_read_back)
         buf_deinit(&trip.expected);
     }
 }
-
-TEST_MAIN(CASE(files_of_redis_and_valkey_are_read_to_their_last_byte),
-          CASE(a_file_that_is_truncated_or_has_a_flipped_bit_is_refused),
-          CASE(the_records_that_are_written_are_read_back))

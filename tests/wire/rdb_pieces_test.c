@@ -71,5 +71,3 @@ TEST(whole_truncated_and_damaged_strings_read_the_same_in_pieces)
         buf_deinit(&text);
     }
 }
-
-TEST_MAIN(CASE(whole_truncated_and_damaged_strings_read_the_same_in_pieces))

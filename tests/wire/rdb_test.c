@@ -286,9 +286,3 @@ TEST(what_is_written_is_read_back)
     buf_deinit(&trip.payload);
     buf_deinit(&trip.expected);
 }
-
-TEST_MAIN(CASE(the_checksum_is_that_of_redis),
-          CASE(payloads_of_redis_and_valkey_are_read),
-          CASE(a_payload_that_is_cut_short_or_changed_is_refused),
-          CASE(unknown_types_and_impossible_sizes_are_refused),
-          CASE(what_is_written_is_read_back))

@@ -176,7 +176,3 @@ TEST(what_no_master_sends_is_refused)
     EXPECT(parse_text(endless, "") == Q_EPROTO);
     EXPECT(parse_text("+CONTINUE\r\n*1\r\n$999999999\r\n", NULL) == Q_ETOOBIG);
 }
-
-TEST_MAIN(CASE(a_stream_gives_the_same_events_in_pieces_of_any_size),
-          CASE(a_refusal_is_passed_on_in_place_of_the_answer_or_the_snapshot),
-          CASE(what_no_master_sends_is_refused))

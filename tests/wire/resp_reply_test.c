@@ -114,9 +114,3 @@ TEST(what_is_past_a_limit_is_refused_before_it_comes)
     memcpy(nested + sizeof nested - 5, "*1\r\n", 5);
     EXPECT(scan(nested, &scanner) == Q_ETOOBIG);
 }
-
-TEST_MAIN(CASE(a_reply_of_each_type_is_found_whole),
-          CASE(the_next_reply_is_left_alone),
-          CASE(part_of_a_reply_is_no_reply),
-          CASE(what_is_no_reply_is_refused),
-          CASE(what_is_past_a_limit_is_refused_before_it_comes))

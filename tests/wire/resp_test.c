@@ -278,17 +278,3 @@ TEST(bytes_already_judged_are_not_looked_at_again_until_the_command_is_whole)
     EXPECT(resp_parse_command(&parser, data, sizeof text - 1, args, 2) == Q_OK);
     EXPECT(bytes_equal(args[0], bytes_of_text("GET")));
 }
-
-TEST_MAIN(CASE(an_array_of_bulk_strings_becomes_slices),
-          CASE(any_cut_into_pieces_gives_the_same_command),
-          CASE(a_damaged_command_is_judged_alike_whole_and_byte_by_byte),
-          CASE(empty_arrays_and_lines_are_consumed_without_a_command),
-          CASE(inline_words_follow_the_quoting_rules_of_redis),
-          CASE(malformed_input_is_refused_with_the_texts_of_redis),
-          CASE(http_on_this_port_is_refused),
-          CASE(a_count_line_may_have_its_limit_and_not_one_byte_more),
-          CASE(announced_lengths_are_judged_before_their_bytes_come),
-          CASE(the_sum_of_arguments_holds_on_its_limit_and_one_past_it),
-          CASE(an_inline_command_may_fill_its_limit_and_not_one_byte_more),
-          CASE(a_command_with_more_arguments_than_room_says_how_many_and_then_fits),
-          CASE(bytes_already_judged_are_not_looked_at_again_until_the_command_is_whole))

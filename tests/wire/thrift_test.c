@@ -182,11 +182,3 @@ TEST(nesting_and_numbers_have_limits)
                (count == THRIFT_VALUES_MAX - 1 ? Q_EPROTO : Q_OK));
     }
 }
-
-TEST_MAIN(CASE(a_call_is_read_once_it_is_whole),
-          CASE(every_call_comes_back_as_it_was_written),
-          CASE(every_reply_comes_back_as_it_was_written),
-          CASE(what_is_unknown_is_skipped),
-          CASE(a_method_that_is_unknown_is_a_call_all_the_same),
-          CASE(what_is_no_thrift_is_refused_at_once),
-          CASE(nesting_and_numbers_have_limits))

@@ -37,6 +37,3 @@ TEST(a_run_ends_at_the_first_other_byte_or_with_the_input)
         }
     }
 }
-
-TEST_MAIN(CASE(it_counts_as_a_loop_over_the_bits_does_at_any_size_and_alignment),
-          CASE(a_run_ends_at_the_first_other_byte_or_with_the_input))

@@ -43,8 +43,3 @@ TEST(copied_text_is_truncated_and_terminated)
     bytes_to_text(bytes_of(NULL, 0), text, sizeof text);
     EXPECT(text[0] == '\0');
 }
-
-TEST_MAIN(CASE(integers_parse_only_in_the_strict_form),
-          CASE(integers_print_what_they_parse),
-          CASE(words_compare_without_case),
-          CASE(copied_text_is_truncated_and_terminated))

@@ -106,12 +106,3 @@ TEST(a_full_writer_fails_and_writes_nothing_more)
     write_u8(&w, 1); /* Would fit, but the message is void already. */
     EXPECT(writer_size(&w) == 0);
 }
-
-TEST_MAIN(CASE(what_is_written_is_read_back),
-          CASE(integers_are_little_endian_and_ordered_ones_big_endian),
-          CASE(every_truncation_is_noticed),
-          CASE(a_failed_reader_returns_zeros_and_stays_failed),
-          CASE(a_length_far_beyond_the_input_is_refused_without_overflow),
-          CASE(trailing_bytes_are_not_done),
-          CASE(an_empty_input_is_done_at_once),
-          CASE(a_full_writer_fails_and_writes_nothing_more))

@@ -27,5 +27,3 @@ TEST(an_unknown_code_has_a_text)
     EXPECT(err_text(1) != NULL);
     EXPECT(err_text(-9999)[0] != '\0');
 }
-
-TEST_MAIN(CASE(every_code_has_a_text_of_its_own), CASE(an_unknown_code_has_a_text))

@@ -52,8 +52,3 @@ TEST(the_hash_of_every_size_is_that_of_the_streaming_code)
         EXPECT(hash_bytes_seeded(bytes, 7) == hash_parts_seeded(take_all, &parts[1], 7));
     }
 }
-
-TEST_MAIN(CASE(the_hash_of_every_size_is_that_of_the_streaming_code),
-          CASE(hashes_are_xxh3_for_ever),
-          CASE(a_seed_changes_the_hash_and_seed_zero_does_not),
-          CASE(every_flipped_bit_changes_the_hash))

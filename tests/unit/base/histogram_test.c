@@ -20,5 +20,3 @@ TEST(a_time_is_counted_in_the_first_step_that_is_long_enough)
         EXPECT(edges.counts[i] == 2);
     }
 }
-
-TEST_MAIN(CASE(a_time_is_counted_in_the_first_step_that_is_long_enough))

@@ -56,7 +56,3 @@ TEST(removing_twice_does_no_harm)
     list_append(&list, &item.link);
     EXPECT(first_number(&list) == 1);
 }
-
-TEST_MAIN(CASE(items_leave_in_the_order_they_came),
-          CASE(an_item_can_leave_from_the_middle),
-          CASE(removing_twice_does_no_harm))

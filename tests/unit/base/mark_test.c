@@ -48,7 +48,3 @@ TEST(there_are_a_hundred_marks_and_each_has_a_name_of_its_own_and_a_meaning)
         }
     }
 }
-
-TEST_MAIN(CASE(a_mark_is_reached_once_it_was_passed_and_until_all_are_cleared),
-          CASE(a_conditional_mark_is_reached_only_when_its_condition_holds),
-          CASE(there_are_a_hundred_marks_and_each_has_a_name_of_its_own_and_a_meaning))

@@ -66,8 +66,3 @@ TEST(chances_are_about_what_they_say)
     }
     EXPECT(hits > 2300 && hits < 2700);
 }
-
-TEST_MAIN(CASE(the_generator_is_xoshiro256_starstar),
-          CASE(seeds_decide_the_sequence_and_zero_is_a_seed),
-          CASE(bounds_are_kept_and_every_value_turns_up),
-          CASE(chances_are_about_what_they_say))

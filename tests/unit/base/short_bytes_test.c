@@ -23,5 +23,3 @@ TEST(a_copy_of_any_size_is_exact_and_any_difference_is_seen)
         }
     }
 }
-
-TEST_MAIN(CASE(a_copy_of_any_size_is_exact_and_any_difference_is_seen))

@@ -90,7 +90,3 @@ TEST(only_the_shortest_form_within_the_size_limit_is_accepted)
         EXPECT(r.failed || (value == expected && r.at == bytes + size));
     }
 }
-
-TEST_MAIN(CASE(known_numbers_have_the_bytes_of_leb128),
-          CASE(a_number_of_any_width_is_read_back_and_needs_all_its_bytes),
-          CASE(only_the_shortest_form_within_the_size_limit_is_accepted))

@@ -283,9 +283,3 @@ TEST(later_formats_and_other_json_are_refused_by_name)
     json_decref(manifest);
     scene_close(&scene);
 }
-
-TEST_MAIN(CASE(a_shard_is_read_as_it_was_written_whatever_the_pieces),
-          CASE(every_flipped_byte_and_every_cut_of_a_shard_is_noticed),
-          CASE(records_that_are_not_what_was_announced_are_not_written),
-          CASE(a_backup_counts_when_its_manifest_and_all_its_files_are_what_was_written),
-          CASE(later_formats_and_other_json_are_refused_by_name))

@@ -118,11 +118,3 @@ TEST(a_mix_has_its_share_of_reads)
     EXPECT(abs(count_reads_of_10000(95) - 9500) < 80);
     EXPECT(count_reads_of_10000(100) == 10000);
 }
-
-TEST_MAIN(CASE(small_latencies_have_exact_quantiles),
-          CASE(any_latency_is_rounded_up_by_at_most_one_part_in_128),
-          CASE(zipf_draws_each_rank_as_often_as_its_weight_says),
-          CASE(zipf_covers_one_key_and_the_most_keys),
-          CASE(a_schedule_does_not_drift),
-          CASE(requests_that_were_never_sent_count_with_the_time_they_waited),
-          CASE(a_mix_has_its_share_of_reads))

@@ -93,5 +93,3 @@ TEST(a_node_is_reached_at_the_second_address_when_the_first_leads_nowhere)
     }
     fake_server_deinit(&node);
 }
-
-TEST_MAIN(CASE(a_node_is_reached_at_the_second_address_when_the_first_leads_nowhere))

@@ -14,5 +14,3 @@ TEST(stamp_is_an_option_only_in_the_prefix)
     EXPECT(command.needs_prefix && !command.ends_like_option);
     encode_deinit(&command);
 }
-
-TEST_MAIN(CASE(stamp_is_an_option_only_in_the_prefix))

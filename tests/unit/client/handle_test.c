@@ -684,23 +684,3 @@ TEST(a_write_in_doubt_is_withdrawn_before_the_next_one)
     quorate_close(db);
     close_nodes();
 }
-
-TEST_MAIN(CASE(a_read_that_is_repeated_does_not_see_a_later_write),
-          CASE(a_request_that_is_repeated_is_not_overtaken),
-          CASE(a_write_in_doubt_is_withdrawn_before_the_next_one),
-          CASE(a_write_whose_answer_is_lost_is_sent_again_with_the_same_id),
-          CASE(without_an_id_no_write_is_repeated_not_even_a_set),
-          CASE(who_is_sent_elsewhere_goes_there),
-          CASE(a_transaction_follows_its_leader_as_a_whole),
-          CASE(what_one_node_was_seen_to_have_is_told_to_the_next),
-          CASE(a_token_that_is_refused_is_dropped_and_costs_no_connection),
-          CASE(when_the_time_is_up_it_is_said_what_may_have_happened),
-          CASE(a_write_that_was_sent_in_part_when_the_time_is_up_is_in_doubt),
-          CASE(why_no_node_takes_a_client_is_told),
-          CASE(what_was_answered_is_done_though_its_token_never_comes),
-          CASE(closing_a_handle_calls_back_whoever_waits),
-          CASE(a_connection_that_ends_is_forgotten_though_a_child_has_its_socket),
-          CASE(a_descriptor_tells_at_once_of_callbacks_that_wait),
-          CASE(whatever_a_server_answers_each_request_ends_once),
-          CASE(what_is_in_flight_has_a_limit),
-          CASE(options_of_another_version_are_taken_as_far_as_they_go))

@@ -73,5 +73,3 @@ TEST(any_allocation_may_fail)
     }
     fake_server_deinit(&node);
 }
-
-TEST_MAIN(CASE(any_allocation_may_fail))

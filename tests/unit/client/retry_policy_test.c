@@ -89,11 +89,3 @@ TEST(other_errors_are_answers)
     tries = a_read;
     EXPECT(judge(&tries, "-ERR storage: x\r\n") == RETRY_AGAIN);
 }
-
-TEST_MAIN(CASE(a_lost_answer_is_asked_for_again_where_that_is_safe),
-          CASE(errors_that_say_nothing_was_done_allow_another_try),
-          CASE(only_the_nodes_own_halted_error_is_retried),
-          CASE(an_unknown_outcome_is_settled_by_the_same_id_only),
-          CASE(doubt_stays_until_an_answer_settles_it),
-          CASE(a_write_that_is_out_when_the_time_is_up_is_in_doubt),
-          CASE(other_errors_are_answers))

@@ -138,10 +138,3 @@ TEST(keys_with_one_hash_tag_have_one_slot)
     EXPECT(routes_slot(bytes_of_text("{user7}a")) == routes_slot(bytes_of_text("b{user7}")));
     EXPECT(routes_slot(bytes_of_text("{}a")) != routes_slot(bytes_of_text("{}b")));
 }
-
-TEST_MAIN(CASE(slots_lead_to_nodes_that_were_named_for_them),
-          CASE(nonsense_changes_nothing),
-          CASE(an_address_that_is_none_leaves_its_slots_to_anybody),
-          CASE(a_server_that_names_ever_new_nodes_finds_an_end),
-          CASE(lists_of_addresses_are_checked),
-          CASE(keys_with_one_hash_tag_have_one_slot))

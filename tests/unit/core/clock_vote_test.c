@@ -37,7 +37,3 @@ TEST(a_minority_of_wrong_clocks_leaves_the_median_among_the_right_ones)
         EXPECT(median.offset_ms >= 0 && median.offset_ms + median.round_trip_ms < 20);
     }
 }
-
-TEST_MAIN(CASE(a_sample_agrees_within_its_round_trip_and_the_tolerance),
-          CASE(of_two_clocks_the_earlier_one_wins),
-          CASE(a_minority_of_wrong_clocks_leaves_the_median_among_the_right_ones))

@@ -81,11 +81,3 @@ TEST(a_time_is_ahead_only_past_the_allowed_drift)
     EXPECT(!hlc_is_ahead(hlc_from_ms(10), 1000, 0));
     EXPECT(hlc_is_ahead(hlc_from_ms(HLC_MS_MAX), 0, 500));
 }
-
-TEST_MAIN(CASE(a_time_is_the_wall_clock_when_that_has_moved_on),
-          CASE(times_grow_while_the_wall_clock_stands_still_or_goes_back),
-          CASE(the_counter_runs_over_into_the_milliseconds),
-          CASE(later_times_are_greater_than_observed_ones),
-          CASE(order_holds_under_random_walls_and_observations),
-          CASE(a_wall_beyond_the_range_counts_as_its_end),
-          CASE(a_time_is_ahead_only_past_the_allowed_drift))

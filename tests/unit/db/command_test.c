@@ -85,9 +85,3 @@ TEST(every_type_is_found_by_its_tag_name_and_record_and_can_be_restored)
     EXPECT(type_named(bytes_of_text("*")) == NULL && type_named(bytes_of_text("none")) == NULL);
     EXPECT(type_of_record(RECORD_SET) == &type_set && type_of_record(RECORD_COMPOUND) == NULL);
 }
-
-TEST_MAIN(CASE(commands_that_change_their_connection_are_known),
-          CASE(every_subcommand_has_one_parent),
-          CASE(commands_that_travel_as_arguments_are_gated_and_take_no_trailing_options),
-          CASE(released_operations_keep_their_numbers),
-          CASE(every_type_is_found_by_its_tag_name_and_record_and_can_be_restored))

@@ -22,5 +22,3 @@ TEST(a_map_of_any_size_is_appended_whole_and_takes_memory_in_proportion)
     }
     heap_free(map);
 }
-
-TEST_MAIN(CASE(a_map_of_any_size_is_appended_whole_and_takes_memory_in_proportion))

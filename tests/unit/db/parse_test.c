@@ -83,7 +83,3 @@ TEST(the_options_of_version_7_are_refused_before_it_and_accepted_from_it_on)
     }
     bench_close(&bench);
 }
-
-TEST_MAIN(CASE(released_commands_keep_their_encoding),
-          CASE(replies_of_released_operations_get_the_type_of_their_command),
-          CASE(the_options_of_version_7_are_refused_before_it_and_accepted_from_it_on))

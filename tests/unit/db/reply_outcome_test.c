@@ -39,7 +39,3 @@ TEST(only_errors_that_may_pass_are_transient)
     EXPECT(!reply_outcome_is_transient(outcome_of_item(REPLY_ERROR, "NOSPACE -")));
     EXPECT(!reply_outcome_is_transient(outcome_of_item(REPLY_STATUS, "OK")));
 }
-
-TEST_MAIN(CASE(an_error_is_judged_by_its_whole_first_word),
-          CASE(a_value_or_the_error_of_a_script_cannot_ask_for_a_retry),
-          CASE(only_errors_that_may_pass_are_transient))

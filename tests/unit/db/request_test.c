@@ -325,20 +325,3 @@ TEST(a_malformed_reply_is_noticed)
     struct reader cut = reader_of(bytes_of("B\5\0\0\0abc", 8));
     EXPECT(!reply_read(&cut, &item) && cut.failed);
 }
-
-TEST_MAIN(CASE(a_request_comes_back_as_it_was),
-          CASE(borrowing_from_the_encoding_gives_what_decoding_gives),
-          CASE(a_request_without_arguments_shows_none_of_an_earlier_one),
-          CASE(the_plain_request_has_its_documented_bytes),
-          CASE(every_proper_prefix_and_every_extension_is_refused),
-          CASE(unknown_operations_levels_and_flags_are_refused),
-          CASE(a_slot_that_does_not_exist_is_refused),
-          CASE(flags_beyond_the_sixteenth_have_a_byte_of_their_own),
-          CASE(a_condition_on_the_version_is_for_one_key),
-          CASE(flags_beyond_the_eighth_cost_a_byte_and_only_then),
-          CASE(argument_counts_must_fit_the_operation),
-          CASE(a_request_may_have_its_limit_of_arguments_and_not_one_more),
-          CASE(an_id_longer_than_its_limit_is_refused),
-          CASE(writes_are_told_from_reads),
-          CASE(replies_are_read_item_by_item),
-          CASE(a_malformed_reply_is_noticed))

@@ -118,8 +118,3 @@ TEST(the_arguments_of_a_command_share_the_limit_with_the_transaction)
     heap_free(block);
     heap_free(empty);
 }
-
-TEST_MAIN(CASE(a_transaction_comes_back_as_it_was),
-          CASE(versions_and_counts_must_fit),
-          CASE(only_commands_on_keys_may_be_inside),
-          CASE(the_arguments_of_a_command_share_the_limit_with_the_transaction))

@@ -92,6 +92,3 @@ TEST(a_damaged_message_gets_no_answer_or_a_well_formed_one)
     }
     bench_free(bench);
 }
-
-TEST_MAIN(CASE(only_a_whole_message_is_carried_out),
-          CASE(a_damaged_message_gets_no_answer_or_a_well_formed_one))

@@ -108,8 +108,3 @@ TEST(the_reference_page_is_made_from_the_table)
     buf_deinit(&page);
     buf_deinit(&made);
 }
-
-TEST_MAIN(CASE(rows_are_sorted_and_found_in_any_case),
-          CASE(every_row_is_served_in_one_way_and_says_so_in_its_flags),
-          CASE(a_command_accepts_and_shows_options_only_if_it_is_no_task),
-          CASE(the_reference_page_is_made_from_the_table))

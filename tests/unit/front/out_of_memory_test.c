@@ -96,6 +96,3 @@ TEST(a_http_conversation_out_of_memory_ends_the_process_with_its_message)
                                  NULL};
     EXPECT(fail_every((struct conversation){.kind = SESSION_HTTP, .texts = texts}) > 150);
 }
-
-TEST_MAIN(CASE(a_resp_conversation_out_of_memory_ends_the_process_with_its_message),
-          CASE(a_http_conversation_out_of_memory_ends_the_process_with_its_message))

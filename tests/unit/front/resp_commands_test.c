@@ -432,20 +432,3 @@ TEST(command_tells_the_table)
     EXPECT(output_has(bench, "command docs client|list\r\n", "$11\r\nclient|list\r\n"));
     bench_free(bench);
 }
-
-TEST_MAIN(CASE(strings_become_requests),
-          CASE(counters_become_increments),
-          CASE(lists_become_requests),
-          CASE(keys_become_requests),
-          CASE(wrong_conditions_of_set_are_refused),
-          CASE(trailing_options_are_read_from_the_end),
-          CASE(options_that_cannot_be_served_are_refused_by_name),
-          CASE(request_ids_have_one_form),
-          CASE(keys_and_values_hold_on_their_limits_and_one_past_them),
-          CASE(wrong_commands_are_refused_in_the_words_of_redis),
-          CASE(a_giant_unknown_command_is_told_in_part),
-          CASE(replies_take_the_form_their_command_gives_them),
-          CASE(the_connection_commands_answer),
-          CASE(the_server_commands_answer),
-          CASE(config_remembers_encodings_and_refuses_what_would_not_be_true),
-          CASE(command_tells_the_table))

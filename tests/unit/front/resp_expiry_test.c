@@ -158,10 +158,3 @@ TEST(the_largest_times_are_taken)
     EXPECT(sent(bench, "expireat k 9223372036854775\r\n")->a == INT64_C(9223372036854775000));
     bench_free(bench);
 }
-
-TEST_MAIN(CASE(times_of_set_reach_the_node_in_milliseconds),
-          CASE(getex_getdel_persist_and_expire_become_requests),
-          CASE(ttl_and_its_kin_name_their_unit),
-          CASE(options_that_contradict_each_other_are_refused),
-          CASE(times_that_are_none_or_too_large_are_refused_by_name),
-          CASE(the_largest_times_are_taken))

@@ -333,18 +333,3 @@ TEST(info_and_config_tell_of_the_keyspaces)
     EXPECT(bench_says(bench, "config get databases\r\n", "*2\r\n$9\r\ndatabases\r\n$1\r\n8\r\n"));
     bench_free(bench);
 }
-
-TEST_MAIN(CASE(select_decides_where_the_commands_behind_it_go),
-          CASE(select_of_what_is_not_there_says_so_and_changes_nothing),
-          CASE(client_list_shows_what_is_selected_and_reset_takes_it_back),
-          CASE(a_keyspace_that_was_dropped_is_never_mistaken_for_the_next_of_its_number),
-          CASE(a_connection_that_selects_nothing_needs_keyspace_0),
-          CASE(select_is_not_possible_inside_multi),
-          CASE(a_transaction_is_in_the_keyspace_of_its_keys),
-          CASE(there_and_back_again_a_transaction_may_go_on),
-          CASE(keys_of_a_transaction_are_together_as_their_placement_has_it),
-          CASE(a_read_that_names_no_level_has_the_keyspaces),
-          CASE(no_read_is_below_the_floor),
-          CASE(a_keyspace_has_a_limit_for_values_of_its_own),
-          CASE(moved_and_slots_are_those_of_the_selected_keyspace),
-          CASE(info_and_config_tell_of_the_keyspaces))

@@ -14,25 +14,26 @@ struct case_list {
     size_t count;
 };
 
+/* The functions up to run_cases are sample cases, which the tests run in a child process. */
 static int passed_count;
 
-TEST(passes)
+static void passes(void **state_)
 {
     (void)state_;
     passed_count++;
 }
 
-TEST(follows_a_passed_case)
+static void follows_a_passed_case(void **state_)
 {
     EXPECT(passed_count == 1);
 }
 
-TEST(fails)
+static void fails(void **state_)
 {
     EXPECT(passed_count < 0);
 }
 
-TEST(aborts)
+static void aborts(void **state_)
 {
     (void)state_;
     (void)printf("an unfinished line");
@@ -40,13 +41,13 @@ TEST(aborts)
     abort();
 }
 
-TEST(exits)
+static void exits(void **state_)
 {
     (void)state_;
     _exit(0);
 }
 
-TEST(exceeds_the_cpu_limit)
+static void exceeds_the_cpu_limit(void **state_)
 {
     EXPECT(raise(SIGXCPU) == 0);
 }
@@ -56,7 +57,7 @@ static void exit_with_3(void)
     _exit(3);
 }
 
-TEST(fails_at_exit)
+static void fails_at_exit(void **state_)
 {
     EXPECT(atexit(exit_with_3) == 0);
 }
@@ -67,7 +68,7 @@ static int set_state(void **state)
     return 0;
 }
 
-TEST(has_its_fixture)
+static void has_its_fixture(void **state_)
 {
     EXPECT(*state_ == &passed_count);
 }
@@ -106,23 +107,24 @@ static void expect_run(struct case_list list, int code, const char *wanted)
 TEST(cases_that_pass_share_one_process)
 {
     (void)state_;
-    const struct CMUnitTest cases[] = {CASE(passes), CASE(follows_a_passed_case)};
+    const struct CMUnitTest cases[] = {cmocka_unit_test(passes),
+                                       cmocka_unit_test(follows_a_passed_case)};
     expect_run((struct case_list){cases, 2}, 0, "1..2;ok 1 - passes;ok 2 - follows_a_passed_case;");
 }
 
 TEST(a_failed_case_fails_the_program)
 {
     (void)state_;
-    const struct CMUnitTest cases[] = {CASE(fails), CASE(passes)};
+    const struct CMUnitTest cases[] = {cmocka_unit_test(fails), cmocka_unit_test(passes)};
     expect_run((struct case_list){cases, 2}, 1, "1..2;not ok 1 - fails;ok 2 - passes;");
 }
 
 TEST(a_case_that_ends_its_process_fails_alone)
 {
     (void)state_;
-    const struct CMUnitTest cases[] = {CASE(aborts), CASE(passes), CASE(exits),
-                                       cmocka_unit_test_setup(has_its_fixture, set_state),
-                                       CASE(aborts)};
+    const struct CMUnitTest cases[] = {
+        cmocka_unit_test(aborts), cmocka_unit_test(passes), cmocka_unit_test(exits),
+        cmocka_unit_test_setup(has_its_fixture, set_state), cmocka_unit_test(aborts)};
     expect_run((struct case_list){cases, 5}, 1,
                "1..5;not ok 1 - aborts;ok 2 - passes;not ok 3 - exits;ok 4 - has_its_fixture;"
                "not ok 5 - aborts;");
@@ -131,19 +133,14 @@ TEST(a_case_that_ends_its_process_fails_alone)
 TEST(a_failure_at_exit_such_as_a_leak_fails_the_program)
 {
     (void)state_;
-    const struct CMUnitTest cases[] = {CASE(fails_at_exit)};
+    const struct CMUnitTest cases[] = {cmocka_unit_test(fails_at_exit)};
     expect_run((struct case_list){cases, 1}, 1, "1..1;ok 1 - fails_at_exit;");
 }
 
 TEST(the_cpu_limit_ends_the_whole_program)
 {
     (void)state_;
-    const struct CMUnitTest cases[] = {CASE(exceeds_the_cpu_limit), CASE(passes)};
+    const struct CMUnitTest cases[] = {cmocka_unit_test(exceeds_the_cpu_limit),
+                                       cmocka_unit_test(passes)};
     expect_run((struct case_list){cases, 2}, -1, "1..2;");
 }
-
-TEST_MAIN(CASE(cases_that_pass_share_one_process),
-          CASE(a_failed_case_fails_the_program),
-          CASE(a_case_that_ends_its_process_fails_alone),
-          CASE(a_failure_at_exit_such_as_a_leak_fails_the_program),
-          CASE(the_cpu_limit_ends_the_whole_program))

@@ -46,5 +46,3 @@ TEST(a_mapped_address_is_printed_as_ipv4)
     EXPECT(resolves_to("[::ffff:10.0.0.1]:7480", "10.0.0.1:7480"));
     EXPECT(resolves_to("[fd00::ffff:a00:1]:7480", "[fd00::ffff:a00:1]:7480"));
 }
-
-TEST_MAIN(CASE(only_the_wildcard_falls_back_to_ipv4), CASE(a_mapped_address_is_printed_as_ipv4))

@@ -89,7 +89,3 @@ TEST(work_marked_while_flushing_is_flushed_in_the_next_turn_without_sleep)
     EXPECT(clock_monotonic_ms() - began_ms < 500);
     loop_free(clockwork.loop);
 }
-
-TEST_MAIN(CASE(a_deadline_brings_a_turn_and_no_earlier),
-          CASE(work_marked_twice_is_flushed_once_and_unmarked_work_never),
-          CASE(work_marked_while_flushing_is_flushed_in_the_next_turn_without_sleep))

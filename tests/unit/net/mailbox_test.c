@@ -64,6 +64,3 @@ TEST(a_full_mailbox_refuses_until_a_batch_is_consumed)
     EXPECT(mailbox_begin(&mailbox) != NULL);
     mailbox_deinit(&mailbox);
 }
-
-TEST_MAIN(CASE(all_comes_in_order_to_a_thread_that_sleeps_until_it_is_woken),
-          CASE(a_full_mailbox_refuses_until_a_batch_is_consumed))

@@ -150,9 +150,3 @@ TEST(a_failed_write_closes_only_its_connection)
     EXPECT(fixture.echo.sessions == CLIENT_COUNT - 1);
     stop(&fixture);
 }
-
-TEST_MAIN(CASE(only_a_turn_with_many_replies_uses_the_thread),
-          CASE(replies_stay_whole_and_in_order_when_sockets_fill),
-          CASE(a_closed_connection_keeps_its_socket_until_the_thread_has_written),
-          CASE(a_draining_listener_waits_for_the_thread),
-          CASE(a_failed_write_closes_only_its_connection))

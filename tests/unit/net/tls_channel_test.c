@@ -170,7 +170,3 @@ TEST(over_a_socket_no_plaintext_hides_from_poll_and_a_closed_peer_raises_no_sign
     buf_deinit(&received);
     tls_context_release(policy.context);
 }
-
-TEST_MAIN(CASE(all_plaintext_is_out_when_the_ciphertext_is_in_and_damage_yields_only_a_prefix),
-          CASE(both_sides_lose_trust_when_their_ca_is_replaced),
-          CASE(over_a_socket_no_plaintext_hides_from_poll_and_a_closed_peer_raises_no_signal))

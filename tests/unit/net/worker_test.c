@@ -92,6 +92,3 @@ TEST(closing_waits_for_the_job_under_way_and_hands_out_its_result)
     loop_free(bench.loop);
     EXPECT(bench.dones == 0);
 }
-
-TEST_MAIN(CASE(jobs_run_off_the_loop_and_can_be_chained_from_their_completion),
-          CASE(closing_waits_for_the_job_under_way_and_hands_out_its_result))

@@ -507,7 +507,3 @@ TEST(two_nodes_go_on_beside_one_with_a_damaged_disk)
     }
     EXPECT(directory.f.state == VICTIM_WELL);
 }
-
-TEST_MAIN(CASE(a_flipped_bit_in_the_log_or_the_identity_is_refused_or_harmless),
-          CASE(a_flipped_bit_in_a_staged_snapshot_is_refused),
-          CASE(two_nodes_go_on_beside_one_with_a_damaged_disk))

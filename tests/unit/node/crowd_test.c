@@ -67,7 +67,3 @@ TEST(in_a_large_cluster_a_write_costs_only_the_members_of_its_shard)
     EXPECT(raft >= (uint64_t)20 * 4 && raft <= (uint64_t)20 * 2 * 15);
     crowd_close(&crowd);
 }
-
-TEST_MAIN(CASE(idle_shards_cost_a_node_the_same_however_many_there_are),
-          CASE(idle_shards_cost_a_node_the_same_however_many_nodes_there_are),
-          CASE(in_a_large_cluster_a_write_costs_only_the_members_of_its_shard))

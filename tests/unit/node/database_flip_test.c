@@ -395,6 +395,3 @@ TEST(a_flush_that_fails_in_the_background_is_heard_of)
     EXPECT(ending == ENDING_STOPPED || (ending == ENDING_DIED && scene.signal == SIGABRT));
     world_close(&scene.world);
 }
-
-TEST_MAIN(CASE(a_flipped_bit_in_the_database_never_shows_as_data),
-          CASE(a_flush_that_fails_in_the_background_is_heard_of))

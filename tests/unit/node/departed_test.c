@@ -97,6 +97,3 @@ TEST(a_log_may_hold_state_transfers_of_more_origins_than_there_is_room_for)
                          to.entries[0]));
     loose_close();
 }
-
-TEST_MAIN(CASE(a_log_may_tell_of_more_origins_than_there_is_room_for),
-          CASE(a_log_may_hold_state_transfers_of_more_origins_than_there_is_room_for))

@@ -62,6 +62,3 @@ TEST(a_link_that_breaks_in_the_middle_of_a_turn_costs_no_write)
     write_with(break_link);
     EXPECT(overlaps > 0);
 }
-
-TEST_MAIN(CASE(the_log_has_its_job_before_what_is_committed_is_applied),
-          CASE(a_link_that_breaks_in_the_middle_of_a_turn_costs_no_write))

@@ -668,17 +668,3 @@ TEST(keyspaces_that_come_and_go_keep_to_themselves_through_crashes)
         close_world();
     }
 }
-
-TEST_MAIN(CASE(one_key_has_a_value_in_each_keyspace),
-          CASE(a_scan_meets_every_key_of_its_keyspace_once_in_every_placement),
-          CASE(a_cursor_that_nobody_gave_out_is_refused),
-          CASE(what_is_scattered_stays_in_its_keyspace),
-          CASE(a_transaction_is_done_in_its_keyspace),
-          CASE(slots_are_those_of_a_keyspace),
-          CASE(who_waits_for_a_keyspace_that_is_dropped_is_told),
-          CASE(a_suspended_read_is_told_that_its_keyspace_is_dropped),
-          CASE(a_write_across_shards_with_a_request_id_gives_way_and_happens_once),
-          CASE(a_write_that_was_sent_on_is_in_doubt_when_its_keyspace_is_dropped),
-          CASE(of_a_keyspace_that_is_made_anew_nothing_is_left),
-          CASE(nodes_that_start_together_agree_on_what_came_and_went_while_one_was_down),
-          CASE(keyspaces_that_come_and_go_keep_to_themselves_through_crashes))

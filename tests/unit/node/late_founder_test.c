@@ -101,7 +101,3 @@ TEST(before_the_upgrade_is_finalized_a_late_node_joins_as_a_new_one)
     EXPECT(node_self(loose_node(3)->ctx) == 4);
     loose_close();
 }
-
-TEST_MAIN(CASE(a_late_node_keeps_its_number_and_its_next_empty_directory_does_not),
-          CASE(a_late_node_fills_its_replica_while_nobody_writes),
-          CASE(before_the_upgrade_is_finalized_a_late_node_joins_as_a_new_one))

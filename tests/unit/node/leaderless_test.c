@@ -743,32 +743,3 @@ TEST(a_dead_node_that_is_removed_is_given_up)
     EXPECT(loose_holds(dead == 2 ? 3 : 2, LEVEL_QUORUM, "k", "kept"));
     loose_close();
 }
-
-TEST_MAIN(CASE(a_session_sees_its_own_writes_wherever_it_goes),
-          CASE(any_node_serves_a_shard_whose_replicas_it_has_not_heard_for_long),
-          CASE(what_is_nowhere_to_be_had_is_said_and_not_guessed),
-          CASE(a_copy_that_answers_alone_waits_a_moment_and_then_refuses),
-          CASE(who_was_cut_off_stays_behind_for_a_while_where_that_is_wanted),
-          CASE(a_set_may_say_whether_there_was_a_value),
-          CASE(both_sides_of_a_partition_serve_and_quorums_only_one),
-          CASE(what_was_written_an_hour_ahead_does_not_stop_quorums),
-          CASE(a_quorum_write_outlives_the_node_that_took_it),
-          CASE(who_was_away_is_sent_what_it_missed),
-          CASE(who_has_forgotten_beats_is_sent_what_comes_next),
-          CASE(who_was_away_for_too_long_is_given_the_state),
-          CASE(who_is_offered_a_state_by_a_deaf_node_takes_that_of_another),
-          CASE(an_idle_shard_is_silent_and_remembers_no_deletion),
-          CASE(replicas_come_and_go_with_all_they_have),
-          CASE(a_new_replica_of_an_idle_shard_satisfies_old_tokens),
-          CASE(a_replica_that_comes_back_is_given_its_own_writes_too),
-          CASE(who_leaves_is_waited_for),
-          CASE(replicas_that_have_left_are_forgotten_in_the_end),
-          CASE(who_has_nothing_to_pass_on_says_so),
-          CASE(replicas_change_when_a_majority_knows_of_it),
-          CASE(a_state_is_given_under_the_map_by_which_it_is_asked_for),
-          CASE(nothing_is_taken_from_who_has_left),
-          CASE(a_new_replica_says_that_it_has_had_nothing),
-          CASE(who_dies_while_its_copy_goes_is_rid_of_it_all_the_same),
-          CASE(who_has_nothing_answers_only_who_has_something),
-          CASE(a_removed_node_passes_on_what_only_it_had),
-          CASE(a_dead_node_that_is_removed_is_given_up))

@@ -277,9 +277,3 @@ TEST(a_leaderless_listing_that_cannot_be_complete_is_refused)
     EXPECT(!read_page(&listing, lagging, 1000) && loose_is_refused(&answer.item, "NOREPLICAS"));
     loose_close();
 }
-
-TEST_MAIN(CASE(every_key_comes_once_and_in_order_across_reshards),
-          CASE(a_node_with_the_map_from_before_a_reshard_misses_no_key),
-          CASE(a_cursor_of_the_released_order_goes_on_until_the_keyspace_changes),
-          CASE(a_leaderless_replica_that_lags_lists_what_a_read_would_find),
-          CASE(a_leaderless_listing_that_cannot_be_complete_is_refused))

@@ -231,7 +231,3 @@ TEST(lists_counters_and_ids_work)
     buf_deinit(&answer.reply);
     world_close(&world);
 }
-
-TEST_MAIN(CASE(a_single_node_forms_a_cluster_and_serves),
-          CASE(a_restart_keeps_what_was_acknowledged_though_the_engine_lost_it),
-          CASE(lists_counters_and_ids_work))

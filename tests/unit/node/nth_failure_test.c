@@ -693,15 +693,3 @@ TEST(every_kind_of_call_was_failed_at_every_place_it_is_made_from)
     }
     print_message("# %zu places in all\n", places);
 }
-
-TEST_MAIN(CASE(no_failing_disk_call_of_a_first_boot_does_harm),
-          CASE(no_failing_disk_call_of_a_restart_does_harm),
-          CASE(no_failing_disk_call_while_writing_does_harm),
-          CASE(no_failing_disk_call_while_a_snapshot_is_installed_does_harm),
-          CASE(no_failing_engine_call_of_a_start_does_harm),
-          CASE(no_failing_engine_call_while_writing_does_harm),
-          CASE(no_failing_engine_call_of_a_snapshot_does_harm),
-          CASE(no_failing_disk_call_of_a_recovery_does_harm),
-          CASE(no_failing_disk_call_makes_a_backups_spool_return_a_wrong_page),
-          CASE(a_flush_that_is_put_off_is_asked_for_again),
-          CASE(every_kind_of_call_was_failed_at_every_place_it_is_made_from))

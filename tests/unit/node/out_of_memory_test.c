@@ -267,5 +267,3 @@ TEST(no_allocation_that_fails_loses_an_acknowledged_write)
     }
     EXPECT(failing_heap.fail_at == 0); /* Nothing fails in this process. */
 }
-
-TEST_MAIN(CASE(no_allocation_that_fails_loses_an_acknowledged_write))

@@ -243,11 +243,3 @@ TEST(a_leader_that_falls_silent_is_not_asked_for_ever)
     EXPECT(answered > 0);
     world_close(&world);
 }
-
-TEST_MAIN(CASE(each_group_has_as_many_replicas_as_asked_for_spread_over_the_nodes),
-          CASE(any_node_serves_every_key_whether_it_has_a_replica_or_not),
-          CASE(a_node_without_a_replica_finds_the_new_leader_after_the_old_one_died),
-          CASE(a_node_that_hears_nothing_is_soon_asked_nothing),
-          CASE(a_restarted_node_has_the_groups_it_had),
-          CASE(nodes_that_share_no_group_find_each_other_again_when_their_connection_broke),
-          CASE(a_leader_that_falls_silent_is_not_asked_for_ever))

@@ -333,5 +333,3 @@ TEST(moving_groups_lose_nothing_and_are_where_the_map_says)
     }
     EXPECT(!is_wrong);
 }
-
-TEST_MAIN(CASE(moving_groups_lose_nothing_and_are_where_the_map_says))

@@ -303,6 +303,3 @@ TEST(nor_do_they_while_the_group_moves_to_and_fro)
 {
     EXPECT(run_seeds(4, 20000, true) > 4);
 }
-
-TEST_MAIN(CASE(random_faults_neither_lose_nor_repeat_nor_age_anything),
-          CASE(nor_do_they_while_the_group_moves_to_and_fro))

@@ -159,7 +159,3 @@ TEST(a_failure_of_any_call_to_the_engine_is_survived)
     EXPECT(failures > 3);
     close_case();
 }
-
-TEST_MAIN(CASE(a_power_failure_at_any_call_to_the_disk_is_survived),
-          CASE(so_it_is_with_a_log_of_several_segments),
-          CASE(a_failure_of_any_call_to_the_engine_is_survived))

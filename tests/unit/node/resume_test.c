@@ -435,19 +435,3 @@ TEST(a_log_without_the_identity_it_belongs_to_is_refused)
     }
     scene_close(&scene);
 }
-
-TEST_MAIN(CASE(a_directory_that_has_forgotten_acknowledged_entries_is_refused_at_each_start),
-          CASE(a_directory_that_has_forgotten_a_term_is_refused),
-          CASE(a_directory_that_has_forgotten_a_start_is_refused),
-          CASE(the_newest_state_of_the_directory_is_welcome_after_an_old_one_was_refused),
-          CASE(after_a_restart_of_all_nodes_nobody_remembers_anything_and_all_take_part_at_once),
-          CASE(with_one_node_down_another_takes_part_again_after_the_grace),
-          CASE(the_grace_ends_when_all_that_have_not_answered_refuse_connections),
-          CASE(a_refusal_does_not_stand_for_an_answer),
-          CASE(alone_it_never_takes_part),
-          CASE(alone_it_takes_part_after_the_grace_if_it_was_told_to),
-          CASE(an_old_copy_that_was_told_to_go_on_alone_stops_when_it_hears_others),
-          CASE(a_witness_that_answers_late_still_stops_an_old_copy),
-          CASE(before_it_takes_part_it_says_nothing_by_which_its_start_is_remembered),
-          CASE(answers_to_an_earlier_process_do_not_count),
-          CASE(a_log_without_the_identity_it_belongs_to_is_refused))

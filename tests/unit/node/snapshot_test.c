@@ -749,28 +749,3 @@ TEST(the_protocol_of_older_releases_survives_the_same_faults)
     a_start_keeps_the_old_state_if_the_committed_snapshot_is_damaged(state_);
     is_legacy = false;
 }
-
-TEST_MAIN(CASE(a_follower_behind_the_log_gets_a_snapshot),
-          CASE(a_node_that_does_not_come_on_keeps_no_other_behind),
-          CASE(the_cluster_map_overtakes_the_snapshot_of_a_shard_which_then_resumes),
-          CASE(lost_repeated_and_reordered_chunks_do_no_harm),
-          CASE(a_lost_report_of_the_installation_is_made_good),
-          CASE(a_crash_while_chunks_arrive_does_no_harm),
-          CASE(a_crash_in_the_installation_installs_again_from_the_staged_file),
-          CASE(a_crash_before_the_engine_has_persisted_it_installs_again),
-          CASE(a_crash_after_the_installation_before_the_log_is_reset_starts_from_the_state),
-          CASE(a_new_node_whose_log_was_slow_can_start_after_a_crash_in_the_installation),
-          CASE(a_leader_that_steps_down_stops_a_stream_that_has_not_arrived),
-          CASE(a_leader_that_is_gone_leaves_no_half_snapshot),
-          CASE(a_state_without_its_log_is_refused),
-          CASE(a_chunk_with_impossible_numbers_is_no_chunk),
-          CASE(every_replica_knows_of_a_compressed_transfer_and_its_size),
-          CASE(a_transfer_resumes_after_its_link_was_down_for_minutes),
-          CASE(a_transfer_resumes_after_a_restart_of_its_receiver),
-          CASE(a_transfer_outlasts_a_change_of_leader_under_writes),
-          CASE(a_transfer_that_is_given_up_is_reported_and_frees_log_and_disk),
-          CASE(a_refusal_for_space_costs_no_chunk_backs_off_and_rests_on_the_true_size),
-          CASE(a_damaged_part_is_fetched_again_but_not_the_parts_before_it),
-          CASE(a_disk_that_keeps_damaging_snapshots_is_reported_and_keeps_its_old_state),
-          CASE(a_start_keeps_the_old_state_if_the_committed_snapshot_is_damaged),
-          CASE(the_protocol_of_older_releases_survives_the_same_faults))

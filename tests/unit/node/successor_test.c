@@ -201,10 +201,3 @@ TEST(it_can_be_called_off_until_it_is_done)
     EXPECT(root_map(&world)->keyspace_count == 2 && root_map(&world)->shard_count == 3);
     loose_close();
 }
-
-TEST_MAIN(CASE(a_keyspace_has_more_shards_and_then_fewer),
-          CASE(writes_go_on_while_it_is_resharded),
-          CASE(what_was_written_on_one_side_only_comes_along),
-          CASE(what_only_a_lost_node_had_comes_along_when_somebody_has_read_it),
-          CASE(a_node_may_crash_at_any_moment),
-          CASE(it_can_be_called_off_until_it_is_done))

@@ -73,8 +73,3 @@ TEST(a_leader_does_not_propose_what_it_could_not_decode)
     answer_deinit(&answer);
     world_close(&world);
 }
-
-TEST_MAIN(CASE(a_leader_does_not_propose_what_it_could_not_decode),
-          CASE(an_unknown_operation_stops_the_node),
-          CASE(an_unknown_field_stops_the_node),
-          CASE(trailing_bytes_stop_the_node))

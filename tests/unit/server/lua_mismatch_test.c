@@ -68,6 +68,3 @@ TEST(a_node_names_the_structures_that_differ_and_does_not_start)
     EXPECT(start_fails_with(CHANGE_ALLOCATOR, "lays out its strings differently"));
 #endif
 }
-
-TEST_MAIN(CASE(the_linked_lua_passes_the_check),
-          CASE(a_node_names_the_structures_that_differ_and_does_not_start))

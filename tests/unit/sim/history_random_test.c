@@ -258,10 +258,3 @@ TEST(a_hundred_thousand_operations_are_judged_within_ten_seconds)
     }
     EXPECT(sum_ms < 10000);
 }
-
-TEST_MAIN(CASE(two_hundred_and_forty_right_histories_raise_no_alarm),
-          CASE(operations_that_last_long_do_not_make_the_search_explode),
-          CASE(with_closing_reads_every_fault_on_lists_and_appends_is_caught),
-          CASE(most_faults_on_registers_and_counters_are_caught),
-          CASE(the_judge_agrees_with_trying_every_order),
-          CASE(a_hundred_thousand_operations_are_judged_within_ten_seconds))

@@ -470,28 +470,3 @@ TEST(malformed_histories_are_refused)
     EXPECT(fine != NULL && history_count(fine) == 1);
     history_free(fine);
 }
-
-TEST_MAIN(CASE(an_empty_history_is_fine),
-          CASE(a_stale_read_is_caught),
-          CASE(a_lost_write_is_caught),
-          CASE(a_read_from_the_future_is_caught),
-          CASE(a_value_nobody_wrote_is_caught),
-          CASE(an_aborted_read_is_caught_by_both_judges),
-          CASE(reads_that_disagree_about_the_order_of_two_writes_are_caught),
-          CASE(cas_must_agree_with_the_value),
-          CASE(delete_must_agree_with_the_value),
-          CASE(unknown_operations_may_take_effect_late_once_or_never),
-          CASE(a_value_vanishes_from_its_time_on_once_and_never_comes_back),
-          CASE(what_is_added_was_not_there_and_what_is_refused_was),
-          CASE(returns_and_invocations_of_one_moment_keep_the_recorded_order),
-          CASE(appends_that_are_lost_or_doubled_are_caught),
-          CASE(lists_that_are_lost_doubled_or_reordered_are_caught),
-          CASE(a_list_needs_a_closing_read_after_all_its_updates),
-          CASE(a_stale_list_read_is_caught),
-          CASE(unknown_pushes_may_fill_a_gap_only_when_they_started_in_time),
-          CASE(counters_add_up),
-          CASE(counters_of_mixed_steps_and_mixed_keys_are_judged_too),
-          CASE(counters_of_several_steps_are_filled_up_by_whom_it_may_be),
-          CASE(a_small_budget_leaves_a_key_undecided_instead_of_wrong),
-          CASE(a_history_survives_saving_and_reading),
-          CASE(malformed_histories_are_refused))

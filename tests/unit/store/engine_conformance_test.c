@@ -549,18 +549,3 @@ TEST(a_branch_of_a_memory_engine_goes_its_own_way)
     EXPECT(holds(branch, "a", "1"));
     branch->ops->close(branch);
 }
-
-TEST_MAIN(CASE(a_key_is_what_was_put_last),
-          CASE(a_pinned_value_outlives_its_key),
-          CASE(a_batch_applies_in_order_and_as_a_whole),
-          CASE(a_range_delete_takes_its_start_and_not_its_end),
-          CASE(iterators_keep_to_their_bounds_and_order),
-          CASE(snapshots_and_open_iterators_do_not_see_later_writes),
-          CASE(persisted_reads_see_what_was_flushed_and_nothing_newer),
-          CASE(large_keys_and_values_come_back_whole),
-          CASE(random_batches_agree_with_a_trivial_model),
-          CASE(random_crashes_of_the_memory_engine_agree_with_the_model_too),
-          CASE(rocks_keeps_flushed_batches_over_a_reopen_and_names_a_directory_it_cannot_use),
-          CASE(rocks_reports_damaged_tables_as_corruption_and_never_as_a_value),
-          CASE(a_memory_engine_falls_back_to_any_batch_since_the_flush),
-          CASE(a_branch_of_a_memory_engine_goes_its_own_way))

@@ -203,11 +203,3 @@ TEST(a_full_disk_is_told_apart_from_a_broken_one)
     f->close(f->context, file);
     os_files_free(f);
 }
-
-TEST_MAIN(CASE(bytes_are_read_back_where_they_were_written_and_short_only_at_the_end),
-          CASE(missing_and_existing_files_have_their_own_errors),
-          CASE(files_are_for_their_owner_only_and_links_are_not_followed),
-          CASE(a_listing_names_regular_files_in_order),
-          CASE(descriptors_do_not_reach_programs_started_later),
-          CASE(a_write_the_system_refuses_is_an_error_even_when_part_of_it_went_through),
-          CASE(a_full_disk_is_told_apart_from_a_broken_one))

@@ -49,6 +49,3 @@ TEST(bounds_that_descend_overflow_or_end_no_range_are_refused)
         EXPECT(place_ranges_read(bytes_of_text(bad[i]), COUNT, ranges) == 0);
     }
 }
-
-TEST_MAIN(CASE(random_ranges_are_read_back_up_to_the_limit),
-          CASE(bounds_that_descend_overflow_or_end_no_range_are_refused))

@@ -143,6 +143,3 @@ TEST(a_malformed_compound_record_is_refused)
     EXPECT(read_descriptor('S', 0, RECORD_DESCRIPTOR_SIZE - 1, 2) == Q_EPROTO);
     EXPECT(read_descriptor('S', 0, RECORD_DESCRIPTOR_SIZE + 1, 2) == Q_EPROTO);
 }
-
-TEST_MAIN(CASE(format_2_keeps_every_part_that_can_be_read_and_format_1_the_visible_ones),
-          CASE(a_malformed_compound_record_is_refused))

@@ -177,8 +177,3 @@ TEST(what_cannot_be_is_refused_before_its_bytes_are_waited_for)
     EXPECT(record_read(&reader, bytes_of(long_key, 11), &record, &size) == Q_EPROTO);
     EXPECT(record_read(&reader, bytes_of(longest_key, 11), &record, &size) == Q_EAGAIN);
 }
-
-TEST_MAIN(CASE(strings_lists_and_sums_are_read_as_they_were_written),
-          CASE(a_record_that_is_not_whole_is_asked_for_again),
-          CASE(the_sum_does_not_depend_on_the_order_of_keys_and_does_on_everything_else),
-          CASE(what_cannot_be_is_refused_before_its_bytes_are_waited_for))

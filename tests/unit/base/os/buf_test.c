@@ -104,9 +104,3 @@ TEST(a_recycled_buffer_keeps_memory_up_to_the_lower_of_two_limits)
     EXPECT(keeps_memory(4096, 8192) && !keeps_memory(4097, 8192) && !keeps_memory(4096, 2048));
     buf_limit_kept(SIZE_MAX);
 }
-
-TEST_MAIN(CASE(a_recycled_buffer_keeps_memory_up_to_the_lower_of_two_limits),
-          CASE(bytes_leave_in_the_order_they_came),
-          CASE(formats_of_any_length_are_written_whole),
-          CASE(integers_are_little_endian_of_the_width_asked_for),
-          CASE(a_long_random_stream_survives_growing_and_sliding))

@@ -74,6 +74,3 @@ TEST(an_emptied_table_keeps_its_buckets_only_if_it_has_a_minimum)
         hash_table_deinit(&table);
     }
 }
-
-TEST_MAIN(CASE(equal_hashes_stay_newest_first_while_the_table_grows_and_shrinks),
-          CASE(an_emptied_table_keeps_its_buckets_only_if_it_has_a_minimum))

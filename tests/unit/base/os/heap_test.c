@@ -65,5 +65,3 @@ TEST(a_broken_check_names_itself_and_aborts)
     EXPECT(strstr(text, "zero == 1") != NULL);
     EXPECT(!aborts(keep_a_check, text, sizeof text));
 }
-
-TEST_MAIN(CASE(memory_is_zero_filled_and_never_null), CASE(a_broken_check_names_itself_and_aborts))

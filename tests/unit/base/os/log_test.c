@@ -85,10 +85,3 @@ TEST(levels_below_the_lowest_and_off_say_nothing)
     capture(LOG_ERROR, false, LOG_OFF, "x");
     EXPECT(line[0] == '\0');
 }
-
-TEST_MAIN(CASE(an_event_is_one_logfmt_line),
-          CASE(json_escapes_quotes_and_backslashes),
-          CASE(control_characters_cannot_forge_a_line),
-          CASE(a_value_cannot_close_its_quotes_or_break_the_encoding),
-          CASE(an_overlong_event_is_cut_but_still_one_line),
-          CASE(levels_below_the_lowest_and_off_say_nothing))

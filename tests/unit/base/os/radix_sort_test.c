@@ -86,6 +86,3 @@ TEST(an_observed_sort_reports_small_steps_and_loses_no_item_when_abandoned)
     EXPECT(watch.largest_step <= 8192);
     heap_free(items);
 }
-
-TEST_MAIN(CASE(it_sorts_as_qsort_does_whichever_bits_of_the_prefixes_differ),
-          CASE(an_observed_sort_reports_small_steps_and_loses_no_item_when_abandoned))

@@ -40,5 +40,3 @@ TEST(timers_come_due_by_time_and_rank_whatever_was_set_moved_and_cleared)
     EXPECT(heap.count > COUNT / 8);
     timer_heap_deinit(&heap);
 }
-
-TEST_MAIN(CASE(timers_come_due_by_time_and_rank_whatever_was_set_moved_and_cleared))

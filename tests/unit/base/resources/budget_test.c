@@ -180,13 +180,3 @@ TEST(a_small_stalled_holder_stays_if_closing_it_would_not_help)
     budget_enforce(&world.budget);
     EXPECT(world.given_up == 1 && world.holders[1].given_up_as == 1);
 }
-
-TEST_MAIN(CASE(a_small_stalled_holder_stays_if_closing_it_would_not_help),
-          CASE(a_reader_that_pauses_outlives_smaller_holders_that_stalled_before_it),
-          CASE(with_a_ledger_one_large_holder_is_outside_the_limit_and_stalled_ones_go_first),
-          CASE(what_a_holder_has_of_its_own_is_not_taken_from_the_budget),
-          CASE(nobody_has_to_go_at_the_limit_and_one_past_it),
-          CASE(who_moves_stays_although_it_holds_more_than_those_that_do_not),
-          CASE(the_last_holder_may_have_more_than_the_limit),
-          CASE(the_allowance_shrinks_as_the_budget_is_used_up_and_never_to_nothing),
-          CASE(those_that_can_be_held_back_never_pass_the_limit))

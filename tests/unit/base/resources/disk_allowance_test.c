@@ -59,10 +59,3 @@ TEST(work_and_rest_add_up_to_the_share)
     EXPECT(disk_allowance_rest(100, 300) == 0);
     EXPECT(disk_allowance_rest(20, 300) == 1200);
 }
-
-TEST_MAIN(
-    CASE(a_disk_with_steady_syncs_is_not_limited_however_slow_it_is),
-    CASE(a_stray_slow_sync_changes_nothing),
-    CASE(slow_syncs_halve_the_share_down_to_its_minimum_and_it_recovers_with_or_without_syncs),
-    CASE(the_share_stays_low_only_while_resting_makes_syncs_faster),
-    CASE(work_and_rest_add_up_to_the_share))

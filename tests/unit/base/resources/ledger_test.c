@@ -204,17 +204,3 @@ TEST(a_step_that_cannot_wait_evicts_only_what_it_needs_and_nothing_in_vain)
     EXPECT(ledger_unused(&ledger, 500) >= 500 && table->used > full / 2);
     EXPECT(ledger_unused(&ledger, CAPACITY - 700) >= CAPACITY - 700);
 }
-
-TEST_MAIN(
-    CASE(a_step_that_cannot_wait_evicts_only_what_it_needs_and_nothing_in_vain),
-    CASE(only_a_command_that_cannot_wait_makes_eviction_urgent),
-    CASE(a_large_cache_fills_the_room_for_commands_down_to_its_minimum),
-    CASE(without_a_budget_everything_is_granted),
-    CASE(caches_shrink_for_a_command_and_for_unreported_memory_and_grow_again),
-    CASE(a_grant_that_is_not_used_yet_does_not_hide_unreported_memory),
-    CASE(a_claim_that_can_never_fit_waits_only_for_what_can_be_freed),
-    CASE(claims_are_granted_in_order_and_a_compaction_is_overtaken_once),
-    CASE(a_grant_yields_only_to_a_compaction_and_returns_after_it_ahead_of_later_claims),
-    CASE(other_shards_keep_their_cache_during_a_compaction_and_their_room_beside_a_transaction),
-    CASE(two_holders_that_both_grow_do_not_wait_for_each_other),
-    CASE(abandoned_claims_lapse_together_and_make_room_in_a_full_queue))

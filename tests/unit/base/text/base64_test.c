@@ -30,5 +30,3 @@ TEST(what_is_no_base64_is_refused)
         EXPECT(!base64_decode(bytes_of_text(wrong[i]), out, &size));
     }
 }
-
-TEST_MAIN(CASE(bytes_become_text_and_come_back), CASE(what_is_no_base64_is_refused))

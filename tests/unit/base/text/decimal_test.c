@@ -75,5 +75,3 @@ TEST(what_is_no_number_or_too_large_is_refused)
     EXPECT(strcmp(sum("-99999999999999999999", "-1"), "no") == 0);
     EXPECT(strcmp(sum("0e99999", "1"), "1") == 0);
 }
-
-TEST_MAIN(CASE(sums_are_exact), CASE(what_is_no_number_or_too_large_is_refused))

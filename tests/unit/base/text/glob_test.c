@@ -60,7 +60,3 @@ TEST(a_pattern_of_many_stars_ends_soon)
     text[2000] = '\0';
     EXPECT(!matches("a*a*a*a*a*a*a*a*a*a*a*a*a*a*b", text, GLOB_EXACT));
 }
-
-TEST_MAIN(CASE(patterns_match_as_in_redis),
-          CASE(case_counts_unless_told_otherwise),
-          CASE(a_pattern_of_many_stars_ends_soon))

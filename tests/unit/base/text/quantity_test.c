@@ -108,10 +108,3 @@ TEST(random_quantities_are_read_back_exactly)
         EXPECT(is_duration(text, QUANTITY_S, ms / 1000) == (ms % 1000 == 0));
     }
 }
-
-TEST_MAIN(CASE(a_size_has_many_spellings),
-          CASE(an_ambiguous_or_overflowing_size_is_refused),
-          CASE(a_duration_is_counted_in_the_unit_of_its_setting),
-          CASE(a_duration_is_never_rounded_or_guessed),
-          CASE(booleans_have_four_spellings_in_any_case),
-          CASE(random_quantities_are_read_back_exactly))

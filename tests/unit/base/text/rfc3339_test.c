@@ -120,8 +120,3 @@ TEST(random_spellings_are_read_back_and_refused_without_their_zone)
         EXPECT(reads_as(text, ms));
     }
 }
-
-TEST_MAIN(CASE(the_spellings_of_common_tools_are_read),
-          CASE(a_time_is_never_guessed),
-          CASE(random_times_in_random_zones_are_read_back),
-          CASE(random_spellings_are_read_back_and_refused_without_their_zone))

@@ -57,7 +57,3 @@ TEST(random_values_are_read_back_as_they_were_printed)
         EXPECT(has_value(line, value));
     }
 }
-
-TEST_MAIN(CASE(a_value_loses_its_quotes_and_comment_and_nothing_else),
-          CASE(other_lines_are_told_apart),
-          CASE(random_values_are_read_back_as_they_were_printed))

@@ -140,10 +140,3 @@ TEST(whatever_is_read_can_be_formatted_and_read_again)
     }
     EXPECT(read_count > 1000);
 }
-
-TEST_MAIN(CASE(an_address_gets_its_default_port_and_loses_its_blanks),
-          CASE(a_refusal_names_its_cause),
-          CASE(the_usual_forms_of_a_url_are_read),
-          CASE(only_loopback_hosts_count_as_such),
-          CASE(a_url_that_is_put_together_from_random_parts_gives_them_back),
-          CASE(whatever_is_read_can_be_formatted_and_read_again))

@@ -45,7 +45,3 @@ TEST(random_bytes_are_judged_as_jansson_judges_them)
         EXPECT(utf8_character_size(bytes_of(text, sizeof text)) == shortest);
     }
 }
-
-TEST_MAIN(CASE(control_characters_are_not_printable),
-          CASE(only_a_character_that_was_cut_is_dropped),
-          CASE(random_bytes_are_judged_as_jansson_judges_them))

@@ -66,6 +66,3 @@ TEST(random_texts_are_read_and_added_as_narrow_decimals_are)
     }
     EXPECT(sums > 500);
 }
-
-TEST_MAIN(CASE(large_sums_are_exact_up_to_the_limit),
-          CASE(random_texts_are_read_and_added_as_narrow_decimals_are))

@@ -32,6 +32,3 @@ TEST(a_silent_leaver_may_have_whatever_the_others_lack)
     EXPECT(count_of("[" RANGE(1, 10, 30) "]", NULL) == 0);
     EXPECT(count_of("[" RANGE(1, 11, 30) "," RANGE(2, 31, 30) "]", NULL) == 2);
 }
-
-TEST_MAIN(CASE(a_shard_is_at_risk_unless_the_staying_nodes_together_have_the_leaver_s_entries),
-          CASE(a_silent_leaver_may_have_whatever_the_others_lack))

@@ -386,15 +386,3 @@ TEST(a_keyspace_is_asked_for_as_it_was_described_and_shown_as_it_became)
     EXPECT(outcome.code == CLI_USAGE && canned.served == served);
     forget(&outcome);
 }
-
-TEST_MAIN(CASE(a_drain_tells_its_quorums_asks_and_waits_until_nothing_is_held),
-          CASE(a_removal_ends_when_the_node_is_no_member_and_json_has_the_forecast),
-          CASE(what_does_not_come_to_an_end_in_time_is_an_error_that_says_it_goes_on),
-          CASE(an_objection_keeps_the_change_from_being_asked_for_unless_it_is_forced),
-          CASE(nobody_is_asked_to_see_its_own_end),
-          CASE(an_outcome_that_nobody_knows_has_its_own_exit_code),
-          CASE(refusals_and_answers_without_sense_are_errors),
-          CASE(no_node_is_invited_to_replace_one_that_has_a_replacement),
-          CASE(a_repeated_replace_is_sent_and_its_wait_names_a_dead_replacement),
-          CASE(lists_have_one_line_for_each),
-          CASE(a_keyspace_is_asked_for_as_it_was_described_and_shown_as_it_became))

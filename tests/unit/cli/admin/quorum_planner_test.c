@@ -182,5 +182,3 @@ TEST(each_group_ends_with_the_voters_that_were_foretold)
     }
     EXPECT(rows >= seeds.count / 2);
 }
-
-TEST_MAIN(CASE(each_group_ends_with_the_voters_that_were_foretold))

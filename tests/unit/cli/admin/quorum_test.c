@@ -212,15 +212,3 @@ TEST(only_its_own_process_can_take_over_from_a_cell_when_all_others_have_the_gro
     }
     json_decref(cluster);
 }
-
-TEST_MAIN(CASE(only_its_own_process_can_take_over_from_a_cell_when_all_others_have_the_group),
-          CASE(removing_a_live_node_of_four_keeps_all_quorums),
-          CASE(only_groups_that_the_node_is_in_are_foretold),
-          CASE(removing_the_dead_node_of_four_heals),
-          CASE(removing_a_live_node_while_another_one_is_dead_is_asked_about),
-          CASE(a_group_without_a_majority_must_be_mended_first),
-          CASE(without_a_live_node_to_take_over_nothing_is_moved),
-          CASE(a_keyspace_on_all_nodes_becomes_smaller_and_another_is_the_maps_to_refuse),
-          CASE(group_zero_follows_the_number_of_nodes),
-          CASE(a_dead_node_is_replaced_by_a_live_one_in_every_group),
-          CASE(groups_with_the_same_numbers_are_printed_together))

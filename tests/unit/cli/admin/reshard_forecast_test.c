@@ -39,6 +39,3 @@ TEST(nothing_is_proposed_for_cold_hidden_tagged_or_unrelated_keys)
     EXPECT(proposes("[[\"job:%7Ba%7D\",\"job:b\"]]", "-", 0));
     EXPECT(proposes("[[\"stock\",\"sales\"]]", "-", 0));
 }
-
-TEST_MAIN(CASE(the_common_prefix_of_a_hot_key_and_its_partners_is_proposed),
-          CASE(nothing_is_proposed_for_cold_hidden_tagged_or_unrelated_keys))

@@ -167,9 +167,3 @@ TEST(answers_that_make_no_sense_are_errors)
         forget(&outcome);
     }
 }
-
-TEST_MAIN(CASE(the_table_shows_verdict_nodes_and_shards),
-          CASE(json_comes_through_as_it_is_and_plain_is_one_thing_a_line),
-          CASE(nobody_there_is_an_error_that_names_the_address),
-          CASE(a_server_that_says_nothing_is_given_up_in_time),
-          CASE(answers_that_make_no_sense_are_errors))

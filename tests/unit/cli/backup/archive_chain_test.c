@@ -580,21 +580,3 @@ TEST(a_flush_has_the_name_of_its_time)
     heap_free(before);
     heap_free(after);
 }
-
-TEST_MAIN(CASE(links_carry_every_change_of_the_catalog),
-          CASE(any_flipped_bit_of_an_envelope_in_format_2_is_damage),
-          CASE(what_was_committed_is_read_after_any_kills_and_lost_catalogs),
-          CASE(a_writer_that_was_overtaken_commits_nothing),
-          CASE(a_late_catalog_of_format_1_undoes_no_commit_and_is_replaced),
-          CASE(a_commit_whose_answer_was_lost_counts_once),
-          CASE(a_segment_of_another_copy_of_the_archive_is_refused),
-          CASE(a_damaged_last_commit_is_named_and_then_continued_from_the_one_before),
-          CASE(the_last_commit_is_found_in_a_pack_and_outlives_deletion),
-          CASE(the_end_is_proven_as_far_as_a_catalog_covers_the_entries),
-          CASE(a_lost_segment_is_skipped_only_if_it_was_empty),
-          CASE(a_lost_pack_of_empty_segments_is_skipped_but_not_by_a_verification),
-          CASE(an_idle_time_does_not_need_the_next_entry),
-          CASE(a_time_in_a_gap_is_not_taken_from_a_later_span_that_passed_it_again),
-          CASE(a_time_in_two_spans_needs_a_span_and_a_plan_may_use_an_older_base),
-          CASE(a_time_between_a_step_back_and_the_next_base_needs_a_span),
-          CASE(a_flush_has_the_name_of_its_time))

@@ -267,10 +267,3 @@ TEST(many_small_writes_bring_a_base_although_they_compress_well)
     EXPECT(schedule_next_base(&world.catalog, &input) == SCHEDULE_FULL_BASE);
     end(&world);
 }
-
-TEST_MAIN(CASE(nothing_expires_early_and_all_expires_in_the_end),
-          CASE(an_archive_without_a_stored_retention_gets_a_day_of_grace),
-          CASE(a_start_without_the_flag_withdraws_a_shortening),
-          CASE(more_bases_than_marks_expire_at_most_a_twentieth_late),
-          CASE(a_damaged_or_foreign_object_is_refused),
-          CASE(many_small_writes_bring_a_base_although_they_compress_well))

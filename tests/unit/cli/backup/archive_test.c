@@ -454,15 +454,3 @@ TEST(the_listing_warns_if_undoing_a_flush_loses_earlier_writes)
     EXPECT(listing_says(&scene, "loses the 5 s before it, which are in a gap"));
     end(&scene);
 }
-
-TEST_MAIN(CASE(any_items_are_read_back_from_a_segment),
-          CASE(an_envelope_that_is_altered_cut_or_moved_is_refused),
-          CASE(retention_changes_the_plan_of_no_time_that_is_kept),
-          CASE(bases_add_at_most_a_quarter_to_the_log_however_the_data_grows),
-          CASE(age_brings_a_full_base_only_after_a_change),
-          CASE(a_segment_that_was_not_committed_is_ignored_and_replaced),
-          CASE(packs_replace_segments_and_expire_like_them),
-          CASE(a_damaged_segment_is_not_packed_with_sound_ones),
-          CASE(a_damaged_segment_is_reported_until_a_base_makes_it_unnecessary),
-          CASE(a_lost_segment_or_pack_is_noticed_only_after_the_last_full_base),
-          CASE(the_listing_warns_if_undoing_a_flush_loses_earlier_writes))

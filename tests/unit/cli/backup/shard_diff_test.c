@@ -296,9 +296,3 @@ TEST(damage_anywhere_in_a_chain_names_its_file)
     EXPECT(read_chain(&scene, NULL) == Q_ENOTFOUND && strstr(scene.error, ".02.delta") != NULL);
     scene_close(&scene);
 }
-
-TEST_MAIN(CASE(random_changes_give_the_bytes_of_a_full_backup),
-          CASE(more_ranges_than_a_request_holds_are_divided),
-          CASE(new_neighbours_do_not_fetch_a_large_key_again),
-          CASE(a_collision_of_short_digests_is_noticed),
-          CASE(damage_anywhere_in_a_chain_names_its_file))

@@ -364,16 +364,3 @@ TEST(half_an_http_answer_is_no_answer)
            strstr(error, "no answer") != NULL);
     stop(&canned);
 }
-
-TEST_MAIN(CASE(what_is_in_doubt_is_sent_again_and_nothing_else),
-          CASE(another_cluster_is_sent_nothing_even_if_its_release_is_older),
-          CASE(a_node_that_does_not_tell_its_cluster_is_not_taken_for_the_same),
-          CASE(members_are_learned_only_where_their_addresses_mean_the_same_here),
-          CASE(a_refusal_that_stays_one_ends_the_batch_with_its_words),
-          CASE(a_redirected_command_is_not_sent_to_the_same_node_again),
-          CASE(where_refusals_are_heard_the_batch_goes_on),
-          CASE(without_any_progress_it_is_given_up),
-          CASE(a_reply_is_a_flat_list_of_its_items),
-          CASE(what_is_sent_together_is_answered_in_its_order),
-          CASE(what_is_no_reply_or_too_long_is_refused),
-          CASE(half_an_http_answer_is_no_answer))

@@ -75,6 +75,3 @@ TEST(a_link_that_carries_nothing_times_out)
 {
     EXPECT(send_batch(false, 20) == Q_EUNKNOWN);
 }
-
-TEST_MAIN(CASE(a_batch_may_outlast_the_timeout_while_the_link_carries_it),
-          CASE(a_link_that_carries_nothing_times_out))

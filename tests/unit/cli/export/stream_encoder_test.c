@@ -122,6 +122,3 @@ TEST(entries_and_pending_entries_beyond_the_memory_limit_wait_in_a_file)
     prng_init(&prng, 1);
     expect_round_trip(state_, &prng, 120000, 1);
 }
-
-TEST_MAIN(CASE(a_stream_keeps_its_entries_groups_consumers_and_pending_entries),
-          CASE(entries_and_pending_entries_beyond_the_memory_limit_wait_in_a_file))

@@ -102,9 +102,3 @@ TEST(base64_is_taken_with_its_padding_and_nothing_else)
         buf_deinit(&out);
     }
 }
-
-TEST_MAIN(CASE(keys_and_values_come_as_they_were_put),
-          CASE(parts_follow_each_other_and_the_last_one_says_whether_there_is_more),
-          CASE(what_broke_off_anywhere_is_refused),
-          CASE(the_visitor_can_end_it),
-          CASE(base64_is_taken_with_its_padding_and_nothing_else))

@@ -40,6 +40,3 @@ TEST(what_is_not_whole_or_makes_no_sense_is_told_apart)
     }
     buf_deinit(&words.memory);
 }
-
-TEST_MAIN(CASE(a_line_is_cut_as_redis_cli_does),
-          CASE(what_is_not_whole_or_makes_no_sense_is_told_apart))

@@ -46,6 +46,3 @@ TEST(progress_for_terminals_leaves_a_log_empty)
     EXPECT(text[0] == '\0');
     free(text);
 }
-
-TEST_MAIN(CASE(a_log_gets_one_plain_line_for_each_period),
-          CASE(progress_for_terminals_leaves_a_log_empty))

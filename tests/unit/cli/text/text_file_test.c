@@ -136,9 +136,3 @@ TEST(trimming_takes_invisible_blanks_from_the_ends_only)
     EXPECT(bytes_equal(text_trim(LITERAL("voil\xc3\xa0")), LITERAL("voil\xc3\xa0")));
     EXPECT(text_trim(LITERAL(" \xef\xbb\xbf ")).size == 0);
 }
-
-TEST_MAIN(CASE(random_texts_read_the_same_in_every_encoding_and_with_every_line_end),
-          CASE(bytes_that_only_begin_like_a_mark_are_kept),
-          CASE(what_is_not_text_is_refused_with_the_cause),
-          CASE(a_secret_is_the_one_line_of_its_file_with_its_blanks),
-          CASE(trimming_takes_invisible_blanks_from_the_ends_only))

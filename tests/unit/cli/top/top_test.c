@@ -205,10 +205,3 @@ TEST(scripts_get_whole_numbers_and_null_for_what_is_not_known)
     buf_deinit(&out);
     end(&scene);
 }
-
-TEST_MAIN(CASE(lines_of_a_page_are_read_with_their_labels),
-          CASE(what_happened_between_two_pages_is_counted_and_timed),
-          CASE(a_node_that_was_started_anew_counts_from_there),
-          CASE(the_picture_says_it_in_columns_and_the_worst_comes_first_where_asked),
-          CASE(a_screen_of_any_size_is_filled_and_never_more),
-          CASE(scripts_get_whole_numbers_and_null_for_what_is_not_known))

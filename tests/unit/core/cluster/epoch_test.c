@@ -151,11 +151,3 @@ TEST(the_map_of_a_lost_disk_has_not_diverged_when_all_survivors_have_left)
         EXPECT(!have_diverged());
     }
 }
-
-TEST_MAIN(CASE(a_rebuilt_map_has_survivors_as_voters_and_new_groups_for_an_empty_keyspace),
-          CASE(a_raft_keyspace_with_data_keeps_its_groups),
-          CASE(a_rebuilt_map_replaces_a_map_that_only_lost_nodes_have_seen),
-          CASE(a_node_that_restarts_empty_twice_displaces_both_predecessors),
-          CASE(a_rebuild_that_counts_an_earlier_rebuilder_as_lost_gives_a_later_epoch),
-          CASE(a_map_diverges_from_one_without_its_members_only_if_it_is_rebuilt),
-          CASE(the_map_of_a_lost_disk_has_not_diverged_when_all_survivors_have_left))

@@ -165,12 +165,3 @@ TEST(ids_depend_on_every_address_and_nonce)
     EXPECT(cluster_genesis_id(&map) != id);
     EXPECT(cluster_list_hash(&map.list) != 0);
 }
-
-TEST_MAIN(CASE(addresses_sort_by_host_then_by_port_as_a_number),
-          CASE(malformed_addresses_are_refused),
-          CASE(a_host_may_have_255_bytes_and_not_one_more),
-          CASE(lists_of_one_to_128_distinct_addresses_are_accepted),
-          CASE(maps_read_back_as_written),
-          CASE(the_largest_map_fits_its_limit),
-          CASE(a_map_cut_short_or_altered_anywhere_is_refused),
-          CASE(ids_depend_on_every_address_and_nonce))

@@ -117,6 +117,3 @@ TEST(so_do_24_nodes_and_in_the_long_run_128)
     (void)state_;
     found(1, (size_t)seeds_count(24, CLUSTER_NODES_MAX), 2000);
 }
-
-TEST_MAIN(CASE(eight_to_sixteen_nodes_found_one_cluster_in_any_start_order),
-          CASE(so_do_24_nodes_and_in_the_long_run_128))

@@ -383,20 +383,3 @@ TEST(a_delta_that_does_not_fit_the_map_is_refused_and_changes_nothing)
         EXPECT(maps_equal(&map, &before));
     }
 }
-
-TEST_MAIN(CASE(the_initial_map_follows_from_map_1),
-          CASE(small_clusters_have_fewer_replicas_and_voters),
-          CASE(zones_are_used_evenly_by_new_shards),
-          CASE(lookups_find_what_is_there_and_nothing_else),
-          CASE(what_went_is_told_from_what_never_was),
-          CASE(names_are_of_few_characters_and_63_bytes),
-          CASE(placements_are_known_by_their_words),
-          CASE(a_whole_map_reads_back_as_written),
-          CASE(the_largest_map_fits_its_limits),
-          CASE(a_delta_holds_what_changed_and_no_more),
-          CASE(gaps_and_other_clusters_are_refused),
-          CASE(deltas_tell_what_went_and_the_whole_map_when_that_was_forgotten),
-          CASE(what_went_is_listed_once_however_far_deltas_reach_back),
-          CASE(a_delta_cut_short_anywhere_is_refused),
-          CASE(altered_deltas_are_refused_or_make_a_valid_map),
-          CASE(a_delta_that_does_not_fit_the_map_is_refused_and_changes_nothing))

@@ -410,24 +410,3 @@ TEST(on_three_nodes_balance_never_moves_the_sentinel_master)
         }
     }
 }
-
-TEST_MAIN(CASE(the_only_shard_stays_with_the_node_that_took_over_and_its_leader_follows),
-          CASE(a_keyspace_that_nobody_uses_at_the_port_gets_no_record),
-          CASE(the_largest_keyspace_takes_one_command_each_way),
-          CASE(only_the_shards_that_improve_the_balance_go_back),
-          CASE(shards_go_back_together_if_none_improves_the_balance_alone),
-          CASE(a_shard_goes_back_if_that_relieves_a_process_with_several_cells),
-          CASE(a_keyspace_without_slots_keeps_the_one_master_that_it_shows),
-          CASE(a_zone_a_pin_and_an_eviction_rank_above_the_record),
-          CASE(a_node_that_loses_its_listener_or_its_replica_loses_its_record),
-          CASE(a_rebuilt_map_keeps_its_records_and_replaces_a_lost_master),
-          CASE(a_late_command_and_an_older_cluster_change_nothing),
-          CASE(a_list_is_read_only_if_it_ascends_and_is_whole),
-          CASE(after_any_failures_the_plans_end_and_the_masters_are_balanced_again),
-          CASE(the_sentinel_shard_gets_no_record_until_it_is_used),
-          CASE(the_winner_replaces_a_failed_sentinel_master_and_no_other_election_does),
-          CASE(an_unfit_sentinel_master_is_replaced_once_a_fit_replica_leads),
-          CASE(a_winner_that_must_hand_over_is_not_the_sentinel_master),
-          CASE(the_end_of_an_eviction_leaves_the_sentinel_master),
-          CASE(the_sentinel_shard_goes_back_for_balance_only_if_no_other_shard_can),
-          CASE(on_three_nodes_balance_never_moves_the_sentinel_master))

@@ -489,18 +489,3 @@ TEST(the_takers_of_a_shard_get_all_its_keys_and_are_few)
     EXPECT(check_letters(CLUSTER_PLACEMENT_RANGES, " hq", " hqd") == 4);
     EXPECT(check_letters(CLUSTER_PLACEMENT_RANGES, " hq", " dm") == 5);
 }
-
-TEST_MAIN(CASE(the_takers_of_a_shard_get_all_its_keys_and_are_few),
-          CASE(the_first_slots_are_contiguous_and_equal),
-          CASE(slots_that_do_not_divide_differ_by_one),
-          CASE(slots_stay_even_and_move_the_least_whatever_the_number_of_shards),
-          CASE(tables_of_slots_and_their_blends_agree_with_the_definition),
-          CASE(all_4096_shards_have_slots),
-          CASE(a_ring_is_even_and_a_new_shard_takes_its_share_and_nothing_else_moves),
-          CASE(the_largest_rings_are_even),
-          CASE(what_moves_is_what_was_foretold),
-          CASE(mod_is_the_hash_modulo_the_shards),
-          CASE(keys_with_one_tag_are_together_but_in_ranges),
-          CASE(ranges_are_cut_at_their_split_points),
-          CASE(full_replication_is_one_shard),
-          CASE(descriptions_that_do_not_fit_their_kind_are_refused))

@@ -122,8 +122,3 @@ TEST(a_key_goes_with_its_prefix_to_a_shard_that_takes_its_slot)
         maps_placement_free(&after);
     }
 }
-
-TEST_MAIN(CASE(the_shortest_added_prefix_matches_also_after_encoding),
-          CASE(a_hash_tag_wins_over_a_prefix),
-          CASE(malformed_rules_and_those_past_a_limit_are_refused),
-          CASE(a_key_goes_with_its_prefix_to_a_shard_that_takes_its_slot))

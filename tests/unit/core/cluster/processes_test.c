@@ -278,11 +278,3 @@ TEST(random_lives_keep_the_rule_and_come_to_rest)
         EXPECT(map.root.replicas.count == cluster_voters_wanted(cluster_map_normal_count(&map)));
     }
 }
-
-TEST_MAIN(CASE(each_process_spreads_its_shards_evenly_over_its_cells),
-          CASE(replicas_are_limited_by_live_processes),
-          CASE(two_cells_of_a_process_are_refused_as_target_as_seats_and_in_a_map),
-          CASE(a_cell_is_drained_into_its_process_but_the_last_one_is_needed),
-          CASE(replacing_a_first_cell_replaces_its_process),
-          CASE(a_replacement_leaves_enough_processes),
-          CASE(random_lives_keep_the_rule_and_come_to_rest))

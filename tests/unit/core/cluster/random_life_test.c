@@ -338,7 +338,17 @@ static void live(uint64_t seed)
     follow();
 }
 
-TEST(any_sequence_of_commands_keeps_the_invariants)
+/* Prints the seed of a failed case, which cannot do so itself: a failure does not return. */
+static int say_seed(void **state_)
+{
+    (void)state_;
+    if (seed_now != 0) {
+        printf("# QUORATE_SEED=%u\n", (unsigned)seed_now);
+    }
+    return 0;
+}
+
+TEST_WITH_FIXTURE(any_sequence_of_commands_keeps_the_invariants, NULL, say_seed)
 {
     const uint64_t only = number_of("QUORATE_SEED", 0);
     const uint64_t runs = number_of("QUORATE_RUNS", RUNS_DEFAULT);
@@ -361,15 +371,3 @@ TEST(any_sequence_of_commands_keeps_the_invariants)
            nothing);
     EXPECT(only != 0 || (applied > 1000 && refused > 1000 && stale > 500 && nothing > 500));
 }
-
-/* A case that fails does not come back: this says which life it was. */
-static int say_seed(void **state_)
-{
-    (void)state_;
-    if (seed_now != 0) {
-        printf("# QUORATE_SEED=%u\n", (unsigned)seed_now);
-    }
-    return 0;
-}
-
-TEST_MAIN(cmocka_unit_test_teardown(any_sequence_of_commands_keeps_the_invariants, say_seed))

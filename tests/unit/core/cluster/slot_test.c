@@ -78,10 +78,3 @@ TEST(keys_are_bytes_not_texts)
     EXPECT(slot_of_key(bytes_of("a\0b", 3)) != slot_of_key(bytes_of("a", 1)));
     EXPECT(slot_of_key(bytes_of("{a\0}x", 5)) == slot_of_key(bytes_of("a\0", 2)));
 }
-
-TEST_MAIN(CASE(the_checksum_is_xmodem),
-          CASE(the_table_agrees_with_the_polynomial),
-          CASE(slots_are_those_of_redis_cluster),
-          CASE(only_the_first_hash_tag_is_hashed),
-          CASE(an_empty_or_open_tag_is_no_tag),
-          CASE(keys_are_bytes_not_texts))

@@ -398,18 +398,3 @@ TEST(no_random_change_gives_a_zone_the_majority_and_the_planner_finishes)
         }
     }
 }
-
-TEST_MAIN(CASE(the_cluster_map_gets_an_even_number_of_voters_only_in_two_zones),
-          CASE(an_impossible_layout_is_refused_with_a_possible_one),
-          CASE(replicas_that_span_zones_already_need_a_report_made_after_the_rule),
-          CASE(the_rule_and_its_state_survive_the_encoding_of_the_map),
-          CASE(a_dead_node_is_replaced_only_within_its_zone),
-          CASE(fewer_replicas_wait_if_the_zones_would_make_them_rely_on_a_dead_node),
-          CASE(the_rule_comes_into_force_whichever_of_six_nodes_is_dead),
-          CASE(the_cluster_map_keeps_its_voters_if_fewer_would_not_bring_the_rule_into_force),
-          CASE(a_voter_is_drained_although_the_spare_node_of_its_zone_is_dead),
-          CASE(a_zone_keeps_the_nodes_that_the_rule_needs),
-          CASE(a_harmless_change_of_zone_is_reported_anew),
-          CASE(new_shards_span_zones_at_once_or_are_refused),
-          CASE(a_cluster_that_is_left_with_one_zone_is_repaired_and_gets_the_rule_back),
-          CASE(no_random_change_gives_a_zone_the_majority_and_the_planner_finishes))

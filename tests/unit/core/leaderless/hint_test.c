@@ -80,7 +80,3 @@ TEST(a_hint_is_needed_only_if_it_is_new_and_its_origin_is_still_a_replica)
     EXPECT(!hint_is_needed((struct dot){101, 3}, &applied, 101, &holders));
     EXPECT(!hint_is_needed((struct dot){101, 4}, &applied, 50, &holders));
 }
-
-TEST_MAIN(CASE(any_hint_is_read_back_and_no_prefix_of_it_is),
-          CASE(a_repeated_target_and_a_record_without_its_key_are_refused),
-          CASE(a_hint_is_needed_only_if_it_is_new_and_its_origin_is_still_a_replica))

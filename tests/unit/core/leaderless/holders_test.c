@@ -53,7 +53,3 @@ TEST(members_are_found_by_node_and_origin)
     EXPECT(holders_has_origin(&full, 11) && !holders_has_origin(&full, 1));
     EXPECT(holders_live(&full) == ((UINT32_C(1) << REPLICAS_MAX) - 1 - 2));
 }
-
-TEST_MAIN(CASE(a_quorum_is_more_than_half),
-          CASE(while_replicas_are_exchanged_both_sets_must_agree),
-          CASE(members_are_found_by_node_and_origin))

@@ -307,18 +307,3 @@ TEST(the_own_stream_begins_after_the_writes_of_an_earlier_replica_on_this_node)
     EXPECT(range.prev == 20 && range.until == 30);
     leaderless_check(&fixture.replica);
 }
-
-TEST_MAIN(CASE(an_own_write_counts_and_leaves_when_it_is_durable),
-          CASE(a_stretch_is_taken_without_a_gap_and_once),
-          CASE(what_cannot_be_taken_now_is_refused_with_the_reason),
-          CASE(what_a_peer_lost_is_sent_again),
-          CASE(a_silent_peer_is_sent_a_window_and_no_more),
-          CASE(another_origins_stream_is_passed_on_as_far_as_it_is_here),
-          CASE(streams_keep_what_somebody_lacks_within_their_size),
-          CASE(a_stable_beat_that_a_peer_has_forgotten_is_sent_again),
-          CASE(after_a_start_the_replica_knows_what_was_durable_and_what_was_stable),
-          CASE(after_a_start_own_writes_win_over_all_that_is_here),
-          CASE(replicas_that_remain_are_sent_what_follows),
-          CASE(a_write_that_others_have_is_waited_for_by_its_origin_alone),
-          CASE(there_is_room_for_so_many_origins),
-          CASE(the_own_stream_begins_after_the_writes_of_an_earlier_replica_on_this_node))

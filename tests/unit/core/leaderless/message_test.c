@@ -338,15 +338,3 @@ TEST(random_changes_of_bytes_do_no_harm)
         }
     }
 }
-
-TEST_MAIN(CASE(every_message_survives_its_bytes_and_no_part_of_it_does),
-          CASE(a_fetch_and_a_page_keep_their_position_and_any_damage_to_it_is_harmless),
-          CASE(a_stretch_has_operations_of_its_origin_in_their_order),
-          CASE(operations_of_a_stretch_are_whole_records),
-          CASE(a_stretch_that_asks_for_receipts_has_a_kind_byte_of_its_own),
-          CASE(random_receipts_are_read_back_in_order),
-          CASE(a_receipt_has_a_time_known_flags_and_no_older_version),
-          CASE(what_is_yes_or_no_is_nothing_else),
-          CASE(an_unknown_kind_is_refused),
-          CASE(a_vector_has_so_many_origins_and_each_once),
-          CASE(random_changes_of_bytes_do_no_harm))

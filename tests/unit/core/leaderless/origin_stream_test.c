@@ -112,10 +112,3 @@ TEST(times_of_a_stretch_ascend_within_its_ends)
     range = (struct origin_range){.prev = 10, .until = 12, .count = 2};
     EXPECT(!origin_range_is_valid(&range, twice));
 }
-
-TEST_MAIN(CASE(a_peer_gets_what_follows_what_it_has),
-          CASE(what_is_not_applied_yet_is_not_sent),
-          CASE(a_stretch_is_bounded_by_bytes_or_one_operation),
-          CASE(who_lacks_what_was_trimmed_needs_the_state),
-          CASE(a_full_ring_grows_and_keeps_the_order),
-          CASE(times_of_a_stretch_ascend_within_its_ends))

@@ -191,5 +191,3 @@ TEST(what_clients_depend_on_is_there_deletions_stay_and_replicas_converge)
     /* Otherwise the faults left nothing to check. */
     EXPECT(tally->writes > seeds.count * 10 && tally->reads > seeds.count * 10);
 }
-
-TEST_MAIN(CASE(what_clients_depend_on_is_there_deletions_stay_and_replicas_converge))

@@ -128,10 +128,3 @@ TEST(a_key_has_its_largest_size)
                (size == KEY_SIZE_MAX ? Q_OK : Q_EPROTO));
     }
 }
-
-TEST_MAIN(CASE(a_record_survives_its_bytes),
-          CASE(a_deletion_and_a_head_have_no_value),
-          CASE(a_record_that_was_cut_before_its_value_is_refused),
-          CASE(what_no_writer_writes_is_refused),
-          CASE(a_stamp_is_below_its_dot),
-          CASE(a_key_has_its_largest_size))

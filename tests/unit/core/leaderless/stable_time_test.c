@@ -70,8 +70,3 @@ TEST(as_many_nodes_as_a_cluster_may_have_report)
     }
     EXPECT(stable.time == 10);
 }
-
-TEST_MAIN(CASE(the_stable_time_is_the_least_of_all_reports),
-          CASE(reports_from_before_a_change_of_replicas_count_for_nothing),
-          CASE(reports_of_nodes_that_remain_are_kept),
-          CASE(as_many_nodes_as_a_cluster_may_have_report))

@@ -315,20 +315,3 @@ TEST(what_was_seen_of_raft_shards_stays_and_is_no_time_of_the_others)
     token_drop_raft(&token, TOKEN_ALL_SHARDS);
     EXPECT(token_raft_time(&token, 1) == 0 && token_is_kept(&token, 5000));
 }
-
-TEST_MAIN(CASE(a_replica_is_asked_for_what_was_seen_of_its_shard),
-          CASE(entries_that_are_stable_go_and_leave_a_floor),
-          CASE(a_floor_from_the_stable_time_does_not_wait_for_a_dead_origin),
-          CASE(a_floor_below_the_stable_time_does_not_wait_for_idle_origins),
-          CASE(one_entry_too_many_is_asked_for_in_every_shard),
-          CASE(what_is_stable_takes_no_room),
-          CASE(a_merged_token_has_the_larger_of_everything),
-          CASE(what_does_not_fit_anywhere_raises_the_floor),
-          CASE(a_token_never_asks_for_less_than_was_seen),
-          CASE(a_token_takes_up_what_a_version_rests_on),
-          CASE(a_token_survives_its_text_whatever_its_size),
-          CASE(the_empty_text_is_the_empty_token),
-          CASE(a_token_of_a_raft_shard_alone_is_not_the_empty_one),
-          CASE(a_mangled_or_foreign_token_is_refused),
-          CASE(entries_out_of_order_or_out_of_range_are_refused),
-          CASE(what_was_seen_of_raft_shards_stays_and_is_no_time_of_the_others))

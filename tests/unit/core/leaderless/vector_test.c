@@ -66,9 +66,3 @@ TEST(the_floor_speaks_for_all_who_have_no_entry)
     EXPECT(vector_merge(&b, &a) && vector_time(&b, 4) == 20 && vector_time(&b, 2) == 40);
     EXPECT(vector_dominates(&b, &a) && !vector_dominates(&a, &b));
 }
-
-TEST_MAIN(CASE(the_floor_speaks_for_all_who_have_no_entry),
-          CASE(later_dots_win_and_origins_decide_between_equal_times),
-          CASE(a_vector_covers_what_each_origin_wrote_up_to_its_time),
-          CASE(concurrent_vectors_dominate_each_other_in_neither_direction),
-          CASE(an_origin_too_many_is_left_out_and_the_vector_says_less))

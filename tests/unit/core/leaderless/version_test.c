@@ -55,8 +55,3 @@ TEST(only_what_is_gone_for_everybody_is_forgotten)
     EXPECT(!version_may_be_purged(&version, 29, false));
     EXPECT(version_may_be_purged(&version, 30, false));
 }
-
-TEST_MAIN(CASE(the_newer_version_is_kept_whatever_the_order_of_arrival),
-          CASE(what_the_vector_covers_was_there_and_does_not_come_back),
-          CASE(a_version_is_gone_when_deleted_or_when_its_time_has_come),
-          CASE(only_what_is_gone_for_everybody_is_forgotten))

@@ -88,9 +88,3 @@ TEST(a_leader_that_stalls_again_and_again_stays_only_while_a_quorum_replies)
     }
     EXPECT(one.raft.role != RAFT_LEADER);
 }
-
-TEST_MAIN(CASE(a_follower_waits_for_one_stall_of_its_leader_however_long),
-          CASE(a_follower_waits_for_many_stalls_if_its_leader_is_heard_between_them),
-          CASE(the_stalls_of_a_former_leader_do_not_prevent_an_election),
-          CASE(the_stalls_of_a_follower_that_never_replies_do_not_keep_a_leader),
-          CASE(a_leader_that_stalls_again_and_again_stays_only_while_a_quorum_replies))

@@ -242,14 +242,3 @@ TEST(kind_and_payload_of_an_entry_must_fit)
     EXPECT(!entry_fits((enum raft_entry_kind)0, NULL, 0));
     EXPECT(!entry_fits((enum raft_entry_kind)5, NULL, 0));
 }
-
-TEST_MAIN(CASE(lists_are_sorted_distinct_and_apart),
-          CASE(who_becomes_a_learner_on_leaving_is_an_old_voter_only),
-          CASE(limits_hold_and_one_more_is_refused),
-          CASE(a_majority_of_the_voters_decides_and_learners_do_not_count),
-          CASE(a_joint_configuration_needs_both_majorities),
-          CASE(a_change_of_learners_is_one_step_and_one_of_voters_two),
-          CASE(a_change_that_cannot_be_is_refused),
-          CASE(bytes_come_back_and_every_cut_is_noticed),
-          CASE(garbage_is_refused_or_valid),
-          CASE(kind_and_payload_of_an_entry_must_fit))

@@ -327,24 +327,3 @@ TEST(a_configuration_carries_its_lease_up_to_the_limit)
         EXPECT(back.lease_ms == (fits ? lengths[i] : 0));
     }
 }
-
-TEST_MAIN(CASE(the_slowest_reader_stops_before_the_fastest_waiter_goes_on),
-          CASE(there_is_no_lease_before_its_announcement_is_committed),
-          CASE(a_lease_ends_while_its_holder_stands_still),
-          CASE(a_lease_counts_from_the_append_of_a_committed_entry),
-          CASE(a_read_waits_for_what_is_committed_and_not_applied),
-          CASE(one_entry_renews_a_lease_that_is_half_over),
-          CASE(a_lease_is_of_one_term),
-          CASE(the_wait_counts_from_the_last_entry_received_committed_or_not),
-          CASE(the_wait_counts_from_an_entry_that_replaced_another),
-          CASE(the_wait_counts_from_a_restart_whatever_is_compacted),
-          CASE(a_snapshot_brings_the_wait_along),
-          CASE(a_leader_with_another_setting_waits_in_full_and_then_announces_it),
-          CASE(a_waiting_leader_announces_nothing_and_is_woken_in_time),
-          CASE(who_releases_reads_only_by_later_entries),
-          CASE(an_entry_that_commits_after_its_release_gives_no_lease),
-          CASE(a_leader_that_still_waits_releases_nothing),
-          CASE(a_transfer_spares_the_wait_only_with_a_release),
-          CASE(a_release_that_later_entries_have_overtaken_is_void),
-          CASE(a_release_is_for_one_election),
-          CASE(a_configuration_carries_its_lease_up_to_the_limit))

@@ -83,8 +83,3 @@ TEST(a_follower_is_spare_if_its_entries_were_committed_without_it)
     one_ack(&one, 3, index);
     EXPECT(!raft_progress_of(&one.raft, 2)->is_spare && raft_progress_of(&one.raft, 3)->is_spare);
 }
-
-TEST_MAIN(CASE(entries_are_neither_sent_nor_saved_until_an_append_is_released),
-          CASE(a_commit_index_alone_lingers_too),
-          CASE(one_release_sends_a_backlog_of_several_messages),
-          CASE(a_follower_is_spare_if_its_entries_were_committed_without_it))

@@ -151,12 +151,3 @@ TEST(the_floor_is_the_last_index_whose_term_is_not_larger)
     EXPECT(raft_log_floor(&log, 13, 1) == 10);
     EXPECT(raft_log_floor(&log, 4, 1) == 4); /* Compacted away: nothing better is known. */
 }
-
-TEST_MAIN(CASE(an_empty_log_knows_only_index_zero),
-          CASE(one_slot_is_kept_back_and_the_last_one_can_still_be_used),
-          CASE(the_ring_wraps_and_keeps_entries_at_their_index),
-          CASE(growing_moves_every_entry_and_returns_the_old_ring),
-          CASE(truncation_drops_the_tail_and_its_bytes),
-          CASE(compaction_remembers_the_term_before_the_first_entry),
-          CASE(a_reset_starts_after_the_snapshot),
-          CASE(the_floor_is_the_last_index_whose_term_is_not_larger))

@@ -218,5 +218,3 @@ TEST(changes_of_members_under_faults_never_break_safety_and_calm_completes_them)
     EXPECT(changes > range.count * 2); /* Otherwise the faults left nothing to check. */
     EXPECT(wipes > range.count / 10);
 }
-
-TEST_MAIN(CASE(changes_of_members_under_faults_never_break_safety_and_calm_completes_them))

@@ -567,28 +567,3 @@ TEST(the_configuration_at_an_index_is_that_of_the_entries_up_to_it)
     EXPECT(raft_configuration_at(&one.raft, joint + 1, &at) == joint + 1 &&
            raft_configuration_equal(&at, &target));
 }
-
-TEST_MAIN(CASE(only_a_leader_changes_members),
-          CASE(no_change_before_the_first_commit_of_the_term),
-          CASE(one_change_at_a_time),
-          CASE(no_change_while_leadership_is_transferred_nor_to_what_is),
-          CASE(a_lagging_learner_may_trade_places_with_a_voter_that_no_commit_needs),
-          CASE(half_of_the_voters_are_too_few_for_an_exchange),
-          CASE(a_new_voter_must_have_caught_up_as_a_learner),
-          CASE(a_newcomer_begins_with_a_snapshot_and_one_of_the_first_with_the_log),
-          CASE(learners_are_sent_to_and_not_counted),
-          CASE(learners_confirm_no_read_and_keep_no_leader),
-          CASE(a_learner_votes_when_asked_and_never_asks),
-          CASE(leadership_is_handed_to_voters_only),
-          CASE(a_promoted_learner_keeps_what_it_acknowledged),
-          CASE(a_joint_configuration_commits_by_both_majorities_and_is_left_by_itself),
-          CASE(joint_voters_of_both_halves_elect),
-          CASE(a_new_leader_leaves_the_joint_configuration_it_finds),
-          CASE(a_removed_leader_goes_on_until_that_is_committed_and_tells_so_first),
-          CASE(who_is_removed_by_an_uncommitted_entry_still_campaigns),
-          CASE(a_removed_replica_deposes_nobody),
-          CASE(a_cut_tail_takes_its_configuration_along),
-          CASE(compaction_moves_the_base_along),
-          CASE(a_snapshot_brings_its_configuration_and_a_kept_tail_a_newer_one),
-          CASE(who_knows_no_members_takes_a_snapshot_and_no_log_from_its_beginning),
-          CASE(the_configuration_at_an_index_is_that_of_the_entries_up_to_it))

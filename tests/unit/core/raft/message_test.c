@@ -331,17 +331,3 @@ TEST(an_entry_of_a_configuration_is_refused_unless_it_decodes_to_one)
     EXPECT(decode_configuration(RAFT_ENTRY_LEAVE, bytes, 0) == Q_OK);
     EXPECT(decode_configuration(RAFT_ENTRY_LEAVE, bytes, 1) == Q_EPROTO);
 }
-
-TEST_MAIN(CASE(every_kind_survives_the_round_trip),
-          CASE(a_heartbeat_reply_grows_only_when_it_reports_what_is_applied),
-          CASE(entries_survive_the_round_trip_and_borrow_their_payload),
-          CASE(a_message_cut_at_any_byte_is_refused),
-          CASE(a_byte_too_many_is_refused),
-          CASE(as_many_entries_as_fit_are_taken_and_one_more_is_too_big),
-          CASE(impossible_heads_are_refused),
-          CASE(fields_that_contradict_each_other_are_refused),
-          CASE(entries_whose_terms_step_back_or_run_ahead_are_refused),
-          CASE(an_entry_count_that_lies_is_refused),
-          CASE(a_noop_with_a_payload_or_an_unknown_kind_of_entry_is_refused),
-          CASE(an_entry_of_a_configuration_is_refused_unless_it_decodes_to_one),
-          CASE(garbage_never_gets_further_than_an_error_or_a_sane_message))

@@ -105,8 +105,3 @@ TEST(a_candidate_that_cannot_win_does_not_restart_the_timers_of_others)
     EXPECT(one.raft.hard.term == term + 1 && one.raft.hard.vote == NODE_NONE);
     EXPECT(raft_next_deadline(&one.raft) == due_ms);
 }
-
-TEST_MAIN(CASE(a_cut_off_replica_raises_its_term_only_while_pre_vote_is_off),
-          CASE(a_replica_that_returns_with_a_higher_term_rejoins_and_loses_no_entry),
-          CASE(a_candidate_of_an_earlier_term_is_told_the_present_one),
-          CASE(a_candidate_that_cannot_win_does_not_restart_the_timers_of_others))

@@ -71,7 +71,3 @@ TEST(writers_are_released_when_the_follower_that_paced_them_dies)
     REQUIRE(one.raft.pacing.rate > 0);
     EXPECT(run(0) > RUN_MS - 2 * PERIOD_MS);
 }
-
-TEST_MAIN(CASE(a_follower_at_half_the_speed_stays_close_and_writers_get_its_rate),
-          CASE(a_dead_or_very_slow_follower_does_not_slow_writers),
-          CASE(writers_are_released_when_the_follower_that_paced_them_dies))

@@ -84,8 +84,3 @@ TEST(a_replica_is_small)
     (void)fprintf(stderr, "# struct raft %zu bytes, of which %zu progress\n", sizeof(struct raft),
                   sizeof(struct raft_progress) * REPLICAS_MAX);
 }
-
-TEST_MAIN(CASE(a_small_window_frees_message_by_message),
-          CASE(a_large_window_frees_in_eighths),
-          CASE(what_is_freed_is_acknowledged_and_what_is_acknowledged_is_soon_free),
-          CASE(a_replica_is_small))

@@ -200,13 +200,3 @@ TEST(a_follower_says_which_session_it_answers)
     const struct raft_effect *refused = one_sent(&one, RAFT_MSG_APPEND_REPLY, 2, 0);
     EXPECT(refused->message.reject && refused->message.session == 8);
 }
-
-TEST_MAIN(CASE(who_lacks_what_was_promised_gets_no_vote),
-          CASE(the_vote_of_the_term_is_kept),
-          CASE(who_lacks_it_itself_does_not_stand),
-          CASE(a_promise_ends_when_what_is_durable_keeps_it),
-          CASE(a_snapshot_keeps_a_promise_when_it_goes_far_enough),
-          CASE(a_promise_of_a_later_term_than_the_hard_state_raises_it),
-          CASE(what_was_acknowledged_before_a_removal_does_not_count_after_it),
-          CASE(a_follower_that_lost_what_it_acknowledged_is_sent_all_of_it_again),
-          CASE(a_follower_says_which_session_it_answers))

@@ -374,21 +374,3 @@ TEST(when_a_quiet_leader_dies_its_followers_elect_once_they_are_told)
     }
     cluster_deinit(&cluster);
 }
-
-TEST_MAIN(CASE(an_idle_leader_says_so_once_and_then_nothing),
-          CASE(without_the_setting_nobody_is_ever_quiet),
-          CASE(a_leader_with_something_to_do_is_not_quiet),
-          CASE(a_leader_that_does_not_hear_a_follower_is_not_quiet),
-          CASE(late_answers_and_strangers_do_not_wake_a_leader),
-          CASE(a_follower_that_declines_wakes_the_leader),
-          CASE(a_woken_leader_needs_a_quorum_as_of_now),
-          CASE(a_proposal_wakes_and_is_replicated),
-          CASE(a_follower_that_has_everything_stops_its_timer),
-          CASE(a_follower_that_lacks_something_declines),
-          CASE(a_late_copy_of_what_its_leader_said_does_not_wake_a_follower),
-          CASE(a_follower_that_a_heartbeat_wakes_tells_its_leader),
-          CASE(who_wakes_a_follower_starts_its_timer_and_nothing_else),
-          CASE(a_quiet_follower_helps_nobody_against_its_leader_at_once),
-          CASE(a_quiet_cluster_costs_nothing_and_works_at_once),
-          CASE(a_lost_last_heartbeat_costs_no_election),
-          CASE(when_a_quiet_leader_dies_its_followers_elect_once_they_are_told))

@@ -78,5 +78,3 @@ TEST(random_faults_never_break_safety_and_calm_brings_agreement)
                   (unsigned long long)committed);
     EXPECT(committed > range.count * 5); /* Otherwise the faults left nothing to check. */
 }
-
-TEST_MAIN(CASE(random_faults_never_break_safety_and_calm_brings_agreement))

@@ -83,7 +83,3 @@ TEST(a_follower_confirms_its_own_read_where_two_nodes_are_a_majority)
     one_win_and_settle(&one);
     EXPECT(!raft_read_confirmed_by(&one.raft, 2, one.raft.hard.term, &index));
 }
-
-TEST_MAIN(CASE(rounds_ask_only_the_fastest_majority),
-          CASE(the_other_follower_takes_over_when_the_fast_one_is_silent),
-          CASE(a_follower_confirms_its_own_read_where_two_nodes_are_a_majority))

@@ -133,11 +133,3 @@ TEST(a_node_that_asks_again_and_again_delays_the_campaign_by_one_timeout_at_most
     EXPECT(one.raft.role == RAFT_PRE_CANDIDATE);
     EXPECT(ask(&one, 3, 3) != NULL && one.raft.role == RAFT_PRE_CANDIDATE);
 }
-
-TEST_MAIN(CASE(a_node_that_asks_again_and_again_delays_the_campaign_by_one_timeout_at_most),
-          CASE(only_the_leaders_exit_opens_the_vote_and_only_until_it_is_heard),
-          CASE(an_exit_wakes_a_quiet_follower),
-          CASE(the_longer_log_asks_again_when_the_shorter_one_learns_of_the_exit),
-          CASE(of_two_crossing_requests_the_longer_log_or_else_the_lower_id_goes_on),
-          CASE(only_the_random_share_shrinks_and_only_until_the_leader_is_heard),
-          CASE(followers_that_learn_of_it_late_do_not_all_campaign_at_once))

@@ -65,8 +65,3 @@ TEST(a_leader_without_a_majority_stays_while_its_check_is_postponed)
     one_advance(&one, period_ms);
     EXPECT(one.raft.role != RAFT_LEADER);
 }
-
-TEST_MAIN(CASE(an_expired_timer_starts_a_pre_vote_also_in_a_quiet_group),
-          CASE(a_replica_that_may_not_campaign_has_no_timer),
-          CASE(only_a_timer_that_is_due_is_postponed),
-          CASE(a_leader_without_a_majority_stays_while_its_check_is_postponed))

@@ -433,19 +433,3 @@ TEST(damaged_pages_leave_the_requests_well_formed)
         end(&rig);
     }
 }
-
-TEST_MAIN(CASE(a_follower_serves_what_the_leader_lacks_but_gives_no_watermark),
-          CASE(the_watermark_advances_although_the_archiver_is_always_behind),
-          CASE(a_gap_waits_for_a_node_that_is_down_but_not_for_ever),
-          CASE(another_history_is_a_gap_at_once),
-          CASE(a_reverted_log_is_a_fork_whatever_its_length_and_whoever_serves_it),
-          CASE(a_resumed_tracker_finds_a_fork_by_its_last_entry_or_by_the_time_of_its_base),
-          CASE(neither_an_idle_shard_nor_a_backlog_is_read_twice),
-          CASE(a_node_that_has_discarded_the_last_entry_still_serves_the_next),
-          CASE(the_result_of_a_checksum_is_delivered_once_and_after_its_entry),
-          CASE(an_unknown_change_of_the_map_needs_a_newer_release),
-          CASE(a_removed_shard_ends_with_the_longest_log_of_a_majority),
-          CASE(empty_logs_end_a_removed_shard_only_as_a_majority),
-          CASE(empty_logs_wait_for_a_voter_that_may_have_entries),
-          CASE(saved_state_resumes_only_when_it_is_whole),
-          CASE(damaged_pages_leave_the_requests_well_formed))

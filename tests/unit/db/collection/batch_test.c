@@ -215,6 +215,3 @@ TEST(a_batch_does_not_read_the_inner_pages_of_a_collection_again)
     bench.engine->ops = plain_ops;
     bench_close(&bench);
 }
-
-TEST_MAIN(CASE(replicas_agree_wherever_their_batches_end),
-          CASE(a_batch_does_not_read_the_inner_pages_of_a_collection_again))

@@ -204,9 +204,3 @@ TEST(one_scan_leaves_no_page_behind_and_many_stay_within_the_limit)
     EXPECT(holds_numbers(&b, "k", 2000) && page_cache_size(caches->pages) <= 10000);
     bench_close(&b);
 }
-
-TEST_MAIN(CASE(a_replica_with_the_cache_reads_and_stores_what_one_without_does),
-          CASE(a_leaf_stays_decoded_from_its_second_use_on),
-          CASE(a_write_that_changes_nothing_leaves_its_pages_cached),
-          CASE(a_large_leaf_is_not_kept),
-          CASE(one_scan_leaves_no_page_behind_and_many_stay_within_the_limit))

@@ -106,5 +106,3 @@ TEST(a_key_brings_one_leaf_and_parts_of_any_size_bring_all)
     value_release(&bench.machine, &value);
     bench_close(&bench);
 }
-
-TEST_MAIN(CASE(a_key_brings_one_leaf_and_parts_of_any_size_bring_all))

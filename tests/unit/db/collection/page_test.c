@@ -106,5 +106,3 @@ TEST(inner_pages_and_their_mutations_are_decoded_as_the_format_says)
         buf_deinit(&drawn);
     }
 }
-
-TEST_MAIN(CASE(inner_pages_and_their_mutations_are_decoded_as_the_format_says))

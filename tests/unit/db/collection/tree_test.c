@@ -370,14 +370,3 @@ TEST(an_entry_that_was_read_outlasts_changes_of_its_page)
     EXPECT(collection_close(&c) == Q_OK);
     bench_close(&b);
 }
-
-TEST_MAIN(CASE(trees_agree_with_a_sorted_array_and_leak_no_page),
-          CASE(a_small_collection_is_one_row_also_after_it_was_large),
-          CASE(an_operation_touches_at_most_one_row_on_each_level),
-          CASE(a_pop_from_a_long_queue_reads_no_neighbour),
-          CASE(pushing_beside_a_large_value_does_not_write_it_again),
-          CASE(pages_that_a_batch_rewrites_do_not_pile_up),
-          CASE(closing_without_saving_changes_nothing),
-          CASE(a_missing_page_is_corruption),
-          CASE(a_page_has_its_documented_bytes),
-          CASE(an_entry_that_was_read_outlasts_changes_of_its_page))

@@ -99,6 +99,3 @@ TEST(a_damaged_request_is_answered_and_changes_no_id)
     EXPECT(malformed_count > 500 && machine.meta.id_rows == 12);
     close_shard(&list);
 }
-
-TEST_MAIN(CASE(it_finds_ids_and_evicts_as_many_as_a_full_request_adds),
-          CASE(a_damaged_request_is_answered_and_changes_no_id))

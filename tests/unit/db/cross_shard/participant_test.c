@@ -506,18 +506,3 @@ TEST(random_rounds_give_the_same_state_on_a_replica_that_keeps_restarting)
     shard_close(&shards[0]);
     shard_close(&shards[1]);
 }
-
-TEST_MAIN(CASE(the_writes_of_a_decision_stay_in_its_row_and_not_in_memory),
-          CASE(a_release_grants_the_oldest_waiter_without_an_entry_of_its_own),
-          CASE(a_holder_is_told_to_yield_and_a_copy_of_that_round_does_not_hide_the_loss),
-          CASE(readers_share_a_key_and_do_not_starve_a_writer),
-          CASE(nobody_sees_a_key_expire_under_a_shared_lock),
-          CASE(a_reservation_stops_transactions_and_lets_commands_pass),
-          CASE(random_rounds_give_the_same_state_on_a_replica_that_keeps_restarting),
-          CASE(staged_pages_outlive_only_a_commit_also_after_a_restart),
-          CASE(a_waiting_holder_yields_to_an_older_transaction_also_after_a_restart),
-          CASE(a_home_never_commits_what_it_has_aborted_and_never_denies_a_commit),
-          CASE(a_commit_that_is_repeated_behind_a_late_lock_writes_nothing),
-          CASE(an_old_collection_is_overwritten_without_being_converted),
-          CASE(a_lock_converts_an_old_collection_whose_elements_it_needs),
-          CASE(a_damaged_write_set_is_refused_whole_or_applied_whole))

@@ -157,12 +157,3 @@ TEST(a_flush_forgets_all_keys_and_their_memory_is_freed_in_steps)
     EXPECT(accesses_size(accesses) <= empty_size + 64);
     cache_close(&c);
 }
-
-TEST_MAIN(CASE(reads_and_writes_end_the_idle_time_and_inspections_do_not),
-          CASE(a_read_for_a_transaction_across_shards_is_an_access),
-          CASE(a_new_leader_claims_no_idle_time_from_before_it_led),
-          CASE(the_frequency_starts_at_five_rises_ever_more_slowly_and_falls_with_time),
-          CASE(a_logged_transaction_does_not_see_the_record),
-          CASE(a_follower_reports_the_reads_of_its_clients_and_nothing_else),
-          CASE(a_report_of_any_bytes_stays_within_the_memory_limit),
-          CASE(a_flush_forgets_all_keys_and_their_memory_is_freed_in_steps))

@@ -89,7 +89,3 @@ TEST(a_score_keeps_its_time_and_orders_keys_by_their_present_frequency)
         last = score;
     }
 }
-
-TEST_MAIN(CASE(a_table_keeps_nearly_all_keys_and_the_newest_when_it_must_shrink),
-          CASE(heats_keep_their_order_when_the_time_wraps),
-          CASE(a_score_keeps_its_time_and_orders_keys_by_their_present_frequency))

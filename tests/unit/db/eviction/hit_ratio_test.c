@@ -223,7 +223,3 @@ TEST(a_table_for_a_third_of_the_keys_still_beats_random_choice)
     EXPECT(lru.hit_percent > random.hit_percent + 1 && lru.scanned_keys < 10);
     EXPECT(lru.memory < memory + 1024);
 }
-
-TEST_MAIN(CASE(lru_is_within_a_point_of_exact_lru_and_of_sampling),
-          CASE(lfu_is_within_a_point_of_sampling),
-          CASE(a_table_for_a_third_of_the_keys_still_beats_random_choice))

@@ -61,5 +61,3 @@ TEST(a_queue_returns_the_lowest_score_first_as_it_grows_shrinks_and_is_cleared)
     }
     key_heap_deinit(&queue);
 }
-
-TEST_MAIN(CASE(a_queue_returns_the_lowest_score_first_as_it_grows_shrinks_and_is_cleared))

@@ -288,20 +288,3 @@ TEST(a_shard_ranks_by_its_first_key_and_spares_keys_below_the_wanted_rank)
     EXPECT(picker_rank(&c.picker, &c.bench.machine) < 1000);
     cache_close(&c);
 }
-
-TEST_MAIN(CASE(a_new_leader_takes_old_writes_first_and_spares_what_it_has_read),
-          CASE(every_policy_can_take_all_covered_keys_and_no_other),
-          CASE(a_few_keys_with_a_ttl_are_found_without_reading_the_others),
-          CASE(a_listed_key_that_loses_its_ttl_stays_and_one_that_gains_a_ttl_goes),
-          CASE(volatile_ttl_takes_the_earliest_expiry_even_if_it_was_written_last),
-          CASE(a_random_policy_ignores_age_and_use),
-          CASE(locked_keys_mean_not_yet_and_held_expiry_means_none),
-          CASE(hot_keys_stay_after_a_pause_of_all_writes),
-          CASE(a_hash_that_expires_only_by_its_fields_is_no_victim_of_a_volatile_policy),
-          CASE(victims_that_were_never_proposed_are_found_again),
-          CASE(keys_that_come_and_go_without_evictions_do_not_grow_the_queue),
-          CASE(a_small_row_on_a_slow_disk_keeps_the_queue_short_for_a_while),
-          CASE(hot_keys_of_one_hash_tag_stay_when_the_queue_is_short_of_memory),
-          CASE(volatile_ttl_keeps_its_order_when_the_queue_is_short_of_memory),
-          CASE(volatile_ttl_follows_a_changed_expiry_time_in_both_directions),
-          CASE(a_shard_ranks_by_its_first_key_and_spares_keys_below_the_wanted_rank))

@@ -28,6 +28,3 @@ TEST(a_place_that_an_older_node_chose_keeps_its_precision)
     const uint64_t place = UINT64_C(0x123456789) << KEY_PLACE_COARSE_BITS;
     EXPECT(key_cursor_place(key_cursor_of(place, false, true)) == place);
 }
-
-TEST_MAIN(CASE(a_boundary_lies_between_its_keys_and_has_a_cursor_of_both_forms),
-          CASE(a_place_that_an_older_node_chose_keeps_its_precision))

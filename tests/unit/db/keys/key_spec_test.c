@@ -57,7 +57,3 @@ TEST(values_of_options_are_not_taken_for_keywords)
     EXPECT(finds(sort, "store BY store GET store ALPHA", "store"));
     EXPECT(finds(sort, "a STORE store ALPHA", "astore") && finds(sort, "a STORE", "a"));
 }
-
-TEST_MAIN(CASE(fixed_keys_are_counted_from_either_end),
-          CASE(a_count_that_does_not_fit_finds_no_keys),
-          CASE(values_of_options_are_not_taken_for_keywords))

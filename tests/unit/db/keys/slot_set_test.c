@@ -55,7 +55,3 @@ TEST(a_tagged_cursor_keeps_its_place_and_has_at_most_53_bits)
     }
     EXPECT(key_cursor_with_tag(0, 1) == 0);
 }
-
-TEST_MAIN(CASE(a_set_of_random_ranges_agrees_with_an_array),
-          CASE(a_set_is_full_only_with_the_last_slot),
-          CASE(a_tagged_cursor_keeps_its_place_and_has_at_most_53_bits))

@@ -118,9 +118,3 @@ TEST(a_repeated_write_is_told_the_version_of_the_first_try)
     EXPECT(told(&b, REPLY_STATUS, 0) == version && version_of(&b) == version);
     bench_close(&b);
 }
-
-TEST_MAIN(CASE(a_write_is_done_only_at_the_version_that_it_asks_for),
-          CASE(every_write_of_one_key_can_have_a_condition),
-          CASE(a_condition_alone_leaves_the_reply_as_it_is),
-          CASE(an_expired_key_is_one_that_is_not_there),
-          CASE(a_repeated_write_is_told_the_version_of_the_first_try))

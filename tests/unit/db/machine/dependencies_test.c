@@ -41,6 +41,3 @@ TEST(writers_that_have_seen_nothing_elsewhere_leave_no_row)
     EXPECT(engine_get(b.engine, storage_key_bytes(&key), &value) == Q_ENOTFOUND);
     bench_close(&b);
 }
-
-TEST_MAIN(CASE(what_writers_had_seen_is_there_after_a_restart),
-          CASE(writers_that_have_seen_nothing_elsewhere_leave_no_row))

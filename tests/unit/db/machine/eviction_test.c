@@ -275,15 +275,3 @@ TEST(victims_are_read_as_they_were_written_and_a_cut_list_is_malformed)
         buf_deinit(&victims);
     }
 }
-
-TEST_MAIN(CASE(a_victim_is_taken_once_and_only_at_the_named_version),
-          CASE(nothing_is_evicted_without_a_policy_or_under_a_hold),
-          CASE(a_policy_from_an_older_map_is_ignored_even_after_a_restart_and_a_flush),
-          CASE(a_volatile_policy_takes_only_keys_with_a_ttl_of_their_own),
-          CASE(locked_keys_stay_and_so_do_all_keys_while_writes_are_paused),
-          CASE(a_key_that_is_moving_to_another_shard_stays),
-          CASE(an_eviction_is_a_deletion_with_its_own_event_unless_the_key_has_expired),
-          CASE(a_victim_after_an_expired_one_is_reported_as_evicted),
-          CASE(a_list_that_is_malformed_or_too_long_evicts_nothing),
-          CASE(an_entry_stops_once_it_has_read_large_values),
-          CASE(victims_are_read_as_they_were_written_and_a_cut_list_is_malformed))

@@ -442,18 +442,3 @@ TEST(a_transaction_that_release_0_1_0_committed_without_effect_replays_without_e
     }
     bench_close(&b);
 }
-
-TEST_MAIN(CASE(commands_see_what_those_before_them_wrote_in_the_same_entry),
-          CASE(lists_read_in_a_transaction_hold_what_it_pushed_and_popped),
-          CASE(a_watched_key_that_changed_stops_everything),
-          CASE(versions_follow_writes_and_not_values),
-          CASE(a_watch_alone_is_compared_as_well),
-          CASE(the_first_watched_key_that_changed_is_named_when_asked_for),
-          CASE(all_or_none_undoes_what_stood_before_a_command_that_fails),
-          CASE(a_command_that_fails_undoes_nothing),
-          CASE(a_repeated_id_gets_the_first_reply_whatever_is_watched),
-          CASE(replies_too_large_in_sum_undo_the_whole_entry_and_only_it),
-          CASE(a_transaction_that_writes_too_much_does_nothing),
-          CASE(msetnx_sets_all_or_none),
-          CASE(a_transaction_with_one_command_not_understood_is_not_applied),
-          CASE(a_transaction_that_release_0_1_0_committed_without_effect_replays_without_effect))

@@ -201,5 +201,3 @@ TEST(a_log_purges_the_same_keys_through_flushes_restarts_and_snapshots)
         states[i]->ops->close(states[i]);
     }
 }
-
-TEST_MAIN(CASE(a_log_purges_the_same_keys_through_flushes_restarts_and_snapshots))

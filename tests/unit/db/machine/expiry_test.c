@@ -561,26 +561,3 @@ TEST(a_hold_brings_no_expired_key_back_and_ends_with_a_flush)
     }
     bench_close(&b);
 }
-
-TEST_MAIN(CASE(nothing_expires_during_a_hold_and_all_that_is_overdue_does_after_it),
-          CASE(a_hold_brings_no_expired_key_back_and_ends_with_a_flush),
-          CASE(a_key_lives_until_shard_time_reaches_its_time_and_not_longer),
-          CASE(a_time_is_taken_from_the_stamp_of_the_entry),
-          CASE(remaining_times_are_told_in_both_units),
-          CASE(a_write_clears_the_time_unless_it_keeps_it),
-          CASE(a_key_that_is_gone_is_not_there_for_any_condition),
-          CASE(reads_do_not_see_what_is_gone_and_not_removed_yet),
-          CASE(lists_expire_with_their_elements),
-          CASE(conditions_of_expire_follow_redis),
-          CASE(a_time_that_has_passed_removes_the_key),
-          CASE(a_time_that_would_overflow_is_the_last_there_is),
-          CASE(getex_and_getdel_read_and_change),
-          CASE(an_entry_removes_its_share_and_leaves_the_rest_to_the_next),
-          CASE(a_tick_removes_more_than_other_entries),
-          CASE(without_keys_that_expire_a_set_reads_nothing),
-          CASE(the_earliest_time_is_found_and_follows_what_changes),
-          CASE(a_reader_is_told_what_its_clock_has_passed_and_shard_time_has_not),
-          CASE(an_index_that_does_not_match_its_keys_stops_the_machine),
-          CASE(a_header_with_unknown_flags_or_no_time_is_damage),
-          CASE(a_state_from_before_expiry_is_read),
-          CASE(a_state_from_before_members_were_in_it_is_told_them))

@@ -178,11 +178,3 @@ TEST(keys_of_any_size_are_found_and_counted_once)
     }
     bench_close(&b);
 }
-
-TEST_MAIN(CASE(keys_of_any_size_are_found_and_counted_once),
-          CASE(removing_a_large_collection_leaves_its_pages_to_bounded_entries),
-          CASE(rename_moves_only_the_row_of_the_key),
-          CASE(old_collections_that_expire_together_cost_one_entry_few_rows),
-          CASE(keys_of_an_upgraded_shard_are_counted_while_they_change),
-          CASE(expired_keys_do_not_count_before_they_are_purged),
-          CASE(a_flush_empties_the_shard_at_once_and_can_be_undone))

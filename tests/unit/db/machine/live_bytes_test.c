@@ -461,12 +461,3 @@ TEST(a_salvaged_shard_is_counted_again_without_its_lost_keys_and_pages)
     EXPECT(has_list_of(&b, count) && count >= 990 && count < 1000);
     bench_close(&b);
 }
-
-TEST_MAIN(CASE(the_count_equals_a_recount_after_random_commands_of_every_type),
-          CASE(a_new_policy_counts_keys_in_bounded_steps),
-          CASE(a_large_collection_is_measured_in_steps_and_keeps_its_version),
-          CASE(copies_of_an_unmeasured_collection_do_not_keep_it_from_being_measured),
-          CASE(measuring_a_hash_does_not_hide_the_expiry_of_its_fields),
-          CASE(a_range_removal_reads_its_smaller_side_or_leaves_that_to_later_entries),
-          CASE(a_key_that_is_written_without_a_policy_stores_no_size),
-          CASE(a_salvaged_shard_is_counted_again_without_its_lost_keys_and_pages))

@@ -374,19 +374,3 @@ TEST(replicas_forget_the_same_ids_whenever_they_have_read_ahead)
     bench_close(&steady);
     bench_close(&restarted);
 }
-
-TEST_MAIN(CASE(replicas_forget_the_same_ids_whenever_they_have_read_ahead),
-          CASE(set_conditions_decide_by_the_value_there),
-          CASE(counters_refuse_text_and_overflow_and_change_nothing),
-          CASE(append_stops_at_the_value_limit),
-          CASE(ranges_of_strings_follow_redis),
-          CASE(a_list_replaced_by_a_string_and_made_anew_starts_empty),
-          CASE(an_empty_string_is_an_empty_list_to_whoever_says_so),
-          CASE(a_pop_whose_reply_would_be_too_large_changes_nothing),
-          CASE(operations_on_the_wrong_type_say_so),
-          CASE(a_repeated_id_gets_its_first_reply_and_does_nothing),
-          CASE(what_is_said_never_to_happen_does_not_happen_when_it_comes_late),
-          CASE(a_repeat_answers_for_the_keys_that_it_names_and_does_the_rest),
-          CASE(ids_outside_the_window_are_refused_and_do_nothing),
-          CASE(scan_returns_every_key_once_whatever_the_page_size),
-          CASE(batch_boundaries_do_not_show_in_the_state))

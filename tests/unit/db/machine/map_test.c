@@ -191,11 +191,3 @@ TEST(other_groups_take_no_commands_for_the_map)
     EXPECT(drain(&b, 1).kind == REPLY_ERROR);
     close_bench(&b);
 }
-
-TEST_MAIN(CASE(the_first_map_counts_and_later_ones_change_nothing),
-          CASE(before_the_first_map_a_command_is_told_to_come_back),
-          CASE(a_command_changes_the_map_once_and_a_stale_one_says_so),
-          CASE(a_malformed_command_of_version_1_is_only_refused_until_the_cluster_is_finalized),
-          CASE(a_restart_finds_the_map_as_it_was),
-          CASE(a_damaged_map_is_not_taken),
-          CASE(other_groups_take_no_commands_for_the_map))

@@ -64,7 +64,3 @@ TEST(released_entries_store_no_stamp_and_count_as_having_published)
     EXPECT(bound_after_restart(&bench) == stamp);
     bench_close(&bench);
 }
-
-TEST_MAIN(CASE(only_an_entry_with_a_record_moves_the_stamp),
-          CASE(the_first_flagged_entry_may_have_a_record_itself),
-          CASE(released_entries_store_no_stamp_and_count_as_having_published))

@@ -140,10 +140,3 @@ TEST(a_time_in_the_past_gives_fields_the_events_of_valkey)
     EXPECT(causes(&bench, "hsetex h ex 0 fields 1 d 5", "hset:h hexpire:h hexpired:h del:h"));
     close_collecting(&bench);
 }
-
-TEST_MAIN(CASE(a_time_in_the_past_gives_fields_the_events_of_valkey),
-          CASE(a_key_is_new_when_it_is_created_and_not_when_it_is_overwritten),
-          CASE(strings_and_expiry_have_the_events_of_redis),
-          CASE(the_command_that_empties_a_collection_precedes_del),
-          CASE(an_expired_key_is_announced_once_whoever_removes_it),
-          CASE(a_transaction_has_the_events_of_each_command_unless_it_is_undone))

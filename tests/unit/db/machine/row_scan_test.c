@@ -201,6 +201,3 @@ TEST(a_scan_in_slices_returns_the_live_rows_of_all_layers)
         EXPECT(all_scans_agree(seed));
     }
 }
-
-TEST_MAIN(CASE(the_first_expiry_after_many_renewals_gives_way_and_the_next_skips_nothing),
-          CASE(a_scan_in_slices_returns_the_live_rows_of_all_layers))

@@ -166,10 +166,3 @@ TEST(ranges_keep_every_time_that_was_added_and_survive_their_encoding)
         }
     }
 }
-
-TEST_MAIN(CASE(after_a_rewind_time_goes_on_from_there_and_deadlines_stay),
-          CASE(a_rewind_waits_until_expired_keys_are_removed),
-          CASE(a_larger_offset_does_not_set_time_back),
-          CASE(new_ids_work_after_a_rewind_and_evicted_ones_are_never_executed_again),
-          CASE(ids_below_a_watermark_of_before_the_first_clock_entry_stay_refused),
-          CASE(ranges_keep_every_time_that_was_added_and_survive_their_encoding))

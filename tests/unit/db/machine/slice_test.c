@@ -348,13 +348,3 @@ TEST(commands_on_a_dense_bitmap_read_few_chunks_in_each_slice)
     }
     bench_close(&b);
 }
-
-TEST_MAIN(CASE(an_interrupted_entry_ends_in_slices_with_its_usual_reply_state_and_events),
-          CASE(a_command_that_stores_a_result_is_interrupted_only_if_the_result_spills),
-          CASE(a_first_try_that_would_spill_writes_nothing_to_the_engine),
-          CASE(an_undone_entry_keeps_the_request_ids_of_its_batch),
-          CASE(a_del_with_a_request_id_gives_way),
-          CASE(a_read_gives_way_and_is_interrupted_without_a_trace),
-          CASE(one_pause_of_the_process_does_not_interrupt_a_first_try),
-          CASE(a_command_on_a_fiber_gives_way_as_soon_as_its_time_is_up),
-          CASE(commands_on_a_dense_bitmap_read_few_chunks_in_each_slice))

@@ -36,5 +36,3 @@ TEST(a_stale_index_row_is_removed_and_counted_and_its_key_is_left_to_the_scrub)
     stored_release(&bench.machine, &stored);
     bench_close(&bench);
 }
-
-TEST_MAIN(CASE(a_stale_index_row_is_removed_and_counted_and_its_key_is_left_to_the_scrub))

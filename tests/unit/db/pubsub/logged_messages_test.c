@@ -100,8 +100,3 @@ TEST(a_logged_message_has_the_sender_of_its_request)
         buf_deinit(&reply);
     }
 }
-
-TEST_MAIN(
-    CASE(a_logged_message_has_the_sender_of_its_request),
-    CASE(a_page_is_read_back_unless_it_is_cut_within_a_record_or_reaches_less_than_its_records),
-    CASE(only_older_entries_repeats_and_traces_publish_nothing_through_the_log))

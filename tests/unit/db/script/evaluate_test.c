@@ -321,13 +321,3 @@ TEST(copying_what_a_script_computed_equals_executing_its_entry)
     }
     buf_deinit(&code);
 }
-
-TEST_MAIN(CASE(a_script_that_scans_and_deletes_sees_its_own_writes_at_every_cursor),
-          CASE(each_walk_of_a_script_pays_only_for_the_writes_since_the_last_one),
-          CASE(copying_what_a_script_computed_equals_executing_its_entry),
-          CASE(the_entry_repeats_the_writes_and_holds_neither_script_nor_reads),
-          CASE(an_entry_does_nothing_at_another_place_time_or_state),
-          CASE(a_script_that_is_ended_writes_nothing_and_one_that_fails_keeps_its_writes),
-          CASE(a_script_that_writes_too_much_is_told_the_limit),
-          CASE(the_slot_rule_and_the_acl_hold_inside_a_script),
-          CASE(evaluated_scripts_displace_only_each_other_and_a_flush_takes_all))

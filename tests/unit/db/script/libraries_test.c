@@ -140,7 +140,3 @@ TEST(struct_returns_what_was_packed_and_refuses_every_prefix)
         "assert(format:find('s') or struct.size(format) == #packed, format) "
         "assert(#packed == 0 or not pcall(struct.unpack, format, packed:sub(1, R(#packed) - 1)))");
 }
-
-TEST_MAIN(CASE(patterns_match_as_in_lua_itself),
-          CASE(messagepack_returns_what_was_packed_and_refuses_every_prefix),
-          CASE(struct_returns_what_was_packed_and_refuses_every_prefix))

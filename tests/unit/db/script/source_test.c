@@ -25,5 +25,3 @@ TEST(a_sha_has_a_hexadecimal_digit_in_every_place_and_is_read_in_lower_case)
         }
     }
 }
-
-TEST_MAIN(CASE(a_sha_has_a_hexadecimal_digit_in_every_place_and_is_read_in_lower_case))

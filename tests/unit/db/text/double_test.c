@@ -114,9 +114,3 @@ TEST(the_shortest_form_reads_back_and_has_no_digit_to_spare)
         }
     }
 }
-
-TEST_MAIN(CASE(the_shortest_form_has_an_exponent_where_redis_has),
-          CASE(the_shortest_form_reads_back_and_has_no_digit_to_spare),
-          CASE(numbers_print_as_in_redis),
-          CASE(bounds_are_read_more_leniently_than_scores),
-          CASE(every_double_is_read_back_bit_for_bit))

@@ -44,7 +44,3 @@ TEST(the_first_list_with_an_element_is_popped)
     EXPECT(line_says(&bench, RESP2, "BLPOP b a 0", "*2 $1 b $1 y"));
     bench_close(&bench);
 }
-
-TEST_MAIN(CASE(seconds_are_rounded_up_to_a_millisecond),
-          CASE(a_bad_timeout_is_refused_before_it_is_sent),
-          CASE(the_first_list_with_an_element_is_popped))

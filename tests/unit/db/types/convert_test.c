@@ -174,6 +174,3 @@ TEST(a_large_list_is_converted_in_bounded_steps_and_clients_see_no_change)
     EXPECT(rows_of_space(&b, SPACE_ELEMENT) == 0 && rows_of_space(&b, SPACE_PAGE) > 0);
     bench_close(&b);
 }
-
-TEST_MAIN(CASE(writes_during_the_conversion_are_kept_and_replicas_agree),
-          CASE(a_large_list_is_converted_in_bounded_steps_and_clients_see_no_change))

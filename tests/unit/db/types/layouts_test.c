@@ -245,9 +245,3 @@ TEST(floats_pass_twenty_digits_only_after_the_switch)
     EXPECT(line_is_refused(&bench, "HINCRBYFLOAT h f +inf", "-ERR value is NaN or Infinity"));
     bench_close(&bench);
 }
-
-TEST_MAIN(CASE(entries_on_rows_give_the_replies_and_the_state_of_release_0_1_0),
-          CASE(floats_pass_twenty_digits_only_after_the_switch),
-          CASE(random_commands_are_answered_alike_in_every_layout),
-          CASE(churn_costs_no_more_rows_after_ten_times_as_much),
-          CASE(a_small_hash_keeps_its_insertion_order))

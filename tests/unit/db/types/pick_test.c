@@ -101,8 +101,3 @@ TEST(a_million_picks_may_repeat_and_no_more)
                      "-ERR at most 1000000 members can be had at a time that may repeat"));
     bench_close(&bench);
 }
-
-TEST_MAIN(CASE(every_member_comes_first_equally_often),
-          CASE(every_subset_of_three_is_drawn),
-          CASE(a_sparse_sample_has_distinct_ranks_from_everywhere),
-          CASE(a_million_picks_may_repeat_and_no_more))

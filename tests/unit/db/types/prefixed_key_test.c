@@ -16,5 +16,3 @@ TEST(a_key_of_any_size_is_the_prefix_in_big_endian_and_then_the_name)
     }
     buf_deinit(&key.large);
 }
-
-TEST_MAIN(CASE(a_key_of_any_size_is_the_prefix_in_big_endian_and_then_the_name))

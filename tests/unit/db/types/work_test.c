@@ -117,8 +117,3 @@ TEST(the_commands_of_a_transaction_share_the_limit)
     buf_deinit(&encoded[1]);
     heap_free(keys);
 }
-
-TEST_MAIN(CASE(a_request_of_version_3_has_the_higher_limit),
-          CASE(the_commands_of_a_transaction_share_the_limit),
-          CASE(set_algebra_stops_at_the_limit_and_keeps_the_destination),
-          CASE(searches_and_copies_count_the_elements_that_they_meet))

@@ -539,24 +539,3 @@ TEST(channel_rules_limit_publishing_and_subscribing)
     EXPECT(says("AUTH root any\r\nACL SETUSER app allchannels\r\nACL LIST", " ~a:* &* +@all"));
     end();
 }
-
-TEST_MAIN(CASE(an_existing_admin_keeps_its_password_unless_nobody_could_change_users),
-          CASE(channel_rules_limit_publishing_and_subscribing),
-          CASE(keyspace_rules_need_version_2_and_never_take_the_last_administrator),
-          CASE(the_port_of_a_dialect_is_open_until_default_has_keyspace_rules),
-          CASE(a_first_administrator_that_was_half_stored_is_completed_and_then_left_alone),
-          CASE(no_command_but_four_is_served_without_login_or_permission),
-          CASE(no_way_leads_to_the_keys_of_others),
-          CASE(each_key_of_a_repeated_read_needs_its_right),
-          CASE(what_was_queued_is_not_done_after_its_right_has_gone),
-          CASE(a_login_lasts_as_long_as_its_password),
-          CASE(a_wrong_guess_costs_a_hash_though_its_client_hangs_up),
-          CASE(a_repeated_wrong_password_costs_no_hash_until_its_user_changes),
-          CASE(guesses_evict_neither_a_right_password_nor_a_wrong_one_in_use),
-          CASE(a_password_proves_nothing_for_a_later_command),
-          CASE(a_request_from_before_the_map_is_judged_by_the_map),
-          CASE(a_change_that_was_overtaken_is_decided_anew),
-          CASE(what_is_unsupported_or_too_much_is_refused_and_changes_nothing),
-          CASE(who_has_not_logged_in_cannot_send_much),
-          CASE(the_level_of_a_user_yields_to_the_connection_and_the_floor),
-          CASE(an_http_request_outlives_its_login_and_the_next_one_has_its_own))

@@ -106,8 +106,3 @@ TEST(a_key_rule_allows_what_its_glob_matches)
         heap_free(rule);
     }
 }
-
-TEST_MAIN(CASE(both_kinds_of_list_allow_exactly_the_commands_of_the_user),
-          CASE(the_unsorted_list_of_an_older_node_is_understood),
-          CASE(a_malformed_list_allows_only_what_it_names),
-          CASE(a_key_rule_allows_what_its_glob_matches))

@@ -116,8 +116,3 @@ TEST(random_values_survive_both_encodings)
         buf_deinit(&body);
     }
 }
-
-TEST_MAIN(CASE(known_forms_have_their_values),
-          CASE(a_malformed_multipart_body_is_refused_with_the_reason),
-          CASE(the_limit_counts_decoded_bytes),
-          CASE(random_values_survive_both_encodings))

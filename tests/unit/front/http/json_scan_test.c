@@ -143,10 +143,3 @@ TEST(random_texts_are_judged_as_jansson_judges_them)
     }
     EXPECT(refused >= seeds.count / 2);
 }
-
-TEST_MAIN(CASE(a_member_is_found_as_its_original_bytes),
-          CASE(a_syntax_error_is_named_with_its_place),
-          CASE(a_limit_is_named),
-          CASE(a_value_is_compacted_only_when_it_would_not_fit),
-          CASE(a_stored_value_is_printed_whole_or_not_at_all),
-          CASE(random_texts_are_judged_as_jansson_judges_them))

@@ -76,7 +76,3 @@ TEST(random_bytes_are_read_back_by_another_reader)
     }
     EXPECT(texts > 10000);
 }
-
-TEST_MAIN(CASE(what_json_cannot_hold_is_escaped),
-          CASE(bytes_that_are_no_text_are_marked),
-          CASE(random_bytes_are_read_back_by_another_reader))

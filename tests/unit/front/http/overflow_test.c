@@ -112,8 +112,3 @@ TEST(a_request_under_way_when_the_session_is_told_to_finish_is_its_last)
     EXPECT(session_wants_close(bench->session));
     bench_free(bench);
 }
-
-TEST_MAIN(CASE(slow_requests_leave_half_of_the_overflow_connections_to_probes),
-          CASE(long_polls_leave_overflow_connections_to_other_requests),
-          CASE(a_finishing_session_answers_all_it_has_read_and_closes_with_the_last_answer),
-          CASE(a_request_under_way_when_the_session_is_told_to_finish_is_its_last))

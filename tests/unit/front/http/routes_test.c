@@ -239,11 +239,3 @@ TEST(a_page_of_another_host_changes_nothing)
     EXPECT(asks(bench, "GET /version", "Origin: http://evil.example\r\n\r\n", 200, "version"));
     bench_free(bench);
 }
-
-TEST_MAIN(CASE(every_route_is_described_and_every_description_has_a_route),
-          CASE(the_parameters_in_the_file_are_made_from_the_table),
-          CASE(every_input_is_described_under_its_name),
-          CASE(unknown_names_stay_text_in_the_response_header),
-          CASE(the_document_is_served_as_it_is),
-          CASE(words_of_its_own_come_before_any_word),
-          CASE(a_page_of_another_host_changes_nothing))

@@ -413,20 +413,3 @@ TEST(a_client_that_waits_is_told_to_go_on_to_see_whether_it_is_there)
     EXPECT(bench_got(bench, ""));
     bench_free(bench);
 }
-
-TEST_MAIN(CASE(livez_answers_whatever_the_cluster_does),
-          CASE(readyz_asks_the_node_for_the_level_and_answers_when_it_does),
-          CASE(readyz_says_who_is_missing_while_the_cluster_forms),
-          CASE(status_has_the_documented_fields),
-          CASE(status_shows_what_a_node_has_no_replica_of_without_numbers),
-          CASE(status_tells_what_is_wrong),
-          CASE(status_tells_what_is_on_its_way),
-          CASE(status_lists_the_nodes_of_the_list_while_the_cluster_forms),
-          CASE(unknown_pages_and_methods_are_told_apart),
-          CASE(head_has_the_length_and_no_body),
-          CASE(pipelined_requests_are_answered_one_after_the_other),
-          CASE(a_close_is_kept_and_nothing_behind_it_is_served),
-          CASE(a_client_that_asks_before_it_sends_the_body_is_told_once_to_go_on),
-          CASE(a_malformed_request_gets_its_reason_and_the_connection_ends),
-          CASE(a_client_that_waits_is_told_to_go_on_to_see_whether_it_is_there),
-          CASE(a_probe_that_hangs_up_is_cancelled))

@@ -40,6 +40,3 @@ TEST(an_unnumbered_message_is_overtaken_only_by_one_that_followed_an_unconfirmed
     EXPECT(!delivers(&order, 0, 0, 0));
     send_order_deinit(&order);
 }
-
-TEST_MAIN(CASE(only_its_own_connection_overtakes_a_message_even_after_it_is_forgotten),
-          CASE(an_unnumbered_message_is_overtaken_only_by_one_that_followed_an_unconfirmed_one))

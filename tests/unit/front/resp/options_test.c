@@ -239,13 +239,3 @@ TEST(random_data_reaches_the_node_unchanged)
         EXPECT(survives_random_line(&prng));
     }
 }
-
-TEST_MAIN(CASE(a_trailing_option_needs_a_value_that_is_valid_there),
-          CASE(the_text_of_a_condition_or_pattern_is_no_option),
-          CASE(the_prefix_carries_options_and_makes_arguments_literal),
-          CASE(a_wrong_prefix_is_refused_with_its_cause),
-          CASE(a_transaction_sees_the_command_inside_the_prefix),
-          CASE(connection_and_listener_turn_trailing_options_off),
-          CASE(only_released_commands_of_variable_arity_take_trailing_options),
-          CASE(no_command_is_named_like_an_option),
-          CASE(random_data_reaches_the_node_unchanged))

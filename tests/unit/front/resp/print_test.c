@@ -163,12 +163,3 @@ TEST(a_run_of_bulks_is_printed_up_to_its_count_and_never_in_part)
     buf_deinit(&reply);
     buf_deinit(&expected);
 }
-
-TEST_MAIN(CASE(a_run_of_bulks_is_printed_up_to_its_count_and_never_in_part),
-          CASE(values_differ_between_the_protocols_where_they_should),
-          CASE(plain_values_are_exact),
-          CASE(a_line_end_in_a_text_cannot_begin_another_reply),
-          CASE(a_nested_reply_is_printed_whole),
-          CASE(typed_replies_take_the_form_of_each_protocol),
-          CASE(entries_are_a_map_in_resp3_and_arrays_of_two_in_resp2),
-          CASE(a_malformed_reply_becomes_one_error))

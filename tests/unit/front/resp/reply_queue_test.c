@@ -162,12 +162,3 @@ TEST(refused_input_is_answered_after_the_pending_commands)
     EXPECT(bench_got(bench, "$1\r\na\r\n-ERR too long\r\n") && session_wants_close(bench->session));
     bench_free(bench);
 }
-
-TEST_MAIN(CASE(a_dropped_subscriber_gets_its_replies_in_order_and_nothing_else),
-          CASE(the_replies_end_before_the_first_command_that_stays_unanswered),
-          CASE(a_pop_that_blocks_before_or_after_the_drop_is_cancelled),
-          CASE(a_pop_that_commits_during_the_drop_is_answered),
-          CASE(a_slow_reader_loses_only_the_pushes_behind_its_last_reply),
-          CASE(a_slow_reader_with_a_command_in_flight_skips_no_reply),
-          CASE(a_message_is_no_array_before_hello_2_is_answered),
-          CASE(refused_input_is_answered_after_the_pending_commands))

@@ -429,20 +429,3 @@ TEST(msetnx_asks_for_one_slot)
                       "-ERR wrong number of arguments for 'msetnx' command\r\n"));
     bench_free(b);
 }
-
-TEST_MAIN(CASE(exec_is_one_request_with_all_that_was_queued),
-          CASE(a_whole_transaction_may_come_in_one_piece),
-          CASE(nil_of_exec_is_null_in_resp3),
-          CASE(what_redis_refuses_is_refused_in_its_words),
-          CASE(a_command_refused_while_queueing_aborts_the_transaction),
-          CASE(a_command_about_the_node_runs_only_after_a_commit_and_before_what_follows),
-          CASE(discard_and_reset_forget_what_was_queued_and_watched),
-          CASE(a_watch_that_failed_stops_exec_until_it_is_repeated_or_taken_back),
-          CASE(a_key_watched_twice_keeps_its_first_version),
-          CASE(a_late_reply_to_watch_changes_nothing),
-          CASE(a_connection_may_end_at_any_time),
-          CASE(an_error_instead_of_the_array_is_passed_on),
-          CASE(only_the_arguments_of_exec_limit_the_queue_and_the_watches),
-          CASE(the_bytes_of_a_queue_are_limited_and_those_of_all_queues),
-          CASE(replies_that_are_switched_off_are_off_for_transactions),
-          CASE(msetnx_asks_for_one_slot))

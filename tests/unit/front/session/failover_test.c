@@ -26,6 +26,3 @@ TEST(a_dead_master_and_a_change_without_an_election_get_the_whole_delay)
     EXPECT(delay_ms(false, 300) == FAILOVER_ANNOUNCE_MS);
     EXPECT(delay_ms(true, SILENCE_MS + FAILOVER_ANNOUNCE_MS) == FAILOVER_ANNOUNCE_MS);
 }
-
-TEST_MAIN(CASE(the_delay_for_a_hung_master_counts_from_the_election),
-          CASE(a_dead_master_and_a_change_without_an_election_get_the_whole_delay))

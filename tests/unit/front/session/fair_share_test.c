@@ -126,9 +126,3 @@ TEST(large_writes_wait_for_their_turn_and_hold_up_neither_small_ones_nor_reads)
     fair_share_served(&share, &clients[1].place, wake);
     EXPECT(clients[2].calls == 1 && clients[0].calls == 0);
 }
-
-TEST_MAIN(CASE(a_long_pipeline_narrows_as_others_have_commands_in_flight_and_never_stops),
-          CASE(large_replies_wait_for_their_turn_and_small_ones_pass_by),
-          CASE(large_writes_wait_for_their_turn_and_hold_up_neither_small_ones_nor_reads),
-          CASE(who_was_called_and_does_not_go_calls_the_next_one),
-          CASE(while_memory_is_short_known_large_replies_wait_and_newcomers_do_not))

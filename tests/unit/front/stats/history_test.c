@@ -139,8 +139,3 @@ TEST(recent_figures_forget_both_a_good_and_a_bad_past)
     }
     front_history_free(history);
 }
-
-TEST_MAIN(CASE(recent_figures_forget_both_a_good_and_a_bad_past),
-          CASE(a_sample_has_the_counts_and_percentiles_of_its_own_span),
-          CASE(the_last_hour_is_kept_and_elections_push_out_only_elections),
-          CASE(a_cursor_gives_each_entry_once_although_the_wall_clock_steps_back))

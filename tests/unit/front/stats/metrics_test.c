@@ -20,5 +20,3 @@ TEST(a_halted_request_is_counted_apart_from_other_errors)
     EXPECT(metrics.errors[METRICS_ERRORS - 2] == 2);
     EXPECT(metrics.errors[METRICS_ERRORS - 1] == 1);
 }
-
-TEST_MAIN(CASE(a_halted_request_is_counted_apart_from_other_errors))

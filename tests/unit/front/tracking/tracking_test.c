@@ -170,13 +170,3 @@ TEST(a_writing_script_of_a_broadcast_client_is_cacheable_at_any_level)
     send_text("CLIENT LEVEL local\r\nEVAL \"return redis.call('get', KEYS[1])\" 1 k\r\n");
     EXPECT(ends_with_output("+OK\r\n" OLD_VALUE));
 }
-
-TEST_MAIN(CASE(a_writing_script_of_a_broadcast_client_is_cacheable_at_any_level),
-          CASE(a_ping_flushes_a_broadcast_cache_while_the_feed_is_lost),
-          CASE(a_broadcast_cache_is_flushed_again_while_the_feed_stays_lost),
-          CASE(a_local_read_of_a_broadcast_client_is_invalidated_with_its_reply),
-          CASE(a_ping_is_answered_after_the_invalidation_of_an_acknowledged_write),
-          CASE(a_reply_that_its_invalidation_overtook_is_invalidated_again),
-          CASE(a_reply_that_a_broadcast_overtook_is_invalidated_again),
-          CASE(no_invalidation_overtakes_the_hello_that_allows_pushes),
-          CASE(a_key_outside_the_prefixes_is_not_invalidated))

@@ -94,6 +94,3 @@ TEST(a_shard_that_is_merged_away_while_it_is_asked_is_a_gap_and_no_error)
     feed_deinit(&feed);
     bench_free(bench);
 }
-
-TEST_MAIN(CASE(a_shard_that_is_merged_away_while_it_is_asked_is_a_gap_and_no_error),
-          CASE(a_feed_whose_replica_was_behind_the_hub_looks_again))

@@ -531,25 +531,3 @@ TEST(addresses_parse_with_names_numbers_and_brackets_only)
     memcpy(text + ADDRESS_HOST_SIZE_MAX, ":1", 3);
     EXPECT(!address_parse(text, &address));
 }
-
-TEST_MAIN(CASE(what_a_client_sends_comes_to_the_owner_and_the_answer_back),
-          CASE(many_connections_are_served_at_once_and_one_too_many_is_told_so),
-          CASE(a_full_owner_is_not_read_for_and_goes_on_when_its_output_is_taken),
-          CASE(an_owner_whose_answer_comes_within_the_turn_is_resumed_until_nothing_is_left),
-          CASE(input_that_was_left_by_an_owner_that_has_room_again_is_not_forgotten),
-          CASE(a_client_that_never_reads_is_closed_once_its_output_passes_the_limit),
-          CASE(who_does_not_read_is_closed_when_the_budget_is_used_up),
-          CASE(a_client_whose_output_does_not_move_is_closed_after_a_while_and_not_before),
-          CASE(half_a_command_and_then_silence_ends_the_connection),
-          CASE(idle_clients_are_closed_only_where_a_limit_asks_for_it),
-          CASE(a_pause_of_the_event_loop_does_not_make_a_client_idle),
-          CASE(a_pause_of_the_event_loop_does_not_make_a_client_a_slow_reader),
-          CASE(a_reply_after_a_long_silence_does_not_make_a_client_a_slow_reader),
-          CASE(waiting_clients_are_accepted_or_handed_over_in_batches),
-          CASE(the_last_answer_arrives_although_the_client_goes_on_sending),
-          CASE(a_client_that_ends_its_side_still_gets_its_answer),
-          CASE(a_client_that_has_gone_is_told_from_one_that_ended_its_side),
-          CASE(a_drained_listener_turns_new_clients_away_and_ends_the_others_when_all_is_said),
-          CASE(an_address_in_use_is_an_error_that_names_it),
-          CASE(an_address_of_another_machine_is_an_error_unless_it_is_waited_for),
-          CASE(addresses_parse_with_names_numbers_and_brackets_only))

@@ -429,16 +429,3 @@ TEST(frames_are_sent_back_over_the_connection_that_their_receiver_has_dialled)
     EXPECT(pair.received == 6 && pair.sum == 7 + sizeof body && pair.downs == 0);
     stop(&pair);
 }
-
-TEST_MAIN(CASE(frames_are_sent_back_over_the_connection_that_their_receiver_has_dialled),
-          CASE(messages_small_large_and_empty_arrive_in_order),
-          CASE(without_a_number_or_to_a_nonmember_a_message_is_for_whoever_is_there),
-          CASE(a_message_on_the_size_limit_arrives_and_one_past_it_is_not_sent),
-          CASE(a_full_queue_loses_messages_instead_of_growing),
-          CASE(a_control_message_overtakes_a_full_data_queue),
-          CASE(a_link_comes_back_within_a_second_after_its_peer_does),
-          CASE(a_link_to_a_loopback_peer_that_keeps_restarting_does_not_miss_its_founding_wait),
-          CASE(a_refused_dial_is_reported_and_can_be_repeated_early),
-          CASE(messages_carry_the_cluster_id_of_the_moment),
-          CASE(a_frame_that_is_corrupt_strange_or_for_another_node_ends_its_connection),
-          CASE(a_link_can_be_closed_in_every_state))

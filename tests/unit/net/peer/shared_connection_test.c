@@ -448,15 +448,3 @@ TEST(a_connection_that_had_bad_input_before_the_upgrade_is_replaced)
     talk_until_shared(&pair);
     stop(&pair);
 }
-
-TEST_MAIN(CASE(answers_return_on_the_connection_of_the_lower_id_once_both_nodes_share),
-          CASE(large_frames_follow_a_returned_one_in_both_directions_at_once_with_and_without_tls),
-          CASE(a_link_reports_the_loss_of_returned_frames_and_keeps_its_own_connection),
-          CASE(a_link_stays_when_the_other_connection_ends_without_its_frames),
-          CASE(a_reset_also_ends_the_connection_on_which_frames_may_be_stuck),
-          CASE(a_new_connection_of_the_peer_replaces_one_whose_end_has_not_arrived),
-          CASE(a_failed_write_does_not_discard_the_last_frames_of_the_peer),
-          CASE(a_connection_with_queued_frames_stays_open_while_its_dialler_refuses),
-          CASE(control_frames_that_were_overtaken_are_dropped),
-          CASE(a_control_connection_that_loses_all_returned_frames_is_replaced),
-          CASE(a_connection_that_had_bad_input_before_the_upgrade_is_replaced))

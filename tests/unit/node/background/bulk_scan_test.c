@@ -349,14 +349,3 @@ TEST(a_reshard_goes_on_soon_after_a_freeze_that_an_outage_has_prolonged)
     EXPECT(!pacer_reshard_rests(ctx.pacer));
     close_node(NULL, 0);
 }
-
-TEST_MAIN(CASE(a_pinned_scan_reads_one_state_and_any_other_that_of_each_slices_start),
-          CASE(a_cancelled_slice_fails_unreported_and_the_next_one_works),
-          CASE(a_job_that_keeps_the_whole_bulk_limit_delays_no_slice),
-          CASE(each_job_keeps_to_its_part_of_the_rate),
-          CASE(all_jobs_share_half_a_core_evenly_while_the_node_is_busy),
-          CASE(on_a_busy_node_a_slice_takes_its_rest_between_reads_unless_it_is_awaited),
-          CASE(jobs_leave_the_disk_to_a_slow_log_but_none_starves),
-          CASE(a_reshard_works_for_its_share_of_the_time),
-          CASE(beside_clients_a_reshard_takes_small_steps_and_never_starves),
-          CASE(a_reshard_goes_on_soon_after_a_freeze_that_an_outage_has_prolonged))

@@ -182,7 +182,3 @@ TEST(rows_that_do_not_fit_do_not_wake_an_idle_node_and_load_at_a_turn_with_room)
     EXPECT(residency().resident.count == KEYS && run_for(10000) == 0);
     close_node();
 }
-
-TEST_MAIN(CASE(loading_goes_on_after_a_bad_block_and_retries_it_less_and_less_often),
-          CASE(a_disk_that_fails_every_read_is_asked_only_a_few_times),
-          CASE(rows_that_do_not_fit_do_not_wake_an_idle_node_and_load_at_a_turn_with_room))

@@ -356,12 +356,3 @@ TEST(damage_of_any_byte_and_any_cut_is_corruption)
     contents->size = size;
     EXPECT(identity_load(&files, &back) == Q_OK && same(&back, &identity));
 }
-
-TEST_MAIN(CASE(a_new_directory_has_no_identity),
-          CASE(an_identity_reads_back_as_stored_with_and_without_a_map),
-          CASE(an_identity_without_a_map_may_be_that_of_a_node_that_has_joined_wherever_it_is_now),
-          CASE(the_largest_identity_fits),
-          CASE(a_store_that_fails_anywhere_leaves_the_old_or_the_new_identity),
-          CASE(a_leftover_of_a_crash_does_not_stop_the_next_store),
-          CASE(a_failing_read_is_an_error_and_never_a_new_directory),
-          CASE(damage_of_any_byte_and_any_cut_is_corruption))

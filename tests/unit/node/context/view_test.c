@@ -46,5 +46,3 @@ TEST(a_shard_is_believed_of_the_reshard_that_it_speaks_of)
     EXPECT(count_keys(&view, group) < before);
     view_deinit(&view);
 }
-
-TEST_MAIN(CASE(a_shard_is_believed_of_the_reshard_that_it_speaks_of))

@@ -47,5 +47,3 @@ TEST(a_key_that_expires_in_the_entry_of_a_transaction_has_the_version_of_that_en
     answer_deinit(&answer);
     world_close(&world);
 }
-
-TEST_MAIN(CASE(a_key_that_expires_in_the_entry_of_a_transaction_has_the_version_of_that_entry))

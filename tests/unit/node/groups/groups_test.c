@@ -546,19 +546,3 @@ TEST(heartbeats_of_many_groups_leave_in_few_frames)
     EXPECT(frames.raft + frames.batches < 600);
     world_close(&world);
 }
-
-TEST_MAIN(CASE(each_key_has_one_group_and_the_groups_share_the_slots_evenly),
-          CASE(places_of_scan_and_keys_agree_on_the_group),
-          CASE(groups_are_led_by_different_nodes_and_any_node_serves_all_keys),
-          CASE(all_groups_come_back_after_a_crash_of_all_nodes),
-          CASE(the_number_of_shards_is_that_of_the_first_start),
-          CASE(a_number_of_shards_out_of_range_is_refused),
-          CASE(one_group_without_a_majority_does_not_stop_the_others),
-          CASE(a_snapshot_of_one_group_leaves_the_others_alone),
-          CASE(a_node_that_lags_in_many_groups_is_sent_one_snapshot_after_the_other),
-          CASE(logs_are_bounded_in_sum_and_a_small_one_is_kept_whole),
-          CASE(an_idle_group_does_not_keep_the_disk_from_being_given_back),
-          CASE(a_replica_that_goes_leaves_the_others_and_its_requests_are_answered),
-          CASE(a_follower_whose_disk_hangs_takes_only_so_much_and_catches_up_later),
-          CASE(a_leader_keeps_its_term_during_a_large_log_write_but_not_if_it_hangs),
-          CASE(heartbeats_of_many_groups_leave_in_few_frames))

@@ -37,5 +37,3 @@ TEST(no_write_is_forwarded_to_a_replica_that_is_stopping)
     EXPECT(coordinator_of_write(outside) != first);
     loose_close();
 }
-
-TEST_MAIN(CASE(no_write_is_forwarded_to_a_replica_that_is_stopping))

@@ -310,13 +310,3 @@ TEST(a_large_write_gets_time_for_its_size_unless_it_has_its_own_timeout)
     }
     loose_close();
 }
-
-TEST_MAIN(CASE(a_large_write_gets_time_for_its_size_unless_it_has_its_own_timeout),
-          CASE(a_value_larger_than_a_frame_is_read_and_repaired_over_a_lossy_network),
-          CASE(whatever_pieces_come_a_message_is_delivered_whole_and_at_most_once),
-          CASE(a_transfer_that_gets_no_further_is_reported_across_its_attempts),
-          CASE(pieces_of_another_message_do_not_hide_a_stalled_transfer),
-          CASE(a_page_that_arrives_slowly_in_pieces_is_progress),
-          CASE(tombstones_do_not_count_against_the_size_of_a_set),
-          CASE(the_limit_counts_living_siblings_and_more_from_a_merge_can_be_read_and_deleted),
-          CASE(the_newest_sibling_is_shown_with_what_was_counted_on_it))

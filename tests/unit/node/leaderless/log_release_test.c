@@ -65,6 +65,3 @@ TEST(entries_are_released_although_the_state_was_saved_for_another_reason)
     EXPECT(the_replica()->first > the_replica()->last && !holds_a_segment());
     loose_close();
 }
-
-TEST_MAIN(CASE(a_replayed_entry_that_changes_no_key_can_be_dropped),
-          CASE(entries_are_released_although_the_state_was_saved_for_another_reason))

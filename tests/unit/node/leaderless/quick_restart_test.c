@@ -102,8 +102,3 @@ TEST(a_resharded_keyspace_does_not_begin_in_the_future)
     EXPECT(cluster_map_keyspace(root_map(&world), loose)->shard_count == 6);
     loose_close();
 }
-
-TEST_MAIN(CASE(the_stable_time_of_a_single_node_stays_behind),
-          CASE(the_other_replicas_do_not_stamp_ahead),
-          CASE(a_replica_that_fetches_the_state_does_not_stamp_ahead),
-          CASE(a_resharded_keyspace_does_not_begin_in_the_future))

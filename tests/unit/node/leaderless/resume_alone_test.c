@@ -121,8 +121,3 @@ TEST(a_new_raft_replica_does_not_stop_a_running_node)
     EXPECT(groups_any_is_active(fourth->groups));
     loose_close();
 }
-
-TEST_MAIN(CASE(a_new_raft_replica_does_not_stop_a_running_node),
-          CASE(a_replica_that_starts_late_in_a_keyspace_without_writes_can_write),
-          CASE(alone_it_serves_level_one_and_its_raft_groups_stay_silent),
-          CASE(an_old_copy_that_has_written_alone_is_stopped_when_it_meets_a_peer))

@@ -101,8 +101,3 @@ TEST(a_quorum_request_outlasts_a_stall_of_both_peers)
     }
     loose_close();
 }
-
-TEST_MAIN(CASE(a_quorum_request_outlasts_a_stall_of_both_peers),
-          CASE(the_state_is_fetched_once_while_the_disk_stalls),
-          CASE(a_transfer_waits_while_the_log_has_too_much_to_write),
-          CASE(a_read_repair_that_is_sent_again_is_logged_once))

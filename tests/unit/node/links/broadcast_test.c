@@ -246,11 +246,3 @@ TEST(a_start_that_was_refused_does_not_hide_the_next_one)
     EXPECT(scene->inboxes[2].count == 1);
     close_scene(scene);
 }
-
-TEST_MAIN(CASE(a_start_that_was_refused_does_not_hide_the_next_one),
-          CASE(each_node_gets_each_message_once_and_in_order_over_a_bad_network),
-          CASE(a_silent_node_delays_one_broadcast_and_catches_up),
-          CASE(old_messages_are_dropped_and_their_node_is_counted_again_when_it_is_back),
-          CASE(a_dead_node_is_not_waited_for_and_its_next_process_gets_nothing_old),
-          CASE(the_queue_is_bounded_and_only_messages_that_have_ended_make_room),
-          CASE(malformed_batches_and_acknowledgements_change_nothing))

@@ -169,10 +169,3 @@ TEST(an_alias_goes_out_with_who_and_comes_back_with_a_wish)
     }
     EXPECT(strcmp(back.alias.text, wish.alias.text) == 0 && back.node.nonce == wish.node.nonce);
 }
-
-TEST_MAIN(CASE(an_alias_goes_out_with_who_and_comes_back_with_a_wish),
-          CASE(a_wish_is_read_as_it_was_written),
-          CASE(a_wish_that_is_cut_off_or_too_long_or_of_another_kind_is_none),
-          CASE(an_invitation_is_read_as_it_was_written_and_names_a_node_and_a_directory),
-          CASE(an_answer_is_a_printable_sentence_of_limited_length),
-          CASE(a_question_who_is_there_names_an_address))

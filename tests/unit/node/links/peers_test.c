@@ -165,9 +165,3 @@ TEST(what_a_peer_was_asked_is_answered_otherwise_when_it_goes)
     answer_deinit(&answer);
     world_close(&world);
 }
-
-TEST_MAIN(CASE(before_there_is_a_cluster_the_peers_are_those_of_the_list),
-          CASE(peers_come_move_and_go_with_the_map_and_the_version_tells),
-          CASE(a_status_lists_all_members_in_order_whatever_the_number_of_this_one),
-          CASE(who_is_no_peer_is_not_heard_and_nothing_is_sent_to_it),
-          CASE(what_a_peer_was_asked_is_answered_otherwise_when_it_goes))

@@ -232,13 +232,3 @@ TEST(lost_writes_are_sent_again_even_if_no_echo_returns)
 {
     EXPECT(write_through_loss(true) < 4000);
 }
-
-TEST_MAIN(CASE(writes_are_streamed_once),
-          CASE(delayed_reads_do_not_fetch_values_that_the_node_has),
-          CASE(the_writes_of_a_dead_node_are_relayed_once),
-          CASE(the_pages_of_a_state_transfer_are_sent_once),
-          CASE(the_pieces_of_a_large_message_are_sent_once),
-          CASE(the_chunks_of_a_snapshot_are_sent_once),
-          CASE(a_large_broadcast_is_sent_once),
-          CASE(lost_writes_are_sent_again_after_an_echo),
-          CASE(lost_writes_are_sent_again_even_if_no_echo_returns))

@@ -257,15 +257,3 @@ TEST(a_nonce_tells_the_version_that_it_was_made_for)
     }
     EXPECT(cluster_nonce_new(0, CLUSTER_VERSION_1) != 0);
 }
-
-TEST_MAIN(CASE(a_cluster_of_new_nodes_starts_finalized_and_announces_nothing),
-          CASE(one_old_founder_keeps_messages_and_directories_at_version_1),
-          CASE(founders_of_versions_2_and_3_start_at_version_1_which_both_compute),
-          CASE(a_cluster_of_version_2_is_finalized_at_3_once_every_member_supports_it),
-          CASE(a_rollback_or_silence_withdraws_an_announcement),
-          CASE(a_member_that_changed_since_the_check_makes_finalizing_stale),
-          CASE(a_node_that_missed_the_finalization_catches_up),
-          CASE(a_node_rolled_back_during_finalizing_is_refused_until_it_is_upgraded_again),
-          CASE(a_cluster_finalized_at_an_unsupported_version_stops_the_node),
-          CASE(a_header_that_is_read_is_written_back_byte_for_byte),
-          CASE(a_nonce_tells_the_version_that_it_was_made_for))

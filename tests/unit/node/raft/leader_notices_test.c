@@ -165,9 +165,3 @@ TEST(none_is_sent_if_all_nodes_have_all_shards_or_before_cluster_version_3)
     EXPECT(notice_count == 0);
     world_close(&world);
 }
-
-TEST_MAIN(CASE(leaders_are_known_after_the_start_a_failover_and_a_restart),
-          CASE(a_leader_that_has_lost_its_majority_is_no_longer_named),
-          CASE(the_notice_of_a_leader_that_answers_comes_before_a_hint),
-          CASE(a_notice_of_an_earlier_term_or_one_that_is_cut_off_changes_nothing),
-          CASE(none_is_sent_if_all_nodes_have_all_shards_or_before_cluster_version_3))

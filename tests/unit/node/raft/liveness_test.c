@@ -409,18 +409,3 @@ TEST(a_quiet_leader_can_resign_although_its_followers_have_not_replied_for_long)
     EXPECT(raft->leader != leader && raft->leader != NODE_NONE);
     world_close(&world);
 }
-
-TEST_MAIN(CASE(a_quiet_leader_can_resign_although_its_followers_have_not_replied_for_long),
-          CASE(quiet_groups_cost_a_sign_of_life_between_their_nodes_and_nothing_else),
-          CASE(without_the_setting_no_group_is_quiet_and_nobody_gives_signs),
-          CASE(the_pause_before_quiet_is_never_too_short_to_be_a_proof),
-          CASE(a_write_wakes_its_group_alone_and_is_done_at_once),
-          CASE(a_linearizable_read_wakes_its_group_and_needs_a_majority),
-          CASE(when_a_node_falls_silent_the_groups_it_led_elect_at_once_and_not_all_together),
-          CASE(a_leader_is_woken_when_a_follower_falls_silent_and_is_quiet_again_when_it_is_back),
-          CASE(a_node_that_comes_back_at_once_is_a_new_process_and_wakes_what_rests_on_it),
-          CASE(a_node_that_hears_nobody_wakes_its_groups_and_changes_no_leader),
-          CASE(a_local_read_that_may_not_be_old_asks_the_leader_of_a_quiet_group),
-          CASE(checksums_of_a_group_that_is_not_written_to_let_it_be_quiet),
-          CASE(long_work_on_every_node_wakes_no_quiet_group),
-          CASE(repeated_long_work_on_the_survivors_does_not_hide_a_dead_leader))

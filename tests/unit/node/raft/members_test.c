@@ -290,11 +290,3 @@ TEST(a_state_record_of_any_version_is_read_whole_or_not_at_all)
     EXPECT(group_state_read(bytes_of(bytes, size_3 - 8), &back) && back.knows_members);
     EXPECT(back.fenced_at == 0 && raft_configuration_equal(&back.members, &state.members));
 }
-
-TEST_MAIN(CASE(members_are_changed_applied_and_survive_a_restart),
-          CASE(an_empty_voter_is_no_successor_and_its_space_admits_no_writes),
-          CASE(members_refused_leave_nothing_behind),
-          CASE(a_compacted_log_starts_with_the_members_of_its_start),
-          CASE(a_snapshot_brings_its_members),
-          CASE(when_the_log_is_discarded_the_state_says_who_the_members_are),
-          CASE(a_state_record_of_any_version_is_read_whole_or_not_at_all))

@@ -331,12 +331,3 @@ TEST(shards_that_version_1_left_ahead_are_rewound_once_the_upgrade_is_finalized)
     expect_recovered(version);
     world_close(&world);
 }
-
-TEST_MAIN(CASE(a_step_of_the_leaders_clock_does_not_move_shard_time),
-          CASE(a_leader_that_starts_with_a_wrong_clock_waits_for_the_others),
-          CASE(a_sample_of_a_clock_that_was_corrected_makes_no_majority),
-          CASE(clocks_that_agree_are_rarely_sampled),
-          CASE(shards_are_rewound_and_stay_so_over_restarts_and_reshards),
-          CASE(a_replica_gets_the_rewind_with_a_snapshot),
-          CASE(a_leader_whose_machine_was_suspended_does_not_rewind),
-          CASE(shards_that_version_1_left_ahead_are_rewound_once_the_upgrade_is_finalized))

@@ -312,19 +312,3 @@ TEST(samples_do_not_read_the_statistics_of_the_root_group)
     EXPECT(headroom_in_mib() == 256 - 96);
     temporary_directory_remove(&root);
 }
-
-TEST_MAIN(CASE(samples_do_not_read_the_statistics_of_the_root_group),
-          CASE(a_percentage_is_of_the_host_or_of_a_lower_limit_and_at_least_the_minimum),
-          CASE(rows_take_three_quarters_of_a_large_budget_or_half_of_the_host),
-          CASE(reclaimable_slab_is_spare_and_swapped_pages_are_not),
-          CASE(a_limit_that_cannot_be_read_is_named),
-          CASE(the_commit_limit_counts_only_under_strict_overcommit),
-          CASE(the_headroom_is_that_of_the_tightest_group_or_of_the_host),
-          CASE(version_2_has_the_lowest_limit_of_a_group_and_its_ancestors),
-          CASE(version_1_is_found_beside_an_empty_version_2),
-          CASE(a_container_that_sees_only_its_subtree_knows_the_limits_above_it),
-          CASE(missing_or_malformed_files_are_no_limit),
-          CASE(the_parts_leave_room_in_every_budget_and_a_cgroup_raises_no_default),
-          CASE(a_large_limit_lowers_no_limit_of_commands_and_memory_0_ignores_any),
-          CASE(the_setting_wins_over_the_cgroup_and_a_part_over_the_setting),
-          CASE(processes_and_cells_share_a_limit_and_each_needs_its_minimum))

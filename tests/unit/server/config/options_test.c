@@ -555,24 +555,3 @@ TEST(the_reference_page_is_made_from_the_tables)
     free(page);
     free(made);
 }
-
-TEST_MAIN(CASE(a_flag_wins_over_the_environment_and_that_over_the_file_and_that_over_the_default),
-          CASE(what_is_wrong_in_a_file_is_named_with_key_file_and_line),
-          CASE(a_bad_value_in_the_file_is_an_error_even_where_a_flag_wins),
-          CASE(long_lines_are_read_whole_or_refused),
-          CASE(unknown_repeated_and_incomplete_flags_are_errors),
-          CASE(a_bad_environment_value_is_an_error_and_a_foreign_variable_a_warning),
-          CASE(sizes_take_units_and_do_not_overflow),
-          CASE(the_printed_configuration_is_a_valid_file_with_the_same_values),
-          CASE(settings_that_contradict_each_other_are_refused),
-          CASE(a_node_forms_a_cluster_or_joins_one),
-          CASE(addresses_that_others_can_reach_need_an_explicit_insecure),
-          CASE(a_listener_of_every_interface_advertises_an_address_that_others_can_use),
-          CASE(listeners_are_read_from_flags_environment_and_file_alike),
-          CASE(a_listener_that_cannot_be_is_refused_with_what_to_do),
-          CASE(without_a_list_a_node_is_a_cluster_of_itself),
-          CASE(words_and_bind_are_refused_without_a_profile),
-          CASE(a_profile_opens_its_own_port_and_the_peer_port_and_no_others),
-          CASE(a_flag_wins_over_a_profile_which_excuses_its_own_ports_alone),
-          CASE(arguments_of_a_profile_that_make_no_sense_are_named),
-          CASE(the_reference_page_is_made_from_the_tables))

@@ -211,14 +211,3 @@ TEST(whoever_only_looks_locks_it_and_leaves_it_as_it_is)
     EXPECT(access(path, F_OK) != 0);
     clean(&place);
 }
-
-TEST_MAIN(CASE(whoever_only_looks_locks_it_and_leaves_it_as_it_is),
-          CASE(a_new_directory_is_made_with_its_parents_and_closed_to_others),
-          CASE(a_directory_that_is_open_to_others_is_closed_to_them),
-          CASE(a_second_process_fails_at_once_and_names_the_first),
-          CASE(another_format_is_refused_and_left_as_it_is),
-          CASE(no_flipped_bit_in_the_version_is_overlooked),
-          CASE(files_without_a_version_are_not_taken_for_an_empty_directory),
-          CASE(a_file_in_its_place_and_a_parent_that_is_none_are_clear_errors),
-          CASE(a_full_disk_is_told_from_one_with_space_and_from_none_at_all),
-          CASE(a_directory_we_may_not_write_is_a_clear_error))

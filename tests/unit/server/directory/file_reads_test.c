@@ -44,7 +44,3 @@ TEST(the_misses_of_a_cold_cache_count_although_it_evicts_nothing)
     stats.written += 256 * MIB;
     EXPECT(file_reads_are_rare(&reads, stats, 2000));
 }
-
-TEST_MAIN(CASE(the_misses_of_a_cold_cache_count_although_it_evicts_nothing),
-          CASE(rows_fit_again_half_a_minute_after_the_last_eviction),
-          CASE(seeks_count_against_writes_and_a_short_burst_changes_nothing))

@@ -150,10 +150,3 @@ TEST(auto_join_moves_a_copy_to_where_it_is_still_reported)
     EXPECT(has("data.removed-7/" REMOVAL_PATH) && !has("data"));
     end();
 }
-
-TEST_MAIN(CASE(a_copy_shares_only_immutable_files_and_replaces_an_interrupted_one),
-          CASE(an_unreadable_next_map_stops_the_start),
-          CASE(auto_join_moves_a_copy_to_where_it_is_still_reported),
-          CASE(later_removals_leave_earlier_data_alone),
-          CASE(an_interrupted_move_is_finished),
-          CASE(a_directory_in_use_is_not_touched))

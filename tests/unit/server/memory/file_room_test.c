@@ -69,8 +69,3 @@ TEST(one_burst_of_cold_reads_does_not_keep_the_cache_small)
     EXPECT(after_reads(&room, sample, 2000) < sample.rows_max);
     EXPECT(after_reads(&room, sample, 2000) < sample.rows_max);
 }
-
-TEST_MAIN(CASE(one_burst_of_cold_reads_does_not_keep_the_cache_small),
-          CASE(room_is_left_once_reads_miss_and_until_the_rows_fit),
-          CASE(no_room_is_left_if_it_would_not_help),
-          CASE(files_that_grow_keep_their_room_for_a_while_and_the_rows_their_minimum))

@@ -38,6 +38,3 @@ TEST(a_file_does_not_take_the_place_of_a_closed_standard_input)
     EXPECT(lowest_free_descriptor() == STDIN_FILENO);
     REQUIRE(input < 0 || (dup2(input, STDIN_FILENO) == STDIN_FILENO && close(input) == 0));
 }
-
-TEST_MAIN(CASE(a_file_is_opened_once_and_read_anew_each_time),
-          CASE(a_file_does_not_take_the_place_of_a_closed_standard_input))

@@ -45,5 +45,3 @@ TEST(no_request_holds_compactions_back_after_a_start_or_once_the_node_is_stoppin
     server.rocks->ops->close(server.rocks);
     temporary_directory_remove(&directory);
 }
-
-TEST_MAIN(CASE(no_request_holds_compactions_back_after_a_start_or_once_the_node_is_stopping))

@@ -43,6 +43,3 @@ TEST(a_read_that_waits_for_a_fetch_counts_once)
     table->ops->close(table);
     below->ops->close(below);
 }
-
-TEST_MAIN(CASE(a_read_that_waits_for_a_fetch_counts_once),
-          CASE(misses_count_for_five_minutes_and_are_forgotten_after_six))

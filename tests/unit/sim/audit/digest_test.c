@@ -139,8 +139,3 @@ TEST(the_engine_of_a_machine_keeps_it_through_power_loss_and_failed_writes)
     EXPECT(sim_engine_digest(engine, 2) == 0);
     sim_engine_free(engine);
 }
-
-TEST_MAIN(CASE(after_any_writes_it_is_that_of_a_walk_over_all),
-          CASE(it_does_not_depend_on_the_order_but_on_who_has_what),
-          CASE(each_group_has_a_digest_of_its_own),
-          CASE(the_engine_of_a_machine_keeps_it_through_power_loss_and_failed_writes))

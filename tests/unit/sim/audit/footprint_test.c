@@ -103,9 +103,3 @@ TEST(the_heap_is_counted_through_all_four_functions)
     heap_free(heap_realloc(NULL, 10));
     EXPECT(heap_count_live() == before && heap_count_peak() > before);
 }
-
-TEST_MAIN(
-    CASE(files_and_heap_are_reported_one_byte_past_their_limit),
-    CASE(limits_grow_with_what_is_kept_and_written),
-    CASE(entries_that_nobody_waits_for_any_more_count_once_they_are_more_than_those_under_way),
-    CASE(the_heap_is_counted_through_all_four_functions))

@@ -102,9 +102,3 @@ TEST(keys_that_expire_may_be_counted_or_not)
     }
     world_free(world);
 }
-
-TEST_MAIN(CASE(a_run_counts_its_keys_before_it_ends),
-          CASE(a_number_of_keys_that_is_not_that_of_the_engines_is_reported),
-          CASE(other_keys_of_the_same_number_are_reported),
-          CASE(keys_that_change_meanwhile_begin_the_count_anew),
-          CASE(keys_that_expire_may_be_counted_or_not))

@@ -65,6 +65,3 @@ TEST(state_that_is_not_in_the_log_is_reported)
     }
     EXPECT(reported > 0);
 }
-
-TEST_MAIN(CASE(every_node_has_its_state_again_from_its_own_disk),
-          CASE(state_that_is_not_in_the_log_is_reported))

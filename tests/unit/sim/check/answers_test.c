@@ -69,8 +69,3 @@ TEST(only_the_first_violation_is_kept)
     violation_report(&violation, "second", "%d", 2);
     EXPECT(strcmp(violation.checker, "first") == 0 && strcmp(violation.reason, "1") == 0);
 }
-
-TEST_MAIN(CASE(a_local_read_may_be_old_but_never_wrong),
-          CASE(the_repeat_of_a_request_is_answered_as_the_first_time),
-          CASE(a_read_joins_no_round_that_was_sent_before_it_came),
-          CASE(only_the_first_violation_is_kept))

@@ -251,17 +251,3 @@ TEST(an_incarnation_that_an_earlier_process_had_is_reported)
     EXPECT(fixture_reports(&fixture, "incarnation"));
     fixture_teardown(&fixture);
 }
-
-TEST_MAIN(CASE(a_leader_with_a_durable_quorum_is_fine_and_a_second_one_is_not),
-          CASE(a_leader_by_too_few_durable_votes_is_reported),
-          CASE(naming_itself_or_a_loser_as_leader_is_reported),
-          CASE(a_second_vote_of_one_term_is_reported_even_after_a_restart),
-          CASE(a_term_that_goes_back_is_reported),
-          CASE(a_vote_sent_before_it_is_durable_is_reported),
-          CASE(a_candidate_that_nobody_can_have_answered_is_reported),
-          CASE(a_leader_nobody_answers_must_give_up_but_may_have_been_paused),
-          CASE(a_node_that_ignores_its_leader_is_reported),
-          CASE(a_leader_that_falls_silent_or_whose_disk_hangs_is_reported),
-          CASE(help_for_a_rival_of_a_leader_that_is_heard_is_reported),
-          CASE(who_speaks_of_an_earlier_term_and_is_not_told_of_ours_is_reported),
-          CASE(an_incarnation_that_an_earlier_process_had_is_reported))

@@ -43,6 +43,3 @@ TEST(a_term_or_a_sign_of_life_taken_from_it_is_reported)
     scene.after.progress[1].heard_at_ms = 1001;
     EXPECT(is_reported(&scene));
 }
-
-TEST_MAIN(CASE(nothing_changed_is_nothing_to_report),
-          CASE(a_term_or_a_sign_of_life_taken_from_it_is_reported))

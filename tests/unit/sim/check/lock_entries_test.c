@@ -58,6 +58,3 @@ TEST(yields_to_one_attempt_to_younger_ones_or_to_nobody_are_reported)
     EXPECT(is_reported(OWN_AGE + 1, "k", true));
     EXPECT(is_reported(OWN_AGE - 1, "other", true));
 }
-
-TEST_MAIN(CASE(one_yield_to_each_older_attempt_is_excused),
-          CASE(yields_to_one_attempt_to_younger_ones_or_to_nobody_are_reported))

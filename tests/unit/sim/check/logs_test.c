@@ -278,17 +278,3 @@ TEST(what_a_node_holds_is_checked_one_past_its_limit)
     EXPECT(fixture_reports(&fixture, "bounds"));
     fixture_teardown(&fixture);
 }
-
-TEST_MAIN(CASE(equal_logs_match_and_another_payload_does_not),
-          CASE(another_prefix_does_not_match_either),
-          CASE(a_commit_needs_a_quorum_of_disks),
-          CASE(a_leader_that_counts_an_old_term_is_reported),
-          CASE(two_entries_committed_at_one_index_are_reported),
-          CASE(a_new_leader_without_a_committed_entry_is_reported),
-          CASE(dropping_entries_as_leader_or_after_their_commit_is_reported),
-          CASE(synced_entries_must_come_back_but_a_torn_batch_may_replace_them),
-          CASE(an_acknowledgement_beyond_the_disk_is_reported),
-          CASE(what_a_leader_believes_of_a_disk_must_be_true),
-          CASE(different_states_after_one_entry_are_reported),
-          CASE(bounds_are_checked_one_past_their_limit),
-          CASE(what_a_node_holds_is_checked_one_past_its_limit))

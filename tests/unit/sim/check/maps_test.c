@@ -186,9 +186,3 @@ TEST(entries_that_were_committed_and_compacted_unseen_are_applied)
     heap_free(second);
     teardown(&fixture);
 }
-
-TEST_MAIN(CASE(entries_that_were_committed_and_compacted_unseen_are_applied),
-          CASE(maps_that_group_0_made_are_right_before_and_after_it_is_known),
-          CASE(a_map_that_differs_from_what_group_0_made_is_found),
-          CASE(a_map_that_goes_back_is_found),
-          CASE(two_owners_of_a_key_by_one_version_are_found))

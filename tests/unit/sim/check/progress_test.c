@@ -181,14 +181,3 @@ TEST(logs_that_grow_by_new_writes_alone_are_no_progress)
     }
     EXPECT(found);
 }
-
-TEST_MAIN(CASE(a_whole_majority_that_commits_nothing_is_reported),
-          CASE(a_group_that_goes_on_does_not_hide_one_that_stands_still),
-          CASE(a_group_that_nobody_writes_to_owes_nothing),
-          CASE(commits_keep_it_silent),
-          CASE(nothing_is_owed_to_clients_that_ask_nothing_or_only_a_node_outside),
-          CASE(a_minority_outside_excuses_nothing),
-          CASE(one_link_one_way_or_one_restart_is_a_disturbance),
-          CASE(half_of_four_nodes_owe_nothing),
-          CASE(a_node_that_catches_up_makes_progress),
-          CASE(logs_that_grow_by_new_writes_alone_are_no_progress))

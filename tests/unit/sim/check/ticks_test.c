@@ -41,5 +41,3 @@ TEST(a_key_past_its_time_may_stay_for_a_while)
     EXPECT(!stays(98000, 100000));
     EXPECT(stays(97999, 100000));
 }
-
-TEST_MAIN(CASE(a_tick_needs_a_key_that_expires), CASE(a_key_past_its_time_may_stay_for_a_while))

@@ -275,13 +275,3 @@ TEST(only_the_points_asked_for_are_taken)
     crash_points_deinit(&cuts);
     tape_deinit(&tape);
 }
-
-TEST_MAIN(CASE(a_short_script_has_all_its_crash_states),
-          CASE(of_each_directory_a_prefix_of_names_survives),
-          CASE(the_engine_keeps_each_prefix_in_kills_and_power_failures),
-          CASE(twelve_outstanding_operations_are_taken_in_all_combinations),
-          CASE(of_fourteen_outstanding_operations_corners_and_drawn_combinations_are_taken),
-          CASE(a_sector_is_torn_at_every_byte),
-          CASE(several_sectors_are_torn_at_every_boundary_and_any_of_them_may_be_left),
-          CASE(a_sample_takes_some_of_every_point),
-          CASE(only_the_points_asked_for_are_taken))

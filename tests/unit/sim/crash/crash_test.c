@@ -66,9 +66,3 @@ TEST(no_two_workloads_have_one_name)
     }
     EXPECT(crash_workload_find("nothing") == NULL);
 }
-
-TEST_MAIN(CASE(every_workload_passes_a_sample_of_its_states),
-          CASE(a_sample_reaches_from_the_first_operation_to_the_last),
-          CASE(the_same_seed_gives_the_same_states),
-          CASE(a_single_crash_can_be_looked_at),
-          CASE(no_two_workloads_have_one_name))

@@ -197,12 +197,3 @@ TEST(after_a_power_failure_what_was_found_is_durable_after_a_kill_what_was_promi
     ledger_deinit(&after);
     ledger_deinit(&ledger);
 }
-
-TEST_MAIN(CASE(a_job_may_be_found_once_it_is_written_and_must_be_once_it_is_confirmed),
-          CASE(a_part_of_a_job_or_more_than_was_written_is_a_phantom),
-          CASE(entries_from_before_a_truncation_are_phantoms_once_it_is_durable),
-          CASE(an_acknowledgement_promises_the_job_that_saves_it),
-          CASE(a_vote_promises_a_job_that_has_it_begun_or_not),
-          CASE(what_was_acknowledged_of_a_state_must_be_there),
-          CASE(an_identity_that_was_told_must_be_kept_and_its_incarnation_must_grow),
-          CASE(after_a_power_failure_what_was_found_is_durable_after_a_kill_what_was_promised))

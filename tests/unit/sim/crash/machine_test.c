@@ -193,11 +193,3 @@ TEST(a_killed_process_leaves_the_engine_what_it_flushed)
     EXPECT(has(machine, "a", false) && !has(machine, "b", false) && !has(machine, "c", false));
     crash_machine_free(machine);
 }
-
-TEST_MAIN(CASE(reads_see_what_was_written_and_renamed),
-          CASE(a_directory_lists_its_files_in_order),
-          CASE(a_power_failure_takes_what_was_not_synced_a_kill_does_not),
-          CASE(a_failed_sync_loses_what_reads_go_on_seeing),
-          CASE(an_engine_flushes_every_so_many_batches),
-          CASE(a_flush_that_is_not_waited_for_takes_two_looks),
-          CASE(a_killed_process_leaves_the_engine_what_it_flushed))

@@ -248,14 +248,3 @@ TEST(equal_machines_have_equal_hashes_and_others_do_not)
     tape_deinit(&tape);
     tape_deinit(&other);
 }
-
-TEST_MAIN(CASE(an_unsynced_write_is_lost_kept_or_torn_as_the_cut_says),
-          CASE(any_sectors_of_a_write_may_be_left),
-          CASE(a_sync_is_for_its_own_file_alone),
-          CASE(a_name_is_durable_with_its_directory_not_with_its_file),
-          CASE(what_lies_below_a_lost_directory_is_lost_with_it),
-          CASE(a_kill_leaves_outstanding_what_was_outstanding),
-          CASE(what_a_failed_sync_lost_never_becomes_durable),
-          CASE(what_is_written_over_a_forgotten_write_is_seen_instead),
-          CASE(the_engine_keeps_a_prefix_of_its_batches),
-          CASE(equal_machines_have_equal_hashes_and_others_do_not))

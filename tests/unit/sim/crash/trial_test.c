@@ -208,11 +208,3 @@ TEST(a_node_that_refuses_to_start_is_noticed)
     EXPECT(violation.found && strcmp(violation.checker, "start") == 0);
     scene_close(&scene);
 }
-
-TEST_MAIN(CASE(a_machine_that_keeps_its_promises_passes_and_can_go_on),
-          CASE(a_lost_entry_is_noticed),
-          CASE(an_entry_that_cannot_be_there_yet_is_noticed),
-          CASE(a_lost_identity_is_noticed),
-          CASE(a_wrong_state_is_noticed),
-          CASE(a_node_that_refuses_to_start_is_noticed),
-          CASE(a_staged_snapshot_is_durable_before_it_replaces_the_state))

@@ -99,7 +99,3 @@ TEST(the_managers_nodes_have_the_flags_that_it_passes_on)
     }
     compare(&REPLICAS_DRIVER, flags, "");
 }
-
-TEST_MAIN(CASE(the_nodes_of_each_profile_have_the_servers_options),
-          CASE(native_nodes_have_the_servers_defaults),
-          CASE(the_managers_nodes_have_the_flags_that_it_passes_on))

@@ -21,5 +21,3 @@ TEST(a_seed_of_each_interface_passes_and_replays_exactly)
         EXPECT(first.hash == second.hash);
     }
 }
-
-TEST_MAIN(CASE(a_seed_of_each_interface_passes_and_replays_exactly))

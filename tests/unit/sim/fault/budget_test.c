@@ -96,10 +96,3 @@ TEST(the_core_is_who_is_neither_broken_for_ever_nor_refuses_to_start)
     EXPECT(!budget_is_in_core(world, 2) && !budget_is_in_core(world, 3));
     heap_free(world);
 }
-
-TEST_MAIN(CASE(a_minority_of_the_disks_may_be_damaged_and_no_more),
-          CASE(a_damaged_disk_may_be_damaged_again_but_no_other_in_its_place),
-          CASE(a_repaired_disk_makes_room_for_the_next),
-          CASE(damaged_and_broken_nodes_are_a_minority_together),
-          CASE(each_group_keeps_a_quorum_of_its_voters),
-          CASE(the_core_is_who_is_neither_broken_for_ever_nor_refuses_to_start))

@@ -70,6 +70,3 @@ TEST(no_disk_is_damaged_where_there_is_no_minority_to_spare)
         EXPECT(result.coverage.faults[FAULT_ROT] == 0 && result.coverage.faults[FAULT_WIPE] == 0);
     }
 }
-
-TEST_MAIN(CASE(every_fault_of_disks_strikes_when_it_is_on_and_is_survived),
-          CASE(no_disk_is_damaged_where_there_is_no_minority_to_spare))

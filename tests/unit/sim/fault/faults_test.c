@@ -697,33 +697,3 @@ TEST(a_start_may_fail_only_if_the_disk_has_failed_it)
     EXPECT(world->violation.found && strcmp(world->violation.checker, "start") == 0);
     world_free(world);
 }
-
-TEST_MAIN(CASE(a_process_may_stop_itself_only_if_its_disk_has_failed_it),
-          CASE(a_start_may_fail_only_if_the_disk_has_failed_it),
-          CASE(nothing_goes_wrong_by_itself),
-          CASE(a_group_cut_one_way_is_heard_or_hears_but_not_both),
-          CASE(a_bridge_leaves_everybody_connected_over_others),
-          CASE(two_nodes_have_no_bridge),
-          CASE(flapping_links_go_down_and_up_and_stay_up_in_the_end),
-          CASE(a_half_open_connection_is_noticed_within_three_seconds_and_made_again),
-          CASE(connections_that_end_within_a_frame_are_made_again),
-          CASE(misaddressed_frames_end_connections_at_most),
-          CASE(narrow_links_become_wide_again),
-          CASE(all_processes_die_at_once_and_come_back),
-          CASE(a_process_in_a_crash_loop_dies_several_times_and_then_stays),
-          CASE(a_process_may_die_within_its_start),
-          CASE(a_leader_told_to_stop_hands_over_first),
-          CASE(a_rolling_restart_takes_each_node_once_and_one_at_a_time),
-          CASE(a_stale_leader_runs_again_after_it_was_replaced_and_before_it_hears_of_that),
-          CASE(forwarded_requests_are_delivered_again_to_the_next_process),
-          CASE(a_paused_process_finds_its_clock_ahead_a_suspended_one_where_it_was),
-          CASE(a_pause_can_end_early),
-          CASE(a_starved_process_is_away_most_of_the_time),
-          CASE(wall_clocks_jump_by_an_hour_and_back_or_less_and_stay),
-          CASE(wall_clocks_stand_still_or_waver_for_a_while),
-          CASE(a_monotonic_clock_takes_another_rate_and_does_not_jump),
-          CASE(a_minority_stays_broken_when_it_is_to_and_the_core_goes_on),
-          CASE(nobody_stays_broken_in_a_cluster_that_can_spare_none),
-          CASE(clients_that_go_away_leave_no_session_behind),
-          CASE(clients_that_read_late_get_their_answers),
-          CASE(idle_connections_stand_until_the_process_goes))

@@ -55,6 +55,3 @@ TEST(seeds_that_once_failed_keep_the_invariants)
         EXPECT(is_clean(seeds[i], false, &commands));
     }
 }
-
-TEST_MAIN(CASE(random_commands_and_failures_keep_the_invariants),
-          CASE(seeds_that_once_failed_keep_the_invariants))

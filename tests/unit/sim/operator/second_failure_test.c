@@ -213,9 +213,3 @@ TEST(a_recovered_shard_moves_back_to_a_node_that_once_had_a_longer_log)
     EXPECT(shard_now()->replicas.nodes[0] == first);
     close_cluster();
 }
-
-TEST_MAIN(CASE(an_isolated_node_does_not_give_up_a_live_replica_under_removal),
-          CASE(a_minority_does_not_give_up_a_live_replica_under_removal),
-          CASE(the_removal_of_a_silent_host_ends),
-          CASE(a_new_voter_restarts_before_the_map_knows_that_it_votes),
-          CASE(a_recovered_shard_moves_back_to_a_node_that_once_had_a_longer_log))

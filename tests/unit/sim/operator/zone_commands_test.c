@@ -21,5 +21,3 @@ TEST(no_command_or_failure_lets_one_zone_commit_alone)
     }
     EXPECT(failed == 0);
 }
-
-TEST_MAIN(CASE(no_command_or_failure_lets_one_zone_commit_alone))

@@ -176,11 +176,3 @@ TEST(crash_states_are_asked_for)
     EXPECT(is_refused("--seed|1|--limit|9", "only with --crash-states"));
     EXPECT(is_refused("--crash-states|--limit|0", "out of bounds"));
 }
-
-TEST_MAIN(CASE(a_seed_or_many_are_asked_for),
-          CASE(options_are_set_by_name),
-          CASE(wrong_arguments_are_refused),
-          CASE(partitions_become_seeds),
-          CASE(crash_states_are_asked_for),
-          CASE(a_replay_forces_what_was_forced_and_nothing_else),
-          CASE(a_report_has_all_that_is_needed_to_look_at_a_failure))

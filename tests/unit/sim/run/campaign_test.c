@@ -90,9 +90,3 @@ TEST(options_that_contradict_each_other_are_told_with_their_seed)
     EXPECT(!campaign_fits(&bad, &seed, &error));
     EXPECT(seed == 5 && strstr(error, "heartbeat_ms") != NULL);
 }
-
-TEST_MAIN(CASE(sums_and_hash_are_those_of_the_single_seeds_whatever_the_jobs),
-          CASE(other_seeds_give_another_hash),
-          CASE(a_violation_is_counted_and_stops_the_campaign_when_that_is_wanted),
-          CASE(after_the_time_limit_no_seed_is_started),
-          CASE(options_that_contradict_each_other_are_told_with_their_seed))

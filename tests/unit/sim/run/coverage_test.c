@@ -89,9 +89,3 @@ TEST(every_pair_of_features_is_required_except_the_two_protocols)
     EXPECT(coverage.pairs.seeds[FEATURE_RESP2][FEATURE_USER] == 1);
     EXPECT(coverage.pairs.seeds[FEATURE_MULTI][FEATURE_USER] == 2);
 }
-
-TEST_MAIN(CASE(every_pair_of_features_is_required_except_the_two_protocols),
-          CASE(seeds_that_reach_a_mark_and_all_times_a_fault_happened_are_counted),
-          CASE(a_campaign_that_reached_everything_is_complete),
-          CASE(one_mark_that_no_seed_reached_is_a_gap),
-          CASE(a_class_of_faults_must_happen_in_a_fifth_of_the_seeds))

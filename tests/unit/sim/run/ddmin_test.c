@@ -110,9 +110,3 @@ TEST(what_was_needed_only_for_something_that_went_goes_too)
     uint32_t items[10] = {0, 1, 2, 3, 4, 5, 6, 7, 8, 9};
     EXPECT(ddmin(items, 10, fails_oddly, NULL) == 1 && items[0] == 5);
 }
-
-TEST_MAIN(CASE(nothing_is_left_when_nothing_matters),
-          CASE(everything_is_left_when_everything_matters),
-          CASE(one_of_many_equals_is_enough),
-          CASE(exactly_the_needed_ones_are_left_in_order_and_after_few_questions),
-          CASE(what_was_needed_only_for_something_that_went_goes_too))

@@ -241,15 +241,3 @@ TEST(enumerated_partitions_are_not_drawn_but_can_be_changed)
     REQUIRE(parses(&changes, "draw=0"));
     EXPECT(option_changes_partition_nodes(&changes) == 0);
 }
-
-TEST_MAIN(CASE(what_a_thousand_seeds_draw_is_printed_and_read_back),
-          CASE(what_a_seed_draws_is_within_bounds_and_fits_together),
-          CASE(plain_options_fit_together_and_are_what_the_table_says),
-          CASE(no_two_options_have_the_same_name),
-          CASE(the_bounds_of_every_option_are_accepted_and_one_past_them_is_not),
-          CASE(what_is_no_pair_is_refused_by_name),
-          CASE(lists_of_faults_are_read_strictly),
-          CASE(given_options_replace_drawn_ones_and_nothing_else),
-          CASE(later_changes_are_laid_over_earlier_ones),
-          CASE(options_that_contradict_each_other_are_refused),
-          CASE(enumerated_partitions_are_not_drawn_but_can_be_changed))

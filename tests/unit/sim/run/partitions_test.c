@@ -261,16 +261,3 @@ TEST(a_run_makes_the_leader_cuts_and_writes)
     EXPECT(figures->is_owed && figures->wrote && figures->first_write_us > 0);
     EXPECT(figures->term_growth == 0 && figures->leader_changes == 0);
 }
-
-TEST_MAIN(CASE(a_connected_majority_is_found_as_by_brute_force),
-          CASE(each_bit_is_one_link_of_three_nodes_and_one_pair_of_five),
-          CASE(no_two_patterns_are_the_same),
-          CASE(seeds_go_through_every_pattern_and_leader_and_begin_again),
-          CASE(a_replay_names_pattern_and_leader_or_the_seed_of_a_later_round),
-          CASE(a_pause_of_ten_election_timeouts_is_allowed_and_no_more),
-          CASE(only_writes_sent_after_the_cut_count),
-          CASE(one_change_of_leader_in_a_minute_is_allowed_and_no_more),
-          CASE(terms_may_grow_a_little_and_no_more),
-          CASE(a_wanted_leader_that_never_leads_is_reported),
-          CASE(all_must_be_whole_ten_election_timeouts_after_the_cut),
-          CASE(a_run_makes_the_leader_cuts_and_writes))

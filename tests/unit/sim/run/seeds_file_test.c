@@ -122,12 +122,3 @@ TEST(the_repositorys_own_file_is_well_formed)
     EXPECT(seeds_file_read(TEST_SOURCE_DIR "/seeds.txt", visit, &visits, error, sizeof error));
     EXPECT(visits.count > 0);
 }
-
-TEST_MAIN(CASE(a_line_may_be_empty_or_a_comment),
-          CASE(a_seed_alone_gives_no_options),
-          CASE(pairs_after_the_seed_are_options),
-          CASE(the_older_way_to_force_the_nodes_stays_valid),
-          CASE(malformed_lines_are_refused),
-          CASE(every_seed_of_a_file_is_visited_in_order),
-          CASE(a_wrong_line_is_named_and_nothing_is_visited),
-          CASE(the_repositorys_own_file_is_well_formed))

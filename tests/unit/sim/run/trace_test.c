@@ -146,9 +146,3 @@ TEST(malformed_bodies_are_told_as_such)
     begin(&body, PEER_HELLO);
     EXPECT(says(&body, "hello"));
 }
-
-TEST_MAIN(CASE(elections_are_told),
-          CASE(replication_is_told),
-          CASE(forwarded_requests_are_told),
-          CASE(snapshots_are_told),
-          CASE(malformed_bodies_are_told_as_such))

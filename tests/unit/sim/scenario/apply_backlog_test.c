@@ -18,5 +18,3 @@ TEST(a_replica_is_relied_on_only_once_it_has_applied_its_backlog)
         EXPECT(!violation.found);
     }
 }
-
-TEST_MAIN(CASE(a_replica_is_relied_on_only_once_it_has_applied_its_backlog))

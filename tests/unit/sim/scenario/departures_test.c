@@ -18,5 +18,3 @@ TEST(lost_writes_block_nobody_and_a_returning_replica_revives_no_key)
         EXPECT(!violation.found);
     }
 }
-
-TEST_MAIN(CASE(lost_writes_block_nobody_and_a_returning_replica_revives_no_key))

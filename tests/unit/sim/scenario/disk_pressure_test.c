@@ -24,5 +24,3 @@ TEST(writes_follow_the_room_of_a_majority_and_nothing_is_lost)
     }
     EXPECT(refusals > 0);
 }
-
-TEST_MAIN(CASE(writes_follow_the_room_of_a_majority_and_nothing_is_lost))

@@ -58,11 +58,3 @@ TEST(emptied_nodes_with_auto_join_all_join_the_recovered_cluster)
 {
     EXPECT(failures_of(DOUBLE_BOOTSTRAP_RETURN) == 0);
 }
-
-TEST_MAIN(CASE(emptied_nodes_with_auto_join_all_join_the_recovered_cluster),
-          CASE(leaderless_nodes_that_are_all_emptied_in_turn_end_in_one_cluster),
-          CASE(an_absent_member_blocks_a_new_cluster_until_it_answers_as_empty),
-          CASE(emptied_founders_found_no_cluster_beside_members_that_joined_later),
-          CASE(the_newer_of_two_clusters_refuses_writes_until_the_operator_keeps_one),
-          CASE(nodes_that_may_not_found_a_cluster_wait_for_theirs),
-          CASE(nodes_that_a_recovery_has_abandoned_stay_stopped))

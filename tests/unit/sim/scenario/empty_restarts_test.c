@@ -23,5 +23,3 @@ TEST(clusters_become_whole_again_after_empty_restarts)
     EXPECT(failures == 0);
     EXPECT(rebuilds > 0 || seeds.count == 1);
 }
-
-TEST_MAIN(CASE(clusters_become_whole_again_after_empty_restarts))

@@ -18,5 +18,3 @@ TEST(replies_that_exceed_a_frame_reach_every_node_under_faults)
         EXPECT(!violation.found);
     }
 }
-
-TEST_MAIN(CASE(replies_that_exceed_a_frame_reach_every_node_under_faults))

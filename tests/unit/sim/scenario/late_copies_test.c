@@ -33,5 +33,3 @@ TEST(late_empty_copies_lose_no_acknowledged_write)
     print_message("# %llu keys had a copy and an increment\n", (unsigned long long)contested);
     EXPECT(failure_count == 0 && contested > 0);
 }
-
-TEST_MAIN(CASE(late_empty_copies_lose_no_acknowledged_write))

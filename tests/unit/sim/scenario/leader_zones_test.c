@@ -18,5 +18,3 @@ TEST(leaders_follow_their_zone_and_avoid_a_slow_disk)
         EXPECT(!violation.found);
     }
 }
-
-TEST_MAIN(CASE(leaders_follow_their_zone_and_avoid_a_slow_disk))

@@ -18,5 +18,3 @@ TEST(a_missing_key_is_never_copied_and_a_sound_peer_repairs_it)
     }
     EXPECT(rebuilt_count > 0);
 }
-
-TEST_MAIN(CASE(a_missing_key_is_never_copied_and_a_sound_peer_repairs_it))

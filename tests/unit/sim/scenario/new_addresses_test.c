@@ -19,5 +19,3 @@ TEST(moved_nodes_find_each_other_in_the_first_seeds)
         EXPECT(!violation.found);
     }
 }
-
-TEST_MAIN(CASE(moved_nodes_find_each_other_in_the_first_seeds))

@@ -19,5 +19,3 @@ TEST(all_nodes_name_the_same_masters_and_move_them_only_for_balance)
         EXPECT(!violation.found);
     }
 }
-
-TEST_MAIN(CASE(all_nodes_name_the_same_masters_and_move_them_only_for_balance))

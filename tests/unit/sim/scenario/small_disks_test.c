@@ -57,7 +57,3 @@ TEST(a_power_loss_does_not_bring_back_files_whose_space_was_reused)
     EXPECT(run_seed(1738, &failures) == 0);
     EXPECT(failures == 0);
 }
-
-TEST_MAIN(CASE(nodes_with_small_disks_drop_stale_replicas_safely_and_return),
-          CASE(a_full_voter_takes_the_place_of_a_dropped_learner_that_is_down),
-          CASE(a_power_loss_does_not_bring_back_files_whose_space_was_reused))

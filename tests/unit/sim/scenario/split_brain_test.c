@@ -17,5 +17,3 @@ TEST(no_second_cluster_is_founded_in_the_first_seeds)
         EXPECT(!violation.found);
     }
 }
-
-TEST_MAIN(CASE(no_second_cluster_is_founded_in_the_first_seeds))

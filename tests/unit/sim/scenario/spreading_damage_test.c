@@ -17,5 +17,3 @@ TEST(damage_that_has_spread_is_reported_and_repaired)
         EXPECT(!violation.found);
     }
 }
-
-TEST_MAIN(CASE(damage_that_has_spread_is_reported_and_repaired))

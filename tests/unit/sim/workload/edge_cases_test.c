@@ -79,9 +79,3 @@ TEST(malformed_input_gets_a_protocol_error_and_nothing_else)
     EXPECT(edge_case_accepts(edge_case, &right));
     EXPECT(!edge_case_accepts(edge_case, &wrong));
 }
-
-TEST_MAIN(CASE(a_command_is_an_array_of_its_words),
-          CASE(too_large_keys_and_values_are_one_byte_too_large),
-          CASE(what_must_be_refused_may_not_succeed_nor_fail_otherwise),
-          CASE(what_may_succeed_may_also_meet_trouble_or_its_own_error_but_no_other),
-          CASE(malformed_input_gets_a_protocol_error_and_nothing_else))

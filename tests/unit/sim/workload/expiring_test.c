@@ -149,9 +149,3 @@ TEST(only_keys_of_their_class_expire_and_only_when_the_run_has_them)
         workload_deinit(&workload);
     }
 }
-
-TEST_MAIN(CASE(a_value_may_vanish_when_some_clock_has_passed_its_time),
-          CASE(a_clock_that_was_behind_may_have_stamped_the_value),
-          CASE(without_a_reading_nothing_vanishes),
-          CASE(each_form_has_its_words),
-          CASE(only_keys_of_their_class_expire_and_only_when_the_run_has_them))

@@ -105,9 +105,3 @@ TEST(only_that_nothing_exists_says_something_of_each_key)
     EXPECT(multi_key_answer(&exists, &none, 0).absent);
     EXPECT(multi_key_answer(&exists, &all, 0).outcome == HISTORY_FAILED);
 }
-
-TEST_MAIN(CASE(a_command_names_all_its_keys_and_values),
-          CASE(each_key_gets_its_element),
-          CASE(answers_with_too_few_elements_or_too_large_counts_are_refused),
-          CASE(which_of_several_keys_a_del_has_removed_is_not_known),
-          CASE(only_that_nothing_exists_says_something_of_each_key))

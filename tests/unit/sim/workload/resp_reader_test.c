@@ -48,7 +48,3 @@ TEST(an_array_may_hold_anything_but_what_is_no_reply)
     EXPECT(read_text("*1\r\n?1\r\n", &joined, &reply, &consumed) == Q_EPROTO);
     buf_deinit(&joined);
 }
-
-TEST_MAIN(CASE(elements_of_arrays_and_of_arrays_inside_them_are_joined),
-          CASE(every_cut_of_an_array_wants_more),
-          CASE(an_array_may_hold_anything_but_what_is_no_reply))

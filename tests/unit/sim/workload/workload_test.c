@@ -287,13 +287,3 @@ TEST(replies_of_another_form_are_refused)
     EXPECT(answer_of(&operation, reply_of(RESP_NIL, "", -1)).absent);
     EXPECT(!answer_of(&operation, reply_of(RESP_BULK, "", 0)).absent);
 }
-
-TEST_MAIN(CASE(the_same_seed_draws_the_same_operations),
-          CASE(values_are_unique_and_belong_to_one_register),
-          CASE(every_key_has_one_closing_read),
-          CASE(tags_deal_the_keys_out_to_all_shards),
-          CASE(commands_on_several_keys_name_each_once_and_write_registers_only),
-          CASE(an_operation_is_written_with_all_it_carries),
-          CASE(a_write_may_ask_for_the_version_that_a_read_has_told),
-          CASE(errors_say_failed_only_where_they_promise_that),
-          CASE(replies_of_another_form_are_refused))

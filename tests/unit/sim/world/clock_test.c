@@ -83,10 +83,3 @@ TEST(a_wall_clock_goes_stands_and_wavers)
     }
     EXPECT(went_back);
 }
-
-TEST_MAIN(CASE(a_monotonic_clock_drifts_at_its_rate),
-          CASE(a_change_of_rate_does_not_move_the_clock),
-          CASE(the_clock_of_a_suspended_machine_stands_still_and_goes_on_from_there),
-          CASE(a_change_of_rate_does_not_wake_a_suspended_machine),
-          CASE(the_time_of_a_deadline_is_the_first_at_which_the_clock_reads_it),
-          CASE(a_wall_clock_goes_stands_and_wavers))

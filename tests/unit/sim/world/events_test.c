@@ -73,8 +73,3 @@ TEST(what_waits_for_a_node_can_be_brought_forward_in_its_order)
     EXPECT(hastened > 100);
     events_deinit(&events);
 }
-
-TEST_MAIN(CASE(events_come_out_by_time_whatever_order_they_went_in),
-          CASE(events_of_one_moment_keep_their_order),
-          CASE(a_queue_frees_the_data_of_what_never_happened),
-          CASE(what_waits_for_a_node_can_be_brought_forward_in_its_order))

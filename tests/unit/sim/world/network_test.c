@@ -271,18 +271,3 @@ TEST(healing_ends_all_of_this)
     EXPECT(counts.arrived == 10 && counts.damaged == 0);
     events_deinit(&events);
 }
-
-TEST_MAIN(CASE(a_calm_network_delivers_everything_in_order),
-          CASE(frames_overtake_each_other_when_reordering_is_on),
-          CASE(frames_are_lost_and_doubled_at_their_rates),
-          CASE(a_flipped_bit_never_gets_past_the_frame),
-          CASE(nothing_is_sent_without_a_connection_or_over_a_blocked_link),
-          CASE(a_reset_kills_what_is_in_flight),
-          CASE(a_connection_is_of_one_direction),
-          CASE(over_a_half_open_connection_nothing_arrives_and_its_sender_does_not_know),
-          CASE(a_frame_that_was_cut_or_lost_its_middle_is_never_taken_for_one),
-          CASE(a_frame_for_another_or_from_nobody_is_refused_and_one_of_another_cluster_names_it),
-          CASE(the_frame_to_be_spoilt_is_counted_out_and_the_others_are_whole),
-          CASE(a_narrow_link_delays_by_its_rate_and_takes_no_more_than_its_queue),
-          CASE(the_link_rate_outlasts_healing_and_no_cap_raises_it),
-          CASE(healing_ends_all_of_this))

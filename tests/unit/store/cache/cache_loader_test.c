@@ -537,19 +537,3 @@ TEST(reads_are_right_while_the_rows_of_many_ingestions_wait_for_the_sweep)
     (void)check_keys(&bench, 0, UINT64_C(2) * KEYS);
     bench_close(&bench);
 }
-
-TEST_MAIN(CASE(a_row_that_is_too_large_is_counted_once_however_often_its_range_is_replaced),
-          CASE(an_ingestion_does_not_wait_for_the_sweep_and_no_old_row_hides_its_rows),
-          CASE(reads_are_right_while_the_rows_of_many_ingestions_wait_for_the_sweep),
-          CASE(a_pass_loads_every_row_and_the_share_follows),
-          CASE(a_full_cache_pauses_the_pass_without_evicting_and_more_memory_resumes_it),
-          CASE(evicted_rows_are_counted_and_loaded_again),
-          CASE(a_pass_ends_although_a_flush_overtakes_each_slice),
-          CASE(a_loaded_row_hides_no_write_that_was_flushed_and_evicted_since_its_snapshot),
-          CASE(an_ingestion_outdates_the_slice_and_only_its_range_is_read_again),
-          CASE(a_pass_that_has_paused_at_a_large_row_waits_until_that_row_fits),
-          CASE(a_row_that_is_too_large_stays_missing_until_it_is_read),
-          CASE(rows_that_only_scans_read_are_neither_loaded_nor_missing),
-          CASE(a_slice_that_failed_is_repeated),
-          CASE(the_view_of_background_jobs_shows_the_stored_rows_and_not_the_loaded_ones),
-          CASE(under_any_writes_reads_are_right_and_the_missing_bytes_are_never_understated))

@@ -61,7 +61,3 @@ TEST(unused_gaps_make_room_and_expire)
     EXPECT(gaps.count == 1 && jumps_to(&gaps, "a", "b"));
     gaps_clear(&gaps);
 }
-
-TEST_MAIN(CASE(only_long_runs_are_kept_and_neighbours_merge),
-          CASE(puts_leave_the_head_and_the_tail_of_a_gap),
-          CASE(unused_gaps_make_room_and_expire))

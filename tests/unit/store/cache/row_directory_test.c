@@ -51,5 +51,3 @@ TEST(segments_merge_into_slots_that_exist_and_keep_their_rows)
     EXPECT(directory.segment_count == 1 && directory.depth == 0 && directory.entries[0].count == 0);
     row_directory_deinit(&directory);
 }
-
-TEST_MAIN(CASE(segments_merge_into_slots_that_exist_and_keep_their_rows))

@@ -69,6 +69,3 @@ TEST(rows_come_in_the_order_of_their_keys_and_each_is_found_however_often_they_a
         row_cache_deinit(&cache);
     }
 }
-
-TEST_MAIN(
-    CASE(rows_come_in_the_order_of_their_keys_and_each_is_found_however_often_they_are_merged))

@@ -37,5 +37,3 @@ TEST(the_slab_with_unused_pages_is_drained_first)
     }
     row_slabs_deinit(&slabs);
 }
-
-TEST_MAIN(CASE(the_slab_with_unused_pages_is_drained_first))

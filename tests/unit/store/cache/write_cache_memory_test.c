@@ -322,13 +322,3 @@ TEST(values_pins_and_snapshots_are_right_while_rows_move)
     check_all(fixture);
     fixture_free(fixture);
 }
-
-TEST_MAIN(CASE(long_absent_keys_do_not_fill_the_memory),
-          CASE(no_write_adds_more_than_one_segment_to_the_hash_table),
-          CASE(deleted_ranges_are_swept_in_steps_and_their_memory_is_given_back),
-          CASE(a_lower_limit_frees_slabs_and_keeps_as_many_rows_as_fit),
-          CASE(a_snapshot_of_scattered_overwrites_does_not_keep_the_cache_from_shrinking),
-          CASE(rows_that_have_just_been_flushed_can_be_evicted_at_once),
-          CASE(a_full_cache_stays_within_its_limit_while_values_change_size),
-          CASE(deleted_absent_and_scan_only_keys_do_not_fill_the_memory),
-          CASE(values_pins_and_snapshots_are_right_while_rows_move))

@@ -139,5 +139,3 @@ TEST(a_reader_sees_exactly_its_snapshot_whatever_the_owner_does_meanwhile)
     rocks->ops->close(rocks);
     temporary_directory_remove(&directory);
 }
-
-TEST_MAIN(CASE(a_reader_sees_exactly_its_snapshot_whatever_the_owner_does_meanwhile))

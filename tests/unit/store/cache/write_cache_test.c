@@ -654,32 +654,3 @@ TEST(memory_beyond_that_of_the_layers_keeps_flushed_rows_and_a_full_cache_counts
     EXPECT(write_cache_stats(bench.table).capacity_misses > COUNT / 4);
     bench_close(&bench);
 }
-
-TEST_MAIN(
-    CASE(a_fetched_row_is_read_without_a_second_lookup),
-    CASE(a_fetched_row_never_replaces_a_write_or_a_deletion),
-    CASE(a_row_that_was_fetched_from_a_vacant_range_is_not_cached),
-    CASE(a_fetched_row_is_not_cached_while_a_sealed_layer_deletes_its_range),
-    CASE(fetched_rows_take_bounded_memory),
-    CASE(memory_beyond_that_of_the_layers_keeps_flushed_rows_and_a_full_cache_counts_its_misses),
-    CASE(several_writes_after_a_check_for_a_stall_do_not_wait_for_the_flusher),
-    CASE(reads_and_scans_are_those_of_a_plain_engine_however_late_the_flusher_is),
-    CASE(they_are_so_over_rocksdb_with_a_thread_that_flushes_and_over_restarts),
-    CASE(draining_a_queue_steps_over_each_deleted_row_once),
-    CASE(deleted_rows_in_rocksdb_are_crossed_once_although_new_keys_come_before_them),
-    CASE(partly_flushed_deletions_are_crossed_once_also_in_an_old_snapshot),
-    CASE(a_gap_that_is_found_during_a_flush_hides_no_row_of_an_older_snapshot),
-    CASE(no_gap_hides_rows_that_are_given_to_the_engine_below),
-    CASE(a_flush_does_not_write_over_the_file_that_a_crash_left_with_two_names),
-    CASE(what_is_below_is_a_prefix_of_the_writes_and_memory_stays_bounded),
-    CASE(layers_that_snapshots_keep_alive_are_counted_and_make_the_others_smaller),
-    CASE(a_key_that_is_written_again_takes_no_more_memory),
-    CASE(rows_that_are_written_again_and_again_are_not_flushed_while_they_fit),
-    CASE(one_key_that_is_written_with_every_other_does_not_put_off_a_flush),
-    CASE(a_snapshot_costs_one_copy_of_a_key_however_often_that_is_read_and_written),
-    CASE(keys_that_fit_stay_in_memory_through_flushes_and_so_do_hot_ones_among_many),
-    CASE(large_rows_that_are_not_read_again_do_not_push_out_small_ones),
-    CASE(a_value_stays_as_it_is_however_often_it_is_pinned_and_whatever_becomes_of_its_row),
-    CASE(a_row_that_grows_step_by_step_takes_memory_by_its_size),
-    CASE(what_was_read_from_below_is_cached_until_its_range_is_deleted),
-    CASE(a_failed_flush_is_final_and_loses_nothing_that_can_be_read))

@@ -167,10 +167,3 @@ TEST(old_snapshots_are_those_of_a_plain_engine_through_flushes_and_evictions)
     pair[1]->ops->close(pair[1]);
     bench_close(&bench);
 }
-
-TEST_MAIN(
-    CASE(a_snapshot_reads_unchanged_rows_from_memory_while_other_keys_are_written_and_flushed),
-    CASE(a_snapshot_sees_no_later_write_that_was_evicted_or_read_again),
-    CASE(a_snapshot_sees_no_later_deletion_or_ingestion_of_a_range),
-    CASE(a_snapshot_releases_flushed_layers_also_under_an_open_iterator_but_not_while_it_is_lent),
-    CASE(old_snapshots_are_those_of_a_plain_engine_through_flushes_and_evictions))

@@ -64,6 +64,3 @@ TEST(new_terms_do_not_wait_for_a_running_compaction_but_flushes_do)
     compaction_gate_end(&gate);
     compaction_gate_deinit(&gate);
 }
-
-TEST_MAIN(CASE(a_compaction_sleeps_until_it_may_begin_and_until_it_may_grow),
-          CASE(new_terms_do_not_wait_for_a_running_compaction_but_flushes_do))

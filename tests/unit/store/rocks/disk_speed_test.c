@@ -33,5 +33,3 @@ TEST(a_disk_stays_slow_while_some_reads_wait_and_is_fast_after_a_thousand_that_d
     read_slowly(&speed);
     EXPECT(disk_speed_is_slow(&speed));
 }
-
-TEST_MAIN(CASE(a_disk_stays_slow_while_some_reads_wait_and_is_fast_after_a_thousand_that_do_not))

@@ -50,7 +50,3 @@ TEST(very_short_passes_back_off_and_very_long_ones_keep_their_share_of_the_time)
     run_pass(&pause, FULL_COMPACTION_BACKOFF_MAX_MS, SIZE);
     EXPECT(lasts(&pause, FULL_COMPACTION_BACKOFF_FACTOR * FULL_COMPACTION_BACKOFF_MAX_MS));
 }
-
-TEST_MAIN(CASE(the_pause_doubles_up_to_its_limit_while_passes_free_next_to_nothing),
-          CASE(freed_space_and_the_end_of_the_shortage_reset_the_pause),
-          CASE(very_short_passes_back_off_and_very_long_ones_keep_their_share_of_the_time))

@@ -277,8 +277,3 @@ TEST(a_compaction_that_meets_a_damaged_block_keeps_its_input)
         }
     }
 }
-
-TEST_MAIN(CASE(a_scan_beside_any_damaged_block_is_whole_or_fails),
-          CASE(a_scan_beside_any_unreadable_file_fails_with_an_io_error),
-          CASE(a_scan_of_the_cache_stops_at_the_first_cold_block),
-          CASE(a_compaction_that_meets_a_damaged_block_keeps_its_input))

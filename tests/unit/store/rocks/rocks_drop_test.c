@@ -349,12 +349,3 @@ TEST(a_failed_switch_of_the_manifest_keeps_the_old_one_until_a_switch_succeeds)
         temporary_directory_remove(&bench.directory);
     }
 }
-
-TEST_MAIN(CASE(a_failed_switch_of_the_manifest_keeps_the_old_one_until_a_switch_succeeds),
-          CASE(the_flush_of_a_range_deletion_drops_its_files_and_counts_only_the_rest_as_garbage),
-          CASE(a_flush_that_lies_wholly_within_its_own_range_deletion_is_kept),
-          CASE(no_file_is_dropped_while_an_older_snapshot_exists),
-          CASE(rows_written_after_the_deletion_survive_the_compaction_that_their_flush_starts),
-          CASE(a_compaction_may_end_a_file_between_a_row_and_an_older_deletion_of_its_key),
-          CASE(random_deletions_writes_snapshots_and_compactions_match_a_model),
-          CASE(a_large_deletion_abandons_a_merge_and_is_compacted_without_rests))

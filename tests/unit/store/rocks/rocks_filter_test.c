@@ -180,9 +180,3 @@ TEST(a_failed_scan_is_reported_once_and_leaves_the_filter_unused)
     EXPECT(count_passing(&bench, 0, KEYS) == KEYS);
     bench_close(&bench);
 }
-
-TEST_MAIN(CASE(a_failed_scan_is_reported_once_and_leaves_the_filter_unused),
-          CASE(absent_keys_seldom_reach_a_new_database_or_take_memory),
-          CASE(after_a_restart_it_is_rebuilt_and_has_the_keys_that_were_flushed_meanwhile),
-          CASE(deleted_keys_that_are_looked_up_often_are_forgotten),
-          CASE(the_database_can_be_closed_during_a_rebuild))

@@ -217,9 +217,3 @@ TEST(parts_that_the_manifest_names_are_put_back_after_a_failed_ingestion)
     EXPECT(has(&scene, "b0001", "new"));
     expect_installed_and_close(&scene, 2);
 }
-
-TEST_MAIN(CASE(no_cache_hides_ingested_rows_and_an_older_snapshot_does_not_see_them),
-          CASE(the_compaction_of_ingested_parts_counts_as_large),
-          CASE(many_parts_become_files_below_level_0_and_leave_no_garbage),
-          CASE(parts_can_be_ingested_again_after_a_crash_before_the_manifest_named_them),
-          CASE(parts_that_the_manifest_names_are_put_back_after_a_failed_ingestion))

@@ -145,6 +145,3 @@ TEST(only_an_unknown_type_of_a_whole_first_key_is_changed)
         EXPECT(memcmp(entry, expected, sizeof entry) == 0);
     }
 }
-
-TEST_MAIN(CASE(a_truncated_range_deletion_opens_and_still_deletes_its_first_key),
-          CASE(only_an_unknown_type_of_a_whole_first_key_is_changed))

@@ -173,10 +173,3 @@ TEST(a_deferred_level_0_is_full_before_it_outgrows_the_reserve)
     }
     EXPECT(deferrals > 500);
 }
-
-TEST_MAIN(CASE(the_backlog_grows_with_the_files_and_their_size_beyond_the_trigger),
-          CASE(level_0_is_crowded_by_the_largest_rows_of_its_own_files_once_a_compaction_is_due),
-          CASE(a_file_that_was_merged_within_level_0_has_the_largest_row_of_its_inputs),
-          CASE(a_merge_is_due_at_the_size_of_the_data_within_the_limits_of_files_and_reserve),
-          CASE(merges_are_deferred_only_with_permission_room_and_memory),
-          CASE(a_deferred_level_0_is_full_before_it_outgrows_the_reserve))

@@ -304,12 +304,3 @@ TEST(only_a_flush_whose_filter_is_small_for_the_cache_writes_it_whole)
     scene_close(&scene);
     temporary_directory_remove(&scene.directory);
 }
-
-TEST_MAIN(CASE(compactions_read_ahead_only_with_much_memory_and_count_their_buffers),
-          CASE(the_estimate_of_a_compaction_counts_the_rows_that_were_merged_within_level_0),
-          CASE(the_pacing_filter_does_not_turn_periodic_compactions_on),
-          CASE(only_a_flush_whose_filter_is_small_for_the_cache_writes_it_whole),
-          CASE(a_flush_that_blocks_the_event_loop_waits_only_briefly_for_a_crowded_level_0),
-          CASE(compactions_are_urgent_only_until_their_backlog_is_gone),
-          CASE(the_estimate_of_a_compaction_counts_the_keys_of_all_files_and_its_output),
-          CASE(a_compaction_is_large_while_level_0_has_files_that_the_loader_has_not_written))

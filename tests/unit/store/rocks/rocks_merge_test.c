@@ -276,10 +276,3 @@ TEST(no_flush_waits_for_the_level_0_that_a_start_or_a_fallback_inherits)
         expect_rows_and_close(&bench);
     }
 }
-
-TEST_MAIN(CASE(level_0_is_merged_once_when_it_is_as_large_as_the_data),
-          CASE(level_0_is_compacted_at_once_when_the_rows_stop_fitting_or_the_room_is_gone),
-          CASE(a_deferral_ends_on_a_full_disk_and_level_0_is_compacted_once_there_is_space),
-          CASE(a_merge_is_abandoned_and_its_output_deleted_when_another_program_takes_its_room),
-          CASE(an_ingestion_ends_the_deferral_until_its_files_are_in_place),
-          CASE(no_flush_waits_for_the_level_0_that_a_start_or_a_fallback_inherits))

@@ -56,9 +56,3 @@ TEST(a_rest_for_the_disk_ends_when_the_job_becomes_urgent)
     paced_job_step(&job, 4096);
     EXPECT(calls == 2);
 }
-
-TEST_MAIN(CASE(urgent_work_and_work_on_an_idle_node_do_not_rest),
-          CASE(beside_clients_work_takes_a_twentieth_of_a_core_or_a_sixth_if_it_is_late),
-          CASE(the_disk_allowance_stretches_a_slice_up_to_a_bound),
-          CASE(compactions_are_urgent_while_any_engine_of_the_process_has_a_reason),
-          CASE(a_rest_for_the_disk_ends_when_the_job_becomes_urgent))

@@ -137,7 +137,3 @@ TEST(a_compaction_beside_a_snapshot_of_the_preloaded_rows_keeps_them)
     scratch.rocks->ops->snapshot_free(scratch.rocks, snapshot);
     close_scratch(&scratch);
 }
-
-TEST_MAIN(CASE(preloaded_rows_are_found_and_must_ascend),
-          CASE(a_compaction_beside_a_snapshot_of_the_preloaded_rows_keeps_them),
-          CASE(overwritten_rows_add_less_than_half_to_the_data))

@@ -567,22 +567,3 @@ TEST(a_compaction_on_a_full_disk_does_not_wait_for_files_that_nobody_reads)
     close_engines(&bench);
     temporary_directory_remove(&bench.directory);
 }
-
-TEST_MAIN(CASE(the_input_of_a_compaction_that_ended_during_a_flush_is_deleted),
-          CASE(a_compaction_on_a_full_disk_does_not_wait_for_files_that_nobody_reads),
-          CASE(the_last_reader_of_compacted_files_does_not_wait_for_their_deletion),
-          CASE(level_0_collects_twelve_flushes_until_batching_ends),
-          CASE(the_engine_is_behind_while_seven_flushes_wait_for_compaction),
-          CASE(rows_are_summed_before_compression_and_estimated_if_there_are_too_many_files),
-          CASE(seven_flushes_skip_compression_after_one_that_did_not_shrink),
-          CASE(deleted_rows_are_garbage_also_after_a_restart),
-          CASE(a_deleted_range_is_garbage),
-          CASE(a_thorough_order_frees_garbage_that_the_estimate_has_missed_and_then_rests),
-          CASE(garbage_that_a_snapshot_kept_through_a_compaction_is_reclaimed_after_its_release),
-          CASE(overwritten_values_are_compacted_when_the_database_is_to_stay_small),
-          CASE(a_compaction_runs_if_the_live_rows_fit_although_the_estimates_margin_does_not),
-          CASE(a_flush_that_spans_the_last_level_is_split_before_it_is_compacted),
-          CASE(after_a_paused_start_compactions_begin_when_there_is_space),
-          CASE(the_manifest_has_a_size_limit),
-          CASE(values_that_became_small_are_garbage_and_only_what_stays_needs_room),
-          CASE(ranges_of_dead_bytes_stay_disjoint_and_keep_their_sum))

@@ -442,13 +442,3 @@ TEST(kept_entries_hold_their_segments_until_they_are_dropped_or_trimmed)
     buf_deinit(&index);
     finish();
 }
-
-TEST_MAIN(CASE(retained_entries_read_back_through_overwrites_resets_and_restarts),
-          CASE(a_start_reads_no_retained_entry_and_one_scan_serves_all_streams),
-          CASE(a_crash_at_any_step_of_retiring_segments_keeps_all_retained_entries),
-          CASE(a_start_deletes_retained_segments_that_have_no_trailer),
-          CASE(trimming_drops_the_oldest_segments_and_makes_their_scans_stale),
-          CASE(damage_in_a_retained_segment_is_found_and_does_not_prevent_a_start),
-          CASE(the_floor_skips_whole_terms),
-          CASE(kept_entries_of_overlapping_logs_read_back_through_resets_and_restarts),
-          CASE(kept_entries_hold_their_segments_until_they_are_dropped_or_trimmed))

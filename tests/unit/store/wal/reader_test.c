@@ -134,7 +134,3 @@ TEST(a_read_that_fails_at_any_point_is_not_taken_for_the_end_of_the_log)
     wal_close(wal);
     fault_files_deinit(&disk);
 }
-
-TEST_MAIN(CASE(both_passes_give_every_entry_whole_and_read_no_more_than_a_record_at_once),
-          CASE(damage_anywhere_in_a_batch_larger_than_the_window_is_found_by_either_pass),
-          CASE(a_read_that_fails_at_any_point_is_not_taken_for_the_end_of_the_log))

@@ -535,17 +535,3 @@ TEST(a_missing_segment_or_two_exchanged_sectors_are_corruption_with_a_place)
     fault_files_deinit(&g);
     fault_files_deinit(&f);
 }
-
-TEST_MAIN(CASE(a_crash_at_every_operation_loses_nothing_durable_and_brings_up_nothing_else),
-          CASE(the_workload_rolls_recycles_and_meets_oversized_batches),
-          CASE(a_recovery_that_is_interrupted_and_interrupted_again_still_recovers),
-          CASE(an_error_at_any_operation_once_or_for_ever_stops_the_log_and_harms_nothing),
-          CASE(after_a_failed_job_appends_are_swallowed_and_never_durable),
-          CASE(what_a_recovery_hands_out_survives_even_after_a_failed_sync_marked_it_clean),
-          CASE(a_last_batch_torn_at_any_byte_is_cut_as_a_whole),
-          CASE(damage_to_any_byte_of_a_synced_log_is_noticed_or_outside_what_is_promised),
-          CASE(what_lies_behind_a_hole_never_comes_back_when_the_hole_is_filled),
-          CASE(a_segment_of_absurd_size_is_refused_before_memory_is_asked_for_it),
-          CASE(a_read_that_ends_early_is_an_error_and_not_the_end_of_the_log),
-          CASE(a_batch_that_lies_where_it_was_not_written_to_is_not_taken_for_one),
-          CASE(a_missing_segment_or_two_exchanged_sectors_are_corruption_with_a_place))

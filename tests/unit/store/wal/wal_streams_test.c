@@ -98,7 +98,3 @@ TEST(a_forgotten_stream_makes_place_for_another_one_when_all_are_taken)
     wal_close(wal);
     fault_files_deinit(&f);
 }
-
-TEST_MAIN(CASE(a_forgotten_stream_is_not_there_any_more_and_holds_no_segment),
-          CASE(a_stream_may_begin_again_after_it_was_forgotten),
-          CASE(a_forgotten_stream_makes_place_for_another_one_when_all_are_taken))

@@ -671,25 +671,3 @@ TEST(a_thread_executes_jobs_on_real_files_while_the_owner_goes_on_appending)
     os_files_free(files);
     temporary_directory_remove(&directory);
 }
-
-TEST_MAIN(CASE(a_record_is_durable_when_the_job_that_took_it_has_ended),
-          CASE(every_field_of_an_entry_comes_back),
-          CASE(a_batch_that_just_fits_stays_and_one_byte_more_begins_a_segment),
-          CASE(a_batch_larger_than_a_segment_gets_a_longer_one_that_is_no_spare_later),
-          CASE(released_segments_are_used_again_and_the_rest_removed),
-          CASE(a_segment_stays_while_one_entry_in_it_is_needed),
-          CASE(replaced_entries_free_their_segments),
-          CASE(after_a_reset_lower_indexes_are_new_entries_and_old_releases_do_not_count),
-          CASE(a_rotten_first_batch_of_a_segment_never_takes_the_states_before_it_along),
-          CASE(segments_are_retired_though_every_batch_begins_a_new_one),
-          CASE(a_log_that_begins_with_a_broken_batch_is_refused_unless_it_is_its_very_first),
-          CASE(all_streams_with_the_largest_state_fit_and_come_back),
-          CASE(one_stream_too_many_or_a_state_too_large_in_a_log_is_refused),
-          CASE(a_batch_with_more_or_fewer_records_than_it_says_is_refused),
-          CASE(segment_numbers_that_were_never_given_are_refused),
-          CASE(numbers_start_from_the_seed_only_in_an_empty_directory),
-          CASE(any_seed_makes_a_log_that_opens_again_and_goes_on),
-          CASE(too_many_spares_are_removed_at_the_start_and_strangers_left_alone),
-          CASE(a_new_segment_is_zero_filled_ahead_and_never_past_its_size),
-          CASE(a_log_that_cannot_be_opened_says_where_and_why),
-          CASE(a_thread_executes_jobs_on_real_files_while_the_owner_goes_on_appending))

@@ -43,7 +43,3 @@ TEST(refused_ids_are_wrong_only_while_they_are_current)
                                "quorate_shard_ids_refused_until_seconds{shard=\"1\"} 1300\n",
                 false, "from 200 s to 300 s"));
 }
-
-TEST_MAIN(CASE(a_node_that_is_well_or_of_an_older_release_has_no_findings),
-          CASE(findings_name_the_shards_the_offset_and_the_remedy),
-          CASE(refused_ids_are_wrong_only_while_they_are_current))

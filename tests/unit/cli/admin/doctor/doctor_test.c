@@ -31,5 +31,3 @@ TEST(a_node_that_is_being_emptied_is_no_reason_to_reshard)
     EXPECT(!suggests_sharding("removing"));
     EXPECT(!suggests_sharding("draining"));
 }
-
-TEST_MAIN(CASE(a_node_that_is_being_emptied_is_no_reason_to_reshard))

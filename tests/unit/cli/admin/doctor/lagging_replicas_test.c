@@ -25,5 +25,3 @@ TEST(a_failed_snapshot_is_wrong_at_once_and_a_voter_that_stays_behind_later)
     buf_deinit(&found);
     json_decref(status);
 }
-
-TEST_MAIN(CASE(a_failed_snapshot_is_wrong_at_once_and_a_voter_that_stays_behind_later))

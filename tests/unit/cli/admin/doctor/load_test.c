@@ -92,9 +92,3 @@ TEST(an_unreadable_limit_and_much_swap_are_reported)
     EXPECT(doctor_load_check_swap("quorate_memory_swapped_bytes 104857600\n", text, sizeof text));
     EXPECT(strstr(text, "100 MiB of its memory are in swap") == text);
 }
-
-TEST_MAIN(CASE(an_unreadable_limit_and_much_swap_are_reported),
-          CASE(maxmemory_is_named_only_if_it_is_what_keeps_data_out_of_memory),
-          CASE(a_hard_limit_is_named_only_if_it_is_what_keeps_data_out_of_memory),
-          CASE(a_budget_is_advised_only_for_data_that_does_not_fit),
-          CASE(totals_count_only_for_a_release_without_recent_figures))

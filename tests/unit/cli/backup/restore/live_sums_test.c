@@ -129,5 +129,3 @@ TEST(shifted_and_summed_records_equal_those_written_with_later_deadlines_and_liv
     }
     EXPECT(seeds.count < 6 || second_passes > 0);
 }
-
-TEST_MAIN(CASE(shifted_and_summed_records_equal_those_written_with_later_deadlines_and_live_parts))

@@ -66,6 +66,8 @@ static int tear_down(void **state)
     return 0;
 }
 
+#define STORE_TEST(sentence) TEST_WITH_FIXTURE(sentence, set_up, tear_down)
+
 static void put(struct object_store *store, const char *name, size_t size)
 {
     REQUIRE(object_store_put(store, name, OBJECT_REPLACE, bytes_of(sample, size)) == Q_OK);
@@ -109,7 +111,7 @@ static void check_range(struct object_store *store, size_t size, struct prng *pr
     REQUIRE(memcmp(scratch, sample + offset, total) == 0);
 }
 
-TEST(any_range_of_any_object_reads_back)
+STORE_TEST(any_range_of_any_object_reads_back)
 {
     for (uint64_t seed = 0; seed < seeds_count(60, 5000); seed++) {
         struct prng prng;
@@ -132,7 +134,7 @@ TEST(any_range_of_any_object_reads_back)
     }
 }
 
-TEST(an_object_appears_only_by_its_commit_and_is_created_once)
+STORE_TEST(an_object_appears_only_by_its_commit_and_is_created_once)
 {
     struct object_writer *writer = NULL;
     EXPECT(object_writer_open(plain, "a/b", OBJECT_CREATE, &writer) == Q_OK);
@@ -147,7 +149,7 @@ TEST(an_object_appears_only_by_its_commit_and_is_created_once)
     EXPECT(rmdir("store") == 0);
 }
 
-TEST(names_cannot_leave_the_store_and_missing_parents_are_not_created)
+STORE_TEST(names_cannot_leave_the_store_and_missing_parents_are_not_created)
 {
     const char *const names[] = {"", "../key", "a/../../key", "/a", "a//b", "a/", ".hidden"};
     for (size_t i = 0; i < sizeof names / sizeof names[0]; i++) {
@@ -162,7 +164,7 @@ TEST(names_cannot_leave_the_store_and_missing_parents_are_not_created)
     object_store_close(store);
 }
 
-TEST(a_lock_excludes_others_even_after_its_folder_is_emptied)
+STORE_TEST(a_lock_excludes_others_even_after_its_folder_is_emptied)
 {
     struct object_store *first = object_store_at(plain, "a");
     struct object_store *second = object_store_at(first, "../a");
@@ -175,7 +177,7 @@ TEST(a_lock_excludes_others_even_after_its_folder_is_emptied)
     object_store_close(second);
 }
 
-TEST(a_lock_is_lost_when_its_folder_is_moved_or_replaced)
+STORE_TEST(a_lock_is_lost_when_its_folder_is_moved_or_replaced)
 {
     struct object_store *locked = object_store_at(plain, "a");
     EXPECT(object_store_lock(locked) == Q_OK);
@@ -192,7 +194,7 @@ TEST(a_lock_is_lost_when_its_folder_is_moved_or_replaced)
     object_store_close(locked);
 }
 
-TEST(a_sweep_removes_unfinished_objects_only)
+STORE_TEST(a_sweep_removes_unfinished_objects_only)
 {
     struct object_writer *writer = NULL;
     put(plain, "a/kept", 1);
@@ -202,7 +204,7 @@ TEST(a_sweep_removes_unfinished_objects_only)
     object_writer_close(writer);
 }
 
-TEST(a_copy_is_a_link_unless_the_stored_bytes_must_differ)
+STORE_TEST(a_copy_is_a_link_unless_the_stored_bytes_must_differ)
 {
     put(encrypted, "a/x", SECTION);
     EXPECT(object_store_copy(encrypted, "b/x", encrypted, "a/x") == Q_OK);
@@ -233,7 +235,7 @@ static void expect_listing(struct object_query query, const char *expected)
     }
 }
 
-TEST(listings_have_the_order_of_s3_with_any_page_size)
+STORE_TEST(listings_have_the_order_of_s3_with_any_page_size)
 {
     expect_listing((struct object_query){"", true}, "");
     const char *const names[] = {"z", "a0", "a/2", "stop", "a.b", "a/1/x", "b", "a/1/y", "a-/q"};
@@ -248,7 +250,7 @@ TEST(listings_have_the_order_of_s3_with_any_page_size)
     expect_listing((struct object_query){"b/", true}, "");
 }
 
-TEST(a_wrong_missing_or_needless_key_is_named)
+STORE_TEST(a_wrong_missing_or_needless_key_is_named)
 {
     put(encrypted, "x", 100);
     put(plain, "y", 100);
@@ -259,7 +261,7 @@ TEST(a_wrong_missing_or_needless_key_is_named)
     object_store_close(other);
 }
 
-TEST(a_key_is_32_bytes_in_hexadecimal_or_base64)
+STORE_TEST(a_key_is_32_bytes_in_hexadecimal_or_base64)
 {
     put(encrypted, "x", 100);
     struct object_store *same = open_with_key("\xef\xbb\xbf " KEY_BASE64 " \r\n\r\n");
@@ -274,7 +276,7 @@ TEST(a_key_is_32_bytes_in_hexadecimal_or_base64)
 }
 
 /* The file was made with libsodium alone, as docs/formats/backup-storage.md describes. */
-TEST(an_object_of_format_1_decrypts)
+STORE_TEST(an_object_of_format_1_decrypts)
 {
     struct buf contents = {0};
     EXPECT(symlink(TEST_SOURCE_DIR "/fuzz/corpus/cipher", "store") == 0);
@@ -283,7 +285,7 @@ TEST(an_object_of_format_1_decrypts)
     buf_deinit(&contents);
 }
 
-TEST(every_changed_byte_is_detected)
+STORE_TEST(every_changed_byte_is_detected)
 {
     put(encrypted, "x", 100);
     const size_t size = read_file("store/x");
@@ -298,7 +300,7 @@ TEST(every_changed_byte_is_detected)
     EXPECT(get(encrypted, "x") == Q_ECORRUPT);
 }
 
-TEST(a_truncation_is_detected_around_every_kind_of_boundary)
+STORE_TEST(a_truncation_is_detected_around_every_kind_of_boundary)
 {
     put(encrypted, "x", SECTION + 100);
     const uint64_t messages[] = {CIPHER_SECTION_MESSAGES, 1, 0};
@@ -313,7 +315,7 @@ TEST(a_truncation_is_detected_around_every_kind_of_boundary)
     }
 }
 
-TEST(objects_and_sections_cannot_be_swapped_but_folders_can_move)
+STORE_TEST(objects_and_sections_cannot_be_swapped_but_folders_can_move)
 {
     const size_t section = cipher_stored_offset(CIPHER_SECTION_MESSAGES);
     put(encrypted, "a/x", 2 * SECTION);
@@ -329,20 +331,3 @@ TEST(objects_and_sections_cannot_be_swapped_but_folders_can_move)
     write_file("store/x", bytes_of(scratch, size));
     EXPECT(get(encrypted, "x") == Q_ECORRUPT);
 }
-
-#define STORE_CASE(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
-
-TEST_MAIN(STORE_CASE(any_range_of_any_object_reads_back),
-          STORE_CASE(an_object_appears_only_by_its_commit_and_is_created_once),
-          STORE_CASE(names_cannot_leave_the_store_and_missing_parents_are_not_created),
-          STORE_CASE(a_lock_excludes_others_even_after_its_folder_is_emptied),
-          STORE_CASE(a_lock_is_lost_when_its_folder_is_moved_or_replaced),
-          STORE_CASE(a_sweep_removes_unfinished_objects_only),
-          STORE_CASE(a_copy_is_a_link_unless_the_stored_bytes_must_differ),
-          STORE_CASE(listings_have_the_order_of_s3_with_any_page_size),
-          STORE_CASE(a_wrong_missing_or_needless_key_is_named),
-          STORE_CASE(a_key_is_32_bytes_in_hexadecimal_or_base64),
-          STORE_CASE(an_object_of_format_1_decrypts),
-          STORE_CASE(every_changed_byte_is_detected),
-          STORE_CASE(a_truncation_is_detected_around_every_kind_of_boundary),
-          STORE_CASE(objects_and_sections_cannot_be_swapped_but_folders_can_move))

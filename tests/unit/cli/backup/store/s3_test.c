@@ -185,12 +185,3 @@ TEST(a_web_identity_token_goes_to_amazon_only_for_a_bucket_there)
     (void)unsetenv("AWS_ENDPOINT_URL_STS");
     (void)unsetenv("AWS_WEB_IDENTITY_TOKEN_FILE");
 }
-
-TEST_MAIN(CASE(the_url_follows_the_endpoint_region_and_addressing),
-          CASE(bad_settings_are_refused_without_quoting_a_secret),
-          CASE(a_profile_gives_settings_and_credentials_that_can_rotate),
-          CASE(any_key_survives_a_listing_and_no_truncated_listing_parses),
-          CASE(entities_endless_nesting_and_bad_escapes_are_refused),
-          CASE(parts_of_5_to_64_mib_hold_492_gib),
-          CASE(parts_are_equal_on_request_and_for_r2),
-          CASE(a_web_identity_token_goes_to_amazon_only_for_a_bucket_there))

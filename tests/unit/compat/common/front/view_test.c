@@ -61,7 +61,3 @@ TEST(a_member_is_where_it_says_or_else_where_the_rule_leads)
     EXPECT(strcmp(out, "10.0.0.2:60000") == 0);
     bench_free(bench);
 }
-
-TEST_MAIN(CASE(peers_are_ten_thousand_ports_up_or_down),
-          CASE(what_is_no_address_is_refused),
-          CASE(a_member_is_where_it_says_or_else_where_the_rule_leads))

@@ -147,6 +147,3 @@ TEST(only_who_is_left_of_two_without_the_one_vote_may_do_it)
     }
     fault_world_close(&f);
 }
-
-TEST_MAIN(CASE(a_power_failure_at_any_call_to_the_disk_leaves_one_cluster),
-          CASE(only_who_is_left_of_two_without_the_one_vote_may_do_it))

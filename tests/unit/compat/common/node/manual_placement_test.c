@@ -308,15 +308,3 @@ TEST(an_unfinalized_cluster_awaits_a_last_replica_too)
     (void)state_;
     expect_wait_for_last_replica(GIVES_UP_UNFINALIZED, false);
 }
-
-TEST_MAIN(CASE(a_node_that_only_others_reach_is_named_alive),
-          CASE(an_unfinalized_cluster_awaits_a_last_replica_too),
-          CASE(members_change_and_so_does_the_number_of_shards),
-          CASE(a_node_that_removes_itself_is_told_before_it_stops),
-          CASE(a_dead_node_leaves_a_shard_of_two),
-          CASE(a_shard_that_only_a_dead_node_had_begins_empty_only_where_that_is_wanted),
-          CASE(a_last_replica_that_was_named_alive_is_awaited_until_it_is_named_dead),
-          CASE(who_is_away_is_waited_for_and_the_owner_is_told),
-          CASE(two_that_want_different_things_do_not_go_on_for_ever),
-          CASE(a_wish_does_not_undo_the_reshard_that_it_waited_for),
-          CASE(who_lost_interest_is_not_called))

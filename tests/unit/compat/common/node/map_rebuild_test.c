@@ -55,6 +55,3 @@ TEST(a_second_voter_that_returns_empty_brings_a_rebuild)
     root_start(&world, ABSENT);
     EXPECT(epoch_once_all_have_joined() > 0);
 }
-
-TEST_MAIN(CASE(a_voter_that_returns_intact_brings_an_election_and_no_rebuild),
-          CASE(a_second_voter_that_returns_empty_brings_a_rebuild))

@@ -84,7 +84,3 @@ TEST(a_set_with_no_node_or_with_one_twice_is_refused)
         EXPECT(r.failed);
     }
 }
-
-TEST_MAIN(CASE(a_probe_is_read_as_written_and_at_no_other_size),
-          CASE(an_answer_is_read_as_written_and_at_no_other_size),
-          CASE(a_set_with_no_node_or_with_one_twice_is_refused))

@@ -108,6 +108,3 @@ TEST(who_comes_back_does_not_make_it_again_and_what_was_dropped_is_made_anew)
     expect_seats();
     world_close(&world);
 }
-
-TEST_MAIN(CASE(all_nodes_ask_and_one_keyspace_is_made_where_it_is_wanted),
-          CASE(who_comes_back_does_not_make_it_again_and_what_was_dropped_is_made_anew))

@@ -342,16 +342,3 @@ TEST(a_repeated_removal_dissolves_the_partition_that_an_interrupted_one_left)
     EXPECT(there.count == 2 && wish == NULL && bench->front.view_change == NULL);
     bench_free(bench);
 }
-
-TEST_MAIN(CASE(a_repeated_removal_dissolves_the_partition_that_an_interrupted_one_left),
-          CASE(a_key_is_missing_when_all_who_can_be_reached_lack_it),
-          CASE(a_write_is_done_once_and_then_brought_to_the_others),
-          CASE(nothing_is_deleted_that_is_not_there),
-          CASE(a_partition_that_does_not_answer_is_given_up),
-          CASE(a_node_is_invited_seated_and_only_then_announced),
-          CASE(a_node_leaves_its_partition_before_others_move),
-          CASE(what_takes_too_long_is_said_and_goes_on_until_another_change),
-          CASE(a_change_goes_on_when_its_client_has_left),
-          CASE(a_node_that_restarts_empty_during_its_removal_leaves_too),
-          CASE(the_view_stays_without_a_quorum),
-          CASE(partitions_are_told_by_their_nodes_addresses_for_clients))

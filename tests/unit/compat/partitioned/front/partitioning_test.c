@@ -228,14 +228,3 @@ TEST(there_is_a_largest_number_of_partitions)
     EXPECT(!partitioning_add(&partitions, PARTITIONS_MAX + 1));
     EXPECT(partitions.count == PARTITIONS_MAX);
 }
-
-TEST_MAIN(CASE(there_are_as_many_partitions_as_the_nodes_fill),
-          CASE(whoever_comes_fills_the_partition_that_is_short),
-          CASE(any_node_can_leave_and_few_others_move),
-          CASE(seven_nodes_in_twos_are_three_partitions_without_one_of_a_full_one),
-          CASE(all_but_the_last_node_can_leave_in_any_order),
-          CASE(a_node_that_is_in_none_cannot_leave),
-          CASE(both_halves_of_leaving_come_to_the_same),
-          CASE(a_node_that_stands_in_for_a_lost_one_is_in_one_partition_in_the_end),
-          CASE(a_stand_in_ends_in_one_partition_when_nodes_are_added_meanwhile),
-          CASE(there_is_a_largest_number_of_partitions))

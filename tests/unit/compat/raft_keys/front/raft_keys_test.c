@@ -330,14 +330,3 @@ TEST(the_status_is_a_python_dict_in_the_order_of_old)
         "'leader_commit_idx': 8, 'uptime': 3, 'self_code_version': 0, 'enabled_code_version': 0}"));
     bench_free(bench);
 }
-
-TEST_MAIN(CASE(a_list_is_read_as_json),
-          CASE(a_put_replaces_the_list_in_one_request),
-          CASE(an_append_is_one_string_more),
-          CASE(what_is_no_request_is_said_in_its_words_and_asks_the_node_nothing),
-          CASE(other_paths_are_405_and_other_methods_501),
-          CASE(errors_of_the_node_are_503_unless_the_client_can_do_better),
-          CASE(nothing_is_written_before_a_majority_was_found),
-          CASE(a_list_may_have_65532_strings_and_no_more),
-          CASE(a_string_may_be_as_large_as_a_value_and_no_larger),
-          CASE(the_status_is_a_python_dict_in_the_order_of_old))

@@ -294,13 +294,3 @@ TEST(a_client_that_leaves_abandons_what_it_waits_for)
     bench->session = NULL;
     bench_free(bench);
 }
-
-TEST_MAIN(CASE(a_write_is_handed_on_with_its_value_as_json),
-          CASE(what_has_no_key_or_no_value_is_not_handed_on),
-          CASE(a_number_is_a_key_and_a_value_keeps_its_digits),
-          CASE(a_refusal_names_what_is_wrong),
-          CASE(a_read_says_who_has_answered),
-          CASE(nodes_are_named_by_digits_alone),
-          CASE(a_strategy_may_have_a_factor),
-          CASE(whoever_has_not_the_token_is_told_nothing_else),
-          CASE(a_client_that_leaves_abandons_what_it_waits_for))

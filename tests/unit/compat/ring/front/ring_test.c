@@ -374,16 +374,3 @@ TEST(a_put_is_held_until_the_cluster_has_formed_or_its_time_is_over)
     EXPECT(last(bench)->op == OP_SET && ring_held_deadline(&bench->front) == UINT64_MAX);
     bench_free(bench);
 }
-
-TEST_MAIN(CASE(a_put_is_held_until_the_cluster_has_formed_or_its_time_is_over),
-          CASE(keys_go_round_the_servers_in_stretches_of_64),
-          CASE(a_put_is_for_all_replicas_and_settles_for_as_many_as_the_client_wants),
-          CASE(a_put_has_cluster_time_also_after_that_was_ahead),
-          CASE(a_put_in_doubt_fails_and_is_not_repeated),
-          CASE(a_get_needs_as_many_replicas_that_hold_the_key),
-          CASE(bad_requests_do_not_come_to_the_node),
-          CASE(what_one_server_is_told_is_a_record_of_its_own),
-          CASE(a_server_tells_what_it_holds_by_itself),
-          CASE(the_newest_copy_wins_and_of_equally_old_ones_always_the_same),
-          CASE(calls_about_all_keys_go_through_those_that_are_here),
-          CASE(garbage_ends_the_connection_and_a_call_sent_ahead_waits))

@@ -65,6 +65,3 @@ TEST(the_only_replica_of_a_shard_stays_after_it_restarted_empty)
     assert_string_equal(seating.text, "This replica is the only one of its shard");
     world_close(&world);
 }
-
-TEST_MAIN(CASE(removing_a_node_that_restarted_empty_frees_the_place_of_its_old_number),
-          CASE(the_only_replica_of_a_shard_stays_after_it_restarted_empty))

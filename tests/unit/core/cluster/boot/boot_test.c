@@ -570,30 +570,3 @@ TEST(random_bytes_never_crash_the_decoder)
         EXPECT(!effects.store_map || a.state == BOOT_STORING);
     }
 }
-
-TEST_MAIN(CASE(a_list_of_one_forms_its_cluster_at_the_first_tick),
-          CASE(three_nodes_form_one_cluster_soon_after_the_last_start),
-          CASE(a_waiting_node_says_every_five_seconds_who_is_missing),
-          CASE(random_boots_all_form_one_cluster),
-          CASE(a_majority_forms_a_cluster_without_the_others),
-          CASE(a_majority_waits_for_a_majority_of_the_maps_voters_and_leaves_seats_vacant),
-          CASE(a_majority_waits_for_nobody_when_all_are_there),
-          CASE(random_majorities_never_form_two_clusters),
-          CASE(disks_lost_around_the_start_never_make_two_clusters),
-          CASE(a_notice_of_a_member_leads_to_joining_and_a_cut_one_is_refused),
-          CASE(different_lists_are_an_error_that_names_both),
-          CASE(peers_that_complain_by_turns_do_not_fill_the_log),
-          CASE(different_clusters_are_an_error_that_names_both),
-          CASE(a_lost_disk_is_told_by_both_sides_and_never_adopts_the_map),
-          CASE(a_disk_lost_between_agreeing_and_storing_is_the_same_error),
-          CASE(a_node_that_the_map_does_not_list_is_an_error_on_both_sides),
-          CASE(a_node_that_comes_later_joins_the_cluster_that_does_not_list_it),
-          CASE(two_nodes_with_one_address_are_an_error),
-          CASE(a_nonce_that_changes_before_the_start_restarts_the_count),
-          CASE(an_agreement_of_an_earlier_round_does_not_count),
-          CASE(a_map_that_is_not_stored_yet_is_not_told_to_others),
-          CASE(a_map_is_adopted_only_in_answer_to_the_own_round),
-          CASE(a_disk_with_a_map_wins_over_the_list),
-          CASE(a_wrong_own_address_is_refused_at_once),
-          CASE(malformed_hellos_are_refused_and_change_nothing),
-          CASE(random_bytes_never_crash_the_decoder))

@@ -86,7 +86,3 @@ TEST(a_full_table_forgets_what_matters_least)
     EXPECT(table.count == FOREIGN_CLUSTERS_MAX);
     EXPECT(foreign_clusters_verdict(&table, 100) == FOREIGN_OLDER);
 }
-
-TEST_MAIN(CASE(a_claim_is_read_as_written_and_at_no_other_size),
-          CASE(members_agree_on_verdicts_whatever_order_they_hear_them_in),
-          CASE(a_full_table_forgets_what_matters_least))

@@ -161,11 +161,3 @@ TEST(random_reports_are_read_back_and_truncated_ones_are_refused)
             &known, (struct known_map){1 + count % KNOWN_MAPS_MAX, prng_next(&prng)});
     }
 }
-
-TEST_MAIN(CASE(every_listed_address_and_every_member_must_answer),
-          CASE(answers_from_different_rounds_prove_nothing),
-          CASE(a_member_that_is_heard_or_a_cluster_of_unknown_members_blocks),
-          CASE(the_newest_map_counts_and_another_cluster_adds_its_members),
-          CASE(a_member_that_was_heard_must_answer_though_no_reported_map_has_it),
-          CASE(a_vote_is_dropped_only_if_most_of_its_directories_are_gone),
-          CASE(random_reports_are_read_back_and_truncated_ones_are_refused))

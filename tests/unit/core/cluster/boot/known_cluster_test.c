@@ -101,9 +101,3 @@ TEST(a_held_node_holds_the_majority_until_its_hold_ends)
         EXPECT(world_run_until_done(&world, 20000));
     }
 }
-
-TEST_MAIN(CASE(an_empty_majority_founds_nothing_beside_a_survivor),
-          CASE(a_survivor_that_is_reachable_and_slow_is_waited_for),
-          CASE(a_known_cluster_outlasts_its_survivor_and_a_restart_and_is_passed_on),
-          CASE(all_listed_nodes_found_nothing_while_one_knows_of_a_cluster),
-          CASE(a_held_node_holds_the_majority_until_its_hold_ends))

@@ -199,15 +199,3 @@ TEST(an_answer_that_comes_after_all_the_waiting_is_judged_all_the_same)
     EXPECT(rollback_check_on_answer(&check, 3, &later) == ROLLBACK_ENTRIES_LOST);
     EXPECT(rollback_check_on_answer(&check, 3, &later) == ROLLBACK_ENTRIES_LOST);
 }
-
-TEST_MAIN(CASE(incarnations_grow_with_each_start_and_differ_in_copies),
-          CASE(a_process_hears_nothing_of_its_own_promises),
-          CASE(promises_of_all_earlier_processes_are_kept_and_the_largest_is_told),
-          CASE(an_earlier_start_that_is_met_late_changes_nothing_and_is_told_of_the_later_one),
-          CASE(only_messages_that_wait_for_the_disk_are_promises),
-          CASE(a_directory_is_old_when_it_has_forgotten_a_start_a_term_or_entries),
-          CASE(a_cluster_of_one_has_nobody_to_ask),
-          CASE(a_replica_takes_part_at_once_when_all_have_answered),
-          CASE(a_majority_is_enough_after_the_grace_and_not_a_millisecond_before),
-          CASE(a_minority_is_never_enough),
-          CASE(an_answer_that_comes_after_all_the_waiting_is_judged_all_the_same))

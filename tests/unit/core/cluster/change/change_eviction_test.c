@@ -164,12 +164,3 @@ TEST(unknown_flags_and_policies_do_not_decode)
         EXPECT(!decodes(writer_size(&w)));
     }
 }
-
-TEST_MAIN(CASE(each_policy_reaches_other_nodes_and_can_be_removed),
-          CASE(a_policy_needs_version_6_a_quota_and_the_raft_engine),
-          CASE(the_quota_is_removed_only_together_with_the_policy),
-          CASE(a_late_command_cannot_bring_a_removed_policy_back),
-          CASE(a_policy_makes_a_provisional_keyspace_permanent),
-          CASE(only_keyspaces_with_the_same_policy_are_swapped),
-          CASE(a_map_with_an_impossible_policy_is_invalid),
-          CASE(unknown_flags_and_policies_do_not_decode))

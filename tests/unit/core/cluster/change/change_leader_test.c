@@ -90,7 +90,3 @@ TEST(a_node_without_a_replica_and_an_older_cluster_are_refused)
     EXPECT(pin(replicas->nodes[1], map.version) == Q_EINVAL);
     EXPECT(evict(1, true, map.version) == Q_EINVAL);
 }
-
-TEST_MAIN(CASE(a_late_copy_of_a_command_does_not_bring_back_what_was_undone),
-          CASE(an_eviction_suspends_a_pin),
-          CASE(a_node_without_a_replica_and_an_older_cluster_are_refused))

@@ -295,13 +295,3 @@ TEST(rendezvous_refuses_bad_labels_and_raft)
     map.shards[map.shard_count - 1].split = (struct cluster_split){.size = 1, .bytes = {0}};
     EXPECT(!cluster_map_is_valid(&map));
 }
-
-TEST_MAIN(CASE(any_rendezvous_shard_goes_and_comes_and_only_its_keys_move),
-          CASE(rendezvous_refuses_bad_labels_and_raft),
-          CASE(a_keyspace_grows_when_all_its_shards_have_passed_their_keys_on),
-          CASE(a_keyspace_that_shrinks_lets_its_last_shards_go_at_the_end),
-          CASE(many_shards_go_at_once),
-          CASE(a_reshard_is_called_off_until_the_first_shard_gives_keys_away),
-          CASE(a_report_of_an_earlier_reshard_is_stale),
-          CASE(ranges_grow_by_split_points_wherever_they_are),
-          CASE(what_cannot_be_resharded_is_refused_with_a_reason))

@@ -262,11 +262,3 @@ TEST(a_reshard_that_needs_too_much_memory_is_refused)
     EXPECT(reshard(82) == Q_EINVAL && strstr(answer.text, "at most 81") != NULL);
     EXPECT(reshard(81) == Q_OK);
 }
-
-TEST_MAIN(CASE(it_is_filled_sealed_filled_again_and_takes_over),
-          CASE(a_seal_that_takes_too_long_is_broken_once),
-          CASE(whatever_changes_replicas_breaks_the_seal),
-          CASE(it_starts_again_when_a_removed_node_has_left_the_old_shards),
-          CASE(it_goes_when_the_reshard_is_called_off_or_its_keyspace_dropped),
-          CASE(replicas_of_the_new_shards_may_be_given),
-          CASE(a_reshard_that_needs_too_much_memory_is_refused))

@@ -771,29 +771,3 @@ TEST(commands_that_contradict_themselves_are_refused)
         EXPECT(cluster_command_read(bytes_of(memory, writer_size(&w)), &read) == Q_EPROTO);
     }
 }
-
-TEST_MAIN(CASE(a_directory_joins_once_whatever_is_repeated),
-          CASE(joins_that_cannot_be_are_refused_with_what_to_do),
-          CASE(addresses_change_by_the_word_of_the_directory_s_owner),
-          CASE(nodes_are_drained_and_leave_when_they_are_empty),
-          CASE(a_node_that_is_needed_is_not_drained),
-          CASE(an_empty_normal_node_leaves_at_once_but_not_when_it_is_needed),
-          CASE(states_that_make_no_sense_are_refused),
-          CASE(removing_a_joining_node_makes_it_leave_at_once),
-          CASE(from_version_3_on_a_replacement_can_be_cancelled),
-          CASE(from_version_3_on_a_replacement_at_the_same_address_is_superseded_there),
-          CASE(a_node_is_replaced_by_one_command),
-          CASE(keyspaces_are_created_altered_and_dropped),
-          CASE(a_repeated_creation_is_told_from_a_second_one),
-          CASE(descriptions_that_cannot_be_are_refused_with_what_to_do),
-          CASE(shards_that_do_not_fit_are_refused_with_what_is_left),
-          CASE(ranges_are_created_with_their_split_points),
-          CASE(replicas_may_be_given_their_places),
-          CASE(new_shards_avoid_dead_nodes),
-          CASE(what_cannot_be_altered_or_dropped_is_refused),
-          CASE(a_shard_moves_by_target_and_placement),
-          CASE(targets_given_up_are_remembered_until_the_next_placement),
-          CASE(only_so_many_targets_may_be_given_up),
-          CASE(replicas_go_to_normal_nodes_only),
-          CASE(malformed_commands_are_refused),
-          CASE(commands_that_contradict_themselves_are_refused))

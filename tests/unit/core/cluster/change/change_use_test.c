@@ -165,12 +165,3 @@ TEST(alter_stores_a_restore_id_and_a_new_keyspace_has_none)
     REQUIRE(cluster_name_set(&command.keyspace.name, bytes_of_text("other")) == Q_OK);
     EXPECT(apply(&command) == Q_OK && follower.keyspaces[1].restore_id == 0);
 }
-
-TEST_MAIN(CASE(alter_stores_a_restore_id_and_a_new_keyspace_has_none),
-          CASE(only_an_upgrade_that_skips_version_4_keeps_legacy_numbers),
-          CASE(commands_that_the_finalization_overtakes_do_not_lose_legacy_numbers),
-          CASE(a_second_select_finds_the_keyspace_of_the_first),
-          CASE(an_import_record_needs_version_4_and_a_late_command_cannot_undo_it),
-          CASE(a_provisional_keyspace_gives_up_its_name_and_number_and_cannot_be_claimed_then),
-          CASE(alter_takes_the_number_of_a_provisional_keyspace),
-          CASE(a_claimed_keyspace_keeps_its_number_and_its_cross_slot_mark))

@@ -85,7 +85,3 @@ TEST(one_user_too_many_and_a_bad_name_are_refused)
         EXPECT(set(name) == (i < CLUSTER_USERS_MAX ? Q_OK : Q_EINVAL));
     }
 }
-
-TEST_MAIN(CASE(a_command_that_comes_again_or_late_changes_nothing),
-          CASE(a_delta_has_the_old_format_unless_users_have_changed),
-          CASE(one_user_too_many_and_a_bad_name_are_refused))

@@ -108,6 +108,3 @@ TEST(each_keyspace_spreads_over_the_new_nodes)
         }
     }
 }
-
-TEST_MAIN(CASE(nodes_of_a_grown_cluster_share_their_shards_with_few_peers),
-          CASE(each_keyspace_spreads_over_the_new_nodes))

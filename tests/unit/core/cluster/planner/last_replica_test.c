@@ -75,7 +75,3 @@ TEST(giving_up_needs_version_5_and_survives_a_repeated_removal_and_a_delta)
     EXPECT(cluster_map_merge(&copy, delta, &scratch) == Q_OK && copy.nodes[0].is_given_up);
     maps_delta_free(delta);
 }
-
-TEST_MAIN(CASE(filling_emptied_unstarted_and_leaving_nodes_are_no_survivors),
-          CASE(a_shard_starts_empty_only_when_every_replica_is_given_up),
-          CASE(giving_up_needs_version_5_and_survives_a_repeated_removal_and_a_delta))

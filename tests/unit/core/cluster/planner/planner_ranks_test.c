@@ -45,6 +45,3 @@ TEST(of_28_shards_each_node_is_first_for_its_share_give_or_take_one)
         }
     }
 }
-
-TEST_MAIN(CASE(older_clusters_and_other_shard_counts_keep_the_ranks_of_release_0_3),
-          CASE(of_28_shards_each_node_is_first_for_its_share_give_or_take_one))

@@ -122,9 +122,3 @@ TEST(a_client_s_removal_is_remembered_until_it_is_undone)
     REQUIRE(maps_set_state(&map, &asked) == Q_OK);
     EXPECT(map.nodes[2].state == CLUSTER_NODE_NORMAL && !map.nodes[2].is_removed_by_client);
 }
-
-TEST_MAIN(CASE(a_client_s_removal_is_remembered_until_it_is_undone),
-          CASE(a_cancelled_move_does_not_bring_back_a_node_that_a_client_has_removed),
-          CASE(a_cancelled_move_keeps_the_shard_s_size_if_an_operator_has_removed_the_node),
-          CASE(a_repair_that_is_put_off_adds_no_load_to_its_node),
-          CASE(a_shard_that_shrinks_drops_full_members_after_silent_ones))

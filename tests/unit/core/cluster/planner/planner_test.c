@@ -768,33 +768,3 @@ TEST(ranked_shards_are_even_and_lose_and_regain_only_the_node_that_fails)
         }
     }
 }
-
-TEST_MAIN(
-    CASE(a_new_cluster_has_nothing_to_plan),
-    CASE(a_node_that_joins_gets_its_share_and_nothing_else_moves),
-    CASE(a_draining_node_is_emptied_and_a_removing_one_leaves),
-    CASE(a_joining_node_gets_nothing),
-    CASE(a_node_that_replaces_another_gets_its_seats_and_nothing_else_moves),
-    CASE(a_replacement_that_is_given_up_leaves_an_ordinary_removal),
-    CASE(no_group_shrinks_while_a_replacement_joins),
-    CASE(a_node_that_a_keyspace_still_needs_keeps_its_vote),
-    CASE(the_last_of_a_chain_of_replacements_gets_the_seats_of_the_first),
-    CASE(other_nodes_take_the_seats_of_a_replacement_that_is_dead_or_drained),
-    CASE(nothing_moves_to_a_node_that_has_not_answered),
-    CASE(a_group_that_shrinks_drops_its_silent_members),
-    CASE(a_shrink_whose_only_voter_dies_gets_another_target),
-    CASE(a_group_does_not_wait_to_get_back_to_a_dead_node_that_it_may_have_dropped),
-    CASE(a_group_does_not_wait_for_a_dead_leaver_that_an_earlier_shrink_may_have_dropped),
-    CASE(a_group_that_returns_to_a_dead_leaver_replaces_it_first_even_without_a_known_majority),
-    CASE(a_dead_node_gets_nothing_new_and_loses_nothing_until_it_is_given_up),
-    CASE(a_target_whose_new_node_dies_is_given_up),
-    CASE(too_few_nodes_keep_what_they_have),
-    CASE(a_changed_replication_factor_is_carried_out),
-    CASE(replicas_that_were_given_their_places_move_only_when_a_node_leaves),
-    CASE(zones_are_used_as_evenly_as_their_nodes_allow),
-    CASE(ranked_shards_are_even_and_lose_and_regain_only_the_node_that_fails),
-    CASE(group_0_has_the_voters_that_are_due),
-    CASE(voters_are_spread_over_zones_and_replaced_one_at_a_time),
-    CASE(no_node_takes_part_in_more_changes_than_it_may),
-    CASE(random_lives_move_at_most_a_tenth_more_than_they_must),
-    CASE(a_hundred_nodes_with_a_thousand_shards_move_at_most_a_tenth_more_than_they_must))

@@ -253,7 +253,3 @@ TEST(clocks_keep_one_lead_when_the_wall_clocks_are_set_back)
     EXPECT(all_runs_pass(3, -HOUR_MS));
     EXPECT(all_runs_pass(4, -HOUR_MS));
 }
-
-TEST_MAIN(CASE(clocks_agree_again_after_faults),
-          CASE(clocks_step_together_when_the_wall_clocks_are_set_forward),
-          CASE(clocks_keep_one_lead_when_the_wall_clocks_are_set_back))

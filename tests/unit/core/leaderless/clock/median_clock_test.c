@@ -46,6 +46,3 @@ TEST(an_overtaken_announcement_is_ignored_for_a_second)
     deliver(&sample, 4300, 6000);
     EXPECT(sample.offset_ms == EPOCH_MS - 1700);
 }
-
-TEST_MAIN(CASE(queued_messages_do_not_pull_a_clock_behind_cluster_time),
-          CASE(an_overtaken_announcement_is_ignored_for_a_second))

@@ -125,12 +125,3 @@ TEST(a_slow_log_reserves_further_ahead_until_it_is_fast_again)
     EXPECT(count_pauses(&clock, &wall, 5) == 0);
     EXPECT(hlc_to_ms(clock.ceiling) <= wall + ORIGIN_CLOCK_RESERVE_MS);
 }
-
-TEST_MAIN(CASE(a_slow_log_reserves_further_ahead_until_it_is_fast_again),
-          CASE(nothing_is_stamped_before_the_ceiling_is_durable),
-          CASE(a_ceiling_is_renewed_when_half_of_it_is_used),
-          CASE(after_a_start_all_stamps_are_above_the_ceiling_and_not_before_their_time),
-          CASE(restarting_in_a_loop_does_not_climb_away_from_the_wall),
-          CASE(a_time_beyond_the_drift_is_neither_taken_nor_given),
-          CASE(a_clock_that_was_set_back_waits_for_the_wall),
-          CASE(the_median_tells_whose_clock_is_wrong))

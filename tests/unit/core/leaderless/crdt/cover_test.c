@@ -213,7 +213,3 @@ TEST(stable_covers_go_once_their_origins_have_applied_them_and_change_nothing)
         }
     }
 }
-
-TEST_MAIN(CASE(exactly_the_writes_that_no_deletion_had_in_its_past_remain),
-          CASE(with_too_few_checkpoints_replicas_agree_and_no_deleted_increment_returns),
-          CASE(stable_covers_go_once_their_origins_have_applied_them_and_change_nothing))

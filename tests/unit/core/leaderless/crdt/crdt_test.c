@@ -545,18 +545,3 @@ TEST(texts_are_ordered_as_plain_versions_are)
         EXPECT(version_compare(&text, &newest) == 0);
     }
 }
-
-TEST_MAIN(CASE(texts_are_ordered_as_plain_versions_are),
-          CASE(what_two_sides_count_is_added_up),
-          CASE(siblings_are_exactly_the_texts_that_nobody_had_read_and_replaced),
-          CASE(a_context_is_a_text_that_cannot_be_mangled_unnoticed_into_none),
-          CASE(a_set_replaces_what_its_replica_had_seen_and_no_more),
-          CASE(what_was_added_to_a_text_that_expires_goes_with_it),
-          CASE(a_count_expires_with_its_sibling),
-          CASE(a_count_of_version_1_that_has_outlived_its_sibling_keeps_its_value),
-          CASE(a_count_does_not_pass_to_an_older_sibling),
-          CASE(a_key_lasts_as_long_as_its_longest_lived_sibling),
-          CASE(a_text_that_is_no_number_hides_what_others_have_counted_meanwhile),
-          CASE(an_origin_whose_sum_is_full_is_told_so),
-          CASE(malformed_cells_are_refused),
-          CASE(replicas_that_have_met_the_same_writes_show_the_same))

@@ -250,13 +250,3 @@ TEST(a_move_makes_room_in_vectors_while_the_stable_time_stands_still)
     REQUIRE(move_off(3));
     EXPECT(all_runs_pass());
 }
-
-TEST_MAIN(CASE(a_replica_is_replaced),
-          CASE(a_fourth_replica_joins),
-          CASE(one_of_four_replicas_is_removed_while_it_runs),
-          CASE(one_of_three_replicas_is_lost_with_a_stranded_value),
-          CASE(one_of_four_replicas_is_lost_with_a_stranded_deletion),
-          CASE(a_removed_replica_is_lost_to_some_peers_and_heard_by_another),
-          CASE(a_replica_that_was_dropped_as_lost_reports_to_a_peer_with_an_old_map),
-          CASE(the_replica_with_a_stranded_deletion_is_moved_during_the_resync),
-          CASE(a_move_makes_room_in_vectors_while_the_stable_time_stands_still))

@@ -133,11 +133,3 @@ TEST(a_scan_that_began_before_a_loss_does_not_count_for_the_resync)
     step(fetched);
     EXPECT(step(idle).saves && replica_life_may_purge(&life, &view));
 }
-
-TEST_MAIN(CASE(a_scan_that_began_before_a_loss_does_not_count_for_the_resync),
-          CASE(a_successor_fetches_from_no_peer_and_takes_over_once),
-          CASE(a_sealed_replica_has_all_writes_once_it_covers_every_end_under_that_seal),
-          CASE(a_shard_restarts_empty_only_if_all_replicas_are_lost_and_that_is_allowed),
-          CASE(a_listed_replica_without_a_state_does_not_wait_for_itself),
-          CASE(a_rollback_is_found_even_after_new_heartbeats),
-          CASE(a_fetched_vector_with_an_own_heartbeat_leaves_no_write_pending))

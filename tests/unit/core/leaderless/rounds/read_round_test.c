@@ -386,23 +386,3 @@ TEST(too_few_live_replicas_refuse_a_read)
            Q_EUNAVAILABLE);
     EXPECT(read_round_begin(&round, LEADERLESS_ONE, 5, &no_token, &holders, DEADLINE) == Q_OK);
 }
-
-TEST_MAIN(CASE(a_read_asks_another_majority_when_the_only_source_of_its_value_is_lost),
-          CASE(the_answer_of_a_lost_source_no_longer_covers_the_token),
-          CASE(a_read_finds_nothing_when_the_only_source_of_a_counter_is_lost),
-          CASE(a_read_asks_a_second_holder_of_the_value_when_the_first_is_lost),
-          CASE(one_asks_the_nearest_and_returns_what_that_has),
-          CASE(a_causal_read_asks_the_others_when_something_is_missing),
-          CASE(a_causal_read_says_what_nobody_had),
-          CASE(a_quorum_read_writes_back_before_it_returns),
-          CASE(replicas_that_agree_need_no_write_back),
-          CASE(what_one_has_and_another_has_purged_is_dead),
-          CASE(a_quorum_read_covers_the_token_with_all_answers_together),
-          CASE(who_does_not_answer_is_asked_again_with_the_others),
-          CASE(who_has_answered_is_not_asked_again_for_others),
-          CASE(a_slow_read_gets_the_value_although_one_of_its_holders_dies),
-          CASE(a_read_asks_so_many_replicas_and_no_more),
-          CASE(an_older_answer_does_not_undo_a_newer_one),
-          CASE(answers_to_nothing_that_was_asked_do_not_count),
-          CASE(a_token_or_an_answer_from_a_newer_map_needs_that_map),
-          CASE(too_few_live_replicas_refuse_a_read))

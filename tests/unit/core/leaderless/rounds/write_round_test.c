@@ -140,13 +140,3 @@ TEST(more_replicas_than_there_can_be_confirm_nothing)
     EXPECT(round.confirmed_count == REPLICAS_MAX && !write_round_has(&round, 11 + REPLICAS_MAX));
     EXPECT(write_round_decide(&round, &holders, 0) == WRITE_WAITS);
 }
-
-TEST_MAIN(CASE(too_few_live_replicas_refuse_a_write_before_it_is_made),
-          CASE(a_quorum_write_is_done_when_a_majority_has_it),
-          CASE(at_the_deadline_the_outcome_is_unknown),
-          CASE(a_confirmation_of_another_write_does_not_count),
-          CASE(a_replica_that_holds_nothing_has_forgotten_a_newer_deletion),
-          CASE(a_quorum_is_counted_by_the_newest_map),
-          CASE(replicas_are_asked_again_and_one_needs_nobody_else),
-          CASE(a_coordinator_that_has_left_asks_the_replicas),
-          CASE(more_replicas_than_there_can_be_confirm_nothing))

@@ -88,6 +88,3 @@ TEST(a_machine_that_deferred_its_own_rows_stores_them_all_in_one_commit)
     bench_close(&benches[0]);
     bench_close(&benches[1]);
 }
-
-TEST_MAIN(CASE(a_machine_that_deferred_its_own_rows_stores_them_all_in_one_commit),
-          CASE(it_reads_as_if_its_writes_were_below_and_leaves_that_engine_alone))

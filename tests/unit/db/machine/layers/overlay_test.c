@@ -81,8 +81,3 @@ TEST(a_small_batch_leaves_no_slot_in_use)
     }
     overlay_deinit(&overlay);
 }
-
-TEST_MAIN(CASE(a_small_batch_leaves_no_slot_in_use),
-          CASE(each_key_has_its_newest_value_after_the_table_has_grown_and_after_a_rewind),
-          CASE(an_operation_is_the_newest_again_when_its_successors_are_undone),
-          CASE(a_row_that_is_built_in_place_is_read_and_counted))

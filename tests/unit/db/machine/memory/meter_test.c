@@ -346,13 +346,3 @@ TEST(a_spilling_entry_lets_a_compaction_run_between_two_spills)
     long_entry_free(run);
     bench_close(&origin);
 }
-
-TEST_MAIN(CASE(an_entry_that_is_cancelled_at_the_end_of_a_time_slice_writes_nothing),
-          CASE(a_spilling_entry_lets_a_compaction_run_between_two_spills),
-          CASE(under_any_limit_a_write_has_its_usual_result_or_leaves_no_trace),
-          CASE(under_any_limit_a_read_has_its_usual_reply_or_is_refused),
-          CASE(replicas_with_other_budgets_and_other_batches_agree),
-          CASE(a_start_deletes_the_pages_of_a_copy_that_a_crash_has_interrupted),
-          CASE(a_suspended_entry_is_invisible_and_ends_as_usual_or_is_cancelled_without_a_write),
-          CASE(flushdb_keeps_the_limit),
-          CASE(an_entry_that_waits_for_memory_leaves_no_trace_and_then_has_its_usual_result))

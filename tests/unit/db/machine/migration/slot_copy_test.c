@@ -419,12 +419,3 @@ TEST(a_throttle_holds_back_only_writes_to_moving_keys_and_ends_by_itself)
            !slot_copy_holds_back(move.copy, &read, 99, 49));
     move_close(&move);
 }
-
-TEST_MAIN(CASE(the_target_ends_with_exactly_the_keys_of_the_source_whatever_is_written_meanwhile),
-          CASE(a_large_key_is_frozen_only_for_its_last_changes_even_if_it_expires_or_is_renamed),
-          CASE(a_reshard_that_ends_without_the_last_part_leaves_nothing_of_the_copy),
-          CASE(a_key_that_is_overdue_while_it_is_staged_is_reported_by_the_target_once_it_owns_it),
-          CASE(the_source_does_not_report_the_expiry_of_a_key_that_the_target_may_own),
-          CASE(dirty_rows_do_not_pile_up_during_the_scan_of_a_large_key),
-          CASE(an_entry_reads_a_megabyte_of_moved_keys_and_skips_the_slots_that_stay),
-          CASE(a_throttle_holds_back_only_writes_to_moving_keys_and_ends_by_itself))

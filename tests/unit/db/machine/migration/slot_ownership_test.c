@@ -181,8 +181,3 @@ TEST(ids_in_pages_go_with_their_slot_also_those_that_come_while_pages_are_unpack
     bench_close(&taker);
     buf_deinit(&plan);
 }
-
-TEST_MAIN(CASE(ids_in_pages_go_with_their_slot_also_those_that_come_while_pages_are_unpacked),
-          CASE(a_part_that_comes_again_does_not_undo_what_was_written_since),
-          CASE(a_tree_moves_in_parts_and_leaves_no_page_behind_if_it_expires_on_the_way),
-          CASE(fields_that_expire_while_their_hash_moves_are_removed_once_it_has_arrived))

@@ -169,8 +169,3 @@ TEST(a_page_reads_back_as_written_and_no_part_of_one_is_accepted)
         buf_deinit(&stored);
     }
 }
-
-TEST_MAIN(CASE(repeats_get_the_first_reply_and_replicas_agree_whenever_they_commit_or_restart),
-          CASE(the_ids_of_a_millisecond_share_a_row_until_it_is_full),
-          CASE(over_the_cap_a_page_goes_with_the_id_that_its_last_entry_added),
-          CASE(a_page_reads_back_as_written_and_no_part_of_one_is_accepted))

@@ -129,6 +129,3 @@ TEST(an_image_that_changed_a_constant_of_the_origin_does_not_share_it)
     arena_image_free(images[0]);
     arena_image_free(images[1]);
 }
-
-TEST_MAIN(CASE(every_image_is_restored_whichever_ran_before_and_whatever_it_wrote),
-          CASE(an_image_that_changed_a_constant_of_the_origin_does_not_share_it))

@@ -410,20 +410,3 @@ TEST(a_literal_is_intact_after_its_decoding_was_stopped)
     buf_deinit(&code);
     lua_bench_close(&bench);
 }
-
-TEST_MAIN(CASE(no_order_of_calls_leaves_a_trace_in_strings_or_code),
-          CASE(a_literal_is_intact_after_its_decoding_was_stopped),
-          CASE(a_large_library_is_compiled_once_and_each_call_starts_from_its_first_state),
-          CASE(long_strings_that_differ_in_few_bytes_stay_distinct_and_equal_ones_stay_one),
-          CASE(no_loop_outlasts_the_time_limit),
-          CASE(no_library_function_outlasts_the_time_limit),
-          CASE(memory_is_limited_and_pcall_does_not_catch_that),
-          CASE(a_script_takes_the_same_steps_each_time),
-          CASE(the_clock_ends_a_slow_script_but_a_pause_of_the_process_does_not),
-          CASE(the_clock_is_read_while_a_script_is_compiled),
-          CASE(nothing_that_a_script_changes_is_seen_by_the_next_one),
-          CASE(there_are_no_files_modules_bytecode_or_finalizers),
-          CASE(the_name_of_a_chunk_survives_a_collection_inside_the_parser),
-          CASE(sizes_and_indexes_do_not_overflow),
-          CASE(nesting_and_long_argument_lists_do_not_overflow_a_stack),
-          CASE(no_text_of_a_script_can_end_its_line_of_the_protocol))

@@ -159,10 +159,3 @@ TEST(lcs_is_as_long_as_the_textbook_table_says)
     }
     bench_close(&bench);
 }
-
-TEST_MAIN(CASE(bits_are_set_counted_found_and_combined),
-          CASE(fields_wrap_saturate_or_fail),
-          CASE(sizes_and_work_are_limited),
-          CASE(searches_count_toward_the_work_limit_of_a_transaction),
-          CASE(lcs_lists_its_matches_from_the_end),
-          CASE(lcs_is_as_long_as_the_textbook_table_says))

@@ -171,11 +171,3 @@ TEST(one_command_edits_more_chunks_than_a_value_of_16_mib_has)
     heap_free(args);
     heap_free(texts);
 }
-
-TEST_MAIN(CASE(commands_on_a_sparse_bitmap_take_little_memory_and_work),
-          CASE(commands_that_need_the_whole_value_are_refused_and_change_nothing),
-          CASE(the_limit_is_that_of_the_request),
-          CASE(bitop_builds_a_result_above_the_memory_limit_only_from_version_5_on),
-          CASE(bitop_counts_a_source_in_one_row_as_work_for_each_window_that_reads_it),
-          CASE(without_a_memory_limit_a_large_result_is_still_written_early),
-          CASE(one_command_edits_more_chunks_than_a_value_of_16_mib_has))

@@ -104,7 +104,3 @@ TEST(small_collections_are_listed_and_scanned_as_in_redis)
     EXPECT(line_says(&bench, RESP2, "SMEMBERS s", "*5 $1 d $2 01 $1 c $1 b $1 a"));
     bench_close(&bench);
 }
-
-TEST_MAIN(CASE(a_scan_of_an_earlier_version_goes_on_with_cursors_of_31_bits),
-          CASE(a_scan_has_short_cursors_from_the_page_on_that_follows_version_3),
-          CASE(small_collections_are_listed_and_scanned_as_in_redis))

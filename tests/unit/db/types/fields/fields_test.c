@@ -231,10 +231,3 @@ TEST(batches_do_not_show)
         bench_close(&many);
     }
 }
-
-TEST_MAIN(CASE(a_hash_holds_fields_until_the_last_one_goes),
-          CASE(a_key_of_one_type_refuses_the_commands_of_others),
-          CASE(a_cursor_meets_every_member_once),
-          CASE(what_was_deleted_in_the_same_batch_is_gone),
-          CASE(a_list_that_was_cut_short_moves_as_it_is),
-          CASE(batches_do_not_show))

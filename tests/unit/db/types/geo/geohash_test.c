@@ -133,7 +133,3 @@ TEST(the_ranges_of_a_polygon_hold_all_its_points_anywhere_on_the_map)
     }
     EXPECT(inside > 5000);
 }
-
-TEST_MAIN(CASE(distances_agree_with_the_c_library_and_have_the_same_bits_everywhere),
-          CASE(every_point_of_a_shape_is_in_exactly_one_of_its_ranges),
-          CASE(the_ranges_of_a_polygon_hold_all_its_points_anywhere_on_the_map))

@@ -178,9 +178,3 @@ TEST(expired_fields_are_never_seen_and_leave_no_rows)
         bench_close(&bench);
     }
 }
-
-TEST_MAIN(CASE(a_hash_goes_with_its_last_field_and_keeps_a_time_of_its_own),
-          CASE(a_read_waits_for_a_field_that_only_the_leaders_clock_has_passed),
-          CASE(a_hash_of_release_0_1_becomes_a_tree_when_a_field_gets_a_time),
-          CASE(one_entry_removes_a_bounded_number_of_fields_and_the_rest_are_hidden),
-          CASE(expired_fields_are_never_seen_and_leave_no_rows))

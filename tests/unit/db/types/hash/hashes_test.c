@@ -126,9 +126,3 @@ TEST(a_transaction_that_holds_it_needs_cluster_version_2_and_sees_its_own_writes
     EXPECT(reply_prints(&bench, RESP3, NULL, "*2 :1 *1 *2 $1 f $1 v"));
     bench_close(&bench);
 }
-
-TEST_MAIN(CASE(a_positive_count_gives_different_fields_and_a_negative_one_repeats),
-          CASE(replies_have_the_types_of_redis),
-          CASE(bad_arguments_are_refused_before_they_are_sent),
-          CASE(the_entry_has_a_two_byte_number_and_one_encoding),
-          CASE(a_transaction_that_holds_it_needs_cluster_version_2_and_sees_its_own_writes))

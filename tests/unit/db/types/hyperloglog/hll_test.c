@@ -287,13 +287,3 @@ TEST(at_most_4096_keys_are_merged)
     EXPECT(reply_is_error(buf_bytes(&bench.reply), "TOOBIG"));
     bench_close(&bench);
 }
-
-TEST_MAIN(CASE(bytes_are_those_of_redis),
-          CASE(counts_and_sizes_are_those_of_redis),
-          CASE(any_registers_survive_encoding_and_damage_is_harmless),
-          CASE(commands_add_merge_and_refuse_what_is_no_sketch),
-          CASE(adding_to_a_dense_sketch_in_place_gives_the_bytes_of_encoding_it),
-          CASE(only_entries_of_version_4_leave_distant_runs_as_they_are),
-          CASE(a_rollback_undoes_edits_of_a_dense_sketch_that_the_batch_has_written),
-          CASE(a_cached_count_follows_its_key_and_counts_as_the_same_work),
-          CASE(at_most_4096_keys_are_merged))

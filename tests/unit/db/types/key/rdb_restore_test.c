@@ -91,5 +91,3 @@ TEST(a_payload_changes_nothing_or_gives_a_value_that_can_be_dumped_and_restored_
     globfree(&samples);
     bench_close(&bench);
 }
-
-TEST_MAIN(CASE(a_payload_changes_nothing_or_gives_a_value_that_can_be_dumped_and_restored_again))

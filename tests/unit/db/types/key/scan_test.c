@@ -146,7 +146,3 @@ TEST(a_call_ends_when_it_has_met_enough_bytes)
     heap_free(large);
     bench_close(&b);
 }
-
-TEST_MAIN(CASE(keys_that_a_cursor_cannot_tell_apart_come_together),
-          CASE(values_come_with_their_keys_until_there_are_enough_bytes),
-          CASE(a_call_ends_when_it_has_met_enough_bytes))

@@ -85,7 +85,3 @@ TEST(a_long_list_is_searched_as_an_array_would_be)
     }
     bench_close(&bench);
 }
-
-TEST_MAIN(CASE(options_choose_among_the_occurrences),
-          CASE(bad_options_are_refused_before_they_are_sent),
-          CASE(a_long_list_is_searched_as_an_array_would_be))

@@ -169,10 +169,3 @@ TEST(before_version_7_dump_adds_no_consumer_for_released_entries)
     EXPECT(buf_size(&bench.reply) < size);
     bench_close(&bench);
 }
-
-TEST_MAIN(CASE(before_version_7_dump_adds_no_consumer_for_released_entries),
-          CASE(claim_takes_released_entries_then_the_longest_idle_and_then_new_ones),
-          CASE(every_change_of_pending_entries_keeps_the_time_index_complete_and_sorted),
-          CASE(the_work_of_a_claim_does_not_grow_with_fresh_or_deleted_pending_entries),
-          CASE(a_group_that_is_too_large_to_index_is_refused_until_it_has_shrunk),
-          CASE(before_version_7_a_consumer_without_a_name_is_like_any_other))

@@ -125,8 +125,3 @@ TEST(a_trim_that_runs_out_of_work_changes_nothing)
     EXPECT(state_is(&bench, "123456789/236/34"));
     bench_close(&bench);
 }
-
-TEST_MAIN(CASE(each_policy_leaves_the_right_entries_and_references),
-          CASE(bad_arguments_and_options_before_version_5_never_become_a_request),
-          CASE(a_trim_finds_one_acknowledged_entry_anywhere_among_many_pending_ones),
-          CASE(a_trim_that_runs_out_of_work_changes_nothing))

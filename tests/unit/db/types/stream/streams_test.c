@@ -324,12 +324,3 @@ TEST(a_dump_restores_the_same_stream_in_any_order_and_damage_is_harmless)
     buf_deinit(&dumped);
     bench_close(&bench);
 }
-
-TEST_MAIN(CASE(ids_follow_shard_time_and_never_go_back),
-          CASE(pending_entries_age_and_are_claimed),
-          CASE(approximate_trimming_removes_whole_blocks),
-          CASE(a_waiter_learns_what_there_is_to_read),
-          CASE(one_command_delivers_and_lists_a_bounded_number_of_entries),
-          CASE(walks_over_pending_entries_are_bounded),
-          CASE(large_entries_shorten_a_delivery_and_refuse_a_claim),
-          CASE(a_dump_restores_the_same_stream_in_any_order_and_damage_is_harmless))

@@ -126,7 +126,3 @@ TEST(every_command_on_strings_sees_the_whole_value)
     EXPECT(memmem(scanned.data, scanned.size, TEXT, strlen(TEXT)) != NULL);
     bench_close(&bench);
 }
-
-TEST_MAIN(CASE(an_edit_of_a_long_string_writes_little_once_the_shard_has_trees),
-          CASE(random_edits_give_the_bytes_of_a_plain_array),
-          CASE(every_command_on_strings_sees_the_whole_value))

@@ -264,13 +264,3 @@ TEST(a_certain_refusal_comes_before_any_member_is_read)
     EXPECT(run(&bench, NULL, "ZDIFFSTORE e 2 z z").kind == REPLY_INTEGER);
     bench_close(&bench);
 }
-
-TEST_MAIN(CASE(a_certain_refusal_comes_before_any_member_is_read),
-          CASE(random_commands_agree_with_an_array),
-          CASE(a_long_range_is_removed_at_once_and_swept_from_the_index_later),
-          CASE(a_scan_finds_each_lasting_member_once_while_scores_change),
-          CASE(random_members_are_distinct_and_evenly_drawn),
-          CASE(sets_of_both_layouts_are_inputs),
-          CASE(blocking_pops_that_find_nothing_reply_with_a_nil_array),
-          CASE(a_limit_ends_the_counting_of_an_intersection_early),
-          CASE(work_past_the_limit_is_refused_and_changes_nothing))

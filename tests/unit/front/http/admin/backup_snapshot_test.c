@@ -170,9 +170,3 @@ TEST(a_connection_that_goes_takes_its_question_along)
     bench->session = bench_session(bench, SESSION_HTTP);
     bench_free(bench);
 }
-
-TEST_MAIN(CASE(a_cut_is_opened_and_each_reason_against_it_has_its_answer),
-          CASE(pages_are_asked_for_by_slots_and_answered_as_bytes),
-          CASE(what_makes_no_sense_is_refused_before_the_node_hears_of_it),
-          CASE(a_cut_is_shown_and_closed),
-          CASE(a_connection_that_goes_takes_its_question_along))

@@ -43,6 +43,3 @@ TEST(it_is_resharded_without_a_hold_or_from_version_5_on)
     EXPECT(bench->node.changes_asked == 1);
     bench_free(bench);
 }
-
-TEST_MAIN(CASE(a_keyspace_that_holds_expiry_is_not_resharded_before_version_5),
-          CASE(it_is_resharded_without_a_hold_or_from_version_5_on))

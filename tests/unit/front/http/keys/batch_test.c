@@ -298,14 +298,3 @@ TEST(an_atomic_batch_is_for_one_slot_and_an_order_of_writes)
     EXPECT(bench->node.submitted == 0 && answered(bench, 400, "\"error\":\"needs_raft\""));
     bench_free(bench);
 }
-
-TEST_MAIN(CASE(operations_become_requests_and_their_replies_results),
-          CASE(reads_wait_for_writes_and_writes_for_reads),
-          CASE(a_batch_whose_client_is_gone_is_cancelled),
-          CASE(a_batch_has_one_time_for_all_its_operations),
-          CASE(a_batch_counts_as_memory_of_its_client),
-          CASE(what_is_wrong_is_named_before_anything_is_done),
-          CASE(a_batch_has_its_limit_of_operations_and_not_one_more),
-          CASE(an_atomic_batch_is_one_transaction),
-          CASE(who_stopped_an_atomic_batch_is_named),
-          CASE(an_atomic_batch_is_for_one_slot_and_an_order_of_writes))

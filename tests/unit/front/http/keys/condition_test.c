@@ -96,8 +96,3 @@ TEST(a_read_can_insist_on_a_version)
     EXPECT(answered(bench, 412, "there is no such key"));
     bench_free(bench);
 }
-
-TEST_MAIN(CASE(a_write_takes_its_condition_along),
-          CASE(a_condition_that_nobody_can_judge_is_refused),
-          CASE(a_value_that_the_client_has_is_not_sent_again),
-          CASE(a_read_can_insist_on_a_version))

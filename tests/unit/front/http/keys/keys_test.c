@@ -281,14 +281,3 @@ TEST(requests_of_a_connection_are_answered_one_after_the_other)
     EXPECT(bench->node.submitted == 2 && last_request(bench)->keyspace == 1);
     bench_free(bench); /* What nobody waits for any more is cancelled. */
 }
-
-TEST_MAIN(CASE(a_value_comes_as_it_is),
-          CASE(a_value_is_put_and_deleted),
-          CASE(a_value_grows_and_a_number_is_added_to),
-          CASE(a_request_says_how_long_it_waits_and_a_value_how_long_it_stays),
-          CASE(what_is_not_there_is_said),
-          CASE(the_level_is_the_keyspaces_or_what_is_asked_for),
-          CASE(in_leaderless_keyspaces_a_token_goes_from_answer_to_request),
-          CASE(limits_and_ids_are_checked_before_anything_is_done),
-          CASE(errors_of_the_node_have_their_status),
-          CASE(requests_of_a_connection_are_answered_one_after_the_other))

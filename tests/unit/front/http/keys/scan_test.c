@@ -197,13 +197,3 @@ TEST(an_older_client_is_sent_lines_up_to_the_end)
     EXPECT(answered(bench, 200, "Connection: close\r\n\r\n{\"key\":\"k0\"}\n{\"cursor\":null}\n"));
     bench_free(bench);
 }
-
-TEST_MAIN(CASE(a_page_has_keys_and_where_to_go_on),
-          CASE(a_page_can_begin_behind_a_key),
-          CASE(a_page_is_empty_only_at_the_end),
-          CASE(keys_beyond_the_limit_are_left_for_the_next_page),
-          CASE(wrong_queries_are_refused),
-          CASE(lines_come_page_by_page_until_there_are_no_more),
-          CASE(a_client_that_does_not_read_is_sent_no_more),
-          CASE(a_page_that_comes_at_once_ends_the_turn),
-          CASE(an_older_client_is_sent_lines_up_to_the_end))

@@ -576,29 +576,3 @@ TEST(answers_that_went_round_are_counted_by_listener)
                 "forwarded=1,moved_answers=0\r\n\r\n"));
     bench_free(bench);
 }
-
-TEST_MAIN(CASE(a_node_id_is_forty_digits_that_begin_with_its_number),
-          CASE(slots_name_the_leader_first_and_then_those_who_only_follow),
-          CASE(slots_leave_out_replicas_that_are_away_or_have_no_address),
-          CASE(before_the_cluster_is_known_there_are_no_slots),
-          CASE(shards_are_leaders_with_all_their_runs_and_those_who_follow_them),
-          CASE(nodes_are_lines_with_roles_links_and_joined_runs),
-          CASE(numbers_may_exceed_the_count_of_nodes_and_name_one_that_has_left),
-          CASE(a_single_slot_is_a_number_of_its_own),
-          CASE(replicas_are_nodes_that_lead_nothing_and_follow_that_one),
-          CASE(info_counts_slots_and_is_bad_while_a_shard_has_no_leader),
-          CASE(small_subcommands_answer),
-          CASE(keys_of_a_slot_are_asked_of_its_leader_by_way_of_the_node),
-          CASE(a_plain_client_is_never_answered_moved),
-          CASE(a_client_that_sent_a_cluster_command_is_moved_until_it_resets),
-          CASE(another_connection_of_the_same_client_is_a_plain_one),
-          CASE(each_key_of_a_repeated_read_may_be_moved),
-          CASE(the_listener_s_rule_comes_first),
-          CASE(moved_names_the_address_of_the_client_s_own_listener),
-          CASE(without_a_leader_or_its_address_the_request_waits_here),
-          CASE(readonly_keeps_reads_where_the_node_has_a_replica),
-          CASE(keys_of_several_slots_are_refused_only_to_who_asked_for_a_cluster),
-          CASE(a_moved_command_of_a_transaction_ends_it_with_nothing_done),
-          CASE(subcommands_for_the_node_are_not_queued),
-          CASE(moved_stands_at_its_place_among_pipelined_replies),
-          CASE(answers_that_went_round_are_counted_by_listener))

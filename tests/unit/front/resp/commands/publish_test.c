@@ -322,18 +322,3 @@ TEST(flushall_includes_a_keyspace_that_an_old_map_shows_as_never_written)
     EXPECT(bench->node.submitted == 2 && bench->node.requests[1].copy.keyspace == 2);
     bench_free(bench);
 }
-
-TEST_MAIN(
-    CASE(a_queued_flush_reaches_only_the_selected_keyspace_and_all_of_it),
-    CASE(flushall_includes_a_keyspace_that_an_old_map_shows_as_never_written),
-    CASE(keys_lets_others_run_between_pages_that_are_answered_at_once),
-    CASE(channels_patterns_and_shard_channels_are_apart),
-    CASE(answers_of_other_nodes_are_added_and_names_are_listed_once),
-    CASE(a_publish_waits_for_the_earlier_writes_of_its_connection),
-    CASE(publications_in_a_committed_reply_are_sent_and_replaced_by_their_counts),
-    CASE(pipelined_transactions_publish_in_the_order_sent_whatever_the_order_of_their_replies),
-    CASE(a_subscriber_that_does_not_read_is_closed_and_no_longer_counted),
-    CASE(thousands_of_channels_come_and_go),
-    CASE(monitor_quotes_arguments_and_shows_no_credentials),
-    CASE(info_counts_calls_failures_and_rejections_until_they_are_reset),
-    CASE(info_has_the_counts_of_keyspaces_that_answer_and_a_flush_holds_later_commands))

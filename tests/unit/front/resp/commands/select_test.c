@@ -43,6 +43,3 @@ TEST(a_refusal_that_does_not_depend_on_silent_nodes_is_reported)
         bench_got(bench, "-ERR this database cannot be set up, nothing was written: too many\r\n"));
     bench_free(bench);
 }
-
-TEST_MAIN(CASE(a_silent_node_gets_a_replica_if_a_drain_overtakes_the_select),
-          CASE(a_refusal_that_does_not_depend_on_silent_nodes_is_reported))

@@ -167,9 +167,3 @@ TEST(a_coordinator_that_was_delayed_does_not_change_the_map_behind_open_gates)
                             "nothing was done\r\n"));
     bench_free(bench);
 }
-
-TEST_MAIN(CASE(a_swap_holds_commands_and_http_requests_on_its_two_databases_only),
-          CASE(a_swap_waits_for_requests_in_flight_on_its_databases_only),
-          CASE(a_change_in_doubt_is_reported_opens_the_gate_and_is_followed_if_it_takes_effect),
-          CASE(a_change_that_finds_no_leader_is_refused),
-          CASE(a_coordinator_that_was_delayed_does_not_change_the_map_behind_open_gates))

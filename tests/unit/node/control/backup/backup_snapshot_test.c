@@ -467,11 +467,3 @@ TEST(a_large_command_waits_until_an_idle_cut_has_freed_the_memory_of_its_sort)
     buf_deinit(&read.bytes);
     world_close(&world);
 }
-
-TEST_MAIN(CASE(a_large_command_waits_until_an_idle_cut_has_freed_the_memory_of_its_sort),
-          CASE(a_cut_stays_what_it_was_and_its_slots_add_up),
-          CASE(values_and_lists_larger_than_a_page_go_on_in_the_next),
-          CASE(keys_whose_time_has_come_are_in_no_cut),
-          CASE(only_a_leader_that_a_majority_confirms_gives_a_cut),
-          CASE(pages_are_read_in_order_and_a_cut_that_nobody_reads_is_dropped),
-          CASE(a_node_holds_a_bounded_number_of_cuts))

@@ -203,8 +203,3 @@ TEST(a_collection_that_was_filled_in_order_is_not_sorted)
     EXPECT(read_all(512 * KIB, AMPLE, FAULT_NONE).spool_size == 0);
     scene_close();
 }
-
-TEST_MAIN(CASE(a_hash_is_read_in_stored_order_and_whole_at_any_limit_and_after_any_fault),
-          CASE(so_are_the_expiry_times_of_its_fields),
-          CASE(a_sort_gives_its_memory_back_in_any_phase_and_goes_on_later),
-          CASE(a_collection_that_was_filled_in_order_is_not_sorted))

@@ -122,7 +122,3 @@ TEST(two_of_the_largest_entries_never_share_a_page)
     }
     world_close(&world);
 }
-
-TEST_MAIN(CASE(groups_in_memory_take_turns_at_a_page_that_one_entry_fills),
-          CASE(an_entry_from_disk_that_fills_the_page_leaves_room_for_a_group_in_memory),
-          CASE(two_of_the_largest_entries_never_share_a_page))

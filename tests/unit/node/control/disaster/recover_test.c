@@ -414,16 +414,3 @@ TEST(directories_that_do_not_belong_together_are_refused)
     recover_survey_deinit(&surveys[1]);
     world_close(&world);
 }
-
-TEST_MAIN(CASE(the_last_of_three_nodes_serves_all_that_was_written),
-          CASE(before_it_is_recovered_the_rest_answers_that_there_is_no_majority),
-          CASE(lost_nodes_that_come_back_are_told_and_stop_even_when_they_are_a_majority),
-          CASE(a_survivor_that_is_behind_is_not_chosen_and_follows_the_one_that_is),
-          CASE(a_replica_whose_state_is_wrong_is_no_source_and_begins_anew),
-          CASE(a_later_term_counts_for_more_than_a_longer_log),
-          CASE(groups_that_keep_a_majority_lose_nothing_and_the_others_what_the_plan_says),
-          CASE(a_new_node_that_joins_gets_replicas_of_all),
-          CASE(a_directory_that_ran_again_or_is_not_in_the_plan_is_refused),
-          CASE(a_plan_that_is_applied_twice_changes_nothing_more),
-          CASE(surveys_are_read_back_from_their_bytes_and_damaged_ones_are_refused),
-          CASE(directories_that_do_not_belong_together_are_refused))

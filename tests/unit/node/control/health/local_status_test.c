@@ -172,9 +172,3 @@ TEST(requests_count_where_clients_sent_them_whoever_leads)
     EXPECT(count_requests(world.places[3].node) == before[3]);
     world_close(&world);
 }
-
-TEST_MAIN(CASE(members_are_alive_until_nothing_was_heard_of_them_for_a_while),
-          CASE(whoever_was_silent_is_asked_when_somebody_looks),
-          CASE(all_agree_on_the_leaders_and_a_leader_knows_who_lags),
-          CASE(a_member_that_has_not_answered_a_new_leader_lags_since_the_election),
-          CASE(requests_count_where_clients_sent_them_whoever_leads))

@@ -251,11 +251,3 @@ TEST(a_report_reads_back_and_a_cut_unordered_or_unknown_one_is_refused)
     EXPECT(!is_read((const uint8_t[]){1, 7, 0, 0, 0, 0}, 6, &report));
     EXPECT(!is_read((const uint8_t[]){255}, 1, &report));
 }
-
-TEST_MAIN(CASE(a_member_that_nobody_can_connect_to_is_down_at_every_node_until_it_is_reached_again),
-          CASE(one_broken_link_costs_one_member_also_at_the_nodes_that_reach_both),
-          CASE(a_member_that_can_connect_to_nobody_blames_itself),
-          CASE(a_member_that_ends_or_hangs_takes_no_other_with_it),
-          CASE(before_version_2_nothing_is_reported_and_each_node_judges_its_own_links),
-          CASE(those_that_remain_of_any_graph_are_linked_and_nobody_is_left_out_without_a_reason),
-          CASE(a_report_reads_back_and_a_cut_unordered_or_unknown_one_is_refused))

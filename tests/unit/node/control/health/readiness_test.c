@@ -193,8 +193,3 @@ TEST(nodes_stay_and_become_ready_while_another_one_is_down)
     EXPECT(is_ready(1));
     world_close(&world);
 }
-
-TEST_MAIN(CASE(three_nodes_are_replaced_one_by_one_and_no_read_misses_a_key),
-          CASE(five_nodes_are_replaced_one_by_one_and_no_read_misses_a_key),
-          CASE(a_restarted_node_is_ready_when_it_has_caught_up),
-          CASE(nodes_stay_and_become_ready_while_another_one_is_down))

@@ -263,14 +263,3 @@ TEST(a_lower_replication_factor_drops_the_replica_that_lags)
         world_close(&scene.world);
     }
 }
-
-TEST_MAIN(CASE(a_lower_replication_factor_drops_the_replica_that_lags),
-          CASE(a_follower_that_answers_heartbeats_but_gets_no_entries_does_not_count),
-          CASE(a_follower_whose_disk_hangs_does_not_count),
-          CASE(a_node_without_a_recent_report_does_not_count_nor_one_that_has_just_exited),
-          CASE(a_link_with_one_stuck_channel_is_dialled_again),
-          CASE(a_link_on_which_one_large_frame_keeps_arriving_is_not),
-          CASE(a_replica_that_trails_steadily_is_behind_all_the_time_or_never),
-          CASE(a_replica_that_a_burst_outruns_is_behind_within_two_and_a_half_seconds),
-          CASE(the_time_left_follows_the_recent_net_rate),
-          CASE(rows_come_back_as_written_unless_they_are_cut_unsorted_or_impossible))

@@ -36,6 +36,3 @@ TEST(a_refilling_replica_may_have_lost_a_write_that_a_lagging_one_lacks)
     }
     EXPECT(judge(true, REPLICA_LOG, REPLICA_LOG) == ZONE_LOSS_STOPS_WRITES);
 }
-
-TEST_MAIN(CASE(without_the_rule_a_replica_that_is_behind_or_down_may_have_lost_its_vote),
-          CASE(a_refilling_replica_may_have_lost_a_write_that_a_lagging_one_lacks))

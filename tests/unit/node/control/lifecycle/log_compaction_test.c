@@ -340,13 +340,3 @@ TEST(at_the_memory_limit_writes_wait_for_the_flush_and_the_event_loop_does_not)
     engine->ops = real_ops;
     world_close(&world);
 }
-
-TEST_MAIN(CASE(the_log_is_cut_off_while_writes_go_on),
-          CASE(a_node_with_much_data_defers_its_flush_until_the_log_is_long_or_it_is_idle),
-          CASE(a_node_with_little_data_or_memory_flushes_sooner),
-          CASE(the_disk_is_given_back_as_fast_as_it_is_filled),
-          CASE(a_shard_without_a_majority_keeps_its_entries_and_not_the_disk),
-          CASE(a_shard_without_a_majority_does_not_keep_a_short_disk_from_being_freed),
-          CASE(uncommitted_entries_are_not_rewritten_again_and_again_on_a_short_disk),
-          CASE(a_large_entry_that_waits_for_its_commit_does_not_stop_compaction_for_good),
-          CASE(at_the_memory_limit_writes_wait_for_the_flush_and_the_event_loop_does_not))

@@ -187,10 +187,3 @@ TEST(a_start_does_not_load_a_long_leaderless_backlog_and_the_replica_still_gets_
     root_run_for(&world, 3000);
     expect_backlog_arrives();
 }
-
-TEST_MAIN(CASE(a_start_applies_the_old_part_of_a_long_log_once_and_does_not_load_it),
-          CASE(what_a_start_has_applied_is_persistent_before_its_log_goes),
-          CASE(a_start_applies_nothing_that_was_not_committed_however_old_it_is),
-          CASE(a_burst_of_writes_does_not_take_the_log_past_its_limit_and_its_ring_shrinks),
-          CASE(the_backlog_of_a_leaderless_replica_that_is_away_stays_within_the_limit),
-          CASE(a_start_does_not_load_a_long_leaderless_backlog_and_the_replica_still_gets_it))

@@ -341,13 +341,3 @@ TEST(who_comes_back_asks_those_who_have_the_group_now)
     expect_equal_states(away, now[1]);
     world_close(&world);
 }
-
-TEST_MAIN(CASE(a_group_moves_to_a_node_that_had_no_replica_of_it_and_back),
-          CASE(checksums_of_replicas_that_came_later_agree),
-          CASE(a_replica_that_is_started_again_is_bound_by_what_it_promised),
-          CASE(a_replica_that_a_leader_speaks_to_is_not_retired),
-          CASE(whatever_a_crash_leaves_of_a_retirement_a_start_finishes_it),
-          CASE(rows_that_were_never_flushed_do_not_come_back_after_a_retirement),
-          CASE(a_replica_that_comes_back_goes_on_after_a_restart),
-          CASE(of_a_group_that_is_gone_nothing_is_left),
-          CASE(who_comes_back_asks_those_who_have_the_group_now))

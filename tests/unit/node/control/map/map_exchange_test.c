@@ -38,5 +38,3 @@ TEST(a_start_tells_the_newer_map_before_it_takes_part)
     EXPECT(node_map(world.places[2].node->ctx)->version >= version);
     world_close(&world);
 }
-
-TEST_MAIN(CASE(a_start_tells_the_newer_map_before_it_takes_part))

@@ -399,16 +399,3 @@ TEST(after_the_copy_the_member_starts_with_the_new_map_and_never_an_older_one)
     EXPECT(cluster_map_node_load(loose_node(leaver)->ctx->view.map, leaver) == 0);
     loose_close();
 }
-
-TEST_MAIN(CASE(a_member_is_copied_before_it_drops_a_replica_that_has_not_drained),
-          CASE(after_the_copy_the_member_starts_with_the_new_map_and_never_an_older_one),
-          CASE(a_node_that_has_handed_over_keeps_nothing_and_awaits_an_invitation),
-          CASE(a_node_removed_while_cut_off_keeps_its_writes),
-          CASE(a_node_removed_while_cut_off_rejoins_through_unlisted_members),
-          CASE(a_removed_node_refers_one_that_missed_its_removal_to_later_members),
-          CASE(a_node_that_missed_its_removal_can_be_added_when_all_it_knows_are_down),
-          CASE(an_idle_node_can_be_added_while_a_former_member_probes_it),
-          CASE(a_node_removed_before_its_invitation_arrived_starts_over),
-          CASE(a_map_that_drops_only_its_replica_deletes_nothing),
-          CASE(members_report_the_data_of_an_idle_node_until_it_is_deleted),
-          CASE(random_notices_are_read_back_and_truncated_ones_refused))

@@ -312,12 +312,3 @@ TEST(keys_of_a_slot_are_counted_and_listed_by_any_node)
     }
     world_close(&world);
 }
-
-TEST_MAIN(CASE(all_learn_the_addresses_of_all_and_then_are_silent),
-          CASE(what_got_lost_is_said_again),
-          CASE(a_restarted_node_is_told_again),
-          CASE(a_list_comes_back_as_it_was_and_no_piece_of_it_does),
-          CASE(addresses_that_no_client_could_use_are_refused),
-          CASE(a_malformed_message_changes_nothing),
-          CASE(the_runs_of_all_groups_are_all_slots),
-          CASE(keys_of_a_slot_are_counted_and_listed_by_any_node))

@@ -55,5 +55,3 @@ TEST(a_voter_is_demoted_only_without_the_rule_of_zones)
     fleet_deinit(&session->fleet);
     heap_free(session);
 }
-
-TEST_MAIN(CASE(a_voter_is_demoted_only_without_the_rule_of_zones))

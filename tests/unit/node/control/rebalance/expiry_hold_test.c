@@ -256,13 +256,3 @@ TEST(before_version_5_a_reshard_waits_until_the_hold_ends)
     EXPECT(node_says(&world, 1, COUNT_KEYS, "0"));
     world_close(&world);
 }
-
-TEST_MAIN(CASE(before_version_5_a_reshard_waits_until_the_hold_ends),
-          CASE(a_reshard_that_waits_for_a_hold_can_be_cancelled),
-          CASE(new_shards_inherit_a_hold),
-          CASE(a_held_key_survives_its_move_to_a_shard_whose_hold_has_a_later_time),
-          CASE(more_held_keys_than_a_purge_passes_survive_such_a_move),
-          CASE(a_resume_fails_at_a_node_whose_map_lacks_the_reshard),
-          CASE(a_copy_defers_expiry_if_the_upgrade_is_finalized_while_it_runs),
-          CASE(a_new_shard_that_was_resumed_before_its_source_inherits_no_hold),
-          CASE(a_resume_that_a_reshard_overtakes_asks_to_be_repeated))

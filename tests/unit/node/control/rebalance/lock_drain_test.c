@@ -135,8 +135,3 @@ TEST(long_transactions_that_always_overlap_do_not_starve_a_reshard)
     }
     world_close(&world);
 }
-
-TEST_MAIN(CASE(keys_that_nobody_has_locked_stay_available),
-          CASE(the_locks_of_a_dead_coordinator_delay_no_other_key),
-          CASE(a_script_that_holds_whole_shards_finishes_first),
-          CASE(long_transactions_that_always_overlap_do_not_starve_a_reshard))

@@ -389,14 +389,3 @@ TEST(without_the_setting_whoever_leads_goes_on)
     EXPECT(leader_of(1) == other);
     world_close(&world);
 }
-
-TEST_MAIN(CASE(a_drained_node_is_emptied_and_gets_its_share_again),
-          CASE(a_removed_node_leaves_when_it_holds_nothing),
-          CASE(a_dead_voter_of_the_map_is_replaced_and_what_it_holds_is_not),
-          CASE(what_a_node_holds_is_made_anew_when_it_is_given_up),
-          CASE(a_node_that_has_nothing_to_say_does_not_count_as_dead),
-          CASE(nodes_that_join_get_their_share_and_one_that_goes_gives_its_back),
-          CASE(groups_come_to_be_led_by_whom_the_map_prefers),
-          CASE(leadership_returns_to_a_node_that_acknowledges_every_write_after_its_commit),
-          CASE(leadership_does_not_go_to_and_fro),
-          CASE(without_the_setting_whoever_leads_goes_on))

@@ -455,18 +455,3 @@ TEST(a_leader_with_an_older_map_does_not_undo_what_was_placed)
     EXPECT(are_members(1, after, 3) && is_in_force(1, after, 3));
     world_close(&world);
 }
-
-TEST_MAIN(CASE(a_group_moves_to_its_target_with_all_it_holds),
-          CASE(a_leader_that_is_not_wanted_any_more_hands_over),
-          CASE(all_members_may_change_at_once),
-          CASE(a_group_may_grow_and_shrink),
-          CASE(a_group_does_not_shrink_onto_a_node_that_has_just_died),
-          CASE(the_voters_of_the_map_move_like_any_group),
-          CASE(a_target_is_reached_though_a_member_is_dead),
-          CASE(a_target_that_is_given_up_leaves_nothing_behind),
-          CASE(the_move_goes_on_under_the_next_leader),
-          CASE(a_group_does_not_shrink_onto_a_voter_that_answers_but_takes_no_entries),
-          CASE(a_placement_is_not_reported_before_its_members_are_committed),
-          CASE(who_is_kept_votes_all_the_time),
-          CASE(who_comes_votes_when_it_holds_what_was_committed),
-          CASE(a_leader_with_an_older_map_does_not_undo_what_was_placed))

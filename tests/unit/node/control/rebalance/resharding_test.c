@@ -560,20 +560,3 @@ TEST(parts_that_await_their_answers_count_as_memory_of_bulk_jobs)
     EXPECT(was_counted && size == 0);
     world_close(&world);
 }
-
-TEST_MAIN(CASE(a_follower_deletes_moved_keys_once_it_has_read_them_or_after_a_second),
-          CASE(parts_that_await_their_answers_count_as_memory_of_bulk_jobs),
-          CASE(keys_in_slots_go_where_they_are_to_be),
-          CASE(keys_on_a_ring_go_where_they_are_to_be),
-          CASE(keys_by_remainder_go_where_they_are_to_be),
-          CASE(keys_in_ranges_go_where_they_are_to_be),
-          CASE(a_scan_of_few_keys_takes_few_calls_after_a_reshard),
-          CASE(slow_links_do_not_keep_a_reshard_from_its_end),
-          CASE(writes_that_wait_for_another_shard_do_not_fill_the_log),
-          CASE(a_reshard_is_not_over_before_all_that_has_gone_is_deleted),
-          CASE(a_reshard_waits_for_compactions_but_not_for_ever),
-          CASE(leaders_may_go_away_at_any_step),
-          CASE(a_rename_that_meets_the_move_is_not_refused),
-          CASE(requests_that_meet_the_move_are_answered_once_and_right),
-          CASE(a_request_id_is_known_where_its_key_has_gone),
-          CASE(a_reshard_that_was_called_off_leaves_no_trace))

@@ -97,8 +97,3 @@ TEST(a_slow_leader_stays_if_it_is_pinned_or_the_cluster_is_not_finalized)
         world_close(&world);
     }
 }
-
-TEST_MAIN(CASE(a_slow_leader_hands_over_once_and_returns_later_after_each_relapse),
-          CASE(a_node_recovers_although_one_peer_is_still_much_faster),
-          CASE(shared_load_small_differences_and_short_stalls_move_no_leader),
-          CASE(a_slow_leader_stays_if_it_is_pinned_or_the_cluster_is_not_finalized))

@@ -215,11 +215,3 @@ TEST(there_are_no_hints_before_the_cluster_is_finalized)
     }
     loose_close();
 }
-
-TEST_MAIN(CASE(a_hint_survives_a_restart_and_is_there_for_the_first_read_while_its_origin_is_dead),
-          CASE(the_client_is_answered_when_the_hint_is_durable),
-          CASE(a_late_hint_neither_revives_a_purged_key_nor_replaces_a_newer_value),
-          CASE(beyond_the_limit_writes_succeed_without_a_hint_and_are_counted),
-          CASE(hints_are_dropped_when_their_target_leaves),
-          CASE(a_hint_that_waits_does_not_pin_the_log),
-          CASE(there_are_no_hints_before_the_cluster_is_finalized))

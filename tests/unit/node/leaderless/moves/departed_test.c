@@ -434,13 +434,3 @@ TEST(the_floor_stays_below_the_stable_time_until_the_cluster_is_finalized)
     }
     close_cluster();
 }
-
-TEST_MAIN(CASE(moves_end_when_the_departed_origins_have_written),
-          CASE(moves_end_when_the_departed_origins_have_only_sent_heartbeats),
-          CASE(moves_end_when_a_newcomer_dies_in_each_of_them),
-          CASE(moves_end_after_many_newcomers_in_a_row_have_died_in_them),
-          CASE(the_tombstone_of_a_departed_origin_stays_until_every_replica_has_it),
-          CASE(a_tombstone_below_a_raised_floor_stays_until_every_replica_has_it),
-          CASE(the_floor_does_not_hide_a_write_that_a_lost_origin_left_on_one_replica),
-          CASE(a_restart_replays_a_log_with_more_origins_than_a_vector_holds),
-          CASE(the_floor_stays_below_the_stable_time_until_the_cluster_is_finalized))

@@ -353,14 +353,3 @@ TEST(a_resync_waits_for_a_lost_origins_write_that_is_not_yet_on_its_peers_disk)
     }
     loose_close();
 }
-
-TEST_MAIN(CASE(a_resync_waits_for_a_lost_origins_write_that_is_not_yet_on_its_peers_disk),
-          CASE(one_of_two_replicas_is_enough_to_move_and_the_other_drains_later),
-          CASE(a_dead_node_in_the_target_does_not_block_reads_with_a_token),
-          CASE(a_node_that_refuses_connections_is_replaced_only_where_that_is_set),
-          CASE(a_move_is_planned_anew_when_the_replica_that_was_to_stay_is_given_up),
-          CASE(a_move_is_planned_anew_when_the_replica_that_was_to_stay_is_removed),
-          CASE(what_a_new_replica_answered_before_it_had_the_state_does_not_count_after_the_move),
-          CASE(a_restarted_replica_regains_the_beats_that_it_forgot_at_once),
-          CASE(a_replica_that_returns_does_not_hide_its_earlier_writes_from_a_stale_one),
-          CASE(a_replica_that_returns_is_not_filled_by_a_stale_one))

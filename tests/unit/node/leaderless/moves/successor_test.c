@@ -245,10 +245,3 @@ TEST(a_resting_reshard_passes_many_writes_on_in_small_pages)
     EXPECT(page_count > 40 && keyspace()->shard_count == 1);
     loose_close();
 }
-
-TEST_MAIN(CASE(writes_pause_for_only_a_few_syncs_at_the_takeover),
-          CASE(beside_clients_a_reshard_waits_for_compactions_but_ends),
-          CASE(a_resting_reshard_passes_many_writes_on_in_small_pages),
-          CASE(successors_keep_up_with_many_pages_of_writes),
-          CASE(a_successor_returns_to_the_replica_on_its_node_when_that_answers_again),
-          CASE(a_successor_reads_only_its_own_slots))

@@ -264,10 +264,3 @@ TEST(healthy_replicas_are_never_repaired)
     }
     close_world();
 }
-
-TEST_MAIN(CASE(a_value_that_has_changed_is_set_right),
-          CASE(keys_that_a_replica_has_lost_come_back),
-          CASE(what_was_deleted_is_not_brought_back),
-          CASE(of_two_replicas_that_differ_both_stay_as_they_are),
-          CASE(who_has_been_compared_is_silent),
-          CASE(healthy_replicas_are_never_repaired))

@@ -201,10 +201,3 @@ TEST(a_late_message_revives_no_purged_key)
     heap_free(held);
     loose_close();
 }
-
-TEST_MAIN(CASE(each_stranded_write_is_sent_once_and_no_vector_advances),
-          CASE(nothing_is_sent_when_the_stream_follows),
-          CASE(several_batches_arrive_despite_losses_and_a_second_absent_replica),
-          CASE(a_restart_scans_only_if_the_log_may_lack_a_stranded_write),
-          CASE(a_scan_finds_the_writes_past_the_limit_of_the_lists),
-          CASE(a_late_message_revives_no_purged_key))

@@ -443,14 +443,3 @@ TEST(one_transfer_fills_a_saturated_receiver_under_heavy_writes)
     EXPECT(loose_node(3)->leaderless->fetches == scans && loose_agrees());
     loose_close();
 }
-
-TEST_MAIN(CASE(one_transfer_fills_a_saturated_receiver_under_heavy_writes),
-          CASE(pages_are_applied_in_small_parts_and_with_rests_beside_clients),
-          CASE(the_sender_keeps_more_writes_for_a_receiver_that_pauses),
-          CASE(one_scan_brings_the_writes_that_are_made_during_it),
-          CASE(a_page_is_read_once_by_another_thread_however_long_that_takes),
-          CASE(a_transfer_ends_although_each_page_arrives_after_its_source_was_given_up),
-          CASE(a_transfer_resumes_after_a_long_cut),
-          CASE(a_transfer_resumes_after_its_receiver_has_lost_power),
-          CASE(replicas_agree_whatever_interrupts_a_transfer),
-          CASE(a_stalled_engine_is_not_written_to_and_holds_the_sender_back))

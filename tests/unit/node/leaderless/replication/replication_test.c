@@ -16,5 +16,3 @@ TEST(a_write_becomes_stable_although_the_nodes_of_other_shards_are_idle)
     }
     loose_close();
 }
-
-TEST_MAIN(CASE(a_write_becomes_stable_although_the_nodes_of_other_shards_are_idle))

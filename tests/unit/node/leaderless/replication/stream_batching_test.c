@@ -330,16 +330,3 @@ TEST(a_node_that_answers_quorum_writes_gathers_while_further_ones_arrive)
     }
     loose_close();
 }
-
-TEST_MAIN(CASE(a_node_that_answers_quorum_writes_gathers_while_further_ones_arrive),
-          CASE(one_peer_gets_each_quorum_write_and_the_other_batches),
-          CASE(the_spare_peer_takes_over_from_one_whose_disk_stalls),
-          CASE(level_all_does_not_wait_for_the_batch_of_a_spare_peer),
-          CASE(a_quorum_read_asks_the_peer_that_has_the_latest_writes),
-          CASE(no_receipt_leaves_before_the_write_is_durable),
-          CASE(a_write_whose_receipts_are_lost_is_confirmed_by_a_question),
-          CASE(a_quorum_write_is_logged_once_and_above_what_a_faster_clock_wrote),
-          CASE(receipts_still_name_newer_versions_and_parts),
-          CASE(concurrent_writes_of_one_key_are_each_logged_once),
-          CASE(weaker_levels_ask_for_no_receipts),
-          CASE(there_are_no_receipts_before_the_cluster_is_finalized))

@@ -528,28 +528,3 @@ TEST(a_cancelled_request_sends_nothing_more)
            last_asked == replicas[0]);
     close_cluster();
 }
-
-TEST_MAIN(CASE(a_read_goes_to_another_replica_and_the_next_one_does_not_wait),
-          CASE(a_write_avoids_a_stalled_replica_and_does_not_return_after_a_deletion),
-          CASE(a_cut_off_replica_is_waited_for_only_once),
-          CASE(a_refused_write_has_no_effect_and_a_weaker_level_takes_it),
-          CASE(before_version_5_a_write_that_reaches_no_replica_is_refused),
-          CASE(a_write_keeps_its_timestamp_at_a_weaker_level),
-          CASE(a_write_at_an_older_replica_is_confirmed_by_its_value),
-          CASE(a_write_is_not_acknowledged_below_its_weakest_level),
-          CASE(before_version_5_a_write_in_doubt_is_not_repeated),
-          CASE(before_version_5_a_killed_replicas_write_is_confirmed_or_repeated),
-          CASE(before_version_5_a_replaced_write_is_not_repeated),
-          CASE(before_version_5_a_write_outlasts_a_slow_disk),
-          CASE(a_write_takes_one_forward),
-          CASE(a_second_copy_repeats_that_the_key_was_created),
-          CASE(a_write_that_died_with_its_replica_goes_to_another_at_once),
-          CASE(a_write_that_was_deleted_at_a_cut_off_replica_does_not_return),
-          CASE(a_read_of_cells_names_the_version_that_the_write_returned),
-          CASE(a_late_copy_meets_the_tombstone_or_is_refused),
-          CASE(a_stamp_is_refused_for_another_write_of_its_key),
-          CASE(a_write_follows_an_earlier_one_from_a_faster_clock),
-          CASE(a_deletion_that_finds_no_key_spares_a_concurrent_write),
-          CASE(a_write_that_a_killed_replica_may_hold_is_never_reported_as_refused),
-          CASE(a_node_that_stops_does_not_refuse_a_write_that_it_has_logged),
-          CASE(a_cancelled_request_sends_nothing_more))

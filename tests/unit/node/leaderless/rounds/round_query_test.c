@@ -190,9 +190,3 @@ TEST(a_set_of_a_client_that_only_used_strings_asks_nobody)
     EXPECT(groups_leaderless(loose_node(3)->groups, loose_shard())->machine.meta.list_count == 0);
     loose_close();
 }
-
-TEST_MAIN(CASE(a_causal_write_at_a_lagging_replica_fetches_its_clients_past),
-          CASE(a_quorum_write_covers_what_a_quorum_acknowledged_to_other_clients),
-          CASE(a_removal_in_a_partition_takes_effect_when_the_past_arrives),
-          CASE(what_others_add_meanwhile_survives_a_removal_in_a_partition),
-          CASE(a_set_of_a_client_that_only_used_strings_asks_nobody))

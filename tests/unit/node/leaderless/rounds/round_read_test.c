@@ -82,7 +82,3 @@ TEST(the_empty_key_is_absent_at_every_level_and_node)
     }
     loose_close();
 }
-
-TEST_MAIN(CASE(the_empty_key_is_absent_at_every_level_and_node),
-          CASE(a_token_that_names_a_lost_write_blocks_reads_only_until_its_node_is_removed),
-          CASE(a_value_that_a_merge_has_changed_has_another_version_and_the_same_on_all_replicas))

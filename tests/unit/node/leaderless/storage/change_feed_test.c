@@ -67,7 +67,3 @@ TEST(a_copy_that_has_restarted_is_another_source)
     EXPECT(page.source.node == 3 && !change_source_is_same(page.source, start.source));
     loose_close();
 }
-
-TEST_MAIN(CASE(who_was_told_of_a_write_reads_nothing_older_at_another_copy),
-          CASE(a_write_that_loses_is_no_change_and_one_that_comes_late_is),
-          CASE(a_copy_that_has_restarted_is_another_source))

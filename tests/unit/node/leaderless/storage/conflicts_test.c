@@ -78,7 +78,3 @@ TEST(a_set_over_a_counter_is_listed_and_one_that_wins_is_not)
     EXPECT(conflict->value_size == 7 && memcmp(conflict->value, "earlier", 7) == 0);
     loose_close();
 }
-
-TEST_MAIN(CASE(a_set_over_a_counter_is_listed_and_one_that_wins_is_not),
-          CASE(what_loses_against_a_write_it_did_not_know_of_is_remembered),
-          CASE(a_shard_with_a_set_lists_lost_strings_too_but_no_additions))

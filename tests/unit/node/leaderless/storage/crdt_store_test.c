@@ -96,8 +96,3 @@ TEST(what_was_deleted_is_not_brought_back_by_reading_the_log_again)
     EXPECT(loose_holds(3, LEVEL_ONE, "k", NULL));
     loose_close();
 }
-
-TEST_MAIN(CASE(each_side_of_a_partition_adds_to_a_set_and_afterwards_it_has_all),
-          CASE(of_each_field_the_later_write_stays_also_when_it_deletes_what_it_has_not_seen),
-          CASE(a_hash_hides_a_set_that_was_made_beside_it_and_del_takes_both),
-          CASE(what_was_deleted_is_not_brought_back_by_reading_the_log_again))

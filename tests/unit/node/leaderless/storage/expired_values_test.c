@@ -368,15 +368,3 @@ TEST(no_value_is_freed_before_cluster_version_5)
     EXPECT(stores_value(1, "k"));
     loose_close();
 }
-
-TEST_MAIN(CASE(an_expired_value_is_freed_and_a_later_write_on_another_replica_survives),
-          CASE(expired_values_are_freed_in_a_shard_with_a_set_too),
-          CASE(a_concurrent_increment_still_expires_with_a_value_that_was_freed),
-          CASE(a_reader_of_a_freed_value_depends_on_what_its_writer_had_seen),
-          CASE(empty_copies_do_not_block_deletions_between_full_replicas),
-          CASE(a_late_copy_does_not_hide_an_increment_that_followed_a_deletion),
-          CASE(a_late_copy_hides_no_increment_after_a_restart_of_its_writer),
-          CASE(a_late_repair_hides_no_increment_after_the_copy_has_left_the_log_of_its_writer),
-          CASE(a_late_copy_hides_no_increment_after_a_reshard),
-          CASE(a_copy_of_a_purged_string_neither_blocks_reads_nor_repeats_the_expiry),
-          CASE(no_value_is_freed_before_cluster_version_5))

@@ -383,17 +383,3 @@ TEST(the_latency_between_regions_does_not_slow_time_down)
         loose_close();
     }
 }
-
-TEST_MAIN(CASE(the_latency_between_regions_does_not_slow_time_down),
-          CASE(time_follows_all_clocks_forward_and_back_and_versions_grow),
-          CASE(a_key_that_has_expired_stays_gone_when_the_clocks_are_set_back),
-          CASE(one_wrong_clock_moves_nothing_also_when_its_node_starts_alone),
-          CASE(nodes_follow_one_that_has_stepped),
-          CASE(a_step_is_announced_until_all_nodes_have_followed),
-          CASE(a_step_is_announced_until_all_nodes_have_stored_it),
-          CASE(a_wall_clock_that_was_put_right_while_its_node_was_down_is_not_corrected_again),
-          CASE(a_step_is_still_announced_after_a_restart_alone),
-          CASE(nodes_follow_one_that_has_chosen_the_lead_of_a_majority_at_its_start),
-          CASE(a_lead_that_only_a_minority_has_logged_expires_no_key),
-          CASE(a_ceiling_from_one_wrong_clock_is_not_announced_with_the_lead_of_all),
-          CASE(a_node_that_is_ahead_of_the_only_peer_that_it_hears_waits_for_it))

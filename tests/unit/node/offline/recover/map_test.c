@@ -59,6 +59,3 @@ TEST(the_second_copy_of_a_leaderless_shard_is_drained)
     const struct cluster_shard shard = recover(CLUSTER_ENGINE_LEADERLESS);
     EXPECT(shard.replicas.count == 1 && cluster_members_have(&shard.abandoned, 4));
 }
-
-TEST_MAIN(CASE(a_raft_shard_goes_on_in_one_of_the_cells),
-          CASE(the_second_copy_of_a_leaderless_shard_is_drained))

@@ -293,11 +293,3 @@ TEST(a_missing_misplaced_or_unknown_entry_is_named)
     EXPECT(is_refused(2, (struct raft_entry){.hlc = 1}, "entry 2 of shard 0 is older"));
     EXPECT(is_refused(2, later, "entry 2 of shard 0 cannot be decoded"));
 }
-
-TEST_MAIN(CASE(a_transaction_is_whole_wherever_the_logs_end),
-          CASE(a_transaction_is_whole_whichever_clock_is_ahead),
-          CASE(a_moving_key_is_in_one_shard_wherever_the_logs_end),
-          CASE(a_cancelled_reshard_takes_no_keys_away),
-          CASE(writes_under_a_clock_that_was_ahead_count_from_its_rewind),
-          CASE(spilled_entries_of_any_size_come_back_and_leave_no_rows),
-          CASE(a_missing_misplaced_or_unknown_entry_is_named))

@@ -179,8 +179,3 @@ TEST(a_short_entry_does_not_wait_for_the_long_entry_of_another_shard)
     EXPECT(short_entries_overtake(0));
     EXPECT(short_entries_overtake(LIMIT));
 }
-
-TEST_MAIN(CASE(a_short_entry_does_not_wait_for_the_long_entry_of_another_shard),
-          CASE(a_long_entry_keeps_its_grant_until_it_gets_the_fiber),
-          CASE(it_keeps_the_grant_on_a_full_disk_while_the_suspended_entry_runs),
-          CASE(it_lends_the_grant_to_a_compaction_that_waits_for_memory))

@@ -134,13 +134,3 @@ TEST(there_is_room_for_sixteen_members)
     }
     EXPECT(checksum_compare_add(&comparison, REPLICAS_MAX + 1, 8) == NULL);
 }
-
-TEST_MAIN(CASE(a_majority_decides_and_the_odd_one_out_is_wrong),
-          CASE(half_of_the_voters_is_no_majority),
-          CASE(two_that_differ_are_both_under_suspicion),
-          CASE(results_of_nodes_that_do_not_vote_count_for_nothing),
-          CASE(the_first_result_of_a_node_counts),
-          CASE(results_of_different_entries_never_mix),
-          CASE(all_members_with_the_same_are_unanimous),
-          CASE(while_members_change_both_halves_must_agree),
-          CASE(there_is_room_for_sixteen_members))

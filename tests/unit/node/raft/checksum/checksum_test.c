@@ -377,18 +377,3 @@ TEST(reports_of_other_entries_change_nothing)
     EXPECT(sums(&world).divergences == 0);
     world_close(&world);
 }
-
-TEST_MAIN(CASE(an_idle_cluster_proposes_nothing),
-          CASE(after_writes_one_round_is_made_and_then_there_is_quiet),
-          CASE(a_round_takes_as_many_steps_as_there_is_data),
-          CASE(a_changed_value_of_a_follower_is_found),
-          CASE(a_changed_value_of_the_leader_is_found),
-          CASE(of_two_replicas_nobody_can_tell_which_one_is_wrong),
-          CASE(one_node_has_nothing_to_compare_with),
-          CASE(sound_replicas_are_never_accused_on_a_bad_network_under_load),
-          CASE(a_new_leader_goes_on_where_the_last_one_was),
-          CASE(the_round_is_made_again_for_a_follower_that_was_away),
-          CASE(a_write_is_compared_without_waiting_for_the_backoff),
-          CASE(a_node_that_leads_again_compares_without_waiting_for_its_old_backoff),
-          CASE(a_result_without_an_answer_is_sent_again_and_given_up),
-          CASE(reports_of_other_entries_change_nothing))

@@ -600,21 +600,3 @@ TEST(a_leader_with_a_wrong_count_rarely_tries_to_hand_over_to_quarantined_follow
     EXPECT(world_leader(&scene.world) == scene.leader);
     world_close(&scene.world);
 }
-
-TEST_MAIN(CASE(a_leader_with_a_wrong_count_rarely_tries_to_hand_over_to_quarantined_followers),
-          CASE(wrong_counts_in_one_shard_do_not_lengthen_the_back_off_of_another),
-          CASE(a_follower_with_a_wrong_state_is_fenced_and_rebuilt_and_keeps_its_log),
-          CASE(a_leader_with_a_wrong_state_hands_over_and_is_rebuilt),
-          CASE(a_leader_with_a_wrong_state_steps_down_when_nobody_takes_over),
-          CASE(a_fenced_replica_answers_no_local_read_and_passes_others_on),
-          CASE(reads_and_counts_that_wait_at_a_leader_go_to_the_next_one),
-          CASE(a_fenced_replica_votes_and_acknowledges_and_never_leads),
-          CASE(the_fence_survives_a_crash_and_an_engine_that_has_lost_its_last_batches),
-          CASE(a_crash_at_any_stage_of_rebuilding_does_no_harm),
-          CASE(nothing_is_replaced_before_the_fence_is_durable),
-          CASE(entries_go_on_while_the_state_is_replaced),
-          CASE(an_idle_group_is_healed_too),
-          CASE(a_replica_far_behind_is_healed_by_the_snapshot_that_it_needs_anyway),
-          CASE(a_state_that_is_wrong_again_and_again_stops_the_node),
-          CASE(while_another_group_has_the_stream_a_fenced_replica_waits),
-          CASE(requests_for_a_state_that_cannot_be_met_are_ignored))

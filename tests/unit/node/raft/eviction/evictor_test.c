@@ -235,17 +235,3 @@ TEST(the_copies_of_a_reshard_evict_nothing_and_its_new_shards_evict)
     EXPECT(cache_settles_at(&cache, 400 * KIB));
     world_close(&cache.world);
 }
-
-TEST_MAIN(CASE(every_policy_keeps_a_keyspace_within_a_tenth_of_its_quota),
-          CASE(nodes_without_a_replica_know_the_size_and_every_evicted_key),
-          CASE(a_node_that_cannot_hear_a_leader_learns_the_size_from_its_followers),
-          CASE(one_shard_or_one_value_may_take_most_of_the_quota),
-          CASE(shards_that_nobody_uses_give_way_to_one_that_is_written),
-          CASE(hot_keys_stay_when_each_shard_has_only_a_few_keys),
-          CASE(many_small_hot_keys_stay_beside_a_few_large_cold_ones),
-          CASE(shards_without_a_ttl_leave_a_volatile_policy_to_the_others),
-          CASE(a_quota_of_few_keys_loses_one_key_for_each_new_one),
-          CASE(expired_keys_are_removed_before_a_live_key_is_evicted),
-          CASE(a_lower_quota_is_reached_without_going_far_below_it),
-          CASE(a_new_leader_goes_on_evicting_and_a_restarted_node_learns_the_size),
-          CASE(the_copies_of_a_reshard_evict_nothing_and_its_new_shards_evict))

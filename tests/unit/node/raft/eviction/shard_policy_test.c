@@ -124,8 +124,3 @@ TEST(a_new_leader_with_an_old_map_does_not_bring_a_removed_policy_back)
     EXPECT(all_shards_have(EVICTION_NONE));
     world_close(&cache.world);
 }
-
-TEST_MAIN(CASE(idle_shards_follow_each_change_of_the_policy_with_one_entry),
-          CASE(reads_of_a_full_keyspace_add_no_entry),
-          CASE(nothing_is_evicted_after_the_policy_is_removed),
-          CASE(a_new_leader_with_an_old_map_does_not_bring_a_removed_policy_back))

@@ -94,6 +94,3 @@ TEST(unknown_flags_and_sizes_that_could_overflow_a_sum_are_malformed)
         }
     }
 }
-
-TEST_MAIN(CASE(a_message_is_read_as_it_was_written_and_no_shorter_one_is),
-          CASE(unknown_flags_and_sizes_that_could_overflow_a_sum_are_malformed))

@@ -102,6 +102,3 @@ TEST(an_existing_cache_counts_moved_bytes_only_once_the_upgrade_is_finalized)
     EXPECT(cache_says(&cache, 1, "FLUSHDB", "OK") && count_shards_that_count_moves() == 1);
     world_close(&cache.world);
 }
-
-TEST_MAIN(CASE(restarts_of_all_nodes_during_reshards_evict_nothing),
-          CASE(an_existing_cache_counts_moved_bytes_only_once_the_upgrade_is_finalized))

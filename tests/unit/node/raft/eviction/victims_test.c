@@ -74,7 +74,3 @@ TEST(maxmemory_limits_the_records_and_the_quota_still_holds)
 {
     EXPECT(memory_under(256 * KIB) < memory_under(0) * 3 / 4);
 }
-
-TEST_MAIN(CASE(maxmemory_limits_the_records_and_the_quota_still_holds),
-          CASE(only_the_leader_spends_memory_and_it_is_freed_with_the_policy),
-          CASE(a_report_of_reads_that_is_cut_or_names_another_group_changes_nothing))

@@ -241,15 +241,3 @@ TEST(a_hold_of_expiry_evicts_nothing_and_gives_oom_until_it_ends)
     EXPECT(cache_live_bytes(&cache) <= 50 * KIB && cache_says(&cache, 2, "SET other 1", "OK"));
     world_close(&cache.world);
 }
-
-TEST_MAIN(CASE(writers_with_more_than_the_quota_in_flight_are_slowed),
-          CASE(slowed_writes_of_a_connection_keep_their_order_at_every_node),
-          CASE(large_writes_that_wait_are_not_all_forwarded_again_and_again),
-          CASE(small_writes_do_not_starve_a_large_one),
-          CASE(writes_go_on_while_a_large_excess_is_evicted),
-          CASE(commands_that_add_more_than_their_size_are_slowed_too),
-          CASE(without_victims_writes_get_oom_and_reads_and_deletions_go_on),
-          CASE(a_hash_that_expires_only_by_its_fields_does_not_prevent_oom),
-          CASE(waiting_writes_leave_room_for_the_requests_of_other_keyspaces),
-          CASE(a_write_behind_a_deletion_of_its_connection_finds_the_room),
-          CASE(a_hold_of_expiry_evicts_nothing_and_gives_oom_until_it_ends))

@@ -26,5 +26,3 @@ TEST(the_oldest_changes_give_way)
         EXPECT(role_history_at(&history, i)->term == i + 4);
     }
 }
-
-TEST_MAIN(CASE(a_state_that_is_noted_twice_keeps_its_first_time), CASE(the_oldest_changes_give_way))

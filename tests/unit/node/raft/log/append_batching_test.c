@@ -247,10 +247,3 @@ TEST(a_spare_peer_waits_four_times_as_long_while_any_shard_commits)
     }
     close_scene(&scene);
 }
-
-TEST_MAIN(CASE(entries_of_all_shards_wait_for_an_acknowledgement_and_then_share_one_sync),
-          CASE(an_idle_shard_waits_while_the_peer_syncs_for_another_but_only_for_linger_ms),
-          CASE(a_commit_index_leaves_with_the_entries_of_another_shard_or_after_linger_ms),
-          CASE(the_commit_of_a_lone_write_is_announced_at_once),
-          CASE(a_spare_peer_takes_over_when_the_fast_one_falls_silent),
-          CASE(a_spare_peer_waits_four_times_as_long_while_any_shard_commits))

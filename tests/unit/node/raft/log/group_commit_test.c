@@ -159,10 +159,3 @@ TEST(a_leader_without_followers_holds_nothing)
     caller_close(&caller);
     world_close(&world);
 }
-
-TEST_MAIN(CASE(an_append_waits_while_each_turn_brings_writes_and_never_sleeps),
-          CASE(a_steady_stream_of_writes_does_not_hold_it_for_long),
-          CASE(a_lone_client_does_not_wait),
-          CASE(answers_to_forwarded_writes_hold_the_log_while_more_writes_are_forwarded),
-          CASE(answers_to_forwarded_reads_hold_nothing),
-          CASE(a_leader_without_followers_holds_nothing))

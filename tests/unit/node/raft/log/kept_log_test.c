@@ -185,8 +185,3 @@ TEST(before_cluster_version_7_the_log_is_kept_without_a_file)
     EXPECT(read_log() == committed && !has_file());
     world_close(&world);
 }
-
-TEST_MAIN(CASE(a_replica_that_returns_twice_keeps_its_first_log_through_restarts),
-          CASE(a_snapshot_leaves_the_entries_before_it_to_the_archive),
-          CASE(retiring_the_archive_frees_the_kept_log_and_removes_its_file),
-          CASE(before_cluster_version_7_the_log_is_kept_without_a_file))

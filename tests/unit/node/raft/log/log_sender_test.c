@@ -275,15 +275,3 @@ TEST(a_stalled_snapshot_keeps_its_log_until_the_reserve_is_near_and_never_stops_
     EXPECT(node_disk_status(leader->groups).level == DISK_OK);
     world_close(&world);
 }
-
-TEST_MAIN(CASE(a_follower_gets_what_it_missed_once_and_the_disk_is_then_given_back),
-          CASE(a_former_follower_serves_the_log_after_its_own_restart),
-          CASE(a_log_that_cannot_be_read_is_replaced_by_a_snapshot),
-          CASE(a_read_error_that_passes_costs_no_snapshot),
-          CASE(the_retained_log_counts_as_space_for_an_incoming_snapshot),
-          CASE(a_snapshot_ends_when_the_log_after_it_is_lost),
-          CASE(a_snapshot_ends_when_no_log_is_retained_any_more),
-          CASE(a_failed_offer_leaves_the_log_that_another_sender_needs),
-          CASE(the_retained_log_is_deleted_gradually_unless_the_disk_needs_its_space),
-          CASE(the_log_for_an_absent_member_follows_the_data_and_the_free_space),
-          CASE(a_stalled_snapshot_keeps_its_log_until_the_reserve_is_near_and_never_stops_writes))

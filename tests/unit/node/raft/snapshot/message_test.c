@@ -107,7 +107,3 @@ TEST(a_row_outside_of_its_group_or_with_too_long_a_key_is_refused)
     EXPECT(!is_row(0, SPACE_META) && !is_row(1, SPACE_END) &&
            !is_row(STORAGE_KEY_MAX - 3, SPACE_KEY));
 }
-
-TEST_MAIN(CASE(a_chunk_reads_back_and_is_refused_when_it_is_cut_off),
-          CASE(a_reply_is_accepted_only_with_known_codes_and_ordered_positions),
-          CASE(a_row_outside_of_its_group_or_with_too_long_a_key_is_refused))

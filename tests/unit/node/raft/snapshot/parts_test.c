@@ -50,5 +50,3 @@ TEST(a_list_is_read_back_only_whole_and_rewinds_to_each_part)
         EXPECT(survives(&prng));
     }
 }
-
-TEST_MAIN(CASE(a_list_is_read_back_only_whole_and_rewinds_to_each_part))

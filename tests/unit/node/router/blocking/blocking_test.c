@@ -570,27 +570,3 @@ TEST(a_reader_with_claim_wakes_when_an_entry_is_released_or_has_become_idle)
         close_all();
     }
 }
-
-TEST_MAIN(CASE(a_direct_reply_does_not_overtake_a_relayed_entry),
-          CASE(a_relayed_reply_does_not_overtake_a_direct_entry),
-          CASE(a_reader_gets_a_trimmed_entry_although_a_change_of_path_ends_its_session),
-          CASE(a_reader_gets_a_trimmed_entry_that_was_uncommitted_when_its_session_ended),
-          CASE(waiters_on_any_node_are_served_in_order_of_arrival),
-          CASE(ten_thousand_idle_waiters_write_nothing_and_share_one_ping),
-          CASE(waiters_keep_their_order_through_an_election),
-          CASE(a_waiter_that_is_gone_takes_nothing),
-          CASE(an_element_in_flight_survives_the_timeout_an_unblock_and_the_leader),
-          CASE(a_timeout_is_not_answered_by_a_deposed_leader),
-          CASE(another_type_fails_a_new_command_and_wakes_no_waiter),
-          CASE(moves_and_counted_pops_wait),
-          CASE(all_readers_of_a_stream_get_an_entry_and_one_of_each_group),
-          CASE(a_reader_gets_an_entry_that_is_deleted_before_it_reaches_its_new_shard_or_leader),
-          CASE(a_reader_gets_no_entry_that_was_kept_for_an_earlier_process_of_its_node),
-          CASE(a_memory_budget_limits_the_entries_that_are_kept_for_moving_readers),
-          CASE(a_reader_gets_the_first_entry_although_later_ones_have_replaced_it),
-          CASE(a_reader_gets_a_deleted_entry_although_large_reads_wait_for_memory),
-          CASE(a_reader_gets_all_its_streams_if_only_older_entries_were_trimmed),
-          CASE(an_error_that_ends_a_wait_halts_a_strict_pipeline),
-          CASE(waiters_follow_their_keys_through_reshards),
-          CASE(a_message_that_is_read_is_written_back_as_the_same_bytes),
-          CASE(a_reader_with_claim_wakes_when_an_entry_is_released_or_has_become_idle))

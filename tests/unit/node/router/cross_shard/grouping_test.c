@@ -238,14 +238,3 @@ TEST(a_node_that_stops_refuses_each_member_once)
     }
     close_all();
 }
-
-TEST_MAIN(CASE(a_shard_that_is_down_fails_only_the_members_that_need_it),
-          CASE(a_key_that_stays_locked_does_not_fail_unrelated_members),
-          CASE(members_with_a_common_key_wait_for_it_as_one),
-          CASE(a_halted_pipeline_runs_nothing_behind_its_failure),
-          CASE(a_refused_member_stops_its_followers_only_under_strict),
-          CASE(a_blocked_reader_gets_an_entry_that_a_later_member_removes),
-          CASE(a_reader_of_two_shards_is_blocked_only_when_both_know_it),
-          CASE(removing_older_entries_of_a_stream_keeps_a_group_together),
-          CASE(a_cancelled_member_has_no_effect_and_its_follower_goes_on),
-          CASE(a_node_that_stops_refuses_each_member_once))

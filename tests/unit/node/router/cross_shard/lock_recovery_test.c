@@ -193,6 +193,3 @@ TEST(undeliverable_decisions_do_not_starve_the_others)
     EXPECT(scene.delivered_bytes == MIB + MEDIUM + SMALL && scene.open_bytes_max == MIB);
     scene_close(&scene);
 }
-
-TEST_MAIN(CASE(a_large_delivery_is_in_flight_only_once),
-          CASE(undeliverable_decisions_do_not_starve_the_others))

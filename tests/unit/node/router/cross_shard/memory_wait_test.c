@@ -91,7 +91,3 @@ TEST(a_transaction_that_never_gets_memory_is_refused_and_releases_its_keys)
     EXPECT(ledger->claim_count == 0 && node_says(&world, 1, "INCR a", "1"));
     world_close(&world);
 }
-
-TEST_MAIN(
-    CASE(a_transaction_gets_memory_although_its_claim_lapses_during_each_renewal_of_its_locks),
-    CASE(a_transaction_that_never_gets_memory_is_refused_and_releases_its_keys))

@@ -83,7 +83,3 @@ TEST(a_write_across_shards_gives_up_on_a_pause_of_three_timeouts)
     EXPECT(node_says(&world, 1, "MGET a b", "0 0"));
     world_close(&world);
 }
-
-TEST_MAIN(CASE(a_paused_write_is_not_logged_until_the_pause_ends),
-          CASE(writes_within_and_across_shards_outlast_the_pause_of_a_lost_node),
-          CASE(a_write_across_shards_gives_up_on_a_pause_of_three_timeouts))

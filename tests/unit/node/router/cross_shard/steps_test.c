@@ -400,18 +400,3 @@ TEST(a_blocked_pop_takes_its_first_key_although_that_shard_commits_last)
     }
     world_close(&world);
 }
-
-TEST_MAIN(CASE(a_pipeline_on_a_key_that_transactions_keep_locked_queues_once_and_keeps_its_order),
-          CASE(a_long_queue_on_slow_links_costs_no_errors_and_no_more_entries),
-          CASE(transactions_that_only_read_a_key_do_not_wait_and_can_still_write_it),
-          CASE(a_request_that_runs_out_of_time_behind_a_lock_is_told_of_contention),
-          CASE(a_blocked_pop_takes_its_first_key_although_that_shard_commits_last),
-          CASE(a_transaction_that_works_in_one_shard_keeps_its_locks_in_the_other),
-          CASE(a_script_that_finds_too_many_keys_one_by_one_is_told_so),
-          CASE(a_long_wait_for_a_lock_takes_few_log_entries),
-          CASE(a_script_that_lists_keys_waits_for_the_end_of_a_reshard),
-          CASE(a_pause_that_cannot_reach_one_shard_releases_the_other),
-          CASE(a_command_that_queues_in_one_shard_does_not_count_as_crossing),
-          CASE(a_hot_key_is_free_of_locks_soon_after_one_stall),
-          CASE(a_write_gets_its_turn_among_scripts_that_lock_whole_shards),
-          CASE(commands_get_their_turn_on_a_key_that_transactions_keep_locked))

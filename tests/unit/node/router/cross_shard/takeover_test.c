@@ -33,6 +33,3 @@ TEST(commands_queue_singly_while_a_stall_lasts)
 {
     EXPECT(admitted_after(true) == 1);
 }
-
-TEST_MAIN(CASE(commands_queue_together_for_a_key_in_constant_use),
-          CASE(commands_queue_singly_while_a_stall_lasts))

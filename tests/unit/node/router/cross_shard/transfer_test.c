@@ -97,6 +97,3 @@ TEST(parts_stay_small_on_a_narrow_link)
     EXPECT(largest_size < 600000);
     world_close(&world);
 }
-
-TEST_MAIN(CASE(parts_grow_when_steps_are_slow_whatever_their_size),
-          CASE(parts_stay_small_on_a_narrow_link))

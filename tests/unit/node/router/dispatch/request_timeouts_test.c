@@ -183,9 +183,3 @@ TEST(a_leader_that_dies_while_it_builds_replies_delays_reads_no_longer_than_an_i
         EXPECT(read_time_after_death(SIGN_PIECE, is_silent) <= idle_ms + 50);
     }
 }
-
-TEST_MAIN(CASE(transactions_and_their_pipelines_wait_for_a_long_script_at_any_step),
-          CASE(a_caller_with_its_own_timeout_is_told_of_the_script),
-          CASE(a_busy_node_still_reports_a_shard_without_a_majority_as_down),
-          CASE(a_read_is_not_repeated_while_its_leader_builds_replies),
-          CASE(a_leader_that_dies_while_it_builds_replies_delays_reads_no_longer_than_an_idle_one))

@@ -114,8 +114,3 @@ TEST(nodes_that_restart_without_leases_wait_for_the_one_that_is_out)
     EXPECT(raft_at(other)->configuration.lease_ms == 0);
     world_close(&world);
 }
-
-TEST_MAIN(CASE(steady_reads_are_all_answered_at_once_for_few_entries),
-          CASE(rare_reads_renew_nothing),
-          CASE(a_read_waits_for_a_write_that_only_others_have_applied),
-          CASE(nodes_that_restart_without_leases_wait_for_the_one_that_is_out))

@@ -43,6 +43,3 @@ TEST(a_local_read_that_is_too_old_takes_one_so_that_the_next_is_local)
     caller_close(&caller);
     world_close(&world);
 }
-
-TEST_MAIN(CASE(a_linearizable_read_needs_none_and_lets_the_group_sleep),
-          CASE(a_local_read_that_is_too_old_takes_one_so_that_the_next_is_local))

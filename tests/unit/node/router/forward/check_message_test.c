@@ -77,6 +77,3 @@ TEST(an_answer_about_outcomes_reads_back_without_its_forgotten_rows)
         buf_deinit(&encoded);
     }
 }
-
-TEST_MAIN(CASE(a_list_of_pending_ids_reads_back_with_exactly_its_ids),
-          CASE(an_answer_about_outcomes_reads_back_without_its_forgotten_rows))

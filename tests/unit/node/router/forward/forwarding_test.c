@@ -436,18 +436,3 @@ TEST(the_leader_does_not_answer_in_place_of_an_inspected_replica)
     heap_free(tap.copy);
     world_close(&world);
 }
-
-TEST_MAIN(CASE(the_leader_does_not_answer_in_place_of_an_inspected_replica),
-          CASE(a_follower_answers_what_the_leader_did),
-          CASE(a_repeated_forward_is_executed_once),
-          CASE(a_forward_to_an_earlier_incarnation_is_refused),
-          CASE(a_forward_from_an_earlier_incarnation_is_refused),
-          CASE(a_forward_that_meets_no_leader_is_tried_again_and_done_once),
-          CASE(a_node_that_leads_no_more_does_not_pass_a_forward_on),
-          CASE(a_message_of_another_cluster_is_ignored),
-          CASE(a_late_copy_of_retry_changes_nothing),
-          CASE(a_reply_of_unknown_status_is_not_taken_for_not_done),
-          CASE(a_refusal_by_the_leader_is_passed_on_at_once),
-          CASE(a_second_try_that_is_refused_does_not_make_the_first_undone),
-          CASE(a_node_that_stops_does_not_say_nothing_was_done_of_what_is_in_doubt),
-          CASE(a_reply_arrives_whole_whether_or_not_it_fits_a_frame))

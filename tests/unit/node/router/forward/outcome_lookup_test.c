@@ -358,15 +358,3 @@ TEST(remembered_replies_are_bounded_in_size_and_age)
     caller_close(&caller);
     world_close(&world);
 }
-
-TEST_MAIN(CASE(a_pipeline_survives_a_leader_that_dies_or_falls_silent),
-          CASE(a_broken_connection_to_a_leader_that_stays_loses_no_reply),
-          CASE(a_delayed_write_cannot_land_after_it_was_found_absent),
-          CASE(a_deposed_leader_repeats_the_writes_that_only_it_had),
-          CASE(a_leader_that_cannot_tell_says_so_and_nothing_is_repeated),
-          CASE(a_replica_that_has_only_an_earlier_attempt_does_not_make_a_write_run_twice),
-          CASE(the_former_replicas_of_a_removed_shard_tell_what_became_of_a_write),
-          CASE(a_write_is_resolved_after_all_replicas_of_its_time_have_moved_away),
-          CASE(without_a_leader_the_outcome_is_unknown_at_the_deadline),
-          CASE(a_read_at_a_node_without_a_replica_outlasts_a_silent_leader),
-          CASE(remembered_replies_are_bounded_in_size_and_age))

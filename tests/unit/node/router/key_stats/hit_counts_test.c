@@ -115,8 +115,3 @@ TEST(a_report_counts_only_if_it_has_whole_rows)
     }
     world_close(&world);
 }
-
-TEST_MAIN(CASE(each_read_counts_once_on_every_node_and_an_idle_node_sends_nothing),
-          CASE(no_report_is_sent_before_cluster_version_7),
-          CASE(dropped_keyspaces_leave_room_for_new_ones),
-          CASE(a_report_counts_only_if_it_has_whole_rows))

@@ -64,7 +64,3 @@ TEST(long_keys_take_bounded_memory_and_the_frequent_one_stays)
     EXPECT(ranking.count <= SKETCH_KEY_BYTES_MAX / sizeof name && ranking.keys[0].amount == 500);
     key_sketch_deinit(&sketch);
 }
-
-TEST_MAIN(CASE(long_keys_take_bounded_memory_and_the_frequent_one_stays),
-          CASE(a_key_with_one_percent_of_a_stream_comes_first_and_is_not_overcounted),
-          CASE(keyspaces_are_counted_apart_and_a_count_lasts_into_the_next_period_only))

@@ -570,25 +570,3 @@ TEST(a_large_entry_does_not_queue_behind_the_long_entry_of_another_shard)
     caller_close(&caller);
     world_close(&world);
 }
-
-TEST_MAIN(CASE(a_long_read_sees_its_first_state_while_the_key_is_read_changed_and_flushed),
-          CASE(a_queued_long_read_takes_its_snapshot_when_it_starts),
-          CASE(a_long_read_sees_no_older_state_than_the_queued_script_before_it_in_its_pipeline),
-          CASE(a_forwarded_read_sees_no_older_state_than_the_queued_read_before_it),
-          CASE(a_reply_in_pieces_shows_no_older_state_than_the_queued_read_before_it),
-          CASE(a_forwarded_long_read_delays_no_pipeline_of_another_connection),
-          CASE(queued_long_reads_are_rerouted_by_a_reshard),
-          CASE(a_queued_long_read_waits_for_a_lock_that_was_taken_meanwhile),
-          CASE(a_read_is_not_attached_while_snapshots_fill_the_memory),
-          CASE(a_script_that_is_suspended_within_keys_sees_no_later_write),
-          CASE(a_long_read_ends_at_a_node_that_has_lost_its_peers),
-          CASE(a_long_local_read_is_repeated_when_a_snapshot_replaces_its_replica),
-          CASE(a_forwarded_long_read_is_repeated_when_its_leader_dies),
-          CASE(a_cancelled_long_read_is_freed_in_the_next_turn),
-          CASE(long_reads_of_a_pipeline_keep_their_places_at_the_leader_and_at_a_follower),
-          CASE(a_long_read_that_has_waited_for_memory_gives_up_its_old_snapshot),
-          CASE(a_long_read_expires_no_key_by_its_clock_from_before_a_rewind),
-          CASE(an_attached_read_keeps_its_place_although_it_has_waited_for_memory),
-          CASE(a_long_entry_is_suspended_on_every_replica_and_survives_its_leader),
-          CASE(an_interrupted_read_between_entries_commits_the_metadata_for_its_snapshot),
-          CASE(a_large_entry_does_not_queue_behind_the_long_entry_of_another_shard))

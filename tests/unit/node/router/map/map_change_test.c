@@ -228,15 +228,3 @@ TEST(before_the_cluster_is_known_there_is_no_map_to_change)
     EXPECT(says(&asked, "does not know its cluster yet"));
     world_close(&world);
 }
-
-TEST_MAIN(CASE(any_node_changes_the_map),
-          CASE(a_node_without_a_vote_changes_the_map),
-          CASE(a_repeated_command_changes_nothing_and_a_stale_one_is_told_so),
-          CASE(a_refusal_says_why),
-          CASE(without_a_majority_a_change_is_answered_in_time_and_surely_not_done),
-          CASE(a_change_in_the_log_of_a_leader_alone_is_in_doubt),
-          CASE(a_change_survives_its_leader),
-          CASE(a_cancelled_change_is_not_answered),
-          CASE(a_change_that_waits_is_answered_when_its_node_stops),
-          CASE(a_client_cannot_send_a_change),
-          CASE(before_the_cluster_is_known_there_is_no_map_to_change))

@@ -166,9 +166,3 @@ TEST(a_local_read_has_its_age_checked_again)
     answer_deinit(&answer);
     world_close(&disk.world);
 }
-
-TEST_MAIN(CASE(others_are_served_while_a_read_waits_and_it_sees_the_state_of_its_return),
-          CASE(a_waiting_read_ends_by_its_deadline_or_its_cancellation_or_with_the_node),
-          CASE(a_read_that_always_misses_or_whose_fetch_fails_is_done_in_the_loop),
-          CASE(a_confirmed_read_is_answered_though_its_node_leads_no_more),
-          CASE(a_local_read_has_its_age_checked_again))

@@ -294,14 +294,3 @@ TEST(remaining_times_are_by_the_leaders_clock_or_by_shard_time)
     EXPECT(read_at(&world, leader, OP_TTL, LEVEL_LOCAL).integer == 10000);
     world_close(&world);
 }
-
-TEST_MAIN(CASE(an_idle_leader_ticks_once_when_a_key_is_due),
-          CASE(nothing_due_means_no_tick),
-          CASE(ticks_come_at_most_ten_times_a_second),
-          CASE(a_tick_that_does_not_commit_is_not_proposed_again),
-          CASE(a_busy_shard_does_not_tick),
-          CASE(a_read_that_meets_a_due_key_waits_for_the_tick),
-          CASE(a_waiting_read_is_answered_when_an_earlier_entry_removes_the_due_key),
-          CASE(a_read_that_waits_for_a_tick_follows_the_leader),
-          CASE(what_one_leader_let_go_does_not_come_back_with_the_next),
-          CASE(remaining_times_are_by_the_leaders_clock_or_by_shard_time))

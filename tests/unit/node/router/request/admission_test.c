@@ -275,12 +275,3 @@ TEST(long_polls_are_limited_and_leave_room_for_commands)
     }
     world_close(&world);
 }
-
-TEST_MAIN(
-    CASE(below_the_reserve_only_writes_that_add_data_are_refused_also_in_transactions),
-    CASE(more_arguments_than_the_first_release_decodes_wait_for_the_upgrade),
-    CASE(a_stalled_engine_costs_no_term_and_later_writes_are_told_busy_instead_of_ending_in_doubt),
-    CASE(a_command_that_stalls_the_engine_with_its_own_result_keeps_its_time),
-    CASE(slow_requests_with_small_replies_take_several_turns),
-    CASE(reads_of_changes_keep_to_the_limit_on_bytes),
-    CASE(long_polls_are_limited_and_leave_room_for_commands))

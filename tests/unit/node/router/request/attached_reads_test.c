@@ -150,13 +150,3 @@ TEST(a_pipeline_that_halts_on_errors_sends_no_write_before_its_read_is_answered)
     EXPECT(state_of(&caller, 1) == REQUEST_HELD && state_of(&caller, 2) == REQUEST_HELD);
     EXPECT(ends_with_right_replies(&caller));
 }
-
-TEST_MAIN(CASE(a_pipeline_that_halts_on_errors_sends_no_write_before_its_read_is_answered),
-          CASE(at_the_leader_all_writes_are_proposed_at_once),
-          CASE(at_a_follower_all_writes_are_forwarded_at_once),
-          CASE(a_node_without_a_replica_waits_for_each_run),
-          CASE(the_leader_may_die_at_any_step),
-          CASE(a_deposed_leader_serves_no_old_value),
-          CASE(a_read_goes_by_the_time_of_its_write),
-          CASE(a_read_whose_place_is_lost_fails_instead_of_seeing_a_later_write),
-          CASE(a_write_with_a_request_id_waits_for_the_read_before_it))

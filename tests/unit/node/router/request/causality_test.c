@@ -169,9 +169,3 @@ TEST(after_a_reshard_a_replica_counts_when_a_leader_has_told_it_the_time)
     EXPECT(firm_holds(at, LEVEL_CAUSAL, "r", "1"));
     loose_close();
 }
-
-TEST_MAIN(CASE(a_follower_answers_alone_when_it_has_what_the_client_has_seen),
-          CASE(a_follower_that_lacks_what_the_client_has_seen_asks_its_leader),
-          CASE(a_value_brings_what_its_writer_had_seen_in_leaderless_keyspaces),
-          CASE(who_only_writes_to_raft_keyspaces_leaves_nothing_with_its_values),
-          CASE(after_a_reshard_a_replica_counts_when_a_leader_has_told_it_the_time))

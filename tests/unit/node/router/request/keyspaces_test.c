@@ -238,11 +238,3 @@ TEST(requests_for_what_is_not_there_are_refused_at_once)
     EXPECT(is_refused(&bench, (struct request){.op = OP_NOTHING}, "CLUSTERDOWN this node is not"));
     bench_close(&bench);
 }
-
-TEST_MAIN(CASE(every_key_has_a_group_of_its_keyspace_in_every_placement),
-          CASE(keys_of_one_point_are_in_one_group),
-          CASE(cursors_lead_through_all_groups_of_a_keyspace_and_no_other),
-          CASE(a_cursor_of_any_place_comes_back_as_that_place),
-          CASE(keyspaces_are_found_by_id_number_and_name),
-          CASE(a_node_that_has_its_map_but_has_not_started_shows_only_the_default_keyspace),
-          CASE(requests_for_what_is_not_there_are_refused_at_once))

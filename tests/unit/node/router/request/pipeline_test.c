@@ -577,22 +577,3 @@ TEST(under_full_order_each_part_of_a_request_to_all_shards_has_its_own_timeout)
     client_close(&client);
     world_close(&world);
 }
-
-TEST_MAIN(CASE(under_full_order_each_part_of_a_request_to_all_shards_has_its_own_timeout),
-          CASE(a_causal_read_without_a_token_sees_the_write_before_it),
-          CASE(under_full_order_a_write_waits_for_one_in_another_shard),
-          CASE(under_full_order_a_write_in_doubt_does_not_land_after_one_in_another_shard),
-          CASE(pipelined_writes_to_one_key_are_forwarded_without_waiting),
-          CASE(pipelined_writes_at_the_leader_enter_the_log_together),
-          CASE(pipelined_writes_with_request_ids_enter_the_log_together),
-          CASE(a_repeated_write_whose_id_was_refused_does_not_land_after_later_ones),
-          CASE(a_write_does_not_overtake_one_that_the_network_delays),
-          CASE(a_write_in_doubt_does_not_land_after_a_later_one),
-          CASE(a_write_in_doubt_does_not_land_when_its_leader_leads_again),
-          CASE(a_new_write_does_not_overtake_those_that_wait_for_a_leader),
-          CASE(pipelined_reads_never_go_back_in_time),
-          CASE(order_holds_on_a_network_that_reorders_at_nodes_without_a_replica),
-          CASE(before_the_upgrade_is_finalized_one_write_is_forwarded_at_a_time),
-          CASE(a_halted_pipeline_does_nothing_until_it_is_resumed),
-          CASE(a_strict_pipeline_halts_at_a_refusal_by_the_leader_but_not_at_a_stored_error),
-          CASE(a_cancelled_request_lets_the_next_one_go))

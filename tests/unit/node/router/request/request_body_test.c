@@ -46,5 +46,3 @@ TEST(a_read_keeps_its_arguments_at_the_leader_and_when_it_is_forwarded)
     }
     world_close(&world);
 }
-
-TEST_MAIN(CASE(a_read_keeps_its_arguments_at_the_leader_and_when_it_is_forwarded))

@@ -32,6 +32,3 @@ TEST(a_write_that_was_sent_is_not_sent_again_or_ended_without_being_unlinked)
     EXPECT((reachable(REQUEST_FORWARDED, REQUEST_SUBMITTED) & guarded) == 1U << REQUEST_FORWARDED);
     EXPECT((reachable(REQUEST_PROPOSED, REQUEST_SUBMITTED) & guarded) == 1U << REQUEST_PROPOSED);
 }
-
-TEST_MAIN(CASE(every_state_can_be_reached_and_can_end),
-          CASE(a_write_that_was_sent_is_not_sent_again_or_ended_without_being_unlinked))

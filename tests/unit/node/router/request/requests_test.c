@@ -709,24 +709,3 @@ TEST(replies_past_their_limit_are_delivered_before_more_entries_are_applied)
     heap_free(big);
     world_close(&world);
 }
-
-TEST_MAIN(CASE(before_the_cluster_has_formed_a_request_waits_until_its_deadline),
-          CASE(without_a_leader_nothing_was_done),
-          CASE(a_proposed_write_is_in_doubt_at_its_deadline_and_names_its_entry),
-          CASE(a_read_whose_leader_is_alone_is_answered_at_its_deadline),
-          CASE(a_confirmed_read_that_waits_for_the_state_is_answered_at_its_deadline),
-          CASE(a_forwarded_write_is_in_doubt_at_its_deadline_and_a_read_is_not),
-          CASE(a_write_whose_entry_was_replaced_is_done_under_the_next_leader),
-          CASE(the_node_takes_as_many_requests_as_it_may_and_not_one_more),
-          CASE(the_node_takes_as_many_bytes_of_requests_as_it_may_or_one_request),
-          CASE(one_large_request_and_small_ones_do_not_refuse_each_other),
-          CASE(messages_that_wait_for_the_log_device_are_bounded),
-          CASE(a_leader_takes_no_more_uncommitted_bytes_than_the_limit),
-          CASE(dbsize_counts_in_slices_what_there_was_when_it_began),
-          CASE(a_follower_that_hears_its_leader_is_fresh_though_nothing_is_written),
-          CASE(a_follower_is_fresh_under_load),
-          CASE(a_leader_that_has_committed_nothing_yet_is_as_old_as_what_it_heard),
-          CASE(done_may_submit_the_same_request_and_cancel_others),
-          CASE(a_long_backlog_is_applied_over_several_turns),
-          CASE(a_write_that_was_committed_but_not_applied_is_in_doubt_when_the_node_stops),
-          CASE(replies_past_their_limit_are_delivered_before_more_entries_are_applied))

@@ -99,6 +99,3 @@ TEST(a_snapshot_ends_with_its_time_or_its_node)
     scan_snapshot_free(second);
     world_close(&world);
 }
-
-TEST_MAIN(CASE(a_follower_that_lags_gives_no_older_state_than_the_level_allows),
-          CASE(a_snapshot_ends_with_its_time_or_its_node))

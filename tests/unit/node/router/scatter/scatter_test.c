@@ -416,19 +416,3 @@ TEST(a_node_that_stops_answers_what_is_scattered)
     answer_deinit(&answers[1]);
     bench_close(&bench);
 }
-
-TEST_MAIN(CASE(the_letters_are_in_several_groups),
-          CASE(values_come_back_in_the_order_of_the_keys),
-          CASE(later_values_of_a_repeated_key_win),
-          CASE(counts_are_sums_over_the_groups),
-          CASE(a_scan_meets_every_key_of_every_group_once),
-          CASE(a_scan_walks_through_groups_without_keys_in_one_call),
-          CASE(a_second_try_with_an_id_does_no_part_twice),
-          CASE(a_write_that_is_done_in_part_says_why_the_rest_is_not),
-          CASE(when_no_part_can_be_done_nothing_is_done_and_the_answer_says_so),
-          CASE(a_write_that_is_done_in_part_says_which_keys_are_in_doubt),
-          CASE(a_cancelled_request_is_not_answered_and_nothing_is_left_of_it),
-          CASE(where_there_is_no_room_for_all_parts_none_is_begun),
-          CASE(local_reads_of_several_groups_are_answered_at_once),
-          CASE(before_the_cluster_has_formed_nothing_is_done),
-          CASE(a_node_that_stops_answers_what_is_scattered))

@@ -404,18 +404,3 @@ TEST(a_script_that_meets_damaged_data_runs_at_the_next_leader)
     pipeline_deinit(&pipeline);
     world_close(&world);
 }
-
-TEST_MAIN(
-    CASE(a_script_that_meets_damaged_data_runs_at_the_next_leader),
-    CASE(a_leader_fetches_the_text_of_a_hash_and_keeps_the_order_of_the_connection),
-    CASE(a_leader_whose_replica_of_the_registry_is_behind_asks_the_leader_of_the_registry),
-    CASE(a_read_only_script_waits_for_its_text),
-    CASE(a_call_that_is_under_way_finds_the_library_that_was_replaced),
-    CASE(a_hash_that_was_dropped_or_flushed_is_refused_until_its_script_is_loaded_again),
-    CASE(scripts_and_plain_writes_enter_the_log_together_and_none_is_answered_before_its_commit),
-    CASE(a_speculation_stays_right_while_the_real_state_catches_up_behind_it),
-    CASE(long_scripts_take_turns_and_keep_the_order_of_their_connection),
-    CASE(a_deposed_leader_runs_its_script_again_on_the_state_of_the_next_one),
-    CASE(a_request_id_makes_a_script_take_effect_once),
-    CASE(a_read_only_script_cannot_publish),
-    CASE(watch_notices_a_key_that_came_and_went_whether_that_is_applied_or_pending))

@@ -176,10 +176,3 @@ TEST(half_of_the_lost_and_doubled_updates_of_mixed_keys_are_caught)
     EXPECT(steps_lost >= 45);
     EXPECT(steps_doubled >= 45);
 }
-
-TEST_MAIN(CASE(registers_are_judged_as_by_the_search_alone),
-          CASE(counters_and_appends_are_judged_as_by_the_search_alone),
-          CASE(clean_histories_of_each_kind_raise_no_alarm),
-          CASE(every_stale_read_is_caught),
-          CASE(every_lost_or_doubled_element_is_caught),
-          CASE(half_of_the_lost_and_doubled_updates_of_mixed_keys_are_caught))

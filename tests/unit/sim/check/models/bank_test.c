@@ -193,13 +193,3 @@ TEST(the_list_has_each_change_once_in_its_place)
     EXPECT(list_says("1,2,9", "never asked"));
     EXPECT(list_says("1,4,2", "another number"));
 }
-
-TEST_MAIN(CASE(books_that_add_up_are_believed),
-          CASE(a_number_taken_twice_is_a_lost_change),
-          CASE(numbers_go_up_in_real_time),
-          CASE(a_fresh_read_is_no_older_than_what_was_seen),
-          CASE(a_number_nobody_asked_for_cannot_be),
-          CASE(balances_add_up_to_0_and_belong_to_their_number),
-          CASE(nil_needs_somebody_who_changed_the_line),
-          CASE(the_last_number_counts_what_was_acknowledged),
-          CASE(the_list_has_each_change_once_in_its_place))

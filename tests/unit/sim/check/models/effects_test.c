@@ -59,6 +59,3 @@ TEST(only_a_pop_in_doubt_may_take_a_job_without_saying_so)
     effects_popped(&effects, 0, 0);
     EXPECT(ends_with(EFFECT_LISTS, "2", "a pop that was refused"));
 }
-
-TEST_MAIN(CASE(a_final_list_must_agree_with_the_replies),
-          CASE(only_a_pop_in_doubt_may_take_a_job_without_saying_so))

@@ -182,14 +182,3 @@ TEST(before_cluster_version_2_only_acknowledged_writes_keep_their_order)
     find(ORDER_LIST, "3,2,1");
     EXPECT(says("write 2 stands behind"));
 }
-
-TEST_MAIN(CASE(a_list_must_hold_every_acknowledged_write_once_and_in_order),
-          CASE(lengths_of_one_key_and_versions_of_one_shard_must_ascend),
-          CASE(a_read_finds_neither_a_refused_write_nor_one_sent_after_it),
-          CASE(a_write_in_doubt_must_not_land_after_an_acknowledged_one_to_another_key),
-          CASE(a_write_in_doubt_may_land_after_writes_of_another_connection_only),
-          CASE(a_leaderless_key_holds_the_last_acknowledged_write_or_one_in_doubt),
-          CASE(a_deletion_keeps_its_place_among_leaderless_writes),
-          CASE(each_connection_starts_with_an_empty_leaderless_key),
-          CASE(a_later_read_is_never_older),
-          CASE(before_cluster_version_2_only_acknowledged_writes_keep_their_order))

@@ -39,8 +39,3 @@ TEST(a_key_that_vanishes_is_reported)
     const struct overwrite pairs[] = {{0, 1}, {1, 0}};
     EXPECT(is_reported(pairs, 2));
 }
-
-TEST_MAIN(CASE(connections_may_skip_values_and_read_one_twice),
-          CASE(a_value_that_comes_back_is_reported),
-          CASE(a_cycle_through_several_connections_is_reported),
-          CASE(a_key_that_vanishes_is_reported))

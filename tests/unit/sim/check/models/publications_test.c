@@ -79,8 +79,3 @@ TEST(a_read_that_begins_after_a_delivery_must_find_its_transaction)
     publications_log_read(&scene->publications, 0, 20, bytes_of_text(""));
     EXPECT(ends_with(scene, "before its transaction"));
 }
-
-TEST_MAIN(CASE(only_the_messages_of_one_connection_have_an_order),
-          CASE(a_message_may_come_again_only_on_another_connection),
-          CASE(a_refused_message_is_neither_delivered_nor_committed),
-          CASE(a_read_that_begins_after_a_delivery_must_find_its_transaction))

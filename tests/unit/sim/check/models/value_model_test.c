@@ -46,7 +46,3 @@ TEST(a_hyperloglog_may_be_off_by_three_percent)
     EXPECT(!accepts(&model, &step, "950") && !accepts(&model, &step, "1050"));
     model_step_deinit(&step);
 }
-
-TEST_MAIN(CASE(a_sorted_set_is_ordered_by_score_and_then_by_member),
-          CASE(a_new_stream_id_must_be_above_the_last),
-          CASE(a_hyperloglog_may_be_off_by_three_percent))

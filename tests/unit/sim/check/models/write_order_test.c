@@ -141,10 +141,3 @@ TEST(a_lost_write_or_a_later_one_must_be_set_aside)
         EXPECT(violation.found == (kept < 3));
     }
 }
-
-TEST_MAIN(CASE(a_lost_write_or_a_later_one_must_be_set_aside),
-          CASE(a_read_may_be_stale_until_its_client_depends_on_the_write),
-          CASE(a_write_that_takes_effect_twice_is_found),
-          CASE(refused_writes_and_values_of_earlier_rounds_must_not_appear),
-          CASE(each_kind_of_loss_excuses_only_its_writes),
-          CASE(a_list_has_each_acknowledged_append_once_and_in_order))

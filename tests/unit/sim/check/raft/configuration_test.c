@@ -137,11 +137,3 @@ TEST(two_clusters_of_one_list_are_reported)
     check_cluster(&violation, &known, 3, 78);
     EXPECT(violation.found && strcmp(violation.checker, "cluster") == 0);
 }
-
-TEST_MAIN(CASE(a_quorum_is_more_than_half_of_the_voters),
-          CASE(a_joint_configuration_needs_a_majority_of_both_halves),
-          CASE(only_a_joint_configuration_overlaps_both_its_halves),
-          CASE(a_change_without_a_joint_step_is_reported),
-          CASE(a_second_change_must_wait_for_the_first_to_be_committed),
-          CASE(the_newest_configuration_that_is_committed_is_kept),
-          CASE(two_clusters_of_one_list_are_reported))

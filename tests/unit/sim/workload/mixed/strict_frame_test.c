@@ -45,7 +45,3 @@ TEST(a_pattern_matches_only_its_types)
     EXPECT(!strict_frame_is("$42", ":#", NULL) && !strict_frame_is(":", ":#", NULL));
     EXPECT(!strict_frame_is(":4 :2", ":#", NULL) && strict_frame_begins(":4 :2", ":#"));
 }
-
-TEST_MAIN(CASE(a_frame_keeps_its_types_and_each_prefix_of_it_is_incomplete),
-          CASE(malformed_frames_and_pushes_inside_replies_are_refused),
-          CASE(a_pattern_matches_only_its_types))

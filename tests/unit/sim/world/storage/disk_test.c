@@ -518,23 +518,3 @@ TEST(a_segment_is_clean_if_its_batches_are_durable_whatever_follows_them)
     files->close(files->context, file);
     disk_free(disk);
 }
-
-TEST_MAIN(CASE(a_segment_is_clean_if_its_batches_are_durable_whatever_follows_them),
-          CASE(what_was_synced_survives_every_power_failure),
-          CASE(unsynced_writes_are_kept_lost_and_torn_in_some_run_each),
-          CASE(a_dead_process_loses_nothing_but_makes_nothing_durable),
-          CASE(a_name_is_durable_only_after_its_directory_was_synced),
-          CASE(a_failed_sync_loses_its_writes_though_reads_still_see_them),
-          CASE(a_full_disk_says_so_and_recovers),
-          CASE(a_directory_lists_its_files_sorted),
-          CASE(a_torn_write_ends_at_any_byte_or_lacks_any_of_its_sectors),
-          CASE(unsynced_writes_reach_the_platter_in_any_order),
-          CASE(a_failed_sync_forgets_keeps_or_reverts_its_pages),
-          CASE(reads_fail_once_or_always_or_short_and_only_when_told_to),
-          CASE(a_lost_write_leaves_what_was_there_before_and_nothing_else_changes),
-          CASE(a_write_that_a_later_one_has_covered_cannot_be_lost),
-          CASE(a_misdirected_write_is_missing_in_its_place_and_found_in_another),
-          CASE(rot_flips_one_bit_of_what_was_written),
-          CASE(a_copy_holds_what_was_seen_and_neither_changes_with_the_other),
-          CASE(a_file_is_cut_and_a_directory_goes_with_all_that_is_in_it),
-          CASE(a_disk_that_dies_after_some_operations_does_that_one_and_no_more))

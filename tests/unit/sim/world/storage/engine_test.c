@@ -75,7 +75,3 @@ TEST(power_that_fails_during_a_flush_ends_it)
     EXPECT(polls_until(engine, "b") > POLLS_MAX);
     sim_engine_free(engine);
 }
-
-TEST_MAIN(CASE(a_flush_nobody_waits_for_is_done_within_so_many_looks),
-          CASE(a_flush_that_is_waited_for_or_takes_no_time_is_done_at_once),
-          CASE(power_that_fails_during_a_flush_ends_it))

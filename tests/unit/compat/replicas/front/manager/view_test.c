@@ -32,6 +32,3 @@ TEST(voters_that_span_zones_are_not_placed_while_one_moves_or_is_down)
     EXPECT(!is_placed(true, "[1,2,3]", "[1,2,3,4]"));
     EXPECT(!is_placed(true, "[1,2,3,5]", "[1,2,3,5]"));
 }
-
-TEST_MAIN(CASE(four_voters_are_placed_only_with_the_rule_of_zones),
-          CASE(voters_that_span_zones_are_not_placed_while_one_moves_or_is_down))

@@ -111,7 +111,3 @@ TEST(a_node_whose_list_is_not_that_of_the_map_it_adopts_gets_the_number_of_the_m
     world_settle(&world);
     world_close(&world);
 }
-
-TEST_MAIN(CASE(each_start_says_hello_in_a_round_of_its_own),
-          CASE(an_address_corrected_before_the_cluster_formed_is_the_one_that_counts),
-          CASE(a_node_whose_list_is_not_that_of_the_map_it_adopts_gets_the_number_of_the_map))

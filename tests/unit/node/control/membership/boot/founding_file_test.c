@@ -59,6 +59,3 @@ TEST(a_known_cluster_applies_until_the_list_drops_its_member)
     os_files_free(files);
     temporary_directory_remove(&directory);
 }
-
-TEST_MAIN(CASE(a_vote_is_read_back_by_whom_it_is_of),
-          CASE(a_known_cluster_applies_until_the_list_drops_its_member))

@@ -352,16 +352,3 @@ TEST(damaged_messages_about_joining_change_nothing_and_stop_nobody)
     EXPECT(node_of(&world, 1)->links->nonmembers.count <= NONMEMBERS_MAX);
     world_close(&world);
 }
-
-TEST_MAIN(CASE(a_node_that_waits_is_invited_and_becomes_a_member),
-          CASE(a_node_whose_only_contact_dies_halfway_is_invited_by_the_others),
-          CASE(a_node_that_restarts_before_it_has_the_map_can_be_added_again),
-          CASE(a_node_that_waits_may_take_the_place_of_one_that_is_gone),
-          CASE(an_invitation_succeeds_when_the_member_at_its_address_leaves_meanwhile),
-          CASE(an_invitation_waits_for_a_removing_member_that_has_just_stopped),
-          CASE(a_refusal_by_the_map_is_the_answer_to_the_invitation),
-          CASE(an_address_where_nobody_asks_to_join_is_named_in_time),
-          CASE(an_invitation_that_is_over_is_not_taken_by_whoever_starts_there_later),
-          CASE(who_was_not_invited_waits_until_it_is_where_only_guests_are_let_in),
-          CASE(an_invitation_that_cannot_be_is_answered_at_once),
-          CASE(damaged_messages_about_joining_change_nothing_and_stop_nobody))

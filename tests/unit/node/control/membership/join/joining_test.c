@@ -484,21 +484,3 @@ TEST(a_listed_node_with_an_empty_disk_waits_for_its_old_one_where_it_is_told_to)
     EXPECT(strstr(waiting_text(node_of(&world, 3)), "disk was lost or replaced") != NULL);
     world_close(&world);
 }
-
-TEST_MAIN(
-    CASE(a_node_that_asks_a_member_becomes_one_and_needs_no_flag_after_a_restart),
-    CASE(a_contact_that_is_down_is_no_obstacle),
-    CASE(a_node_is_let_in_once_however_often_it_asks),
-    CASE(one_that_stops_before_it_is_invited_goes_on_where_it_was),
-    CASE(who_is_refused_is_told_why),
-    CASE(nobody_is_let_in_at_the_address_of_a_member),
-    CASE(nobody_joins_through_itself_or_through_what_is_no_address),
-    CASE(one_that_left_is_told_so_stops_and_does_not_start_again),
-    CASE(one_that_was_away_when_it_left_is_told_when_it_comes_back),
-    CASE(a_member_that_was_away_learns_of_a_newcomer_from_the_newcomer_alone),
-    CASE(two_that_were_away_when_they_left_do_not_keep_each_other_company),
-    CASE(a_node_with_its_disk_at_another_address_is_the_same_node),
-    CASE(a_listed_node_with_an_empty_disk_comes_back_as_another_one_when_the_old_one_is_silent),
-    CASE(a_place_is_vacant_when_nobody_answers_there_not_when_nothing_was_heard_of_it),
-    CASE(a_listed_node_with_an_empty_disk_waits_for_its_old_one_where_it_is_told_to),
-    CASE(a_disk_is_not_taken_to_the_address_of_another_member))
