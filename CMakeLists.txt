@@ -264,9 +264,9 @@ if(QUORATE_TESTS)
   enable_testing()
   include(scripts/unit_tests.cmake)
   add_custom_target(tools COMMENT "the programs the end-to-end tests use")
-  # Programs the end-to-end tests use (load generators, checkers): tests/{chaos,e2e,bench}/*.c
+  # Programs the end-to-end tests use, such as load generators and checkers.
   file(GLOB tool_sources CONFIGURE_DEPENDS ${CMAKE_SOURCE_DIR}/tests/chaos/*.c
-    ${CMAKE_SOURCE_DIR}/tests/e2e/*.c ${CMAKE_SOURCE_DIR}/tests/bench/*.c)
+    ${CMAKE_SOURCE_DIR}/tests/e2e/helpers/*.c ${CMAKE_SOURCE_DIR}/tests/bench/*.c)
   foreach(source IN LISTS tool_sources)
     get_filename_component(name ${source} NAME_WE)
     add_executable(${name} ${source})

@@ -1,6 +1,7 @@
 """Finds the earlier releases whose programs a test script runs, so that only it waits for them.
 
-A release that is missed here costs time, not a result: tests/e2e/released.py builds on first use.
+A release that is missed here costs time, not a result: tests/e2e/helpers/released.py builds it on
+first use.
 """
 import functools
 import re
@@ -15,8 +16,12 @@ STARTS_RELEASE = re.compile(r"released\.program\(|start_released")
 
 @functools.cache
 def local_imports(path: Path) -> list[Path]:
-    names = re.findall(r"^\s*(?:from|import) (\w+)", path.read_text(errors="replace"), re.M)
-    candidates = [folder / f"{name}.py" for name in names for folder in (path.parent, E2E)]
+    text = path.read_text(errors="replace")
+    names = re.findall(r"^\s*(?:from|import) ([\w.]+)", text, re.M)
+    for listed in re.findall(r"^\s*from helpers import (\([^)]*\)|[\w, ]+)", text, re.M):
+        names += [f"helpers.{name}" for name in re.findall(r"\w+", listed)]
+    candidates = [folder / f"{name.replace('.', '/')}.py"
+                  for name in names for folder in (path.parent, E2E)]
     return [module for module in candidates if module.exists() and module.name != "released.py"]
 
 

@@ -64,7 +64,7 @@ FOREGROUND_JOBS_MAX = 5
 POLL_S = 0.5
 # The scripts of `make test`. They need no old release, and no package of `make test-all`.
 BASIC_SCRIPTS = ("chaos: kill_all_test.py", "chaos: kill_leader_test.py", "e2e: front_door_test.py",
-                 "e2e: backup_test.py", "e2e: fixtures_test.py", "e2e: readme_test.py",
+                 "e2e: backup_test.py", "e2e: upgrade/fixtures_test.py", "e2e: readme_test.py",
                  "dialects: partitioned_test.py", "dialects: raft_keys_test.py",
                  "dialects: replicas_test.py", "dialects: ring_test.py",
                  "dialects: sharded_test.py")
@@ -384,8 +384,8 @@ def setup_suites(suites, is_long):
         yield Suite("build", "tools of the console", ["scripts/console.sh", "install", "dev"],
                     judge_exit(), lane=Lane.FIRST)
     if any("applications_test.py" in suite.name for suite in suites):
-        yield Suite("build", "Django", [PYTHON, "tests/e2e/django_package.py"], judge_exit(),
-                    lane=Lane.FIRST)
+        yield Suite("build", "Django", [PYTHON, "tests/e2e/helpers/django_package.py"],
+                    judge_exit(), lane=Lane.FIRST)
 
 
 def tidy_suites(is_quick, is_long):

@@ -29,9 +29,9 @@ process_test() { # NAME [WORD...]: the cases whose name contains a word, or all
 }
 process_test front_door
 process_test cells
-process_test send_thread
-process_test snapshot "is compressed" /livez
-process_test background_jobs "steady writes"
-process_test catch_up "a restarted Raft follower"
-process_test archive_follow "lists flushes" "retention on S3"
-process_test restore_at "all data types" "a signal removes"
+process_test connections/send_thread
+process_test cluster/snapshot "is compressed" /livez
+process_test storage/background_jobs "steady writes"
+process_test cluster/catch_up "a restarted Raft follower"
+process_test archive/archive_follow "lists flushes" "retention on S3"
+process_test archive/restore_at "all data types" "a signal removes"

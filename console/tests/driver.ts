@@ -1,4 +1,4 @@
-// Runs browser steps for tests/e2e/console_driver.py: a JSON request a line in, an answer out.
+// Runs browser steps for tests/e2e/helpers/console_driver.py: a JSON request a line in, an answer out.
 
 import { createInterface } from "node:readline";
 import { close, kill, launch, takeErrors } from "./browser";

@@ -22,9 +22,9 @@ import time
 
 from catch_up import MB, MIB, ROOT, Table, disk_usage, reported  # It adds tests/e2e to the path.
 import archive_replay
-from archiver import Archiver, time_text
 from harness import QUORATE, Process, Skip, equal, expect, new_directory
-from limited_cluster import KEYSPACE, Client, Data, LimitedCluster, SteadyWrites
+from helpers.archiver import Archiver, time_text
+from helpers.limited_cluster import KEYSPACE, Client, Data, LimitedCluster, SteadyWrites
 
 LIMIT_S = 3600
 QUIET_LIMIT_S = 60

@@ -13,8 +13,8 @@ import sys
 import time
 
 from catch_up import MB, disk_usage  # It adds tests/e2e to the path.
-from archiver import Archiver, url_of
 from harness import QUORATE, Process, Serve, contains, equal, expect, new_directory
+from helpers.archiver import Archiver, url_of
 
 LIMIT_S = 3600
 TOOL_MIB = 256

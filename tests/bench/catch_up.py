@@ -30,8 +30,8 @@ import time
 ROOT = pathlib.Path(__file__).resolve().parent.parent.parent
 sys.path.insert(0, str(ROOT / "tests" / "e2e"))
 from harness import Error, Skip, equal, expect, temporary_directory, wait_until  # noqa: E402
-from limited_cluster import (KEYSPACE, Client, Data, HashData, LimitedCluster,  # noqa: E402
-                             SteadyWrites)
+from helpers.limited_cluster import (KEYSPACE, Client, Data, HashData, LimitedCluster,  # noqa: E402
+                                     SteadyWrites)
 
 MB, MIB, MBIT = 10**6, 1 << 20, 125_000
 MEMORY_MIB = 256

@@ -13,8 +13,8 @@ import time
 
 ROOT = pathlib.Path(__file__).resolve().parent.parent.parent
 sys.path.insert(0, str(ROOT / "tests" / "e2e"))
-from console_driver import Browser  # noqa: E402
 from harness import QUORATE, Dev, Resp, expect, http_get, run, wait_until  # noqa: E402
+from helpers.console_driver import Browser  # noqa: E402
 from probes import cpu_seconds, machine  # noqa: E402
 
 BATCH = 2000

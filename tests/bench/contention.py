@@ -23,9 +23,9 @@ from functools import partial
 ROOT = pathlib.Path(__file__).resolve().parent.parent.parent
 sys.path.insert(0, str(ROOT / "tests" / "e2e"))
 import node_packages  # noqa: E402
-from following import Importer, Redis  # noqa: E402
 from harness import (QUORATE, Error, Resp, Serve, Skip, encode, equal, expect,  # noqa: E402
                      http_get, need, run, settled)
+from helpers.following import Importer, Redis  # noqa: E402
 from probes import cpu_seconds, machine  # noqa: E402
 
 QUEUES = ROOT / "tests" / "bench" / "queues"

@@ -30,7 +30,7 @@ import sys
 ROOT = pathlib.Path(__file__).resolve().parent.parent.parent
 sys.path.insert(0, str(ROOT / "tests" / "e2e"))
 from harness import QUORATE, Error, encode, equal, expect, run, wait_until  # noqa: E402
-from settling import wait_settled  # noqa: E402
+from helpers.settling import wait_settled  # noqa: E402
 import probes  # noqa: E402
 from generator import run_load  # noqa: E402
 from report.systems import Quorate, Redis  # noqa: E402

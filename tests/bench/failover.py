@@ -17,9 +17,9 @@ import time
 ROOT = pathlib.Path(__file__).resolve().parent.parent.parent
 sys.path[:0] = [str(ROOT / "tests" / "e2e"), str(ROOT / "tests" / "chaos")]
 import chaos  # noqa: E402
-import job_queues  # noqa: E402
 import node_packages  # noqa: E402
 from harness import DEFAULT_SHARDS, Process, Resp, wait_until  # noqa: E402
+from helpers import job_queues  # noqa: E402
 from probes import machine  # noqa: E402
 from switched_cluster import RESP_PORT, SwitchedCluster, address  # noqa: E402
 

@@ -18,8 +18,8 @@ import time
 
 ROOT = pathlib.Path(__file__).resolve().parent.parent.parent
 sys.path.insert(0, str(ROOT / "tests" / "e2e"))
-from following import LIMIT_S, Importer, Redis  # noqa: E402
 from harness import Resp, Serve, encode, equal  # noqa: E402
+from helpers.following import LIMIT_S, Importer, Redis  # noqa: E402
 from probes import cpu_seconds, machine, resident_bytes  # noqa: E402
 
 KEYS = 100_000

@@ -4,8 +4,8 @@
 usage: tests/bench/memory.py [--mib N] [--seconds N] [--tries N]
 
 One node in the container image, on an empty directory for each run; limited and unlimited runs
-take turns. "mixed" is N MiB of tests/e2e/mixed_writes.py from one Python client. The SET rows are
-16 clients with pipelines of 8 on 1,000,000 keys. Needs root and podman. Prints Markdown.
+take turns. "mixed" is N MiB of tests/e2e/helpers/mixed_writes.py from one Python client. The SET
+rows are 16 clients with pipelines of 8 on 1,000,000 keys. Needs root and podman. Prints Markdown.
 """
 import argparse
 import pathlib
@@ -17,7 +17,7 @@ ROOT = pathlib.Path(__file__).resolve().parent.parent.parent
 sys.path[:0] = [str(ROOT / "tests" / "e2e"), str(ROOT / "tests" / "dialects")]
 import containers  # noqa: E402
 from generator import run_load  # noqa: E402
-from mixed_writes import MixedWrites  # noqa: E402
+from helpers.mixed_writes import MixedWrites  # noqa: E402
 from probes import machine  # noqa: E402
 
 LIMITED = ("--memory", "256m", "--memory-swap", "256m")

@@ -7,7 +7,7 @@ from pathlib import Path
 
 sys.path.insert(0, str(Path(__file__).resolve().parent.parent / "e2e"))
 from harness import Serve  # noqa: E402
-from rolling_restarts import prepare, restart  # noqa: E402
+from helpers.rolling_restarts import prepare, restart  # noqa: E402
 
 
 def main():

@@ -16,7 +16,7 @@ from pathlib import Path
 sys.path.insert(0, str(Path(__file__).resolve().parent.parent / "e2e"))
 from harness import (QUORATE, Process, Resp, Serve, encode, equal, expect,  # noqa: E402
                      wait_until)
-from memory_sweep import MIB, take_peak  # noqa: E402
+from helpers.memory_sweep import MIB, take_peak  # noqa: E402
 from probes import main_thread_seconds  # noqa: E402
 
 LIMIT_S = 600

@@ -32,11 +32,11 @@ import harness
 import levelling
 import node_packages
 import probes
-import redis_values
-from application_cluster import PASSWORD, ApplicationCluster
-from archiver import Archiver, now_ms, url_of
 from harness import Resp, Serve, Skip, equal, expect, http_get
-from hosts import CLONE_NEWNET, do
+from helpers import redis_values
+from helpers.application_cluster import PASSWORD, ApplicationCluster
+from helpers.archiver import Archiver, now_ms, url_of
+from helpers.hosts import CLONE_NEWNET, do
 from report.systems import metric
 from soak_load import CACHE, CACHE_QUOTA, LEADERLESS, LIMIT_S, RAFT, TABLE, start_applications
 

@@ -25,12 +25,12 @@ sys.path.insert(0, str(ROOT / "tests" / "e2e"))
 import probes  # noqa: E402
 import steady_jobs  # noqa: E402
 from harness import QUORATE, Skip, encode, run, wait_until  # noqa: E402
-from limited_cluster import Client, Data, LimitedCluster  # noqa: E402
+from helpers.limited_cluster import Client, Data, LimitedCluster  # noqa: E402
 from report.page import replace_block  # noqa: E402
 from steady_jobs import LIMIT_S, Cluster  # noqa: E402
-from storage_work import Node  # noqa: E402
-from throttled_disk import write_beside_compaction  # noqa: E402
-from tls_harness import Authority, TlsResp, context  # noqa: E402
+from helpers.storage_work import Node  # noqa: E402
+from helpers.throttled_disk import write_beside_compaction  # noqa: E402
+from helpers.tls_harness import Authority, TlsResp, context  # noqa: E402
 
 PAGE = ROOT / "docs" / "reference" / "performance.md"
 REPORT = ROOT / "tests" / "bench" / "REPORT.md"

@@ -10,7 +10,7 @@ from harness import Process, equal, expect, wait_until
 from report import background
 from report.loads import generator
 from report.systems import Quorate
-from storage_work import Node
+from helpers.storage_work import Node
 
 LIMIT_S = 120
 SCRUB_PERIOD_MS = 200

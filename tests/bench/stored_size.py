@@ -11,8 +11,8 @@ import sys
 
 ROOT = pathlib.Path(__file__).resolve().parent.parent.parent
 sys.path[:0] = [str(ROOT / "tests" / "e2e")]
-from following import Redis  # noqa: E402
 from harness import DEFAULT_SHARDS, QUORATE, Serve, equal, run, wait_until  # noqa: E402
+from helpers.following import Redis  # noqa: E402
 
 LIMIT_S = 120
 

@@ -3,9 +3,10 @@
 
 usage: tests/bench/turns.py [--scale X] [--part PART ...] [--only COMMAND ...] [--all] [-- FLAG ...]
 
-One node runs the recipes of tests/e2e/memory_sweep.py, which has one for every row of the command
-table, on millions of short elements. So each reaches the limit on its arguments, its reply or its
-work. The recipes in LARGEST add the inputs that the sweep lacks. Flags after `--` go to the node.
+One node runs the recipes of tests/e2e/helpers/memory_sweep.py, which has one for every row of the
+command table, on millions of short elements. So each reaches the limit on its arguments, its reply
+or its work. The recipes in LARGEST add the inputs that the sweep lacks. Flags after `--` go to the
+node.
 
 Meanwhile another process sends PING after PING. A turn is the CPU time that the event loop has used
 while one PING waited, from the command's first byte until the node has answered a later write.
@@ -24,8 +25,8 @@ import time
 
 ROOT = pathlib.Path(__file__).resolve().parent.parent.parent
 sys.path[:0] = [str(ROOT / "tests" / "e2e")]
-import memory_sweep  # noqa: E402
 from harness import Resp, Serve, encode, equal, expect  # noqa: E402
+from helpers import memory_sweep  # noqa: E402
 from probes import machine  # noqa: E402
 
 TURN_MAX_MS = 100

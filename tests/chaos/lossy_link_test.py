@@ -7,7 +7,7 @@ import re
 
 from chaos import case, contains, equal, expect, main, run, wait_until
 from harness import QUORATE, STEADY_LEADERS
-from limited_cluster import Client, LimitedCluster
+from helpers.limited_cluster import Client, LimitedCluster
 
 LIMIT_S = 200
 ROUND_TRIP_MS = 4

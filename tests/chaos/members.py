@@ -9,7 +9,7 @@ import threading
 import time
 
 from chaos import Cluster, Process, expect, harness, kill_pid, note, run, wait_until
-from settling import is_settled
+from helpers.settling import is_settled
 
 FOUNDERS = (1, 2, 3)
 PLACES = 6  # The last one is where a replacement starts.

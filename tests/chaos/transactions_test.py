@@ -18,7 +18,7 @@ import time
 from chaos import (Error, case, encode, enter_own_network, equal, expect, main, note, rounds,
                    wait_until)
 from harness import QUORATE
-from released import program
+from helpers.released import program
 from switched_cluster import SwitchedCluster
 
 ACCOUNTS = [f"account{i}" for i in range(8)]

@@ -14,7 +14,7 @@ import sys
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent.parent / "e2e"))
 
-from console_driver import Browser  # noqa: E402
+from helpers.console_driver import Browser  # noqa: E402
 from dev_cluster import FIRST_PORTS, Cluster  # noqa: E402
 from harness import (FOUND_AT_ONCE, QUORATE, Skip, case, contains, equal,  # noqa: E402
                      expect, http_get, is_free, main, run, wait_until)

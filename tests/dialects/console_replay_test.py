@@ -10,7 +10,7 @@ import sys
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent.parent / "e2e"))
 
-from console_driver import Browser  # noqa: E402
+from helpers.console_driver import Browser  # noqa: E402
 from dev_cluster import Cluster  # noqa: E402
 from harness import (case, contains, equal, expect, free_base_port, http_get,  # noqa: E402
                      main, wait_until)

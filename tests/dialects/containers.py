@@ -20,7 +20,7 @@ import tempfile
 import time
 
 from harness import ROOT, Skip, equal, expect, note, resp, run, wait_until
-from hosts import debian_mirror, do
+from helpers.hosts import debian_mirror, do
 
 TOOLS = ("unshare", "mmdebstrap", "podman", "runc", "iptables", "ip", "ccache")
 STORE = pathlib.Path("/var/lib/containers")  # A tmpfs here, as is what they have in /run.

@@ -22,9 +22,9 @@ from containers import (BASE, BUILD_LIMIT_S, IMAGE, PORT, build, enter_namespace
                         provide_image, single_node, wait_serving)
 from harness import (case, contains, equal, expect, http_get, main, note, resp, run,  # noqa: E402
                      wait_until)
-from hosts import do  # noqa: E402
-from memory_sweep import BUDGET, OPTIONS, Sweep  # noqa: E402
-from mixed_writes import MixedWrites  # noqa: E402
+from helpers.hosts import do  # noqa: E402
+from helpers.memory_sweep import BUDGET, OPTIONS, Sweep  # noqa: E402
+from helpers.mixed_writes import MixedWrites  # noqa: E402
 from system_pages import commands, paste  # noqa: E402
 
 SETTLE_S = 30

@@ -20,7 +20,7 @@ import time
 from random_run import run_seeds
 from harness import (LONG, QUORATE, Process, case, equal, expect, http_get, main,
                      new_directory, wait_until)
-from settling import is_settled
+from helpers.settling import is_settled
 
 NODES = range(3)
 KEYS = ("a", "b")

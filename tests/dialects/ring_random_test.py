@@ -19,7 +19,7 @@ import shutil
 from random_run import run_seeds
 from harness import LONG, case, equal, expect, http_get, main, wait_until
 from ring_servers import NOT_ENOUGH, SERVERS, Ring, generate, replicas
-from settling import is_settled
+from helpers.settling import is_settled
 
 KEYS = (1, 2, 70, 130, 200, 201)
 NEEDED = {"ONE": 1, "QUORUM": 2}

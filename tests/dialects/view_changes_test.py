@@ -7,8 +7,8 @@ import time
 
 from view_cluster import SETTLE_S, Client, Partitioned, Sharded
 
-import released
 from harness import case, contains, equal, expect, main, note, wait_until
+from helpers import released
 
 RESHARDED = (200, {"result": "resharded"})
 DELETED = (200, {"result": "deleted"})

@@ -10,8 +10,8 @@ import redis
 from replicas_manager import NODE_PORTS_AWAY, Manager
 from view_cluster import SETTLE_S, Client, Partitioned, Sharded
 
-import released
 from harness import QUORATE, case, equal, expect, main, wait_until
+from helpers import released
 
 NODES = (1, 2, 3, 4)
 KEYS = 24

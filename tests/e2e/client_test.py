@@ -10,7 +10,7 @@ import client_library as lib
 from client_library import Handle
 from harness import (QUORATE, ROOT, Dev, Resp, Serve, case, contains, equal, expect, limits_case,
                      main, note, record_limit, resp, run, wait_until)
-from settling import wait_settled
+from helpers.settling import wait_settled
 
 dev = Dev(3)
 PREFIX = lib.install()

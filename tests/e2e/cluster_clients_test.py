@@ -21,7 +21,7 @@ import harness
 import node_packages
 from harness import Error, Resp, Serve, case, contains, equal, expect, main, need, note, run
 from harness import wait_until
-from settling import wait_settled
+from helpers.settling import wait_settled
 
 try:
     import redis

@@ -12,11 +12,11 @@ import os
 import random
 import time
 
-from differential import Draw, families
+from helpers.differential import Draw, families
 from harness import (IO_LIMIT_S, LONG, QUORATE, STEADY_LEADERS, Dev, Error, Process, Resp, case,
                      encode, equal, expect, is_free, main, need, new_directory, note, run,
                      wait_until)
-from peer_server import REDIS_7_4
+from helpers.peer_server import REDIS_7_4
 
 SHARDS = ["--shards", os.environ["SHARDS"]] if "SHARDS" in os.environ else []
 dev = Dev(3, options=["--", *STEADY_LEADERS, *SHARDS])

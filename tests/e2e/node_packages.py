@@ -6,7 +6,7 @@ import shutil
 
 from harness import ROOT, Skip, expect, need, note, run
 
-HERE = ROOT / "tests" / "e2e"
+HERE = ROOT / "tests" / "e2e" / "helpers" / "node"
 NODE = ROOT / "build" / "node"
 ENVIRONMENT = {"NODE_PATH": str(NODE / "node_modules")}
 

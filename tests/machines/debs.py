@@ -1,12 +1,13 @@
 """The Debian package of a program that is already built. packaging/debian makes it as it does for
-`make deb`, except that nothing is compiled. tests/e2e/package_test.py covers that build."""
+`make deb`, except that nothing is compiled. tests/e2e/packaging/package_test.py covers that
+build."""
 import hashlib
 import pathlib
 import shutil
 
 from images import cached
 from harness import QUORATE, ROOT, need, new_directory
-from hosts import do
+from helpers.hosts import do
 
 LIMIT_S = 900
 CHANGELOG = """quorate ({version}) unstable; urgency=medium

@@ -12,7 +12,7 @@ import ssl
 import time
 
 import images
-from deployment_guide import DIRECTORY, VIEW, sections
+from helpers.deployment_guide import DIRECTORY, VIEW, sections
 from guest import LIMIT_S, Guest
 from harness import Resp, contains, equal, http_get, note, wait_until
 from switch import Switch

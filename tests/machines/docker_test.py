@@ -10,9 +10,9 @@ import re
 import time
 
 from image_archives import quorate_image
-from container_guide import block_with, console, sees_every_node, uses_the_lab
-from container_host import publish
-from control_plane import installed
+from helpers.container_guide import block_with, console, sees_every_node, uses_the_lab
+from helpers.container_host import publish
+from helpers.control_plane import installed
 from guest import LIMIT_S
 from harness import ROOT, Resp, case, contains, equal, http_get, main, note, wait_until
 from overfill import overfill

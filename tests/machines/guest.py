@@ -14,7 +14,7 @@ import socket
 import debs
 import images
 from harness import Process, equal, expect, free_base_port, need, new_directory, note, wait_until
-from hosts import do
+from helpers.hosts import do
 
 HERE = pathlib.Path(__file__).resolve().parent
 # Emulation is ten or more times slower than the machine, which others may be using too.

@@ -15,7 +15,7 @@ import tarfile
 
 from images import cached
 from harness import QUORATE, ROOT, Skip
-from hosts import do
+from helpers.hosts import do
 
 sys.path.append(str(ROOT / "tests" / "dialects"))
 

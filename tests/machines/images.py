@@ -14,7 +14,7 @@ import sys
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent.parent / "e2e"))
 
 from harness import ROOT, Skip, need, new_directory  # noqa: E402
-from hosts import BOOTSTRAP_LIMIT_S, do  # noqa: E402
+from helpers.hosts import BOOTSTRAP_LIMIT_S, do  # noqa: E402
 
 CACHE = pathlib.Path(os.environ.get("QUORATE_GUEST_CACHE", ROOT / "build" / "machines")).resolve()
 ROOT_SIZE = "8G"

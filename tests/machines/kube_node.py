@@ -6,13 +6,13 @@ import types
 
 import images
 from image_archives import pause_image, quorate_image
-from chart_cluster import IMAGE
-from control_plane import CONTROLLERS, SERVICE_NETWORK, ControlPlane, installed
+from helpers.chart_cluster import IMAGE
+from helpers.control_plane import CONTROLLERS, SERVICE_NETWORK, ControlPlane, installed
 from guest import LIMIT_S
 from harness import note, wait_until
-from hosts import do
-from kube_api import Api
-from pod import data_of
+from helpers.hosts import do
+from helpers.kube_api import Api
+from helpers.pod import data_of
 from wired_guest import INSIDE, OUTSIDE, boot_wired, packages_of
 
 NODE = "guest"

@@ -6,8 +6,8 @@ import contextlib
 import functools
 
 from kube_node import PlaneWithGuest
-from chart_cluster import BACK_UP, GUIDE, ROLLOUT, Cluster, poll
 from harness import case, contains, equal, expect, main, note
+from helpers.chart_cluster import BACK_UP, GUIDE, ROLLOUT, Cluster, poll
 from overfill import overfill
 
 LIMIT = 256 << 20

@@ -5,7 +5,7 @@ same cluster then goes through the rest of the guide's "Day two"."""
 import functools
 
 import debs
-import released
+from helpers import released
 from clients import Clients
 from deployment import SPARE_HOST, Deployment, sections
 from harness import case, expect, main, note

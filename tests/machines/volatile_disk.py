@@ -7,7 +7,7 @@ import struct
 import threading
 
 from images import new_directory
-from hosts import do
+from helpers.hosts import do
 
 REQUEST = struct.Struct(">IHHQQI")  # Magic, flags, kind, handle, offset, size.
 REPLY = struct.Struct(">IIQ")  # Magic, error, handle.

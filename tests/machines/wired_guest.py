@@ -8,7 +8,7 @@ and elections keep the time limits that ship, however slow the emulation is. Its
 import images
 from guest import Guest
 from harness import ROOT, at_stop
-from hosts import Network, do
+from helpers.hosts import Network, do
 
 OUTSIDE = "10.77.0.254"  # The test's address, on the bridge of hosts.Network.
 INSIDE = "10.77.0.1"

@@ -11,7 +11,7 @@ import probes
 from generator import TOOLS, run_load
 from harness import (DEFAULT_SHARDS, QUORATE, Error, Process, Resp, Serve, Skip, encode, expect,
                      http_get, need, resp, run, wait_until)
-from tls_harness import Authority, TlsServe, context
+from helpers.tls_harness import Authority, TlsServe, context
 
 START_LIMIT_S = 300
 SETTLE_LIMIT_S = 600  # Millions of keys leave a backlog of compactions.

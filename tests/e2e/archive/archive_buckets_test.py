@@ -4,10 +4,11 @@
 """The archiver on buckets that differ from a plain one: in conditions, logins and versions."""
 import collections
 
-from archiver import Archiver, url_of
+import e2e_path  # noqa: F401
 from harness import Serve, case, contains, equal, expect, main, new_directory, note, resp
-from s3_mock import ROLE
-from s3_servers import Minio, MockS3
+from helpers.archiver import Archiver, url_of
+from helpers.s3_mock import ROLE
+from helpers.s3_servers import Minio, MockS3
 
 ONE_SHARD = ["--shards", 1]
 

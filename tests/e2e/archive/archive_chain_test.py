@@ -9,13 +9,14 @@ import shutil
 import threading
 import time
 
-import released
-from archiver import LIMIT_S, Archiver, now_ms, time_text, url_of
+import e2e_path  # noqa: F401
 from harness import (QUORATE, Resp, Serve, case, contains, equal, expect, http_get, limits_case,
                      main, note, record_limit, run, settled, wait_until)
-from s3_mock import error
-from s3_servers import MockS3
-from skewed_clocks import Skewed, library
+from helpers import released
+from helpers.archiver import LIMIT_S, Archiver, now_ms, time_text, url_of
+from helpers.s3_mock import error
+from helpers.s3_servers import MockS3
+from helpers.skewed_clocks import Skewed, library
 
 ONE_SHARD = ["--shards", 1]
 

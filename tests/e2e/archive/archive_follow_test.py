@@ -13,15 +13,14 @@ import signal
 import tarfile
 import threading
 
-import released
-import released_0_2
-import released_0_3
-from archiver import LIMIT_S, Archiver, is_empty_segment, now_ms, url_of
+import e2e_path  # noqa: F401
 from harness import (QUORATE, ROOT, Process, Resp, Serve, case, contains, equal, expect, http_get,
                      main, need, new_directory, note, resp, run, settled, wait_until)
-from s3_mock import error
-from s3_servers import MockS3
-from tls_harness import Authority, TlsServe, context, replace
+from helpers import released, released_0_2, released_0_3
+from helpers.archiver import LIMIT_S, Archiver, is_empty_segment, now_ms, url_of
+from helpers.s3_mock import error
+from helpers.s3_servers import MockS3
+from helpers.tls_harness import Authority, TlsServe, context, replace
 
 TWO_SHARDS = ["--shards", 2]
 LEADERLESS = ("keyspace", "create", "carts", "--engine", "leaderless", "--shards", 2, "--number", 1)

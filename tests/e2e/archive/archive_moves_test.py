@@ -4,9 +4,10 @@
 """An archive whose archiver is stopped while replicas leave their nodes and return."""
 import json
 
-from archiver import LIMIT_S, Archiver, now_ms, url_of
+import e2e_path  # noqa: F401
 from harness import (QUORATE, Resp, Serve, case, contains, equal, expect, http_get, main, run,
                      settled, wait_until)
+from helpers.archiver import LIMIT_S, Archiver, now_ms, url_of
 
 SMALL_LOG = ["--shards", 1, "--log-keep-bytes", "64K", "--wal-segment-size", "64K"]
 

@@ -6,12 +6,13 @@ import re
 import shlex
 import signal
 
-from archiver import Archiver, url_of
-from chart import pod_of, render
+import e2e_path  # noqa: F401
 from harness import (QUORATE, ROOT, Process, Serve, case, contains, equal, expect, main, need,
                      new_directory, run, settled)
-from s3_mock import error
-from s3_servers import MockS3
+from helpers.archiver import Archiver, url_of
+from helpers.chart import pod_of, render
+from helpers.s3_mock import error
+from helpers.s3_servers import MockS3
 
 ONE_SHARD = ["--shards", 1]
 SHORT_LIMIT = ("--health-limit-s", 3)

@@ -19,11 +19,12 @@ import struct
 import threading
 import time
 
-from archiver import LIMIT_S, Archiver, is_empty_segment, now_ms, time_text
+import e2e_path  # noqa: F401
 from harness import (LONG, QUORATE, Error, Resp, Serve, case, encode, equal, expect, main,
                      new_directory, note, run, wait_until)
-from point_in_time import at_node, quorate, select
-from skewed_clocks import Skewed, library
+from helpers.archiver import LIMIT_S, Archiver, is_empty_segment, now_ms, time_text
+from helpers.point_in_time import at_node, quorate, select
+from helpers.skewed_clocks import Skewed, library
 
 WRITERS = range(3)
 # How far a cut may be from its time: see "Clock offsets" in docs/reference/archive.md.

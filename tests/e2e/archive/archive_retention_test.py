@@ -9,11 +9,12 @@ import shutil
 import struct
 import time
 
-from archiver import Archiver, url_of
+import e2e_path  # noqa: F401
 from harness import (ROOT, Serve, case, contains, equal, expect, main, need, new_directory, resp,
                      run)
-from s3_mock import error
-from s3_servers import MockS3
+from helpers.archiver import Archiver, url_of
+from helpers.s3_mock import error
+from helpers.s3_servers import MockS3
 
 ONE_SHARD = ["--shards", 1]
 DAY_MS = 24 * 3600 * 1000
@@ -26,7 +27,7 @@ class Site(Serve):
         super().__init__(1, ONE_SHARD)
         directory = new_directory()
         library, self.clock_file = directory / "wall_clock.so", directory / "clock"
-        source = ROOT / "tests" / "e2e" / "preload" / "wall_clock.c"
+        source = ROOT / "tests/e2e/helpers/preload/wall_clock.c"
         equal(run([need("cc"), "-shared", "-fPIC", "-o", library, source])[0], 0)
         self.clock_file.write_bytes(struct.pack("q", 0))
         self.clock_env = {

@@ -6,12 +6,13 @@ import random
 import re
 import shutil
 
-import redis_values
-from archiver import LIMIT_S, Archiver, url_of
+import e2e_path  # noqa: F401
 from harness import QUORATE, ROOT, Serve, case, contains, equal, expect, main, new_directory, run
-from point_in_time import select
-from s3_mock import error
-from s3_servers import MockS3
+from helpers import redis_values
+from helpers.archiver import LIMIT_S, Archiver, url_of
+from helpers.point_in_time import select
+from helpers.s3_mock import error
+from helpers.s3_servers import MockS3
 
 
 def started(*flags, nodes=1):

@@ -7,10 +7,11 @@ import os
 import re
 import threading
 
-from archiver import LIMIT_S, Archiver, url_of
+import e2e_path  # noqa: F401
 from harness import Resp, Serve, case, contains, equal, expect, http_get, main, resp
-from s3_mock import error
-from s3_servers import MockS3
+from helpers.archiver import LIMIT_S, Archiver, url_of
+from helpers.s3_mock import error
+from helpers.s3_servers import MockS3
 
 ONE_SHARD = ["--shards", 1]
 

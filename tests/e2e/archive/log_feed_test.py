@@ -8,6 +8,7 @@ import signal
 import struct
 import time
 
+import e2e_path  # noqa: F401
 from harness import (QUORATE, Serve, case, contains, equal, expect, http_get, main, run, settled,
                      wait_until)
 

@@ -7,14 +7,15 @@ import shutil
 import signal
 import time
 
-from archiver import now_ms, url_of
+import e2e_path  # noqa: F401
 from harness import (LONG, QUORATE, Process, Resp, Serve, case, contains, equal, expect,
                      limits_case, main, new_directory, note, record_limit, wait_until)
-from point_in_time import LIMIT_S, Archive, at_node, quorate, select
-from s3_servers import Minio
-from skewed_clocks import Skewed
-from tls_harness import Authority, TlsServe, context
-from transfer_history import Transfers, read_accounts
+from helpers.archiver import now_ms, url_of
+from helpers.point_in_time import LIMIT_S, Archive, at_node, quorate, select
+from helpers.s3_servers import Minio
+from helpers.skewed_clocks import Skewed
+from helpers.tls_harness import Authority, TlsServe, context
+from helpers.transfer_history import Transfers, read_accounts
 
 FILLER = {b"filler %d" % i: b"%06d" % i * 300 for i in range(6000 if LONG else 300)}
 # Large enough that a RENAME to another shard stages its pages.

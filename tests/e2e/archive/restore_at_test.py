@@ -9,11 +9,12 @@ import signal
 import sys
 import time
 
-import redis_values
-from archiver import now_ms
+import e2e_path  # noqa: F401
 from harness import (QUORATE, Process, Serve, Skip, case, contains, equal, expect, http_get,
                      limits_case, main, new_directory, record_limit, run, wait_until)
-from point_in_time import LIMIT_S, Archive, at_node, quorate, select
+from helpers import redis_values
+from helpers.archiver import now_ms
+from helpers.point_in_time import LIMIT_S, Archive, at_node, quorate, select
 
 LIBRARY = "#!lua name=one\nredis.register_function('one', function() return %d end)"
 DAY_MS = 86400000

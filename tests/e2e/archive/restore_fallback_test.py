@@ -12,12 +12,13 @@ import sys
 import threading
 import time
 
-from archiver import Archiver, now_ms, time_text, url_of
+import e2e_path  # noqa: F401
 from harness import (QUORATE, Serve, case, contains, equal, expect, main, new_directory, run,
                      wait_until)
-from point_in_time import LIMIT_S, Archive, at_node, quorate, select
-from s3_servers import MockS3
-from skewed_clocks import Skewed, library
+from helpers.archiver import Archiver, now_ms, time_text, url_of
+from helpers.point_in_time import LIMIT_S, Archive, at_node, quorate, select
+from helpers.s3_servers import MockS3
+from helpers.skewed_clocks import Skewed, library
 
 HOUR_MS = 3600000
 

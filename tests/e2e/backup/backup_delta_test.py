@@ -6,11 +6,12 @@ import random
 import shutil
 import threading
 
-import released
+import e2e_path  # noqa: F401
 from harness import (LONG, QUORATE, Process, Resp, case, contains, encode, equal, expect,
                      main, new_directory, run, wait_until)
-from s3_mock import error
-from s3_servers import Minio, MockS3
+from helpers import released
+from helpers.s3_mock import error
+from helpers.s3_servers import Minio, MockS3
 
 
 class Scene(released.Mixed):

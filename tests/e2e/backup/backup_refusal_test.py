@@ -4,6 +4,7 @@
 import contextlib
 import json
 
+import e2e_path  # noqa: F401
 from harness import (QUORATE, Serve, case, equal, expect, http_get, main, new_directory, run,
                      wait_until)
 

@@ -5,9 +5,10 @@ import base64
 import json
 import re
 
-import released
+import e2e_path  # noqa: F401
 from harness import (QUORATE, Resp, Serve, case, contains, equal, expect, http_get, main,
                      new_directory, resp, run, settled, wait_until)
+from helpers import released
 
 LIBRARY = "#!lua name=one\nredis.register_function('one', function() return 1 end)"
 

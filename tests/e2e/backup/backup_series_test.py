@@ -10,6 +10,7 @@ import signal
 import threading
 import time
 
+import e2e_path  # noqa: F401
 from harness import (LONG, QUORATE, ROOT, STEADY_LEADERS, Process, Resp, Serve, case, contains,
                      encode, equal, expect, http_get, main, need, new_directory, run, wait_until)
 

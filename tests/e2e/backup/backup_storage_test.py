@@ -4,10 +4,11 @@
 import contextlib
 import random
 
+import e2e_path  # noqa: F401
 from harness import (QUORATE, STEADY_LEADERS, Process, Resp, Serve, case, contains, equal, expect,
                      main, new_directory, resp, run, wait_until)
-from s3_mock import ACCESS_KEY, CUT, DROP, LOSE_ANSWER, SECRET_KEY, STALL, error
-from s3_servers import Minio, MockS3
+from helpers.s3_mock import ACCESS_KEY, CUT, DROP, LOSE_ANSWER, SECRET_KEY, STALL, error
+from helpers.s3_servers import Minio, MockS3
 
 HOME = new_directory()
 KEY = random.randbytes(32).hex()

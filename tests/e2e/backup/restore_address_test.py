@@ -2,6 +2,7 @@
 """`quorate restore` and `quorate backup` use only the cluster that their flags name."""
 import json
 
+import e2e_path  # noqa: F401
 from harness import (QUORATE, Process, Resp, Serve, case, contains, equal, expect, http_get, main,
                      new_directory, run, wait_until)
 

@@ -2,6 +2,7 @@
 """What clients have done to keyspaces, by SELECT and by cross-slot commands, around a restore."""
 import json
 
+import e2e_path  # noqa: F401
 from harness import (QUORATE, Resp, Serve, case, contains, equal, expect, main, new_directory, resp,
                      run, wait_until)
 

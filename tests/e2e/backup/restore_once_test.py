@@ -5,6 +5,7 @@ import json
 import os
 import shutil
 
+import e2e_path  # noqa: F401
 from harness import (QUORATE, Resp, Serve, case, contains, equal, expect, http_get, main,
                      new_directory, run)
 

@@ -5,9 +5,10 @@ both engines, read back from the new cluster and compared with what was written.
 import random
 import time
 
-import released
+import e2e_path  # noqa: F401
 from harness import (LONG, QUORATE, SEED, Error, Resp, Serve, case, contains, encode, equal, expect,
                      main, new_directory, run, wait_until)
+from helpers import released
 
 KEYSPACES = {0: "raft", 1: "lww", 2: "siblings"}
 TYPES = {"raft": ["string", "list", "set", "hash"],

@@ -4,9 +4,10 @@
 import json
 import time
 
-import released
+import e2e_path  # noqa: F401
 from harness import (QUORATE, Error, Resp, Serve, case, contains, equal, expect, main,
                      new_directory, run, wait_until)
+from helpers import released
 
 # Made by release 0.1.0; the README beside it has the commands.
 RELEASED_BACKUP = released.FIXTURES / "0.1.0" / "siblings" / "backup"

@@ -8,11 +8,12 @@ import hashlib
 import random
 import re
 
-from differential import Draw, families, lines
+import e2e_path  # noqa: F401
 from harness import (LONG, QUORATE, Error, Resp, Serve, case, encode, equal, main, new_directory,
                      note, run, settled)
-from peer_server import start_peer
-from redis_values import FAR, contents
+from helpers.differential import Draw, families, lines
+from helpers.peer_server import start_peer
+from helpers.redis_values import FAR, contents
 
 source = Serve(1, ["--shards", 1])
 SCRIPT = "return(redis.call('RPUSH',KEYS[1],ARGV[1]))"

@@ -8,12 +8,13 @@ import random
 import signal
 import time
 
+import e2e_path  # noqa: F401
 import harness
 from harness import case, contains, equal, expect, wait_until
-from s3_mock import (ACCESS_KEY, CUT, DROP, LOSE_ANSWER, ROLE, SECRET_KEY, STALL, Answer, Upload,
-                     document, element, error, sts_error)
-from s3_servers import Minio, MockS3
-from tls_harness import Authority
+from helpers.s3_mock import (ACCESS_KEY, CUT, DROP, LOSE_ANSWER, ROLE, SECRET_KEY, STALL, Answer,
+                             Upload, document, element, error, sts_error)
+from helpers.s3_servers import Minio, MockS3
+from helpers.tls_harness import Authority
 
 TOOL = pathlib.Path(harness.QUORATE).parent / "tools" / "object_tool"
 MIB = 1 << 20

@@ -7,10 +7,11 @@ import shutil
 import socket
 import threading
 
-import released
+import e2e_path  # noqa: F401
 from harness import (QUORATE, Serve, case, contains, equal, expect, http_get, main, run, settled,
                      wait_until)
-from tls_harness import Authority, TlsServe, context
+from helpers import released
+from helpers.tls_harness import Authority, TlsServe, context
 
 LIMIT_S = 120
 OPTIONS = ["--auto-join", "--shards", "2"]

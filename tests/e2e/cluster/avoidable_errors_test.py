@@ -7,9 +7,10 @@ import signal
 import threading
 import time
 
+import e2e_path  # noqa: F401
 from harness import (LONG, QUORATE, Error, Resp, Serve, case, contains, encode, equal, expect,
                      http_get, main, note, resp, run, wait_until)
-from peer_proxy import Proxy
+from helpers.peer_proxy import Proxy
 
 LIMIT_S = 60
 PATIENT = ["--request-timeout-ms", 600000]

@@ -5,10 +5,11 @@ import contextlib
 import random
 import time
 
+import e2e_path  # noqa: F401
 import harness
-import released
 from harness import STEADY_LEADERS, case, equal, expect, wait_until
-from limited_cluster import Client, Data, LimitedCluster, SteadyWrites
+from helpers import released
+from helpers.limited_cluster import Client, Data, LimitedCluster, SteadyWrites
 
 MB = 10**6
 DATA_SIZE = 16 * MB

@@ -4,10 +4,11 @@
 import json
 import time
 
-import released
+import e2e_path  # noqa: F401
 from harness import (QUORATE, Error, Resp, Serve, case, contains, equal, expect, http_get,
                      main, new_directory, run, wait_until)
-from skewed_clocks import Skewed
+from helpers import released
+from helpers.skewed_clocks import Skewed
 
 HOUR_MS = 3600 * 1000
 DAY_MS = 24 * HOUR_MS

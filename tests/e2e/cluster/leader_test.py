@@ -4,6 +4,7 @@
 import json
 import threading
 
+import e2e_path  # noqa: F401
 from harness import (QUORATE, Resp, Serve, case, contains, equal, expect, http_get, main, run,
                      settled, wait_until)
 

@@ -5,10 +5,11 @@ import json
 import random
 import signal
 
+import e2e_path  # noqa: F401
 from harness import (QUORATE, Process, Resp, Serve, case, contains, equal, expect, http_get, main,
                      new_directory, note, run, wait_until)
-from slow_link import SlowServe
-from settling import wait_settled
+from helpers.settling import wait_settled
+from helpers.slow_link import SlowServe
 
 LIMIT_S = 60
 SHORT_LOG = ["--log-keep-bytes", "256K", "--wal-segment-size", "1M"]

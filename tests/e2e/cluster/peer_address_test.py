@@ -3,13 +3,14 @@
 """Peers that have a name or an unusual port."""
 import json
 
+import e2e_path  # noqa: F401
 from harness import (QUORATE, ROOT, Serve, case, contains, equal, main, need, run, wait_until)
 
 
 def join_stalled(cluster, node, contact):
     """Starts a node whose first lookup of `contact` never ends."""
     library, begun = cluster.directory / "stalled_lookup.so", cluster.directory / "begun"
-    source = ROOT / "tests" / "e2e" / "preload" / "stalled_lookup.c"
+    source = ROOT / "tests/e2e/helpers/preload/stalled_lookup.c"
     equal(run([need("cc"), "-shared", "-fPIC", "-o", library, source])[0], 0)
     process = cluster.start(node, {"LD_PRELOAD": str(library), "STALLED_LOOKUP_FILE": str(begun)},
                             cluster=None, join=contact)

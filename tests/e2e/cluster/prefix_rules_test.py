@@ -10,10 +10,11 @@ import random
 import threading
 import time
 
-import released
+import e2e_path  # noqa: F401
 from harness import (LONG, QUORATE, Error, Resp, Serve, case, contains, encode, equal, expect,
                      http_get, main, new_directory, resp, run, wait_until)
-from tls_harness import Authority, TlsServe, context
+from helpers import released
+from helpers.tls_harness import Authority, TlsServe, context
 
 PATH = "/v1/cluster/keyspaces/default"
 KEYS = {f"{start}{i}".encode() for start in ("jobs:a:", "jobs:b:", "jobs:a:{t}", "other")

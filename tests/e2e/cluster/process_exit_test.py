@@ -8,9 +8,10 @@ minutes: if one of them leads, it has acted on evidence of an exit.
 import re
 import signal
 
+import e2e_path  # noqa: F401
 from harness import Resp, Serve, case, equal, expect, http_get, main, wait_until
-from peer_proxy import Proxy
-from tls_harness import Authority, TlsServe, context
+from helpers.peer_proxy import Proxy
+from helpers.tls_harness import Authority, TlsServe, context
 
 SHARDS = 4
 OPTIONS = ["--shards", SHARDS, "--prefer-leader-ms", 0]

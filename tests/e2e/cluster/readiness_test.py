@@ -5,6 +5,7 @@
 import json
 import shutil
 
+import e2e_path  # noqa: F401
 from harness import (LONG, QUORATE, Error, Resp, Serve, case, contains, encode, equal, expect,
                      http_get, main, resp, run, wait_until)
 

@@ -3,6 +3,7 @@
 """Membership under an orchestrator: --auto-join, `member reconcile` and `member may-stop self`."""
 import json
 
+import e2e_path  # noqa: F401
 from harness import QUORATE, Process, Serve, case, contains, equal, main, run, settled, wait_until
 
 LIMIT_S = 120

@@ -6,6 +6,7 @@ import json
 import re
 import shutil
 
+import e2e_path  # noqa: F401
 from harness import (LONG, QUORATE, Process, Resp, Serve, case, contains, equal, expect, http_get,
                      main, run, settled, wait_until)
 

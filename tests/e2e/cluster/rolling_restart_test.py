@@ -1,8 +1,9 @@
 #!/usr/bin/python3
 # takes: 15 s
 """A restarted node leads and counts only once it has applied its log, so others do not notice."""
+import e2e_path  # noqa: F401
 from harness import LONG, Serve, case, equal, expect, main, note, resp
-from rolling_restarts import prepare, restart
+from helpers.rolling_restarts import prepare, restart
 
 
 @case("in rolling restarts under expensive writes, the other nodes' clients get no error")

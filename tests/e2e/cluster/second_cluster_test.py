@@ -5,9 +5,10 @@
 import shutil
 import signal
 
+import e2e_path  # noqa: F401
 from harness import (LONG, QUORATE, Process, Serve, case, contains, equal, expect, http_get, main,
                      resp, run, settled, wait_until)
-from settling import wait_settled
+from helpers.settling import wait_settled
 
 RACES = 20 if LONG else 1
 # On a busy machine the members may be stalled for longer than a founder on loopback waits.

@@ -10,11 +10,12 @@ import contextlib
 import os
 import time
 
+import e2e_path  # noqa: F401
 from harness import (LONG, QUORATE, STEADY_LEADERS, case, encode, equal, expect, main, note,
                      wait_until)
-from slow_link import SlowServe
-from tls_harness import Authority, TlsServe, context, must
-from settling import wait_settled
+from helpers.settling import wait_settled
+from helpers.slow_link import SlowServe
+from helpers.tls_harness import Authority, TlsServe, context, must
 
 SIZE = 16 << 20
 CROSSING_S = 4.8  # Of one value: 1.9 times the longest election timeout.

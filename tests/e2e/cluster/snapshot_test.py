@@ -8,12 +8,13 @@ import signal
 import socket
 import time
 
-import released
+import e2e_path  # noqa: F401
 from harness import (LONG, QUORATE, Serve, case, contains, equal, expect, http_get,
                      main, note, resp, run, settled, wait_until)
-from peer_proxy import Proxy
-from refills import (LIMIT_S, MEGABYTE, OPTIONS, expect_local, fill, has_installed,
-                     interrupt_refill, refill, wait_installed)
+from helpers import released
+from helpers.peer_proxy import Proxy
+from helpers.refills import (LIMIT_S, MEGABYTE, OPTIONS, expect_local, fill, has_installed,
+                             interrupt_refill, refill, wait_installed)
 
 
 class Meter(Proxy):

@@ -5,9 +5,10 @@ import contextlib
 import functools
 import threading
 
-from console_driver import Browser
+import e2e_path  # noqa: F401
 from harness import (QUORATE, Error, Resp, Serve, case, contains, equal, expect, http_get, main,
                      run, wait_until)
+from helpers.console_driver import Browser
 
 # By machine. 5 replaces 4, and 6 and 7 replace the zone east.
 ZONES = {1: "east", 2: "east", 3: "west", 4: "west", 5: "west", 6: "east", 7: "east"}

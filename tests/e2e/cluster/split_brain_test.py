@@ -6,6 +6,7 @@ import shutil
 import signal
 import time
 
+import e2e_path  # noqa: F401
 from harness import (QUORATE, Process, Serve, case, contains, equal, expect, free_base_port,
                      http_get, main, new_directory, note, resp, wait_until)
 

@@ -3,21 +3,21 @@
 """Four nodes in three zones, with TLS: leader zones, slow disks, and work over long links."""
 import concurrent.futures
 import contextlib
-import pathlib
 import random
 import statistics
 import threading
 import time
 
-from harness import (LONG, QUORATE, Error, Serve, case, contains, encode, equal, expect,
+import e2e_path  # noqa: F401
+from harness import (LONG, QUORATE, ROOT, Error, Serve, case, contains, encode, equal, expect,
                      limits_case, main, note, record_limit, run, wait_until)
-from slow_link import SlowServe
-from tls_harness import Authority, TlsServe, context
+from helpers.slow_link import SlowServe
+from helpers.tls_harness import Authority, TlsServe, context
 
 ZONES = {1: "a", 2: "b", 3: "c", 4: "c"}
 DELAY_S = 0.03
 WAIT_S = 60
-SHIM = pathlib.Path(__file__).resolve().parent / "preload" / "slow_sync.c"
+SHIM = ROOT / "tests/e2e/helpers/preload/slow_sync.c"
 
 
 class Cluster(SlowServe, TlsServe):

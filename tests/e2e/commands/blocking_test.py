@@ -5,6 +5,7 @@ import re
 import signal
 import socket
 
+import e2e_path  # noqa: F401
 from harness import (DEFAULT_SHARDS, LONG, Error, Resp, Serve, case, contains, encode, equal,
                      expect, main, settled, wait_until)
 

@@ -5,9 +5,10 @@ import contextlib
 import signal
 import threading
 
-import released
+import e2e_path  # noqa: F401
 from harness import (QUORATE, Error, Resp, Serve, case, contains, encode, equal, expect, main, run,
                      settled, wait_until)
+from helpers import released
 
 NODES = (1, 2, 3, 4)
 cluster = Serve(4, options=["--shards", "4"])

@@ -10,6 +10,7 @@ import json
 import statistics
 import sys
 
+import e2e_path  # noqa: F401
 from harness import ROOT, case, equal, expect, main, note
 
 sys.path.insert(0, str(ROOT / "tests" / "bench"))

@@ -5,9 +5,10 @@
 import random
 import time
 
+import e2e_path  # noqa: F401
 from harness import (LONG, STEADY_LEADERS, Error, Resp, Serve, case, encode, equal, expect,
                      http_get, main, note, settled, wait_until)
-from memory_sweep import expect_within
+from helpers.memory_sweep import expect_within
 
 # The tags {a} and {b} are in different shards.
 cluster = Serve(1, options=["--shards", 8, *STEADY_LEADERS, "--request-timeout-ms", 30000])

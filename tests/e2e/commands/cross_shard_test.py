@@ -8,6 +8,7 @@ import re
 import threading
 import time
 
+import e2e_path  # noqa: F401
 from harness import (DEFAULT_SHARDS, QUORATE, STEADY_LEADERS, Error, Process, Resp, Serve, case,
                      contains, encode, equal, expect, http_get, main, new_directory, note, run,
                      settled, wait_until)

@@ -1,8 +1,9 @@
 #!/usr/bin/python3
 """DUMP and RESTORE move values of every type between Quorate, redis-server and Valkey."""
+import e2e_path  # noqa: F401
 from harness import STEADY_LEADERS, Dev, Resp, case, contains, equal, main
-from peer_server import start_peer
-from redis_values import FAR, contents, fill, values, with_checksum
+from helpers.peer_server import start_peer
+from helpers.redis_values import FAR, contents, fill, values, with_checksum
 
 dev = Dev(3, options=["--", *STEADY_LEADERS])
 

@@ -2,9 +2,10 @@
 """Hash fields that expire, in feeds, notifications, scripts, reshards, backups and imports."""
 import json
 
+import e2e_path  # noqa: F401
 from harness import (IO_LIMIT_S, QUORATE, STEADY_LEADERS, Dev, Resp, case, contains, equal, main,
                      new_directory, run, wait_until)
-from peer_server import start_peer
+from helpers.peer_server import start_peer
 
 dev = Dev(3, options=["--", "--shards", "2", *STEADY_LEADERS])
 FAR = 4000000000123

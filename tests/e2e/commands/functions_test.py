@@ -4,6 +4,7 @@
 import os
 import subprocess
 
+import e2e_path  # noqa: F401
 from harness import (QUORATE, Error, Resp, Serve, case, contains, encode, equal, main,
                      new_directory, wait_until)
 

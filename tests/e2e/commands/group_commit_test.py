@@ -5,6 +5,7 @@ import contextlib
 import re
 import time
 
+import e2e_path  # noqa: F401
 from harness import (STEADY_LEADERS, Error, Resp, Serve, case, contains, encode, equal, expect,
                      http_get, main, settled, wait_until)
 

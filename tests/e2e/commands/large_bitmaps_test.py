@@ -6,13 +6,14 @@ import random
 import re
 from pathlib import Path
 
-from following import LIMIT_S, Importer, Redis
+import e2e_path  # noqa: F401
 from harness import (LONG, Resp, case, contains, equal, expect, http_get, main,
                      new_directory, note, resp, wait_until)
-from migration_tools import new_cluster, send, tool
-from point_in_time import Archive
-from redis_values import FAR
-from refills import refill
+from helpers.following import LIMIT_S, Importer, Redis
+from helpers.migration_tools import new_cluster, send, tool
+from helpers.point_in_time import Archive
+from helpers.redis_values import FAR
+from helpers.refills import refill
 
 MIB = 1 << 20
 ALL_BITS = 1 << 32

@@ -1,6 +1,7 @@
 #!/usr/bin/python3
 """What libraries and mid-sized sites do on Redis works with default settings, at a follower."""
 # takes: 6 s
+import e2e_path  # noqa: F401
 from harness import Dev, Resp, case, contains, encode, equal, expect, main
 
 WAIT_S = 120

@@ -5,9 +5,10 @@
 import concurrent.futures
 import random
 
-import released
+import e2e_path  # noqa: F401
 from harness import Error, Resp, Serve, case, contains, encode, equal, expect, main, note, settled
-from upgrade_cluster import quorate, wait_announced, wait_finalized
+from helpers import released
+from helpers.upgrade_cluster import quorate, wait_announced, wait_finalized
 
 LIMIT_S = 120
 ITEMS = [random.Random(i).randbytes(1024) * 1024 for i in range(45)]

@@ -5,6 +5,7 @@
 import json
 import urllib.parse
 
+import e2e_path  # noqa: F401
 from harness import (QUORATE, Resp, Serve, case, equal, expect, http_get, main, run, settled,
                      wait_until)
 

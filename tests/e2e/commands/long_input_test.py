@@ -4,6 +4,7 @@
 """Pipelines that are written before any reply is read, and commands with very many arguments."""
 import os
 
+import e2e_path  # noqa: F401
 from harness import (DEFAULT_SHARDS, QUORATE, Error, Resp, Serve, case, contains, encode, equal,
                      expect, main, run, wait_until)
 

@@ -6,6 +6,7 @@ import signal
 import time
 from concurrent.futures import ThreadPoolExecutor
 
+import e2e_path  # noqa: F401
 from harness import (QUORATE, Resp, Serve, case, contains, encode, equal, main, new_directory, run,
                      wait_until)
 

@@ -3,6 +3,7 @@
 # takes: 5 s
 import json
 
+import e2e_path  # noqa: F401
 from harness import (QUORATE, Serve, case, equal, expect, http_get, main, new_directory, run,
                      settled, wait_until)
 

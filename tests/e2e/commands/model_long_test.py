@@ -5,8 +5,9 @@
 # takes: 3000 s
 import sys
 
+import e2e_path  # noqa: F401
 from harness import ROOT, main
-from model import campaign
+from helpers.model import campaign
 
 sys.path.insert(0, str(ROOT / "scripts"))
 import slices  # noqa: E402

@@ -5,9 +5,10 @@
 import contextlib
 import types
 
+import e2e_path  # noqa: F401
 from harness import case, contains, equal, expect, main
-from model import campaign, plan, shrink
-from model.execution import Failure
+from helpers.model import campaign, plan, shrink
+from helpers.model.execution import Failure
 
 SEEDS = [3, 23]  # One for each engine; both fail on 0.1.0.
 

@@ -4,6 +4,7 @@
 import concurrent.futures
 import json
 
+import e2e_path  # noqa: F401
 from harness import (STEADY_LEADERS, Dev, Error, Resp, case, contains, equal, expect, http_get,
                      main, wait_until)
 

@@ -3,10 +3,11 @@
 """The fixed commands of differential/ cause the same keyspace notifications as in redis-server."""
 import contextlib
 
-from differential import families
+import e2e_path  # noqa: F401
 from harness import (DEFAULT_SHARDS, IO_LIMIT_S, Dev, Process, Resp, answers_ping, case, equal,
                      free_base_port, main, need, new_directory, note, wait_until)
-from peer_server import REDIS_7_4
+from helpers.differential import families
+from helpers.peer_server import REDIS_7_4
 
 MARK = b"end of the command"
 # They change nothing, so they have no event here. Redis has one.

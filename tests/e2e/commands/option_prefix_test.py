@@ -5,6 +5,7 @@ import socketserver
 import threading
 import time
 
+import e2e_path  # noqa: F401
 import client_library as lib
 import redis.cluster
 from harness import (QUORATE, Error, Resp, Serve, case, contains, encode, equal, expect, main, run,

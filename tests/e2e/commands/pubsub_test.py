@@ -3,6 +3,7 @@
 """Pub/sub, notifications, FLUSHDB and key counts on four nodes, of which three have each shard."""
 import signal
 
+import e2e_path  # noqa: F401
 from harness import (DEFAULT_SHARDS, QUORATE, Resp, Serve, case, contains, encode, equal, expect,
                      http_get, main, run, settled, wait_until)
 

@@ -4,11 +4,12 @@
 servers, followed by the importer, and copied by the other tools."""
 import random
 
-from differential import lines
-from following import LIMIT_S, Importer, Redis, database, expect_same
+import e2e_path  # noqa: F401
 from harness import LONG, Error, Resp, case, contains, encode, equal, expect, main
-from migration_tools import events_until_deletion, new_cluster, send, subscribe
-from redis_sources import REDIS_8
+from helpers.differential import lines
+from helpers.following import LIMIT_S, Importer, Redis, database, expect_same
+from helpers.migration_tools import events_until_deletion, new_cluster, send, subscribe
+from helpers.redis_sources import REDIS_8
 
 VALKEY = "valkey-server"
 ROUNDS = 30 if LONG else 3

@@ -6,10 +6,11 @@ import functools
 import random
 import re
 
-from differential import lines
+import e2e_path  # noqa: F401
 from harness import (IO_LIMIT_S, QUORATE, ROOT, STEADY_LEADERS, Dev, Resp, case, contains,
                      encode, equal, expect, main, note, run, wait_until)
-from peer_server import REDIS_7_4, start_peer
+from helpers.differential import lines
+from helpers.peer_server import REDIS_7_4, start_peer
 
 dev = Dev(3, options=["--", *STEADY_LEADERS, "--shards", "8"])
 SHARDED, SINGLE, LEADERLESS = 0, 1, 2

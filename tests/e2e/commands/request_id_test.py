@@ -6,6 +6,7 @@ import itertools
 import json
 import time
 
+import e2e_path  # noqa: F401
 import client_library as lib
 from harness import (QUORATE, Error, Resp, Serve, case, contains, equal, expect, http_get, main,
                      run, settled, wait_until)

@@ -5,11 +5,12 @@
 import json
 import signal
 
-import released
-from archiver import Archiver, url_of
+import e2e_path  # noqa: F401
 from harness import (QUORATE, Resp, Serve, case, contains, equal, expect, http_get, main,
                      new_directory, run, wait_until)
-from upgrade_cluster import wait_announced, wait_finalized
+from helpers import released
+from helpers.archiver import Archiver, url_of
+from helpers.upgrade_cluster import wait_announced, wait_finalized
 
 LEGACY, SHORTEST = b"19.989999999999998", b"19.99"
 BOOKS = ("a", "b", "c", "d")  # They are in different shards.

@@ -4,6 +4,7 @@
 import hashlib
 import time
 
+import e2e_path  # noqa: F401
 from harness import Resp, Serve, case, contains, encode, equal, main, wait_until
 
 WAIT_S = 60

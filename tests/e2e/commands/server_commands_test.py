@@ -6,6 +6,7 @@ import contextlib
 import os
 import signal
 
+import e2e_path  # noqa: F401
 from harness import (STEADY_LEADERS, Dev, Error, Resp, case, contains, encode, equal, expect, main,
                      wait_until)
 

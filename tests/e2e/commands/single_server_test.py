@@ -3,6 +3,7 @@
 # takes: 8 s
 import json
 
+import e2e_path  # noqa: F401
 from harness import (DEFAULT_SHARDS, QUORATE, Error, Resp, Serve, case, contains, encode, equal,
                      expect, http_get, main, need, run, settled, wait_until)
 

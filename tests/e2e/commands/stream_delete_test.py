@@ -3,10 +3,11 @@
 """XDELEX, XACKDEL and the trimming policies: events, rights, and a comparison with Redis 8."""
 import random
 
-from following import LIMIT_S, Importer, Redis
+import e2e_path  # noqa: F401
 from harness import Error, Resp, case, contains, encode, equal, main
-from migration_tools import events_until_deletion, new_cluster, send, subscribe
-from redis_sources import REDIS_8
+from helpers.following import LIMIT_S, Importer, Redis
+from helpers.migration_tools import events_until_deletion, new_cluster, send, subscribe
+from helpers.redis_sources import REDIS_8
 
 GROUPS = "g", "h", "i"
 # With MAXLEN and ACKED, Redis may stop early at the end of a block.

@@ -6,6 +6,7 @@ import random
 import threading
 from concurrent.futures import ThreadPoolExecutor
 
+import e2e_path  # noqa: F401
 from harness import (DEFAULT_SHARDS, LONG, QUORATE, Dev, Error, Process, Resp, answers_ping, case,
                      encode, equal, expect, free_base_port, http_get, main, need,
                      new_directory, note, run, wait_until)

@@ -4,8 +4,9 @@
 import socket
 import struct
 
+import e2e_path  # noqa: F401
 from harness import Resp, Serve, case, contains, equal, expect, main, settled, wait_until
-from tls_harness import Authority, TlsServe, context
+from helpers.tls_harness import Authority, TlsServe, context
 
 cluster = Serve(3)
 

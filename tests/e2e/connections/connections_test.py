@@ -12,6 +12,7 @@ import socket
 import time
 import urllib.parse
 
+import e2e_path  # noqa: F401
 from harness import Resp, Serve, case, encode, equal, expect, http_get, main, wait_until
 
 PLACES = 1024

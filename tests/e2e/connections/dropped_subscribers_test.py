@@ -5,9 +5,10 @@ import contextlib
 import json
 import re
 
+import e2e_path  # noqa: F401
 from harness import (QUORATE, Resp, Serve, case, contains, encode, equal, http_get, main, resp, run,
                      settled, wait_until)
-from settling import wait_settled
+from helpers.settling import wait_settled
 
 KEYS = [f"key{number}" for number in range(12)]
 PUBLISH = "redis.call('PUBLISH', ARGV[1], KEYS[1])"

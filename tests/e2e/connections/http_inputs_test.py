@@ -7,6 +7,7 @@ import json
 import socket
 import urllib.parse
 
+import e2e_path  # noqa: F401
 from harness import (IO_LIMIT_S, Serve, case, contains, equal, expect, http_get, main, raw_exchange,
                      settled, wait_until)
 

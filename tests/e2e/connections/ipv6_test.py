@@ -3,6 +3,7 @@
 """Nodes that listen on [::] serve both address families, and tools reach them over either."""
 import socket
 
+import e2e_path  # noqa: F401
 from harness import (QUORATE, Resp, Serve, Skip, case, contains, equal, main, new_directory, run,
                      wait_until)
 

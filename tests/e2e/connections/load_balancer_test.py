@@ -17,9 +17,10 @@ import threading
 import time
 import urllib.parse
 
+import e2e_path  # noqa: F401
 from harness import (LONG, QUORATE, ROOT, Process, Resp, Serve, Skip, case, equal, expect,
                      free_base_port, http_get, main, note, resp, run, wait_until)
-from tls_harness import Authority, TlsServe, context
+from helpers.tls_harness import Authority, TlsServe, context
 
 ROUNDS = 10 if LONG else 1
 LIMIT_S = 60

@@ -5,8 +5,9 @@ import contextlib
 import pathlib
 import signal
 
+import e2e_path  # noqa: F401
 from harness import Resp, Serve, case, encode, equal, expect, main
-from tls_harness import Authority, TlsServe, context
+from helpers.tls_harness import Authority, TlsServe, context
 
 CLIENTS, ROUNDS, PIPELINE = 40, 30, 5
 

@@ -7,6 +7,7 @@ import signal
 import sys
 import time
 
+import e2e_path  # noqa: F401
 import node_packages
 from harness import (LONG, QUORATE, Process, Resp, Serve, case, equal, http_get, main, need,
                      note, resp, run, wait_until)

@@ -12,11 +12,12 @@ import sys
 import time
 import urllib.parse
 
+import e2e_path  # noqa: F401
 import node_packages
 from harness import (DEFAULT_SHARDS, ROOT, STEADY_LEADERS, Dev, Error, Process, Resp, Serve,
                      case, contains, encode, equal, expect, main, need, new_directory, note,
                      wait_until)
-from tls_harness import TlsResp, context
+from helpers.tls_harness import TlsResp, context
 
 LIMIT_S = 60
 ADMIN = ("admin", "an-administrator-password")

@@ -4,6 +4,7 @@
 import re
 import socket
 
+import e2e_path  # noqa: F401
 from harness import (DEFAULT_SHARDS, LONG, QUORATE, STEADY_LEADERS, Dev, Process, Resp,
                      answers_ping, case, contains, encode, equal, expect, free_base_port, main,
                      need, new_directory, run, wait_until)

@@ -10,6 +10,7 @@ import json
 import random
 import re
 
+import e2e_path  # noqa: F401
 from harness import Dev, Resp, Serve, case, equal, expect, http_get, main, resp, wait_until
 
 HTML = {"Accept": "text/html,application/xhtml+xml;q=0.9"}

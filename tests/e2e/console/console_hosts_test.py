@@ -8,8 +8,9 @@ import json
 import ssl
 import urllib.request
 
-from console_driver import Browser
+import e2e_path  # noqa: F401
 from harness import QUORATE, Serve, case, equal, main, run, wait_until
+from helpers.console_driver import Browser
 
 server = Serve(4, options=["--shards", "4"])
 CERTS = server.directory / "certs"

@@ -6,6 +6,7 @@ import base64
 import functools
 import json
 
+import e2e_path  # noqa: F401
 from harness import Dev, Resp, case, equal, expect, http_get, main, settled, wait_until
 from openapi import Api
 

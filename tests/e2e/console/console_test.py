@@ -9,8 +9,9 @@ import functools
 import json
 import random
 
-from console_driver import Browser
+import e2e_path  # noqa: F401
 from harness import Dev, Resp, case, equal, expect, http_get, main, resp, wait_until
+from helpers.console_driver import Browser
 
 MARKUP = "<img src=x onerror=\"document.title='broken'\"><script>alert(1)</script>"
 dev = Dev(3, options=["--", "--slow-log-us", "1"])

@@ -9,11 +9,12 @@ import shlex
 
 import yaml
 
-from container_guide import block_with, console, port_pairs, sees_every_node, uses_the_lab
-from container_host import Container, publish
+import e2e_path  # noqa: F401
 from harness import (QUORATE, ROOT, case, contains, equal, expect, free_base_port, http_get, main,
                      new_directory, resp, run, wait_until)
-from hosts import Network, do
+from helpers.container_guide import block_with, console, port_pairs, sees_every_node, uses_the_lab
+from helpers.container_host import Container, publish
+from helpers.hosts import Network, do
 
 SETTLE_S = 90
 LAB_PORT = 7485

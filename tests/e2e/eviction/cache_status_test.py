@@ -5,9 +5,10 @@ import json
 import os
 import re
 
+import e2e_path  # noqa: F401
 from harness import Resp, case, contains, encode, equal, expect, http_get, main, wait_until
-from migration_tools import new_cluster, send, tool
-from small_cache import QUOTA, connect, create_cache, fields_of, fill, findings
+from helpers.migration_tools import new_cluster, send, tool
+from helpers.small_cache import QUOTA, connect, create_cache, fields_of, fill, findings
 
 MIB = 1 << 20
 

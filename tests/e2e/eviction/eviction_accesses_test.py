@@ -3,9 +3,10 @@
 import functools
 import itertools
 
+import e2e_path  # noqa: F401
 import harness
 from harness import QUORATE, Error, Resp, case, equal, expect, run, wait_until
-from settling import wait_settled
+from helpers.settling import wait_settled
 
 numbers = itertools.count()
 

@@ -3,9 +3,10 @@
 # takes: 10 s
 import os
 
-from archiver import Archiver, url_of
+import e2e_path  # noqa: F401
 from harness import Error, Resp, case, encode, equal, expect, main, wait_until
-from migration_tools import new_cluster, tool
+from helpers.archiver import Archiver, url_of
+from helpers.migration_tools import new_cluster, tool
 
 QUOTA = 100_000
 LIMIT_S = 60

@@ -5,13 +5,14 @@ import os
 import re
 import signal
 
-import redis_sources
-from archiver import Archiver, url_of
+import e2e_path  # noqa: F401
 from harness import (Error, Resp, case, contains, encode, equal, expect, http_get, main,
                      new_directory, wait_until)
-from migration_tools import new_cluster, send, tool
-from small_cache import (QUOTA, VALUE_SIZE, connect, create_cache, described, fields_of, fill,
-                         findings)
+from helpers import redis_sources
+from helpers.archiver import Archiver, url_of
+from helpers.migration_tools import new_cluster, send, tool
+from helpers.small_cache import (QUOTA, VALUE_SIZE, connect, create_cache, described, fields_of,
+                                 fill, findings)
 
 
 @case("a policy needs a quota and the Raft engine, outlasts a crash, and is not inherited")

@@ -7,9 +7,10 @@ import json
 import os
 import threading
 
+import e2e_path  # noqa: F401
 import harness
 from harness import Error, Resp, case, encode, equal, expect, wait_until
-from settling import wait_settled
+from helpers.settling import wait_settled
 
 KIB = 1 << 10
 MIB = 1 << 20

@@ -1,7 +1,7 @@
 """Three nodes with the listeners for applications, optionally with TLS and users."""
 import harness
-import tls_harness
 from harness import QUORATE, Resp, Serve, equal, run, wait_until
+from helpers import tls_harness
 
 PASSWORD = "a-long-test-password"
 

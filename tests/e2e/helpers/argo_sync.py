@@ -19,7 +19,8 @@ import time
 
 import yaml
 
-from kube_api import Api, is_rolled_out
+import e2e_path  # noqa: F401
+from helpers.kube_api import Api, is_rolled_out
 
 ARGO = "argocd.argoproj.io/"
 PHASES = ("PreSync", "Sync", "PostSync")

@@ -12,7 +12,7 @@ import shutil
 
 from harness import (QUORATE, ROOT, Resp, Serve, equal, expect, http_get, new_directory, run,
                      wait_until)
-from rocks_files import Database, is_key_row
+from helpers.rocks_files import Database, is_key_row
 
 LIMIT_S = 120
 KEY_COUNT = 120
@@ -29,7 +29,7 @@ Block = collections.namedtuple("Block", "level file name place offset is_live")
 def preload():
     library = new_directory() / "bad_block.so"
     code, _, err = run(["cc", "-shared", "-fPIC", "-o", library,
-                        ROOT / "tests/e2e/preload/bad_block.c"])
+                        ROOT / "tests/e2e/helpers/preload/bad_block.c"])
     equal(code, 0, err)
     return library
 

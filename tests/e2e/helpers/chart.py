@@ -3,8 +3,8 @@ import os
 
 import yaml
 
-from control_plane import installed
 from harness import ROOT, equal, run
+from helpers.control_plane import installed
 
 PACKAGING = ROOT / "packaging"
 

@@ -16,11 +16,11 @@ import time
 
 import yaml
 
-from control_plane import PlaneWithStandIn
 from harness import (QUORATE, ROOT, Error, Process, Resp, case, equal, expect, new_directory, note,
                      wait_until)
-from kube_api import LIMIT_S, is_rolled_out
-from s3_mock import BUCKET
+from helpers.control_plane import PlaneWithStandIn
+from helpers.kube_api import LIMIT_S, is_rolled_out
+from helpers.s3_mock import BUCKET
 
 IMAGE = "localhost/quorate:test"
 UPGRADE = "helm upgrade quorate packaging/helm -f values.yaml"
@@ -53,7 +53,8 @@ HELM = """helm() {
     "$HELM" "$@"
 }
 """
-ARGO = f'helm() {{ {sys.executable} {ROOT}/tests/e2e/argo_sync.py "$HELM" "$KUBECTL" "$@"; }}\n'
+ARGO_SYNC = ROOT / "tests/e2e/helpers/argo_sync.py"
+ARGO = f'helm() {{ {sys.executable} {ARGO_SYNC} "$HELM" "$KUBECTL" "$@"; }}\n'
 
 
 def code_blocks(path):

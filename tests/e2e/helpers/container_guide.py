@@ -2,8 +2,8 @@
 import contextlib
 import re
 
-from console_driver import Browser
 from harness import ROOT, equal, expect, wait_until
+from helpers.console_driver import Browser
 
 CONSOLE = "http://127.0.0.1:7481/"
 

@@ -6,8 +6,8 @@ import socket
 import threading
 
 from harness import QUORATE, Process, new_directory
-from hosts import Host, do
-from pod import image_environment
+from helpers.hosts import Host, do
+from helpers.pod import image_environment
 
 
 class Container:

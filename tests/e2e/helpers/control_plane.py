@@ -4,9 +4,9 @@ import secrets
 import time
 
 from harness import QUORATE, ROOT, Process, Skip, at_stop, expect, new_directory, wait_until
-from hosts import Network, do
-from kube_api import LIMIT_S, Api
-from kubelet import LOG_PORT, Kubelet
+from helpers.hosts import Network, do
+from helpers.kube_api import LIMIT_S, Api
+from helpers.kubelet import LOG_PORT, Kubelet
 
 ETCD = "http://127.0.0.1:2379"
 CONTROLLERS = ("statefulset,deployment,replicaset,job,garbagecollector,serviceaccount,disruption,"

@@ -11,9 +11,9 @@ import ssl
 import subprocess
 import threading
 
-from deployment_recipes import Recipes
 from harness import ROOT, Error, Resp, contains, encode, equal, expect, note, run, wait_until
-from hosts import do
+from helpers.deployment_recipes import Recipes
+from helpers.hosts import do
 
 HOSTS = ("db1", "db2", "db3", "db4")
 DIRECTORY = "/root/cluster"

@@ -5,7 +5,7 @@ They run on the workstation. Of the packaged files only the nodes' addresses are
 import re
 
 from harness import ROOT, Process, contains, equal, expect, new_directory, run, wait_until
-from hosts import do
+from helpers.hosts import do
 
 RECIPE_PACKAGES = ("haproxy", "nginx", "python3-redis")
 NAME = "quorate.example"

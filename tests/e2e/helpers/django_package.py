@@ -2,6 +2,7 @@
 build/django from conda-forge where micromamba is there."""
 import shutil
 
+import e2e_path  # noqa: F401
 from harness import ROOT, Skip, note, run
 
 PYTHON = "/usr/bin/python3"

@@ -6,10 +6,10 @@ import pathlib
 import re
 import urllib.request
 
-import tls_harness
 from harness import (ROOT, STEADY_LEADERS, Ports, Process, Serve, Skip, contains, equal, expect,
                      free_base_port, new_directory, run, wait_until)
-from s3_servers import MockS3
+from helpers import tls_harness
+from helpers.s3_servers import MockS3
 
 LIMIT_S = 300
 HOME = "opt/a b:c;$LIB"  # Characters that a dynamic loader treats specially.

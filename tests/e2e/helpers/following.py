@@ -8,7 +8,7 @@ import threading
 
 from harness import (QUORATE, Error, Process, Resp, equal, expect, free_base_port, need,
                      new_directory, resp, run, wait_until)
-from redis_values import contents
+from helpers.redis_values import contents
 
 LIMIT_S = 60
 

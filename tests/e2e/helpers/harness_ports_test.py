@@ -1,6 +1,7 @@
 #!/usr/bin/python3
 """The harness gives clusters ports that do not overlap."""
 # takes: 1 s
+import e2e_path  # noqa: F401
 from harness import Dev, Serve, case, equal, main
 
 

@@ -10,8 +10,8 @@ import threading
 import traceback
 
 from harness import note
-from hosts import do
-from pod import Pod, data_of
+from helpers.hosts import do
+from helpers.pod import Pod, data_of
 
 STORE = pathlib.Path("/run/namespaces")
 HOSTS_SIZE = 2048

@@ -16,9 +16,9 @@ import time
 
 from harness import (FOUND_AT_ONCE, QUORATE, Process, Resp, encode, equal, expect, new_directory,
                      wait_until)
-from hosts import do
-from limited_network import LimitedNetwork
-from tls_harness import Authority, context
+from helpers.hosts import do
+from helpers.limited_network import LimitedNetwork
+from helpers.tls_harness import Authority, context
 
 RESP_PORT, HTTP_PORT, PEER_PORT = 7480, 7481, 7482
 NODES_MAX = 16

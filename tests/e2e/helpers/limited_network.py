@@ -17,8 +17,9 @@ import struct
 import sys
 import time
 
+import e2e_path  # noqa: F401
 from harness import Process, Skip, need, new_directory, wait_until
-from hosts import CLONE_NEWNET, do
+from helpers.hosts import CLONE_NEWNET, do
 
 MTU = 9000
 HOSTS = "10.78.0.0/16"

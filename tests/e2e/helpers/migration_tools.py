@@ -1,8 +1,8 @@
 """Rights, clusters and commands that the tests of a move's checks share."""
 import contextlib
 
-from following import LIMIT_S, url_of
 from harness import DEFAULT_SHARDS, QUORATE, Resp, Serve, encode, equal, run
+from helpers.following import LIMIT_S, url_of
 
 CUT_OVER = ["--cut-over", "--pause-ms", 20000]
 FOLLOW = "+@read +info +psync +replconf "

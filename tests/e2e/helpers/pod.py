@@ -16,7 +16,7 @@ import time
 import traceback
 
 from harness import ROOT, Process, note, run
-from kube_api import Refused
+from helpers.kube_api import Refused
 
 UNVERIFIED = ssl._create_unverified_context()  # Probes check no certificate.
 TICK_S = 0.3

@@ -2,8 +2,8 @@
 import datetime
 import json
 
-from archiver import Archiver, now_ms, url_of
 from harness import QUORATE, Resp, equal, new_directory, run, wait_until
+from helpers.archiver import Archiver, now_ms, url_of
 
 LIMIT_S = 180
 

@@ -3,8 +3,8 @@
 Each is a context that yields its servers, the masters first."""
 import contextlib
 
-from following import LIMIT_S, Redis
 from harness import ROOT, Process, free_base_port, need, new_directory, resp, wait_until
+from helpers.following import LIMIT_S, Redis
 
 REDIS_6 = str(ROOT / "build" / "redis6" / "bin" / "redis-server")
 REDIS_8 = str(ROOT / "build" / "redis8" / "bin" / "redis-server")

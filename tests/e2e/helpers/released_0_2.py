@@ -2,7 +2,7 @@
 import hashlib
 
 from harness import Resp, equal
-from released import EXPIRES_AT_MS, GENERATIONS
+from helpers.released import EXPIRES_AT_MS, GENERATIONS
 
 DATABASE = 5  # Created by SELECT.
 COUNT = 1500  # Enough for trees of several pages.

@@ -1,6 +1,6 @@
 """What the fixtures of release 0.3.0 contain beyond released_0_2.py."""
 from harness import Resp, equal
-from released import EXPIRES_AT_MS, GENERATIONS
+from helpers.released import EXPIRES_AT_MS, GENERATIONS
 
 DATABASE = 6
 KEYSPACE = ("keyspace", "create", "accounts", "--shards", 2, "--rf", 1, "--number", DATABASE)

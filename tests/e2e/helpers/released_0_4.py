@@ -1,6 +1,6 @@
 """What the fixtures of release 0.4.0 contain beyond released_0_3.py."""
 from harness import Resp, equal, new_directory
-from released import GENERATIONS
+from helpers.released import GENERATIONS
 
 DATABASE = 7
 # The commands that create the keyspace and give it a prefix rule.

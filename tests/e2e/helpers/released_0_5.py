@@ -1,6 +1,6 @@
 """What the fixtures of release 0.5.0 contain beyond released_0_4.py."""
 from harness import Resp, equal
-from released import GENERATIONS
+from helpers.released import GENERATIONS
 
 DATABASE = 8
 KEYSPACE = ("keyspace", "create", "events", "--shards", 2, "--rf", 1, "--number", DATABASE)

@@ -2,7 +2,7 @@
 import json
 
 from harness import Resp, equal, expect, http_get, wait_until
-from released import EXPIRES_AT_MS, GENERATIONS
+from helpers.released import EXPIRES_AT_MS, GENERATIONS
 
 DATABASE = 10
 POLICY = "volatile-lru"

@@ -5,7 +5,7 @@ import time
 from dataclasses import dataclass, field
 
 from harness import QUORATE, Error, Resp, equal, run, wait_until
-from settling import wait_settled
+from helpers.settling import wait_settled
 
 LIMIT_S = 120
 UNION = ("ZUNIONSTORE", "{z}week", 2, "{z}day0", "{z}day1")

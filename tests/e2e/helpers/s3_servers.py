@@ -16,7 +16,7 @@ from urllib.parse import quote
 from xml.etree import ElementTree
 
 import harness
-from s3_mock import ACCESS_KEY, BUCKET, REGION, SECRET_KEY, Bucket, Handler, authorization
+from helpers.s3_mock import ACCESS_KEY, BUCKET, REGION, SECRET_KEY, Bucket, Handler, authorization
 
 
 class S3Server:

@@ -14,7 +14,7 @@ class Skewed(Serve):
         super().__init__(len(shifts_ms), options=["--shards", shards])
         self.program = QUORATE
         if not library.exists():
-            source = ROOT / "tests" / "e2e" / "preload" / "wall_clock.c"
+            source = ROOT / "tests/e2e/helpers/preload/wall_clock.c"
             equal(run([need("cc"), "-shared", "-fPIC", "-o", library, source])[0], 0)
         for node, shift_ms in zip(self.all_nodes(), shifts_ms):
             self.clock_file(node).write_bytes(struct.pack("q", shift_ms))

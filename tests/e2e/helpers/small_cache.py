@@ -2,9 +2,9 @@
 import json
 import os
 
-from archiver import url_of
 from harness import QUORATE, Resp, run
-from migration_tools import tool
+from helpers.archiver import url_of
+from helpers.migration_tools import tool
 
 QUOTA = 200_000
 VALUE_SIZE = 1000

@@ -2,11 +2,11 @@
 import json
 import signal
 
-import released
 from harness import (QUORATE, Resp, contains, equal, expect, free_base_port, http_get, resp, run,
                      wait_until)
-from released import NEWEST
-from upgrade_load import LEADERLESS, TAGS
+from helpers import released
+from helpers.released import NEWEST
+from helpers.upgrade_load import LEADERLESS, TAGS
 
 NODES = (1, 2, 3, 4)
 SPARE = 5

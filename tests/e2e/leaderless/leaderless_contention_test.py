@@ -7,8 +7,9 @@ import contextlib
 import random
 import time
 
-import released
+import e2e_path  # noqa: F401
 from harness import LONG, QUORATE, Resp, case, equal, expect, main, note, resp, run, wait_until
+from helpers import released
 
 ROUNDS = 20000 if LONG else 1500
 WRITES = 4000 if LONG else 300

@@ -5,6 +5,7 @@
 # long only: it writes the value anew with each sibling, 500 MB on each replica
 import json
 
+import e2e_path  # noqa: F401
 from harness import QUORATE, Resp, Serve, case, equal, expect, main, resp, run, wait_until
 
 NODES = (1, 2, 3, 4)

@@ -3,6 +3,7 @@
 # time limit: 120 s
 import random
 
+import e2e_path  # noqa: F401
 from harness import QUORATE, Error, Resp, Serve, case, equal, main, resp, run, wait_until
 
 NODES = (1, 2, 3, 4, 5)

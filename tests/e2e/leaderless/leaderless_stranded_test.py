@@ -5,6 +5,7 @@
 import json
 import re
 
+import e2e_path  # noqa: F401
 from harness import QUORATE, Resp, Serve, case, equal, http_get, main, resp, run, wait_until
 
 COUNT = 300  # More than one batch.

@@ -7,10 +7,11 @@ import itertools
 import json
 import threading
 
+import e2e_path  # noqa: F401
 import harness
 import node_packages
-from application_cluster import ApplicationCluster
 from harness import ROOT, case, contains, encode, equal, expect, main, need, run, wait_until
+from helpers.application_cluster import ApplicationCluster
 
 KEYS = sorted(b"key:%d" % number for number in range(200))
 FILL = ["MSET", *itertools.chain(*((key, 1) for key in KEYS))]
@@ -101,7 +102,8 @@ def expect_libraries_see_each_key_once(cluster):
     programs += [(CURRENT_PYTHON, "py")] * CURRENT_PYTHON.exists()
     names = [key.decode() for key in KEYS]
     for program, suffix in programs:
-        code, out, err = run([program, ROOT / f"tests/e2e/applications/all_masters.{suffix}",
+        script = ROOT / f"tests/e2e/helpers/applications/all_masters.{suffix}"
+        code, out, err = run([program, script,
                               json.dumps({"port": cluster.port(2), **cluster.login})],
                              limit_s=120, env=node_packages.ENVIRONMENT)
         equal(code, 0, out + err)

@@ -3,13 +3,13 @@
 # takes: 25 s
 import os
 
-import django_package
-import job_queues
+import e2e_path  # noqa: F401
 import node_packages
 from harness import (DEFAULT_SHARDS, ROOT, Process, Resp, Serve, case, contains, equal,
                      expect, http_get, main, need, run, settled, wait_until)
+from helpers import django_package, job_queues
 
-HERE = ROOT / "tests" / "e2e" / "applications"
+HERE = ROOT / "tests/e2e/helpers/applications"
 PYTHON = "/usr/bin/python3"
 # With SHARDS=8 in the environment, the same scenarios use transactions across shards.
 cluster = Serve(4, options=["--shards", os.environ["SHARDS"]] if "SHARDS" in os.environ

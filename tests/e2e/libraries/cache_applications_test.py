@@ -5,16 +5,17 @@ import json
 import re
 import time
 
-import django_package
+import e2e_path  # noqa: F401
 import node_packages
-from application_cluster import PASSWORD, ApplicationCluster
-from archiver import url_of
 from harness import (DEFAULT_SHARDS, LONG, QUORATE, ROOT, Process, case, equal, expect, main, need,
                      new_directory, note, run, wait_until)
-from migration_tools import new_cluster, tool
-from small_cache import described
+from helpers import django_package
+from helpers.application_cluster import PASSWORD, ApplicationCluster
+from helpers.archiver import url_of
+from helpers.migration_tools import new_cluster, tool
+from helpers.small_cache import described
 
-HERE = ROOT / "tests" / "e2e" / "applications"
+HERE = ROOT / "tests/e2e/helpers/applications"
 QUOTA = (32 if LONG else 4) << 20
 TIMES = 10
 # A worker's lock on a job can expire during a failover; the job then runs again.

@@ -7,6 +7,7 @@ import socket
 import threading
 import time
 
+import e2e_path  # noqa: F401
 import client_library as lib
 from harness import QUORATE, Serve, case, equal, expect, main, resp, run, settled, wait_until
 

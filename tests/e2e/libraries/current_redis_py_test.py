@@ -2,10 +2,11 @@
 # takes: 3 s
 # long only: needs redis-py from conda-forge
 """A current redis-py on stand-alone listeners with `hello=redis`, as a restricted user."""
+import e2e_path  # noqa: F401
 from harness import ROOT, Resp, Serve, Skip, case, equal, main, run, settled, wait_until
 
 PYTHON = ROOT / "build" / "redis-py" / "bin" / "python"
-SCENARIOS = ROOT / "tests" / "e2e" / "applications" / "current_redis_py.py"
+SCENARIOS = ROOT / "tests/e2e/helpers/applications/current_redis_py.py"
 cluster = Serve(3, options=["--shards", "8"])
 
 

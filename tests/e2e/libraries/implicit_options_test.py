@@ -9,6 +9,7 @@ import socketserver
 import threading
 import time
 
+import e2e_path  # noqa: F401
 import client_library as lib
 from harness import (QUORATE, Resp, Serve, case, contains, equal, expect, http_get, main, resp, run,
                      wait_until)

@@ -3,9 +3,10 @@
 # time limit: 600 s
 """Libraries that subscribe and also read, through restarts, a reshard and overload.
 
-The programs in subscribers/ get their settings as JSON, subscribe to `news`, and keep reading keys
-whose values name them. valkey-glide and ioredis 6 do both on one connection. A subscriber retries
-only connection errors, which is enough with Redis. The programs print these lines:
+The programs in helpers/subscribers get their settings as JSON, subscribe to `news`, and keep
+reading keys whose values name them. valkey-glide and ioredis 6 do both on one connection. A
+subscriber retries only connection errors, which is enough with Redis. The programs print these
+lines:
 
     read KEY VALUE
     message TEXT
@@ -19,12 +20,13 @@ import json
 import signal
 import time
 
+import e2e_path  # noqa: F401
 import harness
 import node_packages
-from application_cluster import ApplicationCluster
 from harness import ROOT, Process, Resp, case, encode, equal, main, need, note, wait_until
+from helpers.application_cluster import ApplicationCluster
 
-PROGRAMS = ROOT / "tests" / "e2e" / "subscribers"
+PROGRAMS = ROOT / "tests/e2e/helpers/subscribers"
 CURRENT_PYTHON = ROOT / "build" / "redis-py" / "bin" / "python"
 KEYS = [f"session:{number}" for number in range(8)]
 FILL = ["MSET", *itertools.chain(*((key, f"value-of-{key}") for key in KEYS))]

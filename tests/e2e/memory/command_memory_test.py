@@ -11,11 +11,12 @@ import resource
 import select
 import time
 
-import released
+import e2e_path  # noqa: F401
 from harness import (LONG, QUORATE, Error, Resp, Serve, case, contains, encode, equal, expect,
                      http_get, main, note, run, settled, wait_until)
-from memory_sweep import (BUDGET, CALL, COUNTERS, MIB, OPTIONS, VALUE, Sweep,
-                          commands_without_recipe, expect_within)
+from helpers import released
+from helpers.memory_sweep import (BUDGET, CALL, COUNTERS, MIB, OPTIONS, VALUE, Sweep,
+                                  commands_without_recipe, expect_within)
 
 PATIENT = ("--request-timeout-ms", "100000")
 # Nothing is flushed, so a start applies every entry again.

@@ -7,9 +7,10 @@ import re
 import resource
 import signal
 
+import e2e_path  # noqa: F401
 from harness import (QUORATE, Resp, Serve, Skip, case, contains, encode, equal, expect, http_get,
                      main, run, wait_until)
-from memory_sweep import MIB
+from helpers.memory_sweep import MIB
 
 KEYS = 40000
 VALUE_SIZE = 15000  # 570 MiB in all. The values are nearly all zeros, so the files are small.

@@ -4,8 +4,9 @@
 import contextlib
 from concurrent.futures import ThreadPoolExecutor
 
+import e2e_path  # noqa: F401
 from harness import QUORATE, Resp, Serve, case, encode, equal, expect, main, note, run, wait_until
-from memory_sweep import MIB, Sweep, expect_within
+from helpers.memory_sweep import MIB, Sweep, expect_within
 
 CLIENTS = 12
 LIMIT_S = 200

@@ -8,10 +8,11 @@ import re
 import select
 import sys
 
+import e2e_path  # noqa: F401
 from harness import (ROOT, Error, Resp, Serve, case, contains, encode, equal, expect, http_get,
                      main, note, wait_until)
-from memory_pressure import Pressure
-from memory_sweep import CALL, COUNTERS, MIB, OPTIONS, Peaks, Sweep, expect_within
+from helpers.memory_pressure import Pressure
+from helpers.memory_sweep import CALL, COUNTERS, MIB, OPTIONS, Peaks, Sweep, expect_within
 
 sys.path.insert(0, str(ROOT / "scripts"))
 import slices  # noqa: E402

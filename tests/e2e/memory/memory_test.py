@@ -8,10 +8,11 @@ The cases under load also judge resident memory; tests/dialects/image_test.py ha
 import re
 import signal
 
+import e2e_path  # noqa: F401
 from harness import (QUORATE, Serve, case, contains, equal, expect, free_base_port, http_get,
                      main, note, run, wait_until)
-from memory_sweep import BUDGET, MIB, expect_within
-from mixed_writes import MixedWrites
+from helpers.memory_sweep import BUDGET, MIB, expect_within
+from helpers.mixed_writes import MixedWrites
 
 LOG_MAX = 9 * MIB
 PATIENT = ("--request-timeout-ms", "100000")

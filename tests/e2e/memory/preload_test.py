@@ -5,6 +5,7 @@ import json
 import random
 import re
 
+import e2e_path  # noqa: F401
 from harness import (QUORATE, Process, Resp, Serve, case, contains, encode, equal, expect, http_get,
                      main, run, wait_until)
 

@@ -8,9 +8,10 @@ import pathlib
 import re
 import sys
 
+import e2e_path  # noqa: F401
 from harness import (QUORATE, Process, Resp, Serve, Skip, case, encode, equal, expect, http_get,
                      main, note, run, wait_until)
-from memory_sweep import MIB, expect_within
+from helpers.memory_sweep import MIB, expect_within
 
 OPTIONS = ["--shards", 1, "--request-timeout-ms", 100000]
 NEIGHBOUR = """

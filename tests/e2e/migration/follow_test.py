@@ -10,13 +10,14 @@ import signal
 import threading
 import time
 
-import redis_values
-from differential import Draw, families
-from following import LIMIT_S, Importer, Redis, Relay, database, expect_same, url_of
+import e2e_path  # noqa: F401
 from harness import (DEFAULT_SHARDS, LONG, QUORATE, Error, Resp, Serve, Skip, case, contains,
                      encode, equal, expect, free_base_port, main, note, resp, run, settled,
                      wait_until)
-from tls_harness import Authority
+from helpers import redis_values
+from helpers.differential import Draw, families
+from helpers.following import LIMIT_S, Importer, Redis, Relay, database, expect_same, url_of
+from helpers.tls_harness import Authority
 
 cluster = Serve(3, options=[DEFAULT_SHARDS])
 

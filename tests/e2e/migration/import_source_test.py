@@ -4,6 +4,7 @@ import base64
 import codecs
 import json
 
+import e2e_path  # noqa: F401
 from harness import (QUORATE, Process, Resp, Serve, case, contains, encode, equal, expect,
                      free_base_port, main, need, new_directory, resp, run, wait_until)
 

@@ -3,8 +3,9 @@
 import hashlib
 import json
 
+import e2e_path  # noqa: F401
 from harness import QUORATE, Resp, Serve, case, contains, equal, expect, main, new_directory, run
-from peer_server import start_peer
+from helpers.peer_server import start_peer
 
 ADMIN = {"QUORATE_USER": "default", "QUORATE_PASSWORD": "root secret"}
 USERS = {

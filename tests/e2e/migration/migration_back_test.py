@@ -4,12 +4,13 @@
 """The way back from a move: what `--reopen` and `export` check, and what they allow."""
 import time
 
-import released
-from following import LIMIT_S, Importer, Redis, Relay, database
+import e2e_path  # noqa: F401
 from harness import (DEFAULT_SHARDS, QUORATE, Process, Resp, case, contains, encode, equal, expect,
                      main, new_directory, resp, wait_until)
-from migration_tools import CUT_OVER, FOLLOW, PAUSE, new_cluster, send, takes_writes, tool
-from redis_sources import REDIS_6, REDIS_8, add_user, redis_cluster, with_sentinel
+from helpers import released
+from helpers.following import LIMIT_S, Importer, Redis, Relay, database
+from helpers.migration_tools import CUT_OVER, FOLLOW, PAUSE, new_cluster, send, takes_writes, tool
+from helpers.redis_sources import REDIS_6, REDIS_8, add_user, redis_cluster, with_sentinel
 
 EXPORT = "+info +select +restore +flushall +flushdb +function|load"
 

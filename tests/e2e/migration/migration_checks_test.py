@@ -5,12 +5,14 @@ import random
 import signal
 import time
 
-from following import LIMIT_S, Importer, Redis, Relay, database, expect_same
+import e2e_path  # noqa: F401
 from harness import (QUORATE, case, contains, equal, expect, free_base_port, main, new_directory,
                      resp, run, wait_until)
-from migration_tools import CUT_OVER, FOLLOW, PAUSE, new_cluster, send, takes_writes, tool
-from redis_sources import REDIS_6, REDIS_8, add_user, redis_cluster, with_replica, with_sentinel
-from tls_harness import Authority
+from helpers.following import LIMIT_S, Importer, Redis, Relay, database, expect_same
+from helpers.migration_tools import CUT_OVER, FOLLOW, PAUSE, new_cluster, send, takes_writes, tool
+from helpers.redis_sources import (REDIS_6, REDIS_8, add_user, redis_cluster, with_replica,
+                                   with_sentinel)
+from helpers.tls_harness import Authority
 
 # --- All keys -----------------------------------------------------------------------------------
 

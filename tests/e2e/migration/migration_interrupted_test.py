@@ -10,11 +10,12 @@ import re
 import threading
 import time
 
-from following import LIMIT_S, Importer, Relay, url_of
+import e2e_path  # noqa: F401
 from harness import (DEFAULT_SHARDS, LONG, QUORATE, ROOT, Process, Resp, Serve, case, contains,
                      equal, expect, main, new_directory, note, resp, run, settled, wait_until)
-from redis_sources import (DOWN_AFTER_S, REDIS_8, add_user, one_server, redis_cluster,
-                           with_sentinel)
+from helpers.following import LIMIT_S, Importer, Relay, url_of
+from helpers.redis_sources import (DOWN_AFTER_S, REDIS_8, add_user, one_server, redis_cluster,
+                                   with_sentinel)
 
 KEYS = ["{a}jobs", "{b}jobs"]
 # A loaded test machine can take longer than the default.

@@ -6,9 +6,10 @@ import contextlib
 import signal
 import threading
 
-from following import LIMIT_S, Importer, Redis, Relay
+import e2e_path  # noqa: F401
 from harness import Process, case, contains, equal, expect, main, new_directory, resp, wait_until
-from migration_tools import CUT_OVER, new_cluster, send, takes_writes
+from helpers.following import LIMIT_S, Importer, Redis, Relay
+from helpers.migration_tools import CUT_OVER, new_cluster, send, takes_writes
 
 LOCK = "__quorate_import__:lock"
 COMPARE = ["--verify-only", "--pause-ms", 20000]

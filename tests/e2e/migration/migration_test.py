@@ -11,10 +11,11 @@ import re
 import threading
 import time
 
-import job_queues
-from following import LIMIT_S, Importer, Redis, Relay, database, url_of
+import e2e_path  # noqa: F401
 from harness import (DEFAULT_SHARDS, QUORATE, ROOT, Process, Resp, Serve, case, contains, encode,
                      equal, expect, main, new_directory, note, run, wait_until)
+from helpers import job_queues
+from helpers.following import LIMIT_S, Importer, Redis, Relay, database, url_of
 
 KEYS = int(os.environ.get("QUORATE_MIGRATION_KEYS", 1_000_000))
 SLOW_S = 900

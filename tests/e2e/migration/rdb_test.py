@@ -8,10 +8,11 @@ import json
 import os
 import signal
 
+import e2e_path  # noqa: F401
 from harness import (IO_LIMIT_S, LONG, QUORATE, Error, Process, Resp, Serve, answers_ping, case,
                      contains, encode, equal, expect, free_base_port, main, need, new_directory,
                      run, wait_until)
-from redis_values import FAR, contents, fill, values, with_checksum
+from helpers.redis_values import FAR, contents, fill, values, with_checksum
 
 cluster = Serve(4)
 scratch = new_directory()

@@ -4,6 +4,7 @@ libraries are empty files. It also needs no file that the container image's buil
 import os
 import re
 
+import e2e_path  # noqa: F401
 from harness import ROOT, case, contains, equal, expect, main, need, new_directory, run
 
 LIBRARIES = ROOT / "scripts/libraries.cmake"

@@ -10,11 +10,13 @@ import re
 import socket
 import ssl
 
-import released
-from chart_cluster import BACK_UP, GUIDE, REFERENCE, ROLLOUT, UNINSTALL, UPGRADE, cluster_case, poll
+import e2e_path  # noqa: F401
 from harness import IO_LIMIT_S, ROOT, Error, contains, equal, expect, main
-from s3_servers import MockS3
-from tls_harness import context
+from helpers import released
+from helpers.chart_cluster import (BACK_UP, GUIDE, REFERENCE, ROLLOUT, UNINSTALL, UPGRADE,
+                                   cluster_case, poll)
+from helpers.s3_servers import MockS3
+from helpers.tls_harness import context
 
 TRIAL = "quorate packaging/helm -f packaging/helm/trial.yaml --set image=$IMAGE"
 COMMIT_0_4 = "007f911b"

@@ -13,8 +13,9 @@ import os
 import re
 import signal
 
-from chart_cluster import BACK_UP, GUIDE, REFERENCE, UNINSTALL, UPGRADE, cluster_case, poll
+import e2e_path  # noqa: F401
 from harness import contains, equal, expect, main
+from helpers.chart_cluster import BACK_UP, GUIDE, REFERENCE, UNINSTALL, UPGRADE, cluster_case, poll
 
 ABSENT, HEALTHY, ONE_DOWN, MAJORITY_DOWN, VOLUMES_LOST = STATES = (
     "absent", "healthy", "one pod down", "majority down", "volumes lost")

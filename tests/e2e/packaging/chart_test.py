@@ -5,12 +5,13 @@ import shutil
 
 import yaml
 
-from chart import PACKAGING, objects_of, pod_of, render, template
-from control_plane import installed
+import e2e_path  # noqa: F401
 from harness import (QUORATE, ROOT, Serve, case, contains, equal, expect, main, new_directory, run,
                      wait_until)
-from hosts import do
-from pod import expand, pod_environment, service_links
+from helpers.chart import PACKAGING, objects_of, pod_of, render, template
+from helpers.control_plane import installed
+from helpers.hosts import do
+from helpers.pod import expand, pod_environment, service_links
 
 
 @case("kubernetes.yaml is what the chart generates, and both name this release")

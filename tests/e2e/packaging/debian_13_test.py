@@ -10,14 +10,16 @@ QUORATE_DEBIAN_13 names a directory that keeps the system between runs.
 import functools
 import shlex
 
+import e2e_path  # noqa: F401
 import node_packages
 from harness import ROOT, case, contains, equal, main, run
-from hosts import chroot_command, do, forbid_service_starts, minimal_debian
+from helpers.hosts import chroot_command, do, forbid_service_starts, minimal_debian
 
 BUILD_LIMIT_S = 1500
 UNIT_TESTS = ("unit/store/rocks/rocks*", "unit/store/engine*", "unit/net/**/*", "wire/http*")
-SCRIPTS = ("fixtures", "front_door", "http_inputs", "tls", "send_thread", "damage", "slow_disk",
-           "rocksdb_hooks")
+SCRIPTS = ("upgrade/fixtures", "front_door", "connections/http_inputs", "security/tls",
+           "connections/send_thread", "storage/damage", "storage/slow_disk",
+           "storage/rocksdb_hooks")
 
 
 def command(root, line):
@@ -83,7 +85,7 @@ def unit_tests():
 
 @case("S3 requests are signed correctly with its libcurl")
 def s3_signing():
-    expect_passes("python3 tests/e2e/s3_store_test.py mock transient rotated download TLS")
+    expect_passes("python3 tests/e2e/backup/s3_store_test.py mock transient rotated download TLS")
 
 
 def script_case(name):

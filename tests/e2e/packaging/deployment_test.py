@@ -10,12 +10,13 @@ import shutil
 
 import yaml
 
-from container_host import Container
-from deployment_guide import HOSTS, follow_guide
+import e2e_path  # noqa: F401
 from harness import (QUORATE, ROOT, case, contains, expect, main, need, new_directory, run,
                      wait_until)
-from hosts import Network, do
-from pod import pod_environment
+from helpers.container_host import Container
+from helpers.deployment_guide import HOSTS, follow_guide
+from helpers.hosts import Network, do
+from helpers.pod import pod_environment
 
 PACKAGING = ROOT / "packaging"
 SETTLE_S = 60

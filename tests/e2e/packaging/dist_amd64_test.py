@@ -9,9 +9,10 @@ QUORATE_AMD64_ARCHIVE names an archive to test instead of building one.
 import functools
 import re
 
-from empty_root import (EmptyRoot, built_archive, check_client_library, check_cluster,
-                        check_licences, must)
+import e2e_path  # noqa: F401
 from harness import ROOT, case, equal, expect, main, new_directory
+from helpers.empty_root import (EmptyRoot, built_archive, check_client_library, check_cluster,
+                                check_licences, must)
 
 GLIBC_MAX = (2, 34)  # docs/reference/platforms.md promises it.
 

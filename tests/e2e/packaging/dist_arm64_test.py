@@ -8,8 +8,9 @@ QUORATE_ARM64_ARCHIVE names an archive to test instead of building one.
 """
 import shlex
 
-from empty_root import EmptyRoot, built_archive, check_cluster, check_licences, must
+import e2e_path  # noqa: F401
 from harness import case, contains, equal, main, need, new_directory, run
+from helpers.empty_root import EmptyRoot, built_archive, check_cluster, check_licences, must
 
 PAGE_SIZE = 65536
 

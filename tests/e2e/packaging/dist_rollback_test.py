@@ -14,11 +14,12 @@ import os
 import random
 import signal
 
-import released
-from empty_root import must, with_rocksdb_9
+import e2e_path  # noqa: F401
 from harness import (FOUND_AT_ONCE, QUORATE, Process, Resp, Serve, Skip, case, contains, encode,
                      equal, expect, http_get, main, new_directory, note, settled, wait_until)
-from refills import LIMIT_S, OPTIONS, expect_local, fill, interrupt_refill, wait_installed
+from helpers import released
+from helpers.empty_root import must, with_rocksdb_9
+from helpers.refills import LIMIT_S, OPTIONS, expect_local, fill, interrupt_refill, wait_installed
 
 KEY_COUNT = 3000
 BATCH_COUNT = 200

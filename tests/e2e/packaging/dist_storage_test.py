@@ -8,11 +8,12 @@ QUORATE_AMD64_ARCHIVE names an archive to test instead of building one.
 """
 import os
 
-from empty_root import with_rocksdb_9
+import e2e_path  # noqa: F401
 from harness import ROOT, SEED, case, contains, equal, main, run
+from helpers.empty_root import with_rocksdb_9
 
 LIMIT_S = 3000
-SCRIPTS = ("chaos/power_cut", "chaos/fsync_fail", "chaos/full_disk", "e2e/bad_blocks")
+SCRIPTS = ("chaos/power_cut", "chaos/fsync_fail", "chaos/full_disk", "e2e/storage/bad_blocks")
 
 
 def script_case(name):

@@ -3,8 +3,9 @@
 import functools
 import shutil
 
-from empty_root import EmptyRoot, check_client_library, check_cluster, check_licences, must
+import e2e_path  # noqa: F401
 from harness import ROOT, case, contains, equal, main, need, new_directory, run
+from helpers.empty_root import EmptyRoot, check_client_library, check_cluster, check_licences, must
 
 
 @functools.cache

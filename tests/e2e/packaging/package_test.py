@@ -14,10 +14,11 @@ import os
 import pathlib
 import signal
 
-from deployment_guide import HOSTS, follow_guide
-from deployment_recipes import RECIPE_PACKAGES
+import e2e_path  # noqa: F401
 from harness import ROOT, at_stop, case, contains, equal, expect, main, need, run, wait_until
-from hosts import Host, Network, Root, do, forbid_service_starts, minimal_debian
+from helpers.deployment_guide import HOSTS, follow_guide
+from helpers.deployment_recipes import RECIPE_PACKAGES
+from helpers.hosts import Host, Network, Root, do, forbid_service_starts, minimal_debian
 
 BUILD_LIMIT_S = 1200
 SETTLE_S = 60

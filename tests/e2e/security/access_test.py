@@ -7,6 +7,7 @@ import json
 import re
 import socket
 
+import e2e_path  # noqa: F401
 from harness import (QUORATE, Dev, Error, Resp, Serve, case, contains, encode, equal,
                      expect, http_get, main, new_directory, raw_exchange, resp, run, wait_until)
 

@@ -5,6 +5,7 @@ import base64
 import http.client
 import json
 
+import e2e_path  # noqa: F401
 from harness import (DEFAULT_SHARDS, STEADY_LEADERS, Dev, Process, Resp, answers_ping, case,
                      contains, equal, expect, free_base_port, main, need, new_directory,
                      wait_until)

@@ -7,6 +7,7 @@ import select
 import socket
 import stat
 
+import e2e_path  # noqa: F401
 from harness import (IO_LIMIT_S, Resp, Serve, case, contains, equal, expect, http_get, main,
                      new_directory, run, wait_until)
 

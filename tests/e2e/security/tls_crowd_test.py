@@ -12,8 +12,9 @@ import socket
 import ssl
 import time
 
+import e2e_path  # noqa: F401
 from harness import LONG, case, encode, equal, expect, main, new_directory, note, wait_until
-from tls_harness import Authority, TlsResp, TlsServe, context
+from helpers.tls_harness import Authority, TlsResp, TlsServe, context
 
 CROWD = 900 if LONG else 300
 PASSWORD = "a long enough password"

@@ -7,9 +7,10 @@ import socket
 import ssl
 import time
 
+import e2e_path  # noqa: F401
 from harness import (Error, Resp, case, contains, equal, expect, http_get, leader_of, main,
                      wait_until)
-from tls_harness import NODE, Authority, TlsServe, connect, context, replace
+from helpers.tls_harness import NODE, Authority, TlsServe, connect, context, replace
 
 ours = Authority()
 theirs = Authority()

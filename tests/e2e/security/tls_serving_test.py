@@ -7,8 +7,10 @@ import textwrap
 import threading
 import time
 
+import e2e_path  # noqa: F401
 from harness import QUORATE, case, contains, equal, expect, main, new_directory, run, wait_until
-from tls_harness import INTERMEDIATE, NODE, Authority, TlsServe, connect, context, must, replace
+from helpers.tls_harness import (INTERMEDIATE, NODE, Authority, TlsServe, connect, context, must,
+                                 replace)
 
 SERVER = "extendedKeyUsage=serverAuth\nsubjectAltName=IP:127.0.0.1"
 private = Authority()

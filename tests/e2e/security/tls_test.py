@@ -8,13 +8,14 @@ import ssl
 
 import redis
 
+import e2e_path  # noqa: F401
 import client_library as lib
 import node_packages
 from harness import (QUORATE, STEADY_LEADERS, Dev, Process, case, contains, encode,
                      equal, expect, free_base_port, http_get, main, need, new_directory,
                      raw_exchange, run, wait_until)
-from tls_harness import (INTERMEDIATE, NODE, Authority, TlsResp, TlsServe, context, must,
-                         replace)
+from helpers.tls_harness import (INTERMEDIATE, NODE, Authority, TlsResp, TlsServe, context, must,
+                                 replace)
 
 # More nodes than replicas, so that some requests are forwarded.
 dev = Dev(4, options=["--tls", "--", "--shards", 4, *STEADY_LEADERS])

@@ -7,11 +7,12 @@ import pty
 import select
 import subprocess
 
-from archiver import LIMIT_S, Archiver
-from following import Importer, Redis
+import e2e_path  # noqa: F401
 from harness import (QUORATE, Serve, case, expect, free_base_port, main, new_directory, run,
                      wait_until)
-from tls_harness import Authority, TlsResp, context, replace
+from helpers.archiver import LIMIT_S, Archiver
+from helpers.following import Importer, Redis
+from helpers.tls_harness import Authority, TlsResp, context, replace
 
 
 class Secured(contextlib.ExitStack):

@@ -18,9 +18,10 @@ import re
 import threading
 import time
 
+import e2e_path  # noqa: F401
 from harness import LONG, Resp, Serve, case, equal, expect, http_get, main, note, wait_until
-from settling import wait_settled
-from storage_work import GROWTH_MAX, LIMIT_S, Node
+from helpers.settling import wait_settled
+from helpers.storage_work import GROWTH_MAX, LIMIT_S, Node
 
 MIB = 1 << 20
 SIZE = 15000

@@ -14,9 +14,10 @@ import json
 import random
 import shutil
 
-from bad_blocks import KEY_COUNT, LIMIT_S, Sample
+import e2e_path  # noqa: F401
 from harness import (LONG, QUORATE, Error, Process, case, equal, expect, http_get, main, note, run,
                      wait_until)
+from helpers.bad_blocks import KEY_COUNT, LIMIT_S, Sample
 
 KINDS = ("unreadable", "damaged")
 FILLER_SIZE = 100_000

@@ -11,8 +11,9 @@ In a command, {n} is the number of an existing row, {k} that of its collection, 
 import select
 import time
 
+import e2e_path  # noqa: F401
 from harness import Resp, case, encode, equal, expect, main, wait_until
-from storage_work import DAY_MS, GROWTH_MAX, LIMIT_S, SIZE, counted_node, steps_of
+from helpers.storage_work import DAY_MS, GROWTH_MAX, LIMIT_S, SIZE, counted_node, steps_of
 
 ROWS_PER_CALL = 100
 SMALL = 50  # Elements of a small collection.

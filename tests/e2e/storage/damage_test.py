@@ -5,6 +5,7 @@
 import contextlib
 import os
 
+import e2e_path  # noqa: F401
 from harness import (Error, Resp, Serve, case, contains, equal, expect, http_get, main, run,
                      wait_until)
 

@@ -5,6 +5,7 @@ import pathlib
 import shutil
 import signal
 
+import e2e_path  # noqa: F401
 from harness import (QUORATE, Resp, Serve, case, contains, equal, expect, main, run, settled,
                      wait_until)
 

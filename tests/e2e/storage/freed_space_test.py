@@ -6,6 +6,7 @@ import random
 import re
 import time
 
+import e2e_path  # noqa: F401
 from harness import (QUORATE, Resp, Serve, case, equal, expect, http_get, limits_case, main,
                      record_limit, run, settled, wait_until)
 

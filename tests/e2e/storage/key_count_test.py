@@ -5,9 +5,10 @@
 count of keys in a backup, a snapshot or a recovery can notice it."""
 import json
 
+import e2e_path  # noqa: F401
 from harness import (QUORATE, Resp, Serve, case, contains, equal, expect, http_get, main, run,
                      settled, wait_until)
-from rocks_files import Database, is_key_row
+from helpers.rocks_files import Database, is_key_row
 
 LIMIT_S = 120
 OPTIONS = ["--shards", 1, "--checksum-every-ms", 0, "--request-timeout-ms", 60000]

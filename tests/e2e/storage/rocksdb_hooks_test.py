@@ -8,6 +8,7 @@ A copy of the library with a protected symbol calls its own function, as one tha
 import pathlib
 import re
 
+import e2e_path  # noqa: F401
 from harness import (QUORATE, Serve, case, contains, equal, expect, http_get, main, new_directory,
                      run)
 

@@ -1,15 +1,15 @@
 #!/usr/bin/python3
 # takes: 10 s
 """Reads that miss every cache of a node whose disk is slow: other threads wait for it."""
-import pathlib
 import random
 import re
 import time
 
-from harness import (QUORATE, Error, Resp, Serve, case, encode, equal, expect, http_get, main, note,
-                     run, wait_until)
+import e2e_path  # noqa: F401
+from harness import (QUORATE, ROOT, Error, Resp, Serve, case, encode, equal, expect, http_get, main,
+                     note, run, wait_until)
 
-SHIM = pathlib.Path(__file__).resolve().parent.parent / "bench" / "preload" / "slow_disk.c"
+SHIM = ROOT / "tests/bench/preload/slow_disk.c"
 COUNT = 2000
 PADDING = "x" * 300
 LARGE = b"y" * 20000

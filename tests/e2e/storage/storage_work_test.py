@@ -8,8 +8,9 @@ after its `yield` is measured. command_work_test.py counts the families of comma
 import random
 import time
 
+import e2e_path  # noqa: F401
 from harness import case, equal, expect, main, note, wait_until
-from storage_work import DAY_MS, GROWTH_MAX, LIMIT_S, SIZE, counted_node, steps_of
+from helpers.storage_work import DAY_MS, GROWTH_MAX, LIMIT_S, SIZE, counted_node, steps_of
 
 FIELDS = 50
 KEYS_PER_DELETE = 5000

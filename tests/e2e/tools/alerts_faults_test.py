@@ -13,13 +13,14 @@ import time
 
 import yaml
 
+import e2e_path  # noqa: F401
 from harness import (QUORATE, ROOT, Resp, Serve, case, equal, http_get, main, need, new_directory,
                      run, settled, wait_until)
-from skewed_clocks import Skewed
-from slow_link import SlowServe
+from helpers.skewed_clocks import Skewed
+from helpers.slow_link import SlowServe
 
 ALERTS = ROOT / "packaging" / "alerts.yml"
-SHIM = ROOT / "tests" / "e2e" / "preload" / "slow_sync.c"
+SHIM = ROOT / "tests/e2e/helpers/preload/slow_sync.c"
 LIMIT_S = 90
 SCRAPES = 12
 SHORT_LOG = ("--log-keep-bytes", "256K", "--wal-segment-size", "1M")

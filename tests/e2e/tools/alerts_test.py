@@ -5,6 +5,7 @@ import json
 
 import yaml
 
+import e2e_path  # noqa: F401
 from harness import ROOT, case, equal, main, need, new_directory, run
 
 ALERTS = ROOT / "packaging" / "alerts.yml"

@@ -10,8 +10,9 @@ import re
 import subprocess
 import time
 
+import e2e_path  # noqa: F401
 from harness import QUORATE, Process, Resp, Serve, case, equal, expect, main, note, wait_until
-from limited_cluster import KEYSPACE, Data, LimitedCluster
+from helpers.limited_cluster import KEYSPACE, Data, LimitedCluster
 
 LIMIT_S = 200
 MIB = 1 << 20

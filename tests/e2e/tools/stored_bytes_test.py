@@ -9,6 +9,7 @@ import signal
 import subprocess
 import urllib.parse
 
+import e2e_path  # noqa: F401
 from harness import (IO_LIMIT_S, QUORATE, Resp, Serve, case, contains, equal, expect, http_get,
                      main, need, new_directory, resp, run, wait_until)
 

@@ -5,6 +5,7 @@ import base64
 import codecs
 import json
 
+import e2e_path  # noqa: F401
 from harness import (QUORATE, Process, Serve, case, contains, equal, expect, http_get, main,
                      new_directory, resp, run, settled, wait_until)
 

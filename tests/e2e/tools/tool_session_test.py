@@ -11,9 +11,10 @@ import threading
 import time
 from pathlib import Path
 
+import e2e_path  # noqa: F401
 from harness import (LONG, QUORATE, STEADY_LEADERS, Process, Resp, Serve, case, contains, equal,
                      expect, http_get, main, new_directory, resp, run, settled, wait_until)
-from peer_server import start_peer
+from helpers.peer_server import start_peer
 
 ONE_SHARD = ["--shards", "1"]
 KEYS = 3000

@@ -11,6 +11,7 @@ import signal
 import threading
 import time
 
+import e2e_path  # noqa: F401
 from harness import (QUORATE, ROOT, Resp, Serve, case, contains, encode, equal, expect, http_get,
                      main, run, wait_until)
 

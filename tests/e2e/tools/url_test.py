@@ -9,6 +9,7 @@ import socketserver
 import subprocess
 import threading
 
+import e2e_path  # noqa: F401
 from harness import (QUORATE, STEADY_LEADERS, Process, Resp, Serve, answers_ping, case, contains,
                      equal, expect, free_base_port, main, need, new_directory, resp, run,
                      wait_until)

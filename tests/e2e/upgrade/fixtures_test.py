@@ -4,16 +4,12 @@ import json
 import signal
 import tarfile
 
-import released
-import released_0_2
-import released_0_3
-import released_0_4
-import released_0_5
-import released_0_6
-from archiver import Archiver, url_of
+import e2e_path  # noqa: F401
 from harness import (QUORATE, Serve, case, contains, equal, expect, http_get, main, run,
                      settled, wait_until)
-from released import NEWEST
+from helpers import released, released_0_2, released_0_3, released_0_4, released_0_5, released_0_6
+from helpers.archiver import Archiver, url_of
+from helpers.released import NEWEST
 
 
 def unpack(release, name, directory):

@@ -6,9 +6,10 @@
 import signal
 import time
 
-import released
+import e2e_path  # noqa: F401
 from harness import Resp, case, equal, http_get, main, note, wait_until
-from storage_work import LIMIT_S, Node
+from helpers import released
+from helpers.storage_work import LIMIT_S, Node
 
 KEYS = 12000
 OPTIONS = ["--shards", 1, "--replication", 3, "--checksum-every-ms", 20, "--table-memory", "1M",

@@ -8,14 +8,14 @@ The cases build on each other. The released program comes from scripts/build_rel
 """
 import signal
 
-import released
-import released_0_2
+import e2e_path  # noqa: F401
 from harness import case, contains, equal, expect, main, resp, settled
-from released import NEWEST
-from upgrade_cluster import (NODES, cluster, expect_refusal, expect_same_replicas, metric, quorate,
-                             replace, start_released_cluster, versions, wait_announced,
-                             wait_finalized)
-from upgrade_load import Load
+from helpers import released, released_0_2
+from helpers.released import NEWEST
+from helpers.upgrade_cluster import (NODES, cluster, expect_refusal, expect_same_replicas, metric,
+                                     quorate, replace, start_released_cluster, versions,
+                                     wait_announced, wait_finalized)
+from helpers.upgrade_load import Load
 
 cluster.release = "0.2.0"
 EXPIRE_FIELD = ("HPEXPIRE", "expiring", "100", "FIELDS", "1", "a")

@@ -4,13 +4,14 @@
 """A rolling upgrade from release 0.3.0 under load, its rollback, and finalizing."""
 import signal
 
-import released
-import released_0_3
+import e2e_path  # noqa: F401
 from harness import Resp, case, contains, encode, equal, expect, main, settled
-from released import NEWEST
-from upgrade_cluster import (NODES, cluster, expect_refusal, expect_same_replicas, quorate, replace,
-                             start_released_cluster, wait_announced, wait_finalized)
-from upgrade_load import Load
+from helpers import released, released_0_3
+from helpers.released import NEWEST
+from helpers.upgrade_cluster import (NODES, cluster, expect_refusal, expect_same_replicas, quorate,
+                                     replace, start_released_cluster, wait_announced,
+                                     wait_finalized)
+from helpers.upgrade_load import Load
 
 cluster.release = "0.3.0"
 

@@ -2,14 +2,15 @@
 # takes: 30 s
 # time limit: 1200 s
 """A rolling upgrade from release 0.4.0 under load, with a running archiver."""
-import released
-import released_0_4
-from archiver import Archiver, url_of
+import e2e_path  # noqa: F401
 from harness import case, equal, main, resp, wait_until
-from upgrade_cluster import (cluster, expect_directory_refused, expect_nothing_lost, finalize,
-                             restorable_point, roll_back_and_upgrade_all, start_released_cluster,
-                             upgrade_archiver, upgrade_half, wait_for_shards)
-from upgrade_load import Load
+from helpers import released, released_0_4
+from helpers.archiver import Archiver, url_of
+from helpers.upgrade_cluster import (cluster, expect_directory_refused, expect_nothing_lost,
+                                     finalize, restorable_point, roll_back_and_upgrade_all,
+                                     start_released_cluster, upgrade_archiver, upgrade_half,
+                                     wait_for_shards)
+from helpers.upgrade_load import Load
 
 cluster.release = "0.4.0"
 

@@ -2,16 +2,16 @@
 # takes: 30 s
 # time limit: 1200 s
 """A rolling upgrade from release 0.5.0 under load, with a running archiver."""
-import released
-import released_0_5
-from archiver import Archiver, url_of
+import e2e_path  # noqa: F401
 from harness import case, contains, equal, main, new_directory
-from migration_tools import new_cluster, tool
-from upgrade_cluster import (cluster, expect_directory_refused, expect_nothing_lost, finalize,
-                             quorate, restorable_point, roll_back_and_upgrade_all,
-                             start_released_cluster, upgrade_archiver, upgrade_half,
-                             wait_for_shards)
-from upgrade_load import Cache, Load
+from helpers import released, released_0_5
+from helpers.archiver import Archiver, url_of
+from helpers.migration_tools import new_cluster, tool
+from helpers.upgrade_cluster import (cluster, expect_directory_refused, expect_nothing_lost,
+                                     finalize, quorate, restorable_point, roll_back_and_upgrade_all,
+                                     start_released_cluster, upgrade_archiver, upgrade_half,
+                                     wait_for_shards)
+from helpers.upgrade_load import Cache, Load
 
 cluster.release = "0.5.0"
 VERSION = 5

@@ -3,16 +3,16 @@
 # time limit: 1200 s
 """A rolling upgrade from release 0.6.0 under load, with a cache, a Redis Cluster port and a running
 archiver."""
-import released
-import released_0_6
-from archiver import Archiver, url_of
-from differential import lines
+import e2e_path  # noqa: F401
 from harness import Error, Resp, case, main, resp, settled, wait_until
-from upgrade_cluster import (NODES, cluster, expect_directory_refused, expect_nothing_lost,
-                             finalize, restorable_point, roll_back_and_upgrade_all,
-                             start_released_cluster, upgrade_archiver, upgrade_half,
-                             wait_for_shards)
-from upgrade_load import Cache, Load
+from helpers import released, released_0_6
+from helpers.archiver import Archiver, url_of
+from helpers.differential import lines
+from helpers.upgrade_cluster import (NODES, cluster, expect_directory_refused, expect_nothing_lost,
+                                     finalize, restorable_point, roll_back_and_upgrade_all,
+                                     start_released_cluster, upgrade_archiver, upgrade_half,
+                                     wait_for_shards)
+from helpers.upgrade_load import Cache, Load
 
 cluster.release = "0.6.0"
 VERSION = 6

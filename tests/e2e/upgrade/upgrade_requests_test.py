@@ -6,9 +6,10 @@
 import json
 import time
 
-import released
+import e2e_path  # noqa: F401
 from harness import (QUORATE, Error, Resp, case, contains, equal, expect, http_get, main, run,
                      wait_until)
+from helpers import released
 
 OLD, NEW = 1, 2
 KEYS = {f"k{i}".encode() for i in range(100)}

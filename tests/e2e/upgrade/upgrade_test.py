@@ -10,14 +10,15 @@ import os
 import shutil
 import signal
 
-import released
+import e2e_path  # noqa: F401
 from harness import (QUORATE, Process, case, contains, equal, expect, free_base_port, main,
                      new_directory, note, wait_until)
-from released import NEWEST
-from upgrade_cluster import (NODES, SPARE, cluster, expect_refusal, expect_same_replicas, metric,
-                             quorate, replace, start_released_cluster, versions, wait_announced,
-                             wait_finalized)
-from upgrade_load import Load
+from helpers import released
+from helpers.released import NEWEST
+from helpers.upgrade_cluster import (NODES, SPARE, cluster, expect_refusal, expect_same_replicas,
+                                     metric, quorate, replace, start_released_cluster, versions,
+                                     wait_announced, wait_finalized)
+from helpers.upgrade_load import Load
 
 ROUNDS = 5 if os.environ.get("QUORATE_LONG") == "1" else 1
 

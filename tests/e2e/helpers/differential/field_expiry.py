@@ -1,5 +1,5 @@
 """Expiry times of hash fields, HGETDEL and MSETEX."""
-from differential import lines
+from helpers.differential import lines
 
 PEER = "valkey-server"
 TIMES = ["4000000000456", "4000000000789", "4000000001000", "1"]

@@ -1,5 +1,5 @@
 """Geo commands."""
-from differential import lines
+from helpers.differential import lines
 
 CITY = ("-73.9733487 40.7648057 park -73.9903085 40.7362513 square -74.0131604 40.7126674 tower "
         "-73.7858139 40.6428986 airport -73.9375699 40.7498929 bridge -73.9564142 40.7480973 4545")

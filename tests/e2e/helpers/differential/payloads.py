@@ -1,5 +1,5 @@
 """The arguments of DUMP and RESTORE; dump_restore_test.py moves values of every type."""
-from differential import lines
+from helpers.differential import lines
 
 # What DUMP returns for the string "v", and the same with another checksum.
 PAYLOAD = bytes.fromhex("0001760a009108ceb219388ace")

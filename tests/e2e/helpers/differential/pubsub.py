@@ -1,5 +1,5 @@
 """Pub/sub without subscribers, and the server commands that came with it."""
-from differential import lines
+from helpers.differential import lines
 
 FIXED = lines("""
 PUBLISH news hello; PUBLISH news; SPUBLISH news hello

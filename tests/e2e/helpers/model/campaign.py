@@ -1,7 +1,7 @@
 """Runs seeds of the model test, or replays a plan that a failure has printed.
 
-    cd tests/e2e && python3 -m model.campaign FIRST [LAST] [--shrink-s N]
-    cd tests/e2e && python3 -m model.campaign --replay FILE
+    cd tests/e2e && python3 -m helpers.model.campaign FIRST [LAST] [--shrink-s N]
+    cd tests/e2e && python3 -m helpers.model.campaign --replay FILE
 """
 import argparse
 import contextlib
@@ -12,9 +12,9 @@ import time
 
 import client_library
 from harness import case, note
-from model import plan, shrink
-from model.cluster import Cluster
-from model.execution import Execution, Failure, start_redis
+from helpers.model import plan, shrink
+from helpers.model.cluster import Cluster
+from helpers.model.execution import Execution, Failure, start_redis
 
 SHRINK_LIMIT_S = 60
 LONG_SEEDS = range(1, 501)

@@ -5,7 +5,7 @@ import signal
 import threading
 
 from harness import QUORATE, Process, Serve, expect, http_get, run, wait_until
-from settling import wait_settled
+from helpers.settling import wait_settled
 
 KEYSPACE = "model"
 KEYSPACE_NUMBER = 1

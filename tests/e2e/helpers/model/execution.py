@@ -5,9 +5,9 @@ import time
 
 from harness import (IO_LIMIT_S, Error, Process, Resp, free_base_port, need, new_directory,
                      wait_until)
-from model import plan
-from model.interfaces import Client
-from model.listing import Listing
+from helpers.model import plan
+from helpers.model.interfaces import Client
+from helpers.model.listing import Listing
 
 # docs/reference/errors.md: nothing was done, and the request may be sent again.
 RETRYABLE = ("CLUSTERDOWN", "TRYAGAIN", "BUSY", "NOREPLICAS", "CAUSAL")

@@ -10,7 +10,7 @@ import urllib.parse
 
 import client_library as lib
 from harness import Error, Resp, encode, expect, wait_until
-from model.cluster import KEYSPACE, KEYSPACE_NUMBER
+from helpers.model.cluster import KEYSPACE, KEYSPACE_NUMBER
 
 REPLY_LIMIT_S = 30
 HTTP_ERRORS = {"wrong_type": "WRONGTYPE", "not_a_number": "ERR", "needs_raft": "ERR raft keyspace",

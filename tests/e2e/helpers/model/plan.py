@@ -7,7 +7,7 @@ number of the node that it replaces.
 import json
 import random
 
-from model.listing import WAYS
+from helpers.model.listing import WAYS
 
 KEYS = ["k0", "k1", "k2", "k3", "k4/../k0", "k5 ключ"]
 SPLITS = ["k1", "k2", "k3", "k4", "k5"]

@@ -6,8 +6,8 @@ all on one cluster. A candidate with events needs a cluster of its own and is ru
 import contextlib
 import time
 
-from model import plan
-from model.execution import Failure
+from helpers.model import plan
+from helpers.model.execution import Failure
 
 ROUNDS = 100
 ROUNDS_LIMIT_S = 1.5

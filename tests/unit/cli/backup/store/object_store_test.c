@@ -1,4 +1,4 @@
-/* The object store in a directory, plain and encrypted. tests/e2e/s3_store_test.py covers S3. */
+/* The object store in a directory, plain and encrypted. s3_store_test.py covers S3. */
 #include "base/err.h"
 #include "base/prng.h"
 #include "cli/backup/store/directory.h"
