@@ -54,8 +54,9 @@ static uint64_t link_state(const struct world *world, node_id from, node_id to)
 void watch_asked(struct world *world, node_id id, const struct operation *operation)
 {
     const struct host *host = &world->hosts[id];
-    /* A write with a request id may be refused or answered without a new log entry. */
-    if (!operation_writes(operation) || operation->request_id[0] != '\0') {
+    /* A write that changes nothing, or has a request id, may be answered without a new log
+     * entry. */
+    if (!operation_always_changes(operation) || operation->request_id[0] != '\0') {
         return;
     }
     for (size_t i = 0; i < operation->many.count; i++) {

@@ -77,6 +77,10 @@ void features_draw_pipeliners(struct sim_options *out, uint64_t seed)
         out->pipeliner_count = (uint32_t)prng_between(&prng, 1, 2);
         out->consumer_count = prng_chance(&prng, 1, 2) ? (uint32_t)prng_between(&prng, 3, 6) : 0;
     }
+    out->no_ops = prng_chance(&prng, 1, 3);
+    if (out->no_ops && out->pipeliner_count == 0) {
+        out->pipeliner_count = 1;
+    }
 }
 
 void features_draw_commands(struct sim_options *out, uint64_t seed)

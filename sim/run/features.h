@@ -14,8 +14,8 @@ void features_draw_causal(struct sim_options *out, uint64_t seed);
 /* Functions, MOVE, SWAPDB, client caches and scripts that are suspended between time slices.
  * `database` must be drawn already. */
 void features_draw_functions_and_mover(struct sim_options *out, uint64_t seed);
-/* Clients whose pipelines are checked for order. The numbers of nodes and replicas, and
- * `steward_every_us`, must be drawn already. */
+/* Clients whose pipelines are checked for order, and requests that often change nothing. The
+ * numbers of nodes and replicas, and `steward_every_us`, must be drawn already. */
 void features_draw_pipeliners(struct sim_options *out, uint64_t seed);
 /* Workloads for the Redis commands of cluster version 2. Sets `database`. */
 void features_draw_commands(struct sim_options *out, uint64_t seed);

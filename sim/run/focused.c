@@ -193,6 +193,11 @@ bool focused_draw(struct sim_options *out)
     features_draw_pipeliners(out, out->seed);
     features_draw_commands(out, out->seed);
     features_draw_cross_shard(out, out->seed);
+    /* Deposed leaders, resends and reshards are what a request without a log entry must survive. */
+    if (out->seed / 48 % 2 == 1) {
+        out->no_ops = true;
+        out->pipeliner_count = PIPELINERS_MAX;
+    }
     return true;
 }
 

@@ -88,6 +88,7 @@
     X(uint32_t, many_percent, "many_percent", 0, 100, 0, "commands on several keys")               \
     X(uint32_t, id_percent, "id_percent", 0, 100, 0, "writes with a request id; 0 = drawn")        \
     X(uint32_t, odd_percent, "odd_percent", 0, 100, 0, "requests that no history holds")           \
+    X(bool, no_ops, "no_ops", 0, 1, 0, "many writes, scripts and transactions change nothing")     \
     X(uint32_t, teller_count, "tellers", 0, 4, 0, "clients that run transactions")                 \
     X(uint32_t, rover_count, "rovers", 0, 4, 0, "clients of a leaderless keyspace")                \
     X(uint32_t, contender_count, "contenders", 0, CONTENDERS_MAX, 0,                               \
@@ -130,8 +131,7 @@
     X(uint32_t, mixed_bursts, "mixed_bursts", 1, 1000, 20, "pipelines that each of them sends")    \
     X(bool, mixed_focus, "mixed_focus", 0, 1, 0, "draws a short run for them, without scenarios")  \
     X(uint32_t, keys_per_class, "keys", 1, 8, 1, "of each class of the workload")                  \
-    X(uint64_t, turn_delay_us, "turn_delay_us", 0, 1000000, 0,                                     \
-      "a node gathers events before a turn")                                                       \
+    X(uint64_t, turn_delay_us, "turn_delay_us", 0, 1000000, 0, "gathers events before a turn")     \
     X(uint32_t, engine_flush_ppm, "engine_flush_ppm", 0, 1000000, 10000,                           \
       "writes that persist all")                                                                   \
     X(uint32_t, linger_ms, "linger_ms", 0, 20, 0, "wait of appends and streams for company")       \

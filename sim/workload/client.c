@@ -279,9 +279,10 @@ static void trace_request(const struct client *client, const struct operation *o
     if (operation->attempts > 1) {
         (void)snprintf(again, sizeof again, " (attempt %u)", operation->attempts);
     }
-    world_trace(client->world, "client %u -> node %u: %s %.*s %.*s%s%s%s%s%s", client->number,
-                client->host, operation_name(operation), (int)buf_size(&keys),
-                (const char *)buf_bytes(&keys).data,
+    static const char *const WRAPPERS[] = {"", "EVAL of ", "MULTI of "};
+    world_trace(client->world, "client %u -> node %u: %s%s %.*s %.*s%s%s%s%s%s", client->number,
+                client->host, WRAPPERS[no_ops_wrapper(operation)], operation_name(operation),
+                (int)buf_size(&keys), (const char *)buf_bytes(&keys).data,
                 (int)(is_long ? TRACE_SIZE_MAX : operation->argument_size), operation->argument,
                 is_long ? "..." : "", operation->request_id[0] == '\0' ? "" : " id ",
                 operation->request_id, again,
@@ -305,6 +306,13 @@ static void trace_answer(const struct client *client,
                 is_long ? "..." : "");
 }
 
+static void expect_replies(struct client *client, uint8_t slot_number, size_t count)
+{
+    Q_CHECK(client->sent_count + count <= sizeof client->sent);
+    memset(client->sent + client->sent_count, slot_number, count);
+    client->sent_count += count;
+}
+
 static void send_slots(struct client *client)
 {
     struct world *world = client->world;
@@ -318,11 +326,14 @@ static void send_slots(struct client *client)
         if (slot->operation.attempts++ == 0) {
             slot->asked_at_us = world->now_us;
         }
-        client->sent[client->sent_count++] = (uint8_t)i;
         const struct node *node = world->hosts[client->host].node;
         slot->operation.is_unchecked |=
             node == NULL || !node_has_version(node->ctx, CLUSTER_VERSION_2);
+        expect_replies(client, SENT_STATUS,
+                       no_ops_encode_before(&slot->operation, &client->level, &client->request));
+        expect_replies(client, (uint8_t)i, 1);
         operation_encode(&slot->operation, &client->request);
+        no_ops_encode_after(&slot->operation, &client->request);
         trace_request(client, &slot->operation);
     }
     if (client->sent_count == 0) {
@@ -433,7 +444,9 @@ void client_request(struct client *client, const struct event *event)
         return;
     }
     for (size_t i = 0; i < client->sent_count; i++) {
-        watch_asked(world, host->id, &client->slots[client->sent[i]].operation);
+        if (client->sent[i] != SENT_STATUS) {
+            watch_asked(world, host->id, &client->slots[client->sent[i]].operation);
+        }
     }
     if (draw_ppm(&world->prng, world->options.client_slow_ppm)) {
         delay_reading(client);
@@ -490,6 +503,14 @@ static void check_not_quarantined(const struct client *client,
     }
 }
 
+/* Whether an acknowledged operation is known to have changed something. A conditional one that did
+ * has the result 1. */
+static bool has_changed(const struct operation *operation, const struct answer *answer)
+{
+    return operation_always_changes(operation) ||
+           (operation_writes(operation) && bytes_equal(answer->result, bytes_of_text("1")));
+}
+
 static void handle_reply(struct client *client,
                          struct client_slot *slot,
                          const struct resp_reply *reply)
@@ -525,7 +546,7 @@ static void handle_reply(struct client *client,
     if (operation->tally != KEY_AUDIT_NONE && answer.outcome == HISTORY_OK) {
         key_audit_answered(world, operation, reply);
     }
-    if (answer.outcome == HISTORY_OK && operation_writes(operation) && !operation->is_repeat) {
+    if (answer.outcome == HISTORY_OK && has_changed(operation, &answer) && !operation->is_repeat) {
         partitions_wrote(world, slot->asked_at_us);
     }
     if (operation->is_dropped && answer.outcome == HISTORY_OK) {
@@ -559,6 +580,34 @@ static void check_memory(const struct client *client)
                   buf_size(session_output(client->session)));
 }
 
+/* Reads the next reply. Of a transaction's reply it gives the only element. */
+static int read_reply(struct client *client,
+                      struct bytes in,
+                      struct resp_reply *out,
+                      size_t *out_consumed)
+{
+    const size_t header = client->sent_count > 0 && client->sent[0] != SENT_STATUS
+                              ? no_ops_header_size(&client->slots[client->sent[0]].operation, in)
+                              : 0;
+    const int err =
+        resp_read(bytes_of(in.data + header, in.size - header), &client->joined, out, out_consumed);
+    *out_consumed += err == Q_OK ? header : 0;
+    return err;
+}
+
+static void take_reply(struct client *client, const struct resp_reply *reply)
+{
+    const uint8_t slot_number = client->sent[0];
+    client->sent_count--;
+    memmove(client->sent, client->sent + 1, client->sent_count);
+    if (slot_number != SENT_STATUS) {
+        handle_reply(client, &client->slots[slot_number], reply);
+    } else if (reply->kind != RESP_STATUS) {
+        violation_report(&client->world->violation, "protocol", "client %u: %.*s is no status",
+                         client->number, (int)reply->text.size, (const char *)reply->text.data);
+    }
+}
+
 void client_collect(struct client *client)
 {
     struct world *world = client->world;
@@ -579,7 +628,7 @@ void client_collect(struct client *client)
         struct resp_reply reply;
         size_t consumed = 0;
         const int err =
-            resp_read(bytes_of(buf_bytes(output).data, left), &client->joined, &reply, &consumed);
+            read_reply(client, bytes_of(buf_bytes(output).data, left), &reply, &consumed);
         if (err == Q_EAGAIN) {
             break;
         }
@@ -588,10 +637,7 @@ void client_collect(struct client *client)
                              err != Q_OK ? "malformed reply" : "a reply nobody asked for");
             return;
         }
-        struct client_slot *slot = &client->slots[client->sent[0]];
-        client->sent_count--;
-        memmove(client->sent, client->sent + 1, client->sent_count);
-        handle_reply(client, slot, &reply);
+        take_reply(client, &reply);
         buf_trim(output, consumed);
         left -= consumed;
     }
@@ -617,10 +663,13 @@ void client_disconnect(struct client *client)
     client->session = NULL;
     client->has_output = false;
     client->reads_at_us = 0;
+    client->level = NULL;
     client->host = NODE_NONE;
     client->connection++;
     for (size_t i = 0; i < client->sent_count; i++) {
-        finish_attempt(client, &client->slots[client->sent[i]], &UNKNOWN, NULL);
+        if (client->sent[i] != SENT_STATUS) {
+            finish_attempt(client, &client->slots[client->sent[i]], &UNKNOWN, NULL);
+        }
     }
     if (client->sent_count > 0) {
         client->sent_count = 0;

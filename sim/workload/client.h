@@ -4,10 +4,13 @@
 
 #include "front/session/session.h"
 #include "sim/run/options.h"
+#include "sim/workload/no_ops.h"
 #include "sim/workload/workload.h"
 #include "sim/world/events.h"
 
 #define UNANSWERED_MAX 10 /* Attempts with one request id before the client gives up. */
+/* In place of a slot's number: the status of a command that surrounds an operation. */
+#define SENT_STATUS UINT8_MAX
 
 struct world;
 
@@ -28,12 +31,13 @@ struct client {
     uint64_t connection;     /* Counts connections. */
     /* By node: after the faults, the client avoids a failing node until then. */
     uint64_t avoids_until_us[SIM_NODES_MAX + 1];
+    const char *level; /* The connection's CLIENT LEVEL; NULL = the default. */
     bool has_output;
     uint64_t reads_at_us; /* The client reads no replies before this time. */
     uint64_t wake_number; /* Identifies the only EVENT_CLIENT that is still valid. */
     struct client_slot slots[PIPELINE_MAX];
     /* Slots in the order sent; replies come in this order. */
-    uint8_t sent[PIPELINE_MAX];
+    uint8_t sent[PIPELINE_MAX * (1 + NO_OPS_COMMANDS_MAX)];
     size_t sent_count;
     struct buf request; /* Bytes on their way to the host. */
     struct buf joined;

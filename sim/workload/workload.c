@@ -5,6 +5,7 @@
 #include "core/cluster/slot.h"
 #include "db/machine/machine.h"
 #include "sim/workload/expiring.h"
+#include "sim/workload/no_ops.h"
 #include "sim/workload/versions.h"
 
 #include <stdio.h>
@@ -55,6 +56,8 @@ void workload_init(struct workload *workload, uint64_t seed, const struct sim_op
     workload->odd_more = options->odd_more;
     workload->many_percent = options->many_percent;
     workload->ids_lag = options->ids_lag;
+    workload->no_ops = options->no_ops;
+    workload->has_wrappers = options->no_ops && (!options->upgrades || options->upgrades_from > 1);
     workload->ttl_max_ms = options->ttl_max_ms;
     workload->class_count = options->ttl_max_ms > 0 ? WORKLOAD_CLASSES : WORKLOAD_CLASSES - 1;
     name_keys(workload, options->shard_count);
@@ -66,6 +69,7 @@ void workload_init(struct workload *workload, uint64_t seed, const struct sim_op
     for (size_t i = 0; i < workload->class_count; i++) {
         workload->class_weight[i] = (uint32_t)prng_between(&workload->prng, 1, 4);
     }
+    workload->class_weight[KEY_REGISTER] += options->no_ops ? 4 : 0;
     workload->ttl_read_percent = 40;
     if (options->fading) {
         workload->class_weight[KEY_EXPIRING] = 60;
@@ -156,6 +160,9 @@ static void draw_register(struct workload *workload, struct operation *out)
     out->kind = at < 4 ? HISTORY_READ : at < 7 ? HISTORY_WRITE : HISTORY_CAS;
     if (at == 9) {
         out->kind = HISTORY_DELETE;
+    }
+    if (workload->no_ops) {
+        out->kind = no_ops_draw_kind(&workload->prng);
     }
     draw_set(workload, out);
     versions_draw(workload, out);
@@ -328,6 +335,9 @@ void workload_draw(struct workload *workload,
     } else if (!reads && prng_chance(&workload->prng, id_percent, 100)) {
         draw_id(workload, out, client, wall_ms);
     }
+    if (workload->has_wrappers && (out->class == KEY_REGISTER || out->class == KEY_EXPIRING)) {
+        no_ops_draw_shape(&workload->prng, out);
+    }
 }
 
 uint32_t workload_key_count(const struct workload *workload)
@@ -451,6 +461,30 @@ static void encode_reuse(const struct operation *operation, struct buf *out)
     add_text(out, operation->request_id);
 }
 
+/* Begins a command that has `words` more words after its key. */
+static void add_command_and_key(struct buf *out, const struct operation *operation, size_t words)
+{
+    const char *command = form_of(operation).command;
+    if (operation->wrapper != WRAPPER_SCRIPT) {
+        buf_append_format(out, "*%zu\r\n", 2 + words);
+        add_text(out, command);
+        add_text(out, operation->key);
+        return;
+    }
+    const bool has_id = operation->request_id[0] != '\0';
+    buf_append_format(out, "*%zu\r\n", (has_id ? 8 : 5) + words);
+    if (has_id) {
+        add_text(out, "Q.WITH");
+        add_text(out, "REQID");
+        add_text(out, operation->request_id);
+    }
+    add_text(out, "EVAL");
+    add_text(out, NO_OPS_SCRIPT);
+    add_text(out, "1");
+    add_text(out, operation->key);
+    add_text(out, command);
+}
+
 void operation_encode(const struct operation *operation, struct buf *out)
 {
     if (operation->reuses_id) {
@@ -477,13 +511,12 @@ void operation_encode(const struct operation *operation, struct buf *out)
         return;
     }
     const struct form form = form_of(operation);
-    const bool has_id = operation->request_id[0] != '\0';
-    buf_append_format(out, "*%zu\r\n",
-                      2 + form.words + expiring_words(operation) + (has_id ? 2 : 0) +
-                          (operation->is_local ? 2 : 0) + (operation->max_stale_ms > 0 ? 2 : 0) +
-                          (operation->asks_version ? 1 : 0));
-    add_text(out, form.command);
-    add_text(out, operation->key);
+    /* A wrapper takes the request id itself. */
+    const bool has_id = operation->request_id[0] != '\0' && operation->wrapper == WRAPPER_NONE;
+    add_command_and_key(out, operation,
+                        form.words + expiring_words(operation) + (has_id ? 2 : 0) +
+                            (operation->is_local ? 2 : 0) + (operation->max_stale_ms > 0 ? 2 : 0) +
+                            (operation->asks_version ? 1 : 0));
     if (operation->kind == HISTORY_RANGE) {
         add_text(out, "0");
         add_text(out, "-1");
@@ -635,6 +668,16 @@ bool operation_writes(const struct operation *operation)
 {
     return operation->kind != HISTORY_READ && operation->kind != HISTORY_RANGE &&
            operation->edge_case == 0;
+}
+
+bool operation_always_changes(const struct operation *operation)
+{
+    const enum history_kind kind = operation->kind;
+    const enum operation_form form = operation->form;
+    const bool is_conditional = kind == HISTORY_CAS || kind == HISTORY_ADD ||
+                                kind == HISTORY_DELETE || form == FORM_EXPIRE_GT ||
+                                form == FORM_PERSIST || form == FORM_EXPIRE || form == FORM_POP;
+    return operation_writes(operation) && !is_conditional;
 }
 
 const char *operation_name(const struct operation *operation)

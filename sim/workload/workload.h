@@ -41,6 +41,9 @@ enum operation_form {
     FORM_LOOK
 };
 
+/* What an operation's command is sent in; see sim/workload/no_ops.h. */
+enum operation_wrapper { WRAPPER_NONE, WRAPPER_SCRIPT, WRAPPER_MULTI };
+
 struct operation {
     enum history_kind kind;
     enum key_class class;
@@ -56,6 +59,8 @@ struct operation {
     bool reuses_id;    /* The repeat is another command with the same id, and must be refused. */
     bool is_unchecked; /* An attempt went to a node too old to detect a reused id. */
     bool is_closing;   /* A final read, in the run's closing phase. */
+    enum operation_wrapper wrapper;
+    const char *connection_level; /* CLIENT LEVEL during this operation; NULL = the default. */
     enum operation_form form;
     uint32_t ttl_ms;
     uint64_t expires_at_ms; /* FORM_PXAT. */
@@ -94,6 +99,8 @@ struct workload {
     bool odd_more;
     uint32_t many_percent;
     bool ids_lag;
+    bool no_ops;
+    bool has_wrappers; /* Every node knows scripts from the start. */
     /* Time to live of filler keys, so that a clock step leaves many to purge; 0 = none. */
     uint32_t filler_ttl_ms;
     uint32_t ttl_max_ms;       /* The longest time to live; 0 = no key expires. */
@@ -144,6 +151,8 @@ uint32_t workload_key(const struct workload *workload, const char *key);
 bool operation_is_checked(const struct operation *operation);
 /* Whether the operation may change something that the history checks. */
 bool operation_writes(const struct operation *operation);
+/* Whether the operation changes something in any state, and so needs a log entry. */
+bool operation_always_changes(const struct operation *operation);
 /* The command's name, for traces and reports. */
 const char *operation_name(const struct operation *operation);
 

@@ -14,6 +14,8 @@ void order_connect(struct order *order)
     Q_CHECK(order->write_count == 0 || order->writes[order->write_count].state != ORDER_SENT);
     order->connection++;
     order->leaderless_version = 0;
+    memset(order->lock_may_hold, 0, sizeof order->lock_may_hold);
+    order->lock_may_hold[0] = true;
 }
 
 uint32_t order_send(struct order *order, enum order_key key, bool is_deletion)
@@ -22,15 +24,57 @@ uint32_t order_send(struct order *order, enum order_key key, bool is_deletion)
     order->writes[++order->write_count] =
         (struct order_write){.key = key,
                              .connection = order->connection,
-                             .is_deletion = is_deletion,
+                             .effect = is_deletion ? ORDER_DELETES : ORDER_STORES,
                              .is_fenced = order->fences_doubts && key != ORDER_LEADERLESS};
     return order->write_count;
 }
 
+uint32_t order_send_to_lock(struct order *order,
+                            enum order_condition condition,
+                            enum order_effect effect)
+{
+    const uint32_t number = order_send(order, ORDER_LOCK, false);
+    order->writes[number].condition = condition;
+    order->writes[number].effect = effect;
+    return number;
+}
+
 const char *order_key_name(enum order_key key)
 {
-    static const char *const NAMES[ORDER_KEYS] = {"list", "string", "x", "y", "leaderless"};
+    static const char *const NAMES[ORDER_KEYS] = {"list", "string", "x", "y", "leaderless", "lock"};
     return NAMES[key];
+}
+
+/* ---- the lock ---- */
+
+/* Adds the values that the connection's commands in doubt may give the lock. */
+static void allow_doubts(struct order *order)
+{
+    for (uint32_t i = order->write_count; i > 0 && order->writes[i].connection == order->connection;
+         i--) {
+        const struct order_write *write = &order->writes[i];
+        if (write->key == ORDER_LOCK && write->state == ORDER_IN_DOUBT &&
+            write->effect != ORDER_KEEPS) {
+            order->lock_may_hold[write->effect == ORDER_STORES ? i : 0] = true;
+        }
+    }
+}
+
+/* Rules out all values outside `first` to `last`. Returns whether the lock can have one of them. */
+static bool narrow_lock(struct order *order, uint32_t first, uint32_t last)
+{
+    bool is_possible = false;
+    for (uint32_t i = 0; i <= order->write_count; i++) {
+        order->lock_may_hold[i] &= i >= first && i <= last;
+        is_possible |= order->lock_may_hold[i];
+    }
+    return is_possible;
+}
+
+static void set_lock(struct order *order, uint32_t value)
+{
+    memset(order->lock_may_hold, 0, sizeof order->lock_may_hold);
+    order->lock_may_hold[value] = true;
 }
 
 /* ---- outcomes ---- */
@@ -77,6 +121,25 @@ void order_acknowledged(struct order *order, uint32_t number, struct order_posit
     }
 }
 
+void order_lock_answered(struct order *order, uint32_t number, bool is_met)
+{
+    order_acknowledged(order, number, (struct order_position){0});
+    const struct order_write *write = &order->writes[number];
+    Q_CHECK(write->key == ORDER_LOCK);
+    const bool found_value = is_met == (write->condition == ORDER_IF_PRESENT);
+    if (write->condition != ORDER_ALWAYS &&
+        !(found_value ? narrow_lock(order, 1, number) : narrow_lock(order, 0, 0))) {
+        violation_report(order->violation, "order",
+                         "pipeliner %u: write %u found the lock %s, which the replies before it "
+                         "rule out",
+                         order->client, number, found_value ? "held" : "free");
+    }
+    if (is_met && write->effect != ORDER_KEEPS) {
+        set_lock(order, write->effect == ORDER_STORES ? number : 0);
+    }
+    allow_doubts(order);
+}
+
 void order_refused(struct order *order, uint32_t number)
 {
     (void)set_write_state(order, number, ORDER_REFUSED);
@@ -85,6 +148,7 @@ void order_refused(struct order *order, uint32_t number)
 void order_in_doubt(struct order *order, uint32_t number)
 {
     (void)set_write_state(order, number, ORDER_IN_DOUBT);
+    allow_doubts(order);
 }
 
 /* ---- reads ---- */
@@ -110,7 +174,7 @@ static const char *find_conflict(const struct order *order,
                                  uint32_t number)
 {
     if (number == 0 || number > order->write_count || !is_write_to(order, number, read->key) ||
-        order->writes[number].is_deletion) {
+        order->writes[number].effect != ORDER_STORES) {
         return "is there, and was never written to this key";
     }
     if (number > read->last_write) {
@@ -181,7 +245,7 @@ static void check_register(struct order *order, const struct order_read *read, u
         const struct order_write *write = &order->writes[i];
         if (is_write_to(order, i, read->key)) {
             last = write->state == ORDER_ACKNOWLEDGED ? i : last;
-            may_be_deleted |= write->is_deletion && write->state == ORDER_IN_DOUBT;
+            may_be_deleted |= write->effect == ORDER_DELETES && write->state == ORDER_IN_DOUBT;
         }
     }
     if (last == 0 || found >= last) {
@@ -192,13 +256,23 @@ static void check_register(struct order *order, const struct order_read *read, u
     const bool may_be_late =
         write->state == ORDER_IN_DOUBT ||
         (write->state == ORDER_SUPERSEDED && write->connection != order->writes[last].connection);
-    if (found == 0 ? !order->writes[last].is_deletion && !may_be_deleted : !may_be_late) {
+    if (found == 0 ? order->writes[last].effect != ORDER_DELETES && !may_be_deleted
+                   : !may_be_late) {
         violation_report(
             order->violation, "order",
             "pipeliner %u: a read of %s finds write %u (0: no value), and write %u was "
             "sent later and acknowledged",
             order->client, order_key_name(read->key), found, last);
     }
+}
+
+static void check_lock(struct order *order, uint32_t found)
+{
+    if (!narrow_lock(order, found, found)) {
+        report_violation(order, ORDER_LOCK, found,
+                         "(0: no value) is there, which the replies before it rule out");
+    }
+    allow_doubts(order);
 }
 
 void order_found(struct order *order, const struct order_read *read, struct bytes numbers)
@@ -220,6 +294,10 @@ void order_found(struct order *order, const struct order_read *read, struct byte
         is_found[number] = true;
     }
     if (read->may_be_stale) {
+        return;
+    }
+    if (read->key == ORDER_LOCK) {
+        check_lock(order, number);
         return;
     }
     if (read->key == ORDER_LIST || read->key == ORDER_STRING) {

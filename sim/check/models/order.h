@@ -19,6 +19,12 @@
  * The client also has one key in a leaderless keyspace, a new one for each connection. Its versions
  * must ascend at every level, and a read above level `one` finds the last acknowledged write. A
  * write in doubt may land at any time.
+ *
+ * Each connection also has a lock: a Raft key with the same hash tag, for conditional commands that
+ * often change nothing. The checker keeps the set of values that the lock may have. A reply says
+ * whether its command found a value, which must fit one of them. A command that was answered as
+ * changing nothing adds none, so it is caught if it takes effect later. Like any acknowledged
+ * write, it supersedes the writes in doubt before it.
  */
 #ifndef Q_SIM_CHECK_MODELS_ORDER_H
 #define Q_SIM_CHECK_MODELS_ORDER_H
@@ -34,6 +40,7 @@ enum order_key {
     ORDER_REGISTER_X,
     ORDER_REGISTER_Y,
     ORDER_LEADERLESS,
+    ORDER_LOCK,
     ORDER_KEYS
 };
 
@@ -46,11 +53,16 @@ enum order_state {
     ORDER_MISSED      /* Superseded and then not found by a read, so it must never appear. */
 };
 
+/* What a command on the lock needs to find, and what it does then. */
+enum order_condition { ORDER_ALWAYS, ORDER_IF_ABSENT, ORDER_IF_PRESENT };
+enum order_effect { ORDER_STORES, ORDER_DELETES, ORDER_KEEPS };
+
 struct order_write {
     enum order_key key;
     enum order_state state;
     uint32_t connection;
-    bool is_deletion;
+    enum order_condition condition;
+    enum order_effect effect;
     bool was_found; /* A read found it in a list or string. */
     bool is_fenced; /* The value of order.fences_doubts when it was sent. */
 };
@@ -80,6 +92,7 @@ struct order {
     uint64_t lengths[ORDER_KEYS];                    /* By key: the last acknowledged length. */
     uint64_t raft_version;
     uint64_t leaderless_version;
+    bool lock_may_hold[ORDER_WRITES_MAX + 1]; /* By the number of a write; 0 = no value. */
 };
 
 void order_init(struct order *order, uint32_t client, struct violation *violation);
@@ -87,9 +100,15 @@ void order_init(struct order *order, uint32_t client, struct violation *violatio
 void order_connect(struct order *order);
 /* Returns the number of the new write. Fewer than ORDER_WRITES_MAX may have been sent before. */
 uint32_t order_send(struct order *order, enum order_key key, bool is_deletion);
+/* The same for a command on the lock. */
+uint32_t order_send_to_lock(struct order *order,
+                            enum order_condition condition,
+                            enum order_effect effect);
 
 /* These record the outcome of a write. Call one of them for each write, in the order sent. */
 void order_acknowledged(struct order *order, uint32_t number, struct order_position position);
+/* In place of order_acknowledged for the lock. `is_met`: the reply says that the condition held. */
+void order_lock_answered(struct order *order, uint32_t number, bool is_met);
 void order_refused(struct order *order, uint32_t number);
 void order_in_doubt(struct order *order, uint32_t number);
 

@@ -156,6 +156,9 @@ static void pop(struct consumer *consumer)
         (void)snprintf(text, sizeof text, "XREADGROUP GROUP g c%u COUNT 1 BLOCK %u%s STREAMS %s %s",
                        consumer->number, ms, claims ? " CLAIM 99999999999" : "", keys,
                        consumer->list_count > 1 ? "> >" : ">");
+    } else if (consumer->world->options.no_ops && prng_chance(&consumer->prng, 1, 2)) {
+        consumer->list_count = 1;
+        (void)snprintf(text, sizeof text, "%s {queue}0", type == QUEUE_LIST ? "LPOP" : "ZPOPMIN");
     } else {
         (void)snprintf(text, sizeof text, "%s %s %u.%03u",
                        type == QUEUE_LIST ? "BLPOP" : "BZPOPMIN", keys, ms / 1000, ms % 1000);
@@ -287,6 +290,8 @@ static void take_reply(struct consumer *consumer, const struct resp_reply *reply
 {
     struct world *world = consumer->world;
     struct consumers *consumers = &world->consumers;
+    const bool is_empty =
+        reply->kind == RESP_NIL || (reply->kind == RESP_ARRAY && reply->integer == 0);
     if (reply->kind == RESP_ERROR) {
         take_error(consumer, reply);
     } else if (consumer->task == CONSUMER_CREATE_GROUP) {
@@ -296,7 +301,7 @@ static void take_reply(struct consumer *consumer, const struct resp_reply *reply
     } else if (consumer->task == CONSUMER_LENGTH) {
         /* The length of a stream includes the jobs that were taken. */
         consumers->needs_job = reply->integer == 0 || queue_type_of(world) == QUEUE_STREAM;
-    } else if (reply->kind == RESP_NIL && consumer->task == CONSUMER_POP) {
+    } else if (is_empty && consumer->task == CONSUMER_POP) {
         deliveries_timed_out(
             &consumers->deliveries,
             (struct pop_timeout){consumer->began_us, world->now_us, consumer->list_count});

@@ -1,5 +1,6 @@
 /* Simulated clients of a job queue, for the checker `deliveries`. The first client pushes jobs. The
  * others wait in a blocking pop, with or without a timeout, and sometimes hang up while they wait.
+ * With the option `no_ops` they also poll, and an empty pop counts as one that timed out.
  * The two queues are lists, sorted sets or streams with a consumer group (option `queue_type`).
  *
  * Clients that are waiting when the faults end keep waiting. The first client then pushes one job

@@ -21,11 +21,12 @@ static void send_change(struct actor *actor)
     if (deletes) {
         actor_send(actor, "FUNCTION FLUSH");
     } else {
-        /* The Lua source has no spaces, because actor_send splits words at spaces. */
+        /* The Lua source has no spaces, because actor_send splits words at spaces. With `no_ops`
+         * the function may write, so a node learns only by running it that it does not. */
         actor_send(actor,
                    "FUNCTION LOAD REPLACE #!lua\tname=library\nredis.register_function{"
-                   "function_name='number',flags={'no-writes'},callback=function()return(%u)end}",
-                   number);
+                   "function_name='number',flags={%s},callback=function()return(%u)end}",
+                   actor->world->options.no_ops ? "" : "'no-writes'", number);
     }
     actor_wake_after(functions->caller, 0);
 }
@@ -53,8 +54,8 @@ static void send_call(struct actor *actor)
     if (actor_has_version_3(actor)) {
         actor->world->functions.expected = actor->world->functions.acknowledged;
         const unsigned tag = (unsigned)prng_below(&actor->prng, 8);
-        actor_send(actor, "%s number 1 {f%u}",
-                   prng_chance(&actor->prng, 1, 2) ? "FCALL" : "FCALL_RO", tag);
+        const bool may_write = prng_chance(&actor->prng, 1, 2) || actor->world->options.no_ops;
+        actor_send(actor, "%s number 1 {f%u}", may_write ? "FCALL" : "FCALL_RO", tag);
     }
 }
 

@@ -90,6 +90,9 @@ static void disconnect(struct pipeliner *pipeliner)
         }
     }
     pipeliner->pending_count = 0;
+    pipeliner->expects_lock = false;
+    pipeliner->is_local = false;
+    pipeliner->lock_step_count = 0;
 }
 
 void pipeliners_disconnect(struct world *world, uint32_t host)
@@ -149,7 +152,8 @@ static void send(struct pipeliner *pipeliner)
     const bool closes = world->phase == PHASE_CLOSING;
     if (pipeliner->pending_count == 0) {
         pipeliner->waits_since_us = world->now_us;
-        if (pipeliner->host == NODE_NONE || closes || prng_chance(&pipeliner->prng, 1, 6)) {
+        if (pipeliner->host == NODE_NONE || closes ||
+            (!pipeliner_is_in_lock_run(pipeliner) && prng_chance(&pipeliner->prng, 1, 6))) {
             reconnect(pipeliner);
         }
     }
@@ -175,6 +179,9 @@ static void send(struct pipeliner *pipeliner)
 static uint64_t draw_gap(struct pipeliner *pipeliner)
 {
     const struct sim_options *options = &pipeliner->world->options;
+    if (pipeliner_is_in_lock_run(pipeliner)) { /* Often less than a round trip. */
+        return draw_log_uniform(&pipeliner->prng, 300, BURST_GAP_US);
+    }
     if (prng_chance(&pipeliner->prng, 1, 2)) {
         return 1 + prng_below(&pipeliner->prng, BURST_GAP_US);
     }

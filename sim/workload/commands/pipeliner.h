@@ -6,6 +6,8 @@
  * connection after an error and waits longer than the node's timeout, so that writes follow writes
  * whose outcome is unknown. A connection uses either the default keyspace, with keys of the hash
  * tag {p<number>}, or the causal clients' leaderless keyspace, with one key per connection.
+ * With the option `no_ops`, most runs are on the connection's lock. There a command that
+ * changes nothing is often followed by one after which it would, as in `DEL k; SET k v`.
  */
 #ifndef Q_SIM_WORKLOAD_COMMANDS_PIPELINER_H
 #define Q_SIM_WORKLOAD_COMMANDS_PIPELINER_H
@@ -18,7 +20,12 @@
 
 struct world;
 
-enum pipelined_kind { PIPELINED_SELECT, PIPELINED_WRITE, PIPELINED_READ };
+enum pipelined_kind {
+    PIPELINED_SELECT,
+    PIPELINED_STATUS, /* MULTI, a queued command or CLIENT LEVEL. */
+    PIPELINED_WRITE,
+    PIPELINED_READ
+};
 
 /* A command that awaits its reply. */
 struct pipelined {
@@ -41,6 +48,10 @@ struct pipeliner {
     struct session *session; /* NULL until the first bytes arrived. */
     bool has_output;
     bool is_leaderless;
+    bool expects_lock;  /* The lock has a value if all commands sent so far succeed. */
+    bool is_local;      /* It has sent CLIENT LEVEL local, which its lock's commands must ignore. */
+    uint32_t lock_step; /* How many steps of the current run on the lock were sent. */
+    uint32_t lock_step_count;
     uint32_t level;          /* Consistency level of most leaderless commands. */
     uint64_t waits_since_us; /* Start of the wait for the next reply. */
     struct pipelined pending[PIPELINER_DEPTH_MAX]; /* In the order sent. */
@@ -70,6 +81,8 @@ void pipeliner_request(struct pipeliner *pipeliner, const struct event *event);
 void pipeliner_send_select(struct pipeliner *pipeliner);
 /* Draws a run of commands, and sends as many as the pipeline depth and `writes_left` allow. */
 void pipeliner_send_run(struct pipeliner *pipeliner);
+/* Whether the next pipeliner_send_run continues a run on the lock. */
+bool pipeliner_is_in_lock_run(const struct pipeliner *pipeliner);
 void pipeliner_send_closing_read(struct pipeliner *pipeliner);
 struct resp_reply;
 /* Reports a reply to the checker. Returns false if the connection must be closed. */

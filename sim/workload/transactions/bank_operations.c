@@ -99,12 +99,20 @@ static void send_transfer(struct bank_client *client)
     send_exec(client);
 }
 
+/* Whether an audit is a script that might write, and turns out not to. */
+static bool audits_by_eval(const struct bank_client *client)
+{
+    return client->world->options.no_ops && client->form != BANK_CLIENT_COMMANDS &&
+           !client->is_local;
+}
+
 static void send_audit(struct bank_client *client)
 {
     const unsigned line = (unsigned)client->ticket.line;
     if (client->form != BANK_CLIENT_COMMANDS) {
-        send_command(client, "%sEVAL_RO " AUDIT_SCRIPT " 1 {t%u}",
-                     client->is_local ? "Q.WITH LEVEL local " : "", line);
+        send_command(client, "%s%s " AUDIT_SCRIPT " 1 {t%u}",
+                     client->is_local ? "Q.WITH LEVEL local " : "",
+                     audits_by_eval(client) ? "EVAL" : "EVAL_RO", line);
         return;
     }
     if (client->in_transaction) {
@@ -225,7 +233,8 @@ const char *bank_client_text(const struct bank_client *client)
                                         [BANK_CLIENT_EVALSHA] = "EVALSHA",
                                         [BANK_CLIENT_EVAL_IN_MULTI] = "MULTI EVAL EXEC"};
     if (client->form != BANK_CLIENT_COMMANDS) {
-        return client->op == BANK_OP_AUDIT ? "EVAL_RO" : FORMS[client->form];
+        return client->op == BANK_OP_AUDIT && !audits_by_eval(client) ? "EVAL_RO"
+                                                                      : FORMS[client->form];
     }
     switch (client->op) {
     case BANK_OP_COUNT: return client->executes ? "MULTI SET GET EXEC" : "WATCH GET";
@@ -248,8 +257,8 @@ static void draw_request_id(struct bank_client *client)
 {
     const struct world *world = client->world;
     /* A change with unknown outcome weakens the check, so most changes get a request id and are
-     * retried until the outcome is known. */
-    if (!prng_chance(&client->prng, 95, 100)) {
+     * retried until the outcome is known. But only without one can a failed WATCH go unlogged. */
+    if (!prng_chance(&client->prng, world->options.no_ops ? 60 : 95, 100)) {
         return;
     }
     (void)snprintf(client->request_id, sizeof client->request_id, "%llu-t%u-%u",
@@ -576,8 +585,8 @@ static void handle_audit(struct bank_client *client, uint32_t at, const struct r
     if (reply->kind == RESP_ARRAY && numbers_of(reply->text, n, 3)) {
         bank_saw(&client->world->bank, &client->ticket, n[0], !client->is_local);
         bank_saw_balances(&client->world->bank, client->ticket.line, n[0], n[1], n[2]);
-    } else if (!resp_is_refusal(reply) &&
-               !(client->in_transaction && starts_with(reply->text, "OUTCOMEUNKNOWN"))) {
+    } else if (!resp_is_refusal(reply) && !((client->in_transaction || audits_by_eval(client)) &&
+                                            starts_with(reply->text, "OUTCOMEUNKNOWN"))) {
         report_reply(client, reply);
     }
     finish_operation(client);

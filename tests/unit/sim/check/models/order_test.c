@@ -182,3 +182,60 @@ TEST(before_cluster_version_2_only_acknowledged_writes_keep_their_order)
     find(ORDER_LIST, "3,2,1");
     EXPECT(says("write 2 stands behind"));
 }
+
+static void answer_lock(enum order_condition condition, enum order_effect effect, bool is_met)
+{
+    order_lock_answered(&order, order_send_to_lock(&order, condition, effect), is_met);
+}
+
+TEST(a_deletion_that_found_nothing_must_not_destroy_a_later_value)
+{
+    begin();
+    answer_lock(ORDER_IF_PRESENT, ORDER_DELETES, false);
+    answer_lock(ORDER_ALWAYS, ORDER_STORES, true);
+    find(ORDER_LOCK, "2");
+    answer_lock(ORDER_IF_ABSENT, ORDER_STORES, false);
+    EXPECT(!violation.found);
+    find(ORDER_LOCK, "");
+    EXPECT(says("a read of lock: write 0"));
+}
+
+TEST(a_deletion_must_not_find_the_value_of_a_later_write)
+{
+    begin();
+    const uint32_t deletion = order_send_to_lock(&order, ORDER_IF_PRESENT, ORDER_DELETES);
+    (void)order_send_to_lock(&order, ORDER_ALWAYS, ORDER_STORES);
+    order_lock_answered(&order, deletion, true);
+    EXPECT(says("write 1 found the lock held"));
+}
+
+TEST(a_refused_attempt_to_take_the_lock_never_takes_effect)
+{
+    for (int by_read = 0; by_read < 2; by_read++) {
+        begin();
+        answer_lock(ORDER_IF_ABSENT, ORDER_STORES, true);
+        answer_lock(ORDER_IF_ABSENT, ORDER_STORES, false);
+        answer_lock(ORDER_IF_PRESENT, ORDER_DELETES, true);
+        EXPECT(!violation.found);
+        if (by_read) {
+            find(ORDER_LOCK, "2");
+        } else {
+            answer_lock(ORDER_IF_PRESENT, ORDER_KEEPS, true);
+        }
+        EXPECT(says(by_read ? "a read of lock: write 2" : "write 4 found the lock held"));
+    }
+}
+
+TEST(a_command_that_changes_nothing_supersedes_a_write_in_doubt_and_a_read_does_not)
+{
+    begin();
+    order_in_doubt(&order, order_send_to_lock(&order, ORDER_ALWAYS, ORDER_STORES));
+    find(ORDER_LOCK, "");
+    find(ORDER_LOCK, "1");
+    order_connect(&order);
+    order_in_doubt(&order, order_send_to_lock(&order, ORDER_ALWAYS, ORDER_STORES));
+    answer_lock(ORDER_IF_PRESENT, ORDER_DELETES, false);
+    EXPECT(!violation.found);
+    find(ORDER_LOCK, "2");
+    EXPECT(says("a read of lock: write 2"));
+}
