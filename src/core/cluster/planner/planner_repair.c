@@ -261,7 +261,7 @@ static void recount_loads(struct planner *planner,
 
 /* Extends a step that would give one zone the majority, such as from four replicas in two zones to
  * three. Returns false if it has to wait, also if the zones would make it keep a silent replica at
- * the cost of fault tolerance. */
+ * the cost of fault tolerance, and it cannot replace that one too. */
 static bool keep_zones_spanned(struct planner *planner, struct repair *repair)
 {
     const struct cluster_members *members = &repair->members;
@@ -272,8 +272,13 @@ static bool keep_zones_spanned(struct planner *planner, struct repair *repair)
             return false;
         }
     }
-    return planner->spread.zone_limit == 0 ||
-           !planner_weakens(planner, &repair->shard->replicas, members);
+    while (planner->spread.zone_limit > 0 &&
+           planner_weakens(planner, &repair->shard->replicas, members)) {
+        if (!swap_leaver(planner, repair, true)) {
+            return false;
+        }
+    }
+    return true;
 }
 
 /* Plans the shard's next members, starting from its replicas. Returns false, leaving them

@@ -255,6 +255,18 @@ TEST(fewer_replicas_wait_if_the_zones_would_make_them_rely_on_a_dead_node)
     EXPECT(shards_have_layout("111"));
 }
 
+TEST(a_shard_with_a_replica_too_many_replaces_a_lost_one_in_the_same_step)
+{
+    begin("aaabb", 5);
+    settle();
+    add_node('b');
+    view.silent_ms[4] = 5000;
+    EXPECT(alter(true, 4) == Q_OK && set_state(5, CLUSTER_NODE_REMOVING) == Q_OK);
+    EXPECT(set_state(3, CLUSTER_NODE_REMOVING) == Q_OK);
+    settle();
+    EXPECT(shards_have_layout("220") && is_in_force());
+}
+
 TEST(the_rule_comes_into_force_whichever_of_six_nodes_is_dead)
 {
     for (size_t dead = 0; dead < 6; dead++) {
