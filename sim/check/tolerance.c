@@ -1,6 +1,7 @@
 #include "sim/check/tolerance.h"
 
 #include "base/check.h"
+#include "base/min_max.h"
 #include "core/cluster/epoch.h"
 #include "core/cluster/processes.h"
 #include "core/cluster/zones.h"
@@ -56,8 +57,18 @@ static size_t cluster_size(const struct cluster_map *map)
     return size;
 }
 
-/* Whether group 0 has yet to span zones, or to let a leaving voter go. For that it may shrink to
- * the size of a keyspace with --span-zones. */
+/* The earliest time at which the planner can have decided on a target that is committed now. */
+static uint64_t decided_since_ms(const struct tolerance *tolerance)
+{
+    return tolerance->steady_at_ms > DECISION_MS ? tolerance->steady_at_ms - DECISION_MS : 0;
+}
+
+static bool is_surely_live(const struct tolerance *tolerance, node_id id)
+{
+    return tolerance->down_at_ms[id] < decided_since_ms(tolerance);
+}
+
+/* Whether group 0 has yet to span zones, or to let a leaving voter go. */
 static bool must_change_voters(const struct cluster_map *map)
 {
     bool must = !zones_are_spanned(map, &map->root.replicas);
@@ -67,19 +78,54 @@ static bool must_change_voters(const struct cluster_map *map)
     return must;
 }
 
+/* The fewest voters that tolerate as many failures as any that span these zones, or as `usual`. */
+static size_t count_spanning_voters(const struct zone_sizes *sizes, size_t usual)
+{
+    size_t odd = usual;
+    while (odd > 1 && !zone_sizes_fit(sizes, odd) && !zone_sizes_fit(sizes, odd + 1)) {
+        odd -= 2;
+    }
+    return max_u64(odd, 2);
+}
+
+/* A keyspace with --span-zones asks for as many voters of group 0 as its zones have room for. If
+ * the voters must change, only live nodes count, down to the keyspace's own replicas. */
+static void note_spanning_voters(struct tolerance *tolerance,
+                                 const struct cluster_map *map,
+                                 size_t replication,
+                                 uint64_t now_ms)
+{
+    const size_t usual = cluster_voters_wanted(cluster_size(map));
+    struct zone_sizes sizes;
+    zone_sizes_count_staying(map, &sizes);
+    if (zone_sizes_fit(&sizes, replication)) {
+        tolerance->asked_at_ms[KEYSPACE_NONE][count_spanning_voters(&sizes, usual)] = now_ms;
+    }
+    if (must_change_voters(map)) {
+        bool is_live[CLUSTER_NODES_MAX] = {false};
+        for (size_t i = 0; i < map->node_count; i++) {
+            is_live[i] = map->nodes[i].state == CLUSTER_NODE_NORMAL &&
+                         is_surely_live(tolerance, map->nodes[i].id);
+        }
+        zone_sizes_count(map, is_live, &sizes);
+        const size_t fewest = max_u64(count_spanning_voters(&sizes, usual), replication);
+        tolerance->asked_at_ms[KEYSPACE_NONE][fewest] = now_ms;
+    }
+}
+
 static void note_asked(struct tolerance *tolerance, const struct cluster_map *map, uint64_t now_ms)
 {
     const size_t size = cluster_size(map);
-    tolerance->asked_at_ms[KEYSPACE_NONE][zones_voters_wanted(map, size)] = now_ms;
+    tolerance->asked_at_ms[KEYSPACE_NONE][cluster_voters_wanted(size)] = now_ms;
     for (size_t i = 0; i < map->keyspace_count; i++) {
         const struct cluster_keyspace *keyspace = &map->keyspaces[i];
         const size_t asked = keyspace->replication == CLUSTER_RF_ALL ? size : keyspace->replication;
         Q_CHECK(keyspace->id < TOLERANCE_IDS_MAX);
         if (asked <= CLUSTER_REPLICAS_MAX) {
             tolerance->asked_at_ms[keyspace->id][asked] = now_ms;
-            if (keyspace->must_span_zones && must_change_voters(map)) {
-                tolerance->asked_at_ms[KEYSPACE_NONE][asked] = now_ms;
-            }
+        }
+        if (keyspace->must_span_zones) {
+            note_spanning_voters(tolerance, map, asked, now_ms);
         }
     }
 }
@@ -87,6 +133,7 @@ static void note_asked(struct tolerance *tolerance, const struct cluster_map *ma
 /* ---- one target ---- */
 
 struct step {
+    const struct cluster_map *map;
     const struct cluster_shard *shard;
     const struct cluster_members *from;
     const struct cluster_members *old_target;
@@ -109,13 +156,36 @@ static void check_size(const struct tolerance *tolerance, const struct step *ste
     }
 }
 
+/* Counts the live voters that a smaller target which spans zones cannot keep, because their zone
+ * would have more than half of its voters. The majority must shrink by as many. */
+static size_t count_crowded_out(const struct tolerance *tolerance, const struct step *step)
+{
+    const struct cluster_members *target = &step->shard->target;
+    if (!step->must_span_zones || target->count >= step->from->count) {
+        return 0;
+    }
+    struct zone_sizes live = {0};
+    for (size_t i = 0; i < step->from->count; i++) {
+        const struct cluster_node *node = cluster_map_node(step->map, step->from->nodes[i]);
+        if (node != NULL && is_surely_live(tolerance, node->id)) {
+            zone_sizes_add(&live, &node->zone);
+        }
+    }
+    const size_t room = target->count / 2u;
+    size_t count = 0;
+    for (size_t i = 0; i < live.count; i++) {
+        count += max_u64(live.processes[i], room) - room;
+    }
+    return min_u64(count, step->from->count / 2u - room);
+}
+
 static void check_live(const struct tolerance *tolerance, const struct step *step)
 {
     const struct cluster_members *target = &step->shard->target;
     size_t live_before = 0;
     size_t live_after = 0;
     for (size_t i = 0; i < step->from->count; i++) {
-        live_before += tolerance->down_at_ms[step->from->nodes[i]] < step->since_ms;
+        live_before += is_surely_live(tolerance, step->from->nodes[i]);
     }
     for (size_t i = 0; i < target->count; i++) {
         const node_id id = target->nodes[i];
@@ -130,12 +200,8 @@ static void check_live(const struct tolerance *tolerance, const struct step *ste
     }
     const bool is_excused =
         step->is_on_all && target->count < step->from->count && 2 * live_after > target->count;
-    /* A group that shrinks evenly over its zones may have to give up a live voter, so there the
-     * voters beyond a majority are compared. */
-    const size_t shrinkage = step->must_span_zones && target->count < step->from->count
-                                 ? step->from->count / 2u - target->count / 2u
-                                 : 0;
-    if (live_after + shrinkage < live_before && live_after < target->count && !is_excused) {
+    if (live_after + count_crowded_out(tolerance, step) < live_before &&
+        live_after < target->count && !is_excused) {
         violation_report(tolerance->violation, CHECKER,
                          "group %u is to go from %zu live voters of %u to %zu of %u",
                          step->shard->group, live_before, step->from->count, live_after,
@@ -156,11 +222,11 @@ static void check_shard(const struct tolerance *tolerance,
     /* A successor keyspace (the one being filled in a leaderless reshard) adopts a target at once,
      * so compare with the replicas of the earlier map. */
     const bool is_successor = keyspace != NULL && keyspace->succeeds != KEYSPACE_NONE;
-    const uint64_t steady_ms = tolerance->steady_at_ms;
-    const struct step step = {.shard = shard,
+    const struct step step = {.map = after,
+                              .shard = shard,
                               .from = is_successor ? &old->replicas : &shard->replicas,
                               .old_target = &old->target,
-                              .since_ms = steady_ms > DECISION_MS ? steady_ms - DECISION_MS : 0,
+                              .since_ms = decided_since_ms(tolerance),
                               .must_span_zones = zones_rule_is_required(before, old),
                               .is_on_all =
                                   keyspace != NULL && keyspace->replication == CLUSTER_RF_ALL};

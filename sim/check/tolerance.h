@@ -2,11 +2,12 @@
  * (docs/internals/cluster.md, invariant 2).
  *
  * Each new target in the cluster map is compared with the group's current replicas. A target
- * - is not smaller than the replica set, unless the operator has asked for fewer replicas;
+ * - is not smaller than the replica set, unless the operator has asked for fewer replicas. With
+ *   --span-zones, group 0 may shrink to what its zones have room for;
  * - adds no node that is down;
  * - has as many live members as the replica set, or only live ones. A keyspace that is replicated
  *   on all nodes may lose live nodes that the operator removes, as long as a live majority stays.
- *   A group with --span-zones may lose as many as its majority becomes smaller.
+ *   A group with --span-zones that shrinks may lose those that their zone has no room for.
  *
  * The planner decides shortly before its target is committed. So a node counts as up or down only
  * if it was so throughout the window in which the decision can have been made, and the lowest
