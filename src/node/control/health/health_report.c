@@ -1,5 +1,7 @@
 #include "node/control/health/health_report.h"
 
+#define LACKS_ONLY_LEADER 0x80u
+
 int replica_health_compare(const void *left, const void *right)
 {
     const struct replica_health *a = left;
@@ -14,7 +16,7 @@ void health_row_write(struct writer *w, const struct replica_health *row)
 {
     write_u32(w, row->group);
     write_u32(w, row->node);
-    write_u8(w, (uint8_t)row->state);
+    write_u8(w, (uint8_t)(row->state | (row->lacks_only_leader ? LACKS_ONLY_LEADER : 0)));
     write_u8(w, row->failure);
     write_u32(w, row->attempts);
     write_u32(w, row->seconds);
@@ -27,7 +29,9 @@ static bool read_row(struct reader *r, struct replica_health *out_row)
 {
     out_row->group = read_u32(r);
     out_row->node = read_u32(r);
-    const uint8_t state = read_u8(r);
+    const uint8_t byte = read_u8(r);
+    out_row->lacks_only_leader = byte == (REPLICA_WAITING | LACKS_ONLY_LEADER);
+    const uint8_t state = out_row->lacks_only_leader ? REPLICA_WAITING : byte;
     if (state == REPLICA_CURRENT || state > REPLICA_INSTALLING) {
         return false;
     }

@@ -3,6 +3,8 @@
  *   sequence u64, then rows in ascending order of group and node:
  *   group u32, node u32, state u8, failure u8, attempts u32, seconds u32, seconds left u32,
  *   done u64, total u64
+ *
+ * From cluster version 7, the state's highest bit is `lacks_only_leader`.
  */
 #ifndef Q_NODE_CONTROL_HEALTH_HEALTH_REPORT_H
 #define Q_NODE_CONTROL_HEALTH_HEALTH_REPORT_H
@@ -32,6 +34,7 @@ struct replica_health {
     group_id group;
     node_id node;
     enum replica_state state;
+    bool lacks_only_leader; /* It waits as a Raft voter that has all that it acknowledged. */
     uint8_t failure;   /* enum snapshot_failure, while a failed snapshot waits for a new attempt. */
     uint32_t attempts; /* Attempts to send a snapshot. */
     uint32_t seconds;  /* How long the replica has been running without being current. */

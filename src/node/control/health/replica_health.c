@@ -129,6 +129,7 @@ static void merge_report(struct replica_health *health, const struct health_repo
                 (row->done > before.done || row->total > before.total))) {
         *health = *row;
     }
+    health->lacks_only_leader = before.lacks_only_leader || row->lacks_only_leader;
     health->seconds = larger(before.seconds, row->seconds);
     health->attempts = larger(before.attempts, row->attempts);
     health->failure = before.failure != 0 ? before.failure : row->failure;

@@ -134,6 +134,17 @@ static enum replica_state own_state(const struct update *update, const struct re
     return is_fresh ? REPLICA_CURRENT : REPLICA_LOG;
 }
 
+/* Of a replica whose own state is REPLICA_WAITING. */
+static bool lacks_only_leader(const struct replica *replica)
+{
+    if (replica == NULL || !node_has_version(replica->ctx, CLUSTER_VERSION_7)) {
+        return false;
+    }
+    const struct raft *raft = &replica->raft;
+    return raft_configuration_keeps_voter(&raft->configuration, replica->ctx->self) &&
+           raft_keeps_promise(raft, raft_log_last_term(&raft->log), raft->log.last_index);
+}
+
 static void observe_follower(struct update *update,
                              const struct replica *leader,
                              const struct raft_progress *progress)
@@ -167,6 +178,8 @@ static void observe_raft(struct update *update, const struct cluster_shard *shar
                                          .state = own_state(update, replica)}};
     if (own.health.state != REPLICA_CURRENT) {
         add_snapshot(control->groups, &own.health);
+        own.health.lacks_only_leader =
+            own.health.state == REPLICA_WAITING && lacks_only_leader(replica);
         record_observation(update, &own);
     }
     if (replica == NULL || replica->raft.role != RAFT_LEADER ||

@@ -27,17 +27,18 @@ static bool is_in_zone(const struct cluster_map *map, node_id id, const struct c
     return strcmp(cluster_map_node(map, id)->zone.text, zone->text) == 0;
 }
 
-/* Whether a replica in that state may have lost writes that it acknowledged. */
-static bool may_lack_copy(enum replica_state state)
+/* Whether the replica may have lost writes that it acknowledged. */
+static bool may_lack_copy(const struct replica_health *health)
 {
-    return state == REPLICA_DOWN || state == REPLICA_WAITING || state == REPLICA_TRANSFER ||
-           state == REPLICA_SNAPSHOT || state == REPLICA_INSTALLING;
+    const enum replica_state state = health->state;
+    return state == REPLICA_DOWN || (state == REPLICA_WAITING && !health->lacks_only_leader) ||
+           state == REPLICA_TRANSFER || state == REPLICA_SNAPSHOT || state == REPLICA_INSTALLING;
 }
 
 enum zone_loss zone_loss_judge(const struct cluster_map *map,
                                const struct cluster_shard *shard,
                                const struct cluster_members *members,
-                               const enum replica_state *states,
+                               const struct replica_health *healths,
                                const struct cluster_name *zone)
 {
     size_t inside = 0;
@@ -49,9 +50,9 @@ enum zone_loss zone_loss_judge(const struct cluster_map *map,
             inside++;
             continue;
         }
-        const enum replica_state state = states[i];
+        const enum replica_state state = healths[i].state;
         current += state == REPLICA_CURRENT;
-        without_copy += may_lack_copy(state);
+        without_copy += may_lack_copy(&healths[i]);
         behind_or_down += state != REPLICA_CURRENT && state != REPLICA_UNREPORTED;
     }
     const bool is_present = members == &shard->replicas;
@@ -79,16 +80,16 @@ static void add_members(const struct control *control,
 {
     const struct cluster_map *map = node_map(control->ctx);
     const struct cluster_keyspace *keyspace = cluster_map_keyspace(map, shard->keyspace);
-    enum replica_state states[CLUSTER_REPLICAS_MAX] = {REPLICA_CURRENT};
+    struct replica_health healths[CLUSTER_REPLICAS_MAX] = {{0}};
     for (size_t i = 0; i < members->count; i++) {
-        states[i] = node_replica_health(control, shard, members->nodes[i]).state;
+        healths[i] = node_replica_health(control, shard, members->nodes[i]);
     }
     for (size_t i = 0; i < members->count; i++) {
         const struct cluster_name *zone = &cluster_map_node(map, members->nodes[i])->zone;
         const size_t at = zone_sizes_find(&forecasts->zones, zone);
         if (at < forecasts->zones.count) {
             struct zone_forecast *forecast = &forecasts->of_zone[at];
-            const enum zone_loss loss = zone_loss_judge(map, shard, members, states, zone);
+            const enum zone_loss loss = zone_loss_judge(map, shard, members, healths, zone);
             raise_loss(&forecast->worst, loss);
             raise_loss(keyspace != NULL ? &forecast->of_keyspace[keyspace - map->keyspaces]
                                         : &forecast->of_map,

@@ -30,12 +30,12 @@ struct zone_forecasts {
 
 #define SPAN_ZONES_WAIT_SIZE 160
 
-/* Judges `members`, which point to the shard's replicas or its target. `states` has the state of
+/* Judges `members`, which point to the shard's replicas or its target. `healths` has the health of
  * each member. */
 enum zone_loss zone_loss_judge(const struct cluster_map *map,
                                const struct cluster_shard *shard,
                                const struct cluster_members *members,
-                               const enum replica_state *states,
+                               const struct replica_health *healths,
                                const struct cluster_name *zone);
 /* Finds no zones while the node belongs to no cluster. O(shards). */
 void node_zone_forecasts(const struct control *control, struct zone_forecasts *out);

@@ -228,7 +228,9 @@ TEST(rows_come_back_as_written_unless_they_are_cut_unsorted_or_impossible)
                 .done = prng_below(&prng, UINT64_MAX / 4),
                 .total = prng_between(&prng, 1, UINT64_MAX / 2),
             };
+            rows[i].lacks_only_leader = prng_chance(&prng, 1, 4);
             health_row_write(&w, &rows[i]);
+            is_valid = is_valid && (!rows[i].lacks_only_leader || rows[i].state == REPLICA_WAITING);
             is_valid = is_valid && rows[i].state > REPLICA_CURRENT &&
                        rows[i].state < REPLICA_UNREPORTED && rows[i].done <= rows[i].total;
         }

@@ -14,8 +14,8 @@ static enum zone_loss judge(bool is_in_force, enum replica_state first, enum rep
     struct cluster_shard *shard = &map.shards[0];
     shard->replicas = (struct cluster_members){4, {1, 2, 3, 4}};
     shard->spans_zones = is_in_force;
-    const enum replica_state states[] = {REPLICA_CURRENT, REPLICA_CURRENT, first, second};
-    return zone_loss_judge(&map, shard, &shard->replicas, states, &map.nodes[0].zone);
+    const struct replica_health healths[4] = {[2] = {.state = first}, [3] = {.state = second}};
+    return zone_loss_judge(&map, shard, &shard->replicas, healths, &map.nodes[0].zone);
 }
 
 TEST(without_the_rule_a_replica_that_is_behind_or_down_may_have_lost_its_vote)
