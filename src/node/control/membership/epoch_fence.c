@@ -3,6 +3,7 @@
 #include "node/context/context.h"
 #include "node/control/lifecycle/lifecycle.h"
 #include "node/control/map/map_exchange.h"
+#include "node/control/membership/join/joining.h"
 #include "node/control/membership/map_fork.h"
 #include "node/control/membership/policy.h"
 #include "node/control/membership/private.h"
@@ -25,7 +26,8 @@ static struct replica *stale_root(const struct control *control)
 
 bool epoch_fence_holds_raft(const struct control *control)
 {
-    return policy_promise(control) != NULL || stale_root(control) != NULL;
+    return policy_promise(control) != NULL || stale_root(control) != NULL ||
+           joining_has_forbidden_zone(control->ctx);
 }
 
 static bool is_of_raft(enum peer_message_type type)
@@ -54,8 +56,14 @@ static bool is_refused(struct control *control,
         cluster_epoch_of(header->map_version) == cluster_epoch_of(control->ctx->view.map->version);
     if (!is_ignored && is_same_epoch) {
         const bool is_strange_map = type == PEER_MAP && links_peer(control->links, from) == NULL;
+        /* The sender's newer map may forbid this node's new zone. */
+        const bool awaits_map = header->map_version > control->ctx->view.map->version &&
+                                joining_leaves_zone(control->ctx);
+        if (awaits_map) {
+            map_note_peer_version(control, from, header->map_version);
+        }
         return is_strange_map ? policy_promise(control) != NULL
-                              : is_of_raft(type) && epoch_fence_holds_raft(control);
+                              : is_of_raft(type) && (awaits_map || epoch_fence_holds_raft(control));
     }
     if (type == PEER_MAP_ASK) {
         map_receive_request(control, from, r);

@@ -30,6 +30,11 @@
 
 /* ---- the join request ---- */
 
+static const struct cluster_node *own_entry(const struct node_context *ctx)
+{
+    return cluster_map_node(ctx->view.map, ctx->self);
+}
+
 static void own_join_request(const struct node_context *ctx, struct join_request *out_wish)
 {
     /* With `lost_disk`, an empty directory at an address that the map knows replaces that member,
@@ -243,20 +248,38 @@ void joining_answered(struct control *control, struct reader *r)
     joining->answered_at_ms = control->ctx->now_ms;
 }
 
+bool joining_leaves_zone(const struct node_context *ctx)
+{
+    const struct cluster_node *self =
+        ctx->options.zone[0] != '\0' && ctx->booted ? own_entry(ctx) : NULL;
+    return self != NULL && self->zone.text[0] != '\0' &&
+           strcmp(self->zone.text, ctx->options.zone) != 0;
+}
+
+static bool find_zone_refusal(const struct node_context *ctx, char out_reason[JOIN_TEXT_MAX])
+{
+    if (!joining_leaves_zone(ctx)) {
+        return false;
+    }
+    struct join_request wish;
+    own_join_request(ctx, &wish);
+    struct text text = text_of(out_reason, JOIN_TEXT_MAX);
+    return !zones_allow_change(ctx->view.map, own_entry(ctx), &wish.node.zone, &text);
+}
+
+bool joining_has_forbidden_zone(const struct node_context *ctx)
+{
+    char reason[JOIN_TEXT_MAX];
+    return find_zone_refusal(ctx, reason);
+}
+
 void joining_refused_as_member(struct control *control, struct reader r)
 {
     struct node_context *ctx = control->ctx;
     struct join_answer answer;
     join_answer_read(&r, &answer);
-    const struct cluster_node *self = cluster_map_node(ctx->view.map, ctx->self);
-    if (r.failed || answer.nonce != ctx->identity.nonce || self == NULL) {
-        return;
-    }
-    struct join_request wish;
-    own_join_request(ctx, &wish);
     char reason[JOIN_TEXT_MAX];
-    struct text text = text_of(reason, sizeof reason);
-    if (!zones_allow_change(ctx->view.map, self, &wish.node.zone, &text)) {
+    if (!r.failed && answer.nonce == ctx->identity.nonce && find_zone_refusal(ctx, reason)) {
         node_fail(ctx, Q_EINVAL, "%s", reason);
     }
 }
@@ -438,11 +461,6 @@ void joining_invited(struct control *control, uint64_t cluster_id, struct reader
 }
 
 /* ---- as a member ---- */
-
-static const struct cluster_node *own_entry(const struct node_context *ctx)
-{
-    return cluster_map_node(ctx->view.map, ctx->self);
-}
 
 static void on_report_done(struct map_change *change)
 {

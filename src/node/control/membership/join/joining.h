@@ -47,8 +47,13 @@ void joining_stop(struct control *control);
 /* Handle the messages about joining, from any sender. */
 void joining_invited(struct control *control, uint64_t cluster_id, struct reader *r);
 void joining_answered(struct control *control, struct reader *r);
-/* Stops this member if the cluster has refused its new zone because of --span-zones. It would
- * otherwise go on voting for a zone that it is not in. */
+/* Whether this member's map has a zone for it, and it was started in another. */
+bool joining_leaves_zone(const struct node_context *ctx);
+/* Whether --span-zones forbids that zone, by this member's map. The member then takes no part in
+ * Raft (epoch_fence.h), because its votes would count for a zone that it is not in. */
+bool joining_has_forbidden_zone(const struct node_context *ctx);
+/* Stops a member with a forbidden zone once a peer has refused it too. Its map may have been old.
+ */
 void joining_refused_as_member(struct control *control, struct reader r);
 /* `cluster_id` is the sender's. With 0, the message is a referral and not an invitation. */
 void joining_asked_who(struct control *control, uint64_t cluster_id, struct reader *r);
