@@ -63,7 +63,3 @@ TEST(the_cluster_map_does_not_shrink_for_a_dead_node_alone)
     open_map(4);
     EXPECT(!accepts(CLUSTER_GROUP_ROOT, (struct cluster_members){4, {1, 2, 4, 5}}, "6"));
 }
-
-TEST_MAIN(CASE(a_shard_that_shrinks_gives_up_a_live_voter_only_if_its_zone_is_full),
-          CASE(the_cluster_map_keeps_as_many_voters_as_the_live_nodes_allow),
-          CASE(the_cluster_map_does_not_shrink_for_a_dead_node_alone))

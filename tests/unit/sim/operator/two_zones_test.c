@@ -138,8 +138,3 @@ TEST(a_node_changes_its_zone_if_the_rule_was_undone_in_its_absence)
     EXPECT(cluster_map_node(fleet->map, 4)->zone.text[0] == 'a');
     close_cluster();
 }
-
-TEST_MAIN(CASE(survivors_without_a_leader_report_lost_writes_only_if_one_of_them_is_down),
-          CASE(a_node_does_not_vote_from_a_zone_that_is_refused),
-          CASE(a_node_does_not_vote_from_a_zone_that_a_rule_set_in_its_absence_refuses),
-          CASE(a_node_changes_its_zone_if_the_rule_was_undone_in_its_absence))
