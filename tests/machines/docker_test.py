@@ -4,7 +4,6 @@
 of the pages of `partitioned` and `sharded`. The browser runs outside the guest. The cases share
 one guest."""
 import contextlib
-import functools
 import json
 import re
 import time
@@ -13,7 +12,7 @@ from image_archives import quorate_image
 from helpers.container_guide import block_with, console, sees_every_node, uses_the_lab
 from helpers.container_host import publish
 from helpers.control_plane import installed
-from guest import LIMIT_S
+from guest import LIMIT_S, started_once
 from harness import ROOT, Resp, case, contains, equal, http_get, main, note, wait_until
 from overfill import overfill
 from system_pages import commands, paste_into
@@ -30,31 +29,26 @@ WITH_LIMIT = ('docker() { if [ "$1" = run ]; then set -- run --memory 256m "${@:
               'command docker "$@"; }')
 
 
-@functools.cache
+@started_once
 def start():
-    """Returns the guest, or why it did not start."""
-    try:
-        compose = installed("compose", "docker-compose")  # Debian 12 has only Compose 1.
-        guest = boot_wired(packages_of("guest-docker"), memory_mib=3072,
-                           disks=[quorate_image("quorate:latest")])
-        guest.write("/usr/local/lib/docker/cli-plugins/docker-compose", compose, 0o755)
-        for name in "compose.yaml", "compose.dialects.yaml", "ring-nodes.txt":
-            guest.write(f"/root/packaging/{name}", ROOT / "packaging" / name)
-        guest.sh(f"systemctl start docker; docker load < /dev/vdb; {OPEN_LOOPBACK}",
-                 limit_s=3 * LIMIT_S)
-        note(guest.sh("docker info --format 'Docker {{.ServerVersion}} {{.SecurityOptions}}'; "
-                      "docker compose version"))
-        publish(zip(PORTS, PORTS), INSIDE)
-        return guest
-    except Exception as error:
-        return error
+    compose = installed("compose", "docker-compose")  # Debian 12 has only Compose 1.
+    guest = boot_wired(packages_of("guest-docker"), memory_mib=3072,
+                       disks=[quorate_image("quorate:latest")])
+    guest.write("/usr/local/lib/docker/cli-plugins/docker-compose", compose, 0o755)
+    for name in "compose.yaml", "compose.dialects.yaml", "ring-nodes.txt":
+        guest.write(f"/root/packaging/{name}", ROOT / "packaging" / name)
+    guest.sh(f"systemctl start docker; docker load < /dev/vdb; {OPEN_LOOPBACK}",
+             limit_s=3 * LIMIT_S)
+    note(guest.sh("docker info --format 'Docker {{.ServerVersion}} {{.SecurityOptions}}'; "
+                  "docker compose version"))
+    publish(zip(PORTS, PORTS), INSIDE)
+    return guest
 
 
 @contextlib.contextmanager
 def docker():
     """The guest, without containers."""
-    if isinstance(guest := start(), Exception):
-        raise guest
+    guest = start()
     try:
         yield guest
     except Exception:
@@ -116,7 +110,7 @@ def classroom():
 @case("the guide's lines of Compose work, its console shows every node, and its data stay")
 def compose():
     make, up, write, status, down = block_with("compose.yaml up")
-    equal(make, "make image")  # That image is loaded.
+    equal(make, "make image")  # The guest has that image already.
     with docker() as guest:
         guest.sh(up)
         equal(guest.sh(write), "OK")
@@ -185,7 +179,7 @@ def first_start():
 def paste_page(name, count):
     """The page's session, without and with a limit for each of its `count` containers."""
     (build, _), *session, remove_containers, remove_network = commands(name, "bash")
-    equal(build, "docker build -t quorate .")  # That image is loaded.
+    equal(build, "docker build -t quorate .")  # The guest has that image already.
     for prelude in "", WITH_LIMIT:
         with docker() as guest:
             paste_into(lambda script: guest.run(f"set +e; {prelude}\n{{\n{script}}} </dev/null",
@@ -217,7 +211,7 @@ def dialects():
                      "127.0.0.1:8082/keys/pets",
         "ring": "echo put 7 seven quorum | docker run --rm --interactive --network host quorate "
                 "shell --profile ring 127.0.0.1:9003 | grep SUCCESS",
-        "replicas": "curl -s -w '%{http_code}' 127.0.0.1:5000/nodes | grep 403",  # Wants a token.
+        "replicas": "curl -s -w '%{http_code}' 127.0.0.1:5000/nodes | grep 403",  # No token given.
     }.items():
         with docker() as guest:
             command = f"docker compose -f packaging/compose.dialects.yaml --profile {profile}"

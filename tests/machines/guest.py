@@ -4,6 +4,7 @@ A guest reaches only the other guests of its switch. The test reaches it through
 forwarded from 127.0.0.1. Its root is a copy-on-write layer that lasts until the test ends.
 """
 import contextlib
+import functools
 import json
 import pathlib
 import secrets
@@ -42,6 +43,22 @@ MASKED_UNITS = """apt-daily.timer apt-daily-upgrade.timer dpkg-db-backup.timer e
     kmod-static-nodes.service modprobe@.service dev-hugepages.mount dev-mqueue.mount
     sys-kernel-debug.mount sys-kernel-tracing.mount sys-kernel-config.mount
     sys-fs-fuse-connections.mount""".split()
+
+
+def started_once(start):
+    """As functools.cache, but also repeats an exception, so that no case retries a failed boot."""
+    @functools.cache
+    def outcome():
+        try:
+            return start()
+        except Exception as error:
+            return error
+
+    def shared():
+        if isinstance(result := outcome(), Exception):
+            raise result
+        return result
+    return shared
 
 
 def copy_on_write(image, path):

@@ -3,8 +3,8 @@
 """The Helm chart under a real kubelet and containerd, with cluster DNS and Services. The cases
 share one installation: the guide's trial, whose nodes have 256 MiB."""
 import contextlib
-import functools
 
+from guest import started_once
 from kube_node import PlaneWithGuest
 from harness import case, contains, equal, expect, main, note
 from helpers.chart_cluster import BACK_UP, GUIDE, ROLLOUT, Cluster, poll
@@ -15,19 +15,14 @@ PODS = [f"quorate-{number}" for number in range(3)]
 UPGRADE = "helm upgrade quorate packaging/helm --reuse-values"
 
 
-@functools.cache
+@started_once
 def start():
-    """Returns the cluster, or why it did not start."""
-    try:
-        return Cluster(PlaneWithGuest())
-    except Exception as error:
-        return error
+    return Cluster(PlaneWithGuest())
 
 
 @contextlib.contextmanager
 def installation():
-    if isinstance(cluster := start(), Exception):
-        raise cluster
+    cluster = start()
     try:
         yield cluster
     except Exception:
