@@ -5,7 +5,7 @@
 #include "front/stats/metrics.h"
 
 #define MEASURE_EVERY_MS 100
-/* Only a smaller limit refuses writes. */
+/* Only a maxmemory below this size can make the node refuse writes. */
 #define REFUSING_BELOW ((uint64_t)32 * 1024 * 1024)
 
 static bool may_refuse(const struct front *front)

@@ -44,7 +44,8 @@ READS_AT_ONCE = 200
 ADJUST_EVERY = 25  # Batches of reads.
 NEW_KEYS = 10**9  # A uniform draw from so many keys nearly always writes a new one.
 HIT_POINTS_MAX, RATE_RATIO_MIN = 2, 0.7
-SHAPE_POINTS_MAX, HOT_MISSES_MAX = 3, 0.005  # The second is a share of the reads of hot keys.
+SHAPE_POINTS_MAX = 3
+HOT_MISSES_MAX = 0.005  # A share of the reads of hot keys.
 KB, MB = 1000, 1000000
 
 
@@ -145,8 +146,8 @@ def hit_rows(options):
 @dataclasses.dataclass(frozen=True)
 class Shape:
     shards: int
-    keys: int  # That fit in a shard, on average.
-    sizes: tuple  # Of values. Keys take them in turn.
+    keys: int  # How many keys fit in a shard, on average.
+    sizes: tuple  # The sizes of values, which the keys take in turn.
     nodes: int = 1
     policy: str = "allkeys-lru"
     has_tags: bool = False  # Half of the keys share one hash tag, and the most popular another.

@@ -55,7 +55,8 @@ struct options {
     const char *history_path; /* Written after a violation. */
     const char *gaps_path;    /* One line "start_us end_us" for each pause; CLOCK_BOOTTIME. */
     bool no_cas;              /* For servers without SET IFEQ. */
-    bool only_get_set;        /* What a leaderless keyspace makes linearizable at `quorum`. */
+    /* Only GET and SET, which a leaderless keyspace makes linearizable at `quorum`. */
+    bool only_get_set;
 };
 
 struct slot {

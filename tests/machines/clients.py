@@ -22,9 +22,9 @@ from deployment import CARTS, HOSTS, POLL_S, SHOP, wait_slowly  # noqa: E402
 from guest import LIMIT_S  # noqa: E402
 from harness import Error, encode, note  # noqa: E402
 
-FAILURES = (OSError, EOFError, AssertionError)  # Of a connection.
+FAILURES = (OSError, EOFError, AssertionError)  # How a connection can fail.
 ANSWER_LIMIT_S = 60
-# Emulated nodes do little more.
+# Emulated nodes cannot serve much more than these rates.
 OPERATIONS_PER_S = 3
 WRITES_PER_S = 2
 VALUE_SIZE = 4000

@@ -45,7 +45,7 @@ def one_loses_power():
     with deployment().logs_on_failure() as cluster, Clients(cluster) as clients:
         leader = cluster.leader()
         outage(cluster, [leader], tears=True)
-        for _ in range(2):  # More than the others keep of their logs.
+        for _ in range(2):  # Writes more than the other nodes keep in their logs.
             clients.wait_for_progress()
         cluster.restore_power([leader])
 

@@ -189,7 +189,7 @@ class Deployment:
     # --- Faults -------------------------------------------------------------------------------
 
     def cut_power(self, names, tears):
-        """Cuts it while each disk is asked to flush. Returns the number of sectors lost."""
+        """Cuts these hosts' power during a flush of each disk. Returns the sectors lost."""
         for name in names:
             self.disks[name].stall_at_next_flush()
         end = time.monotonic() + STALL_LIMIT_S
@@ -200,14 +200,15 @@ class Deployment:
         return sum(self.disks[name].lose_power(tears) for name in names)
 
     def restore_power(self, names):
-        """Nobody touches the hosts: systemd starts the nodes."""
+        """Boots these hosts, and leaves it to systemd to start their nodes."""
         for name in names:
             self.hosts[name].power_on()
         for name in names:
             self.hosts[name].wait_booted()
 
     def expect_no_failure(self, name):
-        """systemd would hide one by a restart, and a node with damaged data keeps running."""
+        """Looks for a failure in the node's journal. systemd hides an exit by a restart, and a
+        node with damaged data keeps running."""
         log = self.hosts[name].sh("journalctl --boot --unit quorate --output cat")
         if re.search("Main process exited|Failed with result|event=damaged", log):
             raise NodeFailed(f"{name}: {log[-2000:]}")

@@ -63,7 +63,7 @@ def _built_archive():
         if not os.path.exists(given):
             build(os.path.abspath(given))
         return given
-    # The program stands for the sources.
+    # The built program's hash in the key makes a change of the sources rebuild the image.
     inputs = [ROOT / "Dockerfile"] + [pathlib.Path(QUORATE)] * ("QUORATE_BIN" not in os.environ)
     return cached("image", [_digest(path.read_bytes()) for path in inputs],
                   lambda folder: build(folder / "built.tar")) / "built.tar"

@@ -198,7 +198,7 @@ def cached_names():
 @case("a node shrinks and answers when MemoryHigh is lowered to 60 MiB below its use")
 def lowered_high():
     with service() as machine:
-        for _ in range(3):  # What the node is doing at that moment varies.
+        for _ in range(3):  # Repeated, because what the node is doing at that moment varies.
             wait_until(lambda: machine.metric("data_in_memory_ratio") == 1, LIMIT_S, "rows return")
             limit = machine.group_mib("anon") - 60
             began = time.monotonic()
@@ -213,7 +213,8 @@ def lowered_high():
 
 @case("the service is not swapped; if swap is allowed, swapped rows do not count as in memory")
 def swapped():
-    reclaim = f"echo 150M > {GROUP}/memory.reclaim || true"  # It fails if less was reclaimed.
+    # The write fails if the kernel has reclaimed less than that.
+    reclaim = f"echo 150M > {GROUP}/memory.reclaim || true"
     with service() as machine:
         machine.sh("mkswap -q /dev/vdd; swapon /dev/vdd")
         before = machine.metric("data_in_memory_ratio")

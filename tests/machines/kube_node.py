@@ -63,8 +63,8 @@ COREFILE = """cluster.local {{
 
 class Namespace:
     """What chart_cluster.py asks of a namespace, answered by the API server."""
-    entries = ""  # `kubectl exec` is the real one.
-    pods = {}  # The stand-in's pods, of which there are none.
+    entries = ""  # Only the stand-in kubelet needs scripts that imitate `kubectl exec`.
+    pods = {}  # Only the stand-in kubelet has pods that are local processes.
 
     def __init__(self, api):
         self.api = api

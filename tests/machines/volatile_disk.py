@@ -14,7 +14,7 @@ REPLY = struct.Struct(">IIQ")  # Magic, error, handle.
 READ, WRITE, FLUSH = 0, 1, 3
 REPLY_MAGIC = 0x67446698
 OLD_STYLE_MAGIC = 0x420281861253
-HAS_FLUSH = 0b101  # And no FUA, so QEMU flushes for that.
+HAS_FLUSH = 0b101  # NBD's flags. Without that for FUA, QEMU sends a flush after such a write.
 SECTOR_SIZE = 512
 
 

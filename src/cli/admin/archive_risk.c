@@ -110,7 +110,8 @@ static size_t count_shards_at_risk(const struct cluster_client *client, int64_t 
     json_t *staying = json_array();
     json_t *leaving = json_array();
     bool knows_leaving = true;
-    /* The staying nodes are asked last, so that they have the newest entries of the leaving. */
+    /* The staying nodes are asked last, so that their answers include the newest entries that the
+     * leaving nodes report. */
     for (size_t i = 0; i < json_array_size(nodes); i++) {
         const json_t *node = json_array_get(nodes, i);
         knows_leaving &= process_of(node) != process || add_ranges(client, node, leaving);
@@ -118,7 +119,8 @@ static size_t count_shards_at_risk(const struct cluster_client *client, int64_t 
     for (size_t i = 0; i < json_array_size(nodes); i++) {
         const json_t *node = json_array_get(nodes, i);
         if (process_of(node) != process) {
-            (void)add_ranges(client, node, staying); /* A silent node covers nothing. */
+            /* A node that does not answer adds no ranges. */
+            (void)add_ranges(client, node, staying);
         }
     }
     const size_t count = archive_risk_count(staying, knows_leaving ? leaving : NULL);

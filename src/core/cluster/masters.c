@@ -301,8 +301,8 @@ static void spare_sentinel(const struct plan *plan, const struct cluster_shard *
 
 /* ---- the plan ---- */
 
-/* Plans the record of each shard apart from balance, and notes by index in the map which keyspaces
- * this node should balance. */
+/* Plans each shard's recorded master, without regard to balance. `out_may_give_back` is indexed
+ * like the map's keyspaces, and gets those whose masters this node should balance. */
 static void plan_shards(const struct plan *plan, bool *out_may_give_back)
 {
     const struct cluster_map *map = plan->map;

@@ -207,8 +207,9 @@ void accesses_drop(struct accesses *accesses, struct queued_key key)
     heap_free(key.name);
 }
 
-/* A full queue compares the key with a random leaf, and drops the one with the higher score. It is
- * full a little below its limit, so that accesses_shrink need not follow each change of that. */
+/* Adds the key to the queue. A full queue compares it with a random leaf, and drops the one with
+ * the higher score. The queue counts as full a little below its memory limit, so that not every
+ * change of that limit needs accesses_shrink. */
 static void list_key(struct accesses *accesses,
                      struct bytes key,
                      uint32_t hash,

@@ -13,7 +13,7 @@
 /* The expiry index is scanned if less than this part of the keys have a TTL. Each of its rows costs
  * a point read. */
 #define SPARSE_PART 8
-/* The queue may lack this part of the keys without being filled again. */
+/* The queue is filled again only if it lacks more than 1/UNLISTED_PART of the covered keys. */
 #define UNLISTED_PART 16
 /* The first pass has this long to find the coldest keys. A small shard needs no more. */
 #define HEAD_START_MS 50
@@ -76,8 +76,9 @@ static uint64_t unlisted_count(const struct picker *picker, const struct machine
                      machine->accesses->queue.count + picker->pending_count);
 }
 
-/* Deleted keys in the queue can hide dropped ones, and a victim can be spared without notice. So
- * both counts are needed. */
+/* Whether a scan has yet to fill the queue. Neither count of missing keys is enough alone: deleted
+ * keys in the queue can hide dropped ones, and a victim that its log entry spares leaves the queue
+ * without being counted as dropped. */
 static bool lacks_keys(const struct picker *picker, const struct machine *machine)
 {
     const struct accesses *accesses = machine->accesses;
@@ -204,7 +205,8 @@ static int visit_key(struct picker *picker,
         pick->rank = pick->count == 1 ? rank_of(machine, key.score) : pick->rank;
         picker->pending_count++;
     }
-    picker->credit -= picker->credit > 0; /* Also for a duplicate, which has earned some. */
+    /* A duplicate uses credit too, because the scan has earned credit for it. */
+    picker->credit -= picker->credit > 0;
     struct heat_entry *entry = heat_table_find(&accesses->table, key.name->hash);
     if (entry != NULL) {
         heat_table_remove(&accesses->table, entry);
@@ -352,7 +354,8 @@ void picker_end_slice(struct picker *picker, struct machine *machine, bool is_re
     for (; is_read && scanned_key_next(&r, &scanned); count++) {
         cold_count += accesses_offer(machine, &scanned);
     }
-    /* Most keys seem cold if the heat table is small. The queue still needs some choice. */
+    /* Most keys seem cold if the heat table is small. So at most half of the scanned keys earn
+     * credit, which leaves the queue a choice of victims. */
     picker->credit += min_u64(cold_count, (picker->pass_key_count % 2 + count) / 2);
     picker->pass_key_count += count;
     buf_deinit(&picker->scan.found);

@@ -127,7 +127,7 @@ Q_NOINLINE static void rewind_if_ahead(struct replica *replica)
     }
     if (clock->ahead_since_ms == 0) {
         clock->ahead_since_ms = groups->ctx->now_ms;
-        replica_touch(replica); /* So that its deadline is recomputed. */
+        replica_touch(replica); /* The replica's deadline must be recomputed. */
     }
     if (!shard_clock_is_ahead(replica)) {
         const bool is_due = groups->ctx->now_ms > clock->ahead_since_ms + POLL_MS;

@@ -3,7 +3,7 @@
 #include <string.h>
 
 static const struct {
-    const char *names; /* Each followed by a space. */
+    const char *names; /* Names of Redis's settings, each followed by a space. */
     const char *advice;
 } SETTINGS[] = {
     {"requirepass ",

@@ -226,7 +226,7 @@ static void take_probe(struct lab *lab)
     char error[100];
     const char *name = getenv("QUORATE_PROBE_SOCKET");
     if (name != NULL &&
-        probe_name_check(name, error, sizeof error)) { /* Else the nodes refuse it. */
+        probe_name_check(name, error, sizeof error)) { /* The nodes report an invalid name. */
         lab->probe = probe_new(lab->loop, name);
         (void)unsetenv("QUORATE_PROBE_SOCKET");
     }

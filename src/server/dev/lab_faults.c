@@ -18,8 +18,8 @@ enum target { TARGET_NODES, TARGET_LINK, TARGET_ALL };
 
 /* The nodes that an action names, by their places (lab_board.h). */
 struct operands {
-    size_t node_count; /* Of the whole cluster. */
-    uint64_t places;   /* A bit for each. */
+    size_t node_count; /* The number of nodes in the whole cluster. */
+    uint64_t places;   /* A bit for each named node. */
     size_t a;          /* With `b`, the ends of a link. */
     size_t b;
 };
@@ -29,7 +29,7 @@ struct action {
     enum target target;
     bool needs_recording;
     const char *path;                        /* For TARGET_ALL. */
-    void (*signal)(struct dev_child *child); /* Either this or `change`. */
+    void (*signal)(struct dev_child *child); /* An action has either `signal` or `change`. */
     void (*change)(struct lab_conditions *conditions, struct operands operands);
 };
 
@@ -341,7 +341,8 @@ static void run_action(struct lab_faults *faults,
     } else {
         action->change(&faults->present, operands);
     }
-    /* Before the end of the hold is published, so that no node sees that without its timeout. */
+    /* The timeouts are ordered before the conditions are published, so that no node sees the hold
+     * of its timer end without also seeing its timeout. */
     if (strcmp(action->name, "timeout") == 0) {
         lab_board_order_timeouts(faults->board, operands.places);
     }

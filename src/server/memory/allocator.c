@@ -38,7 +38,7 @@
 static extent_hooks_t page_hooks;
 static extent_dalloc_t *default_dalloc;
 static atomic_int unmaps_left;
-static bool has_huge_pages; /* They were allowed at some time. */
+static bool has_huge_pages; /* Huge pages have been allowed at some time. */
 
 struct allocator_trimmer {
     uv_check_t check;    /* Runs in every turn, and wakes no idle loop. */
@@ -81,7 +81,8 @@ static bool unmap_pages(uint8_t *pages, size_t size)
     if (size < UNMAPPED_PAGES_MIN * page_size || munmap(pages, size - page_size) != 0) {
         return false;
     }
-    (void)madvise(pages + size - page_size, page_size, MADV_DONTNEED); /* Or one page is lost. */
+    /* If this fails, only one page is wasted. */
+    (void)madvise(pages + size - page_size, page_size, MADV_DONTNEED);
     return true;
 }
 

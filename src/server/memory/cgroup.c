@@ -81,7 +81,8 @@ static uint64_t limit_of_group(const char *directory, bool is_v2, bool *has_fail
 /* The limit that a version 1 hierarchy inherits from the ancestors of its mount point; 0 = none. */
 static uint64_t read_inherited_limit(struct cgroup_path path)
 {
-    bool has_failed = false; /* cgroup_visit_limits reads the same group, and reports that. */
+    /* Ignored: cgroup_visit_limits reads the same group, and reports a failure. */
+    bool has_failed = false;
     path.directory[path.mount_size] = '\0';
     const uint64_t limit =
         read_limit(path.directory, "memory.stat", "hierarchical_memory_limit ", &has_failed);
@@ -264,6 +265,7 @@ uint64_t cgroup_memory_limit(const char *root)
     struct cgroup_paths paths;
     cgroup_find(root, &paths);
     uint64_t limit = CGROUP_NO_LIMIT;
-    (void)cgroup_visit_limits(&paths, note_limit, &limit); /* A running node reports that. */
+    /* The running node reports limits that it cannot read. */
+    (void)cgroup_visit_limits(&paths, note_limit, &limit);
     return limit;
 }

@@ -54,7 +54,8 @@ static int read_path(struct kernel_file *file, const char *path, bool has_lock)
         if (read_start(file, kept.files[i].fd)) {
             return 0;
         }
-        (void)close(kept.files[i].fd); /* Its cgroup has lost the memory controller. */
+        /* A kept file fails once its cgroup has lost the memory controller. */
+        (void)close(kept.files[i].fd);
         kept.files[i] = kept.files[--kept.count];
         break;
     }

@@ -1,3 +1,6 @@
+/* Connects the server's consumers of memory to the memory ledger (base/resources/ledger.h). Each
+ * has an *account* there. A *claim* is a command's request for memory, and an account *drains* when
+ * it frees memory for a claim that waits. */
 #include "server/memory/memory_host.h"
 
 #include "base/min_max.h"
@@ -32,7 +35,9 @@ static bool drain_write_cache(struct server *server)
     struct memory_host *host = &server->memory;
     const struct memory_ledger *ledger = &host->ledger;
     if (ledger->accounts[LEDGER_COMPACTION].is_draining) {
-        host->flush_drain = 0; /* The cache shrinks only after that wait. */
+        /* The claim waits for a compaction to free memory. The cache shrinks only after that, so
+         * its flush begins anew then. */
+        host->flush_drain = 0;
         return false;
     }
     if (ledger->draining_for == 0 ||

@@ -14,7 +14,8 @@ static int lock_object(struct dl_phdr_info *object, size_t size, void *context)
         if (segment->p_type == PT_LOAD && (segment->p_flags & PF_W) == 0) {
             /* NOLINTNEXTLINE(performance-no-int-to-ptr) */
             const void *start = (const void *)(object->dlpi_addr + segment->p_vaddr);
-            (void)mlock2(start, segment->p_memsz, MLOCK_ONFAULT); /* A smaller one may still fit. */
+            /* If this segment exceeds `ulimit -l`, a smaller one may still fit. */
+            (void)mlock2(start, segment->p_memsz, MLOCK_ONFAULT);
         }
     }
     return 0;
@@ -22,5 +23,5 @@ static int lock_object(struct dl_phdr_info *object, size_t size, void *context)
 
 void program_pages_lock(void)
 {
-    (void)dl_iterate_phdr(lock_object, NULL); /* It returns what the callback does. */
+    (void)dl_iterate_phdr(lock_object, NULL); /* Its result is the callback's, always 0. */
 }

@@ -160,8 +160,9 @@ void row_slab_free_row(struct row *row)
     }
 }
 
-/* Only the first open slab can have slots that were never used. It goes first, because rows that
- * moved there would take new pages, each of which costs seconds above a cgroup's memory.high. */
+/* Chooses the slab to empty. Only the first open slab can have slots that were never used. It is
+ * emptied first, because rows that moved into those slots would take new pages, each of which costs
+ * seconds above a cgroup's memory.high. */
 static struct row_slab *slab_to_drain(const struct row_slab_class *size_class)
 {
     struct row_slab *first = LIST_ITEM(size_class->open_slabs.next, struct row_slab, link);

@@ -10,7 +10,7 @@ from harness import (QUORATE, Error, Resp, Serve, case, contains, equal, expect,
                      run, wait_until)
 from helpers.console_driver import Browser
 
-# By machine. 5 replaces 4, and 6 and 7 replace the zone east.
+# The zone of each machine. Machine 5 replaces 4, and machines 6 and 7 replace the zone east.
 ZONES = {1: "east", 2: "east", 3: "west", 4: "west", 5: "west", 6: "east", 7: "east"}
 FOUNDERS = (1, 2, 3, 4)
 WAIT_S = 60
@@ -56,7 +56,7 @@ def metrics():
 
 @contextlib.contextmanager
 def writing():
-    """Writes through machine 3 meanwhile, and yields the errors. A lost connection is the last."""
+    """Keeps writing through machine 3 until it loses the connection. Yields the list of errors."""
     stop, errors = threading.Event(), []
 
     def write():
@@ -99,7 +99,7 @@ def start():
                "the map has the zones")
 
 
-@case("without the rule, status says that a zone's loss can lose writes")
+@case("without --span-zones, status says that a zone's loss can lose writes")
 def without_rule():
     start()
     expect("loses_writes" in losses().values(), losses())
@@ -109,7 +109,7 @@ def without_rule():
                   "--span-zones", fails=True), "a leaderless keyspace cannot have --span-zones")
 
 
-@case("the rule is set, removed and set again on a running keyspace, and no write fails")
+@case("--span-zones is set, removed and set again on a running keyspace, and no write fails")
 def set_online():
     start()
     with writing() as errors:
@@ -136,7 +136,7 @@ def set_online():
     contains(metrics(), 'quorate_keyspace_spans_zones{keyspace="default"} 1\n')
 
 
-@case("the console's overview shows the rule, and what each zone's loss would do")
+@case("the console's overview shows --span-zones, and what each zone's loss would do")
 def console():
     start()
     browser = Browser()
@@ -218,7 +218,7 @@ def lost_zone():
     expect_all_writes()
 
 
-@case("a restore keeps the rule where the zones allow it, and otherwise warns and goes on")
+@case("a restore keeps --span-zones where the zones allow it, and otherwise warns and goes on")
 def restore():
     start()
     tool("keyspace", "create", "pair", "--rf", 2, "--shards", 1, "--span-zones")

@@ -78,7 +78,7 @@ NOT_REPLAYED = {"migrate", "restore-asking", "pfdebug"}  # They move or debug ke
 
 
 def plain(reply, words):
-    """A reply without its idle times, of which it keeps whether they belong to released entries."""
+    """Returns the reply with each idle time replaced by whether its entry was released."""
     if isinstance(reply, Error):
         return str(reply)
     if words[0] == "XPENDING" and len(words) > 3:

@@ -19,7 +19,7 @@ OPTIONS = ["--election-min-ms", 2000, "--election-max-ms", 2500, "--prefer-leade
 # A node that has returned gets shards back after 3 s, and an announcement takes 1 s more.
 QUIET_S = 5
 
-# It hides nothing: a command fails if an announcement closes its connection.
+# An ioredis client that hides no error: a command fails if an announcement closes its connection.
 IOREDIS = """
 const Redis = require('ioredis');
 const redis = new Redis({
@@ -36,7 +36,7 @@ redis.once('ready', async () => {
   }
 });
 """
-# It runs throughout, and prints when each write was sent and how it ended.
+# A redis-py client that keeps writing, and prints when each write was sent and how it ended.
 REDIS_PY = """
 import sys, time
 from redis import RedisError
@@ -193,12 +193,12 @@ def kills():
     kill_masters(1, True, KILLS)
 
 
-@case("that holds without a Redis Cluster port, while the leaders of six shards stay balanced")
+@case("without a Redis Cluster port, each kill gives one announcement and leaders stay balanced")
 def kills_with_balance():
     kill_masters(6, False, min(KILLS, 5))
 
 
-@case("a stop, a hang, an eviction and a pin give one announcement each, and their ends give none")
+@case("a stop, a hang, an eviction and a pin give one announcement each, and undoing them none")
 def other_causes():
     with Cluster(1, False) as cluster:
         everyone = set(cluster.all_nodes())

@@ -125,7 +125,7 @@ def eviction():
     browser.set_eviction(keyspace="default", quota="0", policy="noeviction")
     wait_until(lambda: settings() == (None, None), 30, "the policy is gone")
     wait_for_all_nodes(browser)
-    ask("SET", "greeting", "hello", "EX", 3600)  # It was evicted.
+    ask("SET", "greeting", "hello", "EX", 3600)  # The policy has evicted this key.
     equal(ask("GET", "greeting"), b"hello")
     browser.look(view="usage", text=r"Hit ratios.*default\d+\.\d %\d")
 

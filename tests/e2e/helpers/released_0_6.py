@@ -32,7 +32,7 @@ def check(port):
               [b"no TTL"] * len(GENERATIONS))
         listed = client.ok("KEYS", "*:page:*")
         values = dict(zip(listed, client.ok("MGET", *listed)))
-        pages = client.ok("KEYS", "*:page:*")  # Eviction may have removed some since the first.
+        pages = client.ok("KEYS", "*:page:*")  # Eviction may have removed some of `listed`.
         equal({values[page] for page in pages}, {PAGE})
         expect(0.5 < len(pages) * len(PAGE) / QUOTA <= 1, f"{len(pages)} pages are left")
 

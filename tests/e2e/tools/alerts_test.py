@@ -55,7 +55,7 @@ def never_seen():
                   ("TargetDown", "quorate"))
 
 
-@case("a required rule of zones raises an alert if it stays out of force, but not for a short move")
+@case("--span-zones raises an alert if it stays out of force, but not for a short move")
 def zones_not_spanned():
     name = 'quorate_keyspace_spans_zones{{job="{}", keyspace="default"}}'.format
     expect_firing({name("recovered"): "0x30", name("moving"): "1x17 0x2 1x10"},

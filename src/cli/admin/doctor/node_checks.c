@@ -185,7 +185,7 @@ static void check_files(struct doctor *doctor, int64_t node, const struct doctor
     const double open = metric(page, "process_open_fds");
     const double most = metric(page, "process_max_fds");
     if (most < 0) {
-        return; /* Only the first cell of a process reports this. */
+        return; /* Only the first cell of a process reports its open files. */
     }
     const bool is_close = open > most * FILES_SHARE;
     doctor_find(doctor, node, "files", is_close ? DOCTOR_WRONG : DOCTOR_FINE,

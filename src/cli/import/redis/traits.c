@@ -120,7 +120,8 @@ bool redis_describe_eviction(struct bytes info, char out[IMPORT_ERROR_SIZE])
     char printed[IMPORT_EXAMPLE_SIZE];
     char quota[24] = "SIZE";
     import_print_key(name, printed);
-    /* Redis's limit also counts its overhead, which for small keys is most of it. */
+    /* Only a Quorate source's limit is advised as the quota. That of Redis also counts its
+     * overhead, which is most of the memory if keys are small. */
     if (is_quorate && limit > 0) {
         (void)snprintf(quota, sizeof quota, "%lld", (long long)limit);
     }

@@ -273,7 +273,8 @@ static bool ends_for_silent_node(struct manual_placement *seating,
     const struct cluster_members *wanted = &seating->shards[shard->index];
     for (size_t i = 0; i < wanted->count; i++) {
         const node_id id = wanted->nodes[i];
-        /* The planner's node may have found it dead a moment before this one does. */
+        /* The node that runs the planner may find the joining node dead a moment before this node
+         * does. */
         const bool is_silent = seating->has_told[shard->index]
                                    ? !node_is_alive(seating->control, id)
                                    : is_dead(seating->control, id);
@@ -308,7 +309,8 @@ static bool is_told(struct manual_placement *seating,
         }
         for (size_t k = 0; k < shard->replicas.count && seating->holders.count < CLUSTER_NODES_MAX;
              k++) {
-            (void)node_set_add(&seating->holders, shard->replicas.nodes[k]); /* May be known. */
+            /* The set may have this node already. */
+            (void)node_set_add(&seating->holders, shard->replicas.nodes[k]);
         }
         const struct cluster_members *wanted = &seating->shards[shard->index];
         *out_is_moving =

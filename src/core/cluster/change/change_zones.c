@@ -157,7 +157,8 @@ int change_check_new_zone(struct change *change, const struct cluster_node *node
     return Q_OK;
 }
 
-/* The new version outdates a report that is on its way. */
+/* Makes the shard wait for a new PLACED report that it spans zones. Raising its version makes a
+ * report stale that is already on its way. */
 static void await_new_report(const struct cluster_map *map, struct cluster_shard *shard)
 {
     shard->spans_zones = false;

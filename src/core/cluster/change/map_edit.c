@@ -191,7 +191,8 @@ void map_edit_add_shards(struct cluster_map *map,
         Q_CHECK(shard->replicas.count > 0);
         shard->target = shard->replicas;
         shard->first = shard->replicas;
-        shard->spans_zones = zones_rule_binds(map, shard); /* It has no earlier entries. */
+        /* A new shard has no earlier entries, so it spans zones without its leader's report. */
+        shard->spans_zones = zones_rule_binds(map, shard);
     }
 }
 

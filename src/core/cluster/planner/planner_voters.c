@@ -224,10 +224,12 @@ static bool follow_zones(struct planner *planner, struct cluster_members *voters
         if (!zones_rule_binds(map, &map->root)) {
             return span_with_fewer(planner, wanted, voters);
         }
-        (void)span_zones(planner, voters->count, voters); /* Else the voters stay. */
+        /* On failure the voters stay as they are. */
+        (void)span_zones(planner, voters->count, voters);
     }
     if (has_unreplaced_leaver(planner, voters)) {
-        (void)span_with_fewer(planner, wanted, voters); /* Else the leaving voter waits. */
+        /* On failure the leaving voter stays for now. */
+        (void)span_with_fewer(planner, wanted, voters);
     }
     return true;
 }

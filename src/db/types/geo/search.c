@@ -150,7 +150,7 @@ static int store_hits(struct search *search, const char *event, struct buf *repl
     return zset_close(&target);
 }
 
-/* The source is open. */
+/* Runs the search in the source key, which the caller has opened. */
 static int search_source(struct search *search,
                          const struct request *request,
                          enum geo_syntax syntax,

@@ -170,7 +170,7 @@ struct claim {
     bool is_time_relative;
     bool is_forced;
     bool wants_ids_only;
-    bool takes_released; /* Whatever idle_min_ms is. */
+    bool takes_released; /* Released entries are claimed regardless of idle_min_ms. */
 };
 
 typedef void (*claim_fn)(struct stream *stream, struct claim *claim, struct buf *reply);

@@ -123,7 +123,8 @@ static void announce_to(const struct subscriber *subscriber, node_id former, nod
         return;
     }
     struct client_address from = to;
-    (void)master_address(session, former, &from); /* If it has left, `from` = `to`. */
+    /* If the former master has left the cluster, `from` stays the new master's address. */
+    (void)master_address(session, former, &from);
     for (size_t i = 0; i <= count_names(failover); i++) {
         const char *name = i == 0 ? SENTINEL_MASTER_NAME : failover->names[i - 1];
         char text[FAILOVER_NAME_SIZE + 2 * CLIENT_HOST_SIZE + 32];

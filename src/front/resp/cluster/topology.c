@@ -114,9 +114,10 @@ static node_id choose_master(const struct topology *topology, group_id group)
     return node_self(ctx);
 }
 
-/* Gives the Sentinel shard the master that Sentinel names, or the failed one until its successor is
- * elected. Clients are not redirected to that one. Nor are they by the node that choose_master
- * finds, because a node of release 0.6.0 would send them back. */
+/* Gives the Sentinel shard the master that Sentinel names, or the failed master until its successor
+ * is elected. Requests are forwarded, not redirected, while the failed master is shown. The node
+ * that choose_master finds also forwards them, because a node of release 0.6.0 would redirect the
+ * clients back to it. */
 static void follow_sentinel(const struct topology *topology,
                             const struct sentinel_view *sentinel,
                             struct slot_run *run)

@@ -1,3 +1,5 @@
+/* Keeps the cluster map's records of masters up to date (master_driver.h). A shard's master is the
+ * node to which Sentinel and the Redis Cluster port send its clients. */
 #include "node/control/membership/master_driver.h"
 
 #include "base/check.h"
@@ -50,7 +52,7 @@ struct master_driver {
     struct member members[CLUSTER_NODES_MAX];     /* In the order of the map's nodes. */
     size_t member_count;
     struct sentinel_shard sentinel; /* As of the last check. */
-    node_id sentinel_record;        /* Likewise. */
+    node_id sentinel_record;        /* The Sentinel shard's recorded master at that check. */
     uint64_t checked_at_ms;
     uint64_t majority_since_ms; /* 0 = this node does not hear a majority of group 0. */
     bool is_due;                /* Something has changed since the last plan. */
@@ -201,7 +203,8 @@ static void watch_sentinel_shard(struct master_driver *driver)
         !cluster_members_same(&unfit, &driver->sentinel.unfit)) {
         plan_soon(driver);
     }
-    /* A replaced master may be stopping, which only it knows. It waits as after a restart. */
+    /* A replaced master may be stopping, which only that node knows. So it is treated as if it had
+     * just restarted, and does not get shards back at once. */
     for (size_t i = 0; i < driver->member_count && shard->master != driver->sentinel_record; i++) {
         if (driver->members[i].id == driver->sentinel_record) {
             driver->members[i].up_since_ms = control->ctx->now_ms;

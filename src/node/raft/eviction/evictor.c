@@ -34,7 +34,7 @@
 
 /* The choice of the shard that takes the next step. */
 struct draw {
-    struct shard_usage *shard; /* NULL = none can. */
+    struct shard_usage *shard; /* NULL = no shard can take a step. */
     uint64_t rank;
     uint64_t rival_rank; /* The highest of all other shards, on any node. */
 };

@@ -33,7 +33,7 @@ struct shard_victims {
     /* Only for the leader: */
     struct picker *picker;  /* Owned; NULL until it is needed. */
     struct bulk_scan *scan; /* Owned; comes with `picker`. */
-    raft_index chosen_for;  /* The entry of the last victims. */
+    raft_index chosen_for;  /* The log entry for which victims were last chosen. */
 };
 
 struct victims {
@@ -139,7 +139,8 @@ static void end_picking(struct shard_victims *shard, const struct replica *repli
     note_replica(shard, replica);
 }
 
-/* Victims that were never proposed end with the last entry of the log. */
+/* Stops counting victims as pending once their entry is applied. If that entry was never proposed,
+ * the last entry of the log takes its place. */
 static void end_pending(struct shard_victims *shard, const struct replica *replica)
 {
     if (replica->raft.applied_index >= min_u64(shard->chosen_for, replica->raft.log.last_index)) {

@@ -55,7 +55,8 @@ void timer_control_apply(struct replica *replica)
 {
     struct timer_control *control = control_of(replica);
     if (control == NULL) {
-        raft_skip_pre_vote(&replica->raft, false); /* The group may have been recorded before. */
+        /* The lab may have switched pre-vote off while it recorded this group. */
+        raft_skip_pre_vote(&replica->raft, false);
         return;
     }
     struct raft *raft = &replica->raft;

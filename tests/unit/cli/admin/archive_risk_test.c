@@ -16,7 +16,7 @@ static size_t count_of(const char *staying_text, const char *leaving_text)
     return count;
 }
 
-TEST(a_shard_is_at_risk_unless_the_staying_nodes_together_have_the_leaver_s_entries)
+TEST(a_shard_is_at_risk_unless_the_staying_nodes_together_have_the_entries_that_leave)
 {
     const char *leaving = "[" RANGE(1, 10, 20) "," RANGE(1, 21, 30) "]";
     EXPECT(count_of("[]", leaving) == 1);
@@ -27,7 +27,7 @@ TEST(a_shard_is_at_risk_unless_the_staying_nodes_together_have_the_leaver_s_entr
     EXPECT(count_of("[]", "[" RANGE(1, 31, 30) "]") == 0);
 }
 
-TEST(a_silent_leaver_may_have_whatever_the_others_lack)
+TEST(a_leaving_node_that_does_not_answer_may_have_any_entry_that_others_lack)
 {
     EXPECT(count_of("[" RANGE(1, 10, 30) "]", NULL) == 0);
     EXPECT(count_of("[" RANGE(1, 11, 30) "," RANGE(2, 31, 30) "]", NULL) == 2);

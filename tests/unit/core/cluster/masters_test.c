@@ -314,7 +314,7 @@ static void found_with_sentinel(size_t nodes, size_t zones, uint16_t shards)
     view.lacks_port = true;
     view.sentinel = (struct sentinel_shard){.group = 1, .leader = 1, .is_asked = true};
     REQUIRE(settle() == 1 && map.shards[0].master == 1);
-    view.sentinel.is_asked = false; /* The record tells the other nodes. */
+    view.sentinel.is_asked = false; /* Other nodes learn from the record that Sentinel is in use. */
 }
 
 /* Returns the Sentinel shard's master. */
@@ -339,7 +339,7 @@ TEST(the_sentinel_shard_gets_no_record_until_it_is_used)
     EXPECT(settle() == 0 && elect(2) == 2 && elect(3) == 2);
 }
 
-TEST(the_winner_replaces_a_failed_sentinel_master_and_no_other_election_does)
+TEST(a_new_leader_becomes_the_sentinel_master_only_if_the_old_master_has_failed)
 {
     found_with_sentinel(3, 0, 1);
     EXPECT(elect(2) == 1 && elect(NODE_NONE) == 1);
@@ -357,7 +357,7 @@ TEST(an_unfit_sentinel_master_is_replaced_once_a_fit_replica_leads)
     EXPECT(settle() == 0);
 }
 
-TEST(a_winner_that_must_hand_over_is_not_the_sentinel_master)
+TEST(a_new_leader_that_must_hand_over_is_not_the_sentinel_master)
 {
     found_with_sentinel(3, 3, 1);
     map.keyspaces[0].leader_zone = map.nodes[1].zone = map.nodes[0].zone;
@@ -366,10 +366,11 @@ TEST(a_winner_that_must_hand_over_is_not_the_sentinel_master)
     EXPECT(elect(3) == 2 && elect(NODE_NONE) == 2);
     view.nodes[1] = MASTER_DOWN;
     EXPECT(elect(3) == 3);
-    EXPECT(set(1, MASTER_STEADY) == 0 && elect(1) == 1); /* The zone gets it with the leadership. */
+    /* The preferred zone gets the master back together with the leadership. */
+    EXPECT(set(1, MASTER_STEADY) == 0 && elect(1) == 1);
 }
 
-TEST(the_end_of_an_eviction_leaves_the_sentinel_master)
+TEST(the_end_of_a_leader_eviction_does_not_change_the_sentinel_master)
 {
     found_with_sentinel(3, 0, 1);
     struct cluster_command evict = {.kind = CLUSTER_COMMAND_EVICT_LEADERS,
@@ -385,7 +386,7 @@ TEST(the_sentinel_shard_goes_back_for_balance_only_if_no_other_shard_can)
 {
     found_with_sentinel(5, 0, 5);
     view.nodes[0] = MASTER_DOWN;
-    EXPECT(elect(2) == 2 && count_of(2) == 2); /* Node 1 has no replica of the other. */
+    EXPECT(elect(2) == 2 && count_of(2) == 2); /* Node 1 has no replica of node 2's other shard. */
     EXPECT(set(1, MASTER_STEADY) == 1 && map.shards[0].master == 1);
 }
 

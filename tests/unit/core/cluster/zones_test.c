@@ -328,7 +328,7 @@ TEST(a_zone_keeps_the_nodes_that_the_rule_needs)
     EXPECT(is_refused(set_state(4, CLUSTER_NODE_DRAINING), "start a new node with --zone a"));
 }
 
-TEST(a_harmless_change_of_zone_is_reported_anew)
+TEST(an_allowed_change_of_zone_needs_a_new_report_from_the_leader)
 {
     begin_in_force("aabb", 4);
     EXPECT(set_zone(1, 'c') == Q_OK && !is_in_force());

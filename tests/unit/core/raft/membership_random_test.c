@@ -58,7 +58,7 @@ static void change_step(struct cluster *cluster)
     }
 }
 
-/* Nobody who could count on it takes it for a member. */
+/* Whether neither the committed configuration nor that of any live leader has the node. */
 static bool is_out(const struct cluster *cluster, node_id id)
 {
     const struct raft_configuration *agreed = cluster_members_at(cluster, cluster->committed_to);

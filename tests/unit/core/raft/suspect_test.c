@@ -118,7 +118,7 @@ TEST(of_two_crossing_requests_the_longer_log_or_else_the_lower_id_goes_on)
     learn_of_exit_and_ask(&one);
     EXPECT(ask(&one, 3, 2) != NULL && one.raft.role == RAFT_PRE_CANDIDATE);
     EXPECT(ask(&one, 3, 3) != NULL && one.raft.role == RAFT_FOLLOWER);
-    EXPECT(left_ms(&one) >= 300 - 26); /* A timeout, counted from the exit. */
+    EXPECT(left_ms(&one) >= 300 - 26); /* One election timeout, counted from the leader's exit. */
 }
 
 TEST(a_node_that_asks_again_and_again_delays_the_campaign_by_one_timeout_at_most)

@@ -64,7 +64,7 @@ static struct reply_item run(node_id at, struct request request, const char *nam
     return item;
 }
 
-/* Returns the version. */
+/* Writes a key that expires at `at_ms`, and returns its version. */
 static int64_t set_until(const char *name, int number, int64_t at_ms)
 {
     const struct request set = {
@@ -218,7 +218,8 @@ TEST(clocks_that_agree_are_rarely_sampled)
 
 /* ---- all clocks wrong, and corrected ---- */
 
-/* Returns the last version. Ids of the wrong time are used, and the first of them evicted. */
+/* Sets all clocks a day ahead, and returns the last version written. Request ids with that wrong
+ * time are used, and the first of them are evicted. */
 static int64_t go_a_day_ahead(void)
 {
     set_all("soon", real_ms() + HOUR_MS);

@@ -18,7 +18,7 @@ static uint64_t after_reads(struct file_room *room, struct file_room_sample samp
     return file_room_update(room, sample);
 }
 
-TEST(room_is_left_once_reads_miss_and_until_the_rows_fit)
+TEST(room_is_left_for_the_files_once_reads_miss_and_until_the_rows_fit)
 {
     struct file_room room = {0};
     EXPECT(file_room_update(&room, CROWDED) == UINT64_MAX);
@@ -30,11 +30,11 @@ TEST(room_is_left_once_reads_miss_and_until_the_rows_fit)
     EXPECT(after_reads(&room, smaller, 1300) == UINT64_MAX);
 }
 
-TEST(no_room_is_left_if_it_would_not_help)
+TEST(no_room_is_left_for_the_files_if_it_would_not_help)
 {
     struct file_room_sample samples[] = {CROWDED, CROWDED, CROWDED};
     samples[0].files = 351 * MIB;       /* The files do not fit either. */
-    samples[1].shared = 640 * MIB;      /* They fit beside all the rows that are allowed. */
+    samples[1].shared = 640 * MIB;      /* The files fit beside all allowed rows. */
     samples[2].rows_needed = 350 * MIB; /* Nearly all rows fit. */
     for (size_t i = 0; i < sizeof samples / sizeof samples[0]; i++) {
         struct file_room room = {0};

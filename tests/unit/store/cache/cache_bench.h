@@ -15,7 +15,8 @@
 #define KEY_SIZE  32
 #define BATCH_MAX 20
 
-/* A table over a memory engine whose flusher works only when it is let, or waited for. */
+/* A write-back cache over a memory engine. Its flusher runs only when the test lets it, or when the
+ * cache waits for it. */
 struct bench {
     struct engine *below;
     struct engine *table;
@@ -58,7 +59,8 @@ static inline void bench_close(struct bench *bench)
     bench->below->ops->close(bench->below);
 }
 
-/* In the order of their numbers. The upper half differ only behind what the order keeps at hand. */
+/* Keys sort by their numbers. Those of the upper half differ only after the prefix that
+ * store/cache/row_order.h compares first. */
 static inline struct bytes key_of(uint64_t number, char memory[KEY_SIZE])
 {
     (void)snprintf(memory, KEY_SIZE, "%s%05u", number < KEYS / 2 ? "" : "the same beginning ",
@@ -74,7 +76,7 @@ static inline int put(struct engine *engine, uint64_t number, uint64_t value)
     return engine->ops->write(engine, &operation, 1);
 }
 
-/* 0 = there is none. */
+/* Returns the key's value in the snapshot; 0 = the key is absent. */
 static inline uint64_t get_at(struct engine *engine,
                               struct engine_snapshot *snapshot,
                               uint64_t number)
@@ -118,7 +120,7 @@ static inline void write_random(struct prng *prng, struct engine *const pair[2])
     }
 }
 
-/* False at the end of both. */
+/* Steps both iterators, which must agree. Returns false at their end. */
 static inline bool step_alike(struct engine *const pair[2], struct engine_iterator *const at[2])
 {
     const struct engine_ops *a = pair[0]->ops;

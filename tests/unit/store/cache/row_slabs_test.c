@@ -3,7 +3,7 @@
 #include "store/cache/row_slabs.h"
 
 #define VALUE_SIZE 15000
-#define ROWS       40 /* Two slabs and a half. */
+#define ROWS       40 /* These rows fill two slabs and a half. */
 
 static void free_row(struct row **row)
 {

@@ -1,4 +1,4 @@
-/* Other threads read snapshots of a table over RocksDB while its owner writes and flushes. */
+/* Other threads read snapshots of a cache over RocksDB while its owner writes and flushes. */
 #include "base/err.h"
 #include "base/prng.h"
 #include "harness/temporary_directory.h"

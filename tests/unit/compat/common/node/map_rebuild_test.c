@@ -41,14 +41,14 @@ static uint64_t epoch_once_all_have_joined(void)
     return epoch;
 }
 
-TEST(a_voter_that_returns_intact_brings_an_election_and_no_rebuild)
+TEST(the_map_is_not_rebuilt_if_an_absent_voter_returns_with_its_data)
 {
     lose_one_voter_and_stop_another();
     root_start(&world, ABSENT);
     EXPECT(epoch_once_all_have_joined() == 0);
 }
 
-TEST(a_second_voter_that_returns_empty_brings_a_rebuild)
+TEST(the_map_is_rebuilt_if_a_second_voter_returns_empty)
 {
     lose_one_voter_and_stop_another();
     world_wipe(&world, ABSENT);

@@ -36,7 +36,7 @@ static size_t fewest_voters_while_asking(struct session *session)
     return fewest;
 }
 
-TEST(a_voter_is_demoted_only_without_the_rule_of_zones)
+TEST(a_voter_is_demoted_only_without_span_zones)
 {
     struct violation violation = {0};
     struct session *session = heap_alloc(sizeof *session);

@@ -70,7 +70,7 @@ static uint64_t memory_under(uint64_t maxmemory)
     return memory;
 }
 
-TEST(maxmemory_limits_the_records_and_the_quota_still_holds)
+TEST(maxmemory_limits_the_records_of_accesses_and_the_quota_still_holds)
 {
     EXPECT(memory_under(256 * KIB) < memory_under(0) * 3 / 4);
 }

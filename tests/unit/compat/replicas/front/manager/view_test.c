@@ -20,7 +20,7 @@ static bool is_placed(bool must_span_zones, const char *voters, const char *targ
     return is;
 }
 
-TEST(four_voters_are_placed_only_with_the_rule_of_zones)
+TEST(four_voters_are_placed_only_with_span_zones)
 {
     EXPECT(is_placed(true, "[1,2,3,4]", "[1,2,3,4]"));
     EXPECT(!is_placed(false, "[1,2,3,4]", "[1,2,3,4]"));
