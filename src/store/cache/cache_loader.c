@@ -550,7 +550,7 @@ void cache_loader_note_flush(struct cache_loader *loader, struct memtable *layer
         loader->is_outdated = true;
         return;
     }
-    (void)memtable_hold(layer);
+    memtable_hold(layer);
     loader->held[loader->held_count++] = layer;
 }
 

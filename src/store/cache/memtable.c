@@ -141,11 +141,11 @@ struct memtable *memtable_new(struct row_cache *cache, struct memtable *previous
     return memtable;
 }
 
-uint64_t memtable_hold(struct memtable *memtable)
+void memtable_hold(struct memtable *memtable)
 {
     row_order_merge(&memtable->written);
     memtable->hold_count++;
-    return memtable->is_sealed ? memtable->epoch : memtable->epoch++;
+    memtable->epoch += !memtable->is_sealed;
 }
 
 void memtable_release(struct memtable *memtable)

@@ -23,9 +23,9 @@ struct memtable;
 /* Creates the layer that follows `previous`, and seals `previous`, which is NULL for the first
  * layer. The caller has a hold on the result. `cache` is borrowed. */
 struct memtable *memtable_new(struct row_cache *cache, struct memtable *previous);
-/* Keeps the layer, and all its rows as they are, until memtable_release. Returns the epoch to read
- * at. */
-uint64_t memtable_hold(struct memtable *memtable);
+/* Keeps the layer, and all its rows as they are, until memtable_release. A reader takes its epoch
+ * from memtable_epoch beforehand. */
+void memtable_hold(struct memtable *memtable);
 /* Releases a hold. The last release frees the layer. */
 void memtable_release(struct memtable *memtable);
 

@@ -383,6 +383,14 @@ static const char *write_cache_error_text(const struct engine *engine)
     return below->ops->error_text(below);
 }
 
+/* Frees the vacant range's keys, and the gaps of scans. */
+static void clear_vacancy(struct write_cache *write_cache)
+{
+    buf_deinit(&write_cache->vacant_from);
+    buf_deinit(&write_cache->vacant_to);
+    reset_gaps(&write_cache->scans, false);
+}
+
 static void write_cache_close(struct engine *engine)
 {
     struct write_cache *write_cache = write_cache_of(engine);
@@ -391,7 +399,7 @@ static void write_cache_close(struct engine *engine)
         (void)flusher->finish(flusher->context, FLUSHER_NOW, &write_cache->failure);
     }
     write_cache_end_sweeps(write_cache);
-    write_cache_end_vacancy(engine); /* Frees the vacant range's keys, and the gaps of scans. */
+    clear_vacancy(write_cache);
     for (size_t i = 0; i <= write_cache->sealed_count; i++) {
         memtable_release(write_cache->layers[i]);
     }
@@ -510,9 +518,7 @@ void write_cache_end_vacancy(struct engine *engine)
     struct write_cache *write_cache = write_cache_of(engine);
     cache_loader_note_ingestion(write_cache->loader, buf_bytes(&write_cache->vacant_from),
                                 buf_bytes(&write_cache->vacant_to));
-    buf_deinit(&write_cache->vacant_from);
-    buf_deinit(&write_cache->vacant_to);
-    reset_gaps(&write_cache->scans, false);
+    clear_vacancy(write_cache);
     row_cache_forget(&write_cache->cache, memtable_epoch(write_cache->layers[0]));
     atomic_fetch_add(&write_cache->below_version, 1);
     write_cache->vacating = NULL;

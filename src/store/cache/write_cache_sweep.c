@@ -92,7 +92,8 @@ static void end_oldest_sweep(struct write_cache *write_cache)
 void write_cache_begin_sweep(struct write_cache *write_cache, struct memtable *layer)
 {
     /* Rows that are cached from now on must count as newer than the layer's ranges. */
-    row_cache_forget(&write_cache->cache, memtable_hold(layer) + 1);
+    row_cache_forget(&write_cache->cache, memtable_epoch(layer) + 1);
+    memtable_hold(layer);
     write_cache->sweeps = heap_realloc(write_cache->sweeps, (write_cache->sweep_count + 1) *
                                                                 sizeof *write_cache->sweeps);
     struct layer_sweep *sweep = &write_cache->sweeps[write_cache->sweep_count++];

@@ -364,7 +364,7 @@ struct engine_snapshot *write_cache_snapshot_new(struct write_cache_parts cache)
     snapshot->epoch = memtable_epoch(cache.layers[0]);
     for (size_t i = 0; i <= *cache.sealed_count; i++) {
         struct memtable *layer = cache.layers[i];
-        (void)memtable_hold(layer); /* The active layer begins a new epoch. */
+        memtable_hold(layer); /* The active layer begins a new epoch. */
         if (memtable_is_dirty(layer)) {
             snapshot->has_ranges[snapshot->layer_count] = memtable_has_ranges(layer);
             snapshot->layers[snapshot->layer_count++] = layer;

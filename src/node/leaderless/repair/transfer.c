@@ -31,7 +31,7 @@
 #include "node/leaderless/storage/crdt_store.h"
 #include "node/leaderless/storage/expired_values.h"
 #include "node/leaderless/time/clock_driver.h"
-#include "node/links/peers.h"
+#include "node/links/peer_health.h"
 #include "node/links/pieces.h"
 #include "node/links/resend.h"
 #include "node/links/upgrade.h"
