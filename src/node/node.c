@@ -81,3 +81,8 @@ void node_free(struct node *node)
     node_context_free(node->ctx);
     heap_free(node);
 }
+
+void node_set_maxmemory(struct node *node, uint64_t bytes)
+{
+    node->ctx->maxmemory = bytes;
+}

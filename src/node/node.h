@@ -59,6 +59,9 @@ void node_peer_changed(struct node *node, node_id id, bool connected);
 /* The log job has ended. `result` is the error of wal_job_write, or else the result of
  * wal_job_sync. */
 void node_log_done(struct node *node, int result);
+/* Sets this cell's part of maxmemory, which bounds the log in memory and the records for eviction;
+ * 0 = none. */
+void node_set_maxmemory(struct node *node, uint64_t bytes);
 
 /* Call after every batch of events and at node_next_deadline. */
 void node_turn(struct node *node);

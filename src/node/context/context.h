@@ -57,14 +57,13 @@ struct node_context {
     char failure_text[1024];
     uint64_t now_ms;
     uint64_t started_at_ms;
-    uint64_t log_keep_limit; /* From log_memory_limit_keep. */
     uint64_t log_memory;     /* Bytes of Raft and leaderless logs in memory (log_memory.h). */
     uint64_t log_due_ms;     /* When the last large write of the log should be complete. */
     uint64_t busy_until_ms;  /* End of the announced stall (node/raft/stall_keepalive.h). */
     uint64_t claims_from_ms; /* Since when requests have waited for memory; 0 = none waits. */
     struct apply_timer apply_timer;
     struct node_counters counters;
-    uint64_t maxmemory; /* This cell's part of CONFIG SET maxmemory, set by the server; 0 = none. */
+    uint64_t maxmemory; /* From node_set_maxmemory. */
 
     /* Scratch memory, valid within one call. */
     struct bytes *args;           /* Owned: scratch of REQUEST_ARGS_MAX, for decoding requests. */

@@ -7,6 +7,9 @@
 #define RING_KEPT 256
 /* Without a budget, the log is full at this multiple of log_keep_bytes. */
 #define UNBUDGETED_KEEPS 6
+/* The flushed entries in memory take at most 1/MAXMEMORY_PART of maxmemory, or this many bytes. */
+#define MAXMEMORY_PART     16
+#define MAXMEMORY_KEEP_MIN ((uint64_t)2 * 1024 * 1024)
 
 struct log_memory_stats log_memory_stats(const struct node_context *ctx)
 {
@@ -16,17 +19,11 @@ struct log_memory_stats log_memory_stats(const struct node_context *ctx)
 
 uint64_t log_memory_keep(const struct node_context *ctx)
 {
-    return min_nonzero(ctx->options.log_keep_bytes, ctx->log_keep_limit);
-}
-
-void node_set_maxmemory(struct node_context *ctx, uint64_t bytes)
-{
-    ctx->maxmemory = bytes;
-}
-
-void log_memory_limit_keep(struct node_context *ctx, uint64_t bytes)
-{
-    ctx->log_keep_limit = bytes;
+    const uint64_t keep = ctx->options.log_keep_bytes;
+    if (ctx->maxmemory == 0) {
+        return keep;
+    }
+    return min_nonzero(keep, max_u64(ctx->maxmemory / MAXMEMORY_PART, MAXMEMORY_KEEP_MIN));
 }
 
 bool log_is_over_memory(const struct node_context *ctx)

@@ -22,13 +22,9 @@ struct log_memory_stats {
 };
 
 struct log_memory_stats log_memory_stats(const struct node_context *ctx);
-/* The bytes of entries that the logs keep in memory after they have been flushed. */
+/* The bytes of entries that the logs keep in memory after they have been flushed:
+ * options.log_keep_bytes, or less under maxmemory. The log on disk does not depend on it. */
 uint64_t log_memory_keep(const struct node_context *ctx);
-/* Limits the result of log_memory_keep to `bytes`, if that is below options.log_keep_bytes; 0
- * removes the limit. The log on disk is not affected. */
-void log_memory_limit_keep(struct node_context *ctx, uint64_t bytes);
-/* Tells the node its cell's part of maxmemory, which bounds the records for eviction; 0 = none. */
-void node_set_maxmemory(struct node_context *ctx, uint64_t bytes);
 bool log_is_over_memory(const struct node_context *ctx);
 /* Whether the logs are so far over the limit that slowing the senders was not enough, and entries
  * must be refused. */

@@ -29,7 +29,7 @@
 #define RARE_SAMPLE_EVERY_MS 1000
 /* After a refused allocation, the cache stays smaller for this long. */
 #define FAILURE_MS 60000
-/* 1/MAXMEMORY_PART of maxmemory is left for buffers, and the logs may keep as much in memory. */
+/* 1/MAXMEMORY_PART of maxmemory is left for buffers. */
 #define MAXMEMORY_PART 16
 /* However low maxmemory or a hard limit is, the rows and the logs keep this much each. */
 #define SHRUNK_SIZE_MIN ((uint64_t)2 * 1024 * 1024)
@@ -187,18 +187,15 @@ static void sample_maxmemory(struct server *server)
         max = min_nonzero(max, atomic_load(&process->max[cell]));
     }
     const uint64_t shrinkable = row_limit_shrinkable(server);
+    const uint64_t cells = server->config.cell_count;
+    node_set_maxmemory(server->node, max / cells);
     if (max == 0) {
         limit->by_maxmemory = UINT64_MAX;
-        log_memory_limit_keep(ctx, 0);
-        node_set_maxmemory(ctx, 0);
         return;
     }
-    const uint64_t cells = server->config.cell_count;
-    node_set_maxmemory(ctx, max / cells);
     const uint64_t fixed = minus_u64(allocator_process_usage().allocated_bytes, shrinkable);
     const uint64_t own = minus_u64(max - max / MAXMEMORY_PART, fixed) / cells;
     limit->by_maxmemory = max_u64(minus_u64(own, log_memory_stats(ctx).size), SHRUNK_SIZE_MIN);
-    log_memory_limit_keep(ctx, max_u64(max / MAXMEMORY_PART / cells, SHRUNK_SIZE_MIN));
 }
 
 void row_limit_init(struct server *server)
