@@ -144,8 +144,6 @@ void node_status(const struct node *node, struct node_status *out_status)
     const struct raft *raft = &replica->raft;
     out_status->leader = raft->leader;
     out_status->role = raft->role;
-    out_status->is_sole_voter = raft->role == RAFT_LEADER && raft->configuration.voter_count == 1 &&
-                                !raft_configuration_is_joint(&raft->configuration);
     out_status->term = raft->hard.term;
     out_status->commit_index = raft->commit_index;
     out_status->applied_index = raft->applied_index;

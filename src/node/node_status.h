@@ -40,7 +40,6 @@ struct node_status {
     uint64_t cluster_id;
     node_id leader;
     enum raft_role role;
-    bool is_sole_voter;
     raft_term term;
     raft_index commit_index;
     raft_index applied_index;

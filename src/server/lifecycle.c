@@ -102,10 +102,8 @@ static void start_stopping(struct server *server, int number)
     server->stage = SERVER_RESIGNING;
     server->resign_until_ms = now_ms + server->config.drain_ms / 2;
     server->drain_until_ms = now_ms + server->config.drain_ms;
-    struct node_status status;
-    node_status(server->node, &status);
-    server->was_leader = status.role == RAFT_LEADER;
     node_resign(server->node->groups);
+    server->was_leader = node_is_resigning(server->node->groups);
     node_resign_as_master(server->node->control);
 }
 
@@ -134,9 +132,8 @@ void server_advance_stop(struct server *server)
         const struct cluster_map *map = node_map(server->node->ctx);
         const bool is_alone =
             status.peer_count <= 1 || (map != NULL && cluster_count_processes(map, NULL) == 1);
-        const bool is_replaced = status.role != RAFT_LEADER && status.leader != NODE_NONE;
         /* Sentinel must name another master before this node's clients are disconnected. */
-        const bool is_relieved = (!server->was_leader || is_replaced || status.is_sole_voter) &&
+        const bool is_relieved = !node_is_resigning(server->node->groups) &&
                                  !node_is_sentinel_master(server->node->control);
         if (is_alone || is_relieved || now_ms >= server->resign_until_ms) {
             start_draining(server, &status);

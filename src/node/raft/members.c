@@ -44,6 +44,7 @@ static void resign_leadership(struct replica *replica)
     Q_MARK_IF(NODE_NOBODY_TO_RESIGN_TO, best == NODE_NONE && raft->configuration.voter_count > 1);
     if (best != NODE_NONE) {
         (void)raft_transfer(raft, ctx->env->monotonic_ms(ctx->env->context), best);
+        replica->has_resigned = true;
         replica_touch(replica);
     }
 }
@@ -53,6 +54,18 @@ void node_resign(struct groups *groups)
     for (size_t i = 0; i < groups->replica_count; i++) {
         resign_leadership(groups->replicas[i]);
     }
+}
+
+bool node_is_resigning(const struct groups *groups)
+{
+    for (size_t i = 0; i < groups->replica_count; i++) {
+        const struct raft *raft = &groups->replicas[i]->raft;
+        if (groups->replicas[i]->has_resigned &&
+            (raft->transfer_target != NODE_NONE || raft->leader == NODE_NONE)) {
+            return true;
+        }
+    }
+    return false;
 }
 
 void node_transfer(struct groups *groups, group_id group, node_id to)

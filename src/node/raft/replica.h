@@ -100,6 +100,7 @@ struct replica {
 
     struct replica_checksums checks;
     struct quarantine fence;
+    bool has_resigned;         /* node_resign has begun a leadership transfer. */
     bool is_leaving;           /* groups_retire has been called. */
     uint64_t leaving_since_ms; /* When `is_leaving` was set. */
 

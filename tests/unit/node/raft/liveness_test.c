@@ -409,3 +409,23 @@ TEST(a_quiet_leader_can_resign_although_its_followers_have_not_replied_for_long)
     EXPECT(raft->leader != leader && raft->leader != NODE_NONE);
     world_close(&world);
 }
+
+TEST(a_node_is_resigning_until_each_group_has_a_new_leader_or_its_transfer_has_timed_out)
+{
+    for (int is_cut = 0; is_cut <= 1; is_cut++) {
+        open_quietly();
+        const group_id last = GROUP_FIRST + GROUPS - 1;
+        const node_id leader = raft_at(1, last)->leader;
+        struct groups *groups = world.places[leader].node->groups;
+        EXPECT(!node_is_resigning(groups));
+        node_resign(groups);
+        deaf = is_cut ? raft_at(leader, last)->transfer_target : NODE_NONE;
+        EXPECT(node_is_resigning(groups));
+        for (int i = 0; i < 5000 && node_is_resigning(groups); i++) {
+            world_step(&world);
+        }
+        const node_id next = raft_at(leader, last)->leader;
+        EXPECT(!node_is_resigning(groups) && next != NODE_NONE && (next == leader) == is_cut);
+        world_close(&world);
+    }
+}
