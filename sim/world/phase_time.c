@@ -2,6 +2,7 @@
 
 #include "base/min_max.h"
 #include "node/control/rebalance/resharding.h"
+#include "sim/check/entries.h"
 #include "sim/fault/budget.h"
 #include "sim/workload/admin/archiver.h"
 
@@ -84,13 +85,30 @@ static uint64_t archiver_backlog(const struct world *world)
     return archiver_is_done(world->archiver) || read > committed ? 0 : committed - read;
 }
 
+/* Counts the committed entries that nodes with tiny slices have yet to apply. */
+static uint64_t sliced_backlog(const struct world *world)
+{
+    uint64_t count = 0;
+    for (node_id id = 1; id <= world->options.node_count; id++) {
+        const struct host *host = &world->hosts[id];
+        for (group_id group = CLUSTER_GROUP_ROOT; group < world->group_end; group++) {
+            const struct raft *raft = host_raft(host, group);
+            if (raft != NULL && entries_slice_steps(host) > 0) {
+                count += minus_u64(raft->commit_index, raft->applied_index);
+            }
+        }
+    }
+    return count;
+}
+
 /* With the option purge_max, a round trip deletes one or two tiny pages, so large lists take
- * minutes (seed 156). So does a long log that the archiver reads in tiny pages (seed 23000444). The
- * phase is extended only while that backlog shrinks. */
+ * minutes (seed 156). So does a long log that the archiver reads in tiny pages (seed 23000444), and
+ * one that a node applies at 60 steps a millisecond (seed 91000166). The phase is extended only
+ * while that backlog shrinks. */
 bool phase_extend_for_backlog(struct world *world)
 {
     const uint64_t pages = world->options.purge_max > 0 ? final_pages_in_sweep(world) : 0;
-    const uint64_t backlog = pages + archiver_backlog(world);
+    const uint64_t backlog = pages + archiver_backlog(world) + sliced_backlog(world);
     if (world->backlog_us == 0 ? backlog == 0 : backlog >= world->backlog) {
         return false;
     }
