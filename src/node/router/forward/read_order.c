@@ -19,11 +19,23 @@ bool read_order_follows_read(const struct router *router, const struct node_requ
         if (forward_is_ordered(request) && !request_is_write(request) &&
             request->group == read->group && other->origin == own->origin &&
             other->origin_incarnation == own->origin_incarnation && other->stream == own->stream &&
-            other->origin_id < own->origin_id) {
+            !other->has_early_snapshot && other->origin_id < own->origin_id) {
             return true;
         }
     }
     return false;
+}
+
+bool read_order_claim_early_snapshot(struct router *router, struct node_request *read)
+{
+    if (!forward_is_ordered(read)) {
+        return false;
+    }
+    struct remote_request *remote = (struct remote_request *)read;
+    remote->has_early_snapshot = !node_has_version(router->ctx, CLUSTER_VERSION_7) &&
+                                 !engine_is_full_of_snapshots(router->ctx->engine) &&
+                                 !read_order_follows_read(router, read);
+    return remote->has_early_snapshot;
 }
 
 bool read_order_admit_reply(struct router *router,
@@ -43,9 +55,11 @@ bool read_order_admit_reply(struct router *router,
         return false;
     }
     /* Before cluster version 7 reads name no predecessor. Searching the stream takes linear time,
-     * so it is done only for replies in pieces, which others overtake even on one connection. */
+     * so it is done only while a long read may be queued, and for replies in pieces, which others
+     * overtake even on one connection. */
     if (!node_has_version(router->ctx, CLUSTER_VERSION_7) &&
-        large_reply_is_needed(router, remote, reply_size) &&
+        (!list_is_empty(&router->long_runs.all) ||
+         large_reply_is_needed(router, remote, reply_size)) &&
         read_order_follows_read(router, &remote->base)) {
         return false;
     }

@@ -37,9 +37,7 @@ static bool suspend_read(void *context)
 static int read_once(struct long_read *read)
 {
     struct read_snapshot *snapshot = &read->snapshot;
-    if (snapshot->machine == NULL) {
-        read_snapshot_take(snapshot, &read->run);
-    }
+    read_snapshot_take(snapshot, &read->run);
     if (read->run.err != Q_OK) {
         reply_error(&read->reply, "ERR", "storage: %s", err_text(read->run.err));
         return read->run.err;
@@ -150,10 +148,6 @@ void long_read_start(struct router *router,
     read->plan.extend = suspend_read;
     read->plan.context = &read->run;
     read->stamp = stamp;
-    read->run.can_wait = stamp == 0;
-    read_snapshot_init(&read->snapshot, &read->run);
-    if (stamp != 0) {
-        read_snapshot_take(&read->snapshot, &read->run);
-    }
-    long_run_charge(&read->run, sizeof *read + (stamp != 0 ? sizeof(struct machine) : 0));
+    read_snapshot_init(&read->snapshot, &read->run, stamp != 0);
+    long_run_charge(&read->run, sizeof *read + (read->run.can_wait ? 0 : sizeof(struct machine)));
 }

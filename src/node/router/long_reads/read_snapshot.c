@@ -5,18 +5,27 @@
 #include "db/eviction/accesses.h"
 #include "db/machine/layers/pinned_engine.h"
 #include "node/context/context.h"
+#include "node/router/forward/read_order.h"
 #include "node/router/private.h"
 
-void read_snapshot_init(struct read_snapshot *snapshot, const struct long_run *run)
+void read_snapshot_init(struct read_snapshot *snapshot, struct long_run *run, bool is_attached)
 {
     const struct machine *machine = &long_run_replica(run)->machine;
     *snapshot = (struct read_snapshot){.index = machine->meta.applied_index,
                                        .job = migration_job(&machine->ownership),
                                        .now_ms = long_run_waiter(run)->read_now_ms};
+    run->can_wait =
+        !is_attached && !read_order_claim_early_snapshot(run->router, long_run_waiter(run));
+    if (!run->can_wait) {
+        read_snapshot_take(snapshot, run);
+    }
 }
 
 void read_snapshot_take(struct read_snapshot *snapshot, struct long_run *run)
 {
+    if (snapshot->machine != NULL) {
+        return;
+    }
     struct node_context *ctx = run->router->ctx;
     struct replica *replica = long_run_replica(run);
     struct machine *machine = heap_alloc(sizeof *machine);

@@ -221,8 +221,7 @@ static const struct long_run_kind LONG_READ = {
 void long_scripts_take_read(struct router *router, const struct preempted_script *overrun)
 {
     struct long_script *script = take_request(router, &LONG_READ, overrun);
-    script->run.can_wait = true;
-    read_snapshot_init(&script->snapshot, &script->run);
+    read_snapshot_init(&script->snapshot, &script->run, false);
     long_run_charge(&script->run, sizeof *script + script->texts.capacity +
                                       script->run.request.arg_count * sizeof(struct bytes));
 }

@@ -181,6 +181,49 @@ TEST(a_forwarded_read_sees_no_older_state_than_the_queued_read_before_it)
     }
 }
 
+static bool is_always_full(struct engine *engine)
+{
+    (void)engine;
+    return true;
+}
+
+/* Makes the node's engine report that snapshots fill its memory. */
+static void fill_with_snapshots(node_id id)
+{
+    static struct engine_ops full;
+    struct engine *engine = world.places[id].node->ctx->engine;
+    full = *engine->ops;
+    full.is_full_of_snapshots = is_always_full;
+    engine->ops = &full;
+}
+
+TEST(before_version_7_a_delayed_reply_shows_no_older_state_than_the_long_read_before_it)
+{
+    for (int is_full = 0; is_full <= 1; is_full++) {
+        struct caller other = {.world = &world, .node = open_at_version(CLUSTER_VERSION_6, 0)};
+        struct caller caller = {.world = &world, .node = node_beside(&world, other.node, true)};
+        if (is_full) {
+            fill_with_snapshots(other.node);
+        }
+        await_running(caller_send(&other, FIND_LAST));
+        world.judge = hold_first_reply;
+        const struct answer *queued = caller_send(&caller, FIND_LAST);
+        const struct answer *behind = caller_send(&caller, "GET short");
+        world_run_for(&world, 10);
+        REQUIRE(held_reply != NULL && node_says(&world, other.node, "SET short 2", "OK"));
+        REQUIRE(node_says(&world, other.node, "LPUSH list e", "6001"));
+        EXPECT(answer_says(&world, queued, is_full ? "6000" : LAST_INDEX));
+        world.judge = NULL;
+        world_post(&world, held_reply, world.now_ms + 1);
+        EXPECT(answer_says(&world, behind, is_full ? "2" : "1"));
+        heap_free(held_reply);
+        held_reply = NULL;
+        caller_close(&other);
+        caller_close(&caller);
+        world_close(&world);
+    }
+}
+
 static enum world_verdict drop_pieces(struct world *judged, const struct world_message *message)
 {
     (void)judged;
@@ -199,6 +242,7 @@ TEST(a_reply_in_pieces_shows_no_older_state_than_the_queued_read_before_it)
         answer_wait(&world, &set);
         pieces_set_limit(world.places[other.node].node->links, 1024);
         pieces_set_frame_limit(world.places[other.node].node->links, 2048, MEMORY_MAX);
+        fill_with_snapshots(other.node); /* So the queued read takes none yet, at either version. */
         await_running(caller_send(&other, FIND_LAST));
         world.judge = drop_pieces;
         const struct answer *queued = caller_send(&caller, FIND_LAST);
@@ -218,20 +262,31 @@ TEST(a_reply_in_pieces_shows_no_older_state_than_the_queued_read_before_it)
 
 TEST(a_forwarded_long_read_delays_no_pipeline_of_another_connection)
 {
-    struct caller slow = {.world = &world, .node = node_beside(&world, open_with_list(), true)};
-    struct caller quick = slow;
-    struct node *origin = world.places[slow.node].node;
-    const struct answer *read = caller_send(&slow, FIND_LAST);
-    world_run_for(&world, 5);
-    origin->router->lanes.last_pipeline_id += FORWARD_STREAMS - 1; /* They share a stream. */
-    const uint64_t forwarded = origin->ctx->counters.forwarded_total;
-    const struct answer *first = caller_send(&quick, "GET short");
-    const struct answer *second = caller_send(&quick, "GET short");
-    EXPECT(answer_says(&world, first, "1") && answer_says(&world, second, "1"));
-    EXPECT(read->count == 0 && origin->ctx->counters.forwarded_total == forwarded + 2);
-    caller_close(&slow);
-    caller_close(&quick);
-    world_close(&world);
+    static char value[4096];
+    memset(value, 'v', sizeof value - 1);
+    for (uint16_t version = CLUSTER_VERSION_6; version <= CLUSTER_VERSION_7; version++) {
+        const node_id leader = open_at_version(version, 0);
+        struct caller slow = {.world = &world, .node = node_beside(&world, leader, true)};
+        struct caller quick = slow;
+        struct node *origin = world.places[slow.node].node;
+        struct answer set = {0};
+        answer_set(&world, leader, &set, "large", value);
+        answer_wait(&world, &set);
+        pieces_set_limit(world.places[leader].node->links, 1024);
+        pieces_set_frame_limit(world.places[leader].node->links, 2048, MEMORY_MAX);
+        const struct answer *read = caller_send(&slow, FIND_LAST);
+        world_run_for(&world, 5);
+        origin->router->lanes.last_pipeline_id += FORWARD_STREAMS - 1; /* They share a stream. */
+        const uint64_t forwarded = origin->ctx->counters.forwarded_total;
+        const struct answer *first = caller_send(&quick, "GET short");
+        const struct answer *second = caller_send(&quick, "GET large");
+        EXPECT(answer_says(&world, first, "1") && answer_says(&world, second, value));
+        EXPECT(read->count == 0 && origin->ctx->counters.forwarded_total == forwarded + 2);
+        answer_deinit(&set);
+        caller_close(&slow);
+        caller_close(&quick);
+        world_close(&world);
+    }
 }
 
 /* While the node gives no slices, its long reads stay queued. */
@@ -311,21 +366,11 @@ TEST(a_queued_long_read_waits_for_a_lock_that_was_taken_meanwhile)
     world_close(&world);
 }
 
-static bool is_always_full(struct engine *engine)
-{
-    (void)engine;
-    return true;
-}
-
 TEST(a_read_is_not_attached_while_snapshots_fill_the_memory)
 {
     struct caller reader = {.world = &world, .node = open_with_list()};
     struct caller caller = reader;
-    struct engine *engine = world.places[reader.node].node->ctx->engine;
-    const struct engine_ops *usual = engine->ops;
-    struct engine_ops full = *usual;
-    full.is_full_of_snapshots = is_always_full;
-    engine->ops = &full;
+    fill_with_snapshots(reader.node);
     const struct answer *running = caller_send(&reader, FIND_LAST);
     await_running(running);
     (void)caller_send(&caller, "INCR a");
@@ -334,7 +379,6 @@ TEST(a_read_is_not_attached_while_snapshots_fill_the_memory)
     EXPECT(read->request.state == REQUEST_HELD && write->request.state == REQUEST_HELD);
     EXPECT(answer_says(&world, running, LAST_INDEX) && answer_says(&world, read, LAST_INDEX));
     EXPECT(answer_says(&world, write, "6001"));
-    engine->ops = usual;
     caller_close(&reader);
     caller_close(&caller);
     world_close(&world);
