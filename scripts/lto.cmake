@@ -15,7 +15,8 @@ if(QUORATE_LTO AND CMAKE_C_COMPILER_ID STREQUAL "GNU" AND CMAKE_BUILD_TYPE STREQ
     core/raft/log.c core/raft/raft.c core/raft/read_index.c
     db/command.c db/keys/access_rules.c db/keys/key_access.c db/keys/key_spec.c db/machine/expiry.c
     db/machine/keys.c db/machine/layers/overlay.c db/machine/layout.c db/machine/machine.c
-    db/machine/migration/slot_ownership.c db/machine/notify.c db/machine/prefetch.c
+    db/machine/migration/slot_ownership.c db/machine/no_effect.c db/machine/notify.c
+    db/machine/prefetch.c
     db/machine/shard_time.c db/parse.c db/reply.c db/reply_outcome.c db/request.c db/transaction.c
     db/types/string/string_value.c db/types/string/strings.c
     front/acl/audit.c front/acl/category.c front/acl/directory.c front/acl/resp_access.c

@@ -23,9 +23,10 @@
 /* This script runs once and replicates its effects, so the overwrite may remove all damage. */
 #define ACROSS_SHARDS 1
 
-/* The tags {a} and {b} are in different shards. A final REQID is given a new id. */
+/* The tags {a} and {b} are in different shards. A final REQID is given a new id. It gets the
+ * request logged: else a damaged leader would answer alone, and the damage would not spread. */
 static const char *const SCRIPTS[][STEPS_MAX] = {
-    {"WATCH {b}key", DAMAGE, "MULTI", "SET {b}other 1", "EXEC"},
+    {"WATCH {b}key", DAMAGE, "MULTI", "SET {b}other 1", "EXEC REQID"},
     [ACROSS_SHARDS] = {"WATCH {b}key {a}key", DAMAGE, "MULTI", "SET {b}other 1", "SET {a}other 1",
                        "EXEC"},
     {"SELECT 1", "SET other 1", "SELECT 0", DAMAGE, "MOVE {b}key 1"},

@@ -62,6 +62,11 @@
     X(RAFT_SAVES_OVERLAP, "a save is emitted while another one is in flight")                      \
     X(RAFT_READ_WIDENED, "a ReadIndex round asks the followers that it had left out")              \
     X(READ_CONFIRMED_BY_ORIGIN, "the follower that forwards a read confirms it")                   \
+    X(UNLOGGED_ANSWERED, "a write without effect is answered without an entry")                    \
+    X(UNLOGGED_SCRIPT, "a script without effect waits like a read")                                \
+    X(UNLOGGED_AWAITS_COMMIT, "a write without effect waits for entries to commit")                \
+    X(UNLOGGED_TESTED_AGAIN, "a write is tested again on a newer state")                           \
+    X(UNLOGGED_STARTS_OVER, "a write that waited like a read starts over")                         \
     X(RAFT_READ_RETRIED, "a ReadIndex round is tried again at the next heartbeat")                 \
     X(RAFT_READ_WAITS_FOR_TERM, "a read waits for the first commit of the leader's term")          \
     X(RAFT_READ_VOIDED, "a ReadIndex round ends with its leader's term")                           \

@@ -117,6 +117,7 @@ void node_status(const struct node *node, struct node_status *out_status)
     out_status->elections = node->ctx->counters.elections_total;
     out_status->lease_reads = node->ctx->counters.lease_reads_total;
     out_status->read_index_reads = node->ctx->counters.read_index_reads_total;
+    out_status->unlogged_writes = node->ctx->counters.unlogged_writes_total;
     out_status->checksums_pending = checksums_pending(node->groups);
     out_status->checksums = node->ctx->counters.checksums_proposed;
     out_status->divergences = node->ctx->counters.divergences;

@@ -97,8 +97,12 @@ int expiry_resume(struct machine *machine, const struct request *request, struct
 
 bool expiry_is_over(struct machine *machine, uint64_t expires_ms)
 {
-    if (expires_ms == 0 || expires_ms <= machine_expiry_ms(machine)) {
-        return expires_ms != 0;
+    if (expires_ms == 0) {
+        return false;
+    }
+    if (expires_ms <= machine_expiry_ms(machine)) {
+        machine->has_met_overdue = true;
+        return true;
     }
     if (expires_ms > limit_by_hold(machine, machine->read_now_ms)) {
         return false;

@@ -211,6 +211,7 @@ static bool count_due(struct machine *machine, uint64_t *out_count)
     }
     const int err = ops->iterator_error(iterator);
     ops->iterator_free(iterator);
+    machine->has_met_overdue |= rows > 0;
     *out_count = count;
     return err == Q_OK && rows <= DUE_KEYS_MAX;
 }

@@ -18,6 +18,11 @@ void effects_clear(struct buf *writes)
     buf_append_uint(writes, 0, DIGEST_SIZE);
 }
 
+bool effects_are_empty(const struct buf *writes)
+{
+    return buf_size(writes) == DIGEST_SIZE;
+}
+
 void effects_add(struct buf *writes, const struct request *write, struct bytes reply)
 {
     const size_t size = request_encoded_size(write);

@@ -19,6 +19,7 @@ enum { EFFECTS_KEY, EFFECTS_REPLY, EFFECTS_WRITES, EFFECTS_ARG_COUNT };
 
 /* Makes `writes` an empty args[EFFECTS_WRITES]. */
 void effects_clear(struct buf *writes);
+bool effects_are_empty(const struct buf *writes);
 void effects_add(struct buf *writes, const struct request *write, struct bytes reply);
 /* Whether every write in `effects` can be decoded into `spare`. */
 bool effects_are_sound(const struct request *effects, struct bytes *spare, size_t spare_count);

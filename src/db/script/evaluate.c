@@ -10,6 +10,7 @@
 #include "db/machine/transaction_work.h"
 #include "db/machine/trial.h"
 #include "db/parse.h"
+#include "db/pubsub/logged_messages.h"
 #include "db/pubsub/publication.h"
 #include "db/script/calls.h"
 #include "db/script/computed.h"
@@ -440,6 +441,7 @@ int evaluate_write(struct evaluation *evaluation,
     machine->follows_version_4 = request->follows_version_4;
     machine->meta.layout.is_on = true; /* The entry will switch the layout on too. */
     effects_clear(&evaluation->writes);
+    machine->has_met_overdue = false;
     computed_begin(machine);
     bool is_kept = run_request(&calls, request, reply);
     if (buf_size(reply) + buf_size(&evaluation->writes) > REQUEST_SIZE_MAX && is_kept) {
@@ -466,6 +468,10 @@ int evaluate_write(struct evaluation *evaluation,
     out_entry->b = (int64_t)stamp;
     out_entry->args = evaluation->entry_args;
     out_entry->arg_count = EFFECTS_ARG_COUNT;
+    evaluation->lacks_effect = effects_are_empty(&evaluation->writes) && meta.layout.is_on &&
+                               !machine->has_met_overdue && !evaluation->is_turned_away &&
+                               !evaluation->usage.is_interrupted &&
+                               !request_has_message_record(out_entry, stamp, buf_bytes(reply));
     return calls.err;
 }
 

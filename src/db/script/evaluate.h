@@ -81,6 +81,9 @@ struct evaluation {
     struct script_usage usage;
     bool is_cross_slot;  /* The script's commands named keys of several hash slots. */
     bool is_turned_away; /* Not run here: the reply is a redirect, and there is nothing to log. */
+    /* Of evaluate_write: the request has run to its end, and its entry would hold no write and no
+     * message. Nor has it met an overdue key, whose expiry only that entry would make final. */
+    bool lacks_effect;
     struct buf reply;
     struct buf writes;
     struct bytes entry_args[EFFECTS_ARG_COUNT];

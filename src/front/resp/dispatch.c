@@ -365,6 +365,8 @@ static void submit_call(struct call *call, enum run run, struct dispatch_batch *
     slot->node_request.done = on_reply;
     slot->node_request.owner = slot;
     slot->node_request.pipeline = &resp->session->pipeline;
+    slot->node_request.may_skip_log =
+        buf_size(&resp->session->input) == resp->command_size && !call->wants_meta;
     slot->node_request.token = resp_causal_token(resp);
     slot->level = request_level_named(call->keyspace, call->request.level);
     slot->run = run;

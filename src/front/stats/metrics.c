@@ -196,6 +196,21 @@ static void print_cross_shard(struct buf *out, const struct front *front)
     print_numbers(out, numbers, sizeof numbers / sizeof numbers[0]);
 }
 
+/* The requests that this node has answered as leader, without a log entry. */
+static void print_confirmed(struct buf *out, const struct node_status *status)
+{
+    metrics_family(out, "quorate_leader_reads_total", "counter",
+                   "Reads that this node has confirmed as leader: by lease or read_index.");
+    buf_append_format(out, "quorate_leader_reads_total{by=\"lease\"} %llu\n",
+                      (unsigned long long)status->lease_reads);
+    buf_append_format(out, "quorate_leader_reads_total{by=\"read_index\"} %llu\n",
+                      (unsigned long long)status->read_index_reads);
+    metrics_family(out, "quorate_unlogged_writes_total", "counter",
+                   "Writes that changed nothing, and that this node has answered like reads.");
+    buf_append_format(out, "quorate_unlogged_writes_total %llu\n",
+                      (unsigned long long)status->unlogged_writes);
+}
+
 static void print_node(struct buf *out, const struct front *front)
 {
     struct node_status status;
@@ -257,12 +272,7 @@ static void print_node(struct buf *out, const struct front *front)
          (double)load.expiring_keys},
     };
     print_numbers(out, numbers, sizeof numbers / sizeof numbers[0]);
-    metrics_family(out, "quorate_leader_reads_total", "counter",
-                   "Reads that this node has confirmed as leader: by lease or read_index.");
-    buf_append_format(out, "quorate_leader_reads_total{by=\"lease\"} %llu\n",
-                      (unsigned long long)status.lease_reads);
-    buf_append_format(out, "quorate_leader_reads_total{by=\"read_index\"} %llu\n",
-                      (unsigned long long)status.read_index_reads);
+    print_confirmed(out, &status);
     drops_print_metrics(front, out);
 }
 

@@ -23,6 +23,7 @@ struct node_counters {
     uint64_t elections_total;
     uint64_t lease_reads_total;
     uint64_t read_index_reads_total;
+    uint64_t unlogged_writes_total;
     uint64_t checksums_proposed;
     uint64_t fences_total;
     uint64_t key_count_mismatches;

@@ -11,6 +11,13 @@ struct payload *payload_new(size_t size)
     return payload;
 }
 
+struct payload *payload_copy_of(struct bytes bytes)
+{
+    struct payload *payload = payload_new(bytes.size);
+    memcpy(payload->data, bytes.data, bytes.size);
+    return payload;
+}
+
 struct payload *payload_ref(struct payload *payload)
 {
     Q_CHECK(payload->references > 0);

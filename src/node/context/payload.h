@@ -17,6 +17,8 @@ struct payload {
 /* Returns a payload with one reference and uninitialised contents. The caller releases it with
  * payload_unref. */
 struct payload *payload_new(size_t size);
+/* As payload_new, with a copy of `bytes`. */
+struct payload *payload_copy_of(struct bytes bytes);
 struct payload *payload_ref(struct payload *payload);
 /* NULL is fine. */
 void payload_unref(struct payload *payload);

@@ -74,6 +74,8 @@ struct router {
     struct long_scripts long_scripts;
     struct key_stats key_stats;
     struct hit_counts hit_counts;
+    /* For each operation: how many tested writes in a row had an effect (unlogged_write.c). */
+    uint8_t effects_in_row[OP_LIMIT];
     struct {
         uint64_t executed_ms; /* Total time of all long commands. */
         uint64_t began_ms;    /* When the running command began, or a few small ones before it. */
@@ -138,18 +140,7 @@ bool request_keys_stay(const struct replica *replica);
 /* Queues a read that may be served once `index` is applied. */
 void request_make_ready(struct replica *replica, struct node_request *request, raft_index index);
 
-/* forward/forwarding.c */
-/* Gives up the forwards that went to or through the peer. */
-void forward_peer_lost(struct router *router, node_id peer);
-/* The term that a write forwarded now would be bound to; 0 = none is known. */
-raft_term forward_term(const struct router *router, group_id group);
-/* Whether the request is a forwarded read that needs no ReadIndex round, because its origin and
- * this leader are a majority. Sets its read index. */
-bool forward_confirms_read(const struct replica *replica,
-                           const struct node_request *request,
-                           raft_index *out_index);
-/* Records that a forwarded write is in the log, so the next one of its lane may follow it. */
-void forward_note_chainable(struct router *router, const struct node_request *request);
+/* forward/abandon.c */
 /* forward_abandon gives up the route's forwards that `is_lost` selects: reads are sent again, and
  * writes are in doubt. It returns their number. */
 typedef bool (*forward_filter_fn)(const struct router *router,
@@ -159,10 +150,18 @@ size_t forward_abandon(struct router *router,
                        struct route *route,
                        forward_filter_fn is_lost,
                        const void *context);
-/* Whether a local replica knows the leader. Otherwise route->hint is used. */
-bool route_knows_leader(const struct route *route);
+/* Gives up the forwards that went to or through the peer. */
+void forward_peer_lost(struct router *router, node_id peer);
 /* The group has a new leader: stops waiting the full timeout for forwards to other nodes. */
 void forward_leader_changed(struct router *router, struct route *route, node_id leader);
+
+/* forward/forwarding.c */
+/* The term that a write forwarded now would be bound to; 0 = none is known. */
+raft_term forward_term(const struct router *router, group_id group);
+/* Records that a forwarded write is in the log, so the next one of its lane may follow it. */
+void forward_note_chainable(struct router *router, const struct node_request *request);
+/* Whether a local replica knows the leader. Otherwise route->hint is used. */
+bool route_knows_leader(const struct route *route);
 
 /* forward/retry.c */
 /* Whether request_handle_unknown would retry this write or look up its outcome, instead of ending
@@ -267,7 +266,7 @@ bool redirect_delays_scan(struct router *router,
                           struct node_request *request);
 
 /* engine/raft_read.c */
-/* Begins a linearizable read at the leader. */
+/* Begins a linearizable read, or the wait of an unlogged write, at the leader. */
 void request_start_read(struct router *router,
                         struct replica *replica,
                         struct node_request *request);

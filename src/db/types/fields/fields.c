@@ -43,6 +43,7 @@ static void find_expired(struct fields *fields)
     struct collection *hash = &fields->collection;
     struct machine *machine = fields->machine;
     fields->expired = field_expiry_count_until(hash, machine_expiry_ms(machine));
+    machine->has_met_overdue |= fields->expired > 0;
     const uint64_t passed = field_expiry_count_until(hash, machine->read_now_ms);
     struct bytes key;
     if (passed > fields->expired) {

@@ -231,6 +231,7 @@ static void submit(struct atomic *atomic)
     exec->arg_count = encoding.arg_count;
     http_timer_start(atomic->http, &atomic->timer, &atomic->ask);
     /* The request may complete within router_submit, which frees the batch. */
+    atomic->ask.may_skip_log = true;
     atomic->ask.pipeline = &atomic->http->session->pipeline;
     router_submit(atomic->http->session->front->node->router, &atomic->ask);
     heap_free(encoding.commands);

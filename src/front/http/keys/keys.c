@@ -129,7 +129,7 @@ static void submit_operation(struct http_session *http,
                              const struct bytes *value)
 {
     const struct cluster_keyspace *keyspace = http_options_keyspace(http, words->at[0]);
-    struct node_request whole = {.request = request};
+    struct node_request whole = {.request = request, .may_skip_log = true};
     if (keyspace == NULL || !http_access_has_key(http, request.op, words->at[1]) ||
         (value != NULL && !has_length(http)) || !http_options_take(http, keyspace, &whole) ||
         !http_condition_take(http, keyspace, &whole.request) ||

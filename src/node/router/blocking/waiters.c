@@ -164,6 +164,7 @@ static void send_step(struct waiter *waiter, enum waiter_state state, struct req
     waiter->step = (struct node_request){
         .request = request, .done = on_step, .owner = waiter, .token = waiter->request->token};
     waiter->step.pipeline = waiter->parent == NULL ? waiter->request->pipeline : NULL;
+    waiter->step.may_skip_log = waiter->parent == NULL && waiter->request->may_skip_log;
     waiter->step.stamped = waiter->request->stamped != NULL ? on_stamped : NULL;
     waiter->router->dispatch.submit(waiter->router, &waiter->step);
 }

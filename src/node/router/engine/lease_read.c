@@ -11,10 +11,10 @@
 
 /* Only reads of named keys use a lease. Replica moves and backups ask a majority, so that a wrong
  * clock causes no more than a stale read. Scans and polls rely on the delay of a ReadIndex
- * round. */
+ * round. The guarantees of an unlogged write must not depend on clocks. */
 static bool may_use_lease(const struct node_request *request)
 {
-    return !op_has(request->request.op, COMMAND_OF_SHARD);
+    return !op_has(request->request.op, COMMAND_OF_SHARD | COMMAND_WRITE);
 }
 
 /* Renews the lease only if reads come more often than it expires: a renewal writes to every

@@ -9,6 +9,7 @@
 #include "node/links/peer_health.h"
 #include "node/links/peers.h"
 #include "node/router/blocking/blocking.h"
+#include "node/router/engine/unlogged_write.h"
 #include "node/router/forward/outcome_lookup.h"
 #include "node/router/forward/slowed_forwards.h"
 #include "node/router/private.h"
@@ -55,6 +56,9 @@ Q_FLATTEN Q_NOINLINE static void propose(struct router *router,
         !fits_in_memory(router, replica, request)) {
         return;
     }
+    if (request->may_skip_log && unlogged_write_try(router, replica, request)) {
+        return;
+    }
     if (op_has(request->request.op, COMMAND_LOCKS | COMMAND_MOVES_KEYS) &&
         !lock_gate_admits(router, replica, request)) {
         return;
@@ -65,12 +69,15 @@ Q_FLATTEN Q_NOINLINE static void propose(struct router *router,
         shard_clock_observe_giver(replica, &request->request);
     }
     hlc_time hlc = shard_clock_stamp(replica);
+    bool is_reply = false;
     struct payload *entry =
         op_has(request->request.op, COMMAND_MAY_HAVE_SCRIPT) &&
                 request_needs_evaluation(&request->request)
-            ? scripting_evaluate(router, replica, request, &hlc)
+            ? scripting_evaluate(router, replica, request, &hlc, &is_reply)
             : layout_migration_entry(replica, &request->request, request->payload);
-    if (entry != NULL) {
+    if (is_reply) {
+        unlogged_write_take_evaluated(router, replica, request, entry);
+    } else if (entry != NULL) {
         (void)request_append(router, replica, request, entry, hlc);
     }
 }

@@ -33,6 +33,9 @@ static void measure_entry(struct router *router,
     timing_end_command(router, &replica->machine, request,
                        request != NULL ? request->reply_size : 0);
     router->key_stats.written += bytes >= before ? bytes - before : bytes;
+    if (bytes == before && request != NULL) {
+        router->effects_in_row[request->request.op] = 0;
+    }
     if (router->key_stats.written >= WRITE_SAMPLE_BYTES) {
         key_stats_sample_entry(router, &replica->machine);
     }

@@ -3,6 +3,7 @@
 #include "base/check.h"
 #include "base/inline.h"
 #include "base/mark.h"
+#include "core/raft/shortcuts.h"
 #include "db/cross_shard/locks.h"
 #include "db/machine/prefetch.h"
 #include "db/transaction.h"
@@ -11,6 +12,7 @@
 #include "node/raft/liveness.h"
 #include "node/raft/replica.h"
 #include "node/router/cross_shard/awaiting.h"
+#include "node/router/engine/unlogged_write.h"
 #include "node/router/long_reads/long_read.h"
 #include "node/router/private.h"
 #include "node/router/request/timing.h"
@@ -99,6 +101,10 @@ static void serve_read(struct router *router,
                        struct node_request *request,
                        struct buf *reply)
 {
+    if (request->is_unlogged) {
+        unlogged_write_serve(router, replica, request, reply);
+        return;
+    }
     if (request_divert_read(router, replica, request) ||
         redirect_delays_scan(router, replica, request) ||
         async_read_follows(router, replica, request)) {
@@ -209,6 +215,17 @@ static void confirm_read(struct replica *replica, struct node_request *request, 
     request_make_ready(replica, request, index);
 }
 
+/* Whether the request needs no ReadIndex round, because the node that has forwarded it and this
+ * leader are a majority. Sets its read index. */
+static bool is_confirmed_by_origin(const struct replica *replica,
+                                   const struct node_request *request,
+                                   raft_index *out_index)
+{
+    const struct remote_request *remote = (const struct remote_request *)request;
+    return request_is_remote(request) &&
+           raft_read_confirmed_by(&replica->raft, remote->origin, remote->origin_term, out_index);
+}
+
 void request_start_read(struct router *router,
                         struct replica *replica,
                         struct node_request *request)
@@ -220,7 +237,8 @@ void request_start_read(struct router *router,
     raft_index index = 0;
     /* A `local` read comes here only so that a ReadIndex round tells the replicas how fresh they
      * are. */
-    if (request->request.level != LEVEL_LOCAL && forward_confirms_read(replica, request, &index)) {
+    if ((request->request.level != LEVEL_LOCAL || request->is_unlogged) &&
+        is_confirmed_by_origin(replica, request, &index)) {
         Q_MARK(READ_CONFIRMED_BY_ORIGIN);
         confirm_read(replica, request, index);
         replica_touch(replica);
@@ -324,6 +342,9 @@ void requests_continue_reads(struct router *router, struct replica *replica)
  * with earlier timestamps may have removed the keys that were due. */
 static bool has_waited_enough(struct replica *replica, const struct node_request *request)
 {
+    if (request->is_unlogged) {
+        return replica->raft.applied_index >= request->awaited_index;
+    }
     if (request->request.op == OP_AWAIT) {
         return locks_can_answer(&replica->machine, &request->request);
     }

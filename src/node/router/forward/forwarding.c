@@ -58,6 +58,12 @@
 /* A flag in the stream number, from cluster version 4: request_waited_ms follows, as a u16. */
 #define STREAM_HAS_WAITED 0x40U
 
+/* From cluster version 7, a write that may skip the log has these flags in place of a predecessor.
+ */
+#define SKIP_IS_ALLOWED    (UINT64_C(1) << 63)
+#define SKIP_FOLLOWS_DOUBT (UINT64_C(1) << 62) /* See write_follows_doubt. */
+#define SKIP_CONFIRMS_TERM (UINT64_C(1) << 61) /* The sender's replica follows in that term. */
+
 static enum forward_status done_status(const struct remote_request *remote)
 {
     const struct token *token = &remote->token;
@@ -112,6 +118,17 @@ static raft_term term_as_follower(const struct groups *groups, group_id group, n
                : 0;
 }
 
+static uint64_t skip_flags(struct router *router, const struct node_request *request, node_id to)
+{
+    if (!request_is_write(request) || !write_may_skip_log(router, request)) {
+        return 0;
+    }
+    const bool confirms =
+        term_as_follower(router->groups, request->group, to) == request->order.term;
+    return SKIP_IS_ALLOWED | (write_follows_doubt(request) ? SKIP_FOLLOWS_DOUBT : 0) |
+           (confirms ? SKIP_CONFIRMS_TERM : 0);
+}
+
 static void write_order(struct router *router,
                         struct node_request *request,
                         node_id to,
@@ -128,7 +145,7 @@ static void write_order(struct router *router,
                           : term_as_follower(router->groups, request->group, to));
     const bool names_previous =
         previous != NULL && (is_write || node_has_version(router->ctx, CLUSTER_VERSION_7));
-    write_u64(w, names_previous ? previous->id : 0);
+    write_u64(w, names_previous ? previous->id : skip_flags(router, request, to));
     const uint64_t stream = (request->pipeline->id * 7 + request->group) % FORWARD_STREAMS;
     const bool has_reads = is_write && attached_reads_add(router, request);
     const bool has_waited = is_write && request->attempt.sent_ms != 0 &&
@@ -275,6 +292,7 @@ static void take_term(struct router *router, struct node_request *request, struc
     if (is_current && request_is_write(request) && term > request->order.term) {
         request->hops = 0; /* Terms only grow: this cannot loop. */
     }
+    request->may_skip_log &= term != request->order.term; /* It starts over only once. */
     forward_retried(router, request, is_current ? request->forwarded_to : NODE_NONE);
 }
 
@@ -333,7 +351,7 @@ static void take_answer(struct router *router,
     if (request_has_origin(request) && request->version.hlc != 0) {
         outcome_lookup_note_committed(router, request->group, request->version.hlc);
     }
-    if (request_is_write(request) && !route->is_leaderless) {
+    if (request_is_write(request) && !route->is_leaderless && request->version.hlc != 0) {
         group_commit_note_answer(router->groups);
     }
     if (answer.size > SMALL_REPLY_MAX) {
@@ -391,113 +409,6 @@ void forward_reply_receive(struct router *router, node_id from, struct reader *r
         hint == from && router->ctx->now_ms < links_peer(router->links, from)->busy_until_ms;
     forward_retried(router, request,
                     rest.failed || hint == request->forwarded_to ? NODE_NONE : hint);
-}
-
-/* Moves the selected forwards of the route to `out`. They are collected before any is handled,
- * because one that is retried may be forwarded again, and would be met a second time. */
-static void collect_forwards(const struct router *router,
-                             struct route *route,
-                             forward_filter_fn is_selected,
-                             const void *context,
-                             struct list *out)
-{
-    list_init(out);
-    struct list *link = route->router->forwarded.next;
-    while (link != &route->router->forwarded) {
-        struct node_request *request = LIST_ITEM(link, struct node_request, link);
-        link = link->next;
-        if (is_selected(router, request, context)) {
-            list_remove(&request->link);
-            list_append(out, &request->link);
-        }
-    }
-}
-
-size_t forward_abandon(struct router *router,
-                       struct route *route,
-                       forward_filter_fn is_lost,
-                       const void *context)
-{
-    struct list lost;
-    collect_forwards(router, route, is_lost, context, &lost);
-    size_t count = 0;
-    for (; !list_is_empty(&lost); count++) {
-        struct node_request *request = LIST_ITEM(lost.next, struct node_request, link);
-        if (request_is_write(request)) {
-            Q_MARK(FORWARD_LOST_WRITE);
-            request_handle_unknown(router, request);
-        } else {
-            Q_MARK(FORWARD_LOST_READ);
-            request_retry(router, request);
-        }
-    }
-    return count;
-}
-
-static bool was_sent_over(const struct router *router,
-                          const struct node_request *request,
-                          const void *peer)
-{
-    (void)router;
-    const node_id id = *(const node_id *)peer;
-    return request->forwarded_to == id || request->attempt.via == id;
-}
-
-/* A request for one node's own data is not affected by a change of leader. */
-static bool went_to_another(const struct router *router,
-                            const struct node_request *request,
-                            const void *leader)
-{
-    (void)router;
-    return request->forwarded_to != *(const node_id *)leader && request->only_to == NODE_NONE;
-}
-
-void forward_peer_lost(struct router *router, node_id peer)
-{
-    for (size_t i = 0; i < links_peer_count(router->links); i++) {
-        struct peer_path *path = &links_peer_at(router->links, i)->router->path;
-        if (path->via == peer || links_peer_at(router->links, i)->id == peer) {
-            path->via = NODE_NONE;
-            path->works_until_ms = 0;
-        }
-    }
-    for (size_t i = 0; i < groups_route_count(router->groups); i++) {
-        if (groups_route_at(router->groups, i)->hint == peer) {
-            groups_route_at(router->groups, i)->hint = NODE_NONE;
-        }
-        (void)forward_abandon(router, groups_route_at(router->groups, i), was_sent_over, &peer);
-    }
-}
-
-void forward_leader_changed(struct router *router, struct route *route, node_id leader)
-{
-    struct list others;
-    collect_forwards(router, route, went_to_another, &leader, &others);
-    const uint64_t patience_ms = router->ctx->now_ms + router->ctx->options.election_max_ms;
-    struct list *link = list_first(&others);
-    while (link != NULL) {
-        struct node_request *request = LIST_ITEM(link, struct node_request, link);
-        if (!request_is_write(request)) {
-            Q_MARK(FORWARD_MOVED_READ);
-            request_retry(router, request);
-        } else if (request->request.request_id.size > 0) {
-            Q_MARK(FORWARD_MOVED_ID);
-            request_handle_unknown(router, request);
-        } else if (request_is_retryable(request)) {
-            Q_MARK(FORWARD_MOVED_WRITE);
-            request_handle_unknown(router, request);
-        } else {
-            list_remove(link);
-            list_append(&route->router->forwarded, link);
-            if (request->deadline_ms > patience_ms) {
-                /* A leader that transferred its leadership still answers what it has in its log. A
-                 * dead or paused one never does, so the client should not wait for the full
-                 * timeout. */
-                request_set_deadline(router, request, patience_ms);
-            }
-        }
-        link = list_first(&others);
-    }
 }
 
 /* ---- the asked side ---- */
@@ -627,18 +538,14 @@ void forward_send_retry(struct router *router, const struct remote_request *remo
 Q_NOINLINE void forward_reply_retry(struct router *router, struct node_request *request)
 {
     struct remote_request *remote = remote_of(request);
-    forward_send_retry(router, remote);
+    const struct replica *replica = groups_replica(router->groups, request->group);
+    if (request->is_unlogged && replica != NULL && replica->raft.role == RAFT_LEADER) {
+        send_term(router, remote, replica); /* Its origin sends it again at once. */
+    } else {
+        forward_send_retry(router, remote);
+    }
     router_cancel(router, request);
     heap_free(remote);
-}
-
-bool forward_confirms_read(const struct replica *replica,
-                           const struct node_request *request,
-                           raft_index *out_index)
-{
-    const struct remote_request *remote = (const struct remote_request *)request;
-    return request_is_remote(request) &&
-           raft_read_confirmed_by(&replica->raft, remote->origin, remote->origin_term, out_index);
 }
 
 void forward_note_chainable(struct router *router, const struct node_request *request)
@@ -654,9 +561,20 @@ void forward_note_chainable(struct router *router, const struct node_request *re
 struct forward_order {
     raft_term term;
     uint64_t predecessor; /* Id of the forward that it must follow; 0 = none. */
+    uint64_t skip_flags;
     uint16_t waited_ms;
     uint8_t stream;
 };
+
+static struct forward_order read_order_fields(struct reader *r)
+{
+    struct forward_order order = {.term = read_u64(r)};
+    const uint64_t word = read_u64(r);
+    *((word & SKIP_IS_ALLOWED) != 0 ? &order.skip_flags : &order.predecessor) = word;
+    order.stream = read_u8(r);
+    order.waited_ms = (order.stream & STREAM_HAS_WAITED) != 0 ? read_u16(r) : 0;
+    return order;
+}
 
 static bool is_in_order(const struct router *router,
                         const struct replica *replica,
@@ -733,13 +651,8 @@ void forward_receive(struct router *router,
     const uint64_t id = read_u64(r);
     const uint32_t timeout_ms = read_u32(r);
     const group_id group = read_u32(r);
-    struct forward_order order = {0};
-    if (header->type == PEER_FORWARD_ORDERED) {
-        order.term = read_u64(r);
-        order.predecessor = read_u64(r);
-        order.stream = read_u8(r);
-        order.waited_ms = (order.stream & STREAM_HAS_WAITED) != 0 ? read_u16(r) : 0;
-    }
+    const struct forward_order order =
+        header->type == PEER_FORWARD_ORDERED ? read_order_fields(r) : (struct forward_order){0};
     const struct bytes body = read_bytes(r, reader_left(r));
     struct router_peer *peer = links_peer(router->links, from)->router;
     const bool is_for_map = group == CLUSTER_GROUP_ROOT && header->type == PEER_FORWARD;
@@ -759,7 +672,10 @@ void forward_receive(struct router *router,
     remote->has_reads = (order.stream & STREAM_HAS_READS) != 0;
     remote->stream = order.stream % FORWARD_STREAMS;
     remote->follows_write = order.predecessor != 0;
-    remote->origin_term = order.term;
+    remote->base.may_skip_log = order.skip_flags != 0;
+    remote->follows_doubt = (order.skip_flags & SKIP_FOLLOWS_DOUBT) != 0;
+    const bool confirms = order.skip_flags == 0 || (order.skip_flags & SKIP_CONFIRMS_TERM) != 0;
+    remote->origin_term = confirms ? order.term : 0;
     remote->waited_ms = order.waited_ms;
     remote->base.is_remote = true;
     remote->base.done = remote_done;

@@ -204,15 +204,26 @@ void async_read_begin_read(struct router *router, const struct node_request *req
     }
 }
 
+static bool has_missed(struct router *router, struct engine_miss *out_miss)
+{
+    const bool has_tried = router->fetching.is_trying;
+    router->fetching.is_trying = false;
+    return has_tried &&
+           router->ctx->env->fetcher->end_try(router->ctx->env->fetcher->context, out_miss);
+}
+
+bool async_read_end_test(struct router *router)
+{
+    struct engine_miss miss;
+    return has_missed(router, &miss);
+}
+
 bool async_read_end_read(struct router *router,
                          struct replica *replica,
                          struct node_request *request)
 {
-    const bool has_tried = router->fetching.is_trying;
-    router->fetching.is_trying = false;
     struct engine_miss miss;
-    if (!has_tried ||
-        !router->ctx->env->fetcher->end_try(router->ctx->env->fetcher->context, &miss)) {
+    if (!has_missed(router, &miss)) {
         return false;
     }
     Q_MARK_IF(FETCH_FOR_SCAN, miss.is_scan);

@@ -38,6 +38,9 @@ void async_read_begin_read(struct router *router, const struct node_request *req
 bool async_read_end_read(struct router *router,
                          struct replica *replica,
                          struct node_request *request);
+/* Takes the place of async_read_end_read for a test that does not wait. Returns whether it has
+ * missed the cache, which voids its result. */
+bool async_read_end_test(struct router *router);
 /* Call it after a read has returned `err`: makes the read wait if it lacks memory, and otherwise
  * releases its memory claim. */
 bool async_read_awaits_memory(struct router *router,

@@ -128,7 +128,7 @@ void request_fail(struct router *router,
 Q_NOINLINE void request_finish_unknown(struct router *router, struct node_request *request)
 {
     Q_MARK(REQUEST_IN_DOUBT);
-    if (request->index > 0) {
+    if (request->index > 0 && request->term > 0) {
         request_fail(router, request, "OUTCOMEUNKNOWN",
                      "%u.%llu.%llu the write may or may not take effect", request->group,
                      (unsigned long long)request->term, (unsigned long long)request->index);

@@ -28,6 +28,10 @@ struct node_request {
     /* In: the caller has just submitted another request, whose reading of the clock also serves for
      * this request's deadline. */
     bool shares_clock;
+    /* In: if this write of a pipeline changes nothing, it needs no log entry, and then gets no
+     * `version` (engine/unlogged_write.h). A later write would have to wait for its answer, so the
+     * caller sets this only if it has none at hand. The node may clear it. */
+    bool may_skip_log;
     bool only_here; /* In, leaderless SCAN: skip the shards without a local replica. */
     /* In: the shard of an OP_CHANGES, an OP_ACKNOWLEDGED (WAIT) or an OP_DBSIZE; 0 = the whole
      * keyspace. */
@@ -74,12 +78,15 @@ struct node_request {
     raft_index index;
     raft_term term;
     uint64_t read_context;
-    uint64_t confirms;      /* Causal read: the keyspace's version when the leader was asked. */
-    uint32_t attempts;      /* How often it was sent to a guessed replica. */
-    uint32_t turned_away;   /* Rejections because keys had moved or were locked. */
-    uint64_t again_ms;      /* UNSETTLED: time of the next try. */
-    uint64_t read_now_ms;   /* The leader's clock at the first try of a read; 0 = none. */
-    uint64_t due_ms;        /* DUE: the shard time it waits for. */
+    uint64_t confirms;    /* Causal read: the keyspace's version when the leader was asked. */
+    uint32_t attempts;    /* How often it was sent to a guessed replica. */
+    uint32_t turned_away; /* Rejections because keys had moved or were locked. */
+    uint64_t again_ms;    /* UNSETTLED: time of the next try. */
+    uint64_t read_now_ms; /* The leader's clock at the first try of a read; 0 = none. */
+    union {
+        uint64_t due_ms;          /* DUE: the shard time that a read waits for. */
+        raft_index awaited_index; /* With is_unlogged: the last entry that the reply depends on. */
+    };
     node_id forwarded_to;   /* The last recipient, or NODE_NONE. Callers may read it. */
     size_t reply_start;     /* COMPLETING: offset in replica_batch_replies. */
     size_t reply_size;      /* COMPLETING: SIZE_MAX = the entry was overwritten. */
@@ -92,6 +99,7 @@ struct node_request {
     node_id only_to;        /* The node to inspect, or the leaderless replica to try first. */
     bool maybe_executed;    /* An earlier attempt may take effect. */
     bool refused;           /* The request has ended and certainly had no effect. */
+    bool is_unlogged;       /* A write that waits or has waited here like a read. */
     struct round *round;    /* COORDINATED: owned. */
     void *counting;         /* COUNTING: the count under way. */
     union {
@@ -101,6 +109,7 @@ struct node_request {
     request_cancel_fn cancel_parts; /* SCATTERED: cancels the parts. */
     struct waiter *waiter;          /* BLOCKED: owned. */
     /* The remaining fields are written before they are read, so they need no zeroing. */
+    struct payload *held_reply; /* With is_unlogged: one reference, or NULL. */
     struct bytes inline_args[REQUEST_INLINE_ARGS];
     uint8_t inline_bytes[REQUEST_INLINE_BYTES]; /* The arguments of a small read. */
 };
@@ -110,7 +119,7 @@ static inline void node_request_init(struct node_request *request, const struct 
 {
     const size_t from = sizeof request->request;
     request->request = *asked;
-    memset((uint8_t *)request + from, 0, offsetof(struct node_request, inline_args) - from);
+    memset((uint8_t *)request + from, 0, offsetof(struct node_request, held_reply) - from);
 }
 
 #endif

@@ -20,6 +20,7 @@ void pipeline_note_outcome(struct pipeline *pipeline, enum reply_outcome outcome
 {
     const bool halts = pipeline->on_error == ON_ERROR_STRICT ||
                        (pipeline->on_error == ON_ERROR_HALT && reply_outcome_is_transient(outcome));
+    pipeline->has_had_doubt |= outcome == REPLY_OUTCOME_IN_DOUBT;
     if (halts && !pipeline->is_halted) {
         pipeline->is_halted = true;
         pipeline->halt_cause = outcome;

@@ -10,6 +10,7 @@
  *
  * - The leader appends a write only behind its predecessor (node/router/forward/forwarding.c), and
  * Raft commits a log prefix, so the write cannot take effect without it.
+ * - No write follows one that gets no entry (node/router/engine/unlogged_write.h).
  * - A read whose answer comes before its predecessor's runs again.
  * - A held read need not hold up the write behind it (node/router/request/attached_reads.h).
  *
@@ -59,6 +60,7 @@ struct pipeline {
     bool keeps_writes;
     bool shows_versions; /* In: its client may see the version of any write. */
     bool is_halted;
+    bool has_had_doubt;  /* A write of the connection has ended with an unknown outcome. */
     bool is_exclusive;   /* The only queued request has keys of several lanes. */
     bool has_moved_keys; /* Held requests may name groups that no longer have their keys. */
     bool keeps_one_lane; /* A queued request may cross shards or publish. */

@@ -556,7 +556,14 @@ bool lanes_may_send(const struct node_request *request, node_id to, raft_term te
 
 Q_NOINLINE static void note_write(struct pipeline *pipeline, const struct node_request *request)
 {
-    const struct dot version = request->version;
+    struct dot version = request->version;
+    if (version.hlc == 0 && request->may_skip_log && request->token != NULL) {
+        /* Later reads must see what an unlogged write has seen. */
+        version = (struct dot){token_raft_time(request->token, request->group), ORIGIN_RAFT};
+    }
+    if (version.hlc == 0) {
+        return;
+    }
     if (version.origin != ORIGIN_RAFT) {
         pipeline->newest_write =
             version.hlc > pipeline->newest_write ? version.hlc : pipeline->newest_write;
@@ -596,7 +603,7 @@ static void note_outcome(struct node_context *ctx,
     if (request->state == REQUEST_TRANSACTING || (next != NULL && next->state == REQUEST_HELD)) {
         pipeline->progress_ms = ctx->now_ms;
     }
-    if (pipeline->keeps_writes && request_is_write(request) && request->version.hlc != 0) {
+    if (pipeline->keeps_writes && request_is_write(request)) {
         note_write(pipeline, request);
     }
 }

@@ -13,10 +13,11 @@ struct remote_request {
     bool is_ordered;    /* It must be proposed on arrival or sent back; it cannot wait here. */
     bool follows_write; /* An earlier write of its connection was unanswered when it was sent. */
     bool has_reads;     /* Its origin has reads that wait for this write to be applied there. */
+    bool follows_doubt; /* A write of its connection has ended with an unknown outcome. */
     bool has_early_snapshot; /* See read_order_claim_early_snapshot. */
     uint8_t stream;          /* If it is ordered: a hash of its connection and its shard. */
     uint16_t waited_ms;      /* For an ordered write: request_waited_ms at its origin. */
-    /* For a read: the term of the origin's replica when it was sent; 0 = none. */
+    /* The term in which the origin's replica followed this node when it was sent; 0 = none. */
     raft_term origin_term;
     struct token token; /* Storage for base.token, the causal token. */
     struct buf hint;    /* Owned: encoded hinted-handoff data for the reply; empty = none. */

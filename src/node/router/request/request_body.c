@@ -82,9 +82,7 @@ void request_body_encode(struct node_request *request)
 
 void request_body_copy(struct node_request *request, struct bytes encoded)
 {
-    struct payload *payload = payload_new(encoded.size);
-    memcpy(payload->data, encoded.data, encoded.size);
-    replace_payload(request, payload);
+    replace_payload(request, payload_copy_of(encoded));
     request->body_size = request_body_size(request);
 }
 
@@ -92,6 +90,10 @@ void request_body_release(struct node_request *request)
 {
     payload_unref(request->payload);
     request->payload = NULL;
+    if (request->is_unlogged) {
+        payload_unref(request->held_reply);
+        request->is_unlogged = false;
+    }
     if (request->heap_args != NULL) {
         heap_free(request->heap_args);
         request->heap_args = NULL;

@@ -93,7 +93,9 @@ static void check_request(const struct groups *groups, const struct node_request
     const uint32_t of_reads =
         IN(ATTACHED) | IN(READING) | IN(READY) | IN(DUE) | IN(FETCHING) | IN(COUNTING);
     const uint32_t of_writes = IN(PROPOSED) | IN(RESOLVING);
-    Q_CHECK(!is_in(request, request_is_write(request) ? of_reads : of_writes));
+    const uint32_t of_unlogged = request->is_unlogged ? IN(READING) | IN(READY) | IN(DUE) : 0;
+    Q_CHECK(!is_in(request, request_is_write(request) ? of_reads & ~of_unlogged : of_writes));
+    Q_CHECK(!is_in(request, of_unlogged) || !request->order.is_chainable);
     const uint32_t at_replica = IN(ATTACHED) | IN(PROPOSED) | IN(READING) | IN(READY);
     Q_CHECK(!is_in(request, at_replica) || groups_replica(groups, request->group) != NULL);
     /* Only the client's node orders a request, forwards it and looks for its keys. */

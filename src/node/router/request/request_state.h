@@ -26,7 +26,8 @@
  * "shard" and "replica" are struct router_shard and struct router_replica (state.h).
  *
  * A read keeps its state while it is served: READY and DUE mean that a leader has confirmed it,
- * SUBMITTED that the replica answers without confirmation.
+ * SUBMITTED that the replica answers without confirmation. A write that changes nothing may go
+ * through READING, READY and DUE too (engine/unlogged_write.h).
  */
 #ifndef Q_NODE_ROUTER_REQUEST_REQUEST_STATE_H
 #define Q_NODE_ROUTER_REQUEST_REQUEST_STATE_H

@@ -17,6 +17,23 @@ bool request_is_write(const struct node_request *request)
     return op_writes(request->request.op);
 }
 
+bool write_may_skip_log(const struct router *router, const struct node_request *request)
+{
+    if (!request->may_skip_log || request->request.request_id.size > 0) {
+        return false;
+    }
+    const struct pipeline_place *place = &request->order;
+    return request_is_remote(request) ||
+           (place->is_queued && place->previous == NULL && place->next == NULL &&
+            node_has_version(router->ctx, CLUSTER_VERSION_7));
+}
+
+bool write_follows_doubt(const struct node_request *request)
+{
+    return request_is_remote(request) ? ((const struct remote_request *)request)->follows_doubt
+                                      : request->pipeline->has_had_doubt;
+}
+
 static size_t large_bytes(const struct router *router)
 {
     return router->large_request != NULL ? router->large_request->body_size : 0;

@@ -15,6 +15,8 @@
 
 /* Requests beyond options.parked_max that a node takes if they release a transaction's locks. */
 #define RELEASES_RESERVE 8
+/* A write with a larger reply is logged, because the limits on memory do not count held replies. */
+#define UNLOGGED_REPLY_MAX ((size_t)1024 * 1024)
 
 /* request/completion.c */
 /* Moves the request back to SUBMITTED, which leaves it unlisted. */
@@ -57,6 +59,11 @@ static inline bool is_long_poll(const struct node_request *request)
     return op_has(asked->op, COMMAND_POLLS) &&
            (asked->op != OP_CHANGES || asked->b == CHANGES_WAIT);
 }
+/* Whether this attempt of a write may go without a log entry if it changes nothing: its caller
+ * allows that, it has no request id, and it is alone in its lane. */
+bool write_may_skip_log(const struct router *router, const struct node_request *request);
+/* For such a write: whether one of its connection has ever ended with an unknown outcome. */
+bool write_follows_doubt(const struct node_request *request);
 /* Submits a request to one existing group, without the checks of router_submit. */
 void request_submit(struct router *router, struct node_request *request, group_id group);
 /* Routes the parked requests of one shard again. */

@@ -631,6 +631,16 @@ static void fail_write(struct router *router, struct node_request *request, int 
     node_check_read(router->ctx, err);
 }
 
+/* Call it for a write whose evaluation gives its reply. */
+static void note_conclusion(struct router *router, const struct evaluation *evaluation)
+{
+    script_note_keys(router, evaluation);
+    if (evaluation->host->is_out_of_memory) {
+        const struct script_context *asking = evaluation->host->context;
+        quota_note_reply(router, asking->keyspace, buf_bytes(&evaluation->reply));
+    }
+}
+
 struct payload *script_conclude_write(struct router *router,
                                       struct node_request *request,
                                       const struct evaluation *evaluation,
@@ -640,11 +650,7 @@ struct payload *script_conclude_write(struct router *router,
     const bool is_turned_away = err == Q_OK && evaluation->is_turned_away;
     struct payload *payload =
         err == Q_OK && !is_turned_away ? encode_entry(router->ctx, entry) : NULL;
-    script_note_keys(router, evaluation);
-    if (payload != NULL && evaluation->host->is_out_of_memory) {
-        const struct script_context *asking = evaluation->host->context;
-        quota_note_reply(router, asking->keyspace, buf_bytes(&evaluation->reply));
-    }
+    (payload != NULL ? note_conclusion : script_note_keys)(router, evaluation);
     if (request == NULL) {
         node_check_read(router->ctx, err);
     } else if (is_turned_away) {
@@ -658,7 +664,8 @@ struct payload *script_conclude_write(struct router *router,
 Q_NOINLINE struct payload *scripting_evaluate(struct router *router,
                                               struct replica *replica,
                                               struct node_request *request,
-                                              hlc_time *stamp)
+                                              hlc_time *stamp,
+                                              bool *out_is_reply)
 {
     const struct request *decoded = &request->request;
     if (!may_run(router, request, decoded)) {
@@ -684,7 +691,12 @@ Q_NOINLINE struct payload *scripting_evaluate(struct router *router,
     *stamp = *stamp > replica->raft.last_hlc ? *stamp : replica->raft.last_hlc + 1;
     err = evaluate_write(&evaluation, decoded, *stamp, &entry);
     note_evaluation(router, request, &evaluation);
-    if (err != Q_OK || !evaluation.usage.is_interrupted) {
+    if (err == Q_OK && evaluation.lacks_effect &&
+        buf_size(&evaluation.reply) <= UNLOGGED_REPLY_MAX && write_may_skip_log(router, request)) {
+        note_conclusion(router, &evaluation);
+        payload = payload_copy_of(buf_bytes(&evaluation.reply));
+        *out_is_reply = true;
+    } else if (err != Q_OK || !evaluation.usage.is_interrupted) {
         entry.flags |= recent_messages_entry_flags(replica);
         payload = script_conclude_write(router, request, &evaluation, &entry, err);
     } else if (!long_scripts_take_write(router,

@@ -23,11 +23,13 @@ void scripting_end_turn(struct router *router);
 bool scripting_submit(struct router *router, struct node_request *request);
 /* Evaluates a write with a script, and returns the entry to be proposed at once with *stamp, which
  * may be raised. The caller owns the entry. Returns NULL if the request was refused, will be tried
- * again, or continues as a long script. */
+ * again, or continues as a long script. If the write has no effect and may skip the log, returns
+ * its reply instead of an entry, and sets *out_is_reply. */
 struct payload *scripting_evaluate(struct router *router,
                                    struct replica *replica,
                                    struct node_request *request,
-                                   hlc_time *stamp);
+                                   hlc_time *stamp,
+                                   bool *out_is_reply);
 /* Does a trial run of a write on the state at the end of the log. Returns Q_OK; Q_ENOMEM: it needs
  * more memory than `limit`; Q_EAGAIN: that state is not ready, and the request will be tried
  * again. */

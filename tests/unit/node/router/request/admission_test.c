@@ -52,6 +52,27 @@ static bool transaction_is_answered(const struct request *command, const char *t
     return is_so;
 }
 
+TEST(below_the_reserve_a_conditional_write_is_refused_although_it_would_change_nothing)
+{
+    (void)open_watched(1);
+    const struct bytes args[] = {bytes_of_text("k"), bytes_of_text("v")};
+    const struct request set = {.op = OP_SET, .flags = REQUEST_NX, .args = args, .arg_count = 2};
+    EXPECT(is_answered(1, set, "OK"));
+    for (int is_full = 0; is_full <= 1; is_full++) {
+        disk.usage.free = is_full ? 99 : disk.usage.free;
+        world_run_for(&world, 50);
+        struct pipeline pipeline = {0};
+        struct answer answer = {.request = {.pipeline = &pipeline, .may_skip_log = true}};
+        answer_ask(&world, 1, &answer, set, 0);
+        answer_wait(&world, &answer);
+        EXPECT(is_full ? answer_starts(&answer, "NOSPACE") : answer.item.kind == REPLY_NIL);
+        EXPECT(world.places[1].node->ctx->counters.unlogged_writes_total == 1);
+        answer_deinit(&answer);
+        pipeline_deinit(&pipeline);
+    }
+    world_close(&world);
+}
+
 TEST(below_the_reserve_only_writes_that_add_data_are_refused_also_in_transactions)
 {
     (void)open_watched(1);

@@ -1,0 +1,407 @@
+/* Writes that change nothing get no log entry, and keep the guarantees of writes. */
+#include "base/os/heap.h"
+#include "db/script/evaluate.h"
+#include "harness/root_world.h"
+#include "node/router/cross_shard/pause.h"
+#include "unit/node/router/caller.h"
+
+#define T(text) bytes_of_text(text)
+
+static const char GET_K[] = "return redis.call('get', KEYS[1])";
+
+static struct world world;
+static node_id leader;
+static node_id follower;
+static struct caller client;
+
+static void connect_to(node_id id)
+{
+    if (client.world != NULL) {
+        caller_close(&client);
+    }
+    client = (struct caller){.world = &world, .node = id};
+}
+
+static void close_world(void)
+{
+    caller_close(&client);
+    client.world = NULL;
+    world_close(&world);
+}
+
+/* Starts a prepared world, in which `k` is "old". */
+static void start_world(void)
+{
+    world.options.replication = 3;
+    world.dials = true;
+    for (node_id id = 1; id <= world.count; id++) {
+        world_start(&world, id);
+    }
+    world_run_for(&world, 3000);
+    REQUIRE(node_says(&world, 1, "SET k old", "OK"));
+    world_run_for(&world, 100);
+    leader = world_leader(&world);
+    follower = node_beside(&world, leader, true);
+    connect_to(leader);
+}
+
+static void open_world(size_t node_count)
+{
+    world_prepare(&world, node_count);
+    start_world();
+}
+
+/* The client's next request is the last that it has at hand. */
+static struct caller *alone(void)
+{
+    client.answers[client.count].request.may_skip_log = true;
+    return &client;
+}
+
+static struct answer *ask(const char *text)
+{
+    return caller_send(alone(), text);
+}
+
+static struct answer *ask_script(const char *code)
+{
+    const struct script_sha sha = script_sha_of(T(code));
+    const struct bytes args[] = {
+        script_sha_bytes(&sha), T(code), T(""), T(""), T(""), T("1"), T("k")};
+    return caller_submit(alone(), (struct request){.op = OP_SCRIPT, .args = args, .arg_count = 7});
+}
+
+static raft_index last_index(void)
+{
+    return shard_at(&world, leader)->raft.log.last_index;
+}
+
+static uint64_t unlogged_count(void)
+{
+    return world.places[leader].node->ctx->counters.unlogged_writes_total;
+}
+
+/* Followers still answer the leader's heartbeats, but nothing more commits. */
+static void hold_disks(bool holds)
+{
+    for (node_id id = 1; id <= world.count; id++) {
+        world.places[id].disk_holds = holds;
+    }
+}
+
+static node_id elect_another(void)
+{
+    isolate(&world, leader, true);
+    for (int i = 0; i < 20000 && (world_leader(&world) == leader || world_leader(&world) == 0);
+         i++) {
+        world_step(&world);
+    }
+    REQUIRE(world_leader(&world) != leader && world_leader(&world) != NODE_NONE);
+    return world_leader(&world);
+}
+
+static enum world_verdict lose_replies(struct world *unused, const struct world_message *message)
+{
+    (void)unused;
+    return world_message_type(message) == PEER_FORWARD_REPLY ? WORLD_DROP : WORLD_PASS;
+}
+
+TEST(a_write_without_effect_needs_no_entry_and_no_disk_at_any_node)
+{
+    open_world(5);
+    const raft_index before = last_index();
+    hold_disks(true);
+    for (node_id id = 1; id <= 5; id++) {
+        connect_to(id);
+        EXPECT(answer_says(&world, ask("SET k new NX"), "nil"));
+        EXPECT(answer_says(&world, ask("RPOP jobs"), "nil"));
+        EXPECT(answer_says(&world, ask("BLPOP jobs 0.01"), "nil"));
+        EXPECT(answer_says(&world, ask_script(GET_K), "old"));
+        EXPECT(client.answers[0].request.version.hlc == 0);
+    }
+    EXPECT(last_index() == before && unlogged_count() >= 15);
+    close_world();
+}
+
+TEST(request_ids_equal_values_messages_and_callers_that_do_not_allow_it_are_logged)
+{
+    open_world(3);
+    REQUIRE(answer_says(&world, caller_send_with_id(&client, "DEL no", "1700000003000-a"), "0"));
+    const raft_index before = last_index();
+    EXPECT(answer_says(&world, caller_send_with_id(alone(), "DEL no", "1700000003000-b"), "0"));
+    EXPECT(answer_says(&world, caller_send(&client, "DEL no"), "0"));
+    EXPECT(answer_says(&world, ask("SET k old XX"), "OK"));
+    answer_wait(&world, ask_script("return redis.call('publish', 'channel', 'text')"));
+    EXPECT(last_index() == before + 4 && unlogged_count() == 0);
+    close_world();
+}
+
+TEST(before_cluster_version_7_every_write_is_logged)
+{
+    world_prepare(&world, 3);
+    world.options.version_max = CLUSTER_VERSION_6;
+    start_world();
+    const raft_index before = last_index();
+    for (node_id id = 1; id <= 3; id++) {
+        connect_to(id);
+        EXPECT(answer_says(&world, ask("DEL no"), "0"));
+        EXPECT(answer_says(&world, ask_script(GET_K), "old"));
+    }
+    EXPECT(last_index() == before + 6);
+    close_world();
+}
+
+TEST(a_leader_without_a_majority_does_not_answer_whatever_the_level_or_its_lease)
+{
+    world_prepare(&world, 3);
+    world.options.lease_ms = 2000;
+    world.options.request_timeout_ms = 20000;
+    start_world();
+    for (int i = 0; i < 3; i++) {
+        REQUIRE(node_says(&world, leader, "GET k", "old"));
+        world_run_for(&world, 20);
+    }
+    isolate(&world, leader, true);
+    const struct bytes key = T("later");
+    const struct answer *removal = caller_submit(
+        alone(),
+        (struct request){.op = OP_DEL, .level = LEVEL_LOCAL, .args = &key, .arg_count = 1});
+    const uint64_t lease_reads = world.places[leader].node->ctx->counters.lease_reads_total;
+    REQUIRE(node_says(&world, leader, "GET k", "old"));
+    REQUIRE(world.places[leader].node->ctx->counters.lease_reads_total == lease_reads + 1);
+    EXPECT(node_says(&world, elect_another(), "SET later 1", "OK") && removal->count == 0);
+    isolate(&world, leader, false);
+    EXPECT(answer_says(&world, removal, "1"));
+    close_world();
+}
+
+TEST(a_script_is_not_answered_from_an_entry_that_is_lost)
+{
+    world_prepare(&world, 3);
+    world.options.request_timeout_ms = 20000;
+    start_world();
+    struct answer write = {0};
+    isolate(&world, leader, true);
+    answer_set(&world, leader, &write, "k", "lost");
+    const struct answer *script = ask_script(GET_K);
+    (void)elect_another();
+    router_cancel(world.places[leader].node->router, &write.request);
+    isolate(&world, leader, false);
+    EXPECT(answer_says(&world, script, "old"));
+    answer_deinit(&write);
+    close_world();
+}
+
+TEST(a_script_waits_for_the_commit_of_what_it_saw_and_holds_up_no_read)
+{
+    open_world(3);
+    connect_to(follower);
+    struct answer write = {0};
+    hold_disks(true);
+    answer_set(&world, leader, &write, "k", "new");
+    const raft_index before = last_index();
+    const struct answer *script = ask_script(GET_K);
+    world_run_for(&world, 20);
+    EXPECT(node_says(&world, follower, "GET k", "old") && script->count == 0);
+    hold_disks(false);
+    EXPECT(answer_says(&world, script, "new") && last_index() == before);
+    answer_deinit(&write);
+    close_world();
+}
+
+TEST(a_write_sees_what_is_committed_and_not_yet_applied)
+{
+    for (int round = 0; round < 4; round++) {
+        const bool has_effect = round % 2 == 0;
+        open_world(3);
+        connect_to(round < 2 ? leader : follower);
+        struct answer write = {0};
+        world.places[leader].disk_holds = true;
+        answer_set(&world, leader, &write, has_effect ? "later" : "k", "new");
+        world_run_for(&world, 20);
+        const struct raft *raft = &shard_at(&world, leader)->raft;
+        REQUIRE(raft->commit_index > raft->applied_index);
+        const raft_index before = last_index();
+        const struct answer *answer = ask(has_effect ? "DEL later" : "SET k mine NX GET");
+        world_run_for(&world, 20);
+        world.places[leader].disk_holds = false;
+        const uint64_t began_ms = world.now_ms;
+        EXPECT(answer_says(&world, answer, has_effect ? "1" : "new"));
+        EXPECT(last_index() == before + has_effect && world.now_ms < began_ms + 20);
+        answer_deinit(&write);
+        close_world();
+    }
+}
+
+TEST(a_write_sees_the_earlier_writes_of_its_connection_and_not_the_later_ones)
+{
+    open_world(3);
+    for (node_id id = 1; id <= 3; id++) {
+        connect_to(id);
+        const struct answer *first = ask("GETDEL n");
+        const struct answer *set = ask("SET n 1");
+        const struct answer *read = ask("GET n");
+        const struct answer *second = ask("GETDEL n");
+        const struct answer *third = ask("GETDEL n");
+        EXPECT(answer_says(&world, first, "nil") && answer_says(&world, set, "OK"));
+        EXPECT(answer_says(&world, read, "1") && answer_says(&world, second, "1"));
+        EXPECT(answer_says(&world, third, "nil"));
+    }
+    EXPECT(unlogged_count() >= 3);
+    close_world();
+}
+
+TEST(a_write_in_doubt_does_not_take_effect_after_a_later_one_of_its_connection)
+{
+    for (int round = 0; round < 2; round++) {
+        open_world(3);
+        connect_to(round == 0 ? leader : follower);
+        hold_disks(true);
+        struct answer *set = &client.answers[client.count++];
+        const struct bytes args[] = {T("n"), T("1")};
+        set->request.pipeline = &client.pipeline;
+        answer_ask(&world, client.node, set,
+                   (struct request){.op = OP_SET, .args = args, .arg_count = 2}, 20);
+        REQUIRE(answer_says(&world, set, "OUTCOMEUNKNOWN"));
+        const struct answer *removal = ask("DEL n");
+        world_run_for(&world, 20);
+        hold_disks(false);
+        EXPECT(answer_says(&world, removal, "1"));
+        const raft_index before = last_index();
+        EXPECT(answer_says(&world, ask("DEL n"), "0") && last_index() == before);
+        close_world();
+    }
+}
+
+TEST(a_resent_removal_does_not_destroy_the_value_that_followed_it)
+{
+    for (int has_failover = 0; has_failover <= 1; has_failover++) {
+        open_world(3);
+        connect_to(follower);
+        const raft_index before = last_index();
+        world.judge = lose_replies;
+        const struct answer *removal = ask("DEL n");
+        world_run_for(&world, 10);
+        world.judge = NULL;
+        const struct answer *set = ask("SET n 1");
+        world_run_for(&world, 10);
+        EXPECT(unlogged_count() == 1 && last_index() == before && set->count == 0);
+        if (has_failover) {
+            world_crash(&world, leader, 0);
+        }
+        EXPECT(answer_says(&world, removal, "0") && answer_says(&world, set, "OK"));
+        EXPECT(node_says(&world, follower, "GET n", "1"));
+        close_world();
+    }
+}
+
+TEST(a_resent_write_gets_the_reply_of_its_logged_try)
+{
+    open_world(3);
+    connect_to(follower);
+    world.judge = lose_replies;
+    const struct answer *set = ask("SET n 1 NX");
+    world_run_for(&world, 20);
+    world.judge = NULL;
+    world_crash(&world, leader, 0);
+    EXPECT(answer_says(&world, set, "OK"));
+    close_world();
+}
+
+static struct world_message *kept;
+
+static enum world_verdict keep_one_write(struct world *unused, const struct world_message *message)
+{
+    (void)unused;
+    if (kept != NULL || world_message_type(message) != PEER_FORWARD_ORDERED) {
+        return WORLD_PASS;
+    }
+    kept = heap_alloc_raw(sizeof *kept + message->size);
+    memcpy(kept, message, sizeof *message + message->size);
+    return WORLD_DROP;
+}
+
+TEST(a_delayed_or_repeated_try_does_not_take_effect_after_the_answer)
+{
+    for (int is_copy = 0; is_copy <= 1; is_copy++) {
+        open_world(3);
+        connect_to(follower);
+        world.judge = keep_one_write;
+        const struct answer *removal = ask("DEL n");
+        world_run_for(&world, 5);
+        REQUIRE(kept != NULL);
+        if (is_copy) {
+            world_post(&world, kept, world.now_ms + 1);
+        }
+        EXPECT(answer_says(&world, removal, "0") && unlogged_count() == 1);
+        REQUIRE(node_says(&world, leader, "SET n 1", "OK"));
+        world_post(&world, kept, world.now_ms + 1);
+        world_run_for(&world, 50);
+        EXPECT(node_says(&world, leader, "GET n", "1"));
+        heap_free(kept);
+        kept = NULL;
+        close_world();
+    }
+}
+
+TEST(a_script_that_meets_an_overdue_key_is_logged)
+{
+    open_world(3);
+    REQUIRE(node_says(&world, leader, "SET k old PX 50", "OK"));
+    world.now_ms += 60;
+    EXPECT(answer_says(&world, ask_script(GET_K), "nil") && unlogged_count() == 0);
+    EXPECT(answer_says(&world, ask_script(GET_K), "nil") && unlogged_count() == 1);
+    close_world();
+}
+
+TEST(the_causal_token_covers_what_the_write_has_seen)
+{
+    open_world(3);
+    for (node_id id = 1; id <= 3; id++) {
+        REQUIRE(node_says(&world, leader, "SET k new", "OK"));
+        const hlc_time time = shard_at(&world, leader)->machine.meta.shard_time;
+        struct token token = {0};
+        connect_to(id);
+        client.pipeline.keeps_writes = true;
+        client.answers[0].request.token = &token;
+        EXPECT(answer_says(&world, ask("SET k mine NX"), "nil"));
+        EXPECT(token_raft_time(&token, GROUP_FIRST) == time);
+        EXPECT(token_raft_time(client.pipeline.raft_writes, GROUP_FIRST) == time);
+    }
+    EXPECT(unlogged_count() == 3);
+    close_world();
+}
+
+static void ignore_done(struct write_pause *pause)
+{
+    (void)pause;
+}
+
+TEST(a_lock_delays_a_write_without_effect)
+{
+    open_world(3);
+    struct node *node = world.places[follower].node;
+    struct write_pause pause = {.done = ignore_done};
+    node_pause_begin(node->router, &pause, node_keyspace(node->ctx, KEYSPACE_NONE)->id, 500);
+    world_run_for(&world, 100);
+    REQUIRE(pause.is_held);
+    const struct answer *removal = ask("DEL no");
+    world_run_for(&world, 200);
+    EXPECT(removal->count == 0);
+    EXPECT(answer_says(&world, removal, "0"));
+    close_world();
+}
+
+TEST(an_operation_that_always_has_an_effect_is_tested_again_once_it_has_had_none)
+{
+    open_world(3);
+    for (int i = 0; i < 40; i++) {
+        connect_to(leader);
+        REQUIRE(answer_says(&world, ask("SET n 1"), "OK") &&
+                answer_says(&world, ask("DEL n"), "1"));
+    }
+    const raft_index before = last_index();
+    EXPECT(answer_says(&world, ask("DEL n"), "0") && last_index() == before + 1);
+    EXPECT(answer_says(&world, ask("DEL n"), "0") && last_index() == before + 1);
+    close_world();
+}
