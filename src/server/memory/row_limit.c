@@ -187,12 +187,13 @@ static void sample_maxmemory(struct server *server)
         max = min_nonzero(max, atomic_load(&process->max[cell]));
     }
     const uint64_t shrinkable = row_limit_shrinkable(server);
-    const uint64_t cells = server->config.cell_count;
-    node_set_maxmemory(server->node, max / cells);
     if (max == 0) {
         limit->by_maxmemory = UINT64_MAX;
+        node_set_maxmemory(server->node, 0);
         return;
     }
+    const uint64_t cells = server->config.cell_count;
+    node_set_maxmemory(server->node, max / cells);
     const uint64_t fixed = minus_u64(allocator_process_usage().allocated_bytes, shrinkable);
     const uint64_t own = minus_u64(max - max / MAXMEMORY_PART, fixed) / cells;
     limit->by_maxmemory = max_u64(minus_u64(own, log_memory_stats(ctx).size), SHRUNK_SIZE_MIN);
