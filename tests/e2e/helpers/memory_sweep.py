@@ -44,7 +44,7 @@ setbit {a}bits 134217727 1; bitcount {a}bits; bitfield @to SET,u8,1%00000,1*1000
 bitfield_ro {a}bits GET u8 0; bitop OR @to @strings; bitop NOT @to {a}bits; bitpos {a}bits 1
 getbit {a}bits 7; pfadd {a}sketch @value*4; pfcount {a}sketch*500; pfmerge @to {a}sketch*500
 q.bitrestore @to 1%0000,x*3500; bitop ONE @to @strings; bitop DIFF @to {a}bits @strings
-digest {a}bits; digest @string; set {a}bits x IFDEQ 0000000000000000
+dump {a}bits; digest {a}bits; digest @string; set {a}bits x IFDEQ 0000000000000000
 publish news @value; spublish @to @value
 eval @loop 80 @strings PUBLISH @value; eval @loop 80 @strings SET @value; eval @repeat 0 @value
 evalsha @loop_sha 80 @strings GETEX EX 100000; eval_ro @keep 80 @strings; eval_ro @repeat 0 @value

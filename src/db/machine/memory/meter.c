@@ -155,15 +155,28 @@ static uint64_t next_claim(const struct meter *meter, uint64_t used)
     return max_u64(used, min_u64(2 * used, most));
 }
 
+/* Makes sure that the command may hold `used` bytes. Returns false if it must stop. */
+static bool reserve_for(struct machine *machine, uint64_t used)
+{
+    struct meter *meter = &machine->meter;
+    if (used > meter->check_above && !meter->is_exceeded) {
+        meter->is_exceeded = !reserve_memory(machine, next_claim(meter, used));
+    }
+    return !meter->is_exceeded;
+}
+
 Q_NOINLINE bool meter_check(struct machine *machine, uint64_t extra)
 {
     struct meter *meter = &machine->meter;
     const uint64_t used = meter_used(machine) + extra;
     meter->is_exceeded |= used > meter->limit && !reply_fits_unused(machine, used);
-    if (used > meter->check_above && !meter->is_exceeded) {
-        meter->is_exceeded = !reserve_memory(machine, next_claim(meter, used));
-    }
-    return !meter->is_exceeded;
+    return reserve_for(machine, used);
+}
+
+bool meter_expect(struct machine *machine, uint64_t extra)
+{
+    const uint64_t limit = machine->meter.limit;
+    return limit == 0 || reserve_for(machine, min_u64(meter_used(machine) + extra, limit));
 }
 
 void meter_describe(uint64_t limit, char out_text[METER_REFUSAL_SIZE])

@@ -112,6 +112,9 @@ uint64_t meter_written(const struct overlay *overlay);
 uint64_t meter_used(const struct machine *machine);
 /* For meter_fits (machine_private.h). */
 bool meter_check(struct machine *machine, uint64_t extra);
+/* Reserves for `extra` bytes that the command is about to allocate. They are not counted, so they
+ * change no result. Returns false if the command has to wait for them, or has stopped already. */
+bool meter_expect(struct machine *machine, uint64_t extra);
 /* The node's ledger; NULL if `node` is NULL or has none. */
 struct memory_ledger *meter_ledger(const struct command_memory *node);
 /* Calls ledger_reserve, or ledger_take if `claim` is 0. `node` may be NULL. */

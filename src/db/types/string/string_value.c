@@ -71,14 +71,19 @@ static struct bytes flat_bytes(struct string *string)
 
 int string_view(struct string *string, size_t offset, size_t size, struct bytes *out_part)
 {
+    const size_t wanted = min_u64(size, minus_u64(string->size, offset));
+    /* The meter does not count the view, nor the caller's copy until that is complete. */
+    if (wanted > REPLY_STEP && !meter_expect(string->machine, 2 * wanted)) {
+        *out_part = (struct bytes){0};
+        return Q_ENOMEM;
+    }
     if (string->chunks == NULL) {
         *out_part = bytes_part(flat_bytes(string), offset, size);
         return Q_OK;
     }
-    const size_t left = offset < string->size ? string->size - offset : 0;
     buf_clear(&string->bytes);
-    if (left > 0 && size > 0) {
-        chunks_read(string->chunks, offset, size < left ? size : left, &string->bytes);
+    if (wanted > 0) {
+        chunks_read(string->chunks, offset, wanted, &string->bytes);
     }
     *out_part = buf_bytes(&string->bytes);
     work_add(string->machine, 0, out_part->size);

@@ -289,6 +289,33 @@ static bool is_same_after_waits(const struct bench *origin, const char *text, in
     return is_same;
 }
 
+TEST(a_read_of_a_large_flat_or_chunked_string_waits_for_memory_before_it_copies_it)
+{
+    static const char *const LARGE_READS[] = {"GET flat", "GET bits", "GETRANGE bits 1 -2",
+                                              "DUMP bits"};
+    struct bench b;
+    bench_open(&b);
+    (void)line_run(&b, "SETBIT flat 8000000 1");
+    bench_use_trees(&b);
+    (void)line_run(&b, "SETBIT bits 8000000 1");
+    for (size_t i = 0; i < sizeof LARGE_READS / sizeof *LARGE_READS; i++) {
+        struct memory_ledger ledger;
+        ledger_open(&ledger, 1, LIMIT_LOW, (struct ledger_host){.sync = sync_nothing});
+        ledger.room = 100000;
+        struct command_memory memory = {.limit = LIMIT_HIGH, .ledger = &ledger};
+        struct line line;
+        uint64_t due_ms = 0;
+        REQUIRE(line_parse(&b, LARGE_READS[i], &line));
+        buf_deinit(&b.reply);
+        b.machine.meter.node = &memory;
+        b.machine.meter.claim = ledger_claim_of(CLAIM_READ, 1);
+        EXPECT(machine_read_at(&b.machine, &line.request, 0, &b.reply, &due_ms) == METER_WAITS);
+        EXPECT(b.reply.capacity < ledger.room && ledger.claims[0].bytes >= 2000000);
+        b.machine.meter.node = NULL;
+    }
+    bench_close(&b);
+}
+
 TEST(an_entry_that_waits_for_memory_leaves_no_trace_and_then_has_its_usual_result)
 {
     struct bench origin;
