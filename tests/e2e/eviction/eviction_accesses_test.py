@@ -57,6 +57,10 @@ ACCESSES = {
     "a local read": lambda client, key: wait_until(
         lambda: client.ok("GET", key, "LEVEL", "local"), 10, "the replica has the key"),
     "a write": lambda client, key: client.ok("SET", key, 2),
+    "a refused SET NX": lambda client, key: client.ok("SET", key, 2, "NX"),
+    "a refused SET NX in a transaction": lambda client, key: in_transaction(
+        client, ("SET", key, 2, "NX")),
+    "a PERSIST without effect": lambda client, key: client.ok("PERSIST", key),
     "TOUCH": lambda client, key: client.ok("TOUCH", key, *OTHERS),
     "MGET across shards": lambda client, key: client.ok("MGET", key, *OTHERS),
     "a script": lambda client, key: client.ok("EVAL", READ, 1, key),

@@ -4,12 +4,12 @@
 """A rolling upgrade from release 0.6.0 under load, with a cache, a Redis Cluster port and a running
 archiver."""
 import e2e_path  # noqa: F401
-from harness import Error, Resp, case, main, resp, settled, wait_until
+from harness import Error, Resp, case, equal, main, resp, settled, wait_until
 from helpers import released, released_0_6
 from helpers.archiver import Archiver, url_of
 from helpers.differential import lines
 from helpers.upgrade_cluster import (NODES, cluster, expect_directory_refused, expect_nothing_lost,
-                                     finalize, restorable_point, roll_back_and_upgrade_all,
+                                     finalize, metric, restorable_point, roll_back_and_upgrade_all,
                                      start_released_cluster, upgrade_archiver, upgrade_half,
                                      wait_for_shards)
 from helpers.upgrade_load import Cache, Load
@@ -79,6 +79,15 @@ def expect_gated(node, is_refused):
             wait_until(is_as_expected, 60, str(commands))
 
 
+def count_unlogged_no_ops():
+    """Sends requests that change nothing. Returns how many such requests the nodes have answered
+    without a log entry."""
+    for node in NODES:
+        settled(cluster.resp(node), "DEL", "{new}absent")
+        settled(cluster.resp(node), "EVAL", CALL, 1, "{new}absent", "GET", "{new}absent")
+    return sum(metric(node, "quorate_unlogged_writes_total") for node in NODES)
+
+
 @case("upgrading from 0.6.0, a rollback and finalizing lose nothing, in the cluster or its archive")
 def rolling_upgrade():
     start_released_cluster()
@@ -97,11 +106,13 @@ def rolling_upgrade():
         expect_eviction(cache, 1)
         roll_back_and_upgrade_all(load, VERSION, released_0_6)
         expect_gated(2, is_refused=True)
+        equal(count_unlogged_no_ops(), 0, "requests without an entry before finalizing")
         before = restorable_point(archiver, load)
 
         upgrade_archiver(archiver)
         finalize(load)
         expect_gated(2, is_refused=False)
+        wait_until(count_unlogged_no_ops, 30, "requests that change nothing go unlogged")
         expect_eviction(cache, 3)
         after = restorable_point(archiver, load)
     expect_nothing_lost(load, released_0_6, archiver, before, after)
