@@ -57,6 +57,7 @@ struct options {
     bool no_cas;              /* For servers without SET IFEQ. */
     /* Only GET and SET, which a leaderless keyspace makes linearizable at `quorum`. */
     bool only_get_set;
+    bool locks; /* Only registers, which are mostly taken by SET NX and deleted. */
 };
 
 struct slot {
@@ -139,6 +140,7 @@ static void add_word(struct buf *out, const char *word)
 /* The request of `kind`; `expected` only for CAS. */
 static void build_request(struct buf *out,
                           enum history_kind kind,
+                          bool is_script,
                           const char *key,
                           const char *argument,
                           const char *expected)
@@ -153,8 +155,15 @@ static void build_request(struct buf *out,
                                [HISTORY_APPEND] = {{"APPEND", "K", "A"}, 3},
                                [HISTORY_PUSH] = {{"RPUSH", "K", "A"}, 3},
                                [HISTORY_RANGE] = {{"LRANGE", "K", "0", "-1"}, 4},
-                               [HISTORY_INCR] = {{"INCRBY", "K", "A"}, 3}};
-    buf_append_format(out, "*%u\r\n", shapes[kind].count);
+                               [HISTORY_INCR] = {{"INCRBY", "K", "A"}, 3},
+                               [HISTORY_ADD] = {{"SET", "K", "A", "NX"}, 4}};
+    buf_append_format(out, "*%u\r\n", shapes[kind].count + (is_script ? 4 : 0));
+    if (is_script) {
+        add_word(out, "EVAL");
+        add_word(out, "return redis.call(unpack(ARGV))");
+        add_word(out, "1");
+        add_word(out, key);
+    }
     for (unsigned i = 0; i < shapes[kind].count; i++) {
         const char *word = shapes[kind].words[i];
         if (strcmp(word, "K") == 0) {
@@ -178,6 +187,9 @@ static enum history_kind pick_kind(struct load *load, const struct slot *slot)
     const uint64_t dice = prng_below(&load->prng, 100);
     if (load->options.only_get_set) {
         return dice < 35 ? HISTORY_WRITE : HISTORY_READ;
+    }
+    if (load->options.locks) {
+        return dice < 45 ? HISTORY_ADD : dice < 70 ? HISTORY_DELETE : HISTORY_READ;
     }
     switch (slot->family) {
     case REGISTER:
@@ -288,6 +300,7 @@ static bool judge_reply(struct load *load, struct client *client, const struct r
     case HISTORY_READ: fits = nil || reply->type == '$'; break;
     case HISTORY_WRITE: fits = okay; break;
     case HISTORY_CAS:
+    case HISTORY_ADD:
         fits = okay || nil;
         result = okay ? one : zero;
         break;
@@ -296,7 +309,6 @@ static bool judge_reply(struct load *load, struct client *client, const struct r
     case HISTORY_APPEND:
     case HISTORY_PUSH:
     case HISTORY_INCR: fits = reply->type == ':'; break;
-    case HISTORY_ADD:
     case HISTORY_EXPIRY: break; /* This load has none. */
     }
     if (!fits) {
@@ -393,7 +405,8 @@ static void issue(struct load *load, struct client *client, uint64_t now)
     char key[64];
     key_of(load, client->slot, generation, key, sizeof key);
     struct buf request = {0};
-    build_request(&request, client->kind, key, client->argument, client->slot->value);
+    const bool is_script = load->options.locks && prng_chance(&load->prng, 1, 3);
+    build_request(&request, client->kind, is_script, key, client->argument, client->slot->value);
     const bool takes = is_update(client->kind) && client->kind != HISTORY_DELETE;
     const struct history_call call = {
         .client = client->id,
@@ -646,6 +659,7 @@ static bool parse_options(struct options *options, int argc, char **argv)
                                           {"gaps", required_argument, NULL, 'g'},
                                           {"no-cas", no_argument, NULL, 'n'},
                                           {"only-get-set", no_argument, NULL, 'o'},
+                                          {"locks", no_argument, NULL, 'l'},
                                           {NULL, 0, NULL, 0}};
     const struct {
         int name;
@@ -677,6 +691,8 @@ static bool parse_options(struct options *options, int argc, char **argv)
             options->no_cas = true;
         } else if (name == 'o') {
             options->only_get_set = true;
+        } else if (name == 'l') {
+            options->locks = true;
         }
     }
     return fine && optind == argc && options->port_count > 0 && options->clients > 0 &&
@@ -688,7 +704,8 @@ static void load_init(struct load *load)
     load->history = history_new();
     prng_init(&load->prng, load->options.seed);
     const unsigned others = (unsigned)load->options.keys / 4;
-    load->slot_count = load->options.keys + (load->options.only_get_set ? 0 : (size_t)others * 3);
+    const bool has_only_registers = load->options.only_get_set || load->options.locks;
+    load->slot_count = load->options.keys + (has_only_registers ? 0 : (size_t)others * 3);
     load->slots = heap_alloc(load->slot_count * sizeof *load->slots);
     for (size_t i = 0; i < load->slot_count; i++) {
         const size_t past = i < load->options.keys ? 0 : i - load->options.keys;
