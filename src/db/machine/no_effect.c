@@ -1,5 +1,6 @@
 #include "db/machine/no_effect.h"
 
+#include "base/check.h"
 #include "db/command.h"
 #include "db/machine/machine_private.h"
 #include "db/pubsub/logged_messages.h"
@@ -8,6 +9,7 @@
 /* The steps (slice.h) that the test of a request's write commands may take: some 60 rows. A
  * request that changes something spends no more than this twice. */
 #define TEST_STEPS 4096
+#define CONDITIONS (REQUEST_NX | REQUEST_XX | REQUEST_IFEQ | REQUEST_IF_VERSION)
 
 static const struct slice_plan TEST_PLAN = {.fixed_steps = TEST_STEPS};
 
@@ -25,22 +27,38 @@ static bool has_condition_in_words(const struct request *command)
 bool request_may_lack_effect(const struct request *write)
 {
     const enum op op = write->op;
-    const uint32_t conditions = REQUEST_NX | REQUEST_XX | REQUEST_IFEQ | REQUEST_IF_VERSION;
-    const bool is_of_kind = (write->flags & conditions) != 0 ||
+    const bool is_of_kind = (write->flags & CONDITIONS) != 0 ||
                             op_has(op, COMMAND_FREES | COMMAND_ALLOWS_OOM) ||
                             (op >= OP_FIRST_COMMAND && has_condition_in_words(write));
     return op == OP_EXEC ||
            (is_of_kind && key_spec_has_keys(&op_infos[op].keys) && transaction_takes(op));
 }
 
-/* Whether the command takes something from its first key whenever that exists. One lookup then
- * tells that it has an effect. */
+/* Whether the command takes something from its first key whenever that exists. */
 static bool takes_from_first_key(enum op op)
 {
     return op == OP_LPOP || op == OP_RPOP || op == OP_SPOP || op == OP_DEL || op == OP_GETDEL ||
            op == command_rows[CMD_ZPOPMIN].op || op == command_rows[CMD_ZPOPMAX].op ||
            op == command_rows[CMD_LMOVE].op || op == command_rows[CMD_RPOPLPUSH].op ||
            (op_has(op, COMMAND_BLOCKING) && op_infos[op].keys.first == 1);
+}
+
+/* Whether one lookup shows that the command has an effect, or meets an overdue key. Also true if
+ * the lookup fails. */
+static bool shows_effect(struct machine *machine, const struct request *command)
+{
+    const uint32_t condition = command->op == OP_SET ? command->flags & CONDITIONS : 0;
+    const bool if_absent = condition == REQUEST_NX;
+    if (!if_absent && condition != REQUEST_XX && !takes_from_first_key(command->op)) {
+        return false;
+    }
+    struct value value;
+    if (value_read_stored(machine, command->args[0], &value) != Q_OK) {
+        return true;
+    }
+    const bool has_effect = value.exists != if_absent;
+    value_release(machine, &value);
+    return has_effect;
 }
 
 /* Runs the request, and leaves its writes in the overlay. */
@@ -54,24 +72,27 @@ static bool runs_without_effect(struct machine *machine,
            !machine->meter.is_exceeded;
 }
 
-struct test {
-    struct machine *machine;
-    struct buf *reply;
-};
-
-static bool command_lacks_effect(void *context, const struct request *command)
+/* Whether no write command of the transaction has an effect. They run up to the first that has one:
+ * until then each finds the state that it would find in the transaction. */
+static bool commands_lack_effect(struct machine *machine,
+                                 const struct request *exec,
+                                 struct buf *reply)
 {
-    const struct test *test = context;
-    hlc_time version = 0;
-    if (!op_writes(command->op)) {
-        return true;
+    for (size_t i = 0; i < transaction_command_count(exec); i++) {
+        const struct bytes encoded = transaction_command(exec, i);
+        if (!op_writes(request_peek_op(encoded))) {
+            continue;
+        }
+        struct request command;
+        const int err = request_decode_inner(encoded, &command, machine->args + exec->arg_count,
+                                             REQUEST_ARGS_MAX - exec->arg_count);
+        Q_CHECK(err == Q_OK); /* The request is well formed. */
+        if (!request_may_lack_effect(&command) || shows_effect(machine, &command) ||
+            !runs_without_effect(machine, &command, reply)) {
+            return false;
+        }
     }
-    if (!request_may_lack_effect(command) ||
-        (takes_from_first_key(command->op) &&
-         (key_read_version(test->machine, command->args[0], &version) != Q_OK || version != 0))) {
-        return false;
-    }
-    return runs_without_effect(test->machine, command, test->reply);
+    return true;
 }
 
 /* Whether a watched key has changed, so that none of the transaction's commands would run. */
@@ -83,19 +104,15 @@ static bool fails_its_watch(struct machine *machine, const struct request *exec,
            buf_bytes(reply).data[0] == REPLY_NIL;
 }
 
-/* The cheap test. It runs only the write commands, up to the first that has an effect: until then
- * each of them finds the state that it would find in its transaction. */
+/* The cheap test, which runs none of a transaction's reads. */
 static bool writes_lack_effect(struct machine *machine,
                                const struct request *write,
                                struct buf *reply)
 {
-    const size_t used = write->op == OP_EXEC ? write->arg_count : 0;
-    struct test test = {machine, reply};
     slice_begin(&machine->slice, &TEST_PLAN);
-    const bool lacks_effect =
-        (write->op == OP_EXEC && fails_its_watch(machine, write, reply)) ||
-        request_all_commands(write, machine->args + used, REQUEST_ARGS_MAX - used,
-                             command_lacks_effect, &test);
+    const bool lacks_effect = write->op == OP_EXEC ? fails_its_watch(machine, write, reply) ||
+                                                         commands_lack_effect(machine, write, reply)
+                                                   : runs_without_effect(machine, write, reply);
     return !slice_end(&machine->slice) && lacks_effect;
 }
 
@@ -106,7 +123,7 @@ bool machine_finds_no_effect(struct machine *machine,
                              struct buf *reply)
 {
     if (machine->overlay.operation_count > 0 || machine->meter.long_entry != NULL ||
-        !machine_admits(machine, write, reply)) {
+        shows_effect(machine, write) || !machine_admits(machine, write, reply)) {
         return false;
     }
     const struct shard_meta meta = machine->meta;

@@ -9,11 +9,11 @@
  * write, a pop, a removal or a change of expiry. Looks at no data. */
 bool request_may_lack_effect(const struct request *write);
 
-/* Tests a write without a script on the machine's state, as an entry with the timestamp `stamp`.
- * Returns true, and its reply in the empty buffer `reply`, if it would write no row, publish no
- * message and meet no overdue key. Its reads then count as accesses. Returns false otherwise, and
- * also if the test takes more than `plan` allows, or cannot be made now. The state stays as it is.
- * The arguments of a transaction must be the machine's `args`. */
+/* Tests a write of that kind, without a script, on the machine's state, as an entry with the
+ * timestamp `stamp`. Returns true, and its reply in the empty buffer `reply`, if it would write no
+ * row, publish no message and meet no overdue key. Its reads then count as accesses. Returns false
+ * otherwise, and also if the test takes more than `plan` allows, or cannot be made now. The state
+ * stays as it is. The arguments of a transaction must be the machine's `args`. */
 bool machine_finds_no_effect(struct machine *machine,
                              const struct request *write,
                              hlc_time stamp,

@@ -27,15 +27,9 @@ static bool lacks_effect(struct router *router,
     struct machine *machine = &replica->machine;
     struct request write = request->request;
     if (write.op == OP_EXEC) {
-        const int err = request_decode(payload_bytes(request->payload), &write, machine->args);
-        Q_CHECK(err == Q_OK);
+        write.args = memcpy(machine->args, write.args, write.arg_count * sizeof *write.args);
     }
     const hlc_time stamp = max_u64(shard_clock_stamp(replica), replica->raft.last_hlc + 1);
-    const bool borrows = machine->overlay.operations == NULL && machine->value.capacity == 0 &&
-                         machine->meter.long_entry == NULL;
-    if (borrows) {
-        machine_borrow(machine, &ctx->machine_scratch);
-    }
     router->timing.began_ms = ctx->now_ms;
     router->timing.work_before = machine_work(machine);
     async_read_begin_read(router, request);
@@ -43,9 +37,6 @@ static bool lacks_effect(struct router *router,
         machine_finds_no_effect(machine, &write, stamp, &ctx->shared.first_slice, reply);
     const bool has_missed = async_read_end_test(router);
     timing_end_command(router, machine, request, buf_size(reply));
-    if (borrows) {
-        machine_give_back(machine, &ctx->machine_scratch);
-    }
     return is_found && !has_missed && buf_size(reply) <= UNLOGGED_REPLY_MAX;
 }
 
