@@ -1,6 +1,7 @@
 /* Connects the node to its peers: outgoing messages go to the peer's link, and incoming frames go
  * to the node. Between the cells of one process, the in-memory exchange (threads/exchange.h)
  * replaces the links. */
+#include "base/array.h"
 #include "base/check.h"
 #include "base/err.h"
 #include "base/os/heap.h"
@@ -74,17 +75,8 @@ static void receive_local(void *context, const struct frame *frame)
 
 static struct server_link *find_link(const struct server *server, node_id id)
 {
-    size_t low = 0;
-    size_t high = server->link_count;
-    while (low < high) {
-        const size_t middle = (low + high) / 2;
-        if (server->links[middle].id < id) {
-            low = middle + 1;
-        } else {
-            high = middle;
-        }
-    }
-    return low < server->link_count && server->links[low].id == id ? &server->links[low] : NULL;
+    const size_t at = LOWER_BOUND(i, server->link_count, server->links[i].id < id);
+    return at < server->link_count && server->links[at].id == id ? &server->links[at] : NULL;
 }
 
 static struct peer_link *link_to_sender(void *context, const struct frame *frame)

@@ -7,7 +7,7 @@
 #include "base/check.h"
 #include "base/err.h"
 #include "base/hash.h"
-#include "base/os/heap.h"
+#include "base/os/heap_array.h"
 #include "store/engine.h"
 
 /* A key with its value, shared by all copies of a node. */
@@ -328,12 +328,7 @@ static int memory_write(struct engine *engine,
         }
     }
     memory->now = root;
-    if (memory->journal_count == memory->journal_capacity) {
-        memory->journal_capacity =
-            memory->journal_capacity == 0 ? 64 : memory->journal_capacity * 2;
-        memory->journal =
-            heap_realloc(memory->journal, memory->journal_capacity * sizeof(struct tree *));
-    }
+    ARRAY_RESERVE(memory->journal, memory->journal_count, memory->journal_capacity, 64);
     memory->journal[memory->journal_count++] = tree_ref(root);
     return Q_OK;
 }
@@ -374,12 +369,7 @@ static void memory_snapshot_free(struct engine *engine, struct engine_snapshot *
 
 static void iterator_push(struct engine_iterator *iterator, const struct tree *tree)
 {
-    if (iterator->pending_count == iterator->pending_capacity) {
-        iterator->pending_capacity =
-            iterator->pending_capacity == 0 ? 16 : iterator->pending_capacity * 2;
-        iterator->pending =
-            heap_realloc(iterator->pending, iterator->pending_capacity * sizeof(struct tree *));
-    }
+    ARRAY_RESERVE(iterator->pending, iterator->pending_count, iterator->pending_capacity, 16);
     iterator->pending[iterator->pending_count++] = tree;
     __builtin_prefetch(tree->pair);
     __builtin_prefetch(tree->right);

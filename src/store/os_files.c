@@ -1,7 +1,7 @@
 /* Implements struct files (store/file.h) on the real file system. */
 #include "base/check.h"
 #include "base/err.h"
-#include "base/os/heap.h"
+#include "base/os/heap_array.h"
 #include "store/file.h"
 
 #include <dirent.h>
@@ -199,10 +199,7 @@ static int os_sync_directory(void *context, const char *path)
 
 static void names_add(struct names *names, const char *name)
 {
-    if (names->count == names->capacity) {
-        names->capacity = names->capacity == 0 ? 16 : names->capacity * 2;
-        names->items = heap_realloc(names->items, names->capacity * sizeof *names->items);
-    }
+    ARRAY_RESERVE(names->items, names->count, names->capacity, 16);
     const size_t size = strlen(name) + 1;
     char *copy = heap_alloc_raw(size);
     memcpy(copy, name, size);

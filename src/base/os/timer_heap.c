@@ -1,7 +1,7 @@
 #include "base/os/timer_heap.h"
 
 #include "base/check.h"
-#include "base/os/heap.h"
+#include "base/os/heap_array.h"
 
 #define CAPACITY_FIRST 4
 
@@ -46,10 +46,7 @@ static void sift_timer(struct timer_heap *heap, size_t place, struct timer *time
 /* Returns a free place at the end. */
 static size_t add_place(struct timer_heap *heap)
 {
-    if (heap->count == heap->capacity) {
-        heap->capacity = heap->capacity > 0 ? 2 * heap->capacity : CAPACITY_FIRST;
-        heap->timers = heap_realloc(heap->timers, heap->capacity * sizeof(struct timer *));
-    }
+    ARRAY_RESERVE(heap->timers, heap->count, heap->capacity, CAPACITY_FIRST);
     return ++heap->count;
 }
 

@@ -1,7 +1,7 @@
 #include "cli/connect/resp_batch.h"
 
 #include "base/check.h"
-#include "base/os/heap.h"
+#include "base/os/heap_array.h"
 
 #include <string.h>
 
@@ -14,10 +14,7 @@ void resp_batch_deinit(struct resp_batch *batch)
 
 static void end_command(struct resp_batch *batch)
 {
-    if (batch->count == batch->room) {
-        batch->room = batch->room == 0 ? 16 : batch->room * 2;
-        batch->ends = heap_realloc(batch->ends, batch->room * sizeof *batch->ends);
-    }
+    ARRAY_RESERVE(batch->ends, batch->count, batch->room, 16);
     batch->ends[batch->count++] = buf_size(&batch->bytes);
 }
 

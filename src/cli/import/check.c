@@ -2,7 +2,7 @@
 
 #include "base/err.h"
 #include "base/os/clock.h"
-#include "base/os/heap.h"
+#include "base/os/heap_array.h"
 #include "cli/connect/resp_batch.h"
 #include "cli/import/redis/stream_reader.h"
 
@@ -43,11 +43,7 @@ struct import_asked {
  * answer from offset `at` on. */
 static void add_question(struct import_check *check, size_t at, uint64_t expires_ms)
 {
-    if (check->question_count == check->question_room) {
-        check->question_room = check->question_room > 0 ? 2 * check->question_room : 256;
-        check->questions =
-            heap_realloc(check->questions, check->question_room * sizeof *check->questions);
-    }
+    ARRAY_RESERVE(check->questions, check->question_count, check->question_room, 256);
     check->questions[check->question_count++] =
         (struct import_question){.key = check->key_count - 1,
                                  .answer_at = at,
@@ -72,10 +68,7 @@ static void ask_number(struct import_check *check, const char *command, uint64_t
 
 static void begin_key(struct import_check *check, struct bytes name, uint64_t expires_ms)
 {
-    if (check->key_count == check->key_room) {
-        check->key_room = check->key_room > 0 ? 2 * check->key_room : 256;
-        check->keys = heap_realloc(check->keys, check->key_room * sizeof *check->keys);
-    }
+    ARRAY_RESERVE(check->keys, check->key_count, check->key_room, 256);
     check->keys[check->key_count++] =
         (struct import_asked){.name_at = buf_size(&check->names), .name_size = name.size};
     buf_append(&check->names, name);

@@ -1,5 +1,6 @@
 #include "cli/top/report.h"
 
+#include "base/array.h"
 #include "cli/connect/cluster_client.h"
 #include "cli/text/size_text.h"
 #include "cli/text/terminal.h"
@@ -123,16 +124,9 @@ static void add_row(const struct section *section, json_t *rows, json_t *row)
             break;
         }
     }
-    size_t from = 0;
-    for (size_t end = json_array_size(rows); from < end;) {
-        const size_t middle = from + (end - from) / 2;
-        if (goes_before(section, row, json_array_get(rows, middle))) {
-            end = middle;
-        } else {
-            from = middle + 1;
-        }
-    }
-    (void)json_array_insert(rows, from, row);
+    const size_t at =
+        LOWER_BOUND(i, json_array_size(rows), !goes_before(section, row, json_array_get(rows, i)));
+    (void)json_array_insert(rows, at, row);
 }
 
 json_t *top_report_new(enum top_view view)

@@ -1,6 +1,6 @@
 #include "cli/top/sample.h"
 
-#include "base/os/heap.h"
+#include "base/os/heap_array.h"
 #include "cli/connect/metrics_page.h"
 
 #include <math.h>
@@ -79,17 +79,7 @@ double top_times_part(const struct top_times *times, double part)
 /* Returns the index of the shard in the sorted array, or the index at which to insert it. */
 static size_t place_of(const struct top_sample *sample, uint32_t id)
 {
-    size_t low = 0;
-    size_t high = sample->shard_count;
-    while (low < high) {
-        const size_t middle = low + (high - low) / 2;
-        if (sample->shards[middle].id < id) {
-            low = middle + 1;
-        } else {
-            high = middle;
-        }
-    }
-    return low;
+    return LOWER_BOUND(i, sample->shard_count, sample->shards[i].id < id);
 }
 
 const struct top_shard_sample *top_sample_shard(const struct top_sample *sample, uint32_t id)
@@ -105,14 +95,8 @@ static struct top_shard_sample *shard_at(struct top_sample *sample, uint32_t id)
     if (place < sample->shard_count && sample->shards[place].id == id) {
         return &sample->shards[place];
     }
-    if (sample->shard_count == sample->shard_room) {
-        sample->shard_room = sample->shard_room > 0 ? 2 * sample->shard_room : 64;
-        sample->shards = heap_realloc(sample->shards, sample->shard_room * sizeof *sample->shards);
-    }
-    memmove(sample->shards + place + 1, sample->shards + place,
-            (sample->shard_count - place) * sizeof *sample->shards);
-    sample->shard_count++;
-    sample->shards[place] = (struct top_shard_sample){.id = id};
+    ARRAY_RESERVE(sample->shards, sample->shard_count, sample->shard_room, 64);
+    ARRAY_INSERT(sample->shards, sample->shard_count, place, (struct top_shard_sample){.id = id});
     return &sample->shards[place];
 }
 

@@ -1,5 +1,6 @@
 #include "core/cluster/map.h"
 
+#include "base/array.h"
 #include "base/check.h"
 #include "base/err.h"
 #include "core/cluster/processes.h"
@@ -25,17 +26,8 @@ void cluster_map_copy(struct cluster_map *to, const struct cluster_map *from)
 
 const struct cluster_node *cluster_map_node(const struct cluster_map *map, node_id id)
 {
-    size_t low = 0;
-    size_t high = map->node_count;
-    while (low < high) {
-        const size_t middle = low + (high - low) / 2;
-        if (map->nodes[middle].id < id) {
-            low = middle + 1;
-        } else {
-            high = middle;
-        }
-    }
-    return low < map->node_count && map->nodes[low].id == id ? &map->nodes[low] : NULL;
+    const size_t at = LOWER_BOUND(i, map->node_count, map->nodes[i].id < id);
+    return at < map->node_count && map->nodes[at].id == id ? &map->nodes[at] : NULL;
 }
 
 const struct cluster_node *cluster_map_node_by_nonce(const struct cluster_map *map, uint64_t nonce)
@@ -107,17 +99,8 @@ const struct cluster_shard *cluster_map_shard(const struct cluster_map *map, gro
     if (group == CLUSTER_GROUP_ROOT) {
         return map->version == 0 ? NULL : &map->root;
     }
-    size_t low = 0;
-    size_t high = map->shard_count;
-    while (low < high) {
-        const size_t middle = low + (high - low) / 2;
-        if (map->shards[middle].group < group) {
-            low = middle + 1;
-        } else {
-            high = middle;
-        }
-    }
-    return low < map->shard_count && map->shards[low].group == group ? &map->shards[low] : NULL;
+    const size_t at = LOWER_BOUND(i, map->shard_count, map->shards[i].group < group);
+    return at < map->shard_count && map->shards[at].group == group ? &map->shards[at] : NULL;
 }
 
 const struct cluster_listener *cluster_node_listener(const struct cluster_node *node,

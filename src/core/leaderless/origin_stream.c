@@ -1,5 +1,6 @@
 #include "core/leaderless/origin_stream.h"
 
+#include "base/array.h"
 #include "base/check.h"
 
 size_t origin_stream_room(const struct origin_stream *stream)
@@ -57,17 +58,7 @@ void origin_stream_trim(struct origin_stream *stream, hlc_time upto)
 /* Counts the operations at or before `time`. */
 static size_t count_upto(const struct origin_stream *stream, hlc_time time)
 {
-    size_t low = 0;
-    size_t high = stream->count;
-    while (low < high) {
-        const size_t middle = low + (high - low) / 2;
-        if (origin_stream_at(stream, middle)->hlc <= time) {
-            low = middle + 1;
-        } else {
-            high = middle;
-        }
-    }
-    return low;
+    return LOWER_BOUND(i, stream->count, origin_stream_at(stream, i)->hlc <= time);
 }
 
 enum origin_lookup origin_stream_after(const struct origin_stream *stream,

@@ -1,5 +1,6 @@
 #include "db/archive/log_page.h"
 
+#include "base/array.h"
 #include "base/check.h"
 #include "base/err.h"
 
@@ -68,22 +69,13 @@ bool log_positions_find(const struct log_positions *positions,
                         group_id group,
                         struct archive_position *out_position)
 {
-    size_t low = 0;
-    size_t high = positions->count;
-    while (low < high) {
-        const size_t middle = low + (high - low) / 2;
-        const struct archive_position position = log_positions_at(positions, middle);
-        if (position.group == group) {
-            *out_position = position;
-            return true;
-        }
-        if (position.group < group) {
-            low = middle + 1;
-        } else {
-            high = middle;
-        }
+    const size_t at =
+        LOWER_BOUND(i, positions->count, log_positions_at(positions, i).group < group);
+    if (at == positions->count || log_positions_at(positions, at).group != group) {
+        return false;
     }
-    return false;
+    *out_position = log_positions_at(positions, at);
+    return true;
 }
 
 void log_report_write(struct buf *out, const struct log_report *report)

@@ -3,7 +3,7 @@
 #include "base/check.h"
 #include "base/err.h"
 #include "base/hash.h"
-#include "base/os/heap.h"
+#include "base/os/heap_array.h"
 #include "core/cluster/slot.h"
 #include "db/collection/page.h"
 #include "db/collection/rows.h"
@@ -159,11 +159,9 @@ struct workspace_shard *workspace_shard_of(struct workspace *workspace, group_id
             return workspace->shards[i];
         }
     }
-    workspace->shards = (struct workspace_shard **)heap_realloc(
-        (void *)workspace->shards, (workspace->shard_count + 1) * sizeof *workspace->shards);
     struct workspace_shard *shard = heap_alloc(sizeof *shard);
     shard->group = group;
-    workspace->shards[workspace->shard_count++] = shard;
+    ARRAY_APPEND(workspace->shards, workspace->shard_count, shard);
     return shard;
 }
 
@@ -178,8 +176,7 @@ struct workspace_key *workspace_key_of(struct workspace *workspace, struct bytes
     }
     if (workspace->key_count == workspace->key_capacity) {
         workspace->key_capacity = 4 * workspace->key_capacity + 8;
-        workspace->keys = (struct workspace_key **)heap_realloc(
-            (void *)workspace->keys, workspace->key_capacity * sizeof *workspace->keys);
+        ARRAY_RESIZE(workspace->keys, workspace->key_capacity);
     }
     struct workspace_shard *shard =
         workspace_shard_of(workspace, workspace->locate(workspace->context, name));

@@ -4,6 +4,7 @@
  * For a collection that stays in its shard, only the changed pages are sent. For one that is new,
  * or was renamed into another shard, all pages are sent, unless it is large (workspace_transfer.c).
  */
+#include "base/array.h"
 #include "base/err.h"
 #include "base/os/heap.h"
 #include "core/cluster/slot.h"
@@ -108,17 +109,9 @@ static void append_page(void *pages, uint64_t number, struct bytes page)
 
 static void gather_written_pages(struct collector *collector, uint64_t id)
 {
-    size_t low = 0;
-    for (size_t high = collector->write_count; low < high;) {
-        const size_t middle = low + (high - low) / 2;
-        if (collector->writes[middle].id < id) {
-            low = middle + 1;
-        } else {
-            high = middle;
-        }
-    }
-    for (; low < collector->write_count && collector->writes[low].id == id; low++) {
-        const struct page_write *write = &collector->writes[low];
+    size_t at = LOWER_BOUND(i, collector->write_count, collector->writes[i].id < id);
+    for (; at < collector->write_count && collector->writes[at].id == id; at++) {
+        const struct page_write *write = &collector->writes[at];
         if (write->number != 0) {
             append_page(&collector->pages, write->number, write->bytes);
         } else {

@@ -1,7 +1,7 @@
 #include "db/eviction/heat_table.h"
 
 #include "base/check.h"
-#include "base/os/heap.h"
+#include "base/os/heap_array.h"
 
 #define SEGMENT_SIZE (HEAT_SEGMENT_BUCKETS * sizeof(struct heat_bucket))
 /* The mean number of keys in a bucket below which the table shrinks. */
@@ -11,11 +11,7 @@ _Static_assert(sizeof(struct heat_bucket) == 64, "a bucket is one cache line");
 
 static void add_segment(struct heat_table *table)
 {
-    if (table->segment_count == table->segment_capacity) {
-        table->segment_capacity = max_u64(1, 2 * table->segment_capacity);
-        table->segments =
-            heap_realloc(table->segments, table->segment_capacity * sizeof *table->segments);
-    }
+    ARRAY_RESERVE(table->segments, table->segment_count, table->segment_capacity, 1);
     table->segments[table->segment_count++] = heap_alloc_raw(SEGMENT_SIZE);
 }
 
@@ -136,8 +132,7 @@ bool heat_table_shrink(struct heat_table *table, struct heat_clock clock)
     heap_free(table->segments[--table->segment_count]);
     if (table->segment_count <= table->segment_capacity / 4) {
         table->segment_capacity /= 2;
-        table->segments =
-            heap_realloc(table->segments, table->segment_capacity * sizeof *table->segments);
+        ARRAY_RESIZE(table->segments, table->segment_capacity);
     }
     return true;
 }

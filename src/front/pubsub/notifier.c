@@ -1,6 +1,6 @@
 #include "front/pubsub/notifier.h"
 
-#include "base/os/heap.h"
+#include "base/os/heap_array.h"
 #include "base/text/glob.h"
 #include "db/keys/slot_set.h"
 #include "db/machine/notify.h"
@@ -347,11 +347,7 @@ static struct candidate *find_candidate(const struct notifier *notifier,
 
 static struct candidate *new_candidate(struct notifier *notifier, int64_t number, bool is_explicit)
 {
-    if (notifier->count == notifier->capacity) {
-        notifier->capacity = notifier->capacity == 0 ? 4 : 2 * notifier->capacity;
-        notifier->candidates =
-            heap_realloc(notifier->candidates, notifier->capacity * sizeof *notifier->candidates);
-    }
+    ARRAY_RESERVE(notifier->candidates, notifier->count, notifier->capacity, 4);
     struct candidate *candidate = &notifier->candidates[notifier->count++];
     *candidate = (struct candidate){.number = number, .is_explicit = is_explicit};
     return candidate;

@@ -3,7 +3,7 @@
 #include "base/check.h"
 #include "base/hash.h"
 #include "base/mark.h"
-#include "base/os/heap.h"
+#include "base/os/heap_array.h"
 #include "db/machine/memory/meter.h"
 #include "db/reply.h"
 #include "front/request_level.h"
@@ -202,8 +202,7 @@ static void grow_watches(struct transaction *transaction)
 {
     const size_t capacity =
         transaction->watch_capacity == 0 ? WATCHES_FIRST : transaction->watch_capacity * 2;
-    transaction->watches =
-        heap_realloc(transaction->watches, capacity * sizeof *transaction->watches);
+    ARRAY_RESIZE(transaction->watches, capacity);
     transaction->watch_capacity = capacity;
     heap_free(transaction->watch_index);
     transaction->watch_index = heap_alloc(2 * capacity * sizeof *transaction->watch_index);
@@ -351,13 +350,8 @@ void answer_discard(struct call *call)
 
 static void add_command(struct transaction *transaction, const struct call *call, size_t size)
 {
-    if (transaction->queued_count == transaction->queued_capacity) {
-        const size_t capacity =
-            transaction->queued_capacity == 0 ? QUEUED_FIRST : transaction->queued_capacity * 2;
-        transaction->queued =
-            heap_realloc(transaction->queued, capacity * sizeof *transaction->queued);
-        transaction->queued_capacity = capacity;
-    }
+    ARRAY_RESERVE(transaction->queued, transaction->queued_count, transaction->queued_capacity,
+                  QUEUED_FIRST);
     struct writer w = writer_of(buf_reserve(&transaction->commands, size), size);
     request_encode(&call->request, &w);
     Q_CHECK(!w.failed && writer_size(&w) == size);

@@ -1,7 +1,7 @@
 #include "front/watch/feed.h"
 
 #include "base/check.h"
-#include "base/os/heap.h"
+#include "base/os/heap_array.h"
 #include "node/router/read/watch_changes.h"
 
 #include <stdio.h>
@@ -133,10 +133,7 @@ static bool take_places(struct feed *feed, struct bytes text)
         if (!take_place(&r, &place) || feed->place_count == SHARDS_MAX) {
             return false;
         }
-        if (feed->place_count == capacity) {
-            capacity = capacity == 0 ? 16 : capacity * 2;
-            feed->places = heap_realloc(feed->places, capacity * sizeof *feed->places);
-        }
+        ARRAY_RESERVE(feed->places, feed->place_count, capacity, 16);
         feed->places[feed->place_count++] = place;
     }
     return feed->place_count > 0;

@@ -2,6 +2,7 @@
  * the local replicas. */
 #include "node/groups/groups.h"
 
+#include "base/array.h"
 #include "base/check.h"
 #include "base/os/heap.h"
 #include "node/context/context.h"
@@ -51,10 +52,7 @@ static void add_route(struct groups *groups, group_id group, bool is_leaderless)
     route->group = group;
     route->is_leaderless = is_leaderless;
     groups->events.route_added(route);
-    memmove(groups->routes + place + 1, groups->routes + place,
-            (groups->route_count - place) * sizeof *groups->routes);
-    groups->routes[place] = route;
-    groups->route_count++;
+    ARRAY_INSERT(groups->routes, groups->route_count, place, route);
 }
 
 void groups_add_routes(struct groups *groups)
@@ -82,9 +80,7 @@ void groups_free_route(struct groups *groups, size_t place)
 {
     groups->events.route_freed(groups->routes[place]);
     heap_free(groups->routes[place]);
-    groups->route_count--;
-    memmove(groups->routes + place, groups->routes + place + 1,
-            (groups->route_count - place) * sizeof *groups->routes);
+    ARRAY_REMOVE(groups->routes, groups->route_count, place, 1);
 }
 
 size_t groups_route_count(const struct groups *groups)
@@ -111,17 +107,7 @@ struct replica *groups_replica_at(const struct groups *groups, size_t place)
 
 size_t route_place(const struct groups *groups, group_id group)
 {
-    size_t low = 0;
-    size_t high = groups->route_count;
-    while (low < high) {
-        const size_t middle = (low + high) / 2;
-        if (groups->routes[middle]->group < group) {
-            low = middle + 1;
-        } else {
-            high = middle;
-        }
-    }
-    return low;
+    return LOWER_BOUND(i, groups->route_count, groups->routes[i]->group < group);
 }
 
 struct route *groups_route(const struct groups *groups, group_id group)

@@ -1,7 +1,7 @@
 #include "node/links/nonmembers.h"
 
 #include "base/check.h"
-#include "base/os/heap.h"
+#include "base/os/heap_array.h"
 #include "node/context/context.h"
 #include "node/links/peers.h"
 #include "node/links/private.h"
@@ -21,9 +21,7 @@ static void drop_link(struct links *links, size_t place)
 {
     struct nonmembers *nonmembers = &links->nonmembers;
     buf_deinit(&nonmembers->all[place].message);
-    nonmembers->count--;
-    memmove(nonmembers->all + place, nonmembers->all + place + 1,
-            (nonmembers->count - place) * sizeof *nonmembers->all);
+    ARRAY_REMOVE(nonmembers->all, nonmembers->count, place, 1);
     links->peers_version++;
 }
 
@@ -51,8 +49,7 @@ static struct nonmember *find_or_add_link(struct links *links,
         return found;
     }
     make_room(links);
-    nonmembers->all =
-        heap_realloc(nonmembers->all, (nonmembers->count + 1) * sizeof *nonmembers->all);
+    ARRAY_RESIZE(nonmembers->all, nonmembers->count + 1);
     struct nonmember *added = &nonmembers->all[nonmembers->count++];
     *added =
         (struct nonmember){.id = LINK_NONMEMBER_FIRST + nonmembers->given++, .address = *address};

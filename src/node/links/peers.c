@@ -2,7 +2,7 @@
 #include "node/links/peers.h"
 
 #include "base/check.h"
-#include "base/os/heap.h"
+#include "base/os/heap_array.h"
 #include "base/os/log.h"
 #include "node/context/context.h"
 #include "node/links/broadcast.h"
@@ -21,17 +21,7 @@ struct wanted {
 /* Returns the index at which `id` is, or would be inserted. */
 static size_t place_of(const struct links *links, node_id id)
 {
-    size_t low = 0;
-    size_t high = links->peer_count;
-    while (low < high) {
-        const size_t middle = (low + high) / 2;
-        if (links->peers[middle]->id < id) {
-            low = middle + 1;
-        } else {
-            high = middle;
-        }
-    }
-    return low;
+    return LOWER_BOUND(i, links->peer_count, links->peers[i]->id < id);
 }
 
 struct peer *links_peer(const struct links *links, node_id id)
@@ -72,20 +62,15 @@ static void add_peer(struct links *links, const struct wanted *wanted)
     peer->known_at_ms = links->ctx->now_ms;
     links->events.peer_added(peer);
     const size_t place = place_of(links, wanted->id);
-    links->peers = heap_realloc(links->peers, (links->peer_count + 1) * sizeof(struct peer *));
-    memmove(links->peers + place + 1, links->peers + place,
-            (links->peer_count - place) * sizeof(struct peer *));
-    links->peers[place] = peer;
-    links->peer_count++;
+    ARRAY_RESIZE(links->peers, links->peer_count + 1);
+    ARRAY_INSERT(links->peers, links->peer_count, place, peer);
     links->peers_version++;
 }
 
 static void drop_peer(struct links *links, struct peer *peer)
 {
     const size_t place = place_of(links, peer->id);
-    links->peer_count--;
-    memmove(links->peers + place, links->peers + place + 1,
-            (links->peer_count - place) * sizeof(struct peer *));
+    ARRAY_REMOVE(links->peers, links->peer_count, place, 1);
     links->peers_version++;
     links->events.peer_removed(links->events.owner, peer);
     peer_free(links, peer);

@@ -1,7 +1,7 @@
 #include "server/restore_at/matched_ranges.h"
 
 #include "base/os/buf.h"
-#include "base/os/heap.h"
+#include "base/os/heap_array.h"
 
 struct matched_range {
     struct buf from; /* Owned. */
@@ -11,16 +11,8 @@ struct matched_range {
 /* The number of ranges that begin at or before the key. */
 static size_t count_up_to(const struct matched_ranges *ranges, struct bytes key)
 {
-    size_t low = 0;
-    for (size_t high = ranges->count; low < high;) {
-        const size_t middle = low + (high - low) / 2;
-        if (bytes_compare(buf_bytes(&ranges->items[middle].from), key) <= 0) {
-            low = middle + 1;
-        } else {
-            high = middle;
-        }
-    }
-    return low;
+    return LOWER_BOUND(i, ranges->count,
+                       bytes_compare(buf_bytes(&ranges->items[i].from), key) <= 0);
 }
 
 /* Makes a range begin at the key, and returns that range's index. */
@@ -35,9 +27,8 @@ static size_t split_at(struct matched_ranges *ranges, struct bytes key)
         range.match = ranges->items[at - 1].match;
     }
     buf_append(&range.from, key);
-    ranges->items = heap_realloc(ranges->items, (ranges->count + 1) * sizeof range);
-    memmove(&ranges->items[at + 1], &ranges->items[at], (ranges->count++ - at) * sizeof range);
-    ranges->items[at] = range;
+    ARRAY_RESIZE(ranges->items, ranges->count + 1);
+    ARRAY_INSERT(ranges->items, ranges->count, at, range);
     return at;
 }
 
@@ -52,9 +43,7 @@ void matched_ranges_add(struct matched_ranges *ranges,
     for (size_t i = first + 1; i < end; i++) {
         buf_deinit(&ranges->items[i].from);
     }
-    memmove(&ranges->items[first + 1], &ranges->items[end],
-            (ranges->count - end) * sizeof *ranges->items);
-    ranges->count -= end - first - 1;
+    ARRAY_REMOVE(ranges->items, ranges->count, first + 1, end - first - 1);
 }
 
 struct rows_match *matched_ranges_find(struct matched_ranges *ranges, struct bytes key)

@@ -1,7 +1,7 @@
 #include "server/restore_at/source_check.h"
 
 #include "base/err.h"
-#include "base/os/heap.h"
+#include "base/os/heap_array.h"
 #include "cli/backup/archive/bases.h"
 #include "cli/backup/archive/format/objects.h"
 #include "cli/connect/cluster_client.h"
@@ -49,30 +49,18 @@ struct source_check {
 /* Finds the shard, or adds it. Adding invalidates pointers to other shards. */
 static struct compared_shard *shard_of(struct source_check *check, group_id group)
 {
-    size_t low = 0;
-    for (size_t high = check->shard_count; low < high;) {
-        const size_t middle = low + (high - low) / 2;
-        if (check->shards[middle].group < group) {
-            low = middle + 1;
-        } else {
-            high = middle;
-        }
+    const size_t at = LOWER_BOUND(i, check->shard_count, check->shards[i].group < group);
+    if (at == check->shard_count || check->shards[at].group != group) {
+        ARRAY_RESIZE(check->shards, check->shard_count + 1);
+        ARRAY_INSERT(check->shards, check->shard_count, at,
+                     (struct compared_shard){.group = group, .step_round = 1});
     }
-    if (low == check->shard_count || check->shards[low].group != group) {
-        check->shards =
-            heap_realloc(check->shards, (check->shard_count + 1) * sizeof *check->shards);
-        memmove(&check->shards[low + 1], &check->shards[low],
-                (check->shard_count++ - low) * sizeof *check->shards);
-        check->shards[low] = (struct compared_shard){.group = group, .step_round = 1};
-    }
-    return &check->shards[low];
+    return &check->shards[at];
 }
 
 static void add_reference(struct compared_shard *shard, struct reference reference)
 {
-    shard->references =
-        heap_realloc(shard->references, (shard->reference_count + 1) * sizeof reference);
-    shard->references[shard->reference_count++] = reference;
+    ARRAY_APPEND(shard->references, shard->reference_count, reference);
 }
 
 /* ---- choosing what to compare ---- */
@@ -114,9 +102,7 @@ static void note_result(struct source_check *check, const struct archive_item *i
         while (shard->references[first].round != shard->references[count - 1].round) {
             first++;
         }
-        shard->reference_count -= first;
-        memmove(shard->references, &shard->references[first],
-                shard->reference_count * sizeof *shard->references);
+        ARRAY_REMOVE(shard->references, shard->reference_count, 0, first);
     }
     add_reference(shard, (struct reference){.index = shard->step_index,
                                             .hash = item->hash,

@@ -1,7 +1,7 @@
 #include "store/cache/gaps.h"
 
 #include "base/min_max.h"
-#include "base/os/heap.h"
+#include "base/os/heap_array.h"
 
 /* Writes between two searches for unused gaps. */
 #define SWEEP_WRITES 4096
@@ -9,17 +9,7 @@
 /* The index of the first gap that ends after the key. */
 static size_t find_gap(const struct gaps *gaps, struct bytes key)
 {
-    size_t low = 0;
-    size_t high = gaps->count;
-    while (low < high) {
-        const size_t middle = low + (high - low) / 2;
-        if (bytes_compare(gaps->sorted[middle]->to, key) <= 0) {
-            low = middle + 1;
-        } else {
-            high = middle;
-        }
-    }
-    return low;
+    return LOWER_BOUND(i, gaps->count, bytes_compare(gaps->sorted[i]->to, key) <= 0);
 }
 
 static bool starts_by(const struct gaps *gaps, size_t index, struct bytes key)
@@ -45,11 +35,8 @@ static void insert_at(struct gaps *gaps, size_t index, const struct gap *model)
     if (model->from.size > 0) {
         memcpy(gap->keys + model->to.size, model->from.data, model->from.size);
     }
-    gaps->sorted = heap_realloc(gaps->sorted, (gaps->count + 1) * sizeof(struct gap *));
-    memmove(gaps->sorted + index + 1, gaps->sorted + index,
-            (gaps->count - index) * sizeof(struct gap *));
-    gaps->sorted[index] = gap;
-    gaps->count++;
+    ARRAY_RESIZE(gaps->sorted, gaps->count + 1);
+    ARRAY_INSERT(gaps->sorted, gaps->count, index, gap);
     gaps->size += size_of(gap);
 }
 
@@ -57,9 +44,7 @@ static void remove_at(struct gaps *gaps, size_t index)
 {
     gaps->size -= size_of(gaps->sorted[index]);
     heap_free(gaps->sorted[index]);
-    gaps->count--;
-    memmove(gaps->sorted + index, gaps->sorted + index + 1,
-            (gaps->count - index) * sizeof(struct gap *));
+    ARRAY_REMOVE(gaps->sorted, gaps->count, index, 1);
 }
 
 static void evict_gaps(struct gaps *gaps)

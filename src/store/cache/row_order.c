@@ -1,7 +1,7 @@
 #include "store/cache/row_order.h"
 
 #include "base/check.h"
-#include "base/os/heap.h"
+#include "base/os/heap_array.h"
 #include "base/os/radix_sort.h"
 #include "base/prefetch.h"
 
@@ -85,16 +85,7 @@ static size_t count_below(const struct order_item *items,
                           const struct order_item *wanted,
                           struct bytes key)
 {
-    size_t low = 0;
-    while (low < count) {
-        const size_t middle = low + (count - low) / 2;
-        if (compare_item(&items[middle], wanted, key) < 0) {
-            low = middle + 1;
-        } else {
-            count = middle;
-        }
-    }
-    return low;
+    return LOWER_BOUND(i, count, compare_item(&items[i], wanted, key) < 0);
 }
 
 /* Where the key is or would be put; that may be just behind the last item of a leaf. */
@@ -129,9 +120,8 @@ static void add_leaf(struct row_order *order,
 {
     if (order->leaf_count == order->leaf_capacity) {
         order->leaf_capacity = order->leaf_capacity * 2 + 4;
-        order->firsts = heap_realloc(order->firsts, order->leaf_capacity * sizeof *order->firsts);
-        order->leaves =
-            heap_realloc(order->leaves, order->leaf_capacity * sizeof(struct order_leaf *));
+        ARRAY_RESIZE(order->firsts, order->leaf_capacity);
+        ARRAY_RESIZE(order->leaves, order->leaf_capacity);
     }
     const size_t behind = order->leaf_count - at;
     if (behind > 0) {
@@ -284,11 +274,7 @@ void row_order_deinit(struct row_order *order)
 
 void row_order_add(struct row_order *order, struct row *row)
 {
-    if (order->queue_count == order->queue_capacity) {
-        order->queue_capacity =
-            order->queue_capacity > 0 ? 2 * order->queue_capacity : PASS_KEYS_MIN;
-        order->queue = heap_realloc(order->queue, order->queue_capacity * sizeof *order->queue);
-    }
+    ARRAY_RESERVE(order->queue, order->queue_count, order->queue_capacity, PASS_KEYS_MIN);
     row->queued_at = (uint16_t)order->queue_count;
     order->queue[order->queue_count++] = item_of(row_key(row), row);
     if (order->queue_count == QUEUE_MAX) {

@@ -4,7 +4,7 @@
 #include "base/err.h"
 #include "base/inline.h"
 #include "base/min_max.h"
-#include "base/os/heap.h"
+#include "base/os/heap_array.h"
 #include "store/cache/write_cache_private.h"
 
 /* A layer holds the writes of one period (write_cache.h). It is sealed for flushing when it has
@@ -63,9 +63,7 @@ static void drop_layer(struct write_cache *write_cache, struct memtable *layer)
         memtable_release(layer);
         return;
     }
-    write_cache->pinned = heap_realloc(write_cache->pinned,
-                                       (write_cache->pinned_count + 1) * sizeof(struct memtable *));
-    write_cache->pinned[write_cache->pinned_count++] = layer;
+    ARRAY_APPEND(write_cache->pinned, write_cache->pinned_count, layer);
 }
 
 /* Frees the flushed layers that no snapshot reads any more. */

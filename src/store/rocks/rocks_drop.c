@@ -1,5 +1,6 @@
 #include "store/rocks/rocks_drop.h"
 
+#include "base/array.h"
 #include "base/os/heap.h"
 #include "store/rocks/rocks_layout.h"
 #include "store/rocks/rocks_manifest.h"
@@ -8,17 +9,7 @@
 /* The index of the first range that ends above `key`, or `count`. */
 static size_t find_range(const struct engine_operation *ranges, size_t count, struct bytes key)
 {
-    size_t low = 0;
-    size_t high = count;
-    while (low < high) {
-        const size_t middle = low + (high - low) / 2;
-        if (bytes_compare(ranges[middle].value, key) > 0) {
-            high = middle;
-        } else {
-            low = middle + 1;
-        }
-    }
-    return low;
+    return LOWER_BOUND(i, count, bytes_compare(ranges[i].value, key) <= 0);
 }
 
 /* An error stops the engine. Deletions then stay disabled, to protect the manifest. */

@@ -5,7 +5,7 @@
 #include "base/hash.h"
 #include "base/inline.h"
 #include "base/mark.h"
-#include "base/os/heap.h"
+#include "base/os/heap_array.h"
 #include "store/wal/internal.h"
 
 Q_NOINLINE static size_t table_place(const struct wal *wal, group_id stream)
@@ -59,10 +59,7 @@ Q_NOINLINE static size_t slot_add(struct wal *wal, group_id stream)
     if (wal->stream_count == WAL_STREAMS_MAX) {
         return slot_take_over(wal, stream);
     }
-    if (wal->stream_count == wal->stream_capacity) {
-        wal->stream_capacity = wal->stream_capacity == 0 ? 8 : wal->stream_capacity * 2;
-        wal->streams = heap_realloc(wal->streams, wal->stream_capacity * sizeof *wal->streams);
-    }
+    ARRAY_RESERVE(wal->streams, wal->stream_count, wal->stream_capacity, 8);
     const size_t slot = wal->stream_count++;
     wal->streams[slot] = (struct wal_stream){.id = 0};
     wal->stream_table[table_place(wal, stream)] = (uint16_t)(slot + 1);
@@ -152,7 +149,7 @@ static void segment_raise(const struct wal *wal,
 {
     if (slot >= segment->newest_count) {
         const size_t count = wal->stream_count;
-        segment->newest = heap_realloc(segment->newest, count * sizeof *segment->newest);
+        ARRAY_RESIZE(segment->newest, count);
         memset(segment->newest + segment->newest_count, 0,
                (count - segment->newest_count) * sizeof *segment->newest);
         segment->newest_count = count;
@@ -180,10 +177,7 @@ void wal_index_place_pending(struct wal *wal, struct wal_position batch)
 
 struct wal_segment *wal_segment_add(struct wal *wal, uint64_t number)
 {
-    if (wal->segment_count == wal->segment_capacity) {
-        wal->segment_capacity = wal->segment_capacity == 0 ? 8 : wal->segment_capacity * 2;
-        wal->segments = heap_realloc(wal->segments, wal->segment_capacity * sizeof *wal->segments);
-    }
+    ARRAY_RESERVE(wal->segments, wal->segment_count, wal->segment_capacity, 8);
     struct wal_segment *segment = &wal->segments[wal->segment_count++];
     *segment = (struct wal_segment){.number = number};
     return segment;
@@ -196,8 +190,7 @@ void wal_segments_drop(struct wal *wal, size_t count)
         heap_free(wal->segments[i].newest);
     }
     if (count > 0) {
-        wal->segment_count -= count;
-        memmove(wal->segments, wal->segments + count, wal->segment_count * sizeof *wal->segments);
+        ARRAY_REMOVE(wal->segments, wal->segment_count, 0, count);
     }
 }
 

@@ -1,5 +1,6 @@
 #include "store/wal/kept.h"
 
+#include "base/array.h"
 #include "base/min_max.h"
 #include "base/os/heap.h"
 #include "store/wal/internal.h"
@@ -9,18 +10,10 @@
 /* The position of the first span that ends at or after that entry, or `count`. */
 static size_t find_place(const struct wal_kept *kept, group_id stream, uint64_t index)
 {
-    size_t low = 0;
-    size_t high = kept->count;
-    while (low < high) {
-        const size_t middle = low + (high - low) / 2;
-        const struct wal_kept_span *item = &kept->items[middle];
-        if (item->stream < stream || (item->stream == stream && item->span.last < index)) {
-            low = middle + 1;
-        } else {
-            high = middle;
-        }
-    }
-    return low;
+    const struct wal_kept_span *items = kept->items;
+    return LOWER_BOUND(i, kept->count,
+                       items[i].stream < stream ||
+                           (items[i].stream == stream && items[i].span.last < index));
 }
 
 static void insert_span(struct wal_kept *kept, size_t place, struct wal_kept_span item)
@@ -29,10 +22,7 @@ static void insert_span(struct wal_kept *kept, size_t place, struct wal_kept_spa
         kept->capacity = 2 * kept->capacity + 8;
         kept->items = heap_realloc(kept->items, kept->capacity * sizeof *kept->items);
     }
-    memmove(kept->items + place + 1, kept->items + place,
-            (kept->count - place) * sizeof *kept->items);
-    kept->items[place] = item;
-    kept->count++;
+    ARRAY_INSERT(kept->items, kept->count, place, item);
 }
 
 /* Adds the parts of the span that are not kept yet. */
@@ -90,8 +80,7 @@ void wal_kept_drop(struct wal *wal, group_id stream, uint64_t index)
         end++;
     }
     if (end > first) {
-        memmove(kept->items + first, kept->items + end, (kept->count - end) * sizeof *kept->items);
-        kept->count -= end - first;
+        ARRAY_REMOVE(kept->items, kept->count, first, end - first);
     }
 }
 

@@ -2,7 +2,7 @@
  * end. docs/formats/wal.md describes the algorithm. */
 #include "base/err.h"
 #include "base/mark.h"
-#include "base/os/heap.h"
+#include "base/os/heap_array.h"
 #include "store/wal/internal.h"
 #include "store/wal/reader.h"
 
@@ -58,13 +58,9 @@ static void visit_name(void *context, const char *name)
     uint64_t segment = 0;
     uint32_t spare = 0;
     if (wal_segment_name_parse(name, &segment)) {
-        listing->segments = heap_realloc(listing->segments,
-                                         (listing->segment_count + 1) * sizeof *listing->segments);
-        listing->segments[listing->segment_count++] = segment;
+        ARRAY_APPEND(listing->segments, listing->segment_count, segment);
     } else if (parse_spare_name(name, &spare)) {
-        listing->spares =
-            heap_realloc(listing->spares, (listing->spare_count + 1) * sizeof *listing->spares);
-        listing->spares[listing->spare_count++] = spare;
+        ARRAY_APPEND(listing->spares, listing->spare_count, spare);
     }
 }
 

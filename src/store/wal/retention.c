@@ -1,7 +1,7 @@
 /* Decides which segments are retained for lagging replicas after they leave the log, and when they
  * are dropped (store/wal/history.h). */
 #include "base/mark.h"
-#include "base/os/heap.h"
+#include "base/os/heap_array.h"
 #include "store/wal/internal.h"
 
 /* Limit on the spans (runs of consecutive entries) in the index, which bounds its memory at about
@@ -51,9 +51,7 @@ const struct wal_retained *wal_retained_find(const struct wal *wal, uint64_t seg
 void wal_retained_add(struct wal *wal, struct wal_retained segment)
 {
     struct wal_history *history = &wal->history;
-    history->segments =
-        heap_realloc(history->segments, (history->count + 1) * sizeof *history->segments);
-    history->segments[history->count++] = segment;
+    ARRAY_APPEND(history->segments, history->count, segment);
     history->size += segment.end;
 }
 
@@ -90,10 +88,8 @@ void wal_retention_choose_deleted(struct wal *wal)
         size += segment->end;
     }
     if (job->deleted_count > 0) {
-        history->count -= job->deleted_count;
         history->dropped_count -= job->deleted_count;
-        memmove(history->segments, history->segments + job->deleted_count,
-                history->count * sizeof *history->segments);
+        ARRAY_REMOVE(history->segments, history->count, 0, job->deleted_count);
     }
     job->deleted_size = size;
 }

@@ -1,4 +1,5 @@
 /* Reads entries of the log's history from one segment, for several streams at once. */
+#include "base/array.h"
 #include "base/check.h"
 #include "base/err.h"
 #include "base/os/heap.h"
@@ -68,17 +69,8 @@ void wal_scan_begin(const struct wal *wal, struct wal_scan *scan)
 
 static struct wal_cursor *cursor_of(const struct wal_scan *scan, group_id stream)
 {
-    size_t low = 0;
-    size_t high = scan->cursor_count - 1;
-    while (low < high) {
-        const size_t middle = low + (high - low) / 2;
-        if (scan->cursors[middle].stream < stream) {
-            low = middle + 1;
-        } else {
-            high = middle;
-        }
-    }
-    return scan->cursors[low].stream == stream ? &scan->cursors[low] : NULL;
+    const size_t at = LOWER_BOUND(i, scan->cursor_count - 1, scan->cursors[i].stream < stream);
+    return scan->cursors[at].stream == stream ? &scan->cursors[at] : NULL;
 }
 
 static bool enter_batch(struct pass *pass)

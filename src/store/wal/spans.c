@@ -1,4 +1,5 @@
 /* The index of the log's history: for each stream, which entries are in which segment. */
+#include "base/array.h"
 #include "base/inline.h"
 #include "base/os/heap.h"
 #include "store/wal/internal.h"
@@ -10,24 +11,13 @@ static struct wal_span *last_span(const struct wal_stream *stream)
 
 size_t wal_span_find(const struct wal_stream *stream, uint64_t index)
 {
-    size_t low = 0;
-    size_t high = stream->span_count;
-    while (low < high) {
-        const size_t middle = low + (high - low) / 2;
-        if (stream->spans[middle].last < index) {
-            low = middle + 1;
-        } else {
-            high = middle;
-        }
-    }
-    return low;
+    return LOWER_BOUND(i, stream->span_count, stream->spans[i].last < index);
 }
 
 static void drop_oldest(struct wal_stream *stream, size_t count)
 {
     if (count > 0) {
-        stream->span_count -= count;
-        memmove(stream->spans, stream->spans + count, stream->span_count * sizeof *stream->spans);
+        ARRAY_REMOVE(stream->spans, stream->span_count, 0, count);
     }
 }
 

@@ -1,5 +1,6 @@
 #include "core/cluster/change/map_edit.h"
 
+#include "base/array.h"
 #include "base/check.h"
 #include "core/cluster/planner/spread.h"
 #include "core/cluster/zones.h"
@@ -26,17 +27,7 @@ static uint32_t item_id(const struct items *items, size_t at)
 /* Returns the index at which `id` is, or would be inserted. */
 static size_t item_place(const struct items *items, uint32_t id)
 {
-    size_t low = 0;
-    size_t high = *items->count;
-    while (low < high) {
-        const size_t middle = low + (high - low) / 2;
-        if (item_id(items, middle) < id) {
-            low = middle + 1;
-        } else {
-            high = middle;
-        }
-    }
-    return low;
+    return LOWER_BOUND(i, *items->count, item_id(items, i) < id);
 }
 
 static bool item_is_at(const struct items *items, size_t at, uint32_t id)

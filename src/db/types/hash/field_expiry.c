@@ -1,5 +1,7 @@
 #include "db/types/hash/field_expiry.h"
 
+#include "base/array.h"
+
 #define FIELDS 0
 /* The tree ordered by time. Key: the time, big endian, then the key of the field. */
 #define BY_TIME 3
@@ -88,15 +90,8 @@ uint64_t field_expiry_live_rank(struct collection *hash, uint64_t ms, uint64_t i
                               &field);
         return tree_find(&hash->trees[FIELDS], field, &rank, NULL) ? rank : UINT64_MAX;
     }
-    for (uint64_t last = index + field_expiry_count(hash); rank < last;) {
-        const uint64_t middle = rank + (last - rank) / 2;
-        if (count_persistent(hash, middle) > index) {
-            last = middle;
-        } else {
-            rank = middle + 1;
-        }
-    }
-    return rank;
+    return index +
+           LOWER_BOUND(i, field_expiry_count(hash), count_persistent(hash, index + i) <= index);
 }
 
 void field_expiry_summarize(struct collection *hash)

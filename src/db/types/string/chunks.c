@@ -1,5 +1,6 @@
 #include "db/types/string/chunks.h"
 
+#include "base/array.h"
 #include "base/err.h"
 #include "base/os/heap.h"
 
@@ -37,16 +38,7 @@ static struct edit *edit_at(const struct chunks *chunks, size_t place)
 /* The number of edited chunks with a lower index. */
 static size_t edit_place(const struct chunks *chunks, size_t index)
 {
-    size_t low = 0;
-    for (size_t high = edit_count(chunks); low < high;) {
-        const size_t middle = low + (high - low) / 2;
-        if (edit_at(chunks, middle)->index < index) {
-            low = middle + 1;
-        } else {
-            high = middle;
-        }
-    }
-    return low;
+    return LOWER_BOUND(i, edit_count(chunks), edit_at(chunks, i)->index < index);
 }
 
 static uint8_t *edited_at(const struct chunks *chunks, size_t index)

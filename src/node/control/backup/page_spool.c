@@ -3,6 +3,7 @@
  * each page its number u32, its size u32 and its bytes. */
 #include "node/control/backup/page_spool.h"
 
+#include "base/array.h"
 #include "base/check.h"
 #include "base/cursor.h"
 #include "base/err.h"
@@ -202,18 +203,10 @@ void page_spool_shrink(struct page_spool *spool)
 
 bool page_spool_find(const struct page_spool *spool, uint64_t number, struct bytes *out_page)
 {
-    size_t low = 0;
-    for (size_t high = spool->page_count; low < high;) {
-        const size_t middle = low + (high - low) / 2;
-        if (spool->pages[middle].number < number) {
-            low = middle + 1;
-        } else {
-            high = middle;
-        }
-    }
-    if (low == spool->page_count || spool->pages[low].number != number) {
+    const size_t at = LOWER_BOUND(i, spool->page_count, spool->pages[i].number < number);
+    if (at == spool->page_count || spool->pages[at].number != number) {
         return false;
     }
-    *out_page = spool->pages[low].bytes;
+    *out_page = spool->pages[at].bytes;
     return true;
 }

@@ -1,5 +1,6 @@
 #include "node/control/health/survey.h"
 
+#include "base/array.h"
 #include "base/os/heap.h"
 #include "core/cluster/slot.h"
 #include "db/machine/keys.h"
@@ -229,17 +230,7 @@ static void add_transfer(const struct leaderless_replica *replica,
 
 static size_t count_after(const struct origin_stream *stream, hlc_time time)
 {
-    size_t low = 0;
-    size_t high = stream->count;
-    while (low < high) {
-        const size_t middle = (low + high) / 2;
-        if (origin_stream_at(stream, middle)->hlc <= time) {
-            low = middle + 1;
-        } else {
-            high = middle;
-        }
-    }
-    return stream->count - low;
+    return stream->count - LOWER_BOUND(i, stream->count, origin_stream_at(stream, i)->hlc <= time);
 }
 
 /* A replica acknowledges this node's writes in order, so a backlog holds up the next one. */

@@ -17,7 +17,7 @@
  * (raft/retention/log_tails.h).
  */
 #include "base/check.h"
-#include "base/os/heap.h"
+#include "base/os/heap_array.h"
 #include "base/os/log.h"
 #include "node/context/context.h"
 #include "node/control/lifecycle/private.h"
@@ -77,9 +77,7 @@ static struct retired *add_retired(struct control *control, group_id group)
     if (known != NULL) {
         drop_retired(control, known);
     }
-    control->lifecycle->retired =
-        heap_realloc(control->lifecycle->retired,
-                     (control->lifecycle->retired_count + 1) * sizeof *control->lifecycle->retired);
+    ARRAY_RESIZE(control->lifecycle->retired, control->lifecycle->retired_count + 1);
     struct retired *retired = &control->lifecycle->retired[control->lifecycle->retired_count++];
     *retired = (struct retired){.group = group, .ticket = wal_appended(control->ctx->wal)};
     control->lifecycle->unclean_count++;

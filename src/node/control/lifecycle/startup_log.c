@@ -1,7 +1,7 @@
 #include "node/control/lifecycle/startup_log.h"
 
 #include "base/mark.h"
-#include "base/os/heap.h"
+#include "base/os/heap_array.h"
 #include "base/os/log.h"
 #include "node/context/log_memory.h"
 #include "node/control/lifecycle/private.h"
@@ -16,17 +16,7 @@
 /* Returns the index at which the group's stream is, or would be inserted. */
 static size_t stream_place(const struct startup *recovery, group_id group)
 {
-    size_t low = 0;
-    size_t high = recovery->stream_count;
-    while (low < high) {
-        const size_t middle = (low + high) / 2;
-        if (recovery->streams[middle]->group < group) {
-            low = middle + 1;
-        } else {
-            high = middle;
-        }
-    }
-    return low;
+    return LOWER_BOUND(i, recovery->stream_count, recovery->streams[i]->group < group);
 }
 
 /* Returns the group's stream, creating it if necessary. */
@@ -37,12 +27,9 @@ static struct startup_stream *stream_of(struct startup *recovery, group_id group
     }
     const size_t place = stream_place(recovery, group);
     if (place == recovery->stream_count || recovery->streams[place]->group != group) {
-        recovery->streams = heap_realloc(recovery->streams, (recovery->stream_count + 1) *
-                                                                sizeof(struct startup_stream *));
-        memmove(recovery->streams + place + 1, recovery->streams + place,
-                (recovery->stream_count - place) * sizeof(struct startup_stream *));
-        recovery->stream_count++;
-        recovery->streams[place] = heap_alloc(sizeof(struct startup_stream));
+        ARRAY_RESIZE(recovery->streams, recovery->stream_count + 1);
+        ARRAY_INSERT(recovery->streams, recovery->stream_count, place,
+                     heap_alloc(sizeof(struct startup_stream)));
         recovery->streams[place]->group = group;
     }
     recovery->last = recovery->streams[place];
@@ -82,8 +69,8 @@ static void note_record(struct startup_stream *stream)
     const struct entry_run *last =
         stream->run_count > 0 ? &stream->runs[stream->run_count - 1] : NULL;
     if (last == NULL || last->record + last->count != stream->record_count) {
-        stream->runs = heap_realloc(stream->runs, (stream->run_count + 1) * sizeof *stream->runs);
-        stream->runs[stream->run_count++] = (struct entry_run){.record = stream->record_count};
+        ARRAY_APPEND(stream->runs, stream->run_count,
+                     (struct entry_run){.record = stream->record_count});
     }
     stream->runs[stream->run_count - 1].count++;
     stream->disk_count++;
@@ -174,10 +161,7 @@ static void load_entry(struct startup_stream *stream, const struct wal_entry *en
     if (stream->count == 0) {
         stream->first = entry->index;
     }
-    if (stream->count == stream->capacity) {
-        stream->capacity = stream->capacity > 0 ? stream->capacity * 2 : ENTRIES_FIRST;
-        stream->entries = heap_realloc(stream->entries, stream->capacity * sizeof *stream->entries);
-    }
+    ARRAY_RESERVE(stream->entries, stream->count, stream->capacity, ENTRIES_FIRST);
     struct raft_entry *out = &stream->entries[stream->count++];
     *out = describe_record(entry);
     out->payload = bytes_of(NULL, 0);

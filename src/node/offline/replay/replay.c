@@ -1,6 +1,6 @@
 #include "base/check.h"
 #include "base/err.h"
-#include "base/os/heap.h"
+#include "base/os/heap_array.h"
 #include "base/os/pages.h"
 #include "db/cross_shard/lock_table.h"
 #include "db/machine/caches.h"
@@ -47,9 +47,7 @@ static int find_or_load(struct replay *replay, group_id group, struct replay_sha
     shard->last_stamp = shard->machine.meta.shard_time;
     list_init(&shard->waiting_link);
     hash_table_add(&replay->by_group, &shard->link, group);
-    replay->shards =
-        heap_realloc(replay->shards, (replay->shard_count + 1) * sizeof(struct replay_shard *));
-    replay->shards[replay->shard_count++] = shard;
+    ARRAY_APPEND(replay->shards, replay->shard_count, shard);
     *out_shard = shard;
     return Q_OK;
 }
@@ -355,7 +353,7 @@ int replay_add_stop(struct replay *replay, group_id group, raft_index index, siz
     if (err != Q_OK || index <= shard->machine.meta.applied_index) {
         return err;
     }
-    shard->stops = heap_realloc(shard->stops, (shard->stop_count + 1) * sizeof *shard->stops);
+    ARRAY_RESIZE(shard->stops, shard->stop_count + 1);
     size_t place = shard->stop_count++;
     for (; place > 0 && shard->stops[place - 1].index < index; place--) {
         shard->stops[place] = shard->stops[place - 1];

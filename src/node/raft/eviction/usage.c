@@ -1,5 +1,6 @@
 #include "node/raft/eviction/usage.h"
 
+#include "base/array.h"
 #include "base/min_max.h"
 #include "base/os/heap.h"
 #include "node/raft/replica.h"
@@ -25,18 +26,9 @@ struct keyspace_usage *usage_of_keyspace(const struct eviction *eviction, keyspa
 
 struct shard_usage *usage_of_shard(const struct eviction *eviction, group_id group)
 {
-    size_t low = 0;
-    size_t high = eviction->shard_count;
-    while (low < high) {
-        const size_t middle = low + (high - low) / 2;
-        if (eviction->shards[middle].size.group < group) {
-            low = middle + 1;
-        } else {
-            high = middle;
-        }
-    }
-    const bool is_found = low < eviction->shard_count && eviction->shards[low].size.group == group;
-    return is_found ? &eviction->shards[low] : NULL;
+    const size_t at = LOWER_BOUND(i, eviction->shard_count, eviction->shards[i].size.group < group);
+    const bool is_found = at < eviction->shard_count && eviction->shards[at].size.group == group;
+    return is_found ? &eviction->shards[at] : NULL;
 }
 
 /* ---- sums ---- */

@@ -2,7 +2,7 @@
 
 #include "base/check.h"
 #include "base/mark.h"
-#include "base/os/heap.h"
+#include "base/os/heap_array.h"
 #include "base/os/log.h"
 #include "core/raft/history.h"
 #include "node/context/context.h"
@@ -47,18 +47,9 @@ struct log_sender {
 
 static size_t place_of(const struct log_sender *all, node_id id, group_id group)
 {
-    size_t low = 0;
-    size_t high = all->count;
-    while (low < high) {
-        const size_t middle = low + (high - low) / 2;
-        const struct follower *follower = &all->followers[middle];
-        if (follower->id < id || (follower->id == id && follower->leader->group < group)) {
-            low = middle + 1;
-        } else {
-            high = middle;
-        }
-    }
-    return low;
+    return LOWER_BOUND(i, all->count,
+                       all->followers[i].id < id ||
+                           (all->followers[i].id == id && all->followers[i].leader->group < group));
 }
 
 static struct follower *find_follower(const struct log_sender *all, node_id id, group_id group)
@@ -73,12 +64,9 @@ static struct follower *find_or_add(struct replica *leader, node_id id)
     struct log_sender *all = leader->groups->log_sender;
     const size_t place = place_of(all, id, leader->group);
     if (find_follower(all, id, leader->group) == NULL) {
-        all->followers = heap_realloc(all->followers, (all->count + 1) * sizeof *all->followers);
-        memmove(all->followers + place + 1, all->followers + place,
-                (all->count - place) * sizeof *all->followers);
-        all->count++;
-        all->followers[place] =
-            (struct follower){.id = id, .leader = leader, .term = leader->raft.hard.term};
+        ARRAY_RESIZE(all->followers, all->count + 1);
+        ARRAY_INSERT(all->followers, all->count, place,
+                     (struct follower){.id = id, .leader = leader, .term = leader->raft.hard.term});
     }
     return &all->followers[place];
 }

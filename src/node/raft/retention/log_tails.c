@@ -1,7 +1,7 @@
 #include "node/raft/retention/log_tails.h"
 
 #include "base/check.h"
-#include "base/os/heap.h"
+#include "base/os/heap_array.h"
 #include "node/context/context.h"
 #include "node/raft/log/archive_holds.h"
 #include "node/raft/private.h"
@@ -9,17 +9,7 @@
 
 static size_t place_of(const struct log_tails *all, group_id group)
 {
-    size_t low = 0;
-    size_t high = all->count;
-    while (low < high) {
-        const size_t middle = low + (high - low) / 2;
-        if (all->items[middle].group < group) {
-            low = middle + 1;
-        } else {
-            high = middle;
-        }
-    }
-    return low;
+    return LOWER_BOUND(i, all->count, all->items[i].group < group);
 }
 
 static bool is_removed(const struct groups *groups, group_id group)
@@ -43,10 +33,8 @@ void log_tails_add(struct groups *groups, const struct log_tail *tail)
     Q_CHECK(log_tails_find(groups, tail->group) == NULL);
     struct log_tails *all = &groups->log_tails;
     const size_t place = place_of(all, tail->group);
-    all->items = heap_realloc(all->items, (all->count + 1) * sizeof *all->items);
-    memmove(all->items + place + 1, all->items + place, (all->count - place) * sizeof *all->items);
-    all->items[place] = *tail;
-    all->count++;
+    ARRAY_RESIZE(all->items, all->count + 1);
+    ARRAY_INSERT(all->items, all->count, place, *tail);
     wal_persist_history(groups->ctx->wal);
     wal_retain(groups->ctx->wal, tail->group, archive_holds_index(groups, tail->group));
     wal_release(groups->ctx->wal, tail->group, UINT64_MAX);
@@ -64,9 +52,7 @@ void log_tails_discard(struct groups *groups, group_id group)
     struct log_tails *all = &groups->log_tails;
     if (log_tails_find(groups, group) != NULL) {
         const size_t place = place_of(all, group);
-        all->count--;
-        memmove(all->items + place, all->items + place + 1,
-                (all->count - place) * sizeof *all->items);
+        ARRAY_REMOVE(all->items, all->count, place, 1);
     }
     /* If the record is lost, the next start discards the tail again. */
     (void)(is_removed(groups, group) ? wal_append_forget : wal_append_reset)(groups->ctx->wal,

@@ -1,5 +1,6 @@
 #include "node/router/cross_shard/shared_locks.h"
 
+#include "base/array.h"
 #include "base/hash.h"
 #include "base/mark.h"
 #include "core/cluster/slot.h"
@@ -101,19 +102,9 @@ static void list_writes(const struct workspace_shard *shard, struct buf *out)
 static bool has_number(const struct buf *sorted, uint64_t number)
 {
     const uint64_t *numbers = (const uint64_t *)(const void *)sorted->data;
-    size_t low = 0;
-    for (size_t high = buf_size(sorted) / sizeof number; low < high;) {
-        const size_t middle = low + (high - low) / 2;
-        if (numbers[middle] == number) {
-            return true;
-        }
-        if (numbers[middle] < number) {
-            low = middle + 1;
-        } else {
-            high = middle;
-        }
-    }
-    return false;
+    const size_t count = buf_size(sorted) / sizeof number;
+    const size_t at = LOWER_BOUND(i, count, numbers[i] < number);
+    return at < count && numbers[at] == number;
 }
 
 /* A key that is only ever written gets no entry in the table. */

@@ -1,5 +1,7 @@
 #include "node/router/forward/check_message.h"
 
+#include "base/array.h"
+
 #define ID_SIZE 8
 
 static bool is_about_leader(enum check_kind kind)
@@ -63,18 +65,7 @@ bool check_message_read(struct reader *r, struct check_message *out_message)
 
 bool check_message_lists(const struct check_message *message, uint64_t id)
 {
-    size_t low = 0;
-    size_t high = message->pending.size / ID_SIZE;
-    while (low < high) {
-        const size_t middle = low + (high - low) / 2;
-        if (id_at(message->pending, middle) == id) {
-            return true;
-        }
-        if (id_at(message->pending, middle) < id) {
-            low = middle + 1;
-        } else {
-            high = middle;
-        }
-    }
-    return false;
+    const size_t count = message->pending.size / ID_SIZE;
+    const size_t at = LOWER_BOUND(i, count, id_at(message->pending, i) < id);
+    return at < count && id_at(message->pending, at) == id;
 }

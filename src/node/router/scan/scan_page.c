@@ -1,6 +1,6 @@
 #include "node/router/scan/scan_page.h"
 
-#include "base/os/heap.h"
+#include "base/os/heap_array.h"
 #include "db/keys/key_cursor.h"
 #include "db/machine/machine.h"
 #include "db/reply.h"
@@ -51,11 +51,7 @@ void scan_page_deinit(struct scan_page *page)
 
 static void append_item(struct scan_page *page, struct scan_item *item)
 {
-    if (page->count == page->capacity) {
-        page->capacity = page->capacity > 0 ? 2 * page->capacity : 64;
-        page->items = (struct scan_item **)heap_realloc((void *)page->items,
-                                                        page->capacity * sizeof *page->items);
-    }
+    ARRAY_RESERVE(page->items, page->count, page->capacity, 64);
     page->items[page->count++] = item;
     page->size += item->size;
 }

@@ -1,7 +1,7 @@
 #include "cli/backup/archive/format/catalog.h"
 
 #include "base/check.h"
-#include "base/os/heap.h"
+#include "base/os/heap_array.h"
 
 #include <inttypes.h>
 #include <stdio.h>
@@ -16,8 +16,7 @@
 
 static void add_span(struct catalog *catalog, const struct catalog_span *span)
 {
-    catalog->spans = heap_realloc(catalog->spans, (catalog->span_count + 1) * sizeof *span);
-    catalog->spans[catalog->span_count++] = *span;
+    ARRAY_APPEND(catalog->spans, catalog->span_count, *span);
 }
 
 const struct catalog_span *catalog_find_span(const struct catalog *catalog, uint64_t number)
@@ -292,8 +291,7 @@ void catalog_end_span(struct catalog *catalog, const char *reason)
 
 void catalog_add_base(struct catalog *catalog, const struct catalog_base *base)
 {
-    catalog->bases = heap_realloc(catalog->bases, (catalog->base_count + 1) * sizeof *base);
-    catalog->bases[catalog->base_count++] = *base;
+    ARRAY_APPEND(catalog->bases, catalog->base_count, *base);
 }
 
 bool catalog_range_of(const struct catalog *catalog,
