@@ -1,10 +1,9 @@
 #include "cli/admin/leader.h"
 
-#include "base/os/clock.h"
+#include "cli/connect/deadline.h"
 #include "cli/connect/member_addresses.h"
 #include "cli/text/plural.h"
 
-#include <poll.h>
 #include <string.h>
 
 #define PATH_SIZE 80
@@ -47,17 +46,6 @@ static json_t *fetch_view(const struct cluster_client *client, const json_t *sta
                    : NULL;
     json_t *cluster = own.http != NULL ? cluster_fetch(&own, NULL) : NULL;
     return cluster != NULL ? cluster : cluster_fetch(client, NULL);
-}
-
-/* Returns false if `until_ms` has passed. Otherwise sleeps for one poll interval and returns
- * true. */
-static bool waits_on(uint64_t until_ms)
-{
-    if (clock_monotonic_ms() >= until_ms) {
-        return false;
-    }
-    (void)poll(NULL, 0, POLL_MS);
-    return true;
 }
 
 static void print_result(const struct leader_request *request,
@@ -106,7 +94,7 @@ static bool wait_until_led(const struct leader_request *request, const json_t *s
         json_t *view = fetch_view(&request->client, status, request->node);
         is_led = cluster_number(find_group(view, request->shard), "leader") == request->node;
         json_decref(view);
-    } while (!is_led && waits_on(until_ms));
+    } while (!is_led && deadline_pause(until_ms, POLL_MS));
     if (!is_led) {
         cluster_error(&request->client,
                       "node %lld does not lead shard %lld yet. It will once it is up, has "
@@ -199,7 +187,7 @@ static bool wait_until_evicted(const struct leader_request *request, struct lead
     bool is_known = false;
     do {
         is_known = count_leads_of_process(request, status, out_count);
-    } while ((!is_known || out_count->movable > 0) && waits_on(until_ms));
+    } while ((!is_known || out_count->movable > 0) && deadline_pause(until_ms, POLL_MS));
     json_decref(status);
     if (!is_known) {
         cluster_error(client, "no node says what node %lld leads", (long long)request->node);

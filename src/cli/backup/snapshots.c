@@ -6,9 +6,9 @@
  * each key is in one snapshot, and the reshard does not have to pause.
  */
 #include "base/err.h"
-#include "base/os/clock.h"
 #include "base/os/heap.h"
 #include "cli/backup/backup.h"
+#include "cli/connect/deadline.h"
 
 #include <inttypes.h>
 #include <poll.h>
@@ -197,14 +197,13 @@ static int open_snapshot(struct backup *backup, struct backup_shard *shard)
     const uint64_t until_ms = clock_monotonic_ms() + PIECE_MS;
     while (result == Q_OK && shard->snapshot.passed < frozen) {
         remote_snapshot_close(&backup->snapshots, &shard->snapshot);
-        if (clock_monotonic_ms() >= until_ms) {
+        if (!deadline_pause(until_ms, PIECE_PAUSE_MS)) {
             cluster_error(&backup->request->client,
                           "the reshard makes no progress at shard %" PRId64
                           ": `quorate doctor` shows what is wrong",
                           shard->id);
             return Q_EUNAVAILABLE;
         }
-        (void)poll(NULL, 0, PIECE_PAUSE_MS);
         result = open_once(backup, shard);
     }
     return result;

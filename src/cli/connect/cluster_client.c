@@ -2,13 +2,12 @@
 
 #include "base/err.h"
 #include "base/min_max.h"
-#include "base/os/clock.h"
 #include "cli/connect/credentials.h"
+#include "cli/connect/deadline.h"
 #include "cli/connect/http_client.h"
 #include "cli/connect/member_addresses.h"
 #include "cli/connect/retry.h"
 
-#include <poll.h>
 #include <stdarg.h>
 
 #define CLUSTER_PATH "/v1/cluster"
@@ -288,11 +287,10 @@ json_t *cluster_fetch_version(const struct cluster_client *client, uint64_t vers
     for (;;) {
         json_t *cluster = cluster_fetch(client, client->errors);
         if (cluster == NULL || (uint64_t)cluster_number(cluster, "version") >= version ||
-            clock_monotonic_ms() >= until_ms) {
+            !deadline_pause(until_ms, VERSION_POLL_MS)) {
             return cluster;
         }
         json_decref(cluster);
-        (void)poll(NULL, 0, VERSION_POLL_MS);
     }
 }
 

@@ -10,8 +10,8 @@
  * import's phase and positions (checkpoint.h).
  */
 #include "base/err.h"
-#include "base/os/clock.h"
 #include "base/os/heap.h"
+#include "cli/connect/deadline.h"
 #include "cli/follow/completeness.h"
 #include "cli/follow/follow.h"
 #include "cli/follow/lanes.h"
@@ -21,8 +21,6 @@
 #include "cli/import/redis/write_digest.h"
 #include "cli/import/state.h"
 #include "cli/text/plural.h"
-
-#include <poll.h>
 
 #define POLL_MS 5
 /* How long to wait for the importer to exit. After a forced cut-over it may still be writing. */
@@ -200,8 +198,7 @@ static int finish_cut_over(struct cut_over *cut_over)
     const uint64_t until_ms =
         clock_monotonic_ms() + (cut_over->request->is_forced ? LEAVE_FORCED_MS : LEAVE_MS);
     int result = open_keyspaces(cut_over);
-    while (result == Q_OK && observer->checkpoint.owner != 0 && clock_monotonic_ms() < until_ms) {
-        (void)poll(NULL, 0, POLL_MS);
+    while (result == Q_OK && observer->checkpoint.owner != 0 && deadline_pause(until_ms, POLL_MS)) {
         result = checkpoint_load(&observer->checkpoint, &observer->target);
     }
     for (size_t i = 0; i < lanes->space_count && result == Q_OK; i++) {

@@ -1,9 +1,8 @@
 #include "cli/admin/doctor/expiry.h"
 
-#include "base/os/clock.h"
+#include "cli/connect/deadline.h"
 #include "cli/follow/checkpoint.h"
 
-#include <poll.h>
 #include <string.h>
 
 #define POLL_MS 100
@@ -47,9 +46,8 @@ static enum importer watch_head(const struct cluster_client *client,
         read_head(client, keyspace, out_head) ? IMPORTER_GONE : IMPORTER_UNKNOWN;
     const uint64_t until_ms = clock_monotonic_ms() + CHECKPOINT_DEAD_MS;
     while (importer == IMPORTER_GONE && cluster_number(*out_head, "owner") != 0 &&
-           clock_monotonic_ms() < until_ms) {
+           deadline_pause(until_ms, POLL_MS)) {
         json_t *later = NULL;
-        (void)poll(NULL, 0, POLL_MS);
         if (!read_head(client, keyspace, &later)) {
             importer = IMPORTER_UNKNOWN;
         } else if (!json_equal(later, *out_head)) {

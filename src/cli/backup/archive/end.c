@@ -1,11 +1,9 @@
 #include "cli/backup/archive/end.h"
 
 #include "base/err.h"
-#include "base/os/clock.h"
 #include "cli/backup/archive/format/chain.h"
 #include "cli/connect/cluster_client.h"
-
-#include <poll.h>
+#include "cli/connect/deadline.h"
 
 /* A running archiver commits again within this time. */
 #define NEXT_COMMIT_MS (ARCHIVE_IDLE_MS_MAX + 5000)
@@ -43,9 +41,8 @@ int archive_check_end(const struct cluster_client *client, struct archive *archi
         cluster_error(client, "the archive ends at %s; waiting for the archiver's next commit",
                       archive_time_text(catalog_latest_ms(&archive->catalog), time));
     }
-    for (const uint64_t end_ms = clock_monotonic_ms() + NEXT_COMMIT_MS;
-         may_reach_soon(archive, at_ms) && clock_monotonic_ms() < end_ms;) {
-        (void)poll(NULL, 0, RELOAD_MS);
+    const uint64_t end_ms = clock_monotonic_ms() + NEXT_COMMIT_MS;
+    while (may_reach_soon(archive, at_ms) && deadline_pause(end_ms, RELOAD_MS)) {
         const int result = chain_load(archive);
         if (result != Q_OK) {
             return result;

@@ -16,10 +16,10 @@
  */
 #include "base/check.h"
 #include "base/err.h"
-#include "base/os/clock.h"
 #include "base/os/heap.h"
 #include "base/os/thread.h"
 #include "cli/backup/store/s3.h"
+#include "cli/connect/deadline.h"
 #include "cli/text/text_file.h"
 
 #include <errno.h>
@@ -236,10 +236,9 @@ static int take_lock(struct s3_lease *lease, int err)
             return Q_ELOCKED;
         }
         if (s3_response_age_ms(&lease->response) >= EXPIRY_MS ||
-            clock_monotonic_ms() >= expires_at_ms) {
+            !deadline_pause(expires_at_ms, WATCH_MS)) {
             break;
         }
-        (void)poll(NULL, 0, WATCH_MS);
         err = read_lock(lease);
     }
     return err == Q_OK || err == Q_ENOTFOUND ? write_lock(lease, err == Q_OK) : err;
