@@ -147,7 +147,7 @@ static void write_share(const struct backup *backup,
                         const struct backup_shard *shard,
                         struct buf *out)
 {
-    json_t *passed = json_array();
+    json_t *passed = shard->is_target ? json_array() : NULL;
     for (int64_t i = 0; shard->is_target && i < cluster_number(shard->keyspace, "shards"); i++) {
         (void)json_array_append_new(passed, json_integer(0));
     }
@@ -158,13 +158,10 @@ static void write_share(const struct backup *backup,
                                      json_integer(source->snapshot.passed));
         }
     }
-    buf_append_format(out, "{\"reshard\":%" PRId64, reshard_of(shard));
-    for (size_t i = 0; i < json_array_size(passed); i++) {
-        buf_append_format(out, "%s%lld", i == 0 ? ",\"passed\":[" : ",",
-                          json_integer_value(json_array_get(passed, i)));
-    }
-    buf_append_text(out, shard->is_target ? "]}" : "}");
-    json_decref(passed);
+    json_t *share =
+        json_pack("{sI so*}", "reshard", (json_int_t)reshard_of(shard), "passed", passed);
+    (void)json_dump_callback(share, cluster_append_json, out, JSON_COMPACT);
+    json_decref(share);
 }
 
 static int open_once(struct backup *backup, struct backup_shard *shard)

@@ -1,15 +1,10 @@
 #include "compat/replicas/cli/replicas_client.h"
 
 #include "base/err.h"
+#include "cli/connect/cluster_client.h"
 #include "cli/connect/http_client.h"
 
 #include <stdio.h>
-
-static int append_body(const char *text, size_t size, void *out)
-{
-    buf_append(out, bytes_of(text, size));
-    return 0;
-}
 
 static void append_encoded(struct buf *out, struct bytes text)
 {
@@ -47,7 +42,7 @@ int replicas_call(const struct replicas_client *client,
     buf_append_format(&headers, "Authorization: Bearer %s\r\n", client->token);
     buf_append(&headers, bytes_of("", 1));
     if (body != NULL) {
-        (void)json_dump_callback(body, append_body, &text, JSON_COMPACT);
+        (void)json_dump_callback(body, cluster_append_json, &text, JSON_COMPACT);
         json_decref(body);
     }
     const struct http_call call = {.address = client->address,

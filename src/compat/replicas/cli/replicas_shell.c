@@ -3,6 +3,7 @@
 #include "base/os/buf.h"
 #include "base/os/clock.h"
 #include "base/os/heap.h"
+#include "cli/connect/cluster_client.h"
 #include "cli/text/terminal.h"
 #include "cli/text/text_file.h"
 
@@ -49,12 +50,6 @@ static const char *read_argument(struct shell *shell, const char *word, const ch
     return read_line(&shell->in, shell->answer) ? shell->answer : NULL;
 }
 
-static int append_text(const char *text, size_t size, void *out)
-{
-    buf_append(out, bytes_of(text, size));
-    return 0;
-}
-
 /* Prints a string as it is, and any other value as JSON. */
 static void print_value(FILE *out, const json_t *value)
 {
@@ -62,7 +57,7 @@ static void print_value(FILE *out, const json_t *value)
     if (json_is_string(value)) {
         buf_append(&text, bytes_of(json_string_value(value), json_string_length(value)));
     } else {
-        (void)json_dump_callback(value, append_text, &text, JSON_ENCODE_ANY);
+        (void)json_dump_callback(value, cluster_append_json, &text, JSON_ENCODE_ANY);
     }
     terminal_write(out, buf_bytes(&text), TERMINAL_VALUE);
     (void)fputc('\n', out);
