@@ -4,13 +4,11 @@
 #include "base/inline.h"
 #include "node/context/context.h"
 #include "node/links/peers.h"
+#include "node/router/key_stats/hit_report.h"
 #include "node/router/private.h"
 #include "node/router/request/keyspaces.h"
 
 #define REPORT_AFTER_MS 1000
-/* A report is the sender's monotonic time u64, and rows of keyspace id u32, hits u32 and misses
- * u32. */
-#define ROW_SIZE 12
 
 /* Returns `keyspace_count` if the keyspace has no counts. */
 static size_t place_of(const struct hit_counts *counts, keyspace_id id)
@@ -83,9 +81,7 @@ Q_NOINLINE static void send_report(struct router *router)
         const uint32_t misses = (uint32_t)(keyspace->own.misses - keyspace->reported.misses);
         keyspace->reported = keyspace->own;
         if (hits > 0 || misses > 0) {
-            buf_append_uint(body, keyspace->id, 4);
-            buf_append_uint(body, hits, 4);
-            buf_append_uint(body, misses, 4);
+            hit_row_write(body, (struct hit_row){keyspace->id, hits, misses});
         }
     }
     counts->report_at_ms = 0;
@@ -114,9 +110,9 @@ uint64_t hit_counts_deadline(const struct router *router)
 
 void hit_counts_receive(struct router *router, node_id from, uint64_t incarnation, struct reader *r)
 {
-    const uint64_t sent_ms = read_u64(r);
+    uint64_t sent_ms = 0;
     const struct peer *peer = links_peer(router->links, from);
-    if (r->failed || reader_left(r) % ROW_SIZE != 0 || peer == NULL) {
+    if (!hit_report_open(r, &sent_ms) || peer == NULL) {
         return;
     }
     struct router_peer *last = peer->router;
@@ -128,12 +124,11 @@ void hit_counts_receive(struct router *router, node_id from, uint64_t incarnatio
     last->hits_incarnation = incarnation;
     last->hits_sent_ms = sent_ms;
     while (reader_left(r) > 0) {
-        struct keyspace_hits *keyspace = find_or_add(router, read_u32(r));
-        const uint32_t hits = read_u32(r);
-        const uint32_t misses = read_u32(r);
+        const struct hit_row row = hit_row_read(r);
+        struct keyspace_hits *keyspace = find_or_add(router, row.keyspace);
         if (keyspace != NULL) {
-            keyspace->others.hits += hits;
-            keyspace->others.misses += misses;
+            keyspace->others.hits += row.hits;
+            keyspace->others.misses += row.misses;
         }
     }
 }
