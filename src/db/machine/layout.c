@@ -298,6 +298,9 @@ Q_FLATTEN bool key_row_put(struct machine *machine,
         }
     }
     machine->met_key.is_known = false;
+    if (contents.size > METER_COPY_MAX && !meter_expect(machine, 2 * contents.size)) {
+        contents.size = 0; /* The command will be undone. */
+    }
     put_value(&machine->overlay, row, header, contents);
     return is_new;
 }

@@ -39,6 +39,9 @@ struct request;
 /* A batch of entries, or an answer between shards, takes about 1/METER_BATCH_PART of a limit. */
 #define METER_BATCH_PART 16
 
+/* Before it copies a value above this size, a command calls meter_expect. */
+#define METER_COPY_MAX ((size_t)256 * 1024)
+
 /* The result of a command that was undone, and waits for memory from the ledger. */
 #define METER_WAITS Q_EPENDING
 

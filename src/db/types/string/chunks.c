@@ -174,7 +174,7 @@ uint64_t chunks_rank_of(struct collection *collection, size_t offset)
 
 void chunks_patch(struct chunks *chunks, size_t offset, struct bytes part, size_t size)
 {
-    for (size_t done = 0; done < part.size;) {
+    for (size_t done = 0; done < part.size && meter_expect(chunks->collection.machine, 0);) {
         const size_t at = offset + done;
         const size_t piece = first_piece(at, part.size - done);
         memcpy(edit_chunk(chunks, at / CHUNK_SIZE) + at % CHUNK_SIZE, part.data + done, piece);

@@ -73,7 +73,7 @@ int string_view(struct string *string, size_t offset, size_t size, struct bytes 
 {
     const size_t wanted = min_u64(size, minus_u64(string->size, offset));
     /* The meter does not count the view, nor the caller's copy until that is complete. */
-    if (wanted > REPLY_STEP && !meter_expect(string->machine, 2 * wanted)) {
+    if (wanted > METER_COPY_MAX && !meter_expect(string->machine, 2 * wanted)) {
         *out_part = (struct bytes){0};
         return Q_ENOMEM;
     }
@@ -323,6 +323,9 @@ Q_NOINLINE int string_replace(struct string *string, struct bytes contents)
 int string_store_to_edit(struct string *string, struct bytes *contents)
 {
     const int err = string_replace(string, *contents);
+    if (err == Q_OK && !meter_expect(string->machine, 0)) {
+        return Q_ENOMEM; /* The row may lack the contents (key_row_put). */
+    }
     if (err == Q_OK) {
         const struct bytes row = overlay_last_value(&string->machine->overlay);
         contents->data = row.data + row.size - contents->size;

@@ -316,6 +316,46 @@ TEST(a_read_of_a_large_flat_or_chunked_string_waits_for_memory_before_it_copies_
     bench_close(&b);
 }
 
+static uint64_t held_at_claim;
+
+static void note_held(void *context)
+{
+    const struct machine *machine = context;
+    held_at_claim = max_u64(held_at_claim, machine->overlay.bytes + machine->meter.scratch);
+}
+
+TEST(a_write_to_a_large_flat_string_waits_for_memory_before_it_copies_it)
+{
+    static const char *const WRITES[] = {"EXPIRE flat 100", "RENAME flat new"};
+    struct bench b;
+    bench_open(&b);
+    (void)line_run(&b, "SETBIT flat 8000000 1");
+    bench_use_trees(&b);
+    const uint64_t before = machine_hash(&b.machine);
+    for (size_t i = 0; i < sizeof WRITES / sizeof *WRITES; i++) {
+        struct memory_ledger ledger;
+        ledger_open(&ledger, 1, 400000,
+                    (struct ledger_host){.context = &b.machine, .sync = note_held});
+        struct command_memory memory = {.limit = LIMIT_HIGH, .ledger = &ledger};
+        struct line line;
+        REQUIRE(line_parse(&b, WRITES[i], &line));
+        uint8_t room[512];
+        struct writer w = writer_of(room, sizeof room);
+        request_encode(&line.request, &w);
+        const struct raft_entry entry = {.term = 1,
+                                         .hlc = b.machine.meta.shard_time + 1,
+                                         .kind = RAFT_ENTRY_COMMAND,
+                                         .payload = bytes_of(room, writer_size(&w))};
+        held_at_claim = 0;
+        b.machine.meter.node = &memory;
+        EXPECT(machine_try_apply(&b.machine, b.index + 1, &entry, NULL, &b.reply) == METER_WAITS);
+        EXPECT(held_at_claim < ledger.room);
+        b.machine.meter.node = NULL;
+        REQUIRE(machine_commit(&b.machine) == Q_OK && machine_hash(&b.machine) == before);
+    }
+    bench_close(&b);
+}
+
 TEST(an_entry_that_waits_for_memory_leaves_no_trace_and_then_has_its_usual_result)
 {
     struct bench origin;
