@@ -55,10 +55,10 @@ bool read_order_admit_reply(struct router *router,
         return false;
     }
     /* Before cluster version 7 reads name no predecessor. Searching the stream takes linear time,
-     * so it is done only while a long read may be queued, and for replies in pieces, which others
-     * overtake even on one connection. */
+     * so it is done only while a forwarded long read lacks its snapshot, and for replies in pieces,
+     * which others overtake even on one connection. */
     if (!node_has_version(router->ctx, CLUSTER_VERSION_7) &&
-        (!list_is_empty(&router->long_runs.all) ||
+        (router->long_runs.late_forward_count > 0 ||
          large_reply_is_needed(router, remote, reply_size)) &&
         read_order_follows_read(router, &remote->base)) {
         return false;

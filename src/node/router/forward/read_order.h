@@ -8,6 +8,7 @@
 #ifndef Q_NODE_ROUTER_FORWARD_READ_ORDER_H
 #define Q_NODE_ROUTER_FORWARD_READ_ORDER_H
 
+#include "node/router/request/remote_request.h"
 #include "node/router/request/requests.h"
 
 /* Whether an earlier read of the same connection is unanswered. It may yet see a later state than
@@ -17,6 +18,10 @@ bool read_order_follows_read(const struct router *router, const struct node_requ
  * 7 the reads behind it name no predecessor, so while it had none, all later reads of its stream
  * would be rejected, also those of other connections. */
 bool read_order_claim_early_snapshot(struct router *router, struct node_request *read);
+static inline bool read_order_has_early_snapshot(const struct node_request *read)
+{
+    return forward_is_ordered(read) && ((const struct remote_request *)read)->has_early_snapshot;
+}
 /* Call it once, before a forward is answered. `predecessor` is the id that the forward names, or 0.
  * Returns false if the forward must be rejected as out of order instead. */
 bool read_order_admit_reply(struct router *router,
