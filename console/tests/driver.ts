@@ -1,4 +1,5 @@
-// Runs browser steps for tests/e2e/helpers/console_driver.py: a JSON request a line in, an answer out.
+// Runs browser steps for tests/e2e/helpers/console_driver.py. It reads a JSON request on each line,
+// and writes an answer.
 
 import { createInterface } from "node:readline";
 import { close, kill, launch, takeErrors } from "./browser";

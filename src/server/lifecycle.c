@@ -77,7 +77,7 @@ static void start_draining(struct server *server, const struct node_status *stat
     if (coordinates) {
         router_announce_stop(server->node->router);
     }
-    if ((server->was_leader || coordinates) && status->peer_count > 1) {
+    if ((server->has_handed_over || coordinates) && status->peer_count > 1) {
         server->stay_until_ms =
             clock_monotonic_ms() + (uint64_t)STAY_HEARTBEATS * server->config.node.heartbeat_ms;
     }
@@ -103,7 +103,7 @@ static void start_stopping(struct server *server, int number)
     server->resign_until_ms = now_ms + server->config.drain_ms / 2;
     server->drain_until_ms = now_ms + server->config.drain_ms;
     node_resign(server->node->groups);
-    server->was_leader = node_is_resigning(server->node->groups);
+    server->has_handed_over = node_is_resigning(server->node->groups);
     node_resign_as_master(server->node->control);
 }
 

@@ -118,7 +118,7 @@ struct server {
     uint64_t resign_until_ms;
     uint64_t drain_until_ms;
     uint64_t stay_until_ms; /* Draining does not end before this time. */
-    bool was_leader;        /* The node handed a leadership over when told to stop. */
+    bool has_handed_over;   /* The node handed a leadership over when told to stop. */
     struct server_hooks hooks;
     bool is_log_unlinked; /* The log thread's last job found the files deleted. */
     bool has_set_aside;   /* Old data set aside after a removal still exists (removed_data.h). */
