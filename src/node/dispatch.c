@@ -3,6 +3,7 @@
 #include "node/context/context.h"
 #include "node/control/backup/log_feed.h"
 #include "node/control/disaster/excluded_nodes.h"
+#include "node/control/disaster/failover.h"
 #include "node/control/health/local_status.h"
 #include "node/control/health/reachability.h"
 #include "node/control/health/replica_health.h"
@@ -138,6 +139,16 @@ static void receive_snapshot_reply(struct node *node,
     }
 }
 
+static void receive_forward_reply(struct node *node,
+                                  node_id from,
+                                  const struct peer_header *header,
+                                  struct reader *r)
+{
+    if (header->to_incarnation == node->ctx->identity.incarnation) {
+        forward_reply_receive(node->router, from, r);
+    }
+}
+
 static void receive_report(struct groups *groups, node_id from, struct reader *r)
 {
     struct checksum_report report;
@@ -183,6 +194,7 @@ static void receive_by_type(struct node *node,
     case PEER_JOIN_ANSWER:
     case PEER_CLAIM:
     case PEER_SET_ASIDE:
+    case PEER_RECOVERED:
     case PEER_PROBE:
     case PEER_PROBE_ANSWER:
     case PEER_WHO: return;     /* Handled by receive_from_anybody. */
@@ -202,6 +214,7 @@ static void receive_by_type(struct node *node,
     case PEER_WAIT:
     case PEER_WAIT_REPLY: blocking_receive(node->router, from, header, r); return;
     case PEER_ABOUT: advertise_receive(node->control, from, r); return;
+    case PEER_ADDRESSES: advertise_receive_waiting(node->control, from, r); return;
     case PEER_ALIVE: liveness_heard(node->groups, from, r); return;
     case PEER_LINKS: reachability_receive(node->control, from, header, r); return;
     case PEER_SPACE: disk_space_receive(node->groups, from, r); return;
@@ -223,11 +236,7 @@ static void receive_by_type(struct node *node,
     case PEER_HEALTH: replica_health_receive(node->control, from, header, r); return;
     case PEER_MAP_ASK: map_receive_request(node->control, from, r); return;
     case PEER_MAP: map_receive_answer(node->control, r); return;
-    case PEER_FORWARD_REPLY:
-        if (header->to_incarnation == node->ctx->identity.incarnation) {
-            forward_reply_receive(node->router, from, r);
-        }
-        return;
+    case PEER_FORWARD_REPLY: receive_forward_reply(node, from, header, r); return;
     case PEER_CHECKSUM: receive_report(node->groups, from, r); return;
     case PEER_REBUILD: receive_rebuild(node->groups, from, r); return;
     case PEER_LEADERLESS: leaderless_shards_receive(node->leaderless, from, r); return;
@@ -278,6 +287,8 @@ static bool receive_from_anybody(struct node *node,
         joining_answered(node->control, r);
     } else if (header->type == PEER_CLAIM) {
         split_brain_receive(node->control, from, cluster_id, r);
+    } else if (header->type == PEER_RECOVERED) {
+        split_brain_receive_rejoin_notice(node->control, cluster_id, r);
     } else if (header->type == PEER_PROBE || header->type == PEER_PROBE_ANSWER) {
         policy_receive_probe(node->control, from, cluster_id, header, r);
     } else if (header->type == PEER_SET_ASIDE) {
@@ -305,7 +316,8 @@ void node_receive(struct node *node, node_id from, uint64_t cluster_id, struct b
     struct reader r = reader_of(body);
     struct peer_header header;
     peer_header_read(&r, &header);
-    if (r.failed || !upgrade_can_read(node->ctx, &header)) {
+    if (r.failed || !upgrade_can_read(node->ctx, &header) ||
+        (node->ctx->is_stopped && !failover_admits(header.type))) {
         return;
     }
     if (node->ctx->booted && cluster_id != node_cluster_id(node->ctx)) {
@@ -348,6 +360,10 @@ void node_peer_changed(struct node *node, node_id id, bool connected)
     peer->may_have_restarted = true;
     advertise_send(node->ctx, peer, false);
     if (!node->ctx->booted) {
+        return;
+    }
+    if (node->ctx->is_stopped) {
+        rollback_driver_ask_now(node->groups);
         return;
     }
     schedule_peer_changed(node->groups, id, connected);

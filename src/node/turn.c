@@ -7,6 +7,7 @@
 #include "node/context/context.h"
 #include "node/control/backup/backup_snapshot.h"
 #include "node/control/backup/log_feed.h"
+#include "node/control/disaster/excluded_nodes.h"
 #include "node/control/health/local_status.h"
 #include "node/control/health/reachability.h"
 #include "node/control/health/replica_health.h"
@@ -113,6 +114,7 @@ static void start_groups(struct node *node)
     X(groups, snapshot_send_tick, snapshot_send_deadline)                                          \
     X(control, advertise_tick, advertise_next_deadline)                                            \
     X(control, split_brain_tick, split_brain_deadline)                                             \
+    X(control, excluded_nodes_tick, excluded_nodes_deadline)                                       \
     X(control, map_fork_tick, map_fork_deadline)                                                   \
     X(control, map_tick, map_deadline)                                                             \
     X(links, upgrade_turn, upgrade_deadline)                                                       \
@@ -147,6 +149,13 @@ static void start_groups(struct node *node)
     X(router, long_runs_turn, long_runs_deadline)                                                  \
     X(router, requests_tick, requests_deadline)                                                    \
     X(leaderless, retry_turn, retry_deadline)
+
+/* All that a stopped node does (control/disaster/failover.h). */
+#define STOPPED_TASKS(X)                                                                           \
+    X(links, nonmembers_tick, nonmembers_deadline)                                                 \
+    X(groups, rollback_driver_tick, rollback_driver_deadline)                                      \
+    X(control, advertise_tick, advertise_next_deadline)                                            \
+    REQUEST_TASKS(X)
 
 #define RUN(part, work, deadline)           work(node->part);
 #define NOTE_DEADLINE(part, work, deadline) at_ms = min_u64(at_ms, deadline(node->part));
@@ -241,6 +250,10 @@ static void run_turn(struct node *node)
 {
     node->ctx->now_ms = node->ctx->env->monotonic_ms(node->ctx->env->context);
     requests_begin_turn(node->router);
+    if (node->ctx->is_stopped) {
+        STOPPED_TASKS(RUN)
+        return;
+    }
     append_batching_note_touched(node->groups);
     group_commit_turn(node->groups);
     append_batching_release(node->groups);
@@ -288,10 +301,16 @@ uint64_t node_next_deadline(const struct node *node)
     if (node->ctx->failure != Q_OK) {
         return UINT64_MAX; /* A failed node has no work. */
     }
-    if (schedule_has_work(node->groups) || lanes_have_work(node->router)) {
+    const bool is_stopped = node->ctx->is_stopped;
+    if ((schedule_has_work(node->groups) && !is_stopped) || lanes_have_work(node->router)) {
         return node->ctx->now_ms;
     }
-    uint64_t at_ms = node_memory_deadline(node);
+    uint64_t at_ms = UINT64_MAX;
+    if (is_stopped) {
+        STOPPED_TASKS(NOTE_DEADLINE)
+        return at_ms;
+    }
+    at_ms = node_memory_deadline(node);
     MEMBERSHIP_TASKS(NOTE_DEADLINE)
     REQUEST_TASKS(NOTE_DEADLINE)
     if (node->ctx->booted) {

@@ -16,6 +16,7 @@
 #include "server/notify.h"
 #include "server/process.h"
 #include "server/program.h"
+#include "server/recover/cells.h"
 #include "server/standby.h"
 
 #include <errno.h>
@@ -129,9 +130,11 @@ static int open_healing(const struct config *config,
                         char *error,
                         size_t error_size)
 {
-    int result = config->node.starts_over
-                     ? removed_data_clear(config->data_directory, error, error_size)
-                     : Q_OK;
+    int result = recover_cells_align(config, error, error_size);
+    if (result == Q_OK &&
+        (config->node.starts_over || removed_data_rejoins(config->data_directory))) {
+        result = removed_data_clear(config->data_directory, error, error_size);
+    }
     if (result != Q_OK) {
         return result;
     }

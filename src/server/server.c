@@ -23,6 +23,7 @@
 #include "node/control/membership/join/joining.h"
 #include "node/control/membership/split_brain.h"
 #include "node/control/rebalance/slow_disk.h"
+#include "node/offline/failover/survivor.h"
 #include "node/raft/inspect/trace.h"
 #include "node/raft/log/group_commit.h"
 #include "server/config/cell_config.h"
@@ -178,6 +179,14 @@ static void run_turn(void *context)
         return;
     }
     if (health == Q_EAGAIN && removal_find_next_map(server->files) != Q_ENOTFOUND) {
+        server->hooks.start_again(server->hooks.context);
+    }
+    if (node_restarts_for_failover(server->node->ctx) ||
+        (health == Q_EGONE && removed_data_rejoins(server->config.data_directory))) {
+        log_event(LOG_WARN, "failover_restart", "reason=\"%s\"",
+                  health == Q_EGONE ? reason
+                                    : "this node has stored an order of quorate recover zone");
+        loop_flush(server->loop, LOOP_CLIENTS); /* The command waits for its answer. */
         server->hooks.start_again(server->hooks.context);
     }
     if (health != Q_OK) {
@@ -427,6 +436,9 @@ int server_start_node(struct server *server, char *error, size_t error_size)
     const struct recover_disk disk = {server->files, server->write_cache,
                                       options->wal_segment_size};
     result = force_single_node_finish(&disk, error, error_size);
+    if (result == Q_OK) {
+        result = failover_finish(&disk, error, error_size);
+    }
     if (result == Q_OK) {
         result = node_start(options, &server->env, &server->node, error, error_size);
     }

@@ -367,6 +367,21 @@ def split_brain():
     ask(415, "POST", path, BYTES, b"{}")
 
 
+@case("administration: reports and orders of quorate recover zone")
+def recovery():
+    def cancel(cluster_id):
+        order = struct.pack("<BBQQH4sBIBH", 1, 3, cluster_id, 7, 4, b"west", 1, 1, 0, 0)
+        return json.dumps({"order": base64.b64encode(order).decode()})
+
+    path = "/v1/cluster/recovery"
+    expect(base64.b64decode(ask(200, "GET", path)["report"]))
+    ask(200, "POST", path, JSON, cancel(int(ask(200, "GET", "/status")["cluster_id"], 16)))
+    ask(409, "POST", path, JSON, cancel(1))
+    for body in ({}, {"order": 1}, {"order": "AAAA"}, {"order": "?"}):
+        ask(400, "POST", path, JSON, json.dumps(body))
+    ask(415, "POST", path, BYTES, b"{}")
+
+
 @case("a web page of another host changes nothing, whatever it asks for")
 def foreign_pages():
     for template, item in API.document["paths"].items():

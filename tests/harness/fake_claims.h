@@ -11,6 +11,7 @@
 #include "node/control/membership/membership.h"
 #include "node/control/membership/set_aside.h"
 #include "node/control/membership/split_brain.h"
+#include "node/offline/failover/survivor.h"
 
 #include <stdio.h>
 
@@ -52,6 +53,20 @@ int node_keep_cluster(struct control *control, uint64_t cluster_id, char *error,
     (void)control;
     (void)cluster_id;
     (void)snprintf(error, error_size, "this node has not met that cluster");
+    return Q_EINVAL;
+}
+
+void failover_report(struct node *node, struct buf *out)
+{
+    (void)node;
+    buf_append_text(out, "report");
+}
+
+int failover_obey(struct node *node, struct bytes order, char *error, size_t error_size)
+{
+    (void)node;
+    (void)order;
+    (void)snprintf(error, error_size, "this node belongs to another cluster");
     return Q_EINVAL;
 }
 

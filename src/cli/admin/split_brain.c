@@ -18,6 +18,10 @@ void split_brain_explain(const json_t *status,
         meaning = "has another cluster map and other members than this side of";
         advice = "split brain, both sides take writes. Back up what you need from one side, stop "
                  "its nodes, and add them again with empty data directories";
+    } else if (strcmp(state, "twin") == 0) {
+        meaning = "was recovered from the same cluster as";
+        advice = "split brain, both take writes. Back up what you need from one, and run `quorate "
+                 "split-brain keep` there with the other's id";
     } else if (strcmp(state, "overruled") == 0) {
         meaning = "still runs, although you have kept";
         advice = "run the same `quorate split-brain keep` there, or remove that member from it";

@@ -116,6 +116,13 @@ bool zones_rule_is_in_force(const struct cluster_map *map, const struct cluster_
     return map->root.spans_zones;
 }
 
+bool zones_rule_is_suspended(const struct cluster_map *map, const struct cluster_keyspace *keyspace)
+{
+    struct zone_sizes sizes;
+    zone_sizes_count_staying(map, &sizes);
+    return keyspace->must_span_zones && !zone_sizes_fit(&sizes, keyspace->replication);
+}
+
 /* --- Changes of nodes ------------------------------------------------------------------------- */
 
 const struct cluster_keyspace *zones_find_broken_keyspace(const struct cluster_map *map,

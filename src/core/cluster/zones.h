@@ -48,6 +48,10 @@ bool zones_rule_binds(const struct cluster_map *map, const struct cluster_shard 
 bool zones_rule_awaits_report(const struct cluster_map *map, const struct cluster_shard *shard);
 /* Whether the rule is in force for all shards of the keyspace, and for group 0. O(shards). */
 bool zones_rule_is_in_force(const struct cluster_map *map, const struct cluster_keyspace *keyspace);
+/* Whether the keyspace has the rule and too few zones for it, which only a recovery brings about.
+ */
+bool zones_rule_is_suspended(const struct cluster_map *map,
+                             const struct cluster_keyspace *keyspace);
 
 /* Returns a keyspace with the rule whose replicas fit `before` and do not fit `after`, or NULL. */
 const struct cluster_keyspace *zones_find_broken_keyspace(const struct cluster_map *map,

@@ -10,6 +10,7 @@
 #include "front/http/admin/inspect.h"
 #include "front/http/admin/may_stop.h"
 #include "front/http/admin/readiness.h"
+#include "front/http/admin/recovery.h"
 #include "front/http/admin/scripts.h"
 #include "front/http/admin/split_brain.h"
 #include "front/http/answer.h"
@@ -165,6 +166,8 @@ static const struct http_route routes[] = {
      NO_KEYS | BODY},
     {HTTP_METHOD_GET, HTTP_NEED_INFO, "/v1/cluster/profile/locate", http_inspect_locate_in_profile,
      PAGE | HTTP_TAKES(LOCATE_KEY)},
+    {HTTP_METHOD_GET, HTTP_NEED_ADMIN, "/v1/cluster/recovery", http_recovery_report, PAGE},
+    {HTTP_METHOD_POST, HTTP_NEED_ADMIN, "/v1/cluster/recovery", http_recovery_obey, NO_KEYS | BODY},
     {HTTP_METHOD_GET, HTTP_NEED_FULL_BACKUP, "/v1/cluster/scripts", http_scripts_export,
      PAGE | HTTP_TAKES(CURSOR)},
     {HTTP_METHOD_GET, HTTP_NEED_KEYS, "/v1/cluster/session", http_console_session, PAGE},

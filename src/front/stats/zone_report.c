@@ -99,10 +99,13 @@ static json_t *make_rule(const struct node *node, const struct cluster_keyspace 
     char wait[SPAN_ZONES_WAIT_SIZE];
     node_span_zones_wait(node->control, keyspace, wait);
     const char *link = is_in_force ? "; repairs wait for " : "; it waits for ";
-    json_t *text = json_sprintf("keyspace %s: --span-zones is %sin force%s%s", keyspace->name.text,
-                                is_in_force ? "" : "not ", wait[0] != '\0' ? link : "", wait);
-    return json_pack("{ss sb so}", "keyspace", keyspace->name.text, "in_force", is_in_force, "text",
-                     text);
+    const bool is_suspended = zones_rule_is_suspended(node_map(node->ctx), keyspace);
+    json_t *text =
+        json_sprintf("keyspace %s: --span-zones is %sin force%s%s%s", keyspace->name.text,
+                     is_in_force ? "" : "not ", wait[0] != '\0' ? link : "", wait,
+                     is_suspended ? " (suspended by a recovery)" : "");
+    return json_pack("{ss sb sb so}", "keyspace", keyspace->name.text, "in_force", is_in_force,
+                     "suspended", is_suspended, "text", text);
 }
 
 void zone_report_add_json(json_t *root, const struct node *node)

@@ -3,6 +3,7 @@
 #include "base/os/heap.h"
 #include "node/context/context.h"
 #include "node/control/disaster/excluded_nodes.h"
+#include "node/control/disaster/failover.h"
 #include "node/control/health/local_status.h"
 #include "node/control/lifecycle/lifecycle.h"
 #include "node/control/map/events.h"
@@ -67,6 +68,9 @@ int control_start(struct control *control, char *error, size_t error_size)
         err = boot_driver_start(control, error, error_size);
     }
     if (err == Q_OK) {
+        err = failover_start(control, error, error_size);
+    }
+    if (err == Q_OK) {
         err = policy_start(control, error, error_size);
     }
     if (err == Q_OK) {
@@ -92,6 +96,9 @@ int control_start(struct control *control, char *error, size_t error_size)
     } else if (err == Q_OK) {
         err = startup_expect_nothing(recovery, error, error_size);
     }
+    if (err == Q_OK && control->ctx->booted) {
+        failover_load_witnessed(control);
+    }
     startup_free(recovery);
     return err;
 }
@@ -101,6 +108,7 @@ void control_free(struct control *control)
     lifecycle_deinit(control);
     membership_deinit(control);
     excluded_nodes_free(control);
+    failover_deinit(control);
     rebalance_deinit(control);
     health_deinit(control);
     metadata_deinit(control);

@@ -11,6 +11,7 @@ struct advertise_peer {
     uint64_t hash;      /* Hash of `list`; 0 = none. */
     uint64_t confirmed; /* Hash of this node's list, as the peer has confirmed it. */
     uint64_t again_at_ms;
+    uint64_t waited_at_ms; /* When its last PEER_ADDRESSES arrived; 0 = never. */
 };
 
 /* The last report of one node (health/replica_health.h). */
@@ -61,7 +62,8 @@ struct control {
     struct health *health;
     struct rebalance *rebalance;
     struct lifecycle *lifecycle;
-    struct excluded_nodes *rescued; /* NULL = no disaster recovery has run on this directory. */
+    struct excluded_nodes *rescued;   /* NULL = no disaster recovery has run on this directory. */
+    struct stored_failover *failover; /* NULL = it has no order (disaster/failover.h). */
     struct removal *removal; /* NULL unless a removal has emptied this node (map/removal.h). */
     struct membership *membership;
     struct policy_state *policy;   /* NULL = the node has no policy (membership/policy.h). */

@@ -82,6 +82,61 @@ static struct high_water_mark report_high_water_mark(const struct replica *repli
                                asker);
 }
 
+/* In a saved record: the tracker is that of the peer, and not of a group. */
+#define ANY_GROUP UINT32_MAX
+
+static void save_tracker(node_id peer,
+                         group_id group,
+                         const struct high_water_tracker *tracker,
+                         struct buf *out)
+{
+    buf_append_uint(out, peer, 4);
+    buf_append_uint(out, group, 4);
+    buf_append_uint(out, tracker->incarnation, 8);
+    buf_append_uint(out, tracker->promise.term, 8);
+    buf_append_uint(out, tracker->promise.index, 8);
+    buf_append_uint(out, tracker->earlier_incarnation, 8);
+    buf_append_uint(out, tracker->earlier.term, 8);
+    buf_append_uint(out, tracker->earlier.index, 8);
+}
+
+void rollback_driver_save(const struct groups *groups, struct buf *out)
+{
+    for (size_t i = 0; i < links_peer_count(groups->links); i++) {
+        const struct peer *peer = links_peer_at(groups->links, i);
+        save_tracker(peer->id, ANY_GROUP, &peer->raft->witness, out);
+    }
+    for (size_t i = 0; i < groups->replica_count; i++) {
+        const struct replica *replica = groups->replicas[i];
+        for (size_t k = 0; k < replica->witness_count; k++) {
+            save_tracker(replica->witnesses[k].peer, replica->group, &replica->witnesses[k].witness,
+                         out);
+        }
+    }
+}
+
+void rollback_driver_restore(struct groups *groups, struct reader *r)
+{
+    while (!r->failed && reader_left(r) > 0) {
+        const struct peer *peer = links_peer(groups->links, read_u32(r));
+        const group_id group = read_u32(r);
+        struct high_water_tracker tracker = {.incarnation = read_u64(r)};
+        tracker.promise.term = read_u64(r);
+        tracker.promise.index = read_u64(r);
+        tracker.earlier_incarnation = read_u64(r);
+        tracker.earlier.term = read_u64(r);
+        tracker.earlier.index = read_u64(r);
+        if (r->failed || peer == NULL) {
+            continue;
+        }
+        if (group == ANY_GROUP) {
+            peer->raft->witness = tracker;
+        } else if (groups_replica(groups, group) != NULL) {
+            get_witness(groups_replica(groups, group), peer->id)->witness = tracker;
+        }
+    }
+}
+
 /* ---- asking ---- */
 
 _Static_assert(REPLICAS_MAX <= ROLLBACK_CHECK_PEERS_MAX, "every member of a group can be asked");
@@ -245,7 +300,7 @@ void rollback_driver_follow_map(struct groups *groups)
     }
 }
 
-static bool waits_for(const struct groups *groups, node_id id)
+bool rollback_driver_waits_for(const struct groups *groups, node_id id)
 {
     for (size_t i = 0; i < groups->replica_count; i++) {
         const struct rollback_check *resume = &groups->replicas[i]->resume;
@@ -261,7 +316,7 @@ size_t rollback_driver_text(const struct groups *groups, char *out, size_t size)
     size_t used = (size_t)snprintf(out, size, "waiting for");
     for (size_t i = 0; i < links_peer_count(groups->links) && used < size; i++) {
         const struct peer *peer = links_peer_at(groups->links, i);
-        if (waits_for(groups, peer->id)) {
+        if (rollback_driver_waits_for(groups, peer->id)) {
             used += (size_t)snprintf(out + used, size - used, " %s", peer->address.text);
         }
     }

@@ -3,13 +3,16 @@
 #include "server/recover/recover.h"
 
 #include "base/check.h"
+#include "base/err.h"
 #include "base/os/buf.h"
 #include "cli/connect/cli_tls.h"
 #include "core/cluster/processes.h"
 #include "server/commands/commands.h"
 #include "server/recover/address_probe.h"
+#include "server/recover/zone.h"
 
 #include <string.h>
+#include <sys/random.h>
 #include <sys/stat.h>
 
 #define DATA_DIR(help)                                                                             \
@@ -53,6 +56,18 @@ static const struct option_spec apply_specs[] = {
     TLS_FILES,
     FORCE,
 };
+static const struct option_spec zone_specs[] = {
+    HTTP_CLUSTER_OPTIONS,
+    {"allow-loss", OPTION_SWITCH, false, "false",
+     "continue even if acknowledged writes may be lost; stop the other zone's nodes first", 0, 0,
+     NULL},
+    {"cancel", OPTION_SWITCH, false, "false",
+     "let the nodes that an interrupted run has stopped take part in their cluster again", 0, 0,
+     NULL},
+    {"output", OPTION_CHOICE, false, "table", "output format, also -o", 0, 0, "table|json"},
+    {"timeout-ms", OPTION_NUMBER, false, "15000", "how long to wait for each answer", 1, 600000,
+     NULL},
+};
 
 #define COUNT(specs) (sizeof(specs) / sizeof(specs)[0])
 
@@ -78,6 +93,18 @@ static const struct option_table apply_options = {
     .count = COUNT(apply_specs),
     .flags_only = true,
     .operands = "PLAN",
+    .operands_min = 1,
+    .operands_max = 1,
+};
+
+static const struct option_table zone_options = {
+    .command = "recover zone",
+    .purpose = "Lets the running nodes go on without a lost zone, as a new cluster.",
+    .examples = "  quorate recover zone west --url db1.east  # west is the zone that is lost\n",
+    .specs = zone_specs,
+    .count = COUNT(zone_specs),
+    .flags_only = true,
+    .operands = "LOST-ZONE",
     .operands_min = 1,
     .operands_max = 1,
 };
@@ -368,14 +395,32 @@ static enum cli_exit run_apply(const struct options *options, const struct clust
     return result;
 }
 
+static enum cli_exit run_zone(const struct options *options, const struct cluster_client *client)
+{
+    struct failover_options failover = {.allows_loss = options_switch(options, "allow-loss"),
+                                        .cancels = options_switch(options, "cancel")};
+    const struct bytes zone = bytes_of_text(options->operands[0]);
+    if (zone.size == 0 || cluster_name_set(&failover.zone, zone) != Q_OK) {
+        cluster_error(client, "a zone's name has 1 to 63 letters, digits, '.', '_' or '-'");
+        return CLI_USAGE;
+    }
+    if (getrandom(&failover.attempt, sizeof failover.attempt, 0) !=
+        (ssize_t)sizeof failover.attempt) {
+        cluster_error(client, "the system has no random numbers");
+        return CLI_ERROR;
+    }
+    return recover_zone_run(client, &failover);
+}
+
 static const struct subcommand subcommands[] = {
     {"plan", &plan_options, run_plan},
     {"apply", &apply_options, run_apply},
+    {"zone", &zone_options, run_zone},
 };
 
 const struct subcommands recover_command = {
     .name = "recover",
-    .purpose = "Rebuilds a cluster that has permanently lost a majority of its disks.",
+    .purpose = "Rebuilds a cluster that has lost a zone, or a majority of its disks for good.",
     .subcommands = subcommands,
     .count = COUNT(subcommands),
 };

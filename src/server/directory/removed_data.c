@@ -66,6 +66,7 @@ static int clear(const char *directory, struct files *files)
     if (!aside_directory_fill(directory, ASIDE_REMOVED)) {
         return errno == ENOSPC ? Q_ENOSPC : Q_EIO;
     }
+    removal.rejoins = false; /* No node may start on the data that is set aside. */
     err = complete(files, moving, &removal);
     err = err == Q_OK ? reset_version(files) : err;
     if (err != Q_OK) {
@@ -127,6 +128,18 @@ bool removed_data_is_pending(const char *directory)
         files != NULL && (access(moving, F_OK) == 0 || removal_is_pending(files, &removal));
     os_files_free(files);
     return is_pending;
+}
+
+bool removed_data_rejoins(const char *directory)
+{
+    if (!removed_data_is_pending(directory)) {
+        return false;
+    }
+    struct removal removal;
+    struct files *files = os_files_new(directory);
+    const bool rejoins = files != NULL && removal_load(files, &removal) == Q_OK && removal.rejoins;
+    os_files_free(files);
+    return rejoins;
 }
 
 int removed_data_clear(const char *directory, char *error, size_t error_size)

@@ -12,6 +12,8 @@ struct node_options;
 
 /* Whether the directory holds a removed node, or a crash has interrupted removed_data_clear. */
 bool removed_data_is_pending(const char *directory);
+/* Whether that removal is one after which every node starts over (removal.rejoins). */
+bool removed_data_rejoins(const char *directory);
 /* Deletes a removed node's data or moves it to removed-TIME, if that is pending. No node may run on
  * the directory. Returns as data_directory_open. */
 int removed_data_clear(const char *directory, char *error, size_t error_size);

@@ -1,6 +1,7 @@
 /* Prints a disaster recovery plan as text, as tables, or as the JSON report that `quorate recover`
  * reads back. */
 #include "base/os/heap.h"
+#include "node/offline/recover/proof.h"
 #include "server/recover/recover.h"
 
 #include <string.h>
@@ -326,6 +327,8 @@ static void print_copies(const struct recover_case *all,
 static void print_fates(const struct recover_case *all, FILE *out)
 {
     size_t whole = 0;
+    struct recover_proof proof;
+    recover_proof_make(&all->plan, &(struct node_set){0}, &proof);
     (void)fputc('\n', out);
     for (size_t i = 0; i < all->plan.group_count; i++) {
         const struct recover_group *group = &all->plan.groups[i];
@@ -337,7 +340,12 @@ static void print_fates(const struct recover_case *all, FILE *out)
         switch (group->fate) {
         case RECOVER_WHOLE: break;
         case RECOVER_FORCED:
-            if (group->group == CLUSTER_GROUP_ROOT) {
+            if (proof.risks[i] == RECOVER_SAFE) {
+                (void)fprintf(out,
+                              "group %u, %s: its majority is lost, but the lost nodes could not "
+                              "commit alone. It goes on from node %u.\n",
+                              group->group, keyspace_of(all, group->group), group->source);
+            } else if (group->group == CLUSTER_GROUP_ROOT) {
                 print_map_group(all, out);
             } else {
                 print_forced(all, group, out);
@@ -354,6 +362,11 @@ static void print_fates(const struct recover_case *all, FILE *out)
     if (whole > 0) {
         (void)fprintf(out, "%zu of %zu groups still have a majority.\n", whole,
                       all->plan.group_count);
+    }
+    if (proof.is_lossless && !recover_is_needless(all)) {
+        (void)fputs("If no directory is an old copy, and their nodes stay stopped, no acknowledged "
+                    "write is lost.\n",
+                    out);
     }
 }
 

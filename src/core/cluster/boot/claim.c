@@ -22,8 +22,8 @@ static size_t place_of(const struct foreign_clusters *table, uint64_t id)
 static unsigned weight_of(const struct foreign_cluster *cluster)
 {
     static const unsigned WEIGHTS[] = {
-        [FOREIGN_SEEN] = 0,     [FOREIGN_FORMER] = 1, [FOREIGN_OVERRULED] = 1,
-        [FOREIGN_CONCEDED] = 1, [FOREIGN_OLDER] = 2,  [FOREIGN_KEPT] = 3};
+        [FOREIGN_SEEN] = 0,  [FOREIGN_FORMER] = 1, [FOREIGN_OVERRULED] = 1,  [FOREIGN_CONCEDED] = 1,
+        [FOREIGN_OLDER] = 2, [FOREIGN_KEPT] = 3,   [FOREIGN_FAILED_OVER] = 1};
     return WEIGHTS[cluster->verdict];
 }
 
@@ -60,7 +60,7 @@ const struct foreign_cluster *foreign_clusters_with(const struct foreign_cluster
 
 bool foreign_clusters_note(struct foreign_clusters *table, const struct foreign_cluster *cluster)
 {
-    Q_CHECK(cluster->id != 0 && cluster->verdict <= FOREIGN_FORMER);
+    Q_CHECK(cluster->id != 0 && cluster->verdict <= FOREIGN_FAILED_OVER);
     size_t place = place_of(table, cluster->id);
     if (place == table->count) {
         place = table->count < FOREIGN_CLUSTERS_MAX ? table->count++ : lightest_place(table);
@@ -138,7 +138,7 @@ void foreign_clusters_read(struct reader *r, struct foreign_clusters *out_table)
         const uint64_t id = read_u64(r);
         const uint8_t verdict = read_u8(r);
         read_address(r, &cluster->member);
-        if (id == 0 || verdict == FOREIGN_SEEN || verdict > FOREIGN_FORMER ||
+        if (id == 0 || verdict == FOREIGN_SEEN || verdict > FOREIGN_FAILED_OVER ||
             place_of(out_table, id) < out_table->count) {
             r->failed = true;
             return;

@@ -31,8 +31,10 @@ enum foreign_verdict {
     FOREIGN_OVERRULED = 2, /* The operator has kept our cluster. */
     /* The other cluster was given up in favour of ours; we tell its remaining nodes. */
     FOREIGN_CONCEDED = 3,
-    FOREIGN_KEPT = 4,  /* The operator has kept that cluster: our nodes stop. */
-    FOREIGN_FORMER = 5 /* Our cluster was recovered from it: its nodes are told to stop. */
+    FOREIGN_KEPT = 4,   /* The operator has kept that cluster: our nodes stop. */
+    FOREIGN_FORMER = 5, /* Our cluster was recovered from it: its nodes are told to stop. */
+    /* Likewise, by `quorate recover zone`: they are told to rejoin. Since cluster version 7. */
+    FOREIGN_FAILED_OVER = 6
 };
 
 struct foreign_cluster {

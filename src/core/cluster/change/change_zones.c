@@ -69,8 +69,7 @@ int change_check_span_zones(struct change *change, keyspace_id self)
     struct zone_sizes sizes;
     zone_sizes_count_staying(change->map, &sizes);
     /* A keyspace that has lost a zone keeps the rule while its other settings change. */
-    const bool is_suspended = present != NULL && present->must_span_zones &&
-                              !zone_sizes_fit(&sizes, present->replication);
+    const bool is_suspended = present != NULL && zones_rule_is_suspended(change->map, present);
     const bool is_possible =
         is_suspended ? asked->replication >= 2 : zone_sizes_fit(&sizes, asked->replication);
     return is_possible && asked->replication <= CLUSTER_REPLICAS_MAX

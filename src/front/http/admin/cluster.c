@@ -24,7 +24,7 @@ bool http_cluster_is_known(struct http_session *http)
     return true;
 }
 
-bool http_cluster_may_change(struct http_session *http)
+bool http_cluster_has_json(struct http_session *http)
 {
     const struct http_request *request = &http->request;
     if (request->method != HTTP_METHOD_DELETE &&
@@ -34,7 +34,15 @@ bool http_cluster_may_change(struct http_session *http)
                           bytes_of(NULL, 0));
         return false;
     }
-    if (request->body.size > HTTP_FIELDS_BODY_MAX) {
+    return true;
+}
+
+bool http_cluster_may_change(struct http_session *http)
+{
+    if (!http_cluster_has_json(http)) {
+        return false;
+    }
+    if (http->request.body.size > HTTP_FIELDS_BODY_MAX) {
         http_answer_error(http, 413, "too_big", "the body exceeds 64 KiB", bytes_of(NULL, 0));
         return false;
     }

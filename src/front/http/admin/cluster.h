@@ -69,6 +69,8 @@ bool http_cluster_is_known(struct http_session *http);
 /* Checks the body's type and size for a change, and that the node has a map. Returns false after
  * answering with an error. */
 bool http_cluster_may_change(struct http_session *http);
+/* The part of http_cluster_may_change that checks the body's type. */
+bool http_cluster_has_json(struct http_session *http);
 /* GET /v1/cluster/events */
 void http_events_print(struct buf *out, const struct front *front);
 /* GET /v1/cluster/conflicts (conflicts.c) */

@@ -22,14 +22,18 @@ static json_t *make_foreign(const struct foreign_status *foreign)
     static const char *const STATES[] = {
         [FOREIGN_SEEN] = "seen",           [FOREIGN_OLDER] = "older",
         [FOREIGN_OVERRULED] = "overruled", [FOREIGN_CONCEDED] = "conceded",
-        [FOREIGN_KEPT] = "kept",           [FOREIGN_FORMER] = "former"};
+        [FOREIGN_KEPT] = "kept",           [FOREIGN_FORMER] = "former",
+        [FOREIGN_FAILED_OVER] = "former"};
     const struct bytes member = cluster_address_bytes(&foreign->member);
     json_t *json = json_object();
     (void)json_object_set_new(json, "cluster_id", make_id(foreign->cluster_id));
     (void)json_object_set_new(json, "member",
                               member.size > 0 ? http_json_of_bytes(member) : json_null());
-    (void)json_object_set_new(
-        json, "state", json_string(foreign->has_diverged ? "diverged" : STATES[foreign->verdict]));
+    const bool is_twin = foreign->is_twin && foreign->verdict == FOREIGN_SEEN;
+    (void)json_object_set_new(json, "state",
+                              json_string(foreign->has_diverged ? "diverged"
+                                          : is_twin             ? "twin"
+                                                                : STATES[foreign->verdict]));
     (void)json_object_set_new(json, "in_contact", json_boolean(foreign->is_in_contact));
     return json;
 }
@@ -73,6 +77,7 @@ void http_split_brain_print_verdict(struct buf *out, const struct node *node)
         buf_append_format(out, "; %s: see quorate split-brain status",
                           node_refuses_writes(node->ctx) ? "split brain, writes are refused"
                           : foreign[0].has_diverged ? "split brain, two maps have this cluster id"
+                          : foreign[0].is_twin      ? "split brain, another zone was recovered too"
                                                     : "another cluster has a node in common");
     }
 }

@@ -9,6 +9,8 @@
 #include "node/context/context.h"
 #include "node/context/whole_file.h"
 #include "node/control/disaster/abandoned.h"
+#include "node/control/disaster/failover.h"
+#include "node/control/disaster/rejoin_notice.h"
 #include "node/control/health/local_status.h"
 #include "node/control/map/removal.h"
 #include "node/control/state.h"
@@ -23,6 +25,8 @@
 /* cluster id u64, id u32, nonce u64, address u16 size and text */
 #define LOST_SIZE_MAX (22 + CLUSTER_ADDRESS_SIZE_MAX)
 #define TELL_AGAIN_MS 1000
+/* Leaves links for other nonmembers. */
+#define SOUGHT_MAX (NONMEMBERS_MAX / 2)
 
 /* A node that a disaster recovery has left out. */
 struct excluded_node {
@@ -36,6 +40,7 @@ struct excluded_node {
 struct excluded_nodes {
     struct excluded_node lost[LOST_MAX];
     size_t count;
+    uint64_t seek_at_ms; /* When excluded_nodes_tick is due. Not stored. */
 };
 
 static const uint8_t magic[8] = {'Q', 'R', 'T', 'A', 'F', 'T', 'E', 'R'};
@@ -199,8 +204,14 @@ void excluded_nodes_free(struct control *control)
 
 /* ---- excluded nodes that come back ---- */
 
-static void send_notice(struct control *control, const struct excluded_node *lost)
+static void send_notice(struct control *control, const struct excluded_node *lost, bool rejoins)
 {
+    log_event(LOG_WARN, "lost_node_came_back", "node=%u address=\"%s\" cluster=%016llx", lost->id,
+              lost->address.text, (unsigned long long)lost->cluster_id);
+    if (rejoins) {
+        rejoin_notice_send(control, &lost->address, lost->cluster_id, lost->nonce);
+        return;
+    }
     struct join_answer answer = {.nonce = lost->nonce};
     (void)snprintf(answer.text, sizeof answer.text,
                    "this node was given up as lost: a majority of cluster %016llx was gone for "
@@ -213,8 +224,6 @@ static void send_notice(struct control *control, const struct excluded_node *los
     struct writer w = writer_of(body, sizeof body);
     join_answer_write(&w, &answer);
     Q_CHECK(!w.failed);
-    log_event(LOG_WARN, "lost_node_came_back", "node=%u address=\"%s\" cluster=%016llx", lost->id,
-              lost->address.text, (unsigned long long)lost->cluster_id);
     nonmembers_send(control->links, &lost->address, PEER_JOIN_ANSWER,
                     bytes_of(body, writer_size(&w)));
 }
@@ -226,7 +235,7 @@ void excluded_nodes_on_message(struct control *control, node_id from, uint64_t c
         if (lost->id == from && lost->cluster_id == cluster_id &&
             (lost->told_at_ms == 0 || control->ctx->now_ms >= lost->told_at_ms + TELL_AGAIN_MS)) {
             lost->told_at_ms = control->ctx->now_ms;
-            send_notice(control, lost);
+            send_notice(control, lost, excluded_nodes_rejoin(control, cluster_id));
         }
     }
 }
@@ -234,7 +243,8 @@ void excluded_nodes_on_message(struct control *control, node_id from, uint64_t c
 void excluded_nodes_dismiss(struct control *control,
                             node_id from,
                             uint64_t nonce,
-                            const struct known_cluster *former)
+                            const struct known_cluster *former,
+                            bool rejoins)
 {
     for (size_t i = 0; control->rescued != NULL && i < control->rescued->count; i++) {
         if (control->rescued->lost[i].nonce == nonce) {
@@ -243,7 +253,57 @@ void excluded_nodes_dismiss(struct control *control,
     }
     const struct excluded_node lost = {
         .cluster_id = former->cluster_id, .id = from, .nonce = nonce, .address = former->member};
-    send_notice(control, &lost);
+    send_notice(control, &lost, rejoins);
+}
+
+bool excluded_nodes_rejoin(const struct control *control, uint64_t former_id)
+{
+    const struct failover_order *order = failover_applied_order(control);
+    return order != NULL && order->cluster_id == former_id;
+}
+
+static bool has_zone_returned(const struct control *control, const struct failover_order *order)
+{
+    const struct cluster_map *map = control->ctx->view.map;
+    size_t lost = 0;
+    size_t returned = 0;
+    for (size_t i = 0; i < control->rescued->count; i++) {
+        lost += control->rescued->lost[i].cluster_id == order->cluster_id;
+    }
+    for (size_t i = 0; i < map->node_count; i++) {
+        returned += strcmp(map->nodes[i].zone.text, order->zone.text) == 0;
+    }
+    return returned >= lost;
+}
+
+void excluded_nodes_tick(struct control *control)
+{
+    if (control->ctx->now_ms < excluded_nodes_deadline(control)) {
+        return;
+    }
+    const struct failover_order *order = failover_applied_order(control);
+    struct excluded_nodes *rescued = control->rescued;
+    if (has_zone_returned(control, order)) {
+        rescued->seek_at_ms = UINT64_MAX;
+        return;
+    }
+    rescued->seek_at_ms = control->ctx->now_ms + TELL_AGAIN_MS;
+    size_t sought = 0;
+    for (size_t i = 0; i < rescued->count && sought < SOUGHT_MAX; i++) {
+        const struct excluded_node *lost = &rescued->lost[i];
+        const struct bytes address = cluster_address_bytes(&lost->address);
+        if (lost->cluster_id == order->cluster_id &&
+            cluster_map_node_by_peer(control->ctx->view.map, address) == NULL) {
+            rejoin_notice_send(control, &lost->address, lost->cluster_id, lost->nonce);
+            sought++;
+        }
+    }
+}
+
+uint64_t excluded_nodes_deadline(const struct control *control)
+{
+    const bool seeks = control->rescued != NULL && failover_applied_order(control) != NULL;
+    return seeks ? control->rescued->seek_at_ms : UINT64_MAX;
 }
 
 uint64_t excluded_nodes_cluster_at(const struct control *control, size_t place)

@@ -2,7 +2,8 @@
  *
  * Those nodes may come back with intact disks. Ignoring them is not enough: a majority of them
  * would go on serving as the old cluster. So a recovered node remembers its former cluster, and
- * tells that cluster's nodes to stop when they connect.
+ * tells that cluster's nodes to stop when they connect. After `quorate recover zone` it tells them
+ * to rejoin instead (rejoin_notice.h).
  */
 #ifndef Q_NODE_CONTROL_DISASTER_EXCLUDED_NODES_H
 #define Q_NODE_CONTROL_DISASTER_EXCLUDED_NODES_H
@@ -34,7 +35,14 @@ void excluded_nodes_on_message(struct control *control, node_id from, uint64_t c
 void excluded_nodes_dismiss(struct control *control,
                             node_id from,
                             uint64_t nonce,
-                            const struct known_cluster *former);
+                            const struct known_cluster *former,
+                            bool rejoins);
+/* Whether `quorate recover zone` has made this node's cluster from that one. */
+bool excluded_nodes_rejoin(const struct control *control, uint64_t former_id);
+/* After `quorate recover zone`, sends notices to the lost nodes' addresses until the zone has as
+ * many nodes again. Nodes that were recovered too would never dial this cluster. */
+void excluded_nodes_tick(struct control *control);
+uint64_t excluded_nodes_deadline(const struct control *control);
 /* Returns the former cluster of the excluded node at index `place`, or 0 past the last one. */
 uint64_t excluded_nodes_cluster_at(const struct control *control, size_t place);
 /* On the excluded node: handles a notice from another cluster, and stops if it names this node's

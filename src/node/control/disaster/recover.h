@@ -1,8 +1,8 @@
 /* Disaster recovery: makes a new cluster from the surviving directories when a majority is lost.
  *
  * Raft cannot change its membership without a majority, and forcing a change on running nodes could
- * leave two clusters with one identity. So recovery is offline, and gives the cluster a new id
- * (docs/internals/recover.md, decision 0021). It has three steps:
+ * leave two clusters with one identity. So recovery works on nodes that do not run, and gives the
+ * cluster a new id (docs/internals/recover.md, decisions 0021 and 0199). It has three steps:
  *   survey   reports what one directory holds of each group. It uses the ordinary startup code,
  *            without a clock, peers or writes.
  *   plan     a pure function of all surveys: whether each group can still elect a leader, or else
@@ -33,6 +33,8 @@
 #define RECOVER_ORDER_PATH_NEW "recovering.new"
 /* Name under which the previous identity and map are kept, formatted with the old cluster's id. */
 #define RECOVER_KEPT_FORMAT "before-%016llx"
+
+struct node;
 
 /* A data directory that no node runs on. Borrowed. */
 struct recover_disk {
@@ -94,6 +96,11 @@ int recover_survey_take(const struct recover_disk *disk,
                         struct recover_survey *out_survey,
                         char *error,
                         size_t error_size);
+/* Surveys a node that has not run since its start, and never will: the survey changes its memory.
+ * Without `counts_keys`, it reads no keys, and so misses a wrong count. */
+void recover_survey_node(struct node *node, bool counts_keys, struct recover_survey *out_survey);
+/* Whether the logs of such a node are still those of the survey. */
+bool recover_is_as_surveyed(const struct node *node, const struct recover_survey *survey);
 void recover_survey_deinit(struct recover_survey *survey);
 /* NULL when the directory has no replica of the group. */
 const struct recover_row *recover_survey_row(const struct recover_survey *survey, group_id group);
@@ -147,6 +154,8 @@ int recover_plan_make(struct recover_survey *surveys,
                       char *error,
                       size_t error_size);
 void recover_plan_deinit(struct recover_plan *plan);
+/* Returns NULL if the node was not surveyed. */
+const struct recover_survey *recover_plan_survey(const struct recover_plan *plan, node_id id);
 /* Compares two logs by how up to date they are in a Raft election. Returns <0, 0 or >0. */
 int recover_compare_logs(const struct recover_row *a, const struct recover_row *b);
 

@@ -8,10 +8,9 @@
 #include "node/control/health/tolerance.h"
 #include "node/control/state.h"
 
-/* The fewest of `count` replicas that have a write when it is acknowledged. */
-static size_t count_acknowledging(const struct cluster_map *map,
-                                  const struct cluster_shard *shard,
-                                  size_t count)
+size_t shard_acknowledging_min(const struct cluster_map *map,
+                               const struct cluster_shard *shard,
+                               size_t count)
 {
     const enum cluster_level floor = cluster_shard_is_leaderless(map, shard)
                                          ? cluster_map_keyspace(map, shard->keyspace)->floor
@@ -60,7 +59,8 @@ enum zone_loss zone_loss_judge(const struct cluster_map *map,
     const bool may_lack_voter = is_present && behind_or_down > 0 && !shard->spans_zones &&
                                 shard->group != CLUSTER_GROUP_ROOT &&
                                 !cluster_shard_is_leaderless(map, shard);
-    const size_t needed = count_acknowledging(map, shard, members->count - (size_t)may_lack_voter);
+    const size_t needed =
+        shard_acknowledging_min(map, shard, members->count - (size_t)may_lack_voter);
     if (inside >= needed || (is_present && current == 0 && inside + without_copy >= needed)) {
         return ZONE_LOSS_LOSES_WRITES;
     }

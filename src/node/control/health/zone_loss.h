@@ -30,6 +30,10 @@ struct zone_forecasts {
 
 #define SPAN_ZONES_WAIT_SIZE 160
 
+/* The fewest of `count` replicas that have a write when it is acknowledged. */
+size_t shard_acknowledging_min(const struct cluster_map *map,
+                               const struct cluster_shard *shard,
+                               size_t count);
 /* Judges `members`, which point to the shard's replicas or its target. `healths` has the health of
  * each member. */
 enum zone_loss zone_loss_judge(const struct cluster_map *map,

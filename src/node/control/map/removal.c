@@ -132,6 +132,19 @@ static void stop_for_copy(struct node_context *ctx)
         "a shard has dropped this node while it was away: the node restarts to set its data aside");
 }
 
+static void join_through_members(struct node_options *options, const struct removal *removal)
+{
+    options->await_invite = false;
+    options->address_count = 0;
+    options->contact_count = 0;
+    for (size_t i = 0; i < removal->member_count; i++) {
+        if (strcmp(removal->members[i].text, options->self) != 0) {
+            (void)snprintf(options->contacts[options->contact_count++], NODE_ADDRESS_SIZE_MAX, "%s",
+                           removal->members[i].text);
+        }
+    }
+}
+
 /* ---- the interface ---- */
 
 void removal_enable_copies(struct control *control)
@@ -157,13 +170,15 @@ int removal_start(struct control *control, char *error, size_t error_size)
         explain_removal(ctx, removal.keeps_data, error, error_size);
         return Q_EGONE;
     }
-    if (ctx->identity.cluster_id != 0 || !ctx->options.starts_over) {
+    if (ctx->identity.cluster_id != 0 || !(ctx->options.starts_over || removal.rejoins)) {
         return Q_OK;
     }
     control->removal = heap_alloc(sizeof removal);
     *control->removal = removal;
     ctx->options.never_founds = true;
-    if (removal.awaits_invite) {
+    if (removal.rejoins) {
+        join_through_members(&ctx->options, &removal);
+    } else if (removal.awaits_invite) {
         ctx->options.await_invite = true;
         ctx->options.address_count = 0;
         ctx->options.contact_count = 0;

@@ -31,6 +31,9 @@ struct removal {
     uint64_t nonce;     /* Nonce of the directory that was removed. */
     bool keeps_data;    /* The directory may hold writes that no other node has. */
     bool awaits_invite; /* Otherwise the emptied node asks to join again. */
+    /* Its cluster was recovered without it (disaster/rejoin_notice.h). The node starts over
+     * whatever its options say, and joins through `members`. Since cluster version 7. */
+    bool rejoins;
     /* Members to tell of data set aside, and to ask for readmission. Empty before cluster version
      * 5. */
     uint8_t member_count;

@@ -3,6 +3,7 @@
 #include "base/check.h"
 #include "base/hash.h"
 #include "base/mark.h"
+#include "base/min_max.h"
 #include "base/os/heap.h"
 #include "node/context/context.h"
 #include "node/control/membership/private.h"
@@ -12,7 +13,8 @@
 #include "node/raft/inspect/group_status.h"
 
 struct advertise_book {
-    struct buf own; /* Owned: this node's encoded list. */
+    uint64_t told_waiting_ms; /* When PEER_ADDRESSES was last sent. */
+    struct buf own;           /* Owned: this node's encoded list. */
     uint64_t own_hash;
     /* This process has become active. Peers must not learn of its start before it has passed the
      * rollback check (docs/decisions/0013). */
@@ -194,17 +196,14 @@ void advertise_send(const struct node_context *ctx, struct peer *peer, bool forg
     about->confirmed = forgot ? 0 : about->confirmed;
 }
 
-void advertise_receive(struct control *control, node_id from, struct reader *r)
+/* Reads a list to the end of the input, and stores it. Returns false if it is malformed. */
+static bool take_list(struct advertise_peer *about, struct reader *r)
 {
-    struct peer *peer = links_peer(control->links, from);
-    struct advertise_peer *about = &peer->control->about;
-    const uint8_t asks = read_u8(r);
-    const uint64_t confirmed = read_u64(r);
     const struct bytes encoded = bytes_of(r->at, reader_left(r));
     struct advertise_list list;
     advertise_list_read(r, &list);
-    if (r->failed || asks > 1) {
-        return;
+    if (r->failed) {
+        return false;
     }
     const uint64_t hash = hash_of(encoded);
     if (hash != about->hash) {
@@ -212,6 +211,26 @@ void advertise_receive(struct control *control, node_id from, struct reader *r)
         about->hash = hash;
         buf_clear(&about->list);
         buf_append(&about->list, encoded);
+    }
+    return true;
+}
+
+void advertise_receive_waiting(struct control *control, node_id from, struct reader *r)
+{
+    struct advertise_peer *about = &links_peer(control->links, from)->control->about;
+    if (take_list(about, r)) {
+        about->waited_at_ms = control->ctx->now_ms;
+    }
+}
+
+void advertise_receive(struct control *control, node_id from, struct reader *r)
+{
+    struct peer *peer = links_peer(control->links, from);
+    struct advertise_peer *about = &peer->control->about;
+    const uint8_t asks = read_u8(r);
+    const uint64_t confirmed = read_u64(r);
+    if (asks > 1 || !take_list(about, r)) {
+        return;
     }
     about->confirmed = confirmed;
     if (asks == 1 && control->membership->about->may_speak &&
@@ -231,10 +250,37 @@ static bool is_owed(const struct control *control, const struct peer *peer)
            book->may_speak;
 }
 
+static uint64_t waiting_deadline(const struct control *control)
+{
+    const struct advertise_book *book = control->membership->about;
+    if (book->may_speak || book->own_hash == 0 ||
+        !node_has_version(control->ctx, CLUSTER_VERSION_7)) {
+        return UINT64_MAX;
+    }
+    return max_u64(book->told_waiting_ms, control->ctx->started_at_ms) + ADVERTISE_WAITING_MS;
+}
+
+static void tell_waiting(struct control *control)
+{
+    struct advertise_book *book = control->membership->about;
+    book->told_waiting_ms = control->ctx->now_ms;
+    for (size_t i = 0; i < links_peer_count(control->links); i++) {
+        const node_id to = links_peer_at(control->links, i)->id;
+        struct buf *out = links_send_begin(control->links, to, PEER_ADDRESSES);
+        if (out != NULL) {
+            buf_append(out, buf_bytes(&book->own));
+            links_send_end(control->links, to);
+        }
+    }
+}
+
 void advertise_tick(struct control *control)
 {
     struct advertise_book *book = control->membership->about;
     book->may_speak = book->may_speak || node_is_active(control->groups);
+    if (control->ctx->now_ms >= waiting_deadline(control)) {
+        tell_waiting(control);
+    }
     for (size_t i = 0; i < links_peer_count(control->links); i++) {
         struct peer *peer = links_peer_at(control->links, i);
         if (is_owed(control, peer) && peer->control->about.again_at_ms <= control->ctx->now_ms) {
@@ -246,7 +292,7 @@ void advertise_tick(struct control *control)
 
 uint64_t advertise_next_deadline(const struct control *control)
 {
-    uint64_t at = UINT64_MAX;
+    uint64_t at = waiting_deadline(control);
     for (size_t i = 0; i < links_peer_count(control->links); i++) {
         const struct peer *peer = links_peer_at(control->links, i);
         if (is_owed(control, peer) && peer->control->about.again_at_ms < at) {

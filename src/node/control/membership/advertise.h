@@ -16,6 +16,8 @@
 #include "node/control/health/routing_hints.h"
 
 #define ADVERTISE_AGAIN_MS 1000
+/* Interval of PEER_ADDRESSES. Most starts finish their rollback check sooner. */
+#define ADVERTISE_WAITING_MS 500
 /* Largest size of a message after its header. */
 #define ADVERTISE_SIZE_MAX                                                                         \
     (10 + (size_t)LISTENERS_MAX * (5 + LISTENER_NAME_SIZE + CLIENT_HOST_SIZE))
@@ -42,6 +44,9 @@ void advertise_send(const struct node_context *ctx, struct peer *peer, bool forg
 /* Asks the peer for its addresses, even if they are known. Only an active node answers. */
 void advertise_ask(struct control *control, const struct peer *peer);
 void advertise_receive(struct control *control, node_id from, struct reader *r);
+/* Handles a PEER_ADDRESSES, whose body is the list. A node sends it while its rollback check keeps
+ * it from giving a sign of life, so that `quorate recover zone` finds it without a majority. */
+void advertise_receive_waiting(struct control *control, node_id from, struct reader *r);
 /* Sends the list to the peers that have not confirmed it. */
 void advertise_tick(struct control *control);
 /* When advertise_tick has something to do; UINT64_MAX = never. */

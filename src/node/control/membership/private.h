@@ -31,6 +31,7 @@ struct joining {
 };
 
 struct split_brain {
+    uint64_t twin_id; /* A cluster that was recovered from the same one as this; 0 = none. */
     /* When the cluster was founded, by this node's wall clock; or CLAIM_AGE_UNKNOWN or
      * CLAIM_AGE_OLDEST. */
     uint64_t founded_ms;

@@ -9,6 +9,7 @@
 #include "node/context/context.h"
 #include "node/control/disaster/abandoned.h"
 #include "node/control/disaster/excluded_nodes.h"
+#include "node/control/disaster/rejoin_notice.h"
 #include "node/control/membership/boot/member_reports.h"
 #include "node/control/membership/map_fork.h"
 #include "node/control/membership/membership.h"
@@ -89,7 +90,7 @@ static void log_verdict(const struct foreign_cluster *cluster)
                   cluster->member.text,
                   "that cluster is older and counts a node of this one as its member; writes are "
                   "refused until quorate split-brain keep is run");
-    } else if (cluster->verdict != FOREIGN_FORMER) {
+    } else if (cluster->verdict < FOREIGN_FORMER) {
         log_event(LOG_WARN, "split_brain_resolved", "cluster=%016llx kept=%s", id,
                   cluster->verdict == FOREIGN_KEPT ? "that" : "this");
     }
@@ -272,7 +273,7 @@ static void on_foreign_cluster(struct control *control,
 
 static bool is_former(const struct control *control, uint64_t cluster_id)
 {
-    return foreign_clusters_verdict(&split_brain_of(control)->foreign, cluster_id) ==
+    return foreign_clusters_verdict(&split_brain_of(control)->foreign, cluster_id) >=
            FOREIGN_FORMER;
 }
 
@@ -302,7 +303,9 @@ static void hear_foreign(struct control *control,
         return; /* The sender is a member that a disaster recovery has not been applied to yet. */
     }
     if (is_former(control, cluster_id)) {
-        excluded_nodes_dismiss(control, from, claim->sender_nonce, &other);
+        const bool rejoins = foreign_clusters_verdict(&split_brain_of(control)->foreign,
+                                                      cluster_id) == FOREIGN_FAILED_OVER;
+        excluded_nodes_dismiss(control, from, claim->sender_nonce, &other, rejoins);
         return;
     }
     if (claim->member_nonce == control->ctx->identity.nonce) {
@@ -359,6 +362,28 @@ void split_brain_receive(struct control *control,
     }
 }
 
+void split_brain_receive_rejoin_notice(struct control *control,
+                                       uint64_t cluster_id,
+                                       struct reader *r)
+{
+    struct known_cluster twin = {.cluster_id = cluster_id};
+    if (!rejoin_notice_receive(control->ctx, cluster_id, r, &twin.member) ||
+        is_former(control, cluster_id)) {
+        return;
+    }
+    if (split_brain_of(control)->twin_id != cluster_id) {
+        split_brain_of(control)->twin_id = cluster_id;
+        log_event(LOG_ERROR, "split_brain", "cluster=%016llx member=\"%s\" reason=\"%s\"",
+                  (unsigned long long)cluster_id, twin.member.text,
+                  "that cluster and this one were both recovered from the same cluster, and both "
+                  "take writes; see quorate split-brain status");
+    }
+    on_foreign_cluster(control, &twin, CLAIM_AGE_UNKNOWN);
+    if (control->ctx->failure == Q_OK) {
+        answer_foreign(control, &twin.member); /* It passes on the operator's decision. */
+    }
+}
+
 void split_brain_infer(struct control *control,
                        uint64_t cluster_id,
                        const struct peer_header *header)
@@ -397,6 +422,8 @@ size_t node_foreign_clusters(const struct control *control,
         const struct foreign_status status = {.cluster_id = cluster->id,
                                               .member = cluster->member,
                                               .verdict = cluster->verdict,
+                                              .is_twin =
+                                                  cluster->id == split_brain_of(control)->twin_id,
                                               .is_in_contact = now_ms < cluster->contact_until_ms};
         if (status.is_in_contact || status.verdict == FOREIGN_OLDER ||
             status.verdict == FOREIGN_KEPT) {
@@ -482,8 +509,10 @@ int split_brain_start(struct control *control, char *error, size_t error_size)
         }
     }
     for (size_t i = 0; excluded_nodes_cluster_at(control, i) != 0; i++) {
-        const struct foreign_cluster former = {.id = excluded_nodes_cluster_at(control, i),
-                                               .verdict = FOREIGN_FORMER};
+        const uint64_t id = excluded_nodes_cluster_at(control, i);
+        const struct foreign_cluster former = {
+            .id = id,
+            .verdict = excluded_nodes_rejoin(control, id) ? FOREIGN_FAILED_OVER : FOREIGN_FORMER};
         (void)note_verdict(control, &former); /* This verdict is derived again at every start. */
     }
     follow_verdicts(control);

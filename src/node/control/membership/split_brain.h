@@ -35,6 +35,7 @@ struct foreign_status {
     struct cluster_address member; /* Empty = unknown. */
     enum foreign_verdict verdict;
     bool is_in_contact;
+    bool is_twin;      /* It and this cluster were recovered from the same one. */
     bool has_diverged; /* It has this cluster's id, and another map (map_fork.h). It is listed
                           first. */
 };
@@ -66,6 +67,10 @@ void split_brain_receive(struct control *control,
                          node_id from,
                          uint64_t cluster_id,
                          struct reader *r);
+/* Handles a PEER_RECOVERED (disaster/rejoin_notice.h) from any sender. */
+void split_brain_receive_rejoin_notice(struct control *control,
+                                       uint64_t cluster_id,
+                                       struct reader *r);
 /* Call when a message arrives that is meant for a member of another cluster. Below cluster version
  * 3 that cluster sends no claims, so the message counts as one. */
 void split_brain_infer(struct control *control,

@@ -165,8 +165,7 @@ static int keep_copies(const struct recover_job *rescue)
 
 /* ---- the log ---- */
 
-/* Whether the directory still matches the survey from which the plan was made. */
-static bool is_as_surveyed(const struct node *node, const struct recover_survey *survey)
+bool recover_is_as_surveyed(const struct node *node, const struct recover_survey *survey)
 {
     bool is_same = groups_replica_count(node->groups) == survey->row_count;
     for (size_t i = 0; is_same && i < survey->row_count; i++) {
@@ -342,7 +341,7 @@ static int delete_rows(const struct recover_job *rescue, struct node_context *ct
 
 static int begin_recovery(const struct recover_job *rescue, const struct node *node)
 {
-    if (!is_as_surveyed(node, rescue->survey)) {
+    if (!recover_is_as_surveyed(node, rescue->survey)) {
         (void)snprintf(rescue->error, rescue->error_size,
                        "the directory has changed since the plan was made: its node has run again; "
                        "stop it, and make a new plan from all directories");

@@ -21,12 +21,8 @@ static const struct recover_leaderless *copy_at(const struct recover_plan *plan,
                                                 node_id id,
                                                 group_id group)
 {
-    for (size_t i = 0; i < plan->survey_count; i++) {
-        if (plan->surveys[i].self == id) {
-            return recover_survey_leaderless(&plan->surveys[i], group);
-        }
-    }
-    return NULL;
+    const struct recover_survey *survey = recover_plan_survey(plan, id);
+    return survey != NULL ? recover_survey_leaderless(survey, group) : NULL;
 }
 
 /* Whether the replica has a complete state, or was completely filled by a reshard that has just

@@ -72,19 +72,10 @@ struct cluster_map *recover_last_map(const struct recover_survey *surveys, size_
 
 /* ---- the new map ---- */
 
-static const struct recover_survey *survey_of(const struct recover_plan *plan, node_id id)
-{
-    for (size_t i = 0; i < plan->survey_count; i++) {
-        if (plan->surveys[i].self == id) {
-            return &plan->surveys[i];
-        }
-    }
-    return NULL;
-}
-
 static void add_member(const struct recover_plan *plan, struct cluster_members *members, node_id id)
 {
-    if (survey_of(plan, id) != NULL && !cluster_members_have_process(plan->old_map, members, id) &&
+    if (recover_plan_survey(plan, id) != NULL &&
+        !cluster_members_have_process(plan->old_map, members, id) &&
         members->count < CLUSTER_REPLICAS_MAX) {
         members->nodes[members->count++] = id;
     }
@@ -97,7 +88,7 @@ static struct cluster_members voters_left(const struct recover_plan *plan,
                                           const struct cluster_shard *shard)
 {
     const struct recover_row *row =
-        recover_survey_row(survey_of(plan, group->source), group->group);
+        recover_survey_row(recover_plan_survey(plan, group->source), group->group);
     const struct raft_configuration *all = &row->members;
     struct cluster_members members = {0};
     for (size_t i = 0; i < shard->replicas.count; i++) {
@@ -119,7 +110,7 @@ static struct cluster_members followers_of(const struct recover_plan *plan,
                                            const struct recover_group *group)
 {
     const struct recover_row *best =
-        recover_survey_row(survey_of(plan, group->source), group->group);
+        recover_survey_row(recover_plan_survey(plan, group->source), group->group);
     struct cluster_members members = {0};
     add_member(plan, &members, group->source);
     for (size_t i = 0; i < plan->survey_count; i++) {
@@ -134,7 +125,7 @@ static struct cluster_members followers_of(const struct recover_plan *plan,
 static bool all_are_left(const struct recover_plan *plan, const struct cluster_members *members)
 {
     for (size_t i = 0; i < members->count; i++) {
-        if (survey_of(plan, members->nodes[i]) == NULL) {
+        if (recover_plan_survey(plan, members->nodes[i]) == NULL) {
             return false;
         }
     }
@@ -193,7 +184,7 @@ static void keep_survivors(const struct recover_plan *plan, struct cluster_map *
 {
     for (size_t i = map->node_count; i > 0; i--) {
         struct cluster_node *node = &map->nodes[i - 1];
-        if (survey_of(plan, node->id) == NULL) {
+        if (recover_plan_survey(plan, node->id) == NULL) {
             map_edit_let_go(map, CLUSTER_GONE_NODE, node->id);
             continue;
         }

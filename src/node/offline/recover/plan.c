@@ -12,6 +12,16 @@
 
 #include <stdio.h>
 
+const struct recover_survey *recover_plan_survey(const struct recover_plan *plan, node_id id)
+{
+    for (size_t i = 0; i < plan->survey_count; i++) {
+        if (plan->surveys[i].self == id) {
+            return &plan->surveys[i];
+        }
+    }
+    return NULL;
+}
+
 int recover_compare_logs(const struct recover_row *a, const struct recover_row *b)
 {
     if (a->last_term != b->last_term) {

@@ -53,13 +53,13 @@ static raft_index committed_of(const struct replica *replica)
     return noted > applied ? noted : applied;
 }
 
-static struct recover_row survey_replica(const struct replica *replica)
+static struct recover_row survey_replica(const struct replica *replica, bool counts_keys)
 {
     const struct raft *raft = &replica->raft;
     const raft_index committed = committed_of(replica);
     const raft_term last_term = raft_log_last_term(&raft->log);
     struct key_tally tally = {0};
-    const int scan_error = key_tally_scan(&replica->machine, &tally);
+    const int scan_error = counts_keys ? key_tally_scan(&replica->machine, &tally) : Q_OK;
     const bool fails_count = scan_error != Q_OK || key_tally_differs(&tally);
     return (struct recover_row){.group = replica->group,
                                 .term = raft->hard.term,
@@ -129,21 +129,23 @@ static struct cluster_map *replay_root(struct groups *groups)
     return is_there ? copy_map(root->machine.map) : NULL;
 }
 
-static void survey_node(struct node *node, struct recover_survey *out)
+void recover_survey_node(struct node *node, bool counts_keys, struct recover_survey *out_survey)
 {
-    *out = (struct recover_survey){.self = node->ctx->self,
-                                   .nonce = node->ctx->identity.nonce,
-                                   .cluster_id = node->ctx->identity.cluster_id,
-                                   .map = copy_map(node->ctx->view.map)};
-    out->rows = heap_alloc((groups_replica_count(node->groups) + 1) * sizeof *out->rows);
+    *out_survey = (struct recover_survey){.self = node->ctx->self,
+                                          .nonce = node->ctx->identity.nonce,
+                                          .cluster_id = node->ctx->identity.cluster_id,
+                                          .map = copy_map(node->ctx->view.map)};
+    out_survey->rows =
+        heap_alloc((groups_replica_count(node->groups) + 1) * sizeof *out_survey->rows);
     for (size_t i = 0; i < groups_replica_count(node->groups); i++) {
-        out->rows[out->row_count++] = survey_replica(groups_replica_at(node->groups, i));
+        out_survey->rows[out_survey->row_count++] =
+            survey_replica(groups_replica_at(node->groups, i), counts_keys);
     }
-    survey_leaderless_replicas(node->leaderless, out);
+    survey_leaderless_replicas(node->leaderless, out_survey);
     struct removal removal;
-    out->is_removed = removal_is_pending(node->ctx->files, &removal);
+    out_survey->is_removed = removal_is_pending(node->ctx->files, &removal);
     /* The log of a removed node may lead to a map that has dropped its replicas. */
-    out->root_map = out->is_removed ? NULL : replay_root(node->groups);
+    out_survey->root_map = out_survey->is_removed ? NULL : replay_root(node->groups);
 }
 
 int recover_survey_take(const struct recover_disk *disk,
@@ -168,7 +170,7 @@ int recover_survey_take(const struct recover_disk *disk,
     looked_at.files = &frozen.files;
     err = offline_node_open(&jar, &looked_at, &identity, error, error_size);
     if (err == Q_OK) {
-        survey_node(jar.node, out_survey);
+        recover_survey_node(jar.node, true, out_survey);
         offline_node_close(&jar);
     }
     return err;

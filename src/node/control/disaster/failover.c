@@ -1,0 +1,110 @@
+#include "node/control/disaster/failover.h"
+
+#include "base/err.h"
+#include "base/os/heap.h"
+#include "base/os/log.h"
+#include "node/context/context.h"
+#include "node/context/whole_file.h"
+#include "node/control/state.h"
+#include "node/raft/rollback_driver.h"
+
+#include <stdio.h>
+
+/* The cluster id, and a record for each peer and each replica's peer. */
+#define WITNESSED_SIZE_MAX ((size_t)16 * 1024 * 1024)
+
+static const uint8_t magic[8] = {'Q', 'R', 'T', 'W', 'I', 'T', 'N', 'S'};
+
+static const struct whole_file witnessed_kind = {.path = WITNESSED_PATH,
+                                                 .path_new = WITNESSED_PATH_NEW,
+                                                 .magic = magic,
+                                                 .version = 1,
+                                                 .body_max = WITNESSED_SIZE_MAX};
+
+int failover_start(struct control *control, char *error, size_t error_size)
+{
+    struct node_context *ctx = control->ctx;
+    if (ctx->options.is_in_jar) {
+        return Q_OK;
+    }
+    struct stored_failover *stored = heap_alloc(sizeof *stored);
+    control->failover = stored;
+    const int err =
+        failover_order_load(ctx->files, &stored->body, &stored->order, error, error_size);
+    if (err != Q_OK) {
+        return err;
+    }
+    const struct failover_order *order = &stored->order;
+    if (order->kind == FAILOVER_NONE || order->cluster_id != ctx->identity.cluster_id) {
+        if (order->kind != FAILOVER_APPLY || order->new_cluster_id != ctx->identity.cluster_id) {
+            failover_deinit(control);
+        }
+        return Q_OK;
+    }
+    if (order->kind != FAILOVER_STOP) {
+        (void)snprintf(error, error_size, "the plan in the file " FAILOVER_PATH " is not applied");
+        return Q_EINVAL;
+    }
+    ctx->is_stopped = true;
+    log_event(LOG_WARN, "failover_stopped", "zone=%s reason=\"%s\"", order->zone.text,
+              NODE_STOPPED_TEXT);
+    return Q_OK;
+}
+
+void failover_deinit(struct control *control)
+{
+    if (control->failover != NULL) {
+        buf_deinit(&control->failover->body);
+        buf_deinit(&control->failover->survey);
+        heap_free(control->failover);
+        control->failover = NULL;
+    }
+}
+
+int failover_store_witnessed(struct control *control)
+{
+    struct buf body = {0};
+    buf_append_uint(&body, node_cluster_id(control->ctx), 8);
+    rollback_driver_save(control->groups, &body);
+    const int err = whole_file_store(&witnessed_kind, control->ctx->files, buf_bytes(&body));
+    buf_deinit(&body);
+    return err;
+}
+
+void failover_load_witnessed(struct control *control)
+{
+    struct buf body = {0};
+    uint16_t version = 0;
+    const int err = whole_file_load(&witnessed_kind, control->ctx->files, &body, &version);
+    struct reader r = reader_of(buf_bytes(&body));
+    if (err == Q_OK && read_u64(&r) == node_cluster_id(control->ctx)) {
+        rollback_driver_restore(control->groups, &r);
+    } else if (err != Q_OK && err != Q_ENOTFOUND) {
+        log_event(LOG_WARN, "recovered_unreadable", "file=%s reason=\"%s\"", WITNESSED_PATH,
+                  err_text(err));
+    }
+    buf_deinit(&body);
+}
+
+bool failover_admits(enum peer_message_type type)
+{
+    return type == PEER_RESUME || type == PEER_RESUME_ANSWER || type == PEER_ABOUT ||
+           type == PEER_ADDRESSES || type == PEER_RECOVERED || type == PEER_WHO;
+}
+
+const struct failover_order *failover_applied_order(const struct control *control)
+{
+    const struct stored_failover *stored = control->failover;
+    return stored != NULL && stored->order.kind == FAILOVER_APPLY ? &stored->order : NULL;
+}
+
+void failover_restart(struct node_context *ctx)
+{
+    ctx->restarts_for_failover = ctx->failure == Q_OK;
+    node_fail(ctx, Q_EAGAIN, "this node restarts for quorate recover zone");
+}
+
+bool node_restarts_for_failover(const struct node_context *ctx)
+{
+    return ctx->restarts_for_failover;
+}

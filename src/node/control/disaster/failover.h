@@ -1,0 +1,49 @@
+/* A node's stored order of `quorate recover zone` (failover_order.h), and its effect on the node.
+ *
+ * A node that starts with a STOP order is *stopped*. It sends and receives no message of Raft or of
+ * leaderless shards, never writes its log, and refuses every request. It only takes part in
+ * rollback checks, and tells its peers its addresses. So it stays exactly as startup has rebuilt it
+ * from the disk, like an offline node.
+ *
+ * An order never changes a running node. The node stores it, and fails with Q_EAGAIN, and its owner
+ * starts it again (node/offline/failover/survivor.h).
+ */
+#ifndef Q_NODE_CONTROL_DISASTER_FAILOVER_H
+#define Q_NODE_CONTROL_DISASTER_FAILOVER_H
+
+#include "node/control/disaster/failover_order.h"
+#include "node/links/peer_message.h"
+#include "node/parts.h"
+
+#define WITNESSED_PATH     "witnessed"
+#define WITNESSED_PATH_NEW "witnessed.new"
+
+struct stored_failover {
+    struct buf body; /* Owned: the encoded order. */
+    struct failover_order
+        order;         /* Borrows from `body`. STOP, or the APPLY that made the cluster. */
+    struct buf survey; /* Owned: the encoded survey of a stopped node, once it is taken. */
+};
+
+/* Loads the order, once the identity is loaded. One of another cluster is ignored. Returns Q_OK, or
+ * an error with a message. */
+int failover_start(struct control *control, char *error, size_t error_size);
+void failover_deinit(struct control *control);
+
+/* Stores what this node remembers of its peers' promises. The restarts of a failover would
+ * otherwise erase the only evidence that a peer runs on an old copy of its directory. Durable when
+ * it returns Q_OK. Q_EIO, Q_ENOSPC. */
+int failover_store_witnessed(struct control *control);
+/* Call once the replicas have started. */
+void failover_load_witnessed(struct control *control);
+
+/* Whether a stopped node handles messages of that type. */
+bool failover_admits(enum peer_message_type type);
+/* Returns the order by which this node's cluster was made, or NULL. */
+const struct failover_order *failover_applied_order(const struct control *control);
+/* Fails the node, so that its owner starts it again. */
+void failover_restart(struct node_context *ctx);
+/* Whether the node has failed through failover_restart. */
+bool node_restarts_for_failover(const struct node_context *ctx);
+
+#endif

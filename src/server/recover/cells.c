@@ -1,0 +1,121 @@
+#include "server/recover/cells.h"
+
+#include "base/err.h"
+#include "base/os/heap.h"
+#include "node/control/disaster/failover_order.h"
+#include "node/control/map/removal.h"
+#include "server/config/cell_config.h"
+#include "server/directory/data_directory.h"
+#include "server/directory/removed_data.h"
+
+#include <stdio.h>
+#include <unistd.h>
+
+#define DIRECTORY_SIZE sizeof((struct config *)NULL)->data_directory
+
+struct cell_order {
+    struct buf body;
+    struct failover_order order;
+};
+
+/* Returns NULL if the cell has no directory. The caller owns the result. */
+static struct files *open_cell(const struct config *config, size_t cell, char out[DIRECTORY_SIZE])
+{
+    const bool exists =
+        cell_config_directory(config, cell, out, DIRECTORY_SIZE) && access(out, F_OK) == 0;
+    return exists ? os_files_new(out) : NULL;
+}
+
+/* A file that cannot be read counts as none here; it keeps its cell from starting. */
+static void load_order(const struct config *config, size_t cell, struct cell_order *out)
+{
+    char directory[DIRECTORY_SIZE];
+    char unused[256];
+    struct files *files = open_cell(config, cell, directory);
+    if (files == NULL ||
+        failover_order_load(files, &out->body, &out->order, unused, sizeof unused) != Q_OK) {
+        out->order.kind = FAILOVER_NONE;
+    }
+    os_files_free(files);
+}
+
+static int store_order(
+    const struct config *config, size_t cell, struct bytes order, char *error, size_t error_size)
+{
+    char directory[DIRECTORY_SIZE];
+    struct data_directory lock;
+    struct files *files = open_cell(config, cell, directory);
+    int err = data_directory_open(directory, &lock, error, error_size);
+    if (err == Q_OK) {
+        err = failover_order_store(files, order);
+        if (err != Q_OK) {
+            (void)snprintf(error, error_size, "writing %s/" FAILOVER_PATH " failed: %s", directory,
+                           err_text(err));
+        }
+        data_directory_close(&lock);
+    }
+    os_files_free(files);
+    return err;
+}
+
+static int share_plan(const struct config *config, char *error, size_t error_size)
+{
+    struct cell_order *cells = heap_alloc(config->cell_count * sizeof *cells);
+    for (size_t i = 0; i < config->cell_count; i++) {
+        load_order(config, i, &cells[i]);
+    }
+    int err = Q_OK;
+    for (size_t to = 0; to < config->cell_count && err == Q_OK; to++) {
+        for (size_t from = 0; from < config->cell_count && err == Q_OK; from++) {
+            if (cells[to].order.kind == FAILOVER_STOP && cells[from].order.kind == FAILOVER_APPLY &&
+                cells[to].order.cluster_id == cells[from].order.cluster_id) {
+                err = store_order(config, to, buf_bytes(&cells[from].body), error, error_size);
+                break;
+            }
+        }
+    }
+    for (size_t i = 0; i < config->cell_count; i++) {
+        buf_deinit(&cells[i].body);
+    }
+    heap_free(cells);
+    return err;
+}
+
+/* A further cell always joins through the first, so its removal names no members. */
+static int set_cell_aside(const struct config *config, size_t cell, char *error, size_t error_size)
+{
+    char directory[DIRECTORY_SIZE];
+    struct files *files = open_cell(config, cell, directory);
+    if (files == NULL) {
+        return Q_OK;
+    }
+    struct identity identity;
+    int err = Q_OK;
+    if (identity_load(files, &identity) == Q_OK && identity.cluster_id != 0) {
+        const struct removal removal = {
+            .cluster_id = identity.cluster_id, .nonce = identity.nonce, .keeps_data = true};
+        err = removal_store(files, &removal);
+    }
+    os_files_free(files);
+    if (err != Q_OK) {
+        (void)snprintf(error, error_size, "writing %s/" REMOVAL_PATH " failed: %s", directory,
+                       err_text(err));
+        return err;
+    }
+    return removed_data_clear(directory, error, error_size);
+}
+
+int recover_cells_align(const struct config *config, char *error, size_t error_size)
+{
+    if (config->cell_count == 1) {
+        return Q_OK;
+    }
+    if (!removed_data_rejoins(config->data_directory)) {
+        return share_plan(config, error, error_size);
+    }
+    int err = Q_OK;
+    for (size_t cell = 1; cell < config->cell_count && err == Q_OK; cell++) {
+        err = set_cell_aside(config, cell, error, error_size);
+    }
+    return err;
+}

@@ -1,0 +1,243 @@
+#!/usr/bin/python3
+# takes: 35 s
+"""`quorate recover zone` on two nodes in each of two zones, with TLS and users. The cases build on
+each other."""
+import base64
+import functools
+import json
+import struct
+
+import e2e_path  # noqa: F401
+from harness import (QUORATE, Error, Serve, case, contains, equal, expect, http_get, main, run,
+                     wait_until)
+from helpers.tls_harness import Authority, TlsServe, context
+
+EAST, WEST = (1, 2), (3, 4)
+CLAIM = "no acknowledged write is lost"
+WAIT_S = 60
+authority = Authority()
+written = []
+
+
+def login(user):
+    return {"Authorization": "Basic " + base64.b64encode(f"{user}:secret-{user}".encode()).decode()}
+
+
+def password_file(user):
+    path = authority.directory / f"{user}.password"
+    path.write_text(f"secret-{user}")
+    path.chmod(0o600)
+    return path
+
+
+def zone_of(machine):
+    return "east" if machine in EAST else "west"
+
+
+class Sites(TlsServe):
+    def command(self, node, **changes):
+        return super().command(node, zone=zone_of(node), **changes)
+
+    def get(self, node, path):
+        status, _, body = http_get(self.http(node), path, headers=login("admin"), tls=self.settings)
+        return status, body.decode()
+
+    def client(self, node=1):
+        client = super().client(node)
+        client.command("AUTH", "admin", "secret-admin")
+        return client
+
+
+sites = Sites(4, context(authority.ca), ["--shards", 2, *authority.flags(),
+                                         "--admin-password-file", password_file("admin")])
+
+
+def tool(machine, *words, user="admin"):
+    return run([QUORATE, *words, "--url", f"https://127.0.0.1:{sites.http(machine)}"], WAIT_S,
+               env={"QUORATE_TLS_CA": str(authority.ca), "QUORATE_USER": user,
+                    "QUORATE_PASSWORD_FILE": str(password_file(user))})
+
+
+def succeeds(machine, *words):
+    code, out, err = tool(machine, *words)
+    equal(code, 0, out + err)
+    return out
+
+
+def refused(machine, *words, user="admin"):
+    code, out, err = tool(machine, "recover", "zone", *words, user=user)
+    equal(code, 1, out + err)
+    expect(CLAIM not in out + err, out + err)
+    return out + err
+
+
+def kill(machines):
+    for machine in machines:
+        sites.processes[machine].kill()
+
+
+def wait_for_the_rule(machine):
+    def holds():
+        status = sites.status(machine)
+        return [rule["in_force"] for rule in status["span_zones"]] == [True] and \
+            status["may_fail"] == 1
+    wait_until(holds, WAIT_S, "the rule is in force")
+
+
+def write(machine):
+    with sites.client(machine) as client:
+        for _ in range(20):
+            key = f"key:{len(written)}"
+            wait_until(lambda: not isinstance(client.command("SET", key, key), Error), WAIT_S,
+                       "a write succeeds")
+            written.append(key)
+
+
+def expect_all_writes(machine):
+    with sites.client(machine) as client:
+        equal([key for key in written if client.command("GET", key) != key.encode()], [])
+
+
+def is_stopped(machine):
+    return "stopped by quorate recover zone" in sites.status(machine).get("waiting_for", "")
+
+
+def stop_by_hand(machine, survivors, zone):
+    """Does what a command does before it is interrupted."""
+    numbers = sorted(sites.status(each)["self"] for each in survivors)
+    order = struct.pack("<BBQQH", 1, 1, int(sites.status(machine)["cluster_id"], 16), 7, len(zone))
+    order += zone.encode() + bytes([len(numbers)])
+    order += b"".join(struct.pack("<IBH", number, 0, 0) for number in numbers)
+    answer = http_get(sites.http(machine), "/v1/cluster/recovery", "POST",
+                      {"Content-Type": "application/json", **login("admin")},
+                      json.dumps({"order": base64.b64encode(order).decode()}), tls=sites.settings)
+    equal(answer[0], 200, answer[2])
+    wait_until(lambda: is_stopped(machine), WAIT_S, "the node is stopped")
+
+
+@functools.cache
+def start():
+    sites.start_all()
+    wait_until(lambda: tool(1, "keyspace", "alter", "default", "--rf", 4, "--span-zones")[0] == 0,
+               WAIT_S, "the map has the zones")
+    with sites.client(1) as client:
+        rules = ("on", ">secret-app", "~*", "+@all", "-@admin")
+        equal(client.command("ACL", "SETUSER", "app", *rules), "OK")
+    wait_for_the_rule(1)
+    write(1)
+
+
+@case("it is refused while the cluster has its majority, and for a zone that does not exist")
+def with_majority():
+    start()
+    contains(refused(1, "west"), "the cluster has its majority")
+    contains(refused(1, "north"), "no node is in zone north. The cluster has ")
+    equal(tool(1, "recover", "zone", "no zone")[0], 2)
+    write(1)
+
+
+@case("a stopped node refuses requests, also after a crash, until --cancel")
+def cancel():
+    start()
+    stop_by_hand(1, EAST, "west")
+    kill([1])
+    sites.start(1)
+    wait_until(lambda: is_stopped(1), WAIT_S, "the node is still stopped")
+    with sites.client(1) as client:
+        contains(str(client.command("GET", "key:0")), "stopped by quorate recover zone")
+    equal(sites.get(1, "/readyz")[0], 503)
+    contains(refused(1, "west"), "--cancel lets them go on")
+    succeeds(1, "recover", "zone", "west", "--cancel")
+    write(1)
+    wait_for_the_rule(1)
+
+
+@case("one of two survivors cannot prove that nothing is lost, and nothing is changed")
+def one_survivor():
+    start()
+    before = sites.status(1)["cluster_id"]
+    kill([2, *WEST])
+    output = refused(1, "west")
+    for words in ("keyspace default, 2 of 2 shards", "the cluster map", "stop them first",
+                  "--allow-loss"):
+        contains(output, words)
+    equal((sites.status(1)["cluster_id"], is_stopped(1)), (before, False))
+
+
+@case("survivors that restarted without a majority recover with every write, for @admin only")
+def restarted_survivors():
+    start()
+    kill([1])
+    for machine in EAST:
+        sites.start(machine)
+    for machine in EAST:
+        wait_until(lambda: sites.status(machine)["cluster_id"], WAIT_S, "the node answers")
+    contains(refused(2, "west", user="app"), "@admin")
+    stop_by_hand(1, EAST, "west")
+    output = succeeds(2, "recover", "zone", "west")
+    for words in (CLAIM, "Archives", "Tokens", "suspended"):
+        contains(output, words)
+    expect_all_writes(2)
+    write(1)
+    contains(succeeds(1, "status", "-o", "table"), "suspended by a recovery")
+    again = json.loads(succeeds(1, "recover", "zone", "west", "-o", "json"))
+    equal((again["lossless"], again["new_cluster"]), (True, sites.status(1)["cluster_id"]))
+    contains(refused(1, "west", "--cancel"), "too late")
+
+
+@case("the old nodes set their data aside and rejoin, and the rule returns")
+def rejoin():
+    start()
+    for machine in WEST:
+        sites.start(machine)
+        wait_until(lambda: sites.status(machine)["self"] > 4, WAIT_S, "the node rejoins")
+        equal(len(list(sites.data_directory(machine).glob("removed-*/identity"))), 1)
+    wait_for_the_rule(1)
+    write(3)
+
+
+@case("a leaderless keyspace needs --allow-loss, and then the other zone takes over")
+def leaderless():
+    start()
+    succeeds(3, "keyspace", "create", "loose", "--engine", "leaderless", "--rf", 4, "--shards", 1)
+    wait_for_the_rule(3)
+    kill(EAST)
+    report = json.loads(tool(3, "recover", "zone", "east", "-o", "json")[1])
+    equal(([risk["keyspace"] for risk in report["at_risk"]], report["new_cluster"]),
+          (["loose"], None))
+    output = succeeds(3, "recover", "zone", "east", "--allow-loss")
+    contains(output, "leaderless writes to keyspace loose")
+    expect(CLAIM not in output, output)
+    expect_all_writes(4)
+
+
+@case("two zones that were both recovered report a split brain when they meet")
+def both_zones():
+    with Serve(2, ["--shards", 1, "--replication", 2]) as pair:
+        def recover(machine, zone):
+            return run([QUORATE, "recover", "zone", zone, "--url",
+                        f"http://127.0.0.1:{pair.http(machine)}"], WAIT_S)
+
+        zones = {1: "east", 2: "west"}
+        for machine, zone in zones.items():
+            pair.start(machine, zone=zone)
+        pair.wait_ready()
+        wait_until(lambda: run([QUORATE, "keyspace", "alter", "default", "--span-zones", "--url",
+                                f"http://127.0.0.1:{pair.http(1)}"])[0] == 0, WAIT_S, "zones")
+        wait_until(lambda: all(pair.status(each)["span_zones"][0]["in_force"] for each in zones),
+                   WAIT_S, "the rule is in force")
+        pair.processes[2].kill()
+        contains(recover(1, "west")[1], CLAIM)
+        pair.processes[1].kill()
+        pair.start(2, zone="west")
+        wait_until(lambda: pair.status(2)["cluster_id"], WAIT_S, "the node answers")
+        equal(recover(2, "east")[0], 0)
+        pair.start(1, zone="east")
+        for machine in zones:
+            wait_until(lambda: "split brain" in pair.status(machine)["verdict"], WAIT_S,
+                       "the node reports it")
+
+
+if __name__ == "__main__":
+    with sites:
+        main()

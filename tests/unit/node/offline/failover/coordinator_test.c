@@ -1,0 +1,250 @@
+/* node/offline/failover: four nodes with four replicas of a shard. Nodes 1 and 2 survive, and
+ * nodes 3 and 4 are the zone west. Without --span-zones the cluster map has three voters, of which
+ * west has one, so only the shard loses its majority. */
+#include "base/err.h"
+#include "harness/node_inside.h"
+#include "harness/rescue_world.h"
+#include "node/control/map/removal.h"
+#include "node/offline/failover/coordinator.h"
+#include "node/offline/failover/survivor.h"
+
+#include <stdio.h>
+
+#define NO_LIMIT 1000
+
+static struct world world;
+static struct zone_failover *failover;
+static uint64_t attempts;
+
+static struct node *node_at(node_id place)
+{
+    return world.places[place].node;
+}
+
+static void set_zone(const struct world_place *place, struct node_options *options)
+{
+    (void)snprintf(options->zone, sizeof options->zone, place->id <= 2 ? "east" : "west");
+}
+
+static bool set(node_id at, const char *key)
+{
+    struct answer answer = {0};
+    for (int tries = 0; tries < 3 && (tries == 0 || answer.item.kind == REPLY_ERROR); tries++) {
+        answer_set(&world, at, &answer, key, key);
+        answer_wait(&world, &answer);
+    }
+    const bool is_acknowledged = answer.item.kind != REPLY_ERROR;
+    answer_deinit(&answer);
+    return is_acknowledged;
+}
+
+static bool has(node_id at, const char *key)
+{
+    struct answer answer = {0};
+    answer_get(&world, at, &answer, key);
+    answer_wait(&world, &answer);
+    const bool is_there = answer_starts(&answer, key);
+    answer_deinit(&answer);
+    return is_there;
+}
+
+static void cut_zones(bool is_cut)
+{
+    for (node_id east = 1; east <= 2; east++) {
+        world_cut(&world, east, 3, is_cut);
+        world_cut(&world, east, 4, is_cut);
+    }
+}
+
+static void open_zones(uint32_t lease_ms)
+{
+    world_prepare(&world, 4);
+    world.dials = true;
+    world.tweak = set_zone;
+    world.options.shard_count = 1;
+    world.options.replication = 4;
+    world.options.lease_ms = lease_ms;
+    for (node_id id = 1; id <= 4; id++) {
+        world.places[id].may_fail = true;
+        world_start(&world, id);
+    }
+    (void)world_settle(&world);
+    world_run_for(&world, 4000);
+    /* Of the survivors, only node 2 has this write. */
+    world_cut(&world, 1, 2, true);
+    world_cut(&world, 1, 3, true);
+    world_cut(&world, 1, 4, true);
+    REQUIRE(set(3, "last"));
+    cut_zones(true);
+    world_cut(&world, 1, 2, false);
+}
+
+static void close_zones(void)
+{
+    failover_free(failover);
+    failover = NULL;
+    world_close(&world);
+}
+
+static void start(node_id id)
+{
+    char error[512] = "";
+    const struct recover_disk disk = rescue_disk_of(&world.places[id]);
+    REQUIRE(failover_finish(&disk, error, sizeof error) == Q_OK);
+    world_start(&world, id);
+}
+
+static int send_order(node_id id)
+{
+    char error[512] = "";
+    const int err = failover_obey(node_at(id), buf_bytes(&failover->order), error, sizeof error);
+    if (node_restarts_for_failover(node_at(id)->ctx)) {
+        world_crash(&world, id, 0);
+        start(id);
+    }
+    return err;
+}
+
+static void begin(bool cancels)
+{
+    failover_free(failover);
+    failover = failover_new(
+        &(struct failover_options){.zone = {"west"}, .attempt = ++attempts, .cancels = cancels});
+}
+
+/* Returns FAILOVER_SEND if the command is interrupted, after `order_count` orders. */
+static enum failover_step proceed(size_t order_count)
+{
+    for (;;) {
+        for (node_id id = 1; id <= 2; id++) {
+            struct buf report = {0};
+            if (node_at(id) != NULL) {
+                failover_report(node_at(id), &report);
+                REQUIRE(failover_add_report(failover, buf_bytes(&report), ""));
+            }
+            buf_deinit(&report);
+        }
+        const enum failover_step step = failover_decide(failover, world.now_ms);
+        if (step == FAILOVER_DONE || step == FAILOVER_REFUSED) {
+            return step;
+        }
+        for (size_t i = 0; step == FAILOVER_SEND && i < failover->recipient_count; i++) {
+            if (order_count-- == 0) {
+                return step;
+            }
+            REQUIRE(send_order(failover->recipients[i]) == Q_OK);
+        }
+        world_run_for(&world, 100);
+    }
+}
+
+static enum failover_step run(bool cancels, size_t order_count)
+{
+    begin(cancels);
+    return proceed(order_count);
+}
+
+TEST(a_command_that_is_interrupted_after_any_order_can_be_repeated)
+{
+    for (size_t order_count = 0; order_count < 4; order_count++) {
+        open_zones(0);
+        REQUIRE(run(false, order_count) == FAILOVER_SEND);
+        REQUIRE(run(false, NO_LIMIT) == FAILOVER_DONE);
+        EXPECT(failover->proof.is_lossless && failover->was_planned == (order_count == 3));
+        EXPECT(set(1, "new") && has(1, "last") && has(2, "new"));
+        close_zones();
+    }
+}
+
+TEST(stopped_survivors_acknowledge_nothing_when_the_link_heals)
+{
+    open_zones(0);
+    REQUIRE(run(false, 2) == FAILOVER_SEND);
+    cut_zones(false);
+    EXPECT(!set(3, "old") && !set(1, "old"));
+    REQUIRE(run(false, NO_LIMIT) == FAILOVER_DONE);
+    world_run_for(&world, 3000);
+    for (node_id id = 3; id <= 4; id++) {
+        struct removal removal;
+        EXPECT(node_at(id)->ctx->failure == Q_EGONE &&
+               removal_is_pending(world.places[id].files, &removal) && removal.rejoins);
+    }
+    close_zones();
+}
+
+TEST(with_a_majority_again_it_is_refused_and_can_be_cancelled)
+{
+    open_zones(0);
+    REQUIRE(run(false, 1) == FAILOVER_SEND);
+    cut_zones(false);
+    REQUIRE(set(3, "old"));
+    EXPECT(run(false, NO_LIMIT) == FAILOVER_REFUSED &&
+           strstr(failover->text, "has its majority") != NULL);
+    REQUIRE(run(true, NO_LIMIT) == FAILOVER_DONE);
+    EXPECT(set(1, "new") && has(1, "old"));
+    close_zones();
+}
+
+TEST(the_plan_of_a_cancelled_attempt_is_refused_even_by_a_node_that_is_stopped_again)
+{
+    open_zones(0);
+    REQUIRE(run(false, 2) == FAILOVER_SEND);
+    struct zone_failover *paused = failover;
+    failover = NULL;
+    REQUIRE(run(true, NO_LIMIT) == FAILOVER_DONE);
+    REQUIRE(run(false, 2) == FAILOVER_SEND);
+    failover_free(failover);
+    failover = paused;
+    EXPECT(send_order(1) == Q_EINVAL && proceed(NO_LIMIT) == FAILOVER_REFUSED);
+    close_zones();
+}
+
+TEST(nothing_is_cancelled_while_the_first_survivor_may_have_applied_the_plan)
+{
+    open_zones(0);
+    REQUIRE(run(false, 3) == FAILOVER_SEND);
+    world_crash(&world, 1, 0);
+    EXPECT(run(true, NO_LIMIT) == FAILOVER_REFUSED && run(false, NO_LIMIT) == FAILOVER_REFUSED);
+    EXPECT(strstr(failover->text, "node 1 does not answer") != NULL && node_at(2)->ctx->is_stopped);
+    start(1);
+    EXPECT(run(true, NO_LIMIT) == FAILOVER_REFUSED && run(false, NO_LIMIT) == FAILOVER_DONE);
+    close_zones();
+}
+
+TEST(survivors_that_could_not_check_each_other_for_a_rollback_prove_nothing)
+{
+    open_zones(0);
+    world_cut(&world, 1, 2, true);
+    world_crash(&world, 2, 0);
+    start(2);
+    EXPECT(run(false, NO_LIMIT) == FAILOVER_REFUSED && failover->is_at_risk);
+    EXPECT(!node_at(1)->ctx->is_stopped && !node_at(2)->ctx->is_stopped);
+    close_zones();
+}
+
+TEST(a_survivor_remembers_its_peers_starts_through_the_restarts_of_a_failover)
+{
+    open_zones(0);
+    const struct identity old = node_at(2)->ctx->identity;
+    cut_zones(false);
+    world_crash(&world, 2, 0);
+    start(2);
+    world_run_for(&world, 3000);
+    cut_zones(true);
+    world_crash(&world, 2, 0);
+    EXPECT(run(false, NO_LIMIT) == FAILOVER_REFUSED && failover->is_at_risk);
+    REQUIRE(identity_store(world.places[2].files, &old) == Q_OK);
+    start(2);
+    world_run_for(&world, 1000);
+    EXPECT(node_at(2)->ctx->failure == Q_ESTALE);
+    close_zones();
+}
+
+TEST(no_plan_is_made_before_the_leases_of_the_lost_zone_are_over)
+{
+    open_zones(RAFT_LEASE_MS_MAX);
+    REQUIRE(run(false, 2) == FAILOVER_SEND);
+    EXPECT(failover->has_plan &&
+           world.now_ms >= node_at(2)->ctx->started_at_ms + RAFT_LEASE_MS_MAX);
+    close_zones();
+}
