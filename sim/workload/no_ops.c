@@ -12,12 +12,13 @@ enum history_kind no_ops_draw_kind(struct prng *prng)
 
 void no_ops_draw_shape(struct prng *prng, struct operation *operation)
 {
-    static const enum operation_wrapper WRAPPERS[] = {WRAPPER_NONE, WRAPPER_NONE, WRAPPER_SCRIPT,
-                                                      WRAPPER_MULTI};
+    static const enum operation_wrapper WRAPPERS[] = {WRAPPER_SCRIPT, WRAPPER_MULTI, WRAPPER_NONE,
+                                                      WRAPPER_NONE};
     if (operation->is_local || operation->asks_version || operation->version[0] != '\0') {
         return;
     }
-    operation->wrapper = WRAPPERS[prng_below(prng, sizeof WRAPPERS / sizeof WRAPPERS[0])];
+    const size_t count = sizeof WRAPPERS / sizeof WRAPPERS[0] - !operation_writes(operation);
+    operation->wrapper = WRAPPERS[prng_below(prng, count)];
     /* A bare read obeys the connection's level. Everything else must stay linearizable. */
     if ((operation_writes(operation) || operation->wrapper != WRAPPER_NONE) &&
         prng_chance(prng, 1, 4)) {

@@ -69,7 +69,7 @@ void workload_init(struct workload *workload, uint64_t seed, const struct sim_op
     for (size_t i = 0; i < workload->class_count; i++) {
         workload->class_weight[i] = (uint32_t)prng_between(&workload->prng, 1, 4);
     }
-    workload->class_weight[KEY_REGISTER] += options->no_ops ? 4 : 0;
+    workload->class_weight[KEY_REGISTER] += options->no_ops ? 2 : 0;
     workload->ttl_read_percent = 40;
     if (options->fading) {
         workload->class_weight[KEY_EXPIRING] = 60;
@@ -335,7 +335,9 @@ void workload_draw(struct workload *workload,
     } else if (!reads && prng_chance(&workload->prng, id_percent, 100)) {
         draw_id(workload, out, client, wall_ms);
     }
-    if (workload->has_wrappers && (out->class == KEY_REGISTER || out->class == KEY_EXPIRING)) {
+    /* Deletions of unknown outcome can explain many a stale lock, but no stale key that grows. */
+    if (workload->has_wrappers &&
+        (reads || out->class == KEY_REGISTER || out->class == KEY_EXPIRING)) {
         no_ops_draw_shape(&workload->prng, out);
     }
 }

@@ -7,9 +7,10 @@
 #include "sim/world/draw.h"
 #include "sim/world/world.h"
 
-#define RUN_WRITES_MEAN 5
-#define BURST_GAP_US    (40 * MILLISECOND)
-#define POLL_US         (200 * MILLISECOND)
+#define RUN_WRITES_MEAN      5
+#define LOCK_RUN_WRITES_MEAN 2 /* Counting the runs that are left out. */
+#define BURST_GAP_US         (40 * MILLISECOND)
+#define POLL_US              (200 * MILLISECOND)
 
 static uint32_t write_budget(const struct sim_options *options)
 {
@@ -185,7 +186,8 @@ static uint64_t draw_gap(struct pipeliner *pipeliner)
     if (prng_chance(&pipeliner->prng, 1, 2)) {
         return 1 + prng_below(&pipeliner->prng, BURST_GAP_US);
     }
-    const uint64_t mean_us = options->duration_us * 2 * RUN_WRITES_MEAN / write_budget(options);
+    const uint64_t run_writes = options->no_ops ? LOCK_RUN_WRITES_MEAN : RUN_WRITES_MEAN;
+    const uint64_t mean_us = options->duration_us * 2 * run_writes / write_budget(options);
     return 1 + draw_exponential(&pipeliner->prng, mean_us);
 }
 

@@ -256,10 +256,14 @@ void pipeliner_send_run(struct pipeliner *pipeliner)
     const bool may_lock = pipeliner->world->options.no_ops && pipeliner->order.fences_doubts &&
                           !pipeliner->is_leaderless && has_room_for_lock_step(pipeliner);
     if (may_lock && (pipeliner_is_in_lock_run(pipeliner) || prng_chance(prng, 7, 8))) {
-        if (!pipeliner_is_in_lock_run(pipeliner)) {
+        /* Only a request with none in flight before it may go unlogged, so most runs wait. */
+        if (!pipeliner_is_in_lock_run(pipeliner) &&
+            (pipeliner->pending_count == 0 || prng_chance(prng, 1, 8))) {
             begin_lock_run(pipeliner);
         }
-        continue_lock_run(pipeliner);
+        if (pipeliner_is_in_lock_run(pipeliner)) {
+            continue_lock_run(pipeliner);
+        }
         return;
     }
     if (pipeliner->is_local) {
