@@ -1,5 +1,6 @@
 #include "sim/audit/footprint.h"
 
+#include "base/min_max.h"
 #include "sim/check/archive.h"
 #include "sim/world/world.h"
 
@@ -70,7 +71,7 @@ void footprint_of(const struct sim_options *options,
         moved + 3 * keep + segments * options->wal_segment_size + waiting(options, load, batch) +
         load->filler_size + load->operations * 16 +
         2 * load->terms * BATCH_ALIGN; /* One batch for the term, one for the vote. */
-    out->disk_max = 2 * log + 2 * data;
+    out->disk_max = 2 * log + 2 * max_u64(data, load->unpurged_size);
     if (options->disk_size > 0) {
         out->disk_max = options->disk_size; /* The log may use the space that is free. */
     }
@@ -122,6 +123,9 @@ void footprint_of_world(const struct world *world, struct footprint *out)
         load.uncommitted_count += world->uncommitted[group].count;
         load.uncommitted_bytes += world->uncommitted[group].bytes;
         load.terms += newest_term(&world->oracles[group]);
+    }
+    for (node_id id = 1; id <= world->options.node_count && world->options.purge_max > 0; id++) {
+        load.unpurged_size = max_u64(load.unpurged_size, sim_engine_size(world->hosts[id].engine));
     }
     footprint_of(&world->options, &load, out);
 }

@@ -33,6 +33,9 @@ struct footprint_load {
     /* Bytes of the largest log that a node has retained for lagging replicas. Simulated files
      * are on the heap. retained_log.h checks this size. */
     uint64_t log_retained;
+    /* With the option purge_max: the largest state of a node. The pages of deleted collections then
+     * stay for minutes, and snapshots carry them (seed 99100033). */
+    uint64_t unpurged_size;
 };
 
 struct footprint {
