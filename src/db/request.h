@@ -102,6 +102,8 @@ enum request_flag {
 /* `b` of XCLAIM, XAUTOCLAIM, XPENDING and XINFO: they tell released entries (XNACK) from those of a
  * consumer with the empty name. Cluster version 7. */
 #define STREAM_KNOWS_RELEASED 1
+/* `a` of MAP_FOUND: a disaster recovery's map replaces the old cluster's. Cluster version 7. */
+#define MAP_FOUND_REPLACES 1
 /* `b` of CHANGES: wait until there are changes from the entry `a` on. */
 #define CHANGES_WAIT 0
 

@@ -34,9 +34,14 @@ static void store_map(struct machine *machine)
     overlay_put(&machine->overlay, storage_key_bytes(&key), buf_bytes(&machine->value));
 }
 
+static bool takes_founding(const struct machine *machine, const struct request *request)
+{
+    return machine->map->version == 0 || request->a == MAP_FOUND_REPLACES;
+}
+
 bool map_can_apply(const struct machine *machine, const struct request *request)
 {
-    if (request->op == OP_MAP_FOUND && machine->map->version == 0) {
+    if (request->op == OP_MAP_FOUND && takes_founding(machine, request)) {
         struct cluster_map *map = map_new();
         const int err = map_merge(map, request->args[0]);
         heap_free(map);
@@ -58,9 +63,12 @@ int map_found(struct machine *machine, const struct request *request, struct buf
         reply_error(reply, "ERR", "only the group of the cluster map takes this");
         return Q_OK;
     }
-    if (machine->map->version == 0) {
-        const int err = map_merge(machine->map, request->args[0]);
+    if (takes_founding(machine, request)) {
+        struct cluster_map *map = map_new();
+        const int err = map_merge(map, request->args[0]);
         Q_CHECK(err == Q_OK); /* map_can_apply has decoded it. */
+        cluster_map_copy(machine->map, map);
+        heap_free(map);
         store_map(machine);
     }
     reply_status(reply, "OK");

@@ -191,6 +191,10 @@ def lost_node():
 @case("after a zone's loss, recover keeps every write, and the rule returns with a second zone")
 def lost_zone():
     start()
+    with Resp(sites.resp(1)) as client:
+        library = "#!lua name=kept\nredis.register_function('seven', function() return 7 end)"
+        equal(client.command("FUNCTION", "LOAD", library), b"kept")
+        sha = client.command("SCRIPT", "LOAD", "return 8")
     with writing():
         for machine in (1, 2, 3, 5):
             sites.processes[machine].kill()
@@ -207,6 +211,8 @@ def lost_zone():
     sites.start(5, cluster=None, join=f"127.0.0.1:{sites.peer(3)}")
     sites.wait_ready((3, 5))
     expect_all_writes()
+    with Resp(sites.resp(5)) as client:
+        equal([client.command("FCALL", "seven", 0), client.command("EVALSHA", sha, 0)], [7, 8])
     contains(tool("doctor", "-o", "table", fails=True), "--span-zones is not in force; it waits "
              "for more nodes: 4 replicas need 2 nodes in each of two zones")
     contains(metrics(), 'quorate_keyspace_spans_zones{keyspace="default"} 0\n')

@@ -15,7 +15,7 @@
  * survivor knows to be committed, so the other survivors can keep their logs and follow as
  * learners.
  *
- * Group 0 starts afresh with the plan's map, as when a cluster is founded.
+ * Group 0 always continues from one replica, whose log also gets an entry with the plan's map.
  */
 #ifndef Q_NODE_CONTROL_DISASTER_RECOVER_H
 #define Q_NODE_CONTROL_DISASTER_RECOVER_H

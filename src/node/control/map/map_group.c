@@ -85,7 +85,9 @@ void map_group_turn(struct control *control)
         raft->applied_index >= raft->term_start_index) {
         propose_first_map(control);
     }
-    if (map->version > control->ctx->view.map->version) {
+    /* After a disaster recovery, the log begins with the maps of the old cluster. */
+    if (map->version > control->ctx->view.map->version &&
+        map->cluster_id == control->ctx->view.map->cluster_id) {
         log_event(LOG_INFO, "map_changed", "version=%llu", (unsigned long long)map->version);
         view_take(&control->ctx->view, map);
         map_group_has_newer_map(control);

@@ -12,6 +12,7 @@
 #include "base/err.h"
 #include "base/mark.h"
 #include "base/os/heap.h"
+#include "db/map_buf.h"
 #include "node/context/context.h"
 #include "node/context/data_version.h"
 #include "node/context/whole_file.h"
@@ -183,8 +184,47 @@ bool recover_is_as_surveyed(const struct node *node, const struct recover_survey
     return is_same && leaderless_shards_count(node->leaderless) == survey->leaderless_count;
 }
 
-/* Appends a Raft configuration in which this replica is the only voter. */
-static void make_sole_voter(struct replica *replica, raft_term term)
+/* Whether the group goes on from the log of its source alone. Group 0 does so even with a majority,
+ * because its map must be replaced, and its functions and scripts must stay. Before cluster version
+ * 7, or without a sound replica, it starts empty instead. */
+static bool is_forced(const struct recover_plan *plan, const struct recover_group *group)
+{
+    if (group->group != CLUSTER_GROUP_ROOT) {
+        return group->fate == RECOVER_FORCED;
+    }
+    return plan->map->cluster_version >= CLUSTER_VERSION_7 &&
+           recover_plan_survey(plan, group->source)->root_map != NULL;
+}
+
+static void append_new_map(struct replica *root,
+                           const struct cluster_map *map,
+                           struct wal_entry entry)
+{
+    struct buf encoded = {0};
+    struct buf payload = {0};
+    map_append(&encoded, map, 0);
+    const struct bytes argument = buf_bytes(&encoded);
+    const struct request request = {.op = OP_MAP_FOUND,
+                                    .level = LEVEL_LINEARIZABLE,
+                                    .a = MAP_FOUND_REPLACES,
+                                    .args = &argument,
+                                    .arg_count = 1};
+    const size_t size = request_encoded_size(&request);
+    struct writer w = writer_of(buf_reserve(&payload, size), size);
+    request_encode(&request, &w);
+    buf_added(&payload, size);
+    entry.index++;
+    entry.hlc = hlc_now(&root->clock, 0);
+    entry.kind = RAFT_ENTRY_COMMAND;
+    entry.payload = buf_bytes(&payload);
+    (void)wal_append_entry(root->ctx->wal, &entry);
+    buf_deinit(&payload);
+    buf_deinit(&encoded);
+}
+
+/* Appends a Raft configuration in which this replica is the only voter, and in group 0 the new
+ * cluster's map. */
+static void make_sole_voter(struct replica *replica, raft_term term, const struct cluster_map *map)
 {
     const struct raft *raft = &replica->raft;
     if (raft_log_last_term(&raft->log) == term) {
@@ -201,6 +241,9 @@ static void make_sole_voter(struct replica *replica, raft_term term)
                                     .kind = RAFT_ENTRY_CONFIG,
                                     .payload = bytes_of(payload, writer_size(&w))};
     (void)wal_append_entry(replica->ctx->wal, &entry);
+    if (replica->group == CLUSTER_GROUP_ROOT) {
+        append_new_map(replica, map, entry);
+    }
     replica->fence.at = 0; /* Lift any quarantine: there is no better state to replace this one. */
     (void)replica_save_state(replica, (struct raft_hard_state){.term = term});
 }
@@ -208,10 +251,11 @@ static void make_sole_voter(struct replica *replica, raft_term term)
 /* Retires this directory's replica of the group. If the group's log continues at another node (the
  * source), a later replica here may vote only for a log that has the source's new term. This
  * replaces any earlier such promise, which the source's shorter log might never fulfil. */
-static void discard_group(struct node_context *ctx, const struct recover_group *group)
+static void discard_group(struct node_context *ctx,
+                          const struct recover_plan *plan,
+                          const struct recover_group *group)
 {
-    const bool goes_on = group->fate == RECOVER_FORCED && group->group != CLUSTER_GROUP_ROOT;
-    const raft_term term = goes_on ? group->term : 0;
+    const raft_term term = is_forced(plan, group) ? group->term : 0;
     const struct group_state state = {.hard.term = term, .promised_term = term, .is_retired = true};
     uint8_t bytes[GROUP_STATE_SIZE_MAX];
     struct writer w = writer_of(bytes, sizeof bytes);
@@ -229,7 +273,10 @@ static bool is_discarded(const struct recover_job *rescue, const struct recover_
     if (group->is_leaderless) {
         return false;
     }
-    if (group->group == CLUSTER_GROUP_ROOT || group->fate == RECOVER_EMPTY) {
+    if (group->group == CLUSTER_GROUP_ROOT) {
+        return group->source != rescue->survey->self || !is_forced(rescue->plan, group);
+    }
+    if (group->fate == RECOVER_EMPTY) {
         return true;
     }
     if (group->fate == RECOVER_WHOLE || group->source == rescue->survey->self) {
@@ -295,11 +342,11 @@ static void change_log(const struct recover_job *rescue, struct node *node)
         if (group->is_leaderless) {
             keep_leaderless_copy(rescue, group, node->groups);
         } else if (is_discarded(rescue, group)) {
-            discard_group(node->ctx, group);
-        } else if (group->fate == RECOVER_FORCED && group->source == rescue->survey->self) {
+            discard_group(node->ctx, rescue->plan, group);
+        } else if (is_forced(rescue->plan, group) && group->source == rescue->survey->self) {
             struct replica *replica = groups_replica(node->groups, group->group);
             Q_CHECK(replica != NULL);
-            make_sole_voter(replica, group->term);
+            make_sole_voter(replica, group->term, rescue->plan->map);
         } else {
             quarantine_if_wrong(rescue, group, node->groups);
         }
