@@ -324,11 +324,11 @@ def files_of(root):
 
 
 def check_marks(texts):
-    """A reachability mark is one place of the product: two would hide each other."""
+    """A reachability mark is one place of the product or simulator: two would hide each other."""
     tables = sorted(name for name in texts if name.startswith("src/base/mark_rows"))
     places = collections.Counter()
     for name, text in texts.items():
-        if name.startswith("src/") and name.endswith(".c"):
+        if name.startswith(("src/", "sim/")) and name.endswith(".c"):
             places.update(re.findall(r"\bQ_MARK(?:_IF)?\(\s*(\w+)", blank(text)))
     rows = [(table, number, re.match(r"\s*X\((\w+),", line)) for table in tables
             for number, line in enumerate(texts[table].split("\n"), 1)]

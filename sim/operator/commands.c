@@ -123,9 +123,7 @@ static struct recover_disk open_disk(struct fleet *fleet, node_id place)
     const struct testnet_storage *storage = &fleet->machines[place].storage;
     disk_boot(storage->disk);
     sim_engine_power_on(storage->engine);
-    return (struct recover_disk){.files = disk_files(storage->disk),
-                                 .engine = storage->engine,
-                                 .wal_segment_size = fleet->options.wal_segment_size};
+    return fleet_disk(fleet, place);
 }
 
 static void close_disk(struct fleet *fleet, node_id place)
@@ -134,22 +132,31 @@ static void close_disk(struct fleet *fleet, node_id place)
     sim_engine_power_off(fleet->machines[place].storage.engine);
 }
 
-static void survey_disk(struct fleet *fleet, node_id place, struct survivors *survivors)
+int command_survey(struct fleet *fleet,
+                   node_id place,
+                   struct recover_survey *out_survey,
+                   char *error,
+                   size_t error_size)
 {
-    char error[512] = "";
     struct recover_disk disk = open_disk(fleet, place);
     disk.engine = sim_engine_copy(disk.engine);
     sim_engine_power_on(disk.engine);
-    const int err =
-        recover_survey_take(&disk, &survivors->surveys[survivors->count], error, sizeof error);
-    if (err == Q_OK) {
+    const int err = recover_survey_take(&disk, out_survey, error, error_size);
+    sim_engine_free(disk.engine);
+    close_disk(fleet, place);
+    return err;
+}
+
+static void survey_disk(struct fleet *fleet, node_id place, struct survivors *survivors)
+{
+    char error[512] = "";
+    if (command_survey(fleet, place, &survivors->surveys[survivors->count], error, sizeof error) ==
+        Q_OK) {
         survivors->places[survivors->count++] = place;
     } else {
         violation_report(fleet->violation, FLEET_CHECKER, "machine %u cannot be surveyed: %s",
                          place, error);
     }
-    sim_engine_free(disk.engine);
-    close_disk(fleet, place);
 }
 
 static void apply(struct session *session,
@@ -168,6 +175,9 @@ static void apply(struct session *session,
     }
     fleet_adopt(fleet, plan->map);
     /* sim/fault/majority_loss.c checks what a disaster recovery keeps. */
+    if (fleet->load != NULL) {
+        load_excuse(fleet->load);
+    }
     for (size_t i = 0; i < session->key_count; i++) {
         session->keys[i].may_be_lost = true;
     }

@@ -86,8 +86,7 @@ void failures_step(struct session *session)
     const struct fleet *fleet = &session->fleet;
     for (size_t i = 0; i < FAILURES_MAX; i++) {
         struct failure *failure = &session->failures[i];
-        if (failure->is_pending && (fleet->map_changes >= failure->after_changes ||
-                                    fleet->testnet.now_ms >= failure->latest_ms)) {
+        if (failure_is_due(fleet, failure)) {
             failure->is_pending = false;
             failures_strike(session);
         }

@@ -2,8 +2,12 @@
 
 #include "base/check.h"
 #include "base/err.h"
+#include "base/mark.h"
 #include "base/os/heap.h"
 #include "db/map_buf.h"
+#include "node/control/disaster/failover.h"
+#include "node/control/map/removal.h"
+#include "node/offline/failover/survivor.h"
 #include "sim/operator/profiles.h"
 #include "sim/world/clock.h"
 #include "sim/world/storage/engine.h"
@@ -14,6 +18,7 @@
 
 #define FOUNDERS_MAX 5
 #define REDIAL_MS    100
+#define LEASE_MS     200
 /* Interval for sampling which nodes answer and which leads group 0. */
 #define SAMPLE_MS 10
 
@@ -186,21 +191,61 @@ static void set_command_line(struct fleet *fleet, const struct fleet_machine *ma
     }
 }
 
+struct recover_disk fleet_disk(const struct fleet *fleet, node_id place)
+{
+    const struct testnet_storage *storage = &fleet->machines[place].storage;
+    return (struct recover_disk){.files = disk_files(storage->disk),
+                                 .engine = storage->engine,
+                                 .wal_segment_size = fleet->options.wal_segment_size};
+}
+
+/* As the server does, empties the disk of a stopped node that a failover has left behind. */
+static void prepare_rejoin(struct fleet *fleet, node_id place)
+{
+    struct fleet_machine *machine = &fleet->machines[place];
+    struct removal removal;
+    disk_boot(machine->storage.disk);
+    if (!removal_is_pending(disk_files(machine->storage.disk), &removal) || !removal.rejoins) {
+        disk_kill(machine->storage.disk);
+        return;
+    }
+    Q_MARK(FAILBACK_REJOINS);
+    fleet_wipe(fleet, place);
+    testnet_storage_init(&machine->storage, &fleet->prng);
+    disk_boot(machine->storage.disk);
+    const int err = removal_store(disk_files(machine->storage.disk), &removal);
+    Q_CHECK(err == Q_OK);
+    disk_kill(machine->storage.disk);
+    machine->restarts = true;
+}
+
 /* A node that has left the cluster or was abandoned exits. So does one whose new zone is refused,
- * which gets its former zone back. Nothing else may stop one. */
+ * which gets its former zone back, and one that refuses a damaged disk. A failover restarts nodes.
+ * Nothing else may stop one. */
 static void handle_exit(struct fleet *fleet, node_id place, int result, const char *error)
 {
     fleet_trace(fleet, "machine %u exits: %s", place, error);
     struct fleet_machine *machine = &fleet->machines[place];
     const struct cluster_node *member = cluster_map_node(fleet->map, machine->number);
+    const struct node *node = testnet_node(&fleet->testnet, place);
     if (fleet->zones != NULL && strstr(error, "cannot change to zone") != NULL) {
         machine->zone = (char)(member != NULL ? member->zone.text[0] : machine->zone);
-        machine->is_refused = true;
+        machine->restarts = true;
+    } else if (node != NULL && node_restarts_for_failover(node->ctx)) {
+        machine->restarts = true;
+    } else if (machine->is_damaged && result != Q_EGONE && machine->retries > 0) {
+        machine->retries--;
+        machine->restarts = true;
+    } else if (machine->is_damaged && result != Q_EGONE) {
+        fleet_wipe(fleet, place);
     } else if (result != Q_EGONE || fleet_is_member(fleet, place)) {
         violation_report(fleet->violation, FLEET_CHECKER, "node %u on machine %u stops: %s",
                          fleet->machines[place].number, place, error);
     }
     fleet_stop(fleet, place);
+    if (result == Q_EGONE && fleet->load != NULL) {
+        prepare_rejoin(fleet, place);
+    }
 }
 
 void fleet_start(struct fleet *fleet, node_id place)
@@ -218,13 +263,28 @@ void fleet_start(struct fleet *fleet, node_id place)
     set_command_line(fleet, machine);
     machine->started_at_ms = fleet->testnet.now_ms;
     char error[512] = "";
-    const int err = testnet_start(&fleet->testnet, place, disk_files(machine->storage.disk),
-                                  machine->storage.engine, error, sizeof error);
-    if (err != Q_OK) {
+    const struct recover_disk disk = fleet_disk(fleet, place);
+    disk_die_after(machine->storage.disk, machine->dies_after);
+    int err = failover_finish(&disk, error, sizeof error);
+    const bool has_died = disk_is_down(machine->storage.disk);
+    disk_die_after(machine->storage.disk, 0);
+    machine->dies_after = 0;
+    if (err == Q_OK && !has_died) {
+        err = testnet_start(&fleet->testnet, place, disk.files, disk.engine, error, sizeof error);
+    }
+    if (err != Q_OK || has_died) {
         disk_power_loss(machine->storage.disk);
         sim_engine_power_off(machine->storage.engine);
-        handle_exit(fleet, place, err, error);
+        machine->restarts = has_died;
+        Q_MARK_IF(FAILOVER_POWER_LOST, has_died);
+        if (!has_died) {
+            handle_exit(fleet, place, err, error);
+        }
         return;
+    }
+    if (fleet->load != NULL) {
+        testnet_watch_links(&fleet->testnet, place);
+        load_attach(fleet->load, place);
     }
     /* Advertise as the server does. Nodes that share no group hear from each other only through
      * these messages. */
@@ -242,6 +302,10 @@ static void check_zones(struct fleet *fleet)
 void fleet_stop(struct fleet *fleet, node_id place)
 {
     check_zones(fleet);
+    if (fleet->load != NULL && testnet_node(&fleet->testnet, place) != NULL) {
+        fleet->testnet.places[place].is_isolated = true; /* A dead process cancels no requests. */
+        load_detach(fleet->load, place);
+    }
     testnet_power_off(&fleet->testnet, place, &fleet->machines[place].storage);
     fleet->testnet.places[place].is_isolated = false;
 }
@@ -253,6 +317,9 @@ void fleet_wipe(struct fleet *fleet, node_id place)
     testnet_storage_deinit(&machine->storage);
     machine->cluster_id = 0;
     machine->number = NODE_NONE;
+    machine->is_damaged = false;
+    machine->retries = 0;
+    machine->restarts = false;
 }
 
 void fleet_adopt(struct fleet *fleet, const struct cluster_map *map)
@@ -273,6 +340,11 @@ void fleet_adopt(struct fleet *fleet, const struct cluster_map *map)
 
 /* ---- steps ---- */
 
+static bool has_cut(const struct testnet_place *place)
+{
+    return memchr(place->is_cut, true, sizeof place->is_cut) != NULL;
+}
+
 /* Tells the tolerance checker which nodes answer, and the term in which group 0 has a leader with a
  * majority. */
 static void sample(struct fleet *fleet)
@@ -284,7 +356,8 @@ static void sample(struct fleet *fleet)
         const node_id number = map->nodes[i].id;
         const struct testnet_place *place = &fleet->testnet.places[fleet_place_of(fleet, number)];
         const bool is_reachable = place->node != NULL && !place->is_isolated;
-        const bool takes_part = is_reachable && node_is_active(place->node->groups);
+        const bool takes_part =
+            is_reachable && node_is_active(place->node->groups) && !has_cut(place);
         /* A joining node is in the map before its disk records its number. */
         const bool may_answer = is_reachable || map->nodes[i].state == CLUSTER_NODE_JOINING;
         tolerance_note_node(&fleet->tolerance, number, may_answer, takes_part,
@@ -313,11 +386,18 @@ static void follow_map(struct fleet *fleet, const struct cluster_map *map)
     trace_map(fleet);
 }
 
+/* A survivor of a failover is a member of the new cluster before it has applied the plan. */
+static bool is_recovering(const struct fleet *fleet, node_id place, const struct cluster_map *map)
+{
+    return fleet->load != NULL && fleet_is_member(fleet, place) &&
+           map->cluster_id != fleet->map->cluster_id;
+}
+
 static void check_machine(struct fleet *fleet, node_id place)
 {
     const struct node *node = testnet_node(&fleet->testnet, place);
     const struct cluster_map *map = node_map(node->ctx);
-    if (map != NULL) {
+    if (map != NULL && !is_recovering(fleet, place, map)) {
         fleet->machines[place].cluster_id = map->cluster_id;
         fleet->machines[place].number = node_self(node->ctx);
         follow_map(fleet, map);
@@ -337,10 +417,13 @@ void fleet_step(struct fleet *fleet)
         if (testnet_node(&fleet->testnet, place) != NULL) {
             check_machine(fleet, place);
         }
-        if (fleet->machines[place].is_refused) {
-            fleet->machines[place].is_refused = false;
+        if (fleet->machines[place].restarts) {
+            fleet->machines[place].restarts = false;
             fleet_start(fleet, place);
         }
+    }
+    if (fleet->load != NULL) {
+        load_step(fleet->load);
     }
     if (fleet->testnet.now_ms % SAMPLE_MS == 0) {
         sample(fleet);
@@ -360,6 +443,9 @@ void fleet_found(struct fleet *fleet)
     testnet_init(&fleet->testnet, &fleet->options, SIM_WALL_BASE_MS);
     fleet->testnet.is_event_driven = true;
     fleet->testnet.redial_ms = REDIAL_MS;
+    if (fleet->load != NULL) {
+        fleet->testnet.hooks = load_hooks(fleet->load);
+    }
     for (node_id place = 1; place <= fleet->founder_count; place++) {
         fleet->machines[place].command = MACHINE_LISTED;
         fleet->machines[place].zone = (char)(fleet->zones != NULL ? "ba"[place % 2] : '\0');
@@ -381,18 +467,39 @@ void fleet_init(struct fleet *fleet, uint64_t seed, bool is_verbose, struct viol
     fleet_found(fleet);
 }
 
+static void draw_zones(struct fleet *fleet)
+{
+    fleet->zones = heap_alloc(sizeof *fleet->zones);
+    fleet->founder_count = prng_between(&fleet->prng, 4, 6);
+    profiles_draw_none(&fleet->prng, &fleet->options);
+    /* Only --replace-after lets the planner choose the zone of a lost node's replicas. */
+    fleet->options.replace_after_ms = prng_chance(&fleet->prng, 1, 2) ? 3000 : 0;
+}
+
 void fleet_init_in_zones(struct fleet *fleet,
                          uint64_t seed,
                          bool is_verbose,
                          struct violation *violation)
 {
     fleet_prepare(fleet, seed, is_verbose, violation);
-    fleet->zones = heap_alloc(sizeof *fleet->zones);
-    fleet->founder_count = prng_between(&fleet->prng, 4, 6);
-    profiles_draw_none(&fleet->prng, &fleet->options);
-    /* Only --replace-after lets the planner choose the zone of a lost node's replicas. */
-    fleet->options.replace_after_ms = prng_chance(&fleet->prng, 1, 2) ? 3000 : 0;
+    draw_zones(fleet);
     fleet_found(fleet);
+}
+
+void fleet_init_for_failovers(struct fleet *fleet,
+                              uint64_t seed,
+                              bool is_verbose,
+                              struct violation *violation)
+{
+    fleet_prepare(fleet, seed, is_verbose, violation);
+    draw_zones(fleet);
+    fleet->options.shard_count++;
+    fleet->options.lease_ms = prng_chance(&fleet->prng, 1, 3) ? LEASE_MS : 0;
+    fleet->load = load_new(&fleet->testnet, prng_next(&fleet->prng), violation);
+    fleet_found(fleet);
+    for (node_id place = 1; place <= SIM_NODES_MAX; place++) {
+        fleet->testnet.places[place].latency_ms = prng_below(&fleet->prng, 8);
+    }
 }
 
 void fleet_deinit(struct fleet *fleet)
@@ -401,6 +508,7 @@ void fleet_deinit(struct fleet *fleet)
         fleet_wipe(fleet, place);
     }
     testnet_deinit(&fleet->testnet);
+    load_free(fleet->load);
     heap_free(fleet->zones);
     heap_free(fleet->map);
 }

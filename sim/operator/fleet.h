@@ -10,9 +10,11 @@
 #define Q_SIM_OPERATOR_FLEET_H
 
 #include "core/cluster/epoch.h"
+#include "node/control/disaster/recover.h"
 #include "sim/check/one_cluster.h"
 #include "sim/check/spanned_zones.h"
 #include "sim/check/tolerance.h"
+#include "sim/operator/load.h"
 #include "sim/world/testnet_storage.h"
 
 #define FLEET_CHECKER "operator"
@@ -28,7 +30,12 @@ struct fleet_machine {
     enum machine_command command;
     node_id contact; /* The place of the machine to join through. */
     char zone;       /* Its --zone, of one letter; 0 = none. */
-    bool is_refused; /* It has exited because of its zone, and is about to restart. */
+    bool restarts;   /* It has exited, and is about to start again. */
+    /* Its node may refuse the disk. It is restarted `retries` times, and then loses the disk. */
+    bool is_damaged;
+    uint64_t retries;
+    /* If not 0, the power fails at this disk operation of its next start for a failover. */
+    uint64_t dies_after;
     struct testnet_storage storage;
     /* The identity on its disk; 0 and NODE_NONE until it belongs to a cluster. */
     uint64_t cluster_id;
@@ -49,6 +56,7 @@ struct fleet {
     struct tolerance tolerance;
     struct one_cluster one_cluster;
     struct spanned_zones *zones; /* Owned; NULL if the machines have no zones. */
+    struct load *load;           /* Owned; NULL unless the run has failovers. */
     struct fleet_machine machines[SIM_NODES_MAX + 1]; /* By place, from 1. */
     struct testnet testnet;
 };
@@ -60,6 +68,11 @@ void fleet_init_in_zones(struct fleet *fleet,
                          uint64_t seed,
                          bool is_verbose,
                          struct violation *violation);
+/* Like fleet_init_in_zones, with front ends and their clients. */
+void fleet_init_for_failovers(struct fleet *fleet,
+                              uint64_t seed,
+                              bool is_verbose,
+                              struct violation *violation);
 /* fleet_init in two steps. Between them the caller sets `founder_count` and `options`. */
 void fleet_prepare(struct fleet *fleet,
                    uint64_t seed,
@@ -78,6 +91,8 @@ void fleet_describe(const struct fleet *fleet, struct buf *out);
 /* Starts the machine with its original command, on an empty disk if it has none. Does nothing if
  * the machine is running. */
 void fleet_start(struct fleet *fleet, node_id place);
+/* The machine's disk and engine, as its node uses them. */
+struct recover_disk fleet_disk(const struct fleet *fleet, node_id place);
 /* Cuts the machine's power. */
 void fleet_stop(struct fleet *fleet, node_id place);
 /* Cuts the machine's power, and discards its disk. */

@@ -2,11 +2,13 @@
 
 #include "base/err.h"
 #include "base/os/heap.h"
+#include "core/cluster/zones.h"
 #include "core/leaderless/vector.h"
 #include "sim/operator/keyspace_commands.h"
 #include "sim/operator/session.h"
 
 #define ROUNDS        3
+#define FAILOVERS     3
 #define COMMANDS_MAX  4 /* Per round. */
 #define MEMBERS_MAX   7
 #define KEYSPACES_MAX 4
@@ -19,6 +21,7 @@ void session_wait(struct session *session, uint64_t ms)
     for (uint64_t i = 0; i < ms && !session_is_over(session); i++) {
         fleet_step(&session->fleet);
         failures_step(session);
+        outage_step(session);
         if (session->keys_checked_at != session->fleet.map_changes) {
             probe_keys_excuse(session);
         }
@@ -144,6 +147,10 @@ static void create(struct session *session, node_id via, enum cluster_engine eng
     }
     if (fleet->zones != NULL && engine == CLUSTER_ENGINE_RAFT) {
         command.keyspace.must_span_zones = true;
+        command.keyspace.replication = 4;
+    }
+    if (fleet->load != NULL && engine != CLUSTER_ENGINE_RAFT && prng_chance(&fleet->prng, 1, 2)) {
+        command.keyspace.floor = CLUSTER_LEVEL_QUORUM;
         command.keyspace.replication = 4;
     }
     if (map->keyspace_count < KEYSPACES_MAX) {
@@ -305,7 +312,10 @@ static bool grow(struct session *session)
         add(session);
         wait_until_whole(session, SETTLE_MS);
     }
-    create(session, fleet_draw_reachable(fleet), CLUSTER_ENGINE_LEADERLESS);
+    /* Most leaderless keyspaces keep a failover from claiming that nothing is lost. */
+    if (fleet->load == NULL || prng_chance(&fleet->prng, 1, 4)) {
+        create(session, fleet_draw_reachable(fleet), CLUSTER_ENGINE_LEADERLESS);
+    }
     const struct cluster_keyspace *first = &fleet->map->keyspaces[0];
     struct cluster_command command = {
         .kind = CLUSTER_COMMAND_ALTER, .made_for = first->changed, .keyspace = *first};
@@ -319,17 +329,138 @@ static bool grow(struct session *session)
     return runbook_repair(session);
 }
 
+/* ---- failovers ---- */
+
+/* Starts a change during which a zone is to be lost. Returns false if it has drawn none. */
+static bool start_change(struct session *session)
+{
+    struct fleet *fleet = &session->fleet;
+    const node_id via = fleet_draw_reachable(fleet);
+    const struct cluster_node *member = draw_member(fleet);
+    struct cluster_command command;
+    switch (prng_below(&fleet->prng, 10)) {
+    case 0:
+        /* A rollback must remain the survivors' only fault, or nobody could notice it. */
+        if (session->outage.fault != SURVIVOR_IS_ROLLED_BACK) {
+            (void)failures_lose_disk(session, fleet_address_of(fleet, member));
+        }
+        (void)command_invite(session, fleet_free_place(fleet), member->id);
+        return true;
+    case 1: replace(session); return true;
+    case 2:
+    case 3: (void)command_set_state(session, member->id, CLUSTER_NODE_DRAINING); return true;
+    case 4:
+    case 5:
+        keyspace_draw_reshard(&fleet->prng, &fleet->map->keyspaces[0], SHARDS_MOST, &command);
+        fleet_trace(fleet, "operator: reshard default --shards %u", command.keyspace.shard_count);
+        (void)command_send(session, via, &command);
+        return true;
+    case 6: change_keyspace(session, via); return true;
+    case 7: {
+        const bool is_required = prng_chance(&fleet->prng, 2, 3);
+        zone_alter_rule(session, is_required, (uint8_t)(2 * prng_between(&fleet->prng, 1, 3)));
+        return true;
+    }
+    default: return false;
+    }
+}
+
+static void close_history(struct session *session)
+{
+    struct load *load = session->fleet.load;
+    load_close(load);
+    for (int i = 0; i < 5 * SETTLE_MS && !load_is_closed(load); i++) {
+        session_wait(session, 1);
+    }
+    if (!load_is_closed(load)) {
+        violation_report(session->fleet.violation, FAILOVER_CHECKER,
+                         "the cluster is whole, and its lists or functions cannot be read");
+    }
+}
+
+/* Undoes what earlier changes and losses have done to the zones, and mostly to the rule. */
+static bool restore_layout(struct session *session)
+{
+    struct fleet *fleet = &session->fleet;
+    bool is_whole = true;
+    struct zone_sizes sizes;
+    for (int i = 0; i < MEMBERS_MAX && is_whole; i++) {
+        zone_sizes_count_staying(fleet->map, &sizes);
+        if (!zone_sizes_fit(&sizes, 4)) {
+            (void)command_invite(session, fleet_free_place(fleet), NODE_NONE);
+            is_whole = runbook_repair(session);
+        }
+    }
+    const struct cluster_keyspace *first = &fleet->map->keyspaces[0];
+    if (is_whole && (!first->must_span_zones || first->replication < 4) &&
+        prng_chance(&fleet->prng, 3, 4)) {
+        zone_alter_rule(session, true, 4);
+        is_whole = runbook_repair(session);
+    }
+    return is_whole;
+}
+
+/* Loses a zone under load, fails over and back, and checks what the clients saw. Returns whether
+ * the cluster is whole again. */
+static bool play_failover(struct session *session)
+{
+    struct fleet *fleet = &session->fleet;
+    load_open(fleet->load);
+    load_set_pause(fleet->load, LOAD_SLOW_MS);
+    outage_draw(session);
+    if (prng_chance(&fleet->prng, 1, 4)) {
+        failover_expect_refusal(session);
+    }
+    load_set_pause(fleet->load, LOAD_BUSY_MS);
+    session_wait(session, 200);
+    probe_keys_write(session);
+    const bool has_failures =
+        session->outage.fault != SURVIVOR_IS_ROLLED_BACK && prng_chance(&fleet->prng, 1, 5);
+    if (has_failures) {
+        failures_plan(session);
+    }
+    outage_plan(session);
+    const bool is_changing = !session_is_over(session) && start_change(session);
+    probe_keys_write(session);
+    failover_and_back(session, !has_failures && !is_changing);
+    if (!runbook_repair(session)) {
+        return false;
+    }
+    close_history(session);
+    return true;
+}
+
+/* ---- sessions ---- */
+
+static struct operator_result end_session(struct session *session, bool is_whole, uint64_t commands)
+{
+    struct fleet *fleet = &session->fleet;
+    if (is_whole) {
+        probe_keys_verify(session);
+    }
+    const struct operator_result result = {
+        .simulated_ms = fleet->testnet.now_ms,
+        .commands = commands,
+        .operations = fleet->load != NULL ? load_success_count(fleet->load) : 0,
+        .failures = session->failure_count,
+        .hash = prng_next(&fleet->prng) ^ fleet->map_changes << 32 ^ fleet->testnet.now_ms};
+    testnet_storage_deinit(&session->outage.copy);
+    fleet_deinit(fleet);
+    heap_free(session);
+    return result;
+}
+
 /* Runs a session whose fleet has been started, and frees it. */
 static struct operator_result run_session(struct session *session)
 {
     struct fleet *fleet = &session->fleet;
-    struct operator_result result = {0};
+    uint64_t commands = 0;
     bool is_whole = grow(session);
     for (size_t round = 0; round < ROUNDS && is_whole; round++) {
         const uint64_t count = prng_between(&fleet->prng, 1, COMMANDS_MAX);
         for (uint64_t i = 0; i < count && !session_is_over(session); i++) {
             play_command(session);
-            result.commands++;
+            commands++;
         }
         is_whole = runbook_repair(session);
     }
@@ -339,15 +470,7 @@ static struct operator_result run_session(struct session *session)
         churn(session);
         is_whole = runbook_repair(session);
     }
-    if (is_whole) {
-        probe_keys_verify(session);
-    }
-    result.simulated_ms = fleet->testnet.now_ms;
-    result.failures = session->failure_count;
-    result.hash = prng_next(&fleet->prng) ^ fleet->map_changes << 32 ^ fleet->testnet.now_ms;
-    fleet_deinit(fleet);
-    heap_free(session);
-    return result;
+    return end_session(session, is_whole, commands);
 }
 
 struct operator_result operator_run(uint64_t seed, bool is_verbose, struct violation *violation)
@@ -365,4 +488,19 @@ struct operator_result operator_run_in_zones(uint64_t seed,
     fleet_init_in_zones(&session->fleet, seed ^ UINT64_C(0x5350414E00000002), is_verbose,
                         violation);
     return run_session(session);
+}
+
+struct operator_result operator_run_failovers(uint64_t seed,
+                                              bool is_verbose,
+                                              struct violation *violation)
+{
+    struct session *session = heap_alloc(sizeof *session);
+    fleet_init_for_failovers(&session->fleet, seed ^ UINT64_C(0x4641494C4F564552), is_verbose,
+                             violation);
+    bool is_whole = grow(session);
+    uint64_t count = 0;
+    for (; count < FAILOVERS && is_whole && !session_is_over(session); count++) {
+        is_whole = restore_layout(session) && play_failover(session);
+    }
+    return end_session(session, is_whole, count);
 }

@@ -18,6 +18,7 @@
 struct operator_result {
     uint64_t simulated_ms;
     uint64_t commands;
+    uint64_t operations; /* Successful requests of the clients in a run with failovers. */
     uint64_t failures;
     uint64_t hash; /* Differs if the run took another course. */
 };
@@ -28,5 +29,10 @@ struct operator_result operator_run(uint64_t seed, bool is_verbose, struct viola
 struct operator_result operator_run_in_zones(uint64_t seed,
                                              bool is_verbose,
                                              struct violation *violation);
+/* Loses a zone of such a cluster three times, under load and during other commands, and each time
+ * fails over with `recover zone`, and back. */
+struct operator_result operator_run_failovers(uint64_t seed,
+                                              bool is_verbose,
+                                              struct violation *violation);
 
 #endif

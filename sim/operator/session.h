@@ -16,6 +16,36 @@ struct failure {
     uint64_t latest_ms;     /* Otherwise it strikes at this time. */
 };
 
+static inline bool failure_is_due(const struct fleet *fleet, const struct failure *failure)
+{
+    return failure->is_pending && (fleet->map_changes >= failure->after_changes ||
+                                   fleet->testnet.now_ms >= failure->latest_ms);
+}
+
+/* ---- outage.c: the loss of a zone ---- */
+
+enum survivor_fault {
+    SURVIVORS_SOUND,
+    SURVIVORS_RESTART,
+    SURVIVOR_IS_DOWN,
+    SURVIVOR_IS_EMPTIED,
+    SURVIVOR_IS_ROLLED_BACK,
+    SURVIVOR_IS_DAMAGED
+};
+
+struct outage {
+    char zone;
+    bool loses_power; /* Otherwise the zone is only cut off. */
+    enum survivor_fault fault;
+    struct failure start;
+    bool is_cut;
+    uint64_t cut_at_ms[SIM_NODES_MAX + 1]; /* By place: when that survivor loses the zone. */
+    uint64_t lost_at_ms;                   /* When the last one does; 0 = not known yet. */
+    uint64_t ends_at_ms;                   /* When the zone returns; 0 = not planned. */
+    node_id copied;                        /* The place that will be rolled back to `copy`. */
+    struct testnet_storage copy;
+};
+
 /* ---- probe_keys.c: a light client load ---- */
 
 #define PROBE_KEYS_MAX 96
@@ -34,6 +64,7 @@ struct session {
     struct fleet fleet;
     struct failure failures[FAILURES_MAX];
     uint64_t failure_count;
+    struct outage outage;
     uint64_t mend_at_ms[SIM_NODES_MAX + 1]; /* By place: when it is repaired; 0 = never. */
     node_id newest_place;                   /* The machine that was set up last. */
     struct probe_key keys[PROBE_KEYS_MAX];
@@ -65,6 +96,21 @@ void failures_end(struct session *session);
  * discarded. */
 bool failures_lose_disk(struct session *session, node_id place);
 
+/* Draws the next outage, for a cluster that is whole. */
+void outage_draw(struct session *session);
+/* Lets the outage begin within a few changes of the map, or within a second. */
+void outage_plan(struct session *session);
+/* Carries out what is due. Does nothing without an outage. */
+void outage_step(struct session *session);
+/* Whether the machine is in the outage's zone. */
+bool outage_covers(const struct session *session, node_id place);
+/* Injects outage.fault. */
+void outage_harm_survivors(struct session *session);
+/* Cuts the power of a random survivor for a moment. */
+void outage_restart_survivor(struct session *session);
+/* Connects the zone again, and soon restarts its machines that have a disk. */
+void outage_end(struct session *session);
+
 /* Starts a write to each keyspace. */
 void probe_keys_write(struct session *session);
 /* Marks the keys that may have been lost with disks. Called after each disk loss and map change. */
@@ -82,6 +128,12 @@ bool command_set_state(struct session *session, node_id number, enum cluster_nod
 bool command_invite(struct session *session, node_id place, node_id old);
 /* Sets up an empty machine with `--join`. Does not wait. */
 void command_join(struct session *session, node_id place);
+/* recover_survey_take for a machine that is stopped. */
+int command_survey(struct fleet *fleet,
+                   node_id place,
+                   struct recover_survey *out_survey,
+                   char *error,
+                   size_t error_size);
 /* Runs `recover` on the members' disks, except for that of the place `abandoned` (which may be
  * NODE_NONE). */
 void command_recover(struct session *session, node_id abandoned);
@@ -97,6 +149,14 @@ const struct cluster_keyspace *zone_find_cramped_keyspace(const struct cluster_m
 void zone_alter_rule(struct session *session, bool is_required, uint8_t replication);
 /* Alters the rule, changes a node's zone, or loses a zone and recovers. */
 void zone_issue_command(struct session *session);
+
+/* ---- failover.c: `recover zone`, and the way back ---- */
+
+/* Runs the command in a cluster that is whole, which must refuse it. */
+void failover_expect_refusal(struct session *session);
+/* Runs the command for the outage's zone, through interruptions, until it has succeeded or the
+ * operator gives up. Then the zone returns. `is_calm`: no other command or failure is under way. */
+void failover_and_back(struct session *session, bool is_calm);
 
 /* ---- runbook.c: repairs by the documented commands ---- */
 

@@ -283,7 +283,8 @@ bool option_changes_resolve(const struct option_changes *changes,
     const uint64_t catch_up = changes->values[option_find("catch_up")];
     /* Given options may add faults, under which the checks of a catch-up run do not hold. */
     const bool draws_catch_up = catch_up_is_drawn(seed) && option_changes_are_empty(changes);
-    if (changes->is_plain || changes->values[option_find("dialect")] != 0) {
+    if (changes->is_plain || changes->values[option_find("dialect")] != 0 ||
+        changes->values[option_find("failovers")] != 0) {
         sim_options_plain(out, seed);
     } else if (catch_up != CATCH_UP_OFF || draws_catch_up) {
         sim_options_plain(out, seed);

@@ -171,6 +171,7 @@
     X(uint64_t, disk_size, "disk_size", 0, 1000000000000, 0, "for files and state; 0 = any")       \
     X(uint32_t, dialect, "dialect", 0, 6, 0,                                                       \
       "1 sharded, 2 partitioned, 3 ring, 4 raft-keys, 5 replicas, 6 native HTTP")                  \
+    X(bool, failovers, "failovers", 0, 1, 0, "runs only the operator's failovers between zones")   \
     X(uint32_t, catch_up, "catch_up", 0, 4, 0,                                                     \
       "under writes: 1 restart, 2 replacement, 3 large values, 4 reshard")                         \
     X(uint64_t, data_size, "data_size", 0, 1073741824, 0, "bytes that are loaded before")          \
@@ -288,8 +289,7 @@ bool fault_is_damage(enum fault_class class);
 void sim_options_plain(struct sim_options *out, uint64_t seed);
 /* Draws everything from `seed`. Keeps `verbose`. */
 void sim_options_draw(struct sim_options *out, uint64_t seed);
-/* Whether the options are consistent; if not, *out_error says why. Values within the bounds of
- * their rows may still contradict each other. */
+/* Whether the options agree with each other, which their bounds do not ensure; else says why. */
 bool sim_options_fit(const struct sim_options *options, const char **out_error);
 
 /* True when the n-th fault of that class, from 1, is to happen. */

@@ -20,6 +20,7 @@
 
 #define OPERATOR_ONE_SEED_IN 8
 #define ZONES_SALT           UINT64_C(0x5350414E00000001)
+#define FAILOVER_SALT        UINT64_C(0x4641494C4F560001)
 #define OPERATOR_SALT        UINT64_C(0x4F50455241544F53)
 
 /* A scenario builds a cluster of its own, for its share of the seeds. */
@@ -80,13 +81,47 @@ static void run_operator(const struct sim_options *options, struct violation *vi
     if (!violation->found && is_chosen(options->seed, OPERATOR_ONE_SEED_IN, ZONES_SALT)) {
         result = operator_run_in_zones(options->seed, options->verbose, violation);
     }
+    if (!violation->found && is_chosen(options->seed, OPERATOR_ONE_SEED_IN, FAILOVER_SALT)) {
+        result = operator_run_failovers(options->seed, options->verbose, violation);
+    }
     if (violation->found) {
         violation->at_us = result.simulated_ms * MILLISECOND;
     }
 }
 
+static void check_leaks(size_t live_before, struct violation *violation)
+{
+    if (heap_count_live() != live_before) {
+        violation_report(violation, "leak", "the scenarios leave %zu bytes behind",
+                         heap_count_live() - live_before);
+    }
+}
+
+static void run_only_failovers(const struct sim_options *options, struct world_result *out_result)
+{
+    const size_t live_before = heap_count_live();
+    struct violation violation = {0};
+    marks_clear();
+    const struct operator_result result =
+        operator_run_failovers(options->seed, options->verbose, &violation);
+    check_leaks(live_before, &violation);
+    violation.at_us = violation.found ? result.simulated_ms * MILLISECOND : 0;
+    *out_result = (struct world_result){.seed = options->seed,
+                                        .simulated_us = result.simulated_ms * MILLISECOND,
+                                        .operations = result.operations,
+                                        .faults = result.failures,
+                                        .hash = result.hash,
+                                        .has_ended = true,
+                                        .violation = violation};
+    marks_read(out_result->coverage.marks);
+}
+
 void seed_run(const struct sim_options *options, struct world_result *out_result)
 {
+    if (options->failovers) {
+        run_only_failovers(options, out_result);
+        return;
+    }
     if (options->dialect != 0) {
         dialect_run(options, out_result);
         return;
@@ -104,9 +139,6 @@ void seed_run(const struct sim_options *options, struct world_result *out_result
     if (!violation->found) {
         run_operator(options, violation);
     }
-    if (heap_count_live() != live_before) {
-        violation_report(violation, "leak", "the scenarios leave %zu bytes behind",
-                         heap_count_live() - live_before);
-    }
+    check_leaks(live_before, violation);
     marks_read(out_result->coverage.marks);
 }

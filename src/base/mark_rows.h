@@ -1,10 +1,11 @@
 /* The table of reachability marks (base/mark.h). Each row has a name and describes the situation
- * that the mark stands for. Each mark is used in exactly one place in src/, which scripts/tidy.py
- * checks. A mark that the simulator cannot reach does not belong here. */
+ * that the mark stands for. Each mark is used in exactly one place in src/ or sim/, which
+ * scripts/tidy.py checks. A mark that the simulator cannot reach does not belong here. */
 #ifndef Q_BASE_MARK_ROWS_H
 #define Q_BASE_MARK_ROWS_H
 
 #include "base/mark_rows_clock.h"
+#include "base/mark_rows_failover.h"
 #include "base/mark_rows_front.h"
 #include "base/mark_rows_leaderless.h"
 #include "base/mark_rows_raft.h"
@@ -289,6 +290,7 @@
     X(WAL_LAST_EMPTY, "a start finds a last segment without a batch")                              \
     X(WAL_DAMAGE_FOUND, "a start finds a durable batch damaged")                                   \
     X(WAL_SPARE_ADOPTED, "a start finds a spare")                                                  \
+    Q_MARK_FAILOVER_MAP(X)                                                                         \
     Q_MARK_CLOCK_MAP(X)                                                                            \
     Q_MARK_FRONT_MAP(X)
 
