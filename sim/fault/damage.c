@@ -709,7 +709,8 @@ bool damage_stopped(struct host *host, int err, const char *error)
     }
     damage->put_off = 0;
     /* If the node has been active on the damaged disk, only that disk has its latest votes and log
-     * entries. */
+     * entries. One active group is enough (seed 97100151). */
+    damage->has_taken_part |= host->node != NULL && groups_any_is_active(host->node->groups);
     if (++damage->stops >= STOPS_MAX || damage->has_taken_part) {
         schedule_replacement(host);
     }
