@@ -4,6 +4,7 @@
 #include "node/control/backup/log_feed.h"
 #include "node/control/disaster/excluded_nodes.h"
 #include "node/control/disaster/failover.h"
+#include "node/control/disaster/witnessed.h"
 #include "node/control/health/local_status.h"
 #include "node/control/health/reachability.h"
 #include "node/control/health/replica_health.h"
@@ -65,6 +66,7 @@ static bool note_incarnation(struct node *node, node_id from, const struct peer_
         peer->incarnation = header->from_incarnation;
         leaderless_ignore_peer_until(peer, 0);
         rollback_driver_on_peer_restart(node->groups, from, header->from_incarnation);
+        witnessed_note_start(node->control);
         peer->asked_at_ms = 0;
         router_peer_restarted(peer);
         if (known_before) {

@@ -8,6 +8,7 @@
 #include "node/control/backup/backup_snapshot.h"
 #include "node/control/backup/log_feed.h"
 #include "node/control/disaster/excluded_nodes.h"
+#include "node/control/disaster/witnessed.h"
 #include "node/control/health/local_status.h"
 #include "node/control/health/reachability.h"
 #include "node/control/health/replica_health.h"
@@ -115,6 +116,7 @@ static void start_groups(struct node *node)
     X(control, advertise_tick, advertise_next_deadline)                                            \
     X(control, split_brain_tick, split_brain_deadline)                                             \
     X(control, excluded_nodes_tick, excluded_nodes_deadline)                                       \
+    X(control, witnessed_tick, witnessed_deadline)                                                 \
     X(control, map_fork_tick, map_fork_deadline)                                                   \
     X(control, map_tick, map_deadline)                                                             \
     X(links, upgrade_turn, upgrade_deadline)                                                       \

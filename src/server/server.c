@@ -150,6 +150,12 @@ static void follow_lab(struct server *server)
     }
 }
 
+static bool restarts_for_failover(const struct server *server, int health)
+{
+    return node_restarts_for_failover(server->node->ctx) ||
+           (health == Q_EGONE && removed_data_rejoins(server->config.data_directory));
+}
+
 static void run_turn(void *context)
 {
     struct server *server = context;
@@ -181,8 +187,8 @@ static void run_turn(void *context)
     if (health == Q_EAGAIN && removal_find_next_map(server->files) != Q_ENOTFOUND) {
         server->hooks.start_again(server->hooks.context);
     }
-    if (node_restarts_for_failover(server->node->ctx) ||
-        (health == Q_EGONE && removed_data_rejoins(server->config.data_directory))) {
+    if (health != Q_OK && server->stage == SERVER_SERVING &&
+        restarts_for_failover(server, health)) {
         log_event(LOG_WARN, "failover_restart", "reason=\"%s\"",
                   health == Q_EGONE ? reason
                                     : "this node has stored an order of quorate recover zone");

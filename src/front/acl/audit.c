@@ -181,7 +181,10 @@ void audit_request_begin(struct http_session *http, enum audit_event event)
     struct login *login = &http->session->login;
     if (http->session->front->directory != NULL) {
         buf_clear(&login->audited);
-        append_request(&login->audited, http, true);
+        /* An order of `quorate recover zone` holds cluster maps, with the users' password hashes.
+         */
+        append_request(&login->audited, http,
+                       !bytes_starts_with(http->request.path, "/v1/cluster/recovery"));
         login->audited_as = event;
     }
 }

@@ -4,6 +4,7 @@
 #include "node/context/context.h"
 #include "node/control/disaster/excluded_nodes.h"
 #include "node/control/disaster/failover.h"
+#include "node/control/disaster/witnessed.h"
 #include "node/control/health/local_status.h"
 #include "node/control/lifecycle/lifecycle.h"
 #include "node/control/map/events.h"
@@ -97,7 +98,7 @@ int control_start(struct control *control, char *error, size_t error_size)
         err = startup_expect_nothing(recovery, error, error_size);
     }
     if (err == Q_OK && control->ctx->booted) {
-        failover_load_witnessed(control);
+        witnessed_load(control);
     }
     startup_free(recovery);
     return err;

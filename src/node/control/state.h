@@ -69,6 +69,8 @@ struct control {
     struct policy_state *policy;   /* NULL = the node has no policy (membership/policy.h). */
     struct backup_snapshots *cuts; /* NULL = no backup has been requested. */
     struct log_feed *log_feed;     /* NULL = no archiver has asked for entries. */
+
+    uint64_t witnessed_due_ms; /* See disaster/witnessed.h; 0 = nothing is new. */
 };
 
 #endif

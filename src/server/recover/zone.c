@@ -10,6 +10,7 @@
 
 #define RECOVERY_PATH "/v1/cluster/recovery"
 #define PAUSE_MS      50
+#define TELL_EVERY_MS 4000
 /* A report needs no other node, so a host that takes longer is probably gone. */
 #define REPORT_TIMEOUT_MS 3000
 
@@ -36,24 +37,29 @@ static void report_refusal(const struct cluster_client *client,
     cluster_error(client, "node %u at %s has refused the request", id, client->http);
 }
 
-/* Makes the members outside the lost zone contacts. Prints nothing if `errors` is NULL. */
+static void add_contact(struct zone_failover *failover, const json_t *node)
+{
+    if (member_address(node) != NULL) {
+        failover_add_contact(failover, (node_id)cluster_number(node, "number"),
+                             member_address(node));
+    }
+}
+
+/* Makes the members contacts. The client's own node comes first, because its report tells which of
+ * them are in the lost zone. Prints nothing if `errors` is NULL. */
 static bool find_contacts(const struct cluster_client *client,
                           struct zone_failover *failover,
                           FILE *errors)
 {
     json_t *status = cluster_fetch_members(client, errors);
     const json_t *nodes = json_object_get(status, "nodes");
+    add_contact(failover, cluster_node(status, cluster_number(status, "self")));
     for (size_t i = 0; i < json_array_size(nodes); i++) {
-        const json_t *node = json_array_get(nodes, i);
-        const char *zone = json_string_value(json_object_get(node, "zone"));
-        const node_id id = (node_id)cluster_number(node, "number");
-        const bool is_lost = zone != NULL && strcmp(zone, failover->options.zone.text) == 0;
-        if (member_address(node) != NULL && (!is_lost || id == cluster_number(status, "self"))) {
-            failover_add_contact(failover, id, member_address(node));
-        }
+        add_contact(failover, json_array_get(nodes, i));
     }
+    const bool is_answered = status != NULL;
     json_decref(status);
-    return status != NULL;
+    return is_answered;
 }
 
 static void take_report(struct zone_failover *failover, const json_t *answer, const char *address)
@@ -75,6 +81,9 @@ static bool collect_reports(const struct cluster_client *client, struct zone_fai
     bool goes_on = true;
     for (size_t i = 0; i < failover->contact_count && goes_on; i++) {
         const struct failover_survivor contact = failover->contacts[i];
+        if (node_set_has(&failover->lost, contact.id)) {
+            continue;
+        }
         struct cluster_client asker = client_of(client, contact.http.text);
         asker.timeout_ms = (int)min_u64((uint64_t)client->timeout_ms, REPORT_TIMEOUT_MS);
         json_t *answer = NULL;
@@ -137,15 +146,31 @@ static void report_progress(const struct cluster_client *client,
     }
 }
 
+static void report_waiting(const struct cluster_client *client,
+                           const struct zone_failover *failover)
+{
+    if (failover->awaited == NODE_NONE) {
+        cluster_error(client, "waiting to see which nodes still run");
+    } else {
+        cluster_error(client, "waiting for node %u at %s", failover->awaited,
+                      address_of(failover, failover->awaited));
+    }
+}
+
 /* Returns DONE, or REFUSED; `text` is empty if the reason has been printed. */
 static enum failover_step run_rounds(const struct cluster_client *client,
                                      struct zone_failover *failover)
 {
+    uint64_t tell_at_ms = clock_monotonic_ms() + TELL_EVERY_MS;
     while (collect_reports(client, failover)) {
         const enum failover_phase before = failover->phase;
         const enum failover_step step = failover_decide(failover, clock_monotonic_ms());
         if (failover->phase != before) {
             report_progress(client, failover);
+            tell_at_ms = clock_monotonic_ms() + TELL_EVERY_MS;
+        } else if (clock_monotonic_ms() >= tell_at_ms) {
+            report_waiting(client, failover);
+            tell_at_ms = clock_monotonic_ms() + TELL_EVERY_MS;
         }
         if (step == FAILOVER_DONE || step == FAILOVER_REFUSED) {
             return step;

@@ -5,6 +5,7 @@ each other."""
 import base64
 import functools
 import json
+import shutil
 import struct
 
 import e2e_path  # noqa: F401
@@ -140,9 +141,10 @@ def with_majority():
 def cancel():
     start()
     stop_by_hand(1, EAST, "west")
-    kill([1])
-    sites.start(1)
-    wait_until(lambda: is_stopped(1), WAIT_S, "the node is still stopped")
+    for end in ("kill", "stop"):
+        getattr(sites.processes[1], end)()
+        sites.start(1)
+        wait_until(lambda: is_stopped(1), WAIT_S, "the node is still stopped")
     with sites.client(1) as client:
         contains(str(client.command("GET", "key:0")), "stopped by quorate recover zone")
     equal(sites.get(1, "/readyz")[0], 503)
@@ -152,11 +154,33 @@ def cancel():
     wait_for_the_rule(1)
 
 
+@case("a survivor on an old copy of its directory does not count, even if all have restarted")
+def old_copy():
+    start()
+    own, old, new = sites.data_directory(2), sites.directory / "old", sites.directory / "new"
+    witnessed = sites.data_directory(1) / "witnessed"
+    sites.processes[2].stop()
+    shutil.copytree(own, old)
+    before = witnessed.read_bytes()
+    sites.start(2)
+    sites.wait_ready([2])
+    write(2)
+    wait_until(lambda: witnessed.read_bytes() != before, WAIT_S, "node 1 stores the start")
+    kill(EAST + WEST)
+    own.rename(new)
+    old.rename(own)
+    for machine in EAST:
+        sites.start(machine)
+    wait_until(lambda: not sites.processes[2].is_running(), WAIT_S, "the old copy is refused")
+    contains(sites.log(2), "the data directory is an old copy")
+    shutil.rmtree(own)
+    new.rename(own)
+
+
 @case("one of two survivors cannot prove that nothing is lost, and nothing is changed")
 def one_survivor():
     start()
     before = sites.status(1)["cluster_id"]
-    kill([2, *WEST])
     output = refused(1, "west")
     for words in ("keyspace default, 2 of 2 shards", "the cluster map", "stop them first",
                   "--allow-loss"):
@@ -183,6 +207,7 @@ def restarted_survivors():
     again = json.loads(succeeds(1, "recover", "zone", "west", "-o", "json"))
     equal((again["lossless"], again["new_cluster"]), (True, sites.status(1)["cluster_id"]))
     contains(refused(1, "west", "--cancel"), "too late")
+    contains(sites.log(1), 'request="POST /v1/cluster/recovery" status=200')
 
 
 @case("the old nodes set their data aside and rejoin, and the rule returns")
@@ -190,7 +215,7 @@ def rejoin():
     start()
     for machine in WEST:
         sites.start(machine)
-        wait_until(lambda: sites.status(machine)["self"] > 4, WAIT_S, "the node rejoins")
+        wait_until(lambda: (sites.status(machine)["self"] or 0) > 4, WAIT_S, "the node rejoins")
         equal(len(list(sites.data_directory(machine).glob("removed-*/identity"))), 1)
     wait_for_the_rule(1)
     write(3)
@@ -202,6 +227,10 @@ def leaderless():
     succeeds(3, "keyspace", "create", "loose", "--engine", "leaderless", "--rf", 4, "--shards", 1)
     wait_for_the_rule(3)
     kill(EAST)
+    stop_by_hand(3, WEST, "east")
+    with sites.client(3) as client:
+        client.command("SELECT", 1)
+        contains(str(client.command("SET", "key", "value")), "stopped by quorate recover zone")
     report = json.loads(tool(3, "recover", "zone", "east", "-o", "json")[1])
     equal(([risk["keyspace"] for risk in report["at_risk"]], report["new_cluster"]),
           (["loose"], None))

@@ -4,22 +4,9 @@
 #include "base/os/heap.h"
 #include "base/os/log.h"
 #include "node/context/context.h"
-#include "node/context/whole_file.h"
 #include "node/control/state.h"
-#include "node/raft/rollback_driver.h"
 
 #include <stdio.h>
-
-/* The cluster id, and a record for each peer and each replica's peer. */
-#define WITNESSED_SIZE_MAX ((size_t)16 * 1024 * 1024)
-
-static const uint8_t magic[8] = {'Q', 'R', 'T', 'W', 'I', 'T', 'N', 'S'};
-
-static const struct whole_file witnessed_kind = {.path = WITNESSED_PATH,
-                                                 .path_new = WITNESSED_PATH_NEW,
-                                                 .magic = magic,
-                                                 .version = 1,
-                                                 .body_max = WITNESSED_SIZE_MAX};
 
 int failover_start(struct control *control, char *error, size_t error_size)
 {
@@ -59,31 +46,6 @@ void failover_deinit(struct control *control)
         heap_free(control->failover);
         control->failover = NULL;
     }
-}
-
-int failover_store_witnessed(struct control *control)
-{
-    struct buf body = {0};
-    buf_append_uint(&body, node_cluster_id(control->ctx), 8);
-    rollback_driver_save(control->groups, &body);
-    const int err = whole_file_store(&witnessed_kind, control->ctx->files, buf_bytes(&body));
-    buf_deinit(&body);
-    return err;
-}
-
-void failover_load_witnessed(struct control *control)
-{
-    struct buf body = {0};
-    uint16_t version = 0;
-    const int err = whole_file_load(&witnessed_kind, control->ctx->files, &body, &version);
-    struct reader r = reader_of(buf_bytes(&body));
-    if (err == Q_OK && read_u64(&r) == node_cluster_id(control->ctx)) {
-        rollback_driver_restore(control->groups, &r);
-    } else if (err != Q_OK && err != Q_ENOTFOUND) {
-        log_event(LOG_WARN, "recovered_unreadable", "file=%s reason=\"%s\"", WITNESSED_PATH,
-                  err_text(err));
-    }
-    buf_deinit(&body);
 }
 
 bool failover_admits(enum peer_message_type type)

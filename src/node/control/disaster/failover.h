@@ -15,9 +15,6 @@
 #include "node/links/peer_message.h"
 #include "node/parts.h"
 
-#define WITNESSED_PATH     "witnessed"
-#define WITNESSED_PATH_NEW "witnessed.new"
-
 struct stored_failover {
     struct buf body; /* Owned: the encoded order. */
     struct failover_order
@@ -29,13 +26,6 @@ struct stored_failover {
  * an error with a message. */
 int failover_start(struct control *control, char *error, size_t error_size);
 void failover_deinit(struct control *control);
-
-/* Stores what this node remembers of its peers' promises. The restarts of a failover would
- * otherwise erase the only evidence that a peer runs on an old copy of its directory. Durable when
- * it returns Q_OK. Q_EIO, Q_ENOSPC. */
-int failover_store_witnessed(struct control *control);
-/* Call once the replicas have started. */
-void failover_load_witnessed(struct control *control);
 
 /* Whether a stopped node handles messages of that type. */
 bool failover_admits(enum peer_message_type type);

@@ -123,8 +123,7 @@ static enum choice refuse_running(struct zone_failover *failover,
     struct text text = text_of(failover->text, sizeof failover->text);
     const bool is_of_zone = is_in_zone(map, hearsay->unasked, &failover->options.zone);
     if (has_majority(map, &hearsay->running)) {
-        text_word(&text, "the cluster has its majority, so there is nothing to recover. Nodes that "
-                         "are lost for good are replaced with quorate member replace");
+        text_word(&text, FAILOVER_HAS_MAJORITY);
     } else {
         text_word(&text, "node ");
         text_number(&text, hearsay->unasked);

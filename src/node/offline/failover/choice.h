@@ -6,6 +6,10 @@
 #include "node/offline/failover/coordinator.h"
 #include "node/offline/failover/report.h"
 
+#define FAILOVER_HAS_MAJORITY                                                                      \
+    "the cluster has its majority, so there is nothing to recover. Nodes that are lost for good "  \
+    "are replaced with quorate member replace"
+
 /* A decoded report. */
 struct survivor_state {
     struct buf bytes;              /* Owned. */

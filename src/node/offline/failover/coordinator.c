@@ -72,6 +72,15 @@ static struct failover_survivor *find_contact(struct zone_failover *failover, no
     return NULL;
 }
 
+static void note_lost_nodes(struct zone_failover *failover, const struct cluster_map *map)
+{
+    for (size_t i = 0; i < map->node_count && failover->lost.count < CLUSTER_NODES_MAX; i++) {
+        if (strcmp(map->nodes[i].zone.text, failover->options.zone.text) == 0) {
+            (void)node_set_add(&failover->lost, map->nodes[i].id); /* It may be known already. */
+        }
+    }
+}
+
 /* ---- phases ---- */
 
 /* From now on, only the attempt's survivors are asked. */
@@ -86,6 +95,7 @@ static void begin_phase(struct zone_failover *failover, enum failover_phase phas
     }
     memcpy(failover->contacts, attempt->survivors, sizeof failover->contacts);
     failover->contact_count = attempt->survivor_count;
+    failover->lost.count = 0;
     failover->phase = phase;
     failover->phase_at_ms = now_ms;
 }
@@ -96,6 +106,7 @@ static enum failover_step send_or_wait(struct zone_failover *failover,
                                        node_id awaited,
                                        uint64_t now_ms)
 {
+    failover->awaited = awaited;
     if (now_ms >= failover->phase_at_ms + FAILOVER_RESTART_MS) {
         return refuse(failover, "node %u does not answer, or does not obey. See its log, and %s",
                       awaited,
@@ -197,6 +208,17 @@ static bool make_plan(struct zone_failover *failover)
     return true;
 }
 
+/* The map can understate a majority: it lags behind a group that moves. */
+static bool can_all_elect(const struct recover_plan *plan)
+{
+    for (size_t i = 0; i < plan->group_count; i++) {
+        if (!plan->groups[i].is_leaderless && plan->groups[i].fate != RECOVER_WHOLE) {
+            return false;
+        }
+    }
+    return true;
+}
+
 /* Every survivor is stopped, and has sent its survey. */
 static enum failover_step plan(struct zone_failover *failover, uint64_t now_ms)
 {
@@ -208,7 +230,11 @@ static enum failover_step plan(struct zone_failover *failover, uint64_t now_ms)
         buf_append(&failover->surveys, state->report.survey);
     }
     attempt->surveys = buf_bytes(&failover->surveys);
-    const bool is_planned = make_plan(failover);
+    bool is_planned = make_plan(failover);
+    if (is_planned && can_all_elect(&failover->plan)) {
+        is_planned = false;
+        (void)refuse(failover, FAILOVER_HAS_MAJORITY); /* The refusal follows the release. */
+    }
     if (is_planned && (failover->proof.is_lossless || failover->options.allows_loss)) {
         attempt->kind = FAILOVER_APPLY;
         attempt->new_cluster_id = failover->plan.map->cluster_id;
@@ -424,6 +450,7 @@ bool failover_add_report(struct zone_failover *failover, struct bytes report, co
     failover->states[at] = state;
     if (failover->phase == FAILOVER_CHOOSING) {
         failover_add_contact(failover, decoded->self, http);
+        note_lost_nodes(failover, state->map);
         for (size_t i = 0; i < state->order.survivor_count; i++) {
             const struct failover_survivor *other = &state->order.survivors[i];
             failover_add_contact(failover, other->id, other->http.text);

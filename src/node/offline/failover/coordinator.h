@@ -42,6 +42,9 @@ struct zone_failover {
     node_id recipients[CLUSTER_NODES_MAX];
     size_t recipient_count;
     char text[FAILOVER_TEXT_SIZE];
+    /* The members of the lost zone, as far as reports have shown them. Do not ask those. */
+    struct node_set lost;
+    node_id awaited; /* The survivor that holds up the phase; NODE_NONE while choosing. */
     enum failover_phase phase;
     bool is_at_risk;       /* The refusal is for want of the proof. */
     bool was_planned;      /* The plan is that of an earlier attempt. */

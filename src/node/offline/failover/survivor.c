@@ -7,6 +7,7 @@
 #include "db/map_buf.h"
 #include "node/context/context.h"
 #include "node/context/whole_file.h"
+#include "node/control/disaster/witnessed.h"
 #include "node/control/membership/advertise.h"
 #include "node/control/state.h"
 #include "node/groups/groups.h"
@@ -147,7 +148,7 @@ static int obey_stop(struct node *node, struct failover_order *order, char *erro
         is_unchecked(node, order);
     struct buf body = {0};
     failover_order_write(order, &body);
-    int err = earlier == NULL ? failover_store_witnessed(node->control) : Q_OK;
+    int err = earlier == NULL ? witnessed_store(node->control) : Q_OK;
     err = err == Q_OK ? failover_order_store(node->ctx->files, buf_bytes(&body)) : err;
     if (err != Q_OK || earlier == NULL) {
         buf_deinit(&body);
