@@ -15,7 +15,7 @@ enum recover_risk {
     /* The unsurveyed replicas are enough to acknowledge a write: they may have done so, and still
      * can. */
     RECOVER_RISK_UNSURVEYED,
-    RECOVER_RISK_DAMAGED /* The group goes on from a replica whose state is wrong. */
+    RECOVER_RISK_DAMAGED /* The group goes on from a wrong state, or without its state. */
 };
 
 struct recover_proof {

@@ -29,6 +29,7 @@ static void prepare(void)
     maps_init(&map, 6, 0, 1, 4);
     place(&map.root, EVEN);
     place(&map.shards[0], EVEN);
+    map.cluster_version = CLUSTER_VERSION_7;
     unchecked.count = 0;
     for (size_t i = 0; i < 2; i++) {
         for (group_id group = 0; group < 2; group++) {
@@ -90,6 +91,13 @@ TEST(a_map_that_the_lost_nodes_commit_alone_is_at_risk)
     rows[0][0].members = three;
     rows[1][0].members = three;
     EXPECT(!is_lossless(2) && proof.risks[0] != RECOVER_SAFE && proof.risks[SHARD] == RECOVER_SAFE);
+}
+
+TEST(before_cluster_version_7_the_functions_in_group_0_are_at_risk)
+{
+    prepare();
+    map.cluster_version = CLUSTER_VERSION_6;
+    EXPECT(!is_lossless(2) && proof.risks[0] == RECOVER_RISK_DAMAGED);
 }
 
 TEST(either_half_of_a_joint_configuration_in_the_best_log_can_put_a_shard_at_risk)
