@@ -3,6 +3,7 @@
 #include "base/check.h"
 #include "base/err.h"
 #include "base/os/heap.h"
+#include "node/groups/groups.h"
 #include "node/leaderless/inspect/replica_status.h"
 #include "sim/fault/budget.h"
 #include "sim/world/world.h"
