@@ -82,6 +82,11 @@ static struct buf *output(void *session)
     return session_output(session);
 }
 
+static bool is_output_early(void *session)
+{
+    return session_is_output_early(session);
+}
+
 static size_t memory(void *session)
 {
     return session_memory(session);
@@ -173,6 +178,7 @@ struct connection_owner clients_owner(
         .reserve = reserve,
         .added = added,
         .output = output,
+        .is_output_early = is_output_early,
         .memory = memory,
         .is_full = is_full,
         .resume = resume,

@@ -167,6 +167,18 @@ void reply_queue_flush(struct resp_session *resp)
     }
 }
 
+bool reply_queue_only_awaits_exec(const struct resp_session *resp)
+{
+    const struct slot *exec = resp->slot_count > 0 ? slot_at(resp, 0) : NULL;
+    if (exec == NULL || exec->adapters == NULL) {
+        return false;
+    }
+    const struct bytes output = buf_bytes(&resp->queue->output);
+    const struct bytes first = bytes_of_text("+OK\r\n");
+    return output.size == first.size + exec->adapter_count * strlen("+QUEUED\r\n") &&
+           bytes_equal(bytes_of(output.data, first.size), first);
+}
+
 void slot_take_slow_notes(struct slot *slot, struct buf *notes)
 {
     Q_CHECK(slot->slow_notes.capacity == 0);

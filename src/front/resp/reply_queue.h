@@ -31,6 +31,8 @@ struct buf *slot_reply(struct slot *slot);
 void slot_finish(struct slot *slot);
 /* Sends the complete replies that client tracking was holding back. */
 void reply_queue_flush(struct resp_session *resp);
+/* See session_is_output_early. */
+bool reply_queue_only_awaits_exec(const struct resp_session *resp);
 /* Moves the notes of a transaction (slow_commands.h) into the slot of its EXEC. */
 void slot_take_slow_notes(struct slot *slot, struct buf *notes);
 void slot_drop_slow_notes(struct slot *slot);

@@ -288,6 +288,11 @@ bool session_is_busy(const struct session *session)
     return false;
 }
 
+bool session_is_output_early(const struct session *session)
+{
+    return session->kind == SESSION_RESP && reply_queue_only_awaits_exec(session->resp);
+}
+
 bool session_is_mid_command(const struct session *session)
 {
     const bool is_blocked = session->kind == SESSION_RESP && session->resp->blocking.slot != NULL;

@@ -244,5 +244,8 @@ bool session_is_anonymous(const struct session *session);
 bool session_is_polling(const struct session *session);
 /* Whether commands have been read whose replies are not in the output yet. */
 bool session_is_busy(const struct session *session);
+/* Whether the output is only the OK and the QUEUEDs of a transaction whose EXEC is in flight. Its
+ * client has sent it in one piece, so one write can carry all its replies. */
+bool session_is_output_early(const struct session *session);
 
 #endif

@@ -418,6 +418,9 @@ static bool resume_owner(struct connection *connection, void *session)
         connection->is_held || owner->is_full(session) || owner->is_mid_command(session);
     if (was_held) {
         owner->resume(session);
+    } else if (owner->is_output_early != NULL && owner->is_output_early(session) &&
+               connection_unwritten(connection) == buf_size(output)) {
+        return true;
     }
     if (output != NULL && !connection_send_output(connection, output)) {
         return false;

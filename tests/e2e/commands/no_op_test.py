@@ -356,6 +356,21 @@ def space():
             wait_until(lambda: not is_refused(client), 30, "the quota is gone")
 
 
+@case("a transaction sent in one piece is answered in one, and holds back no other reply")
+def one_write():
+    cluster = shared()
+    commands = [("MULTI",), ("GET", "string"), ("EXEC",)]
+    with cluster.log_in(cluster.head) as whole, cluster.log_in(cluster.head) as behind_ping:
+        with cluster.paused(*cluster.followers):
+            whole.send(b"".join(encode(*words) for words in commands))
+            behind_ping.send(b"".join(encode(*words) for words in [("PING",), *commands]))
+            equal([behind_ping.read() for _ in range(3)], ["PONG", "OK", "QUEUED"])
+            has_early_reply = bool(select.select([whole.socket], [], [], 0.05)[0])
+        replies = [whole.read() for _ in commands]
+        if not isinstance(replies[-1], Error):  # A long stall deposes the leader.
+            equal((has_early_reply, replies), (False, ["OK", "QUEUED", [b"v"]]))
+
+
 @case("a leader without a majority answers none, whatever its lease and the connection's level")
 def needs_majority():
     cluster = shared()
