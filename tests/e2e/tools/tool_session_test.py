@@ -134,7 +134,9 @@ def lose_node(words, number):
         equal(tool.wait(120), 0, tool.stderr())
         if number == signal.SIGSTOP:
             cluster.processes[lost].send_signal(signal.SIGCONT)
-            settled(cluster.resp(lost), "DEL", "nothing")
+            # Logged writes, which commit after what the node has sent on waking.
+            settled(cluster.resp(lost), "SET", "barrier", 1)
+            settled(cluster.resp(lost), "DEL", "barrier")
         equal(settled(port, "DBSIZE"), KEYS + 1)
         expect(settled(port, "LRANGE", "list", 0, -1) == LIST, "the list differs")
 
@@ -161,7 +163,7 @@ def stale_batch():
         equal(code, 0, err)
         process.send_signal(signal.SIGCONT)
         for _ in range(20):
-            settled(cluster.resp(frozen), "DEL", "nothing")
+            settled(cluster.resp(frozen), "SET", "barrier", 1)
         equal(settled(port, "LLEN", "list"), len(LIST))
 
 
