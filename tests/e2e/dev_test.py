@@ -179,6 +179,22 @@ def detached():
         contains(err, "no cluster runs in")
 
 
+@case("dev --zones gives the nodes their zones in turn, and refuses a list that does not fit")
+def zones():
+    with Dev(3, options=["--zones", "east,west", "--", "--shards", 1]) as dev:
+        wait_until(lambda: "nodes in zone east: 1 3\nnodes in zone west: 2\n" in run(
+            [QUORATE, "member", "list", "-o", "table", "--url", f"127.0.0.1:{dev.http(1)}"])[1],
+            30, "the map has the zones")
+        contains(dev.process.stdout(), "/nodes/2/log | zone west")
+    for flags, reason in ((["a,b,c,d"], "more names than there are nodes (3)"),
+                          (["a,,b"], "a zone's name has"), (["a,"], "a zone's name has"),
+                          (["a b"], "a zone's name has"),
+                          (["a", "--profile", "replicas"], "have no zones")):
+        code, _, err = run([QUORATE, "dev", "--dir", new_directory(), "--zones", *flags])
+        equal(code, 1, err)
+        contains(err, reason)
+
+
 # `quorate dev` waited for ever without a word.
 @case("a node that cannot get ready is named with its reason, and a list that is ignored is logged")
 def grown():

@@ -41,8 +41,9 @@ static void print_native(const struct dev_layout *layout,
         if (launch->certs != NULL) {
             (void)fprintf(out, " --tls --cacert %s/ca.crt", launch->certs);
         }
-        (void)fprintf(out, " | http%s://127.0.0.1:%u | log %s/log\n", secure, child->port + 1U,
-                      child->directory);
+        (void)fprintf(out, " | http%s://127.0.0.1:%u | log %s/log%s%s\n", secure, child->port + 1U,
+                      child->directory, child->zone.text[0] != '\0' ? " | zone " : "",
+                      child->zone.text);
     }
     if (launch->certs != NULL) {
         (void)fprintf(out, "for the other commands: export QUORATE_TLS_CA=%s/ca.crt\n",

@@ -274,6 +274,9 @@ static size_t write_words(const struct dev_child *child,
         (void)snprintf(words[count++], size, "--listen=%s:%u", host, child->port);
         (void)snprintf(words[count++], size, "--http=%s:%u", host, child->port + 1U);
     }
+    if (child->zone.text[0] != '\0') {
+        (void)snprintf(words[count++], size, "--zone=%s", child->zone.text);
+    }
     if (launch->has_standalone) {
         write_listener(launch, "standalone", child->port + DEV_STANDALONE_OFFSET, words[count++]);
     }

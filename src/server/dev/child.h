@@ -3,6 +3,7 @@
 #define Q_SERVER_DEV_CHILD_H
 
 #include "base/limits.h"
+#include "core/cluster/map.h"
 
 #include <limits.h>
 #include <stdbool.h>
@@ -36,6 +37,7 @@ struct dev_child {
     uint16_t port;   /* RESP. */
     char name[24];   /* In messages: "node 1", or "server 0" in a ring. */
     dev_word peer;
+    struct cluster_name zone; /* Empty = none. */
     /* With a profile: the client address, and the older system's arguments and environment
      * variables. Unused entries are empty. */
     dev_word server;

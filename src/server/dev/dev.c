@@ -43,6 +43,9 @@ static const struct option_spec specs[] = {
      "number of nodes; partitioned starts with 4, and sharded with 6", 1, NODES_MAX, NULL},
     {"cells", OPTION_NUMBER, false, "1", "number of serving threads in each node", 1,
      PROCESS_CELLS_MAX, NULL},
+    {"zones", OPTION_TEXT, false, "",
+     "the nodes' zones, with commas; a shorter list starts over; give the same at every start", 0,
+     0, NULL},
     {"dir", OPTION_PATH, false, DEV_DIRECTORY_DEFAULT, "where data, logs and pid files go", 0, 0,
      NULL},
     {"base-port", OPTION_NUMBER, false, "7480",
@@ -75,6 +78,7 @@ const struct option_table dev_options = {
     .examples = "  quorate dev --nodes 3\n"
                 "  quorate dev --nodes 3 --throw-away --base-port 9000\n"
                 "  quorate dev --nodes 3 -- --heartbeat-ms 30\n"
+                "  quorate dev --nodes 4 --zones east,east,west,west\n"
                 "  quorate dev --profile ring --detach\n"
                 "  quorate dev --profile sharded\n"
                 "  quorate dev kill 2\n"

@@ -1,5 +1,6 @@
 #include "server/dev/layout.h"
 
+#include "base/err.h"
 #include "base/os/clock.h"
 #include "compat/common/server/profile.h"
 #include "compat/ring/cli/ring_client.h"
@@ -60,6 +61,8 @@ static bool read_given(struct dev_layout *layout,
             "with --profile ring, " RING_NODES_FILE " says how many nodes there are and where";
     } else if (profile->system == DEV_REPLICAS && given_number(options, "base-port") != 0) {
         refusal = "with --profile replicas, --port moves all ports; --base-port does not apply";
+    } else if (profile->system == DEV_REPLICAS && options_text(options, "zones")[0] != '\0') {
+        refusal = "with --profile replicas, the nodes have no zones";
     }
     if (refusal != NULL) {
         (void)snprintf(error, error_size, "%s", refusal);
@@ -236,6 +239,35 @@ static void place_children(struct dev_layout *layout, const char *directory, uin
     }
 }
 
+/* Gives the zones of `list` to the nodes in turn, also to those that may be added later. */
+static bool assign_zones(struct dev_layout *layout,
+                         const char *list,
+                         char *error,
+                         size_t error_size)
+{
+    size_t name_count = 1;
+    for (const char *at = list; *at != '\0'; at++) {
+        name_count += *at == ',';
+    }
+    if (name_count > dev_layout_node_count(layout)) {
+        (void)snprintf(error, error_size,
+                       "--zones has more names than there are nodes (%zu); see --nodes",
+                       dev_layout_node_count(layout));
+        return false;
+    }
+    const char *next = list;
+    for (size_t i = 0; i < NODES_MAX && list[0] != '\0'; i++) {
+        const struct bytes name = bytes_of(next, strcspn(next, ","));
+        if (name.size == 0 || cluster_name_set(&layout->children[i].zone, name) != Q_OK) {
+            (void)snprintf(error, error_size,
+                           "--zones: a zone's name has 1 to 63 letters, digits, '.', '_' or '-'");
+            return false;
+        }
+        next = next[name.size] == '\0' ? list : next + name.size + 1;
+    }
+    return true;
+}
+
 bool dev_layout_init(struct dev_layout *layout,
                      const struct options *options,
                      const char *directory,
@@ -253,6 +285,9 @@ bool dev_layout_init(struct dev_layout *layout,
     }
     apply_defaults(layout);
     place_children(layout, directory, options_number(options, "base-port"));
+    if (!assign_zones(layout, options_text(options, "zones"), error, error_size)) {
+        return false;
+    }
     static const char *const variables[] = {"K",       "SHARD_COUNT", "VIEW",
                                             "ip_port", "IPPORT",      "SOCKET_ADDRESS"};
     for (size_t i = 0; i < sizeof variables / sizeof variables[0]; i++) {
