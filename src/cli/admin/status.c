@@ -159,9 +159,13 @@ bool status_describe_set_aside(const json_t *status, size_t place, char out[STAT
     char b[24];
     (void)snprintf(out, STATUS_SET_ASIDE_SIZE,
                    "%s was removed with data that the cluster may lack, and has set it aside in "
-                   "%s%s: to get the keys back or free the space, see docs/guide/recovery.md",
+                   "%s%s: to get the keys back or free the space, see docs/guide/recovery.md%s",
                    cluster_field(entry, "address", a), cluster_field(entry, "newest", b),
-                   cluster_number(entry, "directories") > 1 ? " and older directories" : "");
+                   cluster_number(entry, "directories") > 1 ? " and older directories" : "",
+                   json_array_size(json_object_get(status, "zones")) > 0
+                       ? ". If quorate recover zone left the node out and found no write at risk, "
+                         "you can delete that data"
+                       : "");
     return entry != NULL;
 }
 

@@ -72,6 +72,12 @@ static json_t *make_sentence(const struct cluster_map *map,
                                             : "would lose no write, but stop writes to ",
                                       " until an operator acts");
     buf_append_text(&text, loses || stops ? "" : "would neither lose nor stop writes");
+    if (forecast->is_missed) {
+        buf_append_format(&text,
+                          ". None of its nodes answers: bring them back, or run quorate recover "
+                          "zone %s, but never at both sides of a broken link",
+                          zone);
+    }
     json_t *json = json_stringn((const char *)buf_bytes(&text).data, buf_size(&text));
     buf_deinit(&text);
     return json;
@@ -93,11 +99,16 @@ static json_t *make_zone(const struct cluster_map *map,
                      make_sentence(map, zone, forecast));
 }
 
-static json_t *make_rule(const struct node *node, const struct cluster_keyspace *keyspace)
+/* While a zone is missed, no node can be replaced, so the text does not advise that. */
+static json_t *make_rule(const struct node *node,
+                         const struct cluster_keyspace *keyspace,
+                         bool misses_zone)
 {
     const bool is_in_force = zones_rule_is_in_force(node_map(node->ctx), keyspace);
-    char wait[SPAN_ZONES_WAIT_SIZE];
-    node_span_zones_wait(node->control, keyspace, wait);
+    char wait[SPAN_ZONES_WAIT_SIZE] = "";
+    if (!misses_zone) {
+        node_span_zones_wait(node->control, keyspace, wait);
+    }
     const char *link = is_in_force ? "; repairs wait for " : "; it waits for ";
     const bool is_suspended = zones_rule_is_suspended(node_map(node->ctx), keyspace);
     json_t *text =
@@ -114,14 +125,16 @@ void zone_report_add_json(json_t *root, const struct node *node)
     struct zone_forecasts forecasts;
     node_zone_forecasts(node->control, &forecasts);
     json_t *zones = json_array();
+    bool misses_zone = false;
     for (size_t i = 0; i < forecasts.zones.count; i++) {
+        misses_zone |= forecasts.of_zone[i].is_missed;
         (void)json_array_append_new(
             zones, make_zone(map, forecasts.zones.names[i]->text, &forecasts.of_zone[i]));
     }
     json_t *rules = json_array();
     for (size_t i = 0; map != NULL && i < map->keyspace_count; i++) {
         if (map->keyspaces[i].must_span_zones) {
-            (void)json_array_append_new(rules, make_rule(node, &map->keyspaces[i]));
+            (void)json_array_append_new(rules, make_rule(node, &map->keyspaces[i], misses_zone));
         }
     }
     (void)json_object_set_new(root, "zones", zones);

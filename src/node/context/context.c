@@ -62,7 +62,10 @@ void node_fail(struct node_context *ctx, int err, const char *format, ...)
     (void)vsnprintf(text, sizeof text, format, arguments);
     va_end(arguments);
     ctx->failure = err;
-    (void)snprintf(ctx->failure_text, sizeof ctx->failure_text, "%s: %s", text, err_text(err));
+    /* These two codes only tell the node's owner what to do. Their texts would name no cause. */
+    const bool is_cause = err != Q_EAGAIN && err != Q_EGONE;
+    (void)snprintf(ctx->failure_text, sizeof ctx->failure_text, "%s%s%s", text,
+                   is_cause ? ": " : "", is_cause ? err_text(err) : "");
 }
 
 static void fail_engine(struct node_context *ctx,

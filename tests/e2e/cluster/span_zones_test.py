@@ -175,6 +175,7 @@ def lost_node():
     with writing():
         wait_until(lambda: "is in force; repairs wait for node 4, or a replacement in zone west"
                    in tool("status", "-o", "table"), WAIT_S, "status names the zone")
+        expect("recover zone" not in tool("status"), "status advises a failover")
         contains(tool("member", "remove", 4, fails=True), "start a new node with --zone west")
         for machine, fails in ((6, True), (5, False)):
             sites.start(machine, cluster=None, env={"QUORATE_AWAIT_INVITE": "true"})

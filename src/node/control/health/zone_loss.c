@@ -91,6 +91,8 @@ static void add_members(const struct control *control,
             struct zone_forecast *forecast = &forecasts->of_zone[at];
             const enum zone_loss loss = zone_loss_judge(map, shard, members, healths, zone);
             raise_loss(&forecast->worst, loss);
+            forecast->is_missed |=
+                loss != ZONE_LOSS_NOTHING && !cluster_shard_is_leaderless(map, shard);
             raise_loss(keyspace != NULL ? &forecast->of_keyspace[keyspace - map->keyspaces]
                                         : &forecast->of_map,
                        loss);
@@ -115,6 +117,12 @@ void node_zone_forecasts(const struct control *control, struct zone_forecasts *o
         /* The target may be in force before the map says so. */
         if (cluster_shard_is_moving(shard)) {
             add_members(control, shard, &shard->target, out);
+        }
+    }
+    for (size_t i = 0; i < map->node_count; i++) {
+        const size_t at = zone_sizes_find(&out->zones, &map->nodes[i].zone);
+        if (at < out->zones.count && node_is_up(control, map->nodes[i].id)) {
+            out->of_zone[at].is_missed = false;
         }
     }
 }

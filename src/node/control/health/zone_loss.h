@@ -21,6 +21,7 @@ struct zone_forecast {
     uint8_t worst;
     uint8_t of_map;
     uint8_t of_keyspace[CLUSTER_KEYSPACES_MAX]; /* Indexed like map->keyspaces. */
+    bool is_missed; /* None of its nodes is up, and a Raft group cannot do without it. */
 };
 
 struct zone_forecasts {
