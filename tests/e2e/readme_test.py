@@ -11,12 +11,12 @@ of the page; a line [export] NAME=VALUE sets a variable for the rest of its bloc
 import re
 import shlex
 
-from harness import (DEFAULT_SHARDS, QUORATE, ROOT, Dev, Process, case, contains, equal, expect,
-                     free_base_port, main, new_directory, note, run, wait_until)
+from harness import (DEFAULT_SHARDS, QUORATE, ROOT, Dev, Process, at_stop, case, contains, equal,
+                     expect, free_base_port, main, new_directory, note, run, wait_until)
 
 FIRST_PORT = 7480
-# Of the documents: six nodes, the first three of them under `make run`.
-PORT = re.compile(r"\b75[0-3]\d\b|\b74[89]\d\b")
+# Of the documents: ten nodes, the first three of them under `make run`.
+PORT = re.compile(r"\b75[0-7]\d\b|\b74[89]\d\b")
 STATUS_LIMIT_S = 15
 LINE_LIMIT_S = 60
 # deployment_test.py and package_test.py cover these.
@@ -33,8 +33,8 @@ class Page:
     def __init__(self, path):
         self.path = path
         self.directory = new_directory()
-        # Three more nodes are started by hand.
-        self.dev = Dev(3, options=[DEFAULT_SHARDS], base=free_base_port(6))
+        # Further nodes are started by the page.
+        self.dev = Dev(3, options=[DEFAULT_SHARDS], base=free_base_port(10))
         self.background = []
         self.variables = []
 
@@ -46,10 +46,11 @@ class Page:
 
     def here(self, line):
         """The line for this test's cluster."""
-        line = re.sub(r"quorate (status|top)(?! --http| --url)",
-                      rf"quorate \1 --http 127.0.0.1:{FIRST_PORT + 1}", line)
-        line = re.sub(r"quorate ((?:member|leader|keyspace|reshard|inspect|user|upgrade) [\w-]+)",
-                      rf"quorate \1 --http 127.0.0.1:{FIRST_PORT + 1}", line)
+        if not any(variable.startswith("export QUORATE_URL=") for variable in self.variables):
+            for command in (r"(status|top)(?! --http| --url)",
+                            r"((?:member|leader|keyspace|reshard|inspect|user|upgrade) [\w-]+)"):
+                line = re.sub("quorate " + command,
+                              rf"quorate \1 --http 127.0.0.1:{FIRST_PORT + 1}", line)
         line = PORT.sub(lambda m: str(self.dev.base + int(m.group()) - FIRST_PORT), line)
         line = line.replace("quorate-dev/", f"{self.dev.directory}/data/")
         line = re.sub(r"(?<= )(build/release(?= )|examples/)", rf"{ROOT}/\1", line)
@@ -62,6 +63,8 @@ class Page:
             self.background.append(Process(words, self.directory, f"back{len(self.background)}",
                                            cwd=self.directory))
             return
+        if detached := re.search(r"quorate dev .*--dir (\S+) .*--detach", line):
+            at_stop(lambda: run([QUORATE, "dev", "stop", "--dir", self.directory / detached[1]]))
         script = "\n".join(self.variables + [command])
         code, out, err = run(["bash", "-c", script], limit_s=LINE_LIMIT_S, cwd=self.directory)
         equal(code, 0, f"{line}: {out[-300:]} {err[-300:]}")
@@ -89,7 +92,7 @@ class Page:
                     self.set_variable(line)
                 elif line.startswith("export "):
                     self.run_line(line)
-                    self.variables.append(line.split(";")[0])
+                    self.variables.append(self.here(line).split(";")[0])
                 elif "quorate status" in line:
                     # A status is a moment's view: what it is to show may be a moment away.
                     wait_until(lambda line=line: self.holds(line), STATUS_LIMIT_S, line)
