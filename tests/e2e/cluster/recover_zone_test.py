@@ -5,7 +5,9 @@ each other."""
 import base64
 import functools
 import json
+import select
 import shutil
+import socket
 import struct
 
 import e2e_path  # noqa: F401
@@ -231,7 +233,9 @@ def leaderless():
     with sites.client(3) as client:
         client.command("SELECT", 1)
         contains(str(client.command("SET", "key", "value")), "stopped by quorate recover zone")
-    report = json.loads(tool(3, "recover", "zone", "east", "-o", "json")[1])
+    with socket.create_server(("127.0.0.1", sites.http(EAST[0]))) as lost:
+        report = json.loads(tool(3, "recover", "zone", "east", "-o", "json")[1])
+        equal(select.select([lost], [], [], 0)[0], [], "connections to the lost zone")
     equal(([risk["keyspace"] for risk in report["at_risk"]], report["new_cluster"]),
           (["loose"], None))
     output = succeeds(3, "recover", "zone", "east", "--allow-loss")

@@ -336,6 +336,9 @@ static json_t *make_member(const struct overview *overview, size_t at)
     if (first != NULL) {
         (void)json_object_set_new(json, "first_cell", http_json_of_count(first->id));
     }
+    if (node->zone.text[0] != '\0') {
+        (void)json_object_set_new(json, "zone", json_string(node->zone.text));
+    }
     if (node->evicts_leaders) {
         (void)json_object_set_new(json, "evicted", json_true());
     }
