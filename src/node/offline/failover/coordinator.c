@@ -112,7 +112,8 @@ static enum failover_step send_or_wait(struct zone_failover *failover,
                       awaited,
                       failover->phase == FAILOVER_STOPPING
                           ? "repeat the command; --cancel lets the stopped nodes go on instead"
-                          : "repeat the command when it runs");
+                          : "repeat the command when it runs. If it is lost too, stop the other "
+                            "survivors, and use quorate recover plan and apply");
     }
     if (failover->recipient_count == 0) {
         return FAILOVER_WAIT;
