@@ -110,17 +110,22 @@ static int64_t target_offset(const struct median_clock *clock, const struct medi
 
 /* ---- LISTENING ---- */
 
-/* Chooses the offset of a node that hears no peer. A wall clock that was behind may have been
- * corrected while the node was down, so its logged error is ignored if it shows a plausible time.
- * That errs on the safe side: a node that is behind catches up at once, but one that is ahead has
- * to wait. */
-static int64_t offset_alone(const struct median_clock *clock,
-                            const struct median_view *view,
-                            int64_t least_ms)
+/* The node cannot write before its logged ceiling, so it never starts far behind that. */
+static int64_t least_offset(const struct median_clock *clock, const struct median_view *view)
 {
+    return (int64_t)hlc_to_ms(clock->stamps.ceiling) - ORIGIN_CLOCK_RESERVE_MS_MAX -
+           (int64_t)view->exact_now_ms;
+}
+
+/* Estimates the offset at a start. A wall clock that was behind may have been corrected while the
+ * node was down, so its logged error is ignored if it shows a plausible time. That errs on the safe
+ * side: a node that is behind catches up at once, but one that is ahead has to wait. */
+static int64_t first_estimate(const struct median_clock *clock, const struct median_view *view)
+{
+    const int64_t corrected_ms = view->wall_offset_ms - clock->saved.wall_error_ms;
     const int64_t plain_ms = view->wall_offset_ms + (int64_t)clock->lead_ms;
-    const bool was_behind = plain_ms + ORIGIN_CLOCK_RESERVE_MS_MAX < clock->offset_ms;
-    return was_behind && plain_ms >= least_ms ? plain_ms : clock->offset_ms;
+    const bool was_behind = plain_ms + ORIGIN_CLOCK_RESERVE_MS_MAX < corrected_ms;
+    return was_behind && plain_ms >= least_offset(clock, view) ? plain_ms : corrected_ms;
 }
 
 /* Whether two nodes, and at least half of all, have estimated a time as late as this node's. A
@@ -151,12 +156,8 @@ static void try_to_set(struct median_clock *clock,
     if (all.count < view->awaited_count && view->now_ms < clock->started_at_ms + LISTEN_MS) {
         return;
     }
-    /* The node cannot write before its logged ceiling, so it never starts far behind that. */
-    const int64_t least_ms = (int64_t)hlc_to_ms(clock->stamps.ceiling) -
-                             ORIGIN_CLOCK_RESERVE_MS_MAX - (int64_t)view->exact_now_ms;
-    const bool is_alone = all.count == 1 && !is_confirmed;
-    const int64_t median_ms =
-        is_alone ? offset_alone(clock, view, least_ms) : median_offset(set.count > 0 ? &set : &all);
+    const int64_t least_ms = least_offset(clock, view);
+    const int64_t median_ms = median_offset(set.count > 0 ? &set : &all);
     clock->offset_ms = median_ms > least_ms ? median_ms : least_ms;
     clock->adjusted_at_ms = view->now_ms;
     enter_phase(clock, MEDIAN_FOLLOWING);
@@ -295,7 +296,7 @@ struct median_effects median_clock_adjust(struct median_clock *clock,
     struct median_effects effects = {0};
     if (clock->phase == MEDIAN_IDLE) {
         /* Peers rely on this estimate, so it ignores later changes of the wall clock. */
-        clock->offset_ms = view->wall_offset_ms - clock->saved.wall_error_ms;
+        clock->offset_ms = first_estimate(clock, view);
         clock->started_at_ms = view->now_ms;
         enter_phase(clock, MEDIAN_LISTENING);
     }

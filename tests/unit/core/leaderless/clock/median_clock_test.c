@@ -46,3 +46,29 @@ TEST(an_overtaken_announcement_is_ignored_for_a_second)
     deliver(&sample, 4300, 6000);
     EXPECT(sample.offset_ms == EPOCH_MS - 1700);
 }
+
+/* The node hears one starting peer of three, which is no majority (seed 97000095). */
+TEST(a_wall_clock_that_was_corrected_during_a_restart_is_not_corrected_again)
+{
+    const struct median_record record = {.ceiling = hlc_from_ms(EPOCH_MS),
+                                         .wall_error_ms = -3600000};
+    const struct median_clock peer = {.phase = MEDIAN_LISTENING};
+    struct median_clock clock;
+    struct median_sample sample = {0};
+    median_clock_init(&clock, &record, true);
+    for (uint64_t now_ms = 1000; now_ms < 4000; now_ms += MEDIAN_CLOCK_ADJUST_MS) {
+        median_sample_update(&sample, median_clock_announce(&peer, EPOCH_MS + now_ms, true),
+                             now_ms);
+        const struct median_view view = {.now_ms = now_ms,
+                                         .exact_now_ms = now_ms,
+                                         .cluster_offset_ms = EPOCH_MS,
+                                         .wall_offset_ms = EPOCH_MS,
+                                         .samples = &sample,
+                                         .sample_count = 1,
+                                         .node_count = 4,
+                                         .awaited_count = 4,
+                                         .is_cluster_settled = true};
+        (void)median_clock_adjust(&clock, &view);
+    }
+    EXPECT(median_clock_is_set(&clock) && clock.offset_ms == EPOCH_MS);
+}
