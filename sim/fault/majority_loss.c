@@ -11,6 +11,7 @@
 #include "base/os/heap.h"
 #include "core/leaderless/clock/origin_clock.h"
 #include "node/control/disaster/recover.h"
+#include "node/offline/recover/proof.h"
 #include "sim/fault/silent_corruption.h"
 #include "sim/world/draw.h"
 #include "sim/world/testnet.h"
@@ -36,6 +37,7 @@ struct rest {
     node_id places[SIM_NODES_MAX]; /* The surveyed hosts, in the order surveyed. */
     size_t count;
     struct recover_plan plan;
+    struct recover_proof proof;
     struct testnet testnet;
 };
 
@@ -195,6 +197,12 @@ static bool has_gone(const struct rest *rest, group_id group)
     return true;
 }
 
+static bool keeps_all_commits(const struct rest *rest, const struct recover_group *group)
+{
+    return group->fate == RECOVER_WHOLE ||
+           rest->proof.risks[group - rest->plan.groups] == RECOVER_SAFE;
+}
+
 /* Checks that the entries which the plan calls safe are there, and that every entry was once in
  * some node's log. */
 static void check_log(const struct rest *rest, const struct recover_group *group, node_id place)
@@ -208,7 +216,7 @@ static void check_log(const struct rest *rest, const struct recover_group *group
         }
     }
     const raft_index safe =
-        group->fate == RECOVER_WHOLE ? oracle->committed_last : group->certain_index;
+        keeps_all_commits(rest, group) ? oracle->committed_last : group->certain_index;
     if (raft == NULL || row == NULL || raft->log.last_index < safe) {
         report_violation(rest, "what is called safe is not there", group->group, safe);
         return;
@@ -245,18 +253,25 @@ static void check_logs(const struct rest *rest)
 {
     for (size_t i = 0; i < rest->plan.group_count && !rest->violation->found; i++) {
         const struct recover_group *group = &rest->plan.groups[i];
-        if (group->group != CLUSTER_GROUP_ROOT && group->fate != RECOVER_EMPTY &&
-            !group->is_leaderless && !has_gone(rest, group->group)) {
+        if (group->group == CLUSTER_GROUP_ROOT || group->is_leaderless ||
+            has_gone(rest, group->group)) {
+            continue;
+        }
+        const raft_index committed = rest->world->oracles[group->group].committed_last;
+        if (group->fate != RECOVER_EMPTY) {
             check_log(rest, group, place_of(rest, group->source));
+        } else if (keeps_all_commits(rest, group) && committed > 0) {
+            report_violation(rest, "a group that is called safe begins empty", group->group,
+                             committed);
         }
     }
 }
 
-/* If the plan says that group 0 survives whole, checks that no committed cluster map is lost. */
+/* If the plan says that group 0 is safe, checks that no committed cluster map is lost. */
 static void check_recovered_map(const struct rest *rest)
 {
     const struct cluster_map *committed = rest->world->maps.map;
-    if (rest->plan.groups[0].fate == RECOVER_WHOLE &&
+    if (keeps_all_commits(rest, &rest->plan.groups[0]) &&
         rest->plan.old_map->version < committed->version) {
         report_violation(rest, "a committed cluster map is not there", CLUSTER_GROUP_ROOT,
                          committed->version);
@@ -420,6 +435,7 @@ static void recover(struct rest *rest)
         }
         return;
     }
+    recover_proof_make(&rest->plan, &(struct node_set){0}, &rest->proof);
     const struct node_options options = ward_options(rest);
     testnet_init(&rest->testnet, &options, SIM_WALL_BASE_MS + rest->world->now_us / MILLISECOND);
     for (size_t i = 0; i < rest->count && !rest->violation->found; i++) {

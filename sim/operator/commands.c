@@ -159,6 +159,37 @@ static void survey_disk(struct fleet *fleet, node_id place, struct survivors *su
     }
 }
 
+void command_read_claim(const struct recover_plan *plan,
+                        const struct recover_proof *proof,
+                        struct recovery_claim *out_claim)
+{
+    const bool is_lossless = proof->is_lossless;
+    out_claim->is_lossless = is_lossless;
+    /* A risk for the cluster map, which comes first, is one for all keyspaces. */
+    memset(out_claim->is_at_risk, !is_lossless && proof->risks[0] != RECOVER_SAFE,
+           sizeof out_claim->is_at_risk);
+    for (size_t i = 1; i < plan->group_count && !is_lossless; i++) {
+        const struct cluster_shard *shard = cluster_map_shard(plan->old_map, plan->groups[i].group);
+        out_claim->is_at_risk[shard->keyspace] |= proof->risks[i] != RECOVER_SAFE;
+    }
+}
+
+void command_adopt(struct session *session,
+                   const struct cluster_map *map,
+                   const struct recovery_claim *claim)
+{
+    struct fleet *fleet = &session->fleet;
+    if (fleet->load != NULL && claim->is_at_risk[map->keyspaces[0].id]) {
+        load_excuse(fleet->load);
+    } else if (fleet->load != NULL) {
+        load_note_failover(fleet->load, fleet->map->cluster_id, map);
+    }
+    for (size_t i = 0; i < session->key_count; i++) {
+        session->keys[i].may_be_lost |= claim->is_at_risk[session->keys[i].keyspace];
+    }
+    fleet_adopt(fleet, map);
+}
+
 static void apply(struct session *session,
                   const struct survivors *survivors,
                   const struct recover_plan *plan)
@@ -173,14 +204,11 @@ static void apply(struct session *session,
         }
         close_disk(fleet, survivors->places[i]);
     }
-    fleet_adopt(fleet, plan->map);
-    /* sim/fault/majority_loss.c checks what a disaster recovery keeps. */
-    if (fleet->load != NULL) {
-        load_excuse(fleet->load);
-    }
-    for (size_t i = 0; i < session->key_count; i++) {
-        session->keys[i].may_be_lost = true;
-    }
+    struct recover_proof proof;
+    struct recovery_claim claim;
+    recover_proof_make(plan, &(struct node_set){0}, &proof);
+    command_read_claim(plan, &proof, &claim);
+    command_adopt(session, plan->map, &claim);
 }
 
 void command_recover(struct session *session, node_id abandoned)

@@ -22,16 +22,14 @@ enum ending { ENDS_DONE, ENDS_AT_RISK, ENDS_REFUSED, ENDS_INTERRUPTED };
 /* All runs of the command for one outage. */
 struct recovery {
     struct session *session; /* Borrowed. */
-    uint64_t old_cluster_id;
-    uint64_t delay_ms; /* The longest pause before an order. */
-    bool is_troubled;  /* The present attempt may be interrupted, or meet failures. */
-    bool zone_returns; /* It does so soon after the first order. */
+    uint64_t delay_ms;       /* The longest pause before an order. */
+    bool is_troubled;        /* The present attempt may be interrupted, or meet failures. */
+    bool zone_returns;       /* It does so soon after the first order. */
     bool has_ordered;
     char refusal[FAILOVER_TEXT_SIZE];
     /* What the last plan that was sent says. */
     struct cluster_map *new_map; /* Owned. */
-    bool is_lossless;
-    bool is_at_risk[TOLERANCE_IDS_MAX];  /* By keyspace. */
+    struct recovery_claim claim;
     bool must_rejoin[SIM_NODES_MAX + 1]; /* By place. */
     bool has_taken_effect;
 };
@@ -43,16 +41,9 @@ static void note_plan(struct recovery *recovery, const struct zone_failover *com
     const struct fleet *fleet = &recovery->session->fleet;
     const struct recover_plan *plan = &command->plan;
     cluster_map_copy(recovery->new_map, plan->map);
-    recovery->is_lossless = command->proof.is_lossless;
-    /* A risk for the cluster map, which comes first, is one for all keyspaces. */
-    memset(recovery->is_at_risk, !recovery->is_lossless && command->proof.risks[0] != RECOVER_SAFE,
-           sizeof recovery->is_at_risk);
-    for (size_t i = 1; i < plan->group_count && !recovery->is_lossless; i++) {
-        const struct cluster_shard *shard = cluster_map_shard(plan->old_map, plan->groups[i].group);
-        recovery->is_at_risk[shard->keyspace] |= command->proof.risks[i] != RECOVER_SAFE;
-    }
+    command_read_claim(plan, &command->proof, &recovery->claim);
     memset(recovery->must_rejoin, false, sizeof recovery->must_rejoin);
-    for (size_t i = 0; i < plan->old_map->node_count && recovery->is_lossless; i++) {
+    for (size_t i = 0; i < plan->old_map->node_count && recovery->claim.is_lossless; i++) {
         const struct cluster_node *node = &plan->old_map->nodes[i];
         recovery->must_rejoin[fleet_place_of(fleet, node->id)] =
             node->state == CLUSTER_NODE_NORMAL && cluster_map_node(plan->map, node->id) == NULL;
@@ -64,19 +55,12 @@ static void take_effect(struct recovery *recovery)
     struct session *session = recovery->session;
     struct fleet *fleet = &session->fleet;
     fleet_trace(fleet, "the failover takes effect; %s",
-                recovery->is_lossless ? "no acknowledged write is lost" : "writes are at risk");
-    Q_MARK_IF(FAILOVER_LOSSLESS, recovery->is_lossless);
-    Q_MARK_IF(FAILOVER_FORCED, !recovery->is_lossless);
+                recovery->claim.is_lossless ? "no acknowledged write is lost"
+                                            : "writes are at risk");
+    Q_MARK_IF(FAILOVER_LOSSLESS, recovery->claim.is_lossless);
+    Q_MARK_IF(FAILOVER_FORCED, !recovery->claim.is_lossless);
     recovery->has_taken_effect = true;
-    if (recovery->is_at_risk[fleet->map->keyspaces[0].id]) {
-        load_excuse(fleet->load);
-    } else {
-        load_note_failover(fleet->load, recovery->old_cluster_id, recovery->new_map);
-    }
-    for (size_t i = 0; i < session->key_count; i++) {
-        session->keys[i].may_be_lost |= recovery->is_at_risk[session->keys[i].keyspace];
-    }
-    fleet_adopt(fleet, recovery->new_map);
+    command_adopt(session, recovery->new_map, &recovery->claim);
 }
 
 /* Like session_wait. The failover takes effect when the first node runs in the new cluster. */
@@ -240,7 +224,6 @@ static enum ending run_command(struct recovery *recovery, bool allows_loss, bool
 static struct recovery begin_recovery(struct session *session)
 {
     return (struct recovery){.session = session,
-                             .old_cluster_id = session->fleet.map->cluster_id,
                              .delay_ms = prng_chance(&session->fleet.prng, 1, 2) ? 20 : 1500,
                              .new_map = map_new()};
 }

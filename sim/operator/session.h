@@ -3,6 +3,7 @@
 #ifndef Q_SIM_OPERATOR_SESSION_H
 #define Q_SIM_OPERATOR_SESSION_H
 
+#include "node/offline/recover/proof.h"
 #include "node/router/map/map_change.h"
 #include "sim/operator/fleet.h"
 
@@ -128,6 +129,20 @@ bool command_set_state(struct session *session, node_id number, enum cluster_nod
 bool command_invite(struct session *session, node_id place, node_id old);
 /* Sets up an empty machine with `--join`. Does not wait. */
 void command_join(struct session *session, node_id place);
+/* What a recovery says of acknowledged writes. */
+struct recovery_claim {
+    bool is_lossless;
+    bool is_at_risk[TOLERANCE_IDS_MAX]; /* By keyspace. */
+};
+
+void command_read_claim(const struct recover_plan *plan,
+                        const struct recover_proof *proof,
+                        struct recovery_claim *out_claim);
+/* Goes on with a recovered cluster, whose keyspaces must have lost nothing unless they are at risk.
+ */
+void command_adopt(struct session *session,
+                   const struct cluster_map *map,
+                   const struct recovery_claim *claim);
 /* recover_survey_take for a machine that is stopped. */
 int command_survey(struct fleet *fleet,
                    node_id place,
