@@ -48,15 +48,17 @@ static void drop_states(struct zone_failover *failover)
     }
 }
 
-/* Drops the reports of nodes that are in the lost zone, or are no longer members. The map must not
- * belong to a report. */
+/* Drops the reports of nodes that are in the lost zone, or are no longer members. A node that was
+ * removed while it was stopped stays, because it may decide its attempt. The map must not belong to
+ * a report. */
 static void keep_survivors(struct zone_failover *failover, const struct cluster_map *map)
 {
     for (size_t i = failover->state_count; i > 0; i--) {
         const struct failover_report *report = &failover->states[i - 1]->report;
         const struct cluster_node *node = cluster_map_node(map, report->self);
-        if (node == NULL || node->nonce != report->nonce ||
-            strcmp(node->zone.text, failover->options.zone.text) == 0) {
+        const bool is_member = node != NULL && node->nonce == report->nonce;
+        if (is_member ? strcmp(node->zone.text, failover->options.zone.text) == 0
+                      : failover->states[i - 1]->order.kind != FAILOVER_STOP) {
             drop_state(failover, i - 1);
         }
     }
