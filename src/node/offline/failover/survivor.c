@@ -123,6 +123,20 @@ static int restart_after(struct node *node, int stored, char *error, size_t erro
     return Q_OK;
 }
 
+/* Only peers that share a group answer a rollback check. With two replicas, no survivor may. */
+static bool has_no_witness(const struct node *node)
+{
+    bool waits = false;
+    for (size_t i = 0; i < groups_replica_count(node->groups); i++) {
+        const struct rollback_check *check = &groups_replica_at(node->groups, i)->resume;
+        if (check->answered_count > 0) {
+            return false;
+        }
+        waits = waits || !check->is_done;
+    }
+    return waits;
+}
+
 /* A stopped node has begun a new rollback check, but has not run since the one that counts. */
 static bool is_unchecked(const struct node *node, const struct failover_order *order)
 {
@@ -135,7 +149,7 @@ static bool is_unchecked(const struct node *node, const struct failover_order *o
             return true;
         }
     }
-    return false;
+    return order->survivor_count > 1 && has_no_witness(node);
 }
 
 static int obey_stop(struct node *node, struct failover_order *order, char *error, size_t size)
