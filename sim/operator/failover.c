@@ -239,6 +239,19 @@ void failover_expect_refusal(struct session *session)
     heap_free(recovery.new_map);
 }
 
+/* Starts every machine that has a disk, and then leaves no survivor stopped. A node that still does
+ * not answer will never run again. */
+static void give_up(struct recovery *recovery)
+{
+    recovery->is_troubled = false;
+    failures_end(recovery->session);
+    pass_time(recovery, 1);
+    const bool cancels = !recovery->has_taken_effect;
+    if (run_command(recovery, false, cancels) == ENDS_REFUSED) {
+        (void)run_command(recovery, true, cancels);
+    }
+}
+
 /* Repeats the command as its messages advise. Returns whether the survivors are to serve alone. */
 static bool fail_over(struct recovery *recovery, bool must_be_lossless)
 {
@@ -272,10 +285,7 @@ static bool fail_over(struct recovery *recovery, bool must_be_lossless)
                          "%s",
                          recovery->refusal);
     }
-    if (!recovery->has_taken_effect) {
-        recovery->is_troubled = false;
-        (void)run_command(recovery, false, true);
-    }
+    give_up(recovery);
     return recovery->has_taken_effect;
 }
 
@@ -372,11 +382,12 @@ static void destroy_zone(struct session *session)
     }
 }
 
+/* With two replicas, a survivor that restarts may have no witness, and then proves nothing. */
 static bool is_rule_in_force_everywhere(const struct cluster_map *map)
 {
     bool is = true;
     for (size_t i = 0; i < map->keyspace_count; i++) {
-        is = is && map->keyspaces[i].must_span_zones &&
+        is = is && map->keyspaces[i].must_span_zones && map->keyspaces[i].replication >= 4 &&
              zones_rule_is_in_force(map, &map->keyspaces[i]);
     }
     return is;

@@ -233,8 +233,7 @@ static void handle_exit(struct fleet *fleet, node_id place, int result, const ch
         machine->restarts = true;
     } else if (node != NULL && node_restarts_for_failover(node->ctx)) {
         machine->restarts = true;
-    } else if (machine->is_damaged && result != Q_EGONE && machine->retries > 0) {
-        machine->retries--;
+    } else if (machine->is_damaged && result != Q_EGONE && machine->retry_ms > 0) {
         machine->restarts = true;
     } else if (machine->is_damaged && result != Q_EGONE) {
         fleet_wipe(fleet, place);
@@ -318,7 +317,7 @@ void fleet_wipe(struct fleet *fleet, node_id place)
     machine->cluster_id = 0;
     machine->number = NODE_NONE;
     machine->is_damaged = false;
-    machine->retries = 0;
+    machine->retry_ms = 0;
     machine->restarts = false;
 }
 
@@ -417,8 +416,10 @@ void fleet_step(struct fleet *fleet)
         if (testnet_node(&fleet->testnet, place) != NULL) {
             check_machine(fleet, place);
         }
-        if (fleet->machines[place].restarts) {
-            fleet->machines[place].restarts = false;
+        struct fleet_machine *machine = &fleet->machines[place];
+        if (machine->restarts &&
+            fleet->testnet.now_ms >= machine->started_at_ms + machine->retry_ms) {
+            machine->restarts = false;
             fleet_start(fleet, place);
         }
     }

@@ -31,9 +31,9 @@ struct fleet_machine {
     node_id contact; /* The place of the machine to join through. */
     char zone;       /* Its --zone, of one letter; 0 = none. */
     bool restarts;   /* It has exited, and is about to start again. */
-    /* Its node may refuse the disk. It is restarted `retries` times, and then loses the disk. */
+    /* Its node may refuse the disk. It then starts every `retry_ms`, or with 0 loses the disk. */
     bool is_damaged;
-    uint64_t retries;
+    uint64_t retry_ms;
     /* If not 0, the power fails at this disk operation of its next start for a failover. */
     uint64_t dies_after;
     struct testnet_storage storage;

@@ -7,11 +7,11 @@
 
 #include <stdio.h>
 
-#define CHANGES_MAX 8
-#define DELAY_MS    1000
-#define STAGGER_MS  300
-#define RETRIES_MAX 60
-#define PATH_SIZE   128
+#define CHANGES_MAX  8
+#define DELAY_MS     1000
+#define STAGGER_MS   300
+#define RETRY_MS_MAX 5000
+#define PATH_SIZE    128
 
 bool outage_covers(const struct session *session, node_id place)
 {
@@ -114,6 +114,7 @@ static void begin_outage(struct session *session)
     outage->is_cut = true;
     for (node_id place = 1; place <= SIM_NODES_MAX; place++) {
         outage->cut_at_ms[place] = fleet->testnet.now_ms + prng_below(&fleet->prng, stagger_ms);
+        outage->cut_at_ms[place] += place == outage->copied ? STAGGER_MS : 0;
         if (!outage_covers(session, place) && fleet_is_member(fleet, place)) {
             outage->lost_at_ms = max_u64(outage->lost_at_ms, outage->cut_at_ms[place]);
         }
@@ -182,6 +183,7 @@ void outage_end(struct session *session)
     testnet_storage_deinit(&session->outage.copy);
     set_cuts(session);
     for (node_id place = 1; place <= SIM_NODES_MAX; place++) {
+        fleet->machines[place].retry_ms = 0;
         if (outage_covers(session, place) && session->mend_at_ms[place] != 0) {
             session->mend_at_ms[place] = fleet->testnet.now_ms + prng_below(&fleet->prng, 200);
         }
@@ -252,7 +254,9 @@ static void roll_back(struct session *session, node_id place)
     testnet_storage_deinit(&machine->storage);
     machine->storage = session->outage.copy;
     machine->is_damaged = true;
-    machine->retries = prng_below(&session->fleet.prng, RETRIES_MAX);
+    if (prng_chance(&session->fleet.prng, 2, 3)) {
+        machine->retry_ms = prng_between(&session->fleet.prng, 100, RETRY_MS_MAX);
+    }
     session->outage.copy = (struct testnet_storage){0};
 }
 
