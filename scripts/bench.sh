@@ -40,6 +40,8 @@ grow          duration of a join and a reshard, and their effect on clients
     tests/bench/grow.py test-all quorate tools
 idle          CPU time, messages and memory of 1 and of 1,000 idle shards
     tests/bench/idle.py test-all quorate
+idle-commands requests that change nothing beside reads; Huey, Bee-Queue and BullMQ beside Valkey
+    tests/bench/idle_commands.py bench quorate template_load
 import        rate and memory of import rdb, beside redis-cli --pipe
     tests/bench/import_rdb.py test-all quorate
 incremental   bytes that an incremental backup fetches and stores, and its memory

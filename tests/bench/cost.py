@@ -51,8 +51,13 @@ def under_callgrind(command, directory):
 
 
 class CountedNodes(Serve):
+    def __init__(self, nodes, program):
+        super().__init__(nodes, PATIENT)
+        self.program = program
+
     def command(self, node, **changes):
-        return under_callgrind([*COUNTING, *super().command(node, **changes)], self.directory)
+        return under_callgrind([*COUNTING, self.program, *super().command(node, **changes)[1:]],
+                               self.directory)
 
     def wait_ready(self, nodes=None):
         wait_until(lambda: all(self.is_ready(node) or not process.is_running()
@@ -115,10 +120,11 @@ class Counter:
             admin.ok("ACL", "SETUSER", "app", *RULES)
             exchange([admin], mix.data_of(names), 100)
         clients = [self.log_in() for _ in range(options.clients)]
-        sources = {name: mix.LOADS[name].commands() for name in names}
+        sources = {name: mix.EVERY_LOAD[name].commands() for name in names}
 
         def send(name, count):
-            exchange(clients, list(itertools.islice(sources[name], count)), options.pipeline)
+            exchange(clients, list(itertools.islice(sources[name], count)),
+                     mix.EVERY_LOAD[name].pipeline or options.pipeline)
         for name in names:
             send(name, options.clients * 16)
         time.sleep(SLOW_DISK_S)
@@ -160,14 +166,14 @@ def measure_redis(names, options):
 
 
 def measure_one(names, options):
-    with CountedNodes(1, PATIENT) as node:
+    with CountedNodes(1, options.program) as node:
         node.start_all()
         roles = {"one node": node.processes[1]}
         return Counter(node.resp(1), node.directory, roles, options).measure(names)
 
 
 def measure_three(names, options):
-    with CountedNodes(3, PATIENT) as nodes:
+    with CountedNodes(3, options.program) as nodes:
         nodes.start_all()
         leader = nodes.leader()
         roles = {"leader of three": nodes.processes[leader],
@@ -180,7 +186,7 @@ def measure_three(names, options):
 def measure_leaderless(names, options):
     if "SET" not in names:
         return {}
-    with CountedNodes(3, PATIENT) as nodes:
+    with CountedNodes(3, options.program) as nodes:
         nodes.start_all()
         code, _, err = run([QUORATE, "keyspace", "create", "carts", "--engine", "leaderless",
                             "--number", 1, "--shards", 1, "--rf", 3, "--level", "quorum", "--http",
@@ -222,6 +228,9 @@ def options_of(words):
     parser.add_argument("--setups", nargs="+", choices=SETUPS, default=["one"])
     parser.add_argument("--loads", "--commands", nargs="+", metavar="REGEX", default=[""],
                         help="only the loads whose name matches: " + "; ".join(mix.LOADS))
+    parser.add_argument("--alone", action="store_true",
+                        help="instead, the loads that send one request at a time")
+    parser.add_argument("--program", default=QUORATE, help="another build of quorate")
     parser.add_argument("--requests", type=int, default=800, help="commands of each load")
     parser.add_argument("--clients", type=int, default=25)
     parser.add_argument("--pipeline", type=int, default=16)
@@ -230,11 +239,12 @@ def options_of(words):
     parser.add_argument("--redis-counts", type=pathlib.Path, metavar="FILE",
                         help="save redis-server's counts, and reuse those that the file has")
     parser.add_argument("--publish", action="store_true",
-                        help="write the manual's table, and the budgets of cost_test.py")
+                        help="write the manual's table, and the budgets of cost_test.py; with "
+                             "--alone, only the budgets of those loads")
     options = parser.parse_args(words)
-    if options.publish and len(words) > 1:
-        parser.error("--publish takes no other option")
-    options.loads = [name for name in mix.LOADS
+    if options.publish and len(words) > 1 + options.alone:
+        parser.error("--publish takes no other option than --alone")
+    options.loads = [name for name in (mix.ALONE if options.alone else mix.LOADS)
                      if any(re.search(pattern, name) for pattern in options.loads)]
     if not options.loads:
         parser.error("no load matches; --help lists them")
@@ -244,9 +254,14 @@ def options_of(words):
     return options
 
 
-def publish(costs, peer):
+def record_budgets(costs, peer):
     ratios = {name: round(ratio, 3) for name, ratio in ratios_of(costs, peer).items()}
-    BUDGETS.write_text(json.dumps(ratios, indent=2) + "\n")
+    budgets = {**json.loads(BUDGETS.read_text()), **ratios}
+    BUDGETS.write_text(json.dumps({name: budgets[name] for name in mix.EVERY_LOAD
+                                   if name in budgets}, indent=2) + "\n")
+
+
+def publish(costs, peer):
     ours, theirs = (re.search(r"\d+(\.\d+)+", run([program, "--version"])[1])[0]
                     for program in (QUORATE, need("redis-server")))
     replace_block(ROOT / "docs" / "reference" / "performance.md",
@@ -261,6 +276,8 @@ def main():
     ours, peer = measure(options)
     print("\n\n".join(table(role, costs, peer) for role, costs in ours.items()))
     if options.publish:
+        record_budgets(ours["one node"], peer)
+    if options.publish and not options.alone:
         publish(ours["one node"], peer)
 
 

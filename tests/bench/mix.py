@@ -14,6 +14,7 @@ LIMITER = ("redis.call('zremrangebyscore', KEYS[1], 0, ARGV[1] - 500) "
            "return redis.call('zcard', KEYS[1])")
 SCRIPTS = {
     "empty": "return 1",
+    "getter": "return redis.call('get', KEYS[1])",
     "setter": "return redis.call('set', KEYS[1], ARGV[1])",
     "unlock": "if redis.call('get', KEYS[1]) == ARGV[1] then return redis.call('del', KEYS[1]) end",
     "limiter": LIMITER,
@@ -71,6 +72,8 @@ class Load:
     """Commands that a client repeats. Their number divides 16, so a pipeline holds whole rounds."""
     data: str  # Keys of DATA, separated by spaces.
     template: str  # Commands separated by semicolons, with the fields that `commands` fills in.
+    pipeline: int = 0  # How many commands a client sends at once; 0 = as cost.py is told.
+    changes: bool = True  # Whether most of its requests do. Only ALONE says so.
 
     def commands(self):
         """An endless sequence, the same in every run."""
@@ -133,9 +136,33 @@ LOADS = {name: Load(data, template) for name, data, template in [
     ("FCALL, 1000 functions", "libraries", "FCALL many{small} 1 app:calls:{hot} 1"),
 ]}
 
+# A leader tests whether a write changes anything only if no more input follows it. So these are
+# sent one request at a time. It stops testing a command that always changes something, and the
+# loads with a rare miss keep it testing.
+ALONE = {name: Load(*fields) for name, *fields in [
+    ("SET alone", "strings", "SET app:key:{key} {value}", 1, True),
+    ("SET NX alone", "", "SET app:taken:{count} owner NX", 1, True),
+    ("SET NX alone, 1 in 16 fails", "",
+     ";".join(f"SET app:held:{{count}}:{i % 15} owner NX" for i in range(16)), 1, True),
+    ("RPOP alone", "list", "RPOP app:list", 1, True),
+    ("RPOP alone, 1 in 16 is empty", "list", "RPOP app:list;" * 15 + "RPOP app:none", 1, True),
+    ("MULTI of INCR, EXPIRE alone", "",
+     "MULTI; INCR app:rate:{hot}; EXPIRE app:rate:{hot} 600; EXEC", 4, True),
+    ("MULTI of HGET, HDEL alone", "hash",
+     "MULTI; HGET app:hash m{count}; HDEL app:hash m{count}; EXEC", 4, True),
+    ("EVALSHA of a SET alone", "scripts strings", "EVALSHA {setter} 1 app:key:{key} {value}", 1,
+     True),
+    ("failing SET NX", "strings", "SET app:key:{key} owner NX", 1, False),
+    ("empty RPOP", "", "RPOP app:none", 1, False),
+    ("MULTI of HGET, HDEL of nothing", "hashes",
+     "MULTI; HGET app:hash:{small} none; HDEL app:hash:{small} none; EXEC", 4, False),
+    ("EVALSHA of a GET", "scripts strings", "EVALSHA {getter} 1 app:key:{key}", 1, False),
+]}
+EVERY_LOAD = {**LOADS, **ALONE}
+
 
 def data_of(names):
     """The commands that prepare a server for these loads. One key has a TTL, as on most servers."""
-    wanted = {part for name in names for part in LOADS[name].data.split()}
+    wanted = {part for name in names for part in EVERY_LOAD[name].data.split()}
     return [("SET", "app:expires", 1, "EX", 100000),
             *(command for part, make in DATA.items() if part in wanted for command in make())]

@@ -303,7 +303,8 @@ class Quorate(System):
 
     def stay_busy(self):
         with self.client(self.leader()) as client:
-            client.ok("SET", "busy", bytes(BUSY_BYTES), "XX")  # It is logged, and stores nothing.
+            # It stores nothing, and is logged because of its size.
+            client.ok("SET", "busy", bytes(BUSY_BYTES), "XX")
 
     def has_hidden_work(self):
         """A paced flush or compaction can take less than IDLE_SHARE."""
