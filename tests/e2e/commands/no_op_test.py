@@ -28,7 +28,7 @@ NO_OPS = """SET string x NX; SET string x NX PX 60000; SET string x NX GET; SET 
     RPUSHX none a; ZADD zset NX 2 a; ZADD zset XX 2 b; ZADD zset GT 0 a; RENAMENX string number
     LPOP none; RPOP none; RPOP none 2; LMPOP 2 none other LEFT; LMOVE none list LEFT RIGHT
     RPOPLPUSH none list; SPOP none; SMOVE set other b; ZPOPMIN none; ZPOPMAX none
-    ZMPOP 1 none MIN; XREADGROUP GROUP g c STREAMS stream >
+    ZMPOP 1 none MIN
     DEL none; DEL none other; UNLINK none; GETDEL none; DELEX string IFEQ y; HDEL hash g
     HGETDEL hash FIELDS 1 g; LREM list 0 b; LTRIM none 0 1; SREM set b
     ZREM zset b; ZREMRANGEBYSCORE zset 5 6; ZREMRANGEBYRANK zset 5 6; ZREMRANGEBYLEX zset [x [y
@@ -168,7 +168,7 @@ def wrapped_commands():
     equal(logged, [], "logged")
 
 
-@case("a script by its hash, a poll of Huey, a blocking pop and an HTTP DELETE add no entry")
+@case("a script by its hash, polls of Huey and of a stream, BLPOP and an HTTP DELETE add no entry")
 def other_forms():
     cluster = shared()
     poll = [("HEXISTS", "hash", "g"), ("HGET", "hash", "f"), ("HDEL", "hash", "g")]
@@ -180,6 +180,9 @@ def other_forms():
                     ("EVALSHA", lambda: client.ok("EVALSHA", sha, 0, "GET", "string"), b"v"),
                     ("MULTI", lambda: transaction(client, *poll), [0, b"v", 0]),
                     ("BLPOP", lambda: client.ok("BLPOP", "none", 0.01), None),
+                    # It is a change whenever it renews the time when its consumer was seen.
+                    ("XREADGROUP", lambda: client.ok(*"XREADGROUP GROUP g c STREAMS stream >"
+                                                     .split()), None),
                     ("DELETE", lambda: http_get(cluster.http(node), "/v1/kv/default/none", "DELETE",
                                                 login, tls=cluster.settings)[0], 404)]:
                 expect(cluster.is_unlogged(lambda: equal(action(), wanted, name)), name)
