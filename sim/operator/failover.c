@@ -404,7 +404,7 @@ void failover_and_back(struct session *session, bool is_calm)
     session->failure_count++;
     struct recovery recovery = begin_recovery(session);
     recovery.zone_returns = prng_chance(&fleet->prng, 1, 3);
-    load_set_pause(fleet->load, 4 * LOAD_BUSY_MS);
+    load_set_pause(fleet->load, (uint64_t)4 * LOAD_BUSY_MS);
     session_wait(session, prng_below(&fleet->prng, 2500));
     outage_harm_survivors(session);
     session_wait(session, prng_below(&fleet->prng, prng_chance(&fleet->prng, 1, 4) ? 20 : 1500));

@@ -14,12 +14,13 @@ static bool finds_no_effect(struct bench *bench, struct request write)
     write.follows_version_4 = bench->follows_version_4;
     const hlc_time stamp = (bench->ms << HLC_COUNTER_BITS) + bench->index + 1;
     const uint64_t hash = machine_hash(&bench->machine);
-    const struct shard_meta meta = bench->machine.meta;
+    uint8_t meta[sizeof bench->machine.meta];
+    memcpy(meta, &bench->machine.meta, sizeof meta);
     buf_clear(&said);
     const bool is_found = request_may_lack_effect(&write) &&
                           machine_finds_no_effect(&bench->machine, &write, stamp, NULL, &said);
     REQUIRE(machine_hash(&bench->machine) == hash && bench->machine.overlay.operation_count == 0);
-    REQUIRE(memcmp(&meta, &bench->machine.meta, sizeof meta) == 0);
+    REQUIRE(bytes_equal(bytes_of(meta, sizeof meta), bytes_of(&bench->machine.meta, sizeof meta)));
     return is_found;
 }
 
@@ -116,6 +117,18 @@ TEST(conditional_writes_pops_removals_and_changes_of_expiry_are_told_apart)
     close_bench(&bench);
 }
 
+/* Whether all changes of the machine's batch come from expiry. */
+static bool has_only_expired(struct machine *machine)
+{
+    struct machine_change change;
+    for (size_t at = 0; machine_next_change(machine, &at, &change);) {
+        if (change.op != OP_TICK && change.op != OP_EXPIRE_FIELDS) {
+            return false;
+        }
+    }
+    return true;
+}
+
 TEST(a_write_that_passes_the_test_has_that_reply_and_no_change_when_it_is_applied)
 {
     for (uint64_t seed = 1; seed <= 40; seed++) {
@@ -134,10 +147,7 @@ TEST(a_write_that_passes_the_test_has_that_reply_and_no_change_when_it_is_applie
             const bool is_found = finds_no_effect(&bench, line.request);
             (void)apply(&bench, &line.request);
             EXPECT(!is_found || bytes_equal(buf_bytes(&said), buf_bytes(&bench.reply)));
-            struct machine_change change;
-            for (size_t at = 0; is_found && machine_next_change(&bench.machine, &at, &change);) {
-                EXPECT(change.op == OP_TICK || change.op == OP_EXPIRE_FIELDS);
-            }
+            EXPECT(!is_found || has_only_expired(&bench.machine));
             REQUIRE(machine_commit(&bench.machine) == Q_OK);
         }
         close_bench(&bench);
