@@ -1,16 +1,22 @@
 #!/usr/bin/python3
 """ioredis and node-redis unchanged. Installs them into build/node when they are not there."""
 # time limit: 300 s
+import re
+
 import node_packages
-from harness import STEADY_LEADERS, Dev, case, equal, expect, main, note, run
+from harness import STEADY_LEADERS, Dev, case, equal, expect, http_get, main, note, run
 
 dev = Dev(3, options=["--", *STEADY_LEADERS])
 
 
-def smoke(script):
+def prepare():
     node_packages.install()
     if dev.process is None:
         dev.start()
+
+
+def smoke(script):
+    prepare()
     code, out, err = run(["node", node_packages.HERE / script, dev.resp(1), dev.resp(2)],
                          limit_s=60,
                          env=node_packages.ENVIRONMENT)
@@ -22,6 +28,20 @@ def smoke(script):
 @case("ioredis runs its smoke script")
 def ioredis():
     smoke("ioredis_smoke.js")
+
+
+@case("ioredis's transactions of reads, Huey's poll and a lookup script add no entry")
+def ioredis_no_ops():
+    def unlogged():
+        pages = b"".join(http_get(dev.http(node), "/metrics")[-1] for node in (1, 2, 3))
+        return sum(map(int, re.findall(rb"^quorate_unlogged_writes_total (\d+)", pages, re.M)))
+    prepare()
+    before = unlogged()
+    code, _, err = run(["node", node_packages.HERE / "ioredis_no_ops.js", dev.resp(1)], limit_s=60,
+                       env=node_packages.ENVIRONMENT)
+    equal(code, 0, err[-1000:])
+    # Of 20 rounds of three requests, the first may be logged.
+    expect(unlogged() - before >= 57, f"{unlogged() - before} of 60 requests had no entry")
 
 
 @case("node-redis runs its smoke script")

@@ -10,6 +10,7 @@ import signal
 import time
 
 import e2e_path  # noqa: F401
+import redis
 from harness import (DEFAULT_SHARDS, QUORATE, STEADY_LEADERS, Error, case, contains, encode, equal,
                      expect, http_get, main, wait_until)
 from helpers.tls_harness import Authority, TlsServe, context, must
@@ -185,6 +186,26 @@ def other_forms():
                                                      .split()), None),
                     ("DELETE", lambda: http_get(cluster.http(node), "/v1/kv/default/none", "DELETE",
                                                 login, tls=cluster.settings)[0], 404)]:
+                expect(cluster.is_unlogged(lambda: equal(action(), wanted, name)), name)
+
+
+@case("redis-py's transactions of reads, Huey's poll and a lookup script add no entry")
+def redis_py():
+    cluster = shared()
+    for node in cluster.both:
+        with redis.Redis("127.0.0.1", cluster.resp(node), username="app", password="secret",
+                         ssl=True, ssl_ca_certs=str(cluster.authority.ca),
+                         socket_timeout=30) as client:
+            lookup = client.register_script(CALL)
+            lookup(args=["GET", "string"])  # Loads it.
+            multi = functools.partial(client.pipeline, transaction=True)
+            for name, action, wanted in [
+                    ("reads", lambda: multi().get("string").llen("list").execute(), [b"v", 1]),
+                    ("poll", lambda: multi().hexists("hash", "g").hget("hash", "g")
+                     .hdel("hash", "g").execute(), [False, None, 0]),
+                    ("script", lambda: lookup(args=["GET", "string"]), b"v"),
+                    ("script in a transaction",
+                     lambda: multi().evalsha(lookup.sha, 0, "GET", "string").execute(), [b"v"])]:
                 expect(cluster.is_unlogged(lambda: equal(action(), wanted, name)), name)
 
 
