@@ -55,7 +55,7 @@ struct node_status {
     /* Reads confirmed as leader since start, by method. */
     uint64_t lease_reads;
     uint64_t read_index_reads;
-    uint64_t unlogged_writes; /* Writes without effect among the latter, once answered. */
+    uint64_t unlogged_writes; /* Writes answered without a log entry since start. */
     size_t checksums_pending; /* Checksum steps that are running or queued. */
     /* Totals since start, over all groups that this node led (docs/internals/checksums.md): */
     uint64_t checksums;            /* Checksum entries proposed. */

@@ -27,11 +27,13 @@ static bool has_condition_in_words(const struct request *command)
 bool request_may_lack_effect(const struct request *write)
 {
     const enum op op = write->op;
+    if (op == OP_EXEC) {
+        return !request_may_publish(write);
+    }
     const bool is_of_kind = (write->flags & CONDITIONS) != 0 ||
                             op_has(op, COMMAND_FREES | COMMAND_ALLOWS_OOM) ||
                             (op >= OP_FIRST_COMMAND && has_condition_in_words(write));
-    return op == OP_EXEC ||
-           (is_of_kind && key_spec_has_keys(&op_infos[op].keys) && transaction_takes(op));
+    return is_of_kind && key_spec_has_keys(&op_infos[op].keys) && transaction_takes(op);
 }
 
 /* Whether the command takes something from its first key whenever that exists. */
@@ -116,6 +118,14 @@ static bool writes_lack_effect(struct machine *machine,
     return !slice_end(&machine->slice) && lacks_effect;
 }
 
+/* Whether a write that has passed the cheap test must run once more: for its whole reply, or to
+ * count its accesses or its conflict. */
+static bool needs_full_run(const struct machine *machine, const struct request *write)
+{
+    return write->op == OP_EXEC || machine->accesses != NULL ||
+           (write->flags & REQUEST_IF_VERSION) != 0;
+}
+
 bool machine_finds_no_effect(struct machine *machine,
                              const struct request *write,
                              hlc_time stamp,
@@ -123,7 +133,7 @@ bool machine_finds_no_effect(struct machine *machine,
                              struct buf *reply)
 {
     if (machine->overlay.operation_count > 0 || machine->meter.long_entry != NULL ||
-        shows_effect(machine, write) || !machine_admits(machine, write, reply)) {
+        shows_effect(machine, write)) {
         return false;
     }
     const struct shard_meta meta = machine->meta;
@@ -131,23 +141,27 @@ bool machine_finds_no_effect(struct machine *machine,
     const bool had_expiry = machine->overlay_has_expiry;
     struct notifications *notifications = machine->notifications;
     struct accesses *accesses = machine->accesses;
+    const struct key_history *history = machine->history;
+    /* If the write is logged, its entry counts its accesses and conflicts. */
+    machine->accesses = NULL;
+    machine->history = NULL;
+    const bool is_admitted = machine_admits(machine, write, reply);
     machine->meta.shard_time = stamp;
     machine->entry_hlc = stamp;
     machine->entry_start = 0;
     machine->follows_version_3 = write->follows_version_3;
     machine->follows_version_4 = write->follows_version_4;
     machine->notifications = NULL;
-    machine->accesses = NULL; /* If the write is logged, its entry counts them. */
     machine->has_met_overdue = false;
     machine->meter.is_exceeded = false;
     machine->is_applying = true;
 
-    bool lacks_effect = writes_lack_effect(machine, write, reply);
+    bool lacks_effect = is_admitted && writes_lack_effect(machine, write, reply);
     machine->accesses = accesses;
-    if (lacks_effect && (write->op == OP_EXEC || accesses != NULL)) {
+    machine->history = history;
+    if (lacks_effect && plan != NULL && needs_full_run(machine, write)) {
         slice_begin(&machine->slice, plan);
-        lacks_effect = runs_without_effect(machine, write, reply) &&
-                       !request_has_message_record(write, stamp, buf_bytes(reply));
+        lacks_effect = runs_without_effect(machine, write, reply);
         lacks_effect = !slice_end(&machine->slice) && lacks_effect;
     }
 

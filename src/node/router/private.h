@@ -23,6 +23,8 @@
 #define REQUEST_BUCKETS_MIN 4096
 /* The time that reads may take in one turn. READ_REPLIES_MAX limits their size. */
 #define READ_MS_MAX 4
+/* The largest buffer that the router keeps as its `spare_reply`. */
+#define SPARE_REPLY_MAX ((size_t)16 * 1024)
 
 struct router {
     /* The lower parts of the node; borrowed. */

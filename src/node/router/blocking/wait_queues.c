@@ -372,8 +372,7 @@ static struct payload *keep_entries(struct buf *reply)
 {
     struct payload *found = NULL;
     if (buf_size(reply) > 0 && buf_bytes(reply).data[0] == REPLY_ENTRIES) {
-        found = payload_new(buf_size(reply));
-        memcpy(found->data, buf_bytes(reply).data, found->size);
+        found = payload_copy_of(buf_bytes(reply));
     }
     buf_deinit(reply);
     return found;

@@ -127,7 +127,7 @@ static void expire(struct router *router, struct node_request *request)
         request_refuse(router, request, "TRYAGAIN",
                        "the keys are on their way to another shard, and a shard does not answer; "
                        "nothing was done");
-    } else if (request->request.level == LEVEL_CAUSAL &&
+    } else if (request->request.level == LEVEL_CAUSAL && !request_is_write(request) &&
                groups_replica(router->groups, request->group) != NULL) {
         Q_MARK(CAUSALITY_UNSATISFIED);
         request_refuse(router, request, "CAUSAL",

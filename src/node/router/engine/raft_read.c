@@ -18,7 +18,6 @@
 #include "node/router/request/timing.h"
 #include "node/router/scripts/scripting.h"
 
-#define SPARE_REPLY_MAX ((size_t)16 * 1024)
 /* A read with this many arguments gets no first try, which would go through all of them even after
  * an interruption. */
 #define LONG_READ_ARGS 100000
@@ -211,7 +210,7 @@ Q_NOINLINE void request_read_local(struct router *router,
 
 static void confirm_read(struct replica *replica, struct node_request *request, raft_index index)
 {
-    replica->ctx->counters.read_index_reads_total++;
+    replica->ctx->counters.read_index_reads_total += !request->is_unlogged;
     request_make_ready(replica, request, index);
 }
 

@@ -14,13 +14,13 @@
 #define EFFECTS_IN_ROW_MAX 32
 /* The test of a larger request might copy too much. */
 #define TESTED_SIZE_MAX ((size_t)64 * 1024)
-#define SPARE_REPLY_MAX ((size_t)16 * 1024)
 
 /* Whether the write would change nothing in the applied state, as the next entry. Gives up rather
- * than wait for the disk. */
+ * than wait for the disk. Unless `is_final`, this is a cheap prediction that finds no reply. */
 static bool lacks_effect(struct router *router,
                          struct replica *replica,
                          struct node_request *request,
+                         bool is_final,
                          struct buf *reply)
 {
     struct node_context *ctx = router->ctx;
@@ -33,8 +33,8 @@ static bool lacks_effect(struct router *router,
     router->timing.began_ms = ctx->now_ms;
     router->timing.work_before = machine_work(machine);
     async_read_begin_read(router, request);
-    const bool is_found =
-        machine_finds_no_effect(machine, &write, stamp, &ctx->shared.first_slice, reply);
+    const struct slice_plan *plan = is_final ? &ctx->shared.first_slice : NULL;
+    const bool is_found = machine_finds_no_effect(machine, &write, stamp, plan, reply);
     const bool has_missed = async_read_end_test(router);
     timing_end_command(router, machine, request, buf_size(reply));
     return is_found && !has_missed && buf_size(reply) <= UNLOGGED_REPLY_MAX;
@@ -57,20 +57,20 @@ static void begin_wait(struct router *router,
     request_start_read(router, replica, request);
 }
 
-/* An earlier attempt of the write has waited here in vain. Returns true after sending it back. */
-static bool start_over(struct router *router, struct node_request *request)
+/* Sends back a forwarded write that has waited here in vain. Its origin may have learnt by now that
+ * it is not in the log, and must stay right. */
+static void start_over_at_origin(struct router *router, struct node_request *request)
 {
-    Q_MARK(UNLOGGED_STARTS_OVER);
-    if (request_is_remote(request)) {
-        /* Its origin may have learnt by now that it is not in the log, and must stay right. */
-        forward_reply_retry(router, request);
-        return true;
-    }
+    forward_reply_retry(router, request);
+}
+
+/* Turns a local client's write that has waited here in vain into one that is logged. */
+static void start_over_here(struct node_request *request)
+{
     payload_unref(request->held_reply);
     request->held_reply = NULL;
     request->is_unlogged = false;
     request->may_skip_log = false;
-    return false;
 }
 
 Q_NOINLINE static bool try_command(struct router *router,
@@ -88,10 +88,9 @@ Q_NOINLINE static bool try_command(struct router *router,
                                  ? raft->log.last_index
                                  : max_u64(raft->commit_index, raft->term_start_index);
     struct buf reply = buf_take_spare(&router->spare_reply);
-    const bool is_taken = lacks_effect(router, replica, request, &reply);
-    struct payload *held = is_taken && replica->machine.meta.applied_index >= index
-                               ? payload_copy_of(buf_bytes(&reply))
-                               : NULL;
+    const bool is_final = replica->machine.meta.applied_index >= index;
+    const bool is_taken = lacks_effect(router, replica, request, is_final, &reply);
+    struct payload *held = is_taken && is_final ? payload_copy_of(buf_bytes(&reply)) : NULL;
     buf_leave_spare(&reply, &router->spare_reply, SPARE_REPLY_MAX);
     uint8_t *in_row = &router->effects_in_row[request->request.op];
     *in_row = is_taken ? 0 : *in_row + 1;
@@ -105,11 +104,17 @@ bool unlogged_write_try(struct router *router,
                         struct replica *replica,
                         struct node_request *request)
 {
-    if (request->is_unlogged) {
-        return start_over(router, request);
+    if (!request->is_unlogged) {
+        return router->effects_in_row[request->request.op] < EFFECTS_IN_ROW_MAX &&
+               request_may_lack_effect(&request->request) && try_command(router, replica, request);
     }
-    return router->effects_in_row[request->request.op] < EFFECTS_IN_ROW_MAX &&
-           request_may_lack_effect(&request->request) && try_command(router, replica, request);
+    Q_MARK(UNLOGGED_STARTS_OVER);
+    if (request_is_remote(request)) {
+        start_over_at_origin(router, request);
+        return true;
+    }
+    start_over_here(request);
+    return false;
 }
 
 Q_NOINLINE void unlogged_write_take_evaluated(struct router *router,
@@ -129,7 +134,7 @@ static bool test_again(struct router *router,
 {
     Q_MARK(UNLOGGED_TESTED_AGAIN);
     if (!shard_clock_admits(replica, &request->request) ||
-        !lacks_effect(router, replica, request, scratch)) {
+        !lacks_effect(router, replica, request, true, scratch)) {
         return false;
     }
     request->held_reply = payload_copy_of(buf_bytes(scratch));

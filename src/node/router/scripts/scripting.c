@@ -650,7 +650,11 @@ struct payload *script_conclude_write(struct router *router,
     const bool is_turned_away = err == Q_OK && evaluation->is_turned_away;
     struct payload *payload =
         err == Q_OK && !is_turned_away ? encode_entry(router->ctx, entry) : NULL;
-    (payload != NULL ? note_conclusion : script_note_keys)(router, evaluation);
+    if (payload != NULL) {
+        note_conclusion(router, evaluation);
+    } else {
+        script_note_keys(router, evaluation);
+    }
     if (request == NULL) {
         node_check_read(router->ctx, err);
     } else if (is_turned_away) {

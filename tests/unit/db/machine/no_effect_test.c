@@ -6,6 +6,8 @@
 
 #include <stdio.h>
 
+static const struct slice_plan AMPLE = {.fixed_steps = 1000000};
+
 static struct buf said;
 
 static bool finds_no_effect(struct bench *bench, struct request write)
@@ -18,7 +20,7 @@ static bool finds_no_effect(struct bench *bench, struct request write)
     memcpy(meta, &bench->machine.meta, sizeof meta);
     buf_clear(&said);
     const bool is_found = request_may_lack_effect(&write) &&
-                          machine_finds_no_effect(&bench->machine, &write, stamp, NULL, &said);
+                          machine_finds_no_effect(&bench->machine, &write, stamp, &AMPLE, &said);
     REQUIRE(machine_hash(&bench->machine) == hash && bench->machine.overlay.operation_count == 0);
     REQUIRE(bytes_equal(bytes_of(meta, sizeof meta), bytes_of(&bench->machine.meta, sizeof meta)));
     return is_found;
@@ -168,7 +170,7 @@ TEST(meeting_an_overdue_key_or_field_is_an_effect)
 }
 
 /* `lines` ends with NULL. `watched` is the version with which the key `s` is watched; 0 = none. */
-static bool transaction_lacks_effect(struct bench *bench, uint64_t watched, const char **lines)
+static struct request transaction_of(struct bench *bench, uint64_t watched, const char **lines)
 {
     static uint8_t memory[4096];
     struct writer w = writer_of(memory, sizeof memory);
@@ -185,7 +187,12 @@ static bool transaction_lacks_effect(struct bench *bench, uint64_t watched, cons
         parts[exec.arg_count++] = bytes_of(memory + start, writer_size(&w) - start);
     }
     memcpy(args, parts, sizeof parts);
-    return finds_no_effect(bench, exec);
+    return exec;
+}
+
+static bool transaction_lacks_effect(struct bench *bench, uint64_t watched, const char **lines)
+{
+    return finds_no_effect(bench, transaction_of(bench, watched, lines));
 }
 
 #define LINES(...) ((const char *[]){__VA_ARGS__, NULL})
@@ -219,6 +226,47 @@ TEST(the_test_of_a_write_with_an_effect_is_cheap)
     EXPECT(!transaction_lacks_effect(&bench, 0, LINES("lrange l 0 -1", "del l")));
     EXPECT(bench.machine.rows_read == rows + 2);
     EXPECT(!lacks_effect(&bench, "lrem l 0 19999") && bench.machine.rows_read < rows + 64);
+    close_bench(&bench);
+}
+
+TEST(a_transaction_that_publishes_is_not_run_by_the_test)
+{
+    struct bench bench;
+    open_filled(&bench);
+    const uint64_t rows = bench.machine.rows_read;
+    EXPECT(!transaction_lacks_effect(&bench, 0, LINES("lrange l 0 -1", "publish c m")));
+    EXPECT(!transaction_lacks_effect(&bench, 0, LINES("lrange l 0 -1", "spublish c m")));
+    EXPECT(bench.machine.rows_read == rows);
+    close_bench(&bench);
+}
+
+static void count_conflict(void *context, group_id group, struct bytes key, bool is_in_entry)
+{
+    (void)group;
+    (void)key;
+    (void)is_in_entry;
+    (*(int *)context)++;
+}
+
+TEST(a_conflict_counts_once_if_the_write_passes_the_test_and_is_else_left_to_its_entry)
+{
+    struct bench bench;
+    open_filled(&bench);
+    int count = 0;
+    const struct key_history history = {.context = &count, .note_conflict = count_conflict};
+    bench.machine.history = &history;
+    EXPECT(transaction_lacks_effect(&bench, 7, LINES("set s w")) && count == 1);
+
+    count = 0;
+    struct request batch = transaction_of(&bench, 7, LINES("set s w"));
+    batch.flags |= REQUEST_ALL_OR_NONE;
+    EXPECT(!finds_no_effect(&bench, batch) && count == 0);
+
+    count = 0;
+    const struct bytes args[] = {T("s"), T("w")};
+    const struct request set = {
+        .op = OP_SET, .flags = REQUEST_IF_VERSION, .b = 7, .args = args, .arg_count = 2};
+    EXPECT(finds_no_effect(&bench, set) && count == 1);
     close_bench(&bench);
 }
 

@@ -5,6 +5,8 @@
 #include "node/router/cross_shard/pause.h"
 #include "unit/node/router/caller.h"
 
+#include <stdio.h>
+
 #define T(text) bytes_of_text(text)
 
 static const char GET_K[] = "return redis.call('get', KEYS[1])";
@@ -231,6 +233,110 @@ TEST(a_write_sees_what_is_committed_and_not_yet_applied)
         answer_deinit(&write);
         close_world();
     }
+}
+
+TEST(the_reads_of_a_transaction_run_only_once_the_state_is_new_enough)
+{
+    open_world(3);
+    struct answer write = {0};
+    world.places[leader].disk_holds = true;
+    answer_set(&world, leader, &write, "k", "new");
+    world_run_for(&world, 20);
+    const struct replica *replica = shard_at(&world, leader);
+    REQUIRE(replica->raft.commit_index > replica->raft.applied_index);
+    const struct bytes key = T("k");
+    uint8_t memory[128];
+    struct writer w = writer_of(memory, sizeof memory);
+    request_encode(&(struct request){.op = OP_GET, .args = &key, .arg_count = 1}, &w);
+    const struct bytes args[] = {key, bytes_of(memory, writer_size(&w))};
+    const uint64_t rows = replica->machine.rows_read;
+    const struct answer *exec =
+        caller_submit(alone(), (struct request){.op = OP_EXEC, .args = args, .arg_count = 2});
+    world_run_for(&world, 20);
+    EXPECT(replica->machine.rows_read == rows);
+    world.places[leader].disk_holds = false;
+    EXPECT(answer_says(&world, exec, "new") && unlogged_count() == 1);
+    answer_deinit(&write);
+    close_world();
+}
+
+TEST(a_causal_write_that_times_out_gets_the_error_of_a_write)
+{
+    for (int is_due = 0; is_due <= 1; is_due++) {
+        open_world(3);
+        struct answer write = {0};
+        hold_disks(true);
+        if (is_due) {
+            client.pipeline.has_had_doubt = true;
+            answer_set(&world, leader, &write, "k", "new");
+        } else {
+            isolate(&world, leader, true);
+        }
+        const struct bytes key = T("no");
+        struct answer *removal = &alone()->answers[client.count++];
+        removal->request.pipeline = &client.pipeline;
+        answer_ask(
+            &world, leader, removal,
+            (struct request){.op = OP_DEL, .level = LEVEL_CAUSAL, .args = &key, .arg_count = 1},
+            40);
+        world_run_for(&world, 15);
+        EXPECT(removal->request.state == (is_due ? REQUEST_DUE : REQUEST_READING));
+        EXPECT(answer_says(&world, removal, "CLUSTERDOWN"));
+        if (is_due) {
+            router_cancel(world.places[leader].node->router, &write.request);
+        }
+        answer_deinit(&write);
+        close_world();
+    }
+}
+
+TEST(a_write_without_effect_is_not_counted_as_a_read)
+{
+    open_world(3);
+    const uint64_t *reads = &world.places[leader].node->ctx->counters.read_index_reads_total;
+    const uint64_t before = *reads;
+    for (node_id id = 1; id <= 3; id++) {
+        connect_to(id);
+        EXPECT(answer_says(&world, ask("DEL no"), "0"));
+    }
+    EXPECT(unlogged_count() == 3 && *reads == before);
+    EXPECT(node_says(&world, leader, "GET k", "old") && *reads == before + 1);
+    close_world();
+}
+
+/* On a shard that lacks the key, the first write would seem to have no effect. */
+static void require_key(node_id id, int number)
+{
+    char text[32];
+    connect_to(id);
+    (void)snprintf(text, sizeof text, "SET k%d old XX", number);
+    REQUIRE(answer_says(&world, ask(text), "OK"));
+    (void)snprintf(text, sizeof text, "SET k%d new NX GET", number);
+    REQUIRE(answer_says(&world, ask(text), "old"));
+}
+
+TEST(a_write_is_tested_on_the_shard_that_has_its_key_during_a_reshard)
+{
+    open_world(3);
+    for (int i = 0; i < 16; i++) {
+        char text[32];
+        (void)snprintf(text, sizeof text, "SET k%d old", i);
+        REQUIRE(node_says(&world, leader, text, "OK"));
+    }
+    const struct cluster_keyspace *keyspace = &root_map(&world)->keyspaces[0];
+    struct cluster_command command = {
+        .kind = CLUSTER_COMMAND_RESHARD, .made_for = keyspace->changed, .keyspace = *keyspace};
+    command.keyspace.shard_count = 4;
+    REQUIRE(root_change(&world, root_leader(&world), &command) == Q_OK);
+    int round = 0;
+    for (; round < 20000 && root_map(&world)->keyspaces[0].next_count > 0; round++) {
+        require_key((node_id)(1 + round % 3), round % 16);
+    }
+    EXPECT(root_map(&world)->keyspaces[0].shard_count == 4 && unlogged_count() > 0);
+    for (int i = 0; i < 16; i++) {
+        require_key(follower, i);
+    }
+    close_world();
 }
 
 TEST(a_write_sees_the_earlier_writes_of_its_connection_and_not_the_later_ones)
