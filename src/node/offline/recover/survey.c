@@ -4,6 +4,7 @@
 #include "base/err.h"
 #include "base/os/heap.h"
 #include "core/hlc/hlc.h"
+#include "db/machine/keys.h"
 #include "db/map_buf.h"
 #include "node/context/context.h"
 #include "node/control/disaster/recover.h"
@@ -108,25 +109,51 @@ static void survey_leaderless_replicas(const struct leaderless_shards *leaderles
     }
 }
 
-/* Returns the map after all entries of group 0's log, or NULL. The entries are applied only in
- * memory; nothing is written to the engine. */
+static int copy_root_rows(struct engine *engine, struct engine *copy)
+{
+    struct storage_key from;
+    struct storage_key to;
+    storage_key_space(&from, CLUSTER_GROUP_ROOT, SPACE_META);
+    storage_key_space(&to, CLUSTER_GROUP_ROOT, SPACE_END);
+    const struct engine_ops *ops = engine->ops;
+    struct engine_iterator *rows =
+        ops->iterator_new(engine, NULL, storage_key_bytes(&from), storage_key_bytes(&to));
+    int err = Q_OK;
+    while (err == Q_OK && ops->iterator_next(rows)) {
+        const struct engine_operation put = {ENGINE_PUT, ops->iterator_key(rows),
+                                             ops->iterator_value(rows)};
+        err = copy->ops->write(copy, &put, 1);
+    }
+    err = err == Q_OK ? ops->iterator_error(rows) : err;
+    ops->iterator_free(rows);
+    return err;
+}
+
+/* Returns the map after all entries of group 0's log, or NULL. Some may never commit, and applying
+ * an entry can write to the engine, so they are applied to a copy of the group's state. */
 static struct cluster_map *replay_root(struct groups *groups)
 {
-    struct replica *root = groups_replica(groups, CLUSTER_GROUP_ROOT);
+    const struct replica *root = groups_replica(groups, CLUSTER_GROUP_ROOT);
     if (root == NULL || root->fence.is_up) {
         return NULL;
     }
     const struct raft_log *log = &root->raft.log;
+    struct engine *copy = memory_engine_new();
+    struct machine machine = {0};
     struct buf reply = {0};
-    int err = Q_OK;
-    for (raft_index i = root->machine.meta.applied_index + 1; i <= log->last_index && err == Q_OK;
-         i++) {
+    int err = copy_root_rows(root->machine.engine, copy);
+    err = err == Q_OK ? machine_init(&machine, copy, CLUSTER_GROUP_ROOT) : err;
+    err = err == Q_OK && machine.meta.applied_index < log->start_index ? Q_ECORRUPT : err;
+    for (raft_index i = machine.meta.applied_index + 1; i <= log->last_index && err == Q_OK; i++) {
         buf_clear(&reply);
-        err = machine_apply(&root->machine, i, raft_log_at(log, i), &reply);
+        err = machine_apply(&machine, i, raft_log_at(log, i), &reply);
     }
+    struct cluster_map *map =
+        err == Q_OK && machine.map->version > 0 ? copy_map(machine.map) : NULL;
     buf_deinit(&reply);
-    const bool is_there = err == Q_OK && root->machine.map->version > 0;
-    return is_there ? copy_map(root->machine.map) : NULL;
+    machine_deinit(&machine);
+    copy->ops->close(copy);
+    return map;
 }
 
 void recover_survey_node(struct node *node, bool counts_keys, struct recover_survey *out_survey)
