@@ -99,6 +99,7 @@ struct groups {
     uint64_t last_stream_id;
     uint64_t resume_at_ms; /* When the next rollback check has work. */
     uint64_t resume_log_at_ms;
+    struct buf own_starts;  /* Owned: earlier incarnations of this directory, 8 bytes each. */
     struct list checks_due; /* Replicas that need a checksum, by due time. */
     uint64_t checks_at_ms;  /* No checksum entry is proposed before this time. */
     struct list checksums;  /* Checksum jobs, which run one after the other. */

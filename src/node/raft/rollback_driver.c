@@ -84,6 +84,8 @@ static struct high_water_mark report_high_water_mark(const struct replica *repli
 
 /* In a saved record: the tracker is that of the peer, and not of a group. */
 #define ANY_GROUP UINT32_MAX
+/* The most starts of its own that a directory remembers. */
+#define OWN_STARTS_MAX 1024
 
 static void save_tracker(node_id peer,
                          group_id group,
@@ -102,6 +104,9 @@ static void save_tracker(node_id peer,
 
 void rollback_driver_save(const struct groups *groups, struct buf *out)
 {
+    buf_append_uint(out, buf_size(&groups->own_starts) / 8 + 1, 4);
+    buf_append(out, buf_bytes(&groups->own_starts));
+    buf_append_uint(out, groups->ctx->identity.incarnation, 8);
     for (size_t i = 0; i < links_peer_count(groups->links); i++) {
         const struct peer *peer = links_peer_at(groups->links, i);
         save_tracker(peer->id, ANY_GROUP, &peer->raft->witness, out);
@@ -115,8 +120,37 @@ void rollback_driver_save(const struct groups *groups, struct buf *out)
     }
 }
 
+/* The previous start comes from the identity file. It may have ended before it saved itself, and a
+ * saved one may have been undone since. */
+static void restore_own_starts(struct groups *groups, struct reader *r)
+{
+    const uint64_t previous = groups->ctx->incarnation_before;
+    for (uint32_t left = read_u32(r); left > 0 && !r->failed; left--) {
+        const uint64_t start = read_u64(r);
+        if (left <= OWN_STARTS_MAX && incarnation_count(start) < incarnation_count(previous)) {
+            buf_append_uint(&groups->own_starts, start, 8);
+        }
+    }
+    buf_append_uint(&groups->own_starts, previous, 8);
+}
+
+/* Whether this directory has had another start with the same number. Starts that no peer has heard
+ * raise the number too, so an old copy can overtake the start that a peer remembers. */
+static bool is_start_of_other_copy(const struct groups *groups, uint64_t incarnation)
+{
+    struct reader r = reader_of(buf_bytes(&groups->own_starts));
+    while (incarnation != 0 && reader_left(&r) > 0) {
+        const uint64_t own = read_u64(&r);
+        if (incarnation_count(own) == incarnation_count(incarnation)) {
+            return own != incarnation;
+        }
+    }
+    return false;
+}
+
 void rollback_driver_restore(struct groups *groups, struct reader *r)
 {
+    restore_own_starts(groups, r);
     while (!r->failed && reader_left(r) > 0) {
         const struct peer *peer = links_peer(groups->links, read_u32(r));
         const group_id group = read_u32(r);
@@ -344,7 +378,7 @@ static void send_questions(struct groups *groups, node_id to, struct bytes rows)
     }
 }
 
-/* Promises are remembered in memory only, so a stopped peer has nothing to tell. */
+/* A peer that does not run cannot answer. What it has stored is checked once it does. */
 static bool has_heard_all_that_run(const struct replica *replica)
 {
     const struct rollback_check *resume = &replica->resume;
@@ -527,7 +561,9 @@ void rollback_driver_receive_answer(struct groups *groups, node_id from, struct 
         const struct high_water_mark said = {.incarnation = answer.incarnation,
                                              .promise = {.term = row.term, .index = row.index}};
         const enum rollback_check_result verdict =
-            rollback_check_on_answer(&replica->resume, from, &said);
+            is_start_of_other_copy(groups, said.incarnation)
+                ? ROLLBACK_START_LOST
+                : rollback_check_on_answer(&replica->resume, from, &said);
         if (verdict != ROLLBACK_CHECK_OK) {
             halt_node(replica, from, verdict, &said);
         }

@@ -32,9 +32,9 @@ void rollback_driver_note_message(struct replica *replica,
                                   const struct raft_message *message);
 /* Records a new incarnation of the peer. */
 void rollback_driver_on_peer_restart(struct groups *groups, node_id from, uint64_t incarnation);
-/* Appends all that this node remembers of its peers (docs/formats/recover.md). */
+/* Appends this node's starts, and all that it remembers of its peers (docs/formats/recover.md). */
 void rollback_driver_save(const struct groups *groups, struct buf *out);
-/* Takes that over at a start. It skips peers and replicas that are gone. */
+/* Takes that over at a start. It skips peers and replicas that are gone. `r` may be empty. */
 void rollback_driver_restore(struct groups *groups, struct reader *r);
 uint64_t rollback_driver_deadline(const struct groups *groups);
 /* Whether a replica that may not take part in Raft yet lacks that peer's answer. */

@@ -46,7 +46,8 @@ static void print_nodes(const struct zone_failover *failover, FILE *out)
         if (is_lost(failover, node)) {
             state = strcmp(node->zone.text, order->zone.text) == 0 ? "lost" : "does not answer";
         } else if (order->survivors[failover_order_find(order, node->id)].is_unchecked) {
-            state = "not counted: no other survivor has confirmed that its data is current";
+            state = "not counted: it has restarted, and no survivor has confirmed that its data is "
+                    "current";
         }
         (void)fprintf(out, "%-6u %-12s %-28s %s\n", node->id,
                       node->zone.text[0] != '\0' ? node->zone.text : "-", node->peer.text, state);

@@ -247,8 +247,8 @@ def leaderless():
 @case("two zones that were both recovered report a split brain when they meet")
 def both_zones():
     with Serve(2, ["--shards", 1, "--replication", 2]) as pair:
-        def recover(machine, zone):
-            return run([QUORATE, "recover", "zone", zone, "--url",
+        def recover(machine, zone, *flags):
+            return run([QUORATE, "recover", "zone", zone, *flags, "--url",
                         f"http://127.0.0.1:{pair.http(machine)}"], WAIT_S)
 
         zones = {1: "east", 2: "west"}
@@ -264,7 +264,9 @@ def both_zones():
         pair.processes[1].kill()
         pair.start(2, zone="west")
         wait_until(lambda: pair.status(2)["cluster_id"], WAIT_S, "the node answers")
-        equal(recover(2, "east")[0], 0)
+        code, output, _ = recover(2, "east")
+        expect(code == 1 and CLAIM not in output, "nobody vouches for a restarted node: " + output)
+        equal(recover(2, "east", "--allow-loss")[0], 0)
         pair.start(1, zone="east")
         for machine in zones:
             wait_until(lambda: "split brain" in pair.status(machine)["verdict"], WAIT_S,

@@ -54,6 +54,27 @@ bool failover_admits(enum peer_message_type type)
            type == PEER_ADDRESSES || type == PEER_RECOVERED || type == PEER_WHO;
 }
 
+bool failover_ignores_recovery(struct control *control, const struct cluster_address *sender)
+{
+    struct stored_failover *stored = control->failover;
+    if (stored == NULL || stored->order.kind != FAILOVER_STOP) {
+        return false;
+    }
+    const struct cluster_node *member =
+        cluster_map_node_by_peer(control->ctx->view.map, cluster_address_bytes(sender));
+    if (member != NULL && strcmp(member->zone.text, stored->order.zone.text) != 0) {
+        return false;
+    }
+    if (!stored->has_ignored_recovery) {
+        stored->has_ignored_recovery = true;
+        log_event(LOG_WARN, "failover_stopped",
+                  "zone=%s reason=\"%s has been recovered without this node, which rejoins there "
+                  "after --cancel; finishing the command makes two clusters\"",
+                  stored->order.zone.text, sender->text);
+    }
+    return true;
+}
+
 const struct failover_order *failover_applied_order(const struct control *control)
 {
     const struct stored_failover *stored = control->failover;

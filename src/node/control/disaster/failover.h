@@ -20,6 +20,7 @@ struct stored_failover {
     struct failover_order
         order;         /* Borrows from `body`. STOP, or the APPLY that made the cluster. */
     struct buf survey; /* Owned: the encoded survey of a stopped node, once it is taken. */
+    bool has_ignored_recovery;
 };
 
 /* Loads the order, once the identity is loaded. One of another cluster is ignored. Returns Q_OK, or
@@ -29,6 +30,10 @@ void failover_deinit(struct control *control);
 
 /* Whether a stopped node handles messages of that type. */
 bool failover_admits(enum peer_message_type type);
+/* Whether this node stays, although `sender` has been recovered without it. A stopped node may be
+ * the only source of a plan that others have applied, so only a node outside the lost zone can make
+ * it leave. Logs the first time. */
+bool failover_ignores_recovery(struct control *control, const struct cluster_address *sender);
 /* Returns the order by which this node's cluster was made, or NULL. */
 const struct failover_order *failover_applied_order(const struct control *control);
 /* Fails the node, so that its owner starts it again. */

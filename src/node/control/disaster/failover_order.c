@@ -6,6 +6,8 @@
 #include <stdio.h>
 
 #define ORDER_FORMAT 1
+/* A bit in the byte of the kind. */
+#define ALLOWS_LOSS 0x80U
 /* As much as the body of an HTTP request can hold. */
 #define ORDER_SIZE_MAX VALUE_SIZE_MAX
 
@@ -48,7 +50,7 @@ static bool read_survivors(struct reader *r, struct failover_order *order)
 void failover_order_write(const struct failover_order *order, struct buf *out)
 {
     buf_append_uint(out, ORDER_FORMAT, 1);
-    buf_append_uint(out, (uint64_t)order->kind, 1);
+    buf_append_uint(out, (uint64_t)order->kind | (order->allows_loss ? ALLOWS_LOSS : 0), 1);
     buf_append_uint(out, order->cluster_id, 8);
     buf_append_uint(out, order->attempt, 8);
     append_text(out, cluster_name_bytes(&order->zone));
@@ -69,11 +71,13 @@ bool failover_order_read(struct bytes in, struct failover_order *out_order)
 {
     struct reader r = reader_of(in);
     const uint8_t format = read_u8(&r);
-    const uint8_t kind = read_u8(&r);
+    const uint8_t flagged = read_u8(&r);
+    const unsigned kind = flagged & ~ALLOWS_LOSS;
     if (format != ORDER_FORMAT || kind == FAILOVER_NONE || kind > FAILOVER_CANCEL) {
         return false;
     }
-    *out_order = (struct failover_order){.kind = (enum failover_kind)kind};
+    *out_order =
+        (struct failover_order){.kind = (enum failover_kind)kind, .allows_loss = flagged != kind};
     out_order->cluster_id = read_u64(&r);
     out_order->attempt = read_u64(&r);
     const struct bytes zone = read_bytes(&r, read_u16(&r));

@@ -24,7 +24,7 @@ enum failover_kind {
 
 struct failover_survivor {
     node_id id;
-    /* It stopped before the other survivors had answered its rollback check. In a STOP order, each
+    /* Its rollback check lacks the answer of a survivor, or has none at all. In a STOP order, each
      * node sets this for itself. */
     bool is_unchecked;
     /* Where the command reached it; may be empty. Nodes of two clusters do not exchange addresses,
@@ -34,6 +34,7 @@ struct failover_survivor {
 
 struct failover_order {
     enum failover_kind kind;
+    bool allows_loss;    /* The command has --allow-loss. */
     uint64_t cluster_id; /* The cluster that has lost the zone. */
     uint64_t attempt;
     struct cluster_name zone;

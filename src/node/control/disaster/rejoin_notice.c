@@ -3,6 +3,7 @@
 #include "base/check.h"
 #include "base/err.h"
 #include "node/context/context.h"
+#include "node/control/disaster/failover.h"
 #include "node/control/state.h"
 #include "node/links/nonmembers.h"
 
@@ -75,11 +76,12 @@ void rejoin_notice_send(struct control *control,
     nonmembers_send(control->links, to, PEER_RECOVERED, bytes_of(body, writer_size(&w)));
 }
 
-bool rejoin_notice_receive(struct node_context *ctx,
+bool rejoin_notice_receive(struct control *control,
                            uint64_t cluster_id,
                            struct reader *r,
                            struct cluster_address *out_sender)
 {
+    struct node_context *ctx = control->ctx;
     struct rejoin_notice notice;
     rejoin_notice_read(r, &notice);
     if (r->failed || !ctx->booted || notice.nonce != ctx->identity.nonce || cluster_id == 0 ||
@@ -87,7 +89,9 @@ bool rejoin_notice_receive(struct node_context *ctx,
         return false;
     }
     if (notice.former_id == node_cluster_id(ctx)) {
-        leave_to_rejoin(ctx, cluster_id, &notice);
+        if (!failover_ignores_recovery(control, &notice.members[0])) {
+            leave_to_rejoin(ctx, cluster_id, &notice);
+        }
         return false;
     }
     *out_sender = notice.members[0];

@@ -33,7 +33,7 @@ void rejoin_notice_send(struct control *control,
                         uint64_t nonce);
 /* Handles a notice from the cluster `cluster_id`. Returns true, with the sender's address, if this
  * node belongs to a second cluster that was recovered from the same one. */
-bool rejoin_notice_receive(struct node_context *ctx,
+bool rejoin_notice_receive(struct control *control,
                            uint64_t cluster_id,
                            struct reader *r,
                            struct cluster_address *out_sender);

@@ -31,17 +31,30 @@ int witnessed_store(struct control *control)
     return err;
 }
 
+static void store_or_retry(struct control *control)
+{
+    const int err = witnessed_store(control);
+    control->witnessed_due_ms = err == Q_ENOSPC ? control->ctx->now_ms + RETRY_AFTER_MS : 0;
+    if (err != Q_OK && err != Q_ENOSPC) {
+        node_fail(control->ctx, err, "storing the file " WITNESSED_PATH " failed");
+    }
+}
+
 void witnessed_load(struct control *control)
 {
     struct buf body = {0};
     uint16_t version = 0;
     const int err = whole_file_load(&witnessed_kind, control->ctx->files, &body, &version);
     struct reader r = reader_of(buf_bytes(&body));
-    if (err == Q_OK && read_u64(&r) == node_cluster_id(control->ctx)) {
-        rollback_driver_restore(control->groups, &r);
-    } else if (err != Q_OK && err != Q_ENOTFOUND) {
+    if (err != Q_OK && err != Q_ENOTFOUND) {
         log_event(LOG_WARN, "recovered_unreadable", "file=%s reason=\"%s\"", WITNESSED_PATH,
                   err_text(err));
+    }
+    const bool is_ours = err == Q_OK && read_u64(&r) == node_cluster_id(control->ctx);
+    if ((is_ours || control->ctx->view.map->root.spans_zones) && !control->ctx->options.is_in_jar) {
+        r = is_ours ? r : reader_of((struct bytes){0});
+        rollback_driver_restore(control->groups, &r);
+        store_or_retry(control);
     }
     buf_deinit(&body);
 }
@@ -55,13 +68,8 @@ void witnessed_note_start(struct control *control)
 
 void witnessed_tick(struct control *control)
 {
-    if (control->ctx->now_ms < witnessed_deadline(control)) {
-        return;
-    }
-    const int err = witnessed_store(control);
-    control->witnessed_due_ms = err == Q_ENOSPC ? control->ctx->now_ms + RETRY_AFTER_MS : 0;
-    if (err != Q_OK && err != Q_ENOSPC) {
-        node_fail(control->ctx, err, "storing the file " WITNESSED_PATH " failed");
+    if (control->ctx->now_ms >= witnessed_deadline(control)) {
+        store_or_retry(control);
     }
 }
 

@@ -1,9 +1,10 @@
 /* The file `witnessed`: what this node remembers of its peers' starts and promises, for their
- * rollback checks (raft/rollback_driver.h).
+ * rollback checks (raft/rollback_driver.h), and its own starts, for its own check.
  *
  * Otherwise only memory has that. When a zone is lost, the survivors are each other's only
  * witnesses, and may all have restarted. `quorate recover zone` restarts them too. So a node stores
  * the file before it stops for that command, and after a peer's start while majorities span zones.
+ * Then, or once the file exists, each of its own starts stores it too.
  */
 #ifndef Q_NODE_CONTROL_DISASTER_WITNESSED_H
 #define Q_NODE_CONTROL_DISASTER_WITNESSED_H

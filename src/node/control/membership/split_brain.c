@@ -367,7 +367,7 @@ void split_brain_receive_rejoin_notice(struct control *control,
                                        struct reader *r)
 {
     struct known_cluster twin = {.cluster_id = cluster_id};
-    if (!rejoin_notice_receive(control->ctx, cluster_id, r, &twin.member) ||
+    if (!rejoin_notice_receive(control, cluster_id, r, &twin.member) ||
         is_former(control, cluster_id)) {
         return;
     }

@@ -337,6 +337,7 @@ static enum failover_step begin_attempt(struct zone_failover *failover, uint64_t
     attempt->cluster_id = failover->states[0]->map->cluster_id;
     attempt->attempt = failover->options.attempt;
     attempt->zone = failover->options.zone;
+    attempt->allows_loss = failover->options.allows_loss;
     for (size_t i = 0; i < failover->state_count; i++) {
         attempt->survivors[attempt->survivor_count++].id = failover->states[i]->report.self;
         failover->released_count += failover->states[i]->order.kind == FAILOVER_STOP;

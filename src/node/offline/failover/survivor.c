@@ -45,7 +45,7 @@ static bool are_leases_over(const struct node *node)
     return node->ctx->now_ms >= node->ctx->started_at_ms + lease_ms;
 }
 
-/* The survey applies entries of group 0 in memory, so it is taken only once. */
+/* A stopped node does not change, so its survey is taken only once. */
 static struct bytes get_survey(struct node *node)
 {
     struct buf *encoded = &node->control->failover->survey;
@@ -64,6 +64,9 @@ static void list_peers(const struct node *node, struct failover_report *report)
         const struct peer *peer = links_peer_at(node->links, i);
         if (rollback_driver_waits_for(node->groups, peer->id)) {
             (void)node_set_add(&report->awaited, peer->id); /* Peers are distinct. */
+        }
+        if (stop_order(node) != NULL) {
+            continue; /* It drops most messages, so it cannot tell who runs. */
         }
         const uint64_t waited_at_ms = peer->control->about.waited_at_ms;
         if (waited_at_ms > peer->heard_at_ms &&
@@ -94,9 +97,8 @@ void failover_report(struct node *node, struct buf *out)
     if (node->control->failover != NULL) {
         report.order = buf_bytes(&node->control->failover->body);
     }
-    if (stop_order(node) == NULL) {
-        list_peers(node, &report);
-    } else if (are_leases_over(node)) {
+    list_peers(node, &report);
+    if (stop_order(node) != NULL && are_leases_over(node)) {
         report.survey = get_survey(node);
     }
     failover_report_write(&report, out);
@@ -137,19 +139,19 @@ static bool has_no_witness(const struct node *node)
     return waits;
 }
 
-/* A stopped node has begun a new rollback check, but has not run since the one that counts. */
+/* Whether this directory may be an old copy. A stopped node has begun a new rollback check, which
+ * the survivors must answer again. If it has no witness now, the check before it stopped counts. */
 static bool is_unchecked(const struct node *node, const struct failover_order *order)
 {
-    const struct failover_order *earlier = stop_order(node);
-    if (earlier != NULL) {
-        return earlier->survivors[failover_order_find(earlier, node->ctx->self)].is_unchecked;
-    }
     for (size_t i = 0; i < order->survivor_count; i++) {
         if (rollback_driver_waits_for(node->groups, order->survivors[i].id)) {
             return true;
         }
     }
-    return order->survivor_count > 1 && has_no_witness(node);
+    const struct failover_order *earlier = stop_order(node);
+    return has_no_witness(node) &&
+           (earlier == NULL ||
+            earlier->survivors[failover_order_find(earlier, node->ctx->self)].is_unchecked);
 }
 
 static int obey_stop(struct node *node, struct failover_order *order, char *error, size_t size)
@@ -210,10 +212,17 @@ static int obey(struct node *node,
     if (!node_has_version(ctx, CLUSTER_VERSION_7)) {
         return refuse("quorate recover zone needs cluster version 7", error, error_size);
     }
+    const struct failover_order *stop = stop_order(node);
+    /* The first survivor of the attempt that has stopped this node may have applied its plan. */
+    if (stop != NULL && order->kind != FAILOVER_APPLY && !order->allows_loss &&
+        failover_order_find(order, stop->survivors[0].id) == order->survivor_count) {
+        return refuse("another quorate recover zone has stopped this node, together with one that "
+                      "this command has not reached",
+                      error, error_size);
+    }
     if (order->kind == FAILOVER_STOP) {
         return obey_stop(node, order, error, error_size);
     }
-    const struct failover_order *stop = stop_order(node);
     if (stop == NULL && order->kind == FAILOVER_CANCEL) {
         return Q_OK;
     }

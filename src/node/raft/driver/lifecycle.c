@@ -121,6 +121,7 @@ void groups_free(struct groups *groups)
     reply_cache_expire(groups, UINT64_MAX);
     timer_heap_deinit(&groups->timers);
     buf_deinit(&groups->replies);
+    buf_deinit(&groups->own_starts);
     long_entry_free(groups->long_entry);
     payload_unref(groups->long_entry_payload);
     notifications_free(groups->change_memory.notifications);

@@ -5,8 +5,10 @@
 #include "harness/node_inside.h"
 #include "harness/rescue_world.h"
 #include "node/control/map/removal.h"
+#include "node/groups/groups.h"
 #include "node/offline/failover/coordinator.h"
 #include "node/offline/failover/survivor.h"
+#include "node/raft/replica.h"
 
 #include <stdio.h>
 
@@ -15,6 +17,9 @@
 static struct world world;
 static struct zone_failover *failover;
 static uint64_t attempts;
+/* The command reaches the nodes from the first to the last. */
+static node_id first_reached;
+static node_id last_reached;
 
 static struct node *node_at(node_id place)
 {
@@ -56,8 +61,15 @@ static void cut_zones(bool is_cut)
     }
 }
 
+static void reach(node_id first, node_id last)
+{
+    first_reached = first;
+    last_reached = last;
+}
+
 static void open_zones(uint32_t lease_ms)
 {
+    reach(1, 2);
     world_prepare(&world, 4);
     world.dials = true;
     world.tweak = set_zone;
@@ -116,7 +128,7 @@ static void begin(bool cancels)
 static enum failover_step proceed(size_t order_count)
 {
     for (;;) {
-        for (node_id id = 1; id <= 2; id++) {
+        for (node_id id = first_reached; id <= last_reached; id++) {
             struct buf report = {0};
             if (node_at(id) != NULL) {
                 failover_report(node_at(id), &report);
@@ -246,5 +258,113 @@ TEST(no_plan_is_made_before_the_leases_of_the_lost_zone_are_over)
     REQUIRE(run(false, 2) == FAILOVER_SEND);
     EXPECT(failover->has_plan &&
            world.now_ms >= node_at(2)->ctx->started_at_ms + RAFT_LEASE_MS_MAX);
+    close_zones();
+}
+
+TEST(the_restarts_of_a_refused_command_do_not_hide_an_old_copy)
+{
+    open_zones(0);
+    const struct identity old = node_at(2)->ctx->identity;
+    cut_zones(false);
+    world_crash(&world, 2, 0);
+    start(2);
+    world_run_for(&world, 3000);
+    cut_zones(true);
+    world_cut(&world, 1, 2, true);
+    world_crash(&world, 2, 0);
+    REQUIRE(identity_store(world.places[2].files, &old) == Q_OK);
+    start(2);
+    reach(2, 2);
+    EXPECT(run(false, NO_LIMIT) == FAILOVER_REFUSED && failover->is_at_risk);
+    world_cut(&world, 1, 2, false);
+    world_run_for(&world, 1000);
+    EXPECT(node_at(2)->ctx->failure == Q_ESTALE);
+    close_zones();
+}
+
+TEST(a_survivor_that_an_earlier_attempt_lacked_must_answer_the_rollback_check_too)
+{
+    for (int is_cut = 0; is_cut < 2; is_cut++) {
+        open_zones(0);
+        world_cut(&world, 1, 2, true);
+        world_crash(&world, 2, 0);
+        start(2);
+        reach(2, 2);
+        REQUIRE(run(false, 1) == FAILOVER_SEND);
+        reach(1, 2);
+        world_cut(&world, 1, 2, is_cut);
+        EXPECT(run(false, NO_LIMIT) == (is_cut ? FAILOVER_REFUSED : FAILOVER_DONE));
+        EXPECT(failover->has_plan && failover->proof.is_lossless == !is_cut);
+        close_zones();
+    }
+}
+
+TEST(a_survey_applies_no_entry_to_the_nodes_own_state)
+{
+    open_zones(0);
+    REQUIRE(run(false, 1) == FAILOVER_SEND);
+    world_crash(&world, 1, 0);
+    start(1);
+    const struct replica *root = groups_replica(node_at(1)->groups, CLUSTER_GROUP_ROOT);
+    const raft_index applied = root->machine.meta.applied_index;
+    REQUIRE(applied < root->raft.log.last_index && run(false, 2) == FAILOVER_SEND);
+    EXPECT(failover->has_plan && root->machine.meta.applied_index == applied);
+    close_zones();
+}
+
+TEST(a_command_that_lacks_the_first_survivor_of_another_cannot_take_over)
+{
+    open_zones(0);
+    world_cut(&world, 1, 2, true);
+    reach(2, 2);
+    REQUIRE(run(false, 0) == FAILOVER_SEND);
+    struct zone_failover *paused = failover;
+    failover = NULL;
+    reach(1, 2);
+    REQUIRE(run(false, 2) == FAILOVER_SEND);
+    failover_free(failover);
+    failover = paused;
+    EXPECT(send_order(2) == Q_EINVAL);
+
+    failover->attempt.kind = FAILOVER_CANCEL;
+    failover->attempt.attempt = attempts;
+    buf_clear(&failover->order);
+    failover_order_write(&failover->attempt, &failover->order);
+    EXPECT(send_order(2) == Q_EINVAL && node_at(2)->ctx->is_stopped);
+    close_zones();
+}
+
+static void recover_with_loss(const char *zone)
+{
+    struct failover_options options = {.attempt = ++attempts, .allows_loss = true};
+    REQUIRE(cluster_name_set(&options.zone, bytes_of_text(zone)) == Q_OK);
+    failover_free(failover);
+    failover = failover_new(&options);
+    REQUIRE(proceed(NO_LIMIT) == FAILOVER_DONE);
+}
+
+TEST(a_recovery_in_the_lost_zone_does_not_break_up_a_half_applied_plan)
+{
+    open_zones(0);
+    REQUIRE(run(false, 3) == FAILOVER_SEND);
+    reach(3, 4);
+    recover_with_loss("east");
+    cut_zones(false);
+    world_run_for(&world, 3000);
+    REQUIRE(node_at(2)->ctx->failure == Q_OK);
+    reach(1, 2);
+    EXPECT(run(false, NO_LIMIT) == FAILOVER_DONE && set(1, "new") && has(1, "last"));
+    close_zones();
+}
+
+TEST(a_stopped_node_that_its_own_zone_has_left_behind_rejoins)
+{
+    open_zones(0);
+    REQUIRE(run(false, 2) == FAILOVER_SEND);
+    world_crash(&world, 1, 0);
+    recover_with_loss("west");
+    start(1);
+    world_run_for(&world, 3000);
+    EXPECT(node_at(1)->ctx->failure == Q_EGONE);
     close_zones();
 }
