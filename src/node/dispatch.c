@@ -319,7 +319,7 @@ void node_receive(struct node *node, node_id from, uint64_t cluster_id, struct b
     struct peer_header header;
     peer_header_read(&r, &header);
     if (r.failed || !upgrade_can_read(node->ctx, &header) ||
-        (node->ctx->is_stopped && !failover_admits(header.type))) {
+        (node->ctx->is_stopped_for_failover && !failover_admits(header.type))) {
         return;
     }
     if (node->ctx->booted && cluster_id != node_cluster_id(node->ctx)) {
@@ -364,7 +364,7 @@ void node_peer_changed(struct node *node, node_id id, bool connected)
     if (!node->ctx->booted) {
         return;
     }
-    if (node->ctx->is_stopped) {
+    if (node->ctx->is_stopped_for_failover) {
         rollback_driver_ask_now(node->groups);
         return;
     }

@@ -252,7 +252,7 @@ static void run_turn(struct node *node)
 {
     node->ctx->now_ms = node->ctx->env->monotonic_ms(node->ctx->env->context);
     requests_begin_turn(node->router);
-    if (node->ctx->is_stopped) {
+    if (node->ctx->is_stopped_for_failover) {
         STOPPED_TASKS(RUN)
         return;
     }
@@ -303,7 +303,7 @@ uint64_t node_next_deadline(const struct node *node)
     if (node->ctx->failure != Q_OK) {
         return UINT64_MAX; /* A failed node has no work. */
     }
-    const bool is_stopped = node->ctx->is_stopped;
+    const bool is_stopped = node->ctx->is_stopped_for_failover;
     if ((schedule_has_work(node->groups) && !is_stopped) || lanes_have_work(node->router)) {
         return node->ctx->now_ms;
     }

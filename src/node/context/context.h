@@ -59,9 +59,9 @@ struct node_context {
     bool has_split_brain;  /* Its cluster refuses writes (node/control/membership/split_brain.h). */
     bool has_seen_removal; /* This process has had a map in which its node is being removed. */
     bool log_awaits_flush; /* Applying pauses until a flush lets in-memory logs be truncated. */
-    bool is_stopped;       /* It takes no part in its cluster (control/disaster/failover.h). */
-    bool restarts_for_failover; /* `failure` only asks the owner to start the node again. */
-    int failure;                /* Q_OK, or why the node must stop. */
+    bool is_stopped_for_failover; /* It takes no part (control/disaster/failover.h). */
+    bool restarts_for_failover;   /* `failure` only asks the owner to start the node again. */
+    int failure;                  /* Q_OK, or why the node must stop. */
     char failure_text[1024];
     uint64_t now_ms;
     uint64_t started_at_ms;

@@ -32,7 +32,7 @@ int failover_start(struct control *control, char *error, size_t error_size)
         (void)snprintf(error, error_size, "the plan in the file " FAILOVER_PATH " is not applied");
         return Q_EINVAL;
     }
-    ctx->is_stopped = true;
+    ctx->is_stopped_for_failover = true;
     log_event(LOG_WARN, "failover_stopped", "zone=%s reason=\"%s\"", order->zone.text,
               NODE_STOPPED_TEXT);
     return Q_OK;

@@ -156,7 +156,7 @@ Q_FLATTEN void request_submit(struct router *router, struct node_request *reques
     }
     if (router->ctx->failure != Q_OK) {
         request_refuse(router, request, "CLUSTERDOWN", router->ctx->failure_text);
-    } else if (router->ctx->is_stopped) {
+    } else if (router->ctx->is_stopped_for_failover) {
         request_refuse(router, request, "CLUSTERDOWN", NODE_STOPPED_TEXT);
     } else if (!request->is_part && is_full(router, request)) {
         Q_MARK(REQUEST_QUEUE_FULL);

@@ -217,7 +217,8 @@ TEST(nothing_is_cancelled_while_the_first_survivor_may_have_applied_the_plan)
     REQUIRE(run(false, 3) == FAILOVER_SEND);
     world_crash(&world, 1, 0);
     EXPECT(run(true, NO_LIMIT) == FAILOVER_REFUSED && run(false, NO_LIMIT) == FAILOVER_REFUSED);
-    EXPECT(strstr(failover->text, "node 1 does not answer") != NULL && node_at(2)->ctx->is_stopped);
+    EXPECT(strstr(failover->text, "node 1 does not answer") != NULL &&
+           node_at(2)->ctx->is_stopped_for_failover);
     start(1);
     EXPECT(run(true, NO_LIMIT) == FAILOVER_REFUSED && run(false, NO_LIMIT) == FAILOVER_DONE);
     close_zones();
@@ -230,7 +231,7 @@ TEST(survivors_that_could_not_check_each_other_for_a_rollback_prove_nothing)
     world_crash(&world, 2, 0);
     start(2);
     EXPECT(run(false, NO_LIMIT) == FAILOVER_REFUSED && failover->is_at_risk);
-    EXPECT(!node_at(1)->ctx->is_stopped && !node_at(2)->ctx->is_stopped);
+    EXPECT(!node_at(1)->ctx->is_stopped_for_failover && !node_at(2)->ctx->is_stopped_for_failover);
     close_zones();
 }
 
@@ -330,7 +331,7 @@ TEST(a_command_that_lacks_the_first_survivor_of_another_cannot_take_over)
     failover->attempt.attempt = attempts;
     buf_clear(&failover->order);
     failover_order_write(&failover->attempt, &failover->order);
-    EXPECT(send_order(2) == Q_EINVAL && node_at(2)->ctx->is_stopped);
+    EXPECT(send_order(2) == Q_EINVAL && node_at(2)->ctx->is_stopped_for_failover);
     close_zones();
 }
 
