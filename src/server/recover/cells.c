@@ -16,6 +16,7 @@
 struct cell_order {
     struct buf body;
     struct failover_order order;
+    struct identity identity;
 };
 
 /* Returns NULL if the cell has no directory. The caller owns the result. */
@@ -32,7 +33,7 @@ static void load_order(const struct config *config, size_t cell, struct cell_ord
     char directory[DIRECTORY_SIZE];
     char unused[256];
     struct files *files = open_cell(config, cell, directory);
-    if (files == NULL ||
+    if (files == NULL || identity_load(files, &out->identity) != Q_OK ||
         failover_order_load(files, &out->body, &out->order, unused, sizeof unused) != Q_OK) {
         out->order.kind = FAILOVER_NONE;
     }
@@ -58,6 +59,13 @@ static int store_order(
     return err;
 }
 
+static bool awaits_plan(const struct cell_order *cell, const struct failover_order *plan)
+{
+    return cell->order.kind == FAILOVER_STOP && plan->kind == FAILOVER_APPLY &&
+           cell->order.cluster_id == plan->cluster_id &&
+           failover_order_find(plan, cell->identity.self) < plan->survivor_count;
+}
+
 static int share_plan(const struct config *config, char *error, size_t error_size)
 {
     struct cell_order *cells = heap_alloc(config->cell_count * sizeof *cells);
@@ -67,8 +75,7 @@ static int share_plan(const struct config *config, char *error, size_t error_siz
     int err = Q_OK;
     for (size_t to = 0; to < config->cell_count && err == Q_OK; to++) {
         for (size_t from = 0; from < config->cell_count && err == Q_OK; from++) {
-            if (cells[to].order.kind == FAILOVER_STOP && cells[from].order.kind == FAILOVER_APPLY &&
-                cells[to].order.cluster_id == cells[from].order.cluster_id) {
+            if (awaits_plan(&cells[to], &cells[from].order)) {
                 err = store_order(config, to, buf_bytes(&cells[from].body), error, error_size);
                 break;
             }
@@ -82,6 +89,17 @@ static int share_plan(const struct config *config, char *error, size_t error_siz
 }
 
 /* A further cell always joins through the first, so its removal names no members. */
+static int mark_removed(struct files *files)
+{
+    struct identity identity;
+    if (identity_load(files, &identity) != Q_OK || identity.cluster_id == 0) {
+        return Q_OK;
+    }
+    const struct removal removal = {
+        .cluster_id = identity.cluster_id, .nonce = identity.nonce, .keeps_data = true};
+    return removal_store(files, &removal);
+}
+
 static int set_cell_aside(const struct config *config, size_t cell, char *error, size_t error_size)
 {
     char directory[DIRECTORY_SIZE];
@@ -89,20 +107,18 @@ static int set_cell_aside(const struct config *config, size_t cell, char *error,
     if (files == NULL) {
         return Q_OK;
     }
-    struct identity identity;
-    int err = Q_OK;
-    if (identity_load(files, &identity) == Q_OK && identity.cluster_id != 0) {
-        const struct removal removal = {
-            .cluster_id = identity.cluster_id, .nonce = identity.nonce, .keeps_data = true};
-        err = removal_store(files, &removal);
+    struct data_directory lock;
+    int err = data_directory_open(directory, &lock, error, error_size);
+    if (err == Q_OK) {
+        err = mark_removed(files);
+        if (err != Q_OK) {
+            (void)snprintf(error, error_size, "writing %s/" REMOVAL_PATH " failed: %s", directory,
+                           err_text(err));
+        }
+        data_directory_close(&lock);
     }
     os_files_free(files);
-    if (err != Q_OK) {
-        (void)snprintf(error, error_size, "writing %s/" REMOVAL_PATH " failed: %s", directory,
-                       err_text(err));
-        return err;
-    }
-    return removed_data_clear(directory, error, error_size);
+    return err == Q_OK ? removed_data_clear(directory, error, error_size) : err;
 }
 
 int recover_cells_align(const struct config *config, char *error, size_t error_size)
