@@ -78,6 +78,7 @@ def planned():
     equal(code, 0, error)
     contains(out, "its majority is lost. It goes on from node 1")
     contains(out, "nothing: it is given up as lost")
+    expect("function libraries" not in error, error)
     code, out, error = plan(1, "-o", "json")
     equal(code, 0, error)
     equal(contents(cluster.data_directory(1)), before, "the files of the directory")

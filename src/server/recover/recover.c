@@ -4,6 +4,7 @@
 #include "base/err.h"
 #include "base/os/heap.h"
 #include "cli/text/text_file.h"
+#include "node/offline/recover/proof.h"
 #include "server/directory/data_directory.h"
 
 #include <errno.h>
@@ -302,6 +303,16 @@ enum cli_exit recover_decide(struct recover_case *all)
     if (recover_plan_make(all->surveys, all->count, &all->plan, error, sizeof error) != Q_OK) {
         cluster_error(all->client, "%s", error);
         return CLI_ERROR;
+    }
+    if (!recover_keeps_functions(&all->plan) && !recover_is_needless(all)) {
+        cluster_error(
+            all->client,
+            "warning: this plan loses ALL function libraries and loaded scripts, because %s. "
+            "Afterwards, load them from their source files, or with FUNCTION RESTORE from "
+            "a FUNCTION DUMP, which needs a majority. A backup of the whole cluster has them too",
+            all->plan.map->cluster_version < CLUSTER_VERSION_7
+                ? "the cluster version is below 7"
+                : "no sound replica of group 0 is left");
     }
     return CLI_OK;
 }

@@ -4,7 +4,7 @@
 """A rolling upgrade from release 0.6.0 under load, with a cache, a Redis Cluster port and a running
 archiver."""
 import e2e_path  # noqa: F401
-from harness import Error, Resp, case, equal, main, resp, settled, wait_until
+from harness import Error, Resp, case, contains, equal, main, resp, settled, wait_until
 from helpers import released, released_0_6
 from helpers.archiver import Archiver, url_of
 from helpers.differential import lines
@@ -121,6 +121,19 @@ def rolling_upgrade():
 @case("0.6.0 refuses a finalized directory")
 def old_program_on_finalized_directory():
     expect_directory_refused()
+
+
+@case("a recovery before the upgrade is finalized warns that it loses the functions")
+def recovery_warns():
+    with released.Mixed(3, ["--shards", 1]) as old:
+        old.release = "0.6.0"
+        for node in old.all_nodes():
+            old.start_released(node)
+        old.wait_ready()
+        for node in old.all_nodes():
+            old.processes[node].stop()
+        contains(old.recover_alone(1), "loses ALL function libraries")
+        contains(old.run_recover("apply", 1, old.directory / "plan.json")[2], "loses ALL function")
 
 
 if __name__ == "__main__":

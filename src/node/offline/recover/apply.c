@@ -22,6 +22,7 @@
 #include "node/groups/groups.h"
 #include "node/leaderless/moves/life_driver.h"
 #include "node/offline/offline_node.h"
+#include "node/offline/recover/proof.h"
 #include "node/raft/replica.h"
 #include "node/raft/snapshot/snapshot.h"
 
@@ -192,8 +193,7 @@ static bool is_forced(const struct recover_plan *plan, const struct recover_grou
     if (group->group != CLUSTER_GROUP_ROOT) {
         return group->fate == RECOVER_FORCED;
     }
-    return plan->map->cluster_version >= CLUSTER_VERSION_7 &&
-           recover_plan_survey(plan, group->source)->root_map != NULL;
+    return recover_keeps_functions(plan);
 }
 
 static void append_new_map(struct replica *root,

@@ -80,16 +80,18 @@ static bool may_lack_entries(const struct evidence *evidence,
            is_majority_unsurveyed(evidence, group, last->old_voters, last->old_voter_count);
 }
 
-/* Whether the plan has the map of `holder`, which has the best log of group 0, and the functions
- * and scripts, which are in the state of that group's source. */
-static bool keeps_root(const struct recover_plan *plan,
-                       const struct recover_group *root,
-                       const struct recover_survey *holder)
+bool recover_keeps_functions(const struct recover_plan *plan)
+{
+    return plan->map->cluster_version >= CLUSTER_VERSION_7 &&
+           recover_plan_survey(plan, plan->groups[0].source)->root_map != NULL;
+}
+
+/* Whether the plan has the map of `holder`, which has the best log of group 0, and the functions.
+ */
+static bool keeps_root(const struct recover_plan *plan, const struct recover_survey *holder)
 {
     return holder != NULL && holder->root_map != NULL &&
-           holder->root_map->version <= plan->old_map->version &&
-           recover_plan_survey(plan, root->source)->root_map != NULL &&
-           plan->map->cluster_version >= CLUSTER_VERSION_7;
+           holder->root_map->version <= plan->old_map->version && recover_keeps_functions(plan);
 }
 
 static enum recover_risk judge_raft_group(const struct evidence *evidence,
@@ -102,7 +104,7 @@ static enum recover_risk judge_raft_group(const struct evidence *evidence,
     if (may_lack_entries(evidence, group->group, best)) {
         return RECOVER_RISK_UNSURVEYED;
     }
-    if (group->group == CLUSTER_GROUP_ROOT && !keeps_root(plan, group, holder)) {
+    if (group->group == CLUSTER_GROUP_ROOT && !keeps_root(plan, holder)) {
         return RECOVER_RISK_DAMAGED;
     }
     if (group->fate != RECOVER_FORCED) {

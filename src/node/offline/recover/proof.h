@@ -23,6 +23,8 @@ struct recover_proof {
     enum recover_risk risks[CLUSTER_SHARDS_MAX + 1]; /* Indexed like the plan's groups. */
 };
 
+/* Whether group 0 keeps its state, and so the functions and loaded scripts. */
+bool recover_keeps_functions(const struct recover_plan *plan);
 /* The replicas of the nodes in `unchecked` count as unsurveyed. Cannot fail. */
 void recover_proof_make(const struct recover_plan *plan,
                         const struct node_set *unchecked,
