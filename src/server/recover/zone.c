@@ -140,6 +140,7 @@ static void report_progress(const struct cluster_client *client,
         cluster_error(client, "stopping and surveying the surviving nodes (%zu)",
                       failover->contact_count);
     } else if (failover->phase == FAILOVER_APPLYING) {
+        recover_zone_print_still_accepted(failover, client->errors);
         cluster_error(client, "%s plan %016llx",
                       failover->was_planned ? "an earlier run has begun" : "applying",
                       (unsigned long long)failover->plan.hash);

@@ -1,5 +1,7 @@
 /* Prints the outcome of `quorate recover zone`: what is proven, what is at risk, and what the
  * operator must do next. */
+#include "base/check.h"
+#include "base/os/heap.h"
 #include "core/cluster/zones.h"
 #include "server/recover/zone.h"
 
@@ -94,7 +96,7 @@ static void print_risks(const struct zone_failover *failover, FILE *out)
     }
 }
 
-static void print_still_accepted(const struct zone_failover *failover, FILE *out)
+void recover_zone_print_still_accepted(const struct zone_failover *failover, FILE *out)
 {
     const struct cluster_map *map = failover->plan.old_map;
     const char *heading = "If the other nodes are only cut off, stop them first. Until they meet "
@@ -144,7 +146,7 @@ void recover_zone_print_text(const struct zone_failover *failover, bool is_appli
             out);
     } else {
         print_risks(failover, out);
-        print_still_accepted(failover, out);
+        recover_zone_print_still_accepted(failover, out);
     }
     if (is_applied) {
         print_consequences(failover, out);
@@ -175,6 +177,23 @@ static json_t *risks_json(const struct zone_failover *failover)
     return risks;
 }
 
+/* Returns what the text tells the operator after the risks. */
+static json_t *advice_json(const struct zone_failover *failover, bool is_applied)
+{
+    char *text = NULL;
+    size_t size = 0;
+    FILE *out = open_memstream(&text, &size);
+    Q_CHECK(out != NULL);
+    recover_zone_print_still_accepted(failover, out);
+    if (is_applied) {
+        print_consequences(failover, out);
+    }
+    (void)fclose(out); /* It writes to memory. */
+    json_t *json = json_string(text + strspn(text, "\n"));
+    heap_free(text);
+    return json;
+}
+
 void recover_zone_print_json(const struct zone_failover *failover, bool is_applied, FILE *out)
 {
     const struct recover_plan *plan = &failover->plan;
@@ -187,12 +206,13 @@ void recover_zone_print_json(const struct zone_failover *failover, bool is_appli
             json_pack("{s:I,s:s}", "node", (json_int_t)node->id, "address", node->peer.text));
     }
     json_t *json =
-        json_pack("{s:s,s:b,s:o,s:o,s:o,s:o,s:o}", "zone", failover->attempt.zone.text, "lossless",
-                  failover->proof.is_lossless, "cluster",
+        json_pack("{s:s,s:b,s:o,s:o,s:o,s:o,s:o,s:o}", "zone", failover->attempt.zone.text,
+                  "lossless", failover->proof.is_lossless, "cluster",
                   json_sprintf("%016llx", (unsigned long long)plan->former_id), "new_cluster",
                   is_applied ? json_sprintf("%016llx", (unsigned long long)plan->map->cluster_id)
                              : json_null(),
-                  "at_risk", risks_json(failover), "lost", lost, "survivors", survivors);
+                  "at_risk", risks_json(failover), "lost", lost, "survivors", survivors, "advice",
+                  advice_json(failover, is_applied));
     cluster_print_json(json, out);
     json_decref(json);
 }
