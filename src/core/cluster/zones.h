@@ -29,6 +29,9 @@ struct zone_sizes {
     uint8_t processes[CLUSTER_NODES_MAX + 1];
 };
 
+/* False also if the map lacks the node. */
+bool zone_has_node(const struct cluster_map *map, node_id id, const struct cluster_name *zone);
+
 /* Counts the processes of the nodes map->nodes[i] with counts[i] true. NULL counts all. */
 void zone_sizes_count(const struct cluster_map *map, const bool *counts, struct zone_sizes *out);
 /* Counts the processes that stay in the cluster (cluster_node_stays). */

@@ -2,6 +2,7 @@
 
 #include "core/cluster/processes.h"
 #include "core/cluster/text.h"
+#include "core/cluster/zones.h"
 #include "node/context/facts.h"
 #include "node/control/health/availability.h"
 #include "node/control/health/reachability.h"
@@ -19,11 +20,6 @@ size_t shard_acknowledging_min(const struct cluster_map *map,
         return count;
     }
     return floor == CLUSTER_LEVEL_QUORUM ? count / 2 + 1 : 1;
-}
-
-static bool is_in_zone(const struct cluster_map *map, node_id id, const struct cluster_name *zone)
-{
-    return strcmp(cluster_map_node(map, id)->zone.text, zone->text) == 0;
 }
 
 /* Whether the replica may have lost writes that it acknowledged. */
@@ -45,7 +41,7 @@ enum zone_loss zone_loss_judge(const struct cluster_map *map,
     size_t without_copy = 0;
     size_t behind_or_down = 0;
     for (size_t i = 0; i < members->count; i++) {
-        if (is_in_zone(map, members->nodes[i], zone)) {
+        if (zone_has_node(map, members->nodes[i], zone)) {
             inside++;
             continue;
         }

@@ -17,12 +17,6 @@ struct hearsay {
     bool is_unsure;          /* One was heard shortly before the command began, and not since. */
 };
 
-static bool is_in_zone(const struct cluster_map *map, node_id id, const struct cluster_name *zone)
-{
-    const struct cluster_node *node = cluster_map_node(map, id);
-    return node != NULL && strcmp(node->zone.text, zone->text) == 0;
-}
-
 static size_t count_stopped(const struct zone_failover *failover)
 {
     size_t count = 0;
@@ -46,7 +40,7 @@ static void note_peer(const struct zone_failover *failover,
         return;
     }
     (void)node_set_add(&hearsay->running, peer->id); /* Several nodes may have heard it. */
-    if (hearsay->unasked == NODE_NONE || is_in_zone(map, peer->id, &failover->options.zone)) {
+    if (hearsay->unasked == NODE_NONE || zone_has_node(map, peer->id, &failover->options.zone)) {
         hearsay->unasked = peer->id;
     }
 }
@@ -121,7 +115,7 @@ static enum choice refuse_running(struct zone_failover *failover,
                                   const struct hearsay *hearsay)
 {
     struct text text = text_of(failover->text, sizeof failover->text);
-    const bool is_of_zone = is_in_zone(map, hearsay->unasked, &failover->options.zone);
+    const bool is_of_zone = zone_has_node(map, hearsay->unasked, &failover->options.zone);
     if (has_majority(map, &hearsay->running)) {
         text_word(&text, FAILOVER_HAS_MAJORITY);
     } else {
@@ -207,7 +201,7 @@ enum choice choice_may_stop(struct zone_failover *failover,
     /* Once all survivors are stopped, the other nodes may already have gone on without them. */
     const bool is_under_way = count_stopped(failover) == failover->state_count;
     if ((!is_under_way && has_majority(map, &hearsay.running)) ||
-        is_in_zone(map, hearsay.unasked, &failover->options.zone)) {
+        zone_has_node(map, hearsay.unasked, &failover->options.zone)) {
         const bool may_have_majority = hearsay.is_unsure && !has_majority(map, &hearsay.running);
         return may_have_majority && waited_ms < ABSENT_MS ? CHOICE_WAIT
                                                           : refuse_running(failover, map, &hearsay);
