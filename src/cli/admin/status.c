@@ -157,6 +157,13 @@ bool status_describe_set_aside(const json_t *status, size_t place, char out[STAT
     const json_t *entry = json_array_get(json_object_get(status, "set_aside"), place);
     char a[24];
     char b[24];
+    if (json_is_true(json_object_get(entry, "redundant"))) {
+        (void)snprintf(out, STATUS_SET_ASIDE_SIZE,
+                       "%s has set its data aside in a failover that lost no acknowledged write: "
+                       "to free the space, delete %s",
+                       cluster_field(entry, "address", a), cluster_field(entry, "newest", b));
+        return true;
+    }
     (void)snprintf(out, STATUS_SET_ASIDE_SIZE,
                    "%s was removed with data that the cluster may lack, and has set it aside in "
                    "%s%s: to get the keys back or free the space, see docs/guide/recovery.md%s",

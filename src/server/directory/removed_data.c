@@ -299,6 +299,11 @@ bool removed_data_report(const char *directory, struct control *control)
     const bool is_inside = inside.newest > beside.newest;
     (void)snprintf(path, sizeof path, "%s%c" ASIDE_REMOVED "%" PRId64, real, is_inside ? '/' : '.',
                    is_inside ? inside.newest : beside.newest);
-    node_note_set_aside(control, inside.count + beside.count, path);
+    struct removal removal;
+    struct files *only = inside.count + beside.count == 1 ? os_files_new(path) : NULL;
+    node_note_set_aside(control, inside.count + beside.count, path,
+                        only != NULL && removal_load(only, &removal) == Q_OK &&
+                            removal.is_redundant);
+    os_files_free(only);
     return inside.count + beside.count > 0;
 }

@@ -208,6 +208,8 @@ def restarted_survivors():
     contains(succeeds(1, "status", "-o", "table"), "suspended by a recovery")
     again = json.loads(succeeds(1, "recover", "zone", "west", "-o", "json"))
     equal((again["lossless"], again["new_cluster"]), (True, sites.status(1)["cluster_id"]))
+    for words in ("Archives", "Tokens"):
+        contains(again["advice"], words)
     contains(refused(1, "west", "--cancel"), "too late")
     contains(sites.log(1), 'request="POST /v1/cluster/recovery" status=200')
 
@@ -221,6 +223,11 @@ def rejoin():
         equal(len(list(sites.data_directory(machine).glob("removed-*/identity"))), 1)
     wait_for_the_rule(1)
     write(3)
+    wait_until(lambda: [each["redundant"] for each in sites.status(1)["set_aside"]] == [True] * 2,
+               WAIT_S, "the old data is reported")
+    contains(succeeds(1, "status", "-o", "table"), "a failover that lost no acknowledged write")
+    findings = tool(1, "doctor", "-o", "table")[1]
+    expect("set-aside" in findings and "Data is at risk" not in findings, findings)
 
 
 @case("a leaderless keyspace needs --allow-loss, and then the other zone takes over")
@@ -238,10 +245,18 @@ def leaderless():
         equal(select.select([lost], [], [], 0)[0], [], "connections to the lost zone")
     equal(([risk["keyspace"] for risk in report["at_risk"]], report["new_cluster"]),
           (["loose"], None))
-    output = succeeds(3, "recover", "zone", "east", "--allow-loss")
+    contains(report["advice"], "stop them first")
+    code, output, progress = tool(3, "recover", "zone", "east", "--allow-loss")
+    equal(code, 0, output + progress)
+    contains(progress.partition("applying plan")[0], "stop them first")
     contains(output, "leaderless writes to keyspace loose")
     expect(CLAIM not in output, output)
     expect_all_writes(4)
+    sites.start(1)
+    own = wait_until(lambda: [each for each in sites.status(1)["set_aside"]
+                              if each["address"].endswith(f":{sites.peer(1)}")],
+                     WAIT_S, "the old data is reported")
+    equal(own[0]["redundant"], False)
 
 
 @case("two zones that were both recovered report a split brain when they meet")

@@ -274,7 +274,7 @@ def fail_back(sites, writers, lost, kept, old_numbers):
         contains(sites.processes[machine].stderr(), 'aside, and joins that cluster"')
         expect(sites.status(machine)["self"] not in old_numbers, "it has its old number")
         equal(len(list(sites.data_directory(machine).glob("removed-*/identity"))), 1)
-    poll(lambda: "you can delete that data" in sites.tool(kept[0], "status", "-o", "table"),
+    poll(lambda: "to free the space, delete" in sites.tool(kept[0], "status", "-o", "table"),
          "status says what to do with the old data")
     return rejoined_at
 

@@ -264,6 +264,9 @@ void doctor_check_cluster(struct doctor *doctor, json_t *status)
     check_upgrade(doctor, status);
     char text[STATUS_SET_ASIDE_SIZE];
     for (size_t i = 0; status_describe_set_aside(status, i, text); i++) {
-        doctor_find(doctor, 0, "set-aside", DOCTOR_AT_RISK, "%s", text);
+        const json_t *entry = json_array_get(json_object_get(status, "set_aside"), i);
+        const bool is_redundant = json_is_true(json_object_get(entry, "redundant"));
+        doctor_find(doctor, 0, "set-aside", is_redundant ? DOCTOR_WORTH_KNOWING : DOCTOR_AT_RISK,
+                    "%s", text);
     }
 }

@@ -281,10 +281,11 @@ static json_t *make_set_aside(const struct control *control)
     for (size_t i = 0; node_set_aside_at(control, i) != NULL; i++) {
         const struct set_aside *notice = node_set_aside_at(control, i);
         (void)json_array_append_new(
-            list, json_pack("{s:o,s:I,s:o}", "address",
+            list, json_pack("{s:o,s:I,s:o,s:b}", "address",
                             http_json_of_bytes(cluster_address_bytes(&notice->holder)),
                             "directories", (json_int_t)notice->count, "newest",
-                            http_json_of_bytes(bytes_of_text(notice->path))));
+                            http_json_of_bytes(bytes_of_text(notice->path)), "redundant",
+                            notice->is_redundant));
     }
     return list;
 }

@@ -6,7 +6,8 @@
 #include <stdio.h>
 
 #define ORDER_FORMAT 1
-/* A bit in the byte of the kind. */
+/* Bits in the byte of the kind. */
+#define IS_LOSSLESS 0x40U
 #define ALLOWS_LOSS 0x80U
 /* As much as the body of an HTTP request can hold. */
 #define ORDER_SIZE_MAX VALUE_SIZE_MAX
@@ -50,7 +51,10 @@ static bool read_survivors(struct reader *r, struct failover_order *order)
 void failover_order_write(const struct failover_order *order, struct buf *out)
 {
     buf_append_uint(out, ORDER_FORMAT, 1);
-    buf_append_uint(out, (uint64_t)order->kind | (order->allows_loss ? ALLOWS_LOSS : 0), 1);
+    buf_append_uint(out,
+                    (uint64_t)order->kind | (order->allows_loss ? ALLOWS_LOSS : 0) |
+                        (order->is_lossless ? IS_LOSSLESS : 0),
+                    1);
     buf_append_uint(out, order->cluster_id, 8);
     buf_append_uint(out, order->attempt, 8);
     append_text(out, cluster_name_bytes(&order->zone));
@@ -72,12 +76,13 @@ bool failover_order_read(struct bytes in, struct failover_order *out_order)
     struct reader r = reader_of(in);
     const uint8_t format = read_u8(&r);
     const uint8_t flagged = read_u8(&r);
-    const unsigned kind = flagged & ~ALLOWS_LOSS;
+    const unsigned kind = flagged & ~(ALLOWS_LOSS | IS_LOSSLESS);
     if (format != ORDER_FORMAT || kind == FAILOVER_NONE || kind > FAILOVER_CANCEL) {
         return false;
     }
-    *out_order =
-        (struct failover_order){.kind = (enum failover_kind)kind, .allows_loss = flagged != kind};
+    *out_order = (struct failover_order){.kind = (enum failover_kind)kind,
+                                         .allows_loss = (flagged & ALLOWS_LOSS) != 0,
+                                         .is_lossless = (flagged & IS_LOSSLESS) != 0};
     out_order->cluster_id = read_u64(&r);
     out_order->attempt = read_u64(&r);
     const struct bytes zone = read_bytes(&r, read_u16(&r));

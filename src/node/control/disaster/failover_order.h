@@ -41,6 +41,7 @@ struct failover_order {
     size_t survivor_count;                                 /* At least 1. */
     struct failover_survivor survivors[CLUSTER_NODES_MAX]; /* Sorted by id. */
     /* The rest is zero unless the kind is APPLY. */
+    bool is_lossless; /* The command has proven that the plan loses no acknowledged write. */
     uint64_t new_cluster_id;
     uint64_t plan_hash;
     struct bytes surveys; /* Borrowed. Each survivor's encoded survey, with its size (u32) first. */

@@ -5,16 +5,22 @@
 #include "node/context/context.h"
 #include "node/control/disaster/failover.h"
 #include "node/control/state.h"
+#include "node/leaderless/shards.h"
 #include "node/links/nonmembers.h"
 
-static void leave_to_rejoin(struct node_context *ctx,
+static void leave_to_rejoin(struct control *control,
                             uint64_t cluster_id,
                             const struct rejoin_notice *notice)
 {
+    struct node_context *ctx = control->ctx;
+    /* The proof does not cover a leaderless replica that its shard has dropped. */
+    const bool is_redundant =
+        notice->is_lossless && leaderless_shards_count(control->leaderless) == 0;
     struct removal removal = {.cluster_id = notice->former_id,
                               .nonce = notice->nonce,
                               .keeps_data = true,
                               .rejoins = true,
+                              .is_redundant = is_redundant,
                               .member_count = notice->member_count};
     memcpy(removal.members, notice->members, sizeof removal.members);
     const int err = removal_store(ctx->files, &removal);
@@ -32,6 +38,7 @@ void rejoin_notice_write(struct writer *w, const struct rejoin_notice *notice)
 {
     write_u64(w, notice->former_id);
     write_u64(w, notice->nonce);
+    write_u8(w, notice->is_lossless);
     write_u8(w, notice->member_count);
     for (size_t i = 0; i < notice->member_count; i++) {
         join_who_write(w, &notice->members[i]);
@@ -42,8 +49,10 @@ void rejoin_notice_read(struct reader *r, struct rejoin_notice *out_notice)
 {
     *out_notice = (struct rejoin_notice){.former_id = read_u64(r)};
     out_notice->nonce = read_u64(r);
+    const uint8_t lossless = read_u8(r);
+    out_notice->is_lossless = lossless == 1;
     const uint8_t count = read_u8(r);
-    r->failed = r->failed || count == 0 || count > REMOVAL_MEMBERS_MAX;
+    r->failed = r->failed || lossless > 1 || count == 0 || count > REMOVAL_MEMBERS_MAX;
     while (!r->failed && out_notice->member_count < count) {
         const struct bytes address = read_bytes(r, read_u16(r));
         struct cluster_address *member = &out_notice->members[out_notice->member_count++];
@@ -60,6 +69,8 @@ void rejoin_notice_send(struct control *control,
     const struct node_context *ctx = control->ctx;
     const struct cluster_map *map = ctx->view.map;
     struct rejoin_notice notice = {.former_id = former_id, .nonce = nonce, .member_count = 1};
+    const struct failover_order *order = failover_applied_order(control);
+    notice.is_lossless = order != NULL && order->cluster_id == former_id && order->is_lossless;
     const int err = cluster_address_set(&notice.members[0], bytes_of_text(ctx->options.self));
     Q_CHECK(err == Q_OK); /* node_start has checked the address. */
     for (size_t i = 0; i < map->node_count && notice.member_count < REMOVAL_MEMBERS_MAX; i++) {
@@ -90,7 +101,7 @@ bool rejoin_notice_receive(struct control *control,
     }
     if (notice.former_id == node_cluster_id(ctx)) {
         if (!failover_ignores_recovery(control, &notice.members[0])) {
-            leave_to_rejoin(ctx, cluster_id, &notice);
+            leave_to_rejoin(control, cluster_id, &notice);
         }
         return false;
     }

@@ -4,8 +4,8 @@
  * starts it again, and it joins through the members that the notice names. A node that has itself
  * been recovered into another cluster learns of a split brain instead.
  *
- *   former cluster id u64, the receiver's nonce u64, member count u8, their peer addresses (u16
- *   size + bytes), of which the first is the sender's
+ *   former cluster id u64, the receiver's nonce u64, lossless u8, member count u8, their peer
+ *   addresses (u16 size + bytes), of which the first is the sender's
  */
 #ifndef Q_NODE_CONTROL_DISASTER_REJOIN_NOTICE_H
 #define Q_NODE_CONTROL_DISASTER_REJOIN_NOTICE_H
@@ -17,11 +17,12 @@
 struct rejoin_notice {
     uint64_t former_id;
     uint64_t nonce;
+    bool is_lossless;     /* The recovery has lost no acknowledged write. */
     uint8_t member_count; /* At least 1. */
     struct cluster_address members[REMOVAL_MEMBERS_MAX];
 };
 
-#define REJOIN_NOTICE_SIZE_MAX (17 + (size_t)REMOVAL_MEMBERS_MAX * WHO_SIZE_MAX)
+#define REJOIN_NOTICE_SIZE_MAX (18 + (size_t)REMOVAL_MEMBERS_MAX * WHO_SIZE_MAX)
 
 void rejoin_notice_write(struct writer *w, const struct rejoin_notice *notice);
 /* Reads to the end. Sets r->failed on anything malformed. */

@@ -34,6 +34,7 @@ struct removal {
     /* Its cluster was recovered without it (disaster/rejoin_notice.h). The node starts over
      * whatever its options say, and joins through `members`. Since cluster version 7. */
     bool rejoins;
+    bool is_redundant; /* That cluster has every acknowledged write in the data that is kept. */
     /* Members to tell of data set aside, and to ask for readmission. Empty before cluster version
      * 5. */
     uint8_t member_count;

@@ -13,6 +13,7 @@
 #define KEEPS_DATA    1U
 #define AWAITS_INVITE 2U
 #define REJOINS       4U
+#define IS_REDUNDANT  8U
 #define BODY_SIZE_MAX (18 + (size_t)REMOVAL_MEMBERS_MAX * WHO_SIZE_MAX)
 
 static const uint8_t magic[8] = {'Q', 'R', 'T', 'R', 'E', 'M', 'O', 'V'};
@@ -55,8 +56,9 @@ bool removal_decode(struct bytes body, struct removal *out_removal)
     removal.keeps_data = (flags & KEEPS_DATA) != 0;
     removal.awaits_invite = (flags & AWAITS_INVITE) != 0;
     removal.rejoins = (flags & REJOINS) != 0;
+    removal.is_redundant = (flags & IS_REDUNDANT) != 0;
     removal.member_count = read_u8(&r);
-    if (flags > (KEEPS_DATA | AWAITS_INVITE | REJOINS) ||
+    if (flags > (KEEPS_DATA | AWAITS_INVITE | REJOINS | IS_REDUNDANT) ||
         removal.member_count > REMOVAL_MEMBERS_MAX) {
         return false;
     }
@@ -91,7 +93,8 @@ int removal_store(struct files *files, const struct removal *removal)
     write_u64(&w, removal->nonce);
     write_u8(&w, (uint8_t)((removal->keeps_data ? KEEPS_DATA : 0) |
                            (removal->awaits_invite ? AWAITS_INVITE : 0) |
-                           (removal->rejoins ? REJOINS : 0)));
+                           (removal->rejoins ? REJOINS : 0) |
+                           (removal->is_redundant ? IS_REDUNDANT : 0)));
     write_u8(&w, removal->member_count);
     for (size_t i = 0; i < removal->member_count; i++) {
         join_who_write(&w, &removal->members[i]);

@@ -82,6 +82,9 @@ void set_aside_write(struct writer *w, const struct set_aside *notice)
     join_who_write(w, &notice->holder);
     write_u16(w, (uint16_t)path.size);
     write_bytes(w, path);
+    if (notice->is_redundant) {
+        write_u8(w, 1);
+    }
 }
 
 bool set_aside_read(struct reader *r, struct set_aside *out_notice)
@@ -89,7 +92,9 @@ bool set_aside_read(struct reader *r, struct set_aside *out_notice)
     *out_notice = (struct set_aside){.count = read_u32(r)};
     const struct bytes holder = read_bytes(r, read_u16(r));
     const struct bytes path = read_bytes(r, read_u16(r));
-    bool is_valid = reader_is_done(r) && out_notice->count > 0 && path.size < SET_ASIDE_PATH_SIZE &&
+    out_notice->is_redundant = reader_left(r) == 1;
+    bool is_valid = (!out_notice->is_redundant || read_u8(r) == 1) && reader_is_done(r) &&
+                    out_notice->count > 0 && path.size < SET_ASIDE_PATH_SIZE &&
                     cluster_address_set(&out_notice->holder, holder) == Q_OK;
     for (size_t i = 0; i < path.size && is_valid; i++) {
         out_notice->path[i] = (char)path.data[i];
@@ -98,9 +103,12 @@ bool set_aside_read(struct reader *r, struct set_aside *out_notice)
     return is_valid;
 }
 
-void node_note_set_aside(struct control *control, uint32_t count, const char *newest_path)
+void node_note_set_aside(struct control *control,
+                         uint32_t count,
+                         const char *newest_path,
+                         bool is_redundant)
 {
-    struct set_aside notice = {.count = count};
+    struct set_aside notice = {.count = count, .is_redundant = is_redundant};
     const int err = cluster_address_set(&notice.holder, bytes_of_text(control->ctx->options.self));
     Q_CHECK(err == Q_OK); /* node_start has checked the address. */
     for (size_t i = 0; i + 1 < sizeof notice.path && newest_path[i] != '\0'; i++) {

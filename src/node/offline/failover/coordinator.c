@@ -241,6 +241,7 @@ static enum failover_step plan(struct zone_failover *failover, uint64_t now_ms)
     if (is_planned && (failover->proof.is_lossless || failover->options.allows_loss)) {
         attempt->kind = FAILOVER_APPLY;
         attempt->new_cluster_id = failover->plan.map->cluster_id;
+        attempt->is_lossless = failover->proof.is_lossless;
         attempt->plan_hash = failover->plan.hash;
         begin_phase(failover, FAILOVER_APPLYING, now_ms);
         return apply(failover, now_ms);

@@ -27,6 +27,7 @@ static void draw_order(struct prng *prng)
     }
     if (order.kind == FAILOVER_APPLY) {
         order.new_cluster_id = prng_next(prng);
+        order.is_lossless = prng_chance(prng, 1, 2);
         order.plan_hash = prng_next(prng);
     }
 }
@@ -41,10 +42,10 @@ TEST(an_order_is_read_back_whole_and_never_from_a_part)
         failover_order_write(&order, &bytes);
         const struct bytes all = buf_bytes(&bytes);
         REQUIRE(failover_order_read(all, &back));
-        EXPECT(back.kind == order.kind && back.allows_loss == order.allows_loss &&
-               back.cluster_id == order.cluster_id && back.attempt == order.attempt &&
-               back.new_cluster_id == order.new_cluster_id && back.plan_hash == order.plan_hash &&
-               back.survivor_count == order.survivor_count);
+        EXPECT(back.kind == order.kind && back.is_lossless == order.is_lossless &&
+               back.allows_loss == order.allows_loss && back.cluster_id == order.cluster_id &&
+               back.attempt == order.attempt && back.new_cluster_id == order.new_cluster_id &&
+               back.plan_hash == order.plan_hash && back.survivor_count == order.survivor_count);
         for (size_t k = 0; k < order.survivor_count; k++) {
             EXPECT(failover_order_find(&back, order.survivors[k].id) == k &&
                    back.survivors[k].is_unchecked == order.survivors[k].is_unchecked &&

@@ -322,14 +322,14 @@ TEST(members_report_the_data_of_an_idle_node_until_it_is_deleted)
     wait_for_removal();
     removal.member_count = 1; /* That member tells the others. */
     restart_empty();
-    node_note_set_aside(loose_node(leaver)->control, 2, "/data/\x1bremoved-7");
+    node_note_set_aside(loose_node(leaver)->control, 2, "/data/\x1bremoved-7", false);
     root_run_for(&world, (uint64_t)2 * SET_ASIDE_VALID_MS);
     for (node_id id = 1; id <= 4; id++) {
         const struct set_aside *notice = node_set_aside_at(loose_node(id)->control, 0);
         REQUIRE(notice != NULL && node_set_aside_at(loose_node(id)->control, 1) == NULL);
         EXPECT(notice->count == 2 && strcmp(notice->path, "/data/?removed-7") == 0);
     }
-    node_note_set_aside(loose_node(leaver)->control, 0, "");
+    node_note_set_aside(loose_node(leaver)->control, 0, "", false);
     root_run_for(&world, SET_ASIDE_VALID_MS + 2 * SET_ASIDE_EVERY_MS);
     for (node_id id = 1; id <= 4; id++) {
         EXPECT(node_set_aside_at(loose_node(id)->control, 0) == NULL);
