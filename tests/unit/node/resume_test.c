@@ -356,7 +356,8 @@ static enum world_verdict keep_from_resuming(struct world *world,
     const enum peer_message_type type = world_message_type(message);
     const bool counts = type != PEER_HELLO && type != PEER_JOIN && type != PEER_RESUME &&
                         type != PEER_RESUME_ANSWER && type != PEER_MAP_ASK && type != PEER_MAP &&
-                        type != PEER_CLOCK && type != PEER_CLAIM && type != PEER_LEADERS;
+                        type != PEER_CLOCK && type != PEER_CLAIM && type != PEER_LEADERS &&
+                        type != PEER_ADDRESSES;
     scene->spoken += message->from == scene->victim && counts ? 1 : 0;
     return message->to == scene->victim && type == PEER_RESUME_ANSWER ? WORLD_DROP : WORLD_PASS;
 }

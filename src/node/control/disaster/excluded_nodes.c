@@ -149,11 +149,20 @@ int excluded_nodes_store(struct files *files, const struct recover_plan *plan)
 
 /* ---- startup ---- */
 
-/* Returns Q_OK if no disaster recovery is in progress on this directory. */
-static int expect_no_order(struct files *files, char *error, size_t error_size)
+int recover_order_find(struct files *files)
 {
     struct file *file = NULL;
     const int err = files->open(files->context, RECOVER_ORDER_PATH, false, &file);
+    if (err == Q_OK) {
+        files->close(files->context, file);
+    }
+    return err;
+}
+
+/* Returns Q_OK if no disaster recovery is in progress on this directory. */
+static int expect_no_order(struct files *files, char *error, size_t error_size)
+{
+    const int err = recover_order_find(files);
     if (err == Q_ENOTFOUND) {
         return Q_OK;
     }
@@ -162,7 +171,6 @@ static int expect_no_order(struct files *files, char *error, size_t error_size)
                        RECOVER_ORDER_PATH, err_text(err));
         return err;
     }
-    files->close(files->context, file);
     (void)snprintf(error, error_size,
                    "a recovery of this data directory has begun and not come to its end: run "
                    "quorate recover apply again, with the same plan");

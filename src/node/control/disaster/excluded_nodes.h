@@ -22,6 +22,9 @@ struct excluded_nodes; /* Owned by the node; NULL = no disaster recovery has run
 /* Adds the nodes that the plan leaves out to the directory's list. The list is durable when this
  * returns Q_OK. */
 int excluded_nodes_store(struct files *files, const struct recover_plan *plan);
+/* Returns Q_OK if a disaster recovery has begun on this directory and not finished, Q_ENOTFOUND if
+ * none has, or the disk's error. */
+int recover_order_find(struct files *files);
 /* Loads the list at startup. Returns Q_EINVAL if a disaster recovery has begun here and not
  * finished, and Q_EGONE if the directory was abandoned (node/control/disaster/abandoned.h), each
  * with a message in `error`. */

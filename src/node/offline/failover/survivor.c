@@ -7,6 +7,7 @@
 #include "db/map_buf.h"
 #include "node/context/context.h"
 #include "node/context/whole_file.h"
+#include "node/control/disaster/excluded_nodes.h"
 #include "node/control/disaster/witnessed.h"
 #include "node/control/membership/advertise.h"
 #include "node/control/state.h"
@@ -268,13 +269,8 @@ static bool is_unapplied(struct files *files, const struct failover_order *order
     if (order->kind != FAILOVER_APPLY || identity_load(files, &identity) != Q_OK) {
         return false; /* node_start reports an identity that cannot be read. */
     }
-    struct file *file = NULL;
-    if (identity.cluster_id == order->new_cluster_id &&
-        files->open(files->context, RECOVER_ORDER_PATH, false, &file) == Q_OK) {
-        files->close(files->context, file);
-        return true;
-    }
-    return identity.cluster_id == order->cluster_id;
+    return identity.cluster_id == order->cluster_id ||
+           (identity.cluster_id == order->new_cluster_id && recover_order_find(files) == Q_OK);
 }
 
 static int apply_order(const struct recover_disk *disk,
