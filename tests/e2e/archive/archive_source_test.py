@@ -325,7 +325,8 @@ def mismatch():
             contains(archiver.restore("latest", "--keyspace", 0, "--as", "copy", code=1),
                      "Nothing was changed")
             take_base(archiver)
-            contains(archiver.restore("latest", "--verify-only", code=1), "from bases/00000002")
+            second_ms = archiver.listing()["bases"][1]["time_ms"]  # A third may have followed.
+            contains(archiver.restore(second_ms, "--verify-only", code=1), "from bases/00000002")
 
 
 main()
