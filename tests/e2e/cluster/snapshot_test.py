@@ -18,15 +18,21 @@ from helpers.refills import (LIMIT_S, MEGABYTE, OPTIONS, expect_local, fill, has
 
 
 class Meter(Proxy):
-    """Counts the bytes that it passes on, and breaks every connection from `limit` bytes on."""
+    """Counts the bytes that it passes on, and breaks every connection from `limit` bytes on,
+    but not before the file `awaited` exists."""
 
     size = 0
     limit = float("inf")
+    awaited = None
+
+    def is_cut(self):
+        awaited = self.awaited
+        return self.size >= self.limit and (awaited is None or awaited.exists())
 
     def copy(self, passage, source, sink):
         with contextlib.suppress(OSError):
             sink.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
-            while (data := source.recv(1 << 16)) and self.size < self.limit:
+            while (data := source.recv(1 << 16)) and not self.is_cut():
                 self.size += len(data)
                 sink.sendall(data)
         passage.close()
@@ -62,8 +68,8 @@ def sent_once():
         wait_until(lambda: cluster.leader() not in (sender, 3), LIMIT_S, "another node leads")
         values.update(fill(cluster.resp(1), 0.6))
         time.sleep(35 if LONG else 0)
+        fifth = link.awaited = cluster.data_directory(3) / "snapshots" / "part-4"
         link.cut_at(stored * 0.8)
-        fifth = cluster.data_directory(3) / "snapshots" / "part-4"
         wait_until(fifth.exists, LIMIT_S, "four parts are complete")
         cluster.processes[3].stop(signal.SIGKILL)
         first = fifth.with_name("part-0").stat().st_ino
@@ -89,11 +95,12 @@ def damaged_parts():
         cluster.wait_ready()
         cluster.processes[3].stop()
         values = fill(cluster.resp(1), 36)
-        link.size, link.limit = 0, 11 * MEGABYTE
-        process = cluster.start(3, **behind)
         staged = cluster.data_directory(3) / "snapshots"
-        wait_until((staged / "part-2").exists, LIMIT_S, "two parts are complete")
+        link.size, link.limit, link.awaited = 0, 11 * MEGABYTE, staged / "part-2"
+        process = cluster.start(3, **behind)
+        wait_until(link.awaited.exists, LIMIT_S, "two parts are complete")
         process.stop(signal.SIGKILL)
+        link.awaited = None
         os.truncate(staged / "part-1", 2 * MEGABYTE)
         link.limit = link.size + 7 * MEGABYTE
         process = cluster.start(3, **behind)
