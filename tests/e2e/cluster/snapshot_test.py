@@ -18,21 +18,15 @@ from helpers.refills import (LIMIT_S, MEGABYTE, OPTIONS, expect_local, fill, has
 
 
 class Meter(Proxy):
-    """Counts the bytes that it passes on, and breaks every connection from `limit` bytes on,
-    but not before the file `awaited` exists."""
+    """Counts the bytes that it passes on, and breaks every connection from `limit` bytes on."""
 
     size = 0
     limit = float("inf")
-    awaited = None
-
-    def is_cut(self):
-        awaited = self.awaited
-        return self.size >= self.limit and (awaited is None or awaited.exists())
 
     def copy(self, passage, source, sink):
         with contextlib.suppress(OSError):
             sink.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
-            while (data := source.recv(1 << 16)) and not self.is_cut():
+            while (data := source.recv(1 << 16)) and self.size < self.limit:
                 self.size += len(data)
                 sink.sendall(data)
         passage.close()
@@ -40,6 +34,13 @@ class Meter(Proxy):
     def cut_at(self, size):
         self.limit = size
         wait_until(lambda: self.size >= size, LIMIT_S, f"{size} bytes have passed")
+
+
+def wait_log_is_cut(cluster):
+    """Until then, node 3 could catch up from the log of node 1 or 2, without a snapshot."""
+    def segment_count(node):
+        return len(list((cluster.data_directory(node) / "wal").iterdir()))
+    wait_until(lambda: max(map(segment_count, (1, 2))) < 15, LIMIT_S, "the logs are cut")
 
 
 @case("a snapshot is compressed, and outlasts a cut, a change of leader and a kill of its receiver")
@@ -56,6 +57,7 @@ def sent_once():
         cluster.processes[3].stop()
         settled(cluster.resp(1), "DEL", "deleted")
         values = fill(cluster.resp(1), 60)
+        wait_log_is_cut(cluster)
         stored = 30 * MEGABYTE
 
         link.size, link.limit = 0, stored * 0.5
@@ -68,8 +70,8 @@ def sent_once():
         wait_until(lambda: cluster.leader() not in (sender, 3), LIMIT_S, "another node leads")
         values.update(fill(cluster.resp(1), 0.6))
         time.sleep(35 if LONG else 0)
-        fifth = link.awaited = cluster.data_directory(3) / "snapshots" / "part-4"
         link.cut_at(stored * 0.8)
+        fifth = cluster.data_directory(3) / "snapshots" / "part-4"
         wait_until(fifth.exists, LIMIT_S, "four parts are complete")
         cluster.processes[3].stop(signal.SIGKILL)
         first = fifth.with_name("part-0").stat().st_ino
@@ -95,12 +97,12 @@ def damaged_parts():
         cluster.wait_ready()
         cluster.processes[3].stop()
         values = fill(cluster.resp(1), 36)
-        staged = cluster.data_directory(3) / "snapshots"
-        link.size, link.limit, link.awaited = 0, 11 * MEGABYTE, staged / "part-2"
+        wait_log_is_cut(cluster)
+        link.size, link.limit = 0, 11 * MEGABYTE
         process = cluster.start(3, **behind)
-        wait_until(link.awaited.exists, LIMIT_S, "two parts are complete")
+        staged = cluster.data_directory(3) / "snapshots"
+        wait_until((staged / "part-2").exists, LIMIT_S, "two parts are complete")
         process.stop(signal.SIGKILL)
-        link.awaited = None
         os.truncate(staged / "part-1", 2 * MEGABYTE)
         link.limit = link.size + 7 * MEGABYTE
         process = cluster.start(3, **behind)
