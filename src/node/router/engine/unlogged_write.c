@@ -57,13 +57,6 @@ static void begin_wait(struct router *router,
     request_start_read(router, replica, request);
 }
 
-/* Sends back a forwarded write that has waited here in vain. Its origin may have learnt by now that
- * it is not in the log, and must stay right. */
-static void start_over_at_origin(struct router *router, struct node_request *request)
-{
-    forward_reply_retry(router, request);
-}
-
 /* Turns a local client's write that has waited here in vain into one that is logged. */
 static void start_over_here(struct node_request *request)
 {
@@ -110,7 +103,8 @@ bool unlogged_write_try(struct router *router,
     }
     Q_MARK(UNLOGGED_STARTS_OVER);
     if (request_is_remote(request)) {
-        start_over_at_origin(router, request);
+        /* Its origin may have learnt by now that it is not in the log, and must stay right. */
+        forward_reply_retry(router, request);
         return true;
     }
     start_over_here(request);
