@@ -33,7 +33,7 @@ void zone_sizes_add(struct zone_sizes *sizes, const struct cluster_name *zone)
 bool zone_has_node(const struct cluster_map *map, node_id id, const struct cluster_name *zone)
 {
     const struct cluster_node *node = cluster_map_node(map, id);
-    return node != NULL && strcmp(node->zone.text, zone->text) == 0;
+    return node != NULL && bytes_equal(bytes_of_text(node->zone.text), bytes_of_text(zone->text));
 }
 
 void zone_sizes_count(const struct cluster_map *map, const bool *counts, struct zone_sizes *out)
