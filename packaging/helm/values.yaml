@@ -5,7 +5,7 @@
 enabled: true
 
 # Of release 0.5.0 or later.
-image: quorate:0.6.0
+image: quorate:0.7.0
 imagePullSecrets: []
 
 # The number of nodes, at least 3. Change it with `helm upgrade`, which drains the nodes that leave.
