@@ -226,9 +226,7 @@ static void read_under_loss(struct scenario *scenario)
     scenario->stage = "under message loss";
     start_reads(scenario, NODE_NONE);
     scenario->testnet.loss_percent = (uint32_t)prng_between(&scenario->prng, 1, 3);
-    /* Forwarded leaderless requests can be lost only with their connection, so for them the loss
-     * lasts only long enough to hit pieces of replies. */
-    run_for(scenario, scenario->is_leaderless ? 50 : SETTLE_MS);
+    run_for(scenario, SETTLE_MS);
     scenario->testnet.loss_percent = 0;
     await_answers(scenario);
 }

@@ -110,6 +110,9 @@ static void probe_peer(struct router *router, struct peer *peer)
                                            .asked_ms = router->ctx->now_ms,
                                            .last_id = router->last_request_id};
     send_check(router, peer->id, NODE_NONE, &question);
+    if (!path->is_wanted) {
+        return; /* A leaderless shard has other replicas, and needs no relay. */
+    }
     link_channels_query(router->links, peer->id);
     if (path->via != NODE_NONE) {
         send_check(router, peer->id, path->via, &question);
@@ -273,6 +276,14 @@ static bool is_repeatable(const struct node_request *request)
            (!request_is_write(request) || request_is_retryable(request));
 }
 
+/* Whether questions cover a leaderless forward. A write that was lost could not be repeated, and
+ * releases before 0.5.0 do not list a reply that they are sending in pieces. */
+static bool is_checked_leaderless(const struct node_context *ctx,
+                                  const struct node_request *request)
+{
+    return !request_is_write(request) && node_has_version(ctx, CLUSTER_VERSION_5);
+}
+
 struct pending_report {
     const struct check_message *message;
     node_id peer;
@@ -293,9 +304,9 @@ static bool is_lost(const struct router *router,
         (report->message->kind == CHECK_CONTROL)) {
         return false;
     }
-    /* Releases before 0.5.0 do not list a leaderless reply that they are sending in pieces. */
     if (group_is_leaderless(router->groups, request->group) &&
-        report->message->kind != CHECK_RECONNECTED) {
+        report->message->kind != CHECK_RECONNECTED &&
+        (report->via != NODE_NONE || !is_checked_leaderless(router->ctx, request))) {
         return false;
     }
     return request->attempt.via == report->via ? !check_message_lists(report->message, request->id)
@@ -419,7 +430,9 @@ static bool has_waited_too_long(const struct router *router,
 
 static void check_route(struct router *router, struct route *route)
 {
-    (void)forward_abandon(router, route, has_waited_too_long, route);
+    if (!route->is_leaderless) {
+        (void)forward_abandon(router, route, has_waited_too_long, route);
+    }
     node_id asked = NODE_NONE;
     for (struct list *link = route->router->forwarded.next; link != &route->router->forwarded;
          link = link->next) {
@@ -427,6 +440,10 @@ static void check_route(struct router *router, struct route *route)
         struct peer *peer = links_peer(router->links, request->forwarded_to);
         if (peer == NULL ||
             router->ctx->now_ms < request->attempt.sent_ms + interval_ms(router->ctx)) {
+            continue;
+        }
+        if (route->is_leaderless) {
+            peer->router->path.has_late_read |= is_checked_leaderless(router->ctx, request);
             continue;
         }
         peer->router->path.is_wanted = true;
@@ -453,15 +470,15 @@ void forward_check_tick(struct router *router)
     }
     router->check_at_ms = 0;
     for (size_t i = 0; i < groups_route_count(router->groups); i++) {
-        if (!groups_route_at(router->groups, i)->is_leaderless) {
-            check_route(router, groups_route_at(router->groups, i));
-        }
+        check_route(router, groups_route_at(router->groups, i));
     }
     for (size_t i = 0; i < links_peer_count(router->links); i++) {
         struct peer *peer = links_peer_at(router->links, i);
-        if (peer->router->path.is_wanted && can_check(router)) {
+        struct peer_path *path = &peer->router->path;
+        if ((path->is_wanted || path->has_late_read) && can_check(router)) {
             probe_peer(router, peer);
         }
-        peer->router->path.is_wanted = false;
+        path->is_wanted = false;
+        path->has_late_read = false;
     }
 }
