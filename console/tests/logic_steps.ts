@@ -26,6 +26,8 @@ export function refillsLowerHealth(): void {
   assert.deepEqual(summary({ shards: [{ ...shard, available: false }] }), [-1, "No quorum"]);
   assert.deepEqual(summary({ may_fail: 1, refills: [{ new: true }] }), [1, "Healthy"]);
   assert.deepEqual(summary({ may_fail: 0, refills: [{ new: false }] }), [0, "Catching up"]);
+  const full = { nodes: nodes.map((one) => ({ ...one, disk_full: one.number > 1 })) };
+  assert.deepEqual(summary({ ...full, refills: [{ new: false }] }), [0, "Disk full"]);
 }
 
 /** The bytes of each text; null if it is no size. */

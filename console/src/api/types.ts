@@ -42,6 +42,7 @@ export interface NodeStatus {
   addresses: Record<string, string>;
   state: string;
   leads: number[];
+  disk_full?: boolean; // A shard refuses writes for lack of its space.
 }
 
 export interface Keyspace {

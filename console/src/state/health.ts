@@ -2,7 +2,7 @@
 
 import type { Keyspace, ProfileStatus, Status } from "../api/types";
 import { capitalize, plural } from "../ui/format";
-import { nodeTitle, shardTitle } from "./terms";
+import { nodeNames, nodeTitle, shardTitle } from "./terms";
 
 export type Tone = "good" | "warn" | "bad" | "plain" | "accent";
 
@@ -74,7 +74,12 @@ function refusalOf(status: Status): { title: string; problem: string } | undefin
     (one) => status.keyspace_eviction?.[one.name]?.out_of_memory,
   );
   const others = status.keyspaces.filter((one) => one.full && !one.eviction);
+  const disks = status.nodes.filter((one) => one.disk_full).map(({ number }) => number);
   const refusals = [
+    disks.length > 0 && {
+      title: "Disk full",
+      problem: `Writes that add data fail with NOSPACE, for lack of disk space on ${nodeNames(disks)}.`,
+    },
     status.memory?.over_maxmemory && {
       title: "Memory full",
       problem: `${nodeTitle(status.self)} is above its maxmemory, so its writes that add data fail with OOM.`,

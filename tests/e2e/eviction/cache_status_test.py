@@ -113,5 +113,32 @@ def full():
             expect("full" not in status_of(cluster)["verdict"] and not full_keyspaces(cluster))
 
 
+@case("every node's status names the full disks while they refuse writes, and only then")
+def full_disks():
+    def expect_named(numbers, reply):
+        def named(node):
+            return [each["number"] for each in status_of(cluster, node)["nodes"]
+                    if each.get("disk_full")]
+        for node in (1, 2, 3):
+            wait_until(lambda: str(send(cluster.resp(node), "SET a 1")[0]).startswith(reply)
+                       and named(node) == numbers, 30, f"node {node} names {numbers}")
+        return tool(cluster, "status").splitlines()[0]
+
+    def restart(node, **settings):
+        cluster.processes[node].stop()
+        cluster.start(node, **settings)
+        wait_until(lambda: cluster.is_ready(node), 30, "it is ready")
+
+    with new_cluster(nodes=3) as cluster:
+        restart(3, **{"disk-reserve": "1P"})
+        wait_until(lambda: "disk_low" in str(status_of(cluster)["refills"]), 30, "its report")
+        expect("disk" not in expect_named([], "OK"))
+        restart(2, **{"disk-reserve": "1P"})
+        contains(expect_named([2, 3], "NOSPACE"),
+                 "; writes are refused for lack of disk space on node 2, node 3")
+        restart(2)
+        expect("disk" not in expect_named([], "OK"))
+
+
 if __name__ == "__main__":
     main()

@@ -48,6 +48,7 @@ struct overview {
     bool has_lag[CLUSTER_NODES_MAX];
     const struct cluster_shard *stalled_shard; /* The first shard without a majority, or NULL. */
     uint64_t lags[CLUSTER_NODES_MAX];
+    bool is_disk_full[CLUSTER_NODES_MAX]; /* A shard refuses writes for lack of its space. */
 };
 
 /* --- Gathering the overview --- */
@@ -74,6 +75,19 @@ static void add_group(struct overview *overview, const struct cluster_shard *sha
     if (leader != NULL && shard->group != CLUSTER_GROUP_ROOT) {
         (void)json_array_append_new(overview->led[leader - overview->map->nodes],
                                     http_json_of_count(shard->group));
+    }
+}
+
+static void add_full_disks(struct overview *overview, const struct cluster_shard *shard)
+{
+    const struct cluster_map *map = overview->map;
+    const struct groups *groups = overview->front->node->groups;
+    if (!shard_is_in_use(map, shard) || disk_space_majority_has_room(groups, shard)) {
+        return;
+    }
+    for (size_t i = 0; i < map->node_count; i++) {
+        overview->is_disk_full[i] |= cluster_members_have(&shard->replicas, map->nodes[i].id) &&
+                                     node_disk_level(groups, map->nodes[i].id) != DISK_OK;
     }
 }
 
@@ -112,6 +126,9 @@ static void fill_overview(struct overview *overview)
     }
     for (size_t i = 0; map != NULL && i <= map->shard_count; i++) {
         add_group(overview, i == 0 ? &map->root : &map->shards[i - 1]);
+    }
+    for (size_t i = 0; map != NULL && i < map->shard_count; i++) {
+        add_full_disks(overview, &map->shards[i]);
     }
     for (size_t i = 0; map != NULL && i < node_group_count(overview->front->node->groups); i++) {
         add_replica(overview, i);
@@ -251,6 +268,13 @@ static void print_refusals(struct buf *out, const struct overview *overview)
         buf_append_format(out, "; node %u is above its maxmemory and refuses writes",
                           overview->status.self);
     }
+    const char *before = "; writes are refused for lack of disk space on";
+    for (size_t i = 0; i < overview->map->node_count; i++) {
+        if (overview->is_disk_full[i]) {
+            buf_append_format(out, "%s node %u", before, overview->map->nodes[i].id);
+            before = ",";
+        }
+    }
 }
 
 /* One sentence a person can act on. */
@@ -342,6 +366,9 @@ static json_t *make_member(const struct overview *overview, size_t at)
     }
     if (node->evicts_leaders) {
         (void)json_object_set_new(json, "evicted", json_true());
+    }
+    if (overview->is_disk_full[at]) {
+        (void)json_object_set_new(json, "disk_full", json_true());
     }
     (void)json_object_set_new(json, "leads", overview->led[at]);
     (void)json_object_set_new(
