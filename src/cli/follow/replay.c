@@ -175,11 +175,37 @@ static int repeat_set(struct replay *replay)
     return repeat(replay);
 }
 
+/* Keeps only the last expiry time among the options that begin at `at`. Of a repeated option, a
+ * master turns only the last into PXAT, and no server accepts that mixture. */
+static void drop_earlier_times(struct replay *replay, size_t at)
+{
+    for (size_t earlier = 0; at + 1 < replay->count && !word_is(replay, at, "FIELDS"); at++) {
+        if (word_is(replay, at, "EX") || word_is(replay, at, "PX") || word_is(replay, at, "EXAT") ||
+            word_is(replay, at, "PXAT")) {
+            if (earlier > 0) {
+                drop_words(replay, earlier, 2);
+                at -= 2;
+            }
+            earlier = at++;
+        }
+    }
+}
+
+static int repeat_msetex(struct replay *replay)
+{
+    int64_t count = 0;
+    if (bytes_to_int64(replay->words[1], &count) && (uint64_t)count < replay->count) {
+        drop_earlier_times(replay, 2 + 2 * (size_t)count);
+    }
+    return repeat(replay);
+}
+
 /* Moves the options that follow the fields in front of FIELDS. */
 static int repeat_fields_last(struct replay *replay)
 {
     size_t at = 2;
     int64_t count = 0;
+    drop_earlier_times(replay, at);
     while (at + 2 < replay->count && !word_is(replay, at, "FIELDS")) {
         at++;
     }
@@ -401,6 +427,7 @@ static const struct {
     {"XCFGSET", skip_idempotence, 2, true},
     {"XIDMPRECORD", skip_idempotence, 2, true},
     {"SET", repeat_set, 5, true},
+    {"MSETEX", repeat_msetex, 8, true},
     {"HPEXPIREAT", repeat_fields_last, 6, true},
     {"HSETEX", repeat_fields_last, 6, true},
     {"MOVE", move_key, 3, true},

@@ -209,6 +209,27 @@ def following():
             importer.verify()
 
 
+@case("the last of a repeated expiry option counts, for a client and for the importer")
+def repeated_options():
+    strings = ["SET k{} v {}", "GETEX k{} {}", "MSETEX 2 EX 1 k{} PX {}"]
+    hashes = ["HSETEX h{} {} FIELDS 2 EX 1 PX 2", "HGETEX h{} {} FIELDS 1 EX"]
+    options = ["EX 100 EX 900", "PX x PX 100000 PX 900000", "EX 100 XX EX 900 XX", "EX 1 PX 1",
+               "EXAT 4000000000 EXAT 4000000001", "PXAT 4000000000000 PXAT 4000000000001"]
+    for program, forms in (REDIS_8, strings), (VALKEY, strings + hashes):
+        commands = [form.format(*pair).split() for form in forms for pair in enumerate(options)]
+        with Redis(program=program) as source, new_cluster() as cluster:
+            expect_same_replies(source, cluster, commands)
+        with Redis(program=program) as source, new_cluster() as cluster, \
+                Importer(source.address, cluster) as importer:
+            importer.catch_up(source)
+            for form in forms:
+                replies_to(source.port, [form.format(*pair).split() for pair in enumerate(options)])
+                importer.catch_up(source)
+                expect_same(database(source.port), database(cluster.resp(1)), form)
+                times = lines("; ".join(f"HPEXPIRETIME h{i} FIELDS 2 EX PX" for i in range(6)))
+                equal(replies_to(cluster.resp(1), times), replies_to(source.port, times), form)
+
+
 @case("released entries stay released through an import and through DUMP and RESTORE")
 def copies():
     reads = lines("XPENDING s g; XPENDING s g - + 9; XINFO GROUPS s")
