@@ -296,13 +296,21 @@ struct median_effects median_clock_adjust(struct median_clock *clock,
     struct median_effects effects = {0};
     if (clock->phase == MEDIAN_IDLE) {
         /* Peers rely on this estimate, so it ignores later changes of the wall clock. */
-        clock->offset_ms = first_estimate(clock, view);
+        clock->first_offset_ms = first_estimate(clock, view);
+        clock->offset_ms = clock->first_offset_ms;
         clock->started_at_ms = view->now_ms;
         enter_phase(clock, MEDIAN_LISTENING);
     }
     if (median_clock_is_set(clock)) {
         follow_median(clock, view, &effects);
-    } else if (view->is_cluster_settled) {
+        return effects;
+    }
+    /* A later estimate holds only while a majority confirms it: all wall clocks may have been ahead
+     * for a moment. */
+    if (!view->is_cluster_confirmed && clock->offset_ms > clock->first_offset_ms) {
+        clock->offset_ms = clock->first_offset_ms;
+    }
+    if (view->is_cluster_settled) {
         try_to_set(clock, view, &effects);
     }
     return effects;

@@ -47,6 +47,7 @@ struct median_clock {
     struct origin_clock stamps;
     hlc_time first_stamp; /* First timestamp issued by this process; 0 = none yet. */
     int64_t offset_ms;
+    int64_t first_offset_ms; /* The estimate with which the clock entered LISTENING. */
     uint64_t lead_ms;
     uint64_t stepped_to_ms; /* The time after this process's last step. */
     uint64_t started_at_ms; /* When the clock entered LISTENING. */
