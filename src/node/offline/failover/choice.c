@@ -1,5 +1,6 @@
 #include "node/offline/failover/choice.h"
 
+#include "core/cluster/processes.h"
 #include "core/cluster/text.h"
 #include "core/cluster/zones.h"
 
@@ -12,7 +13,7 @@
 
 /* What the reports say of the members that have not answered themselves. */
 struct hearsay {
-    struct node_set running; /* They have answered, or were heard since the command began. */
+    struct node_set running; /* They have answered, or are known to run by those that have. */
     node_id unasked;         /* One that runs and has not answered, if possible in the zone. */
     bool is_unsure;          /* One was heard shortly before the command began, and not since. */
 };
@@ -24,6 +25,17 @@ static size_t count_stopped(const struct zone_failover *failover)
         count += failover->states[i]->order.kind == FAILOVER_STOP;
     }
     return count;
+}
+
+static void note_running(const struct zone_failover *failover,
+                         const struct cluster_map *map,
+                         node_id id,
+                         struct hearsay *hearsay)
+{
+    (void)node_set_add(&hearsay->running, id); /* Several nodes may know of it. */
+    if (hearsay->unasked == NODE_NONE || zone_has_node(map, id, &failover->options.zone)) {
+        hearsay->unasked = id;
+    }
 }
 
 static void note_peer(const struct zone_failover *failover,
@@ -39,9 +51,27 @@ static void note_peer(const struct zone_failover *failover,
         hearsay->is_unsure = true;
         return;
     }
-    (void)node_set_add(&hearsay->running, peer->id); /* Several nodes may have heard it. */
-    if (hearsay->unasked == NODE_NONE || zone_has_node(map, peer->id, &failover->options.zone)) {
-        hearsay->unasked = peer->id;
+    note_running(failover, map, peer->id, hearsay);
+}
+
+/* A process cannot start with cells of two clusters, so a plan must have all of its cells that run.
+ * The first cell always runs. A further one may have been given up, and counts only if it was a
+ * survivor of the attempt that has stopped the reporting cell. */
+static void note_cells(const struct zone_failover *failover,
+                       const struct cluster_map *map,
+                       const struct survivor_state *state,
+                       struct hearsay *hearsay)
+{
+    const struct failover_order *order = &state->order;
+    for (size_t i = 0; i < map->node_count; i++) {
+        const node_id id = map->nodes[i].id;
+        const bool was_survivor =
+            order->kind == FAILOVER_STOP && failover_order_find(order, id) < order->survivor_count;
+        if ((map->nodes[i].first_cell == 0 || was_survivor) &&
+            cluster_same_process(map, state->report.self, id) &&
+            choice_find_state(failover, id) == NULL) {
+            note_running(failover, map, id, hearsay);
+        }
     }
 }
 
@@ -55,6 +85,7 @@ static struct hearsay collect_hearsay(const struct zone_failover *failover,
         for (size_t k = 0; k < report->peer_count; k++) {
             note_peer(failover, map, &report->peers[k], &hearsay);
         }
+        note_cells(failover, map, failover->states[i], &hearsay);
     }
     return hearsay;
 }

@@ -20,6 +20,7 @@ static uint64_t attempts;
 /* The command reaches the nodes from the first to the last. */
 static node_id first_reached;
 static node_id last_reached;
+static node_id missed; /* One between them that the command does not reach. */
 
 static struct node *node_at(node_id place)
 {
@@ -65,6 +66,7 @@ static void reach(node_id first, node_id last)
 {
     first_reached = first;
     last_reached = last;
+    missed = NODE_NONE;
 }
 
 static void open_zones(uint32_t lease_ms)
@@ -130,7 +132,7 @@ static enum failover_step proceed(size_t order_count)
     for (;;) {
         for (node_id id = first_reached; id <= last_reached; id++) {
             struct buf report = {0};
-            if (node_at(id) != NULL) {
+            if (node_at(id) != NULL && id != missed) {
                 failover_report(node_at(id), &report);
                 REQUIRE(failover_add_report(failover, buf_bytes(&report), ""));
             }
@@ -335,13 +337,13 @@ TEST(a_command_that_lacks_the_first_survivor_of_another_cannot_take_over)
     close_zones();
 }
 
-static void recover_with_loss(const char *zone)
+static enum failover_step run_with_loss(const char *zone)
 {
     struct failover_options options = {.attempt = ++attempts, .allows_loss = true};
     REQUIRE(cluster_name_set(&options.zone, bytes_of_text(zone)) == Q_OK);
     failover_free(failover);
     failover = failover_new(&options);
-    REQUIRE(proceed(NO_LIMIT) == FAILOVER_DONE);
+    return proceed(NO_LIMIT);
 }
 
 TEST(a_recovery_in_the_lost_zone_does_not_break_up_a_half_applied_plan)
@@ -349,7 +351,7 @@ TEST(a_recovery_in_the_lost_zone_does_not_break_up_a_half_applied_plan)
     open_zones(0);
     REQUIRE(run(false, 3) == FAILOVER_SEND);
     reach(3, 4);
-    recover_with_loss("east");
+    REQUIRE(run_with_loss("east") == FAILOVER_DONE);
     cut_zones(false);
     world_run_for(&world, 3000);
     REQUIRE(node_at(2)->ctx->failure == Q_OK);
@@ -363,9 +365,74 @@ TEST(a_stopped_node_that_its_own_zone_has_left_behind_rejoins)
     open_zones(0);
     REQUIRE(run(false, 2) == FAILOVER_SEND);
     world_crash(&world, 1, 0);
-    recover_with_loss("west");
+    REQUIRE(run_with_loss("west") == FAILOVER_DONE);
     start(1);
     world_run_for(&world, 3000);
     EXPECT(node_at(1)->ctx->failure == Q_EGONE);
+    close_zones();
+}
+
+static void add_cell(const struct world_place *place, struct node_options *options)
+{
+    set_zone(place, options);
+    if (place->id == 5) {
+        (void)snprintf(options->zone, sizeof options->zone, "east");
+        (void)snprintf(options->contacts[0], sizeof options->contacts[0], "127.0.0.1:7002");
+        options->contact_count = 1;
+        options->address_count = 0;
+        options->first_cell = node_at(2)->ctx->identity.nonce;
+    }
+}
+
+/* Node 5 is a further cell in the process of node 2. The zone west is down. */
+static void open_cells(void)
+{
+    reach(1, 5);
+    world_prepare(&world, 5);
+    world.listed = 4;
+    world.dials = true;
+    world.tweak = add_cell;
+    world.options.shard_count = 1;
+    world.options.replication = 4;
+    for (node_id id = 1; id <= 5; id++) {
+        world.places[id].may_fail = true;
+        world_start(&world, id);
+        world_run_for(&world, id >= 4 ? 4000 : 0);
+    }
+    REQUIRE(set(5, "last"));
+    world_crash(&world, 3, 0);
+    world_crash(&world, 4, 0);
+}
+
+TEST(a_repeated_command_leaves_no_stopped_cell_of_a_survivors_process_behind)
+{
+    for (node_id cell = 2; cell <= 5; cell += 3) {
+        open_cells();
+        REQUIRE(run(false, 3) == FAILOVER_SEND);
+        missed = cell;
+        EXPECT(run_with_loss("west") == FAILOVER_REFUSED);
+        EXPECT(strstr(failover->text, "is running, but does not answer") != NULL);
+        missed = NODE_NONE;
+        EXPECT(run(false, NO_LIMIT) == FAILOVER_DONE && has(5, "last"));
+        close_zones();
+    }
+}
+
+TEST(a_first_cell_that_nobody_hears_is_not_left_behind_by_its_further_cell)
+{
+    open_cells();
+    world_cut(&world, 2, 1, true);
+    world_cut(&world, 2, 5, true);
+    missed = 2;
+    EXPECT(run_with_loss("west") == FAILOVER_REFUSED);
+    EXPECT(strstr(failover->text, "node 2 is running") != NULL);
+    close_zones();
+}
+
+TEST(a_further_cell_that_was_given_up_does_not_prevent_a_failover)
+{
+    open_cells();
+    world_crash(&world, 5, 0);
+    EXPECT(run_with_loss("west") == FAILOVER_DONE);
     close_zones();
 }
