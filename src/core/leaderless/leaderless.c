@@ -302,9 +302,14 @@ enum origin_lookup leaderless_relay(const struct leaderless *leaderless,
     if (place == leaderless->applied.count) {
         return ORIGIN_LOOKUP_NOTHING;
     }
+    /* The floor travels only in a state transfer. Relayed as a heartbeat, it could name a time that
+     * the origin has never sent, and the origin would take that for a rollback (rollback.h). */
+    const hlc_time time = leaderless->applied.entries[place].hlc;
+    if (origin != leaderless->self && has < time && time <= leaderless->applied.floor) {
+        return ORIGIN_LOOKUP_GONE;
+    }
     const enum origin_lookup found =
-        origin_stream_after(&leaderless->origins[place].stream, has,
-                            leaderless->applied.entries[place].hlc, bytes_max, out_range);
+        origin_stream_after(&leaderless->origins[place].stream, has, time, bytes_max, out_range);
     out_range->origin = origin;
     return found;
 }

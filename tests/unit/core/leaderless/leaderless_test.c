@@ -307,3 +307,14 @@ TEST(the_own_stream_begins_after_the_writes_of_an_earlier_replica_on_this_node)
     EXPECT(range.prev == 20 && range.until == 30);
     leaderless_check(&fixture.replica);
 }
+
+TEST(the_floor_is_not_relayed_as_a_heartbeat_of_an_origin_that_was_added_later)
+{
+    struct fixture fixture;
+    struct origin_range range;
+    start(&fixture);
+    leaderless_jump(&fixture.replica, &(struct vector){.floor = 50});
+    REQUIRE(leaderless_add_origin(&fixture.replica, 9, 0) != NULL);
+    EXPECT(leaderless_relay(&fixture.replica, 9, 20, 1000, &range) == ORIGIN_LOOKUP_GONE);
+    EXPECT(leaderless_relay(&fixture.replica, 9, 50, 1000, &range) == ORIGIN_LOOKUP_NOTHING);
+}
