@@ -381,6 +381,13 @@ void joining_asked_who(struct control *control, uint64_t cluster_id, struct read
         !(control->ctx->options.await_invite || joining->has_lost_disk)) {
         return;
     }
+    /* Without an alias, the sender offers a seat in its map, which may predate this node's removal.
+     * It repeats the offer while it sees that seat. A request after that would undo the removal. */
+    if (alias.text[0] == '\0' && !control->ctx->options.invited_only &&
+        joining_was_removed_from(control, cluster_id)) {
+        send_join_request(control, &member, NULL);
+        return;
+    }
     joining->contacts.addresses[0] = member; /* The latest inviter wins: an operator may retry. */
     joining->contacts.count = 1;
     joining->alias = alias;

@@ -106,6 +106,26 @@ TEST(a_node_that_has_handed_over_keeps_nothing_and_awaits_an_invitation)
     loose_close();
 }
 
+TEST(an_idle_node_does_not_join_later_through_a_member_that_offered_its_old_seat)
+{
+    begin();
+    ask_for_removal();
+    wait_for_removal();
+    restart_empty();
+    world.dials = true;
+    loose_cut_off(other, true);
+    uint8_t body[WHO_SIZE_MAX];
+    struct writer w = writer_of(body, sizeof body);
+    join_who_write(&w, &cluster_map_node(root_map(&world), other)->peer);
+    struct reader r = reader_of(bytes_of(body, writer_size(&w)));
+    joining_asked_who(loose_node(leaver)->control, removal.cluster_id, &r);
+    root_run_for(&world, 1000);
+    loose_cut_off(other, false);
+    root_run_for(&world, 5000);
+    EXPECT(!loose_node(leaver)->ctx->booted);
+    loose_close();
+}
+
 TEST(a_node_removed_while_cut_off_keeps_its_writes)
 {
     begin();
