@@ -224,8 +224,7 @@ static bool any_is_moving(const struct cluster_map *map, keyspace_id id)
     return false;
 }
 
-/* Removes the old shards, and moves the successor's shards into the keyspace. */
-static void take_over(struct cluster_map *map, const struct cluster_keyspace *successor)
+void map_edit_take_over(struct cluster_map *map, const struct cluster_keyspace *successor)
 {
     const keyspace_id from = successor->id;
     struct cluster_keyspace *keyspace = map_edit_keyspace(map, successor->succeeds);
@@ -257,7 +256,7 @@ void successor_advance(struct cluster_map *map, keyspace_id id)
         return;
     }
     if (successor->sealed != 0) {
-        take_over(map, successor);
+        map_edit_take_over(map, successor);
     } else if (!any_is_moving(map, successor->succeeds)) {
         set_sealed(map, successor, map->version);
     }

@@ -28,6 +28,10 @@ void map_edit_add_shards(struct cluster_map *map,
                          size_t first,
                          const bool *is_dead);
 
+/* Ends a leaderless reshard: removes the old shards, and moves those of the sealed `successor` into
+ * the keyspace (change_successor.c). */
+void map_edit_take_over(struct cluster_map *map, const struct cluster_keyspace *successor);
+
 /* Lookups for changing an item in place. They return NULL if it does not exist. */
 struct cluster_node *map_edit_node(struct cluster_map *map, node_id id);
 struct cluster_keyspace *map_edit_keyspace(struct cluster_map *map, keyspace_id id);

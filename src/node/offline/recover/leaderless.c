@@ -4,6 +4,7 @@
 #include "node/offline/recover/leaderless.h"
 
 #include "base/mark.h"
+#include "core/cluster/change/map_edit.h"
 #include "node/control/disaster/recover.h"
 
 const struct recover_leaderless *recover_survey_leaderless(const struct recover_survey *survey,
@@ -32,6 +33,44 @@ static bool is_whole(const struct recover_plan *plan, const struct recover_leade
     const struct cluster_shard *shard = cluster_map_shard(plan->old_map, copy->group);
     const struct cluster_keyspace *keyspace = cluster_map_keyspace(plan->old_map, shard->keyspace);
     return copy->is_whole || (copy->filled != 0 && copy->filled == keyspace->filled);
+}
+
+/* Counts the keyspace's shards of which a survivor has all writes. For a successor, those are the
+ * writes before its seal. */
+static size_t count_complete(const struct recover_plan *plan,
+                             const struct cluster_keyspace *keyspace)
+{
+    size_t count = 0;
+    for (size_t i = 0; i < plan->old_map->shard_count; i++) {
+        const struct cluster_shard *shard = &plan->old_map->shards[i];
+        bool is_complete = false;
+        for (size_t k = 0; k < plan->survey_count && shard->keyspace == keyspace->id; k++) {
+            const struct recover_leaderless *copy =
+                recover_survey_leaderless(&plan->surveys[k], shard->group);
+            is_complete |= copy != NULL && (keyspace->sealed != 0 ? copy->filled == keyspace->sealed
+                                                                  : is_whole(plan, copy));
+        }
+        count += is_complete;
+    }
+    return count;
+}
+
+void recover_finish_reshards(struct recover_plan *plan)
+{
+    struct cluster_map *map = plan->old_map;
+    for (size_t i = map->keyspace_count; i > 0; i--) {
+        const struct cluster_keyspace *successor = &map->keyspaces[i - 1];
+        const size_t new_count = successor->sealed != 0 ? count_complete(plan, successor) : 0;
+        if (new_count == 0) {
+            continue;
+        }
+        const struct cluster_keyspace *keyspace = cluster_map_keyspace(map, successor->succeeds);
+        const size_t old_count = count_complete(plan, keyspace);
+        if (old_count < keyspace->shard_count &&
+            new_count * keyspace->shard_count >= old_count * successor->shard_count) {
+            map_edit_take_over(map, successor);
+        }
+    }
 }
 
 /* Adds to group->leaderless the members of `set` that survive with a complete state, in order.

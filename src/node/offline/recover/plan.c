@@ -242,6 +242,7 @@ int recover_plan_make(struct recover_survey *surveys,
                                 .old_map = recover_last_map(surveys, count)};
     int err = expect_one_cluster(&plan, error, error_size);
     if (err == Q_OK) {
+        recover_finish_reshards(&plan);
         plan_groups(&plan);
         plan.map = recover_new_map(&plan, new_cluster_id(&plan));
         if (plan.map == NULL) {

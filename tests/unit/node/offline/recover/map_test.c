@@ -1,5 +1,5 @@
-/* node/offline/recover/map: a shard that was moving between two cells of the one process that is
- * left. */
+/* node/offline/recover/map: a recovery during a move between two cells of the one process that is
+ * left, and during a leaderless reshard. */
 #include "base/err.h"
 #include "harness/cluster_maps.h"
 #include "harness/test.h"
@@ -58,4 +58,54 @@ TEST(the_second_copy_of_a_leaderless_shard_is_drained)
 {
     const struct cluster_shard shard = recover(CLUSTER_ENGINE_LEADERLESS);
     EXPECT(shard.replicas.count == 1 && cluster_members_have(&shard.abandoned, 4));
+}
+
+#define OLD_GROUP 2
+#define NEW_GROUP 3
+#define SEAL      1
+
+/* Recovers node 1 alone, while the leaderless shard OLD_GROUP is sealed for its successor. Returns
+ * the group that has the keyspace's keys afterwards. */
+static group_id recover_sealed(struct recover_leaderless *copies, size_t count)
+{
+    maps_init(&map, 3, 0, 1, 3);
+    struct cluster_keyspace keyspace = maps_keyspace(1, CLUSTER_PLACEMENT_MOD, 1);
+    keyspace.replication = 3;
+    keyspace.engine = CLUSTER_ENGINE_LEADERLESS;
+    keyspace.level = CLUSTER_LEVEL_CAUSAL;
+    keyspace.floor = CLUSTER_LEVEL_CAUSAL;
+    (void)maps_add_keyspace(&map, keyspace, NULL);
+    keyspace.number = 2;
+    keyspace.name.text[0] = 'z';
+    (void)maps_add_keyspace(&map, keyspace, NULL);
+    map.keyspaces[2].succeeds = map.keyspaces[1].id;
+    map.keyspaces[2].sealed = SEAL;
+    struct recover_survey survey = {.self = map.nodes[0].id,
+                                    .nonce = map.nodes[0].nonce,
+                                    .cluster_id = map.cluster_id,
+                                    .map = &map,
+                                    .leaderless = copies,
+                                    .leaderless_count = count};
+    struct recover_plan plan;
+    char error[400];
+    REQUIRE(recover_plan_make(&survey, 1, &plan, error, sizeof error) == Q_OK);
+    REQUIRE(plan.map->shard_count == 2 && plan.map->shards[1].keyspace == map.keyspaces[1].id);
+    const group_id group = plan.map->shards[1].group;
+    recover_plan_deinit(&plan);
+    return group;
+}
+
+TEST(a_sealed_reshard_is_finished_if_only_its_new_shard_survives)
+{
+    struct recover_leaderless copy = {.group = NEW_GROUP, .filled = SEAL};
+    EXPECT(recover_sealed(&copy, 1) == NEW_GROUP);
+}
+
+TEST(a_sealed_reshard_is_cancelled_if_its_old_shard_survives_or_the_new_one_is_not_filled)
+{
+    struct recover_leaderless copies[] = {{.group = NEW_GROUP, .filled = SEAL},
+                                          {.group = OLD_GROUP, .is_whole = true}};
+    EXPECT(recover_sealed(copies, 2) == OLD_GROUP);
+    copies[0].filled = 0;
+    EXPECT(recover_sealed(copies, 1) == OLD_GROUP);
 }
