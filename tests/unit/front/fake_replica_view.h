@@ -47,6 +47,20 @@ uint64_t node_keyspace_size(const struct groups *groups, keyspace_id id)
     return 0;
 }
 
+enum disk_level node_disk_level(const struct groups *groups, node_id id)
+{
+    (void)groups;
+    (void)id;
+    return DISK_OK;
+}
+
+bool disk_space_majority_has_room(const struct groups *groups, const struct cluster_shard *shard)
+{
+    (void)groups;
+    (void)shard;
+    return true;
+}
+
 struct eviction_stats eviction_stats_of(const struct groups *groups, keyspace_id id)
 {
     (void)groups;
