@@ -37,6 +37,7 @@ static uint32_t find_missing(const struct key_events *events, uint32_t subscribe
         if (events->outcomes[write] != KEY_WRITE_ACKNOWLEDGED) {
             continue;
         }
+        owed &= write > events->last_in_old_reshard ? UINT8_MAX : EVENTS_OF_WRITE;
         if ((received->of_write[write] & owed) != owed) {
             return write;
         }
@@ -74,7 +75,8 @@ void key_events_delivered(struct key_events *events,
     struct received_events *received = &events->received[subscriber];
     const uint8_t event = event_of(name);
     const bool is_possible = event != 0 && write >= 1 && write <= events->write_count;
-    if (!is_possible || (received->of_write[write] & event) != 0) {
+    const bool may_repeat = event == EVENT_GONE && write <= events->last_in_old_reshard;
+    if (!is_possible || ((received->of_write[write] & event) != 0 && !may_repeat)) {
         violation_report(events->violation, "events", "subscriber %u gets `%.*s` for write %u, %s",
                          subscriber, (int)name.size, (const char *)name.data, write,
                          is_possible ? "whose change it has heard of" : "which has no such event");
