@@ -1,5 +1,6 @@
 #include "sim/audit/timekeeping.h"
 
+#include "base/min_max.h"
 #include "core/hlc/clock_vote.h"
 #include "sim/fault/budget.h"
 #include "sim/world/world.h"
@@ -20,6 +21,24 @@ void timekeeping_set_ahead(struct world *world, node_id id)
     timekeeping->ahead = id;
 }
 
+static void note_lone_start(const struct host *host,
+                            const struct node_clock_status *clock,
+                            uint64_t right_ms)
+{
+    struct timekeeping *timekeeping = &host->world->timekeeping;
+    const uint32_t bit = UINT32_C(1) << host->id;
+    if (clock->has_leaderless && !clock->is_confirmed && (timekeeping->misled & bit) != 0) {
+        const uint64_t time_ms = clock->now_ms + (uint64_t)clock->leaderless_ahead_ms;
+        timekeeping->lone_lead_us =
+            max_u64(timekeeping->lone_lead_us, minus_u64(time_ms, right_ms) * MILLISECOND);
+    }
+    if (clock->has_leaderless || clock->is_confirmed) {
+        timekeeping->misled &= ~bit;
+    } else if (host->clock.wall_hour_ms > 0) {
+        timekeeping->misled |= bit;
+    }
+}
+
 void timekeeping_check(struct host *host)
 {
     struct world *world = host->world;
@@ -31,6 +50,7 @@ void timekeeping_check(struct host *host)
          * differ from every wall clock. */
         expiring_read_clock(&world->expiring, right_ms, clock.now_ms);
     }
+    note_lone_start(host, &clock, right_ms);
     world->timekeeping.may_be_ahead |=
         host->clock.wall_hour_ms > 0 && clock.is_settled && clock.sample_count < 3;
     if (world->timekeeping.ahead == NODE_NONE || world->timekeeping.may_be_ahead) {

@@ -19,6 +19,12 @@ struct timekeeping {
     /* Shards may legitimately be ahead: a second clock has been far ahead, or the first host used
      * its clock without samples from two others. */
     bool may_be_ahead;
+    /* The hosts, a bit each, whose leaderless clock is not set yet and has seen a wall clock that
+     * is far ahead, with no majority to correct it. */
+    uint32_t misled;
+    /* The most that such a host was ahead when it set that clock. The others wait this long for it
+     * (docs/reference/consistency.md, one wrong clock). */
+    uint64_t lone_lead_us;
     uint64_t corrected_at_us; /* When a clock was last corrected. */
 };
 

@@ -60,7 +60,8 @@ void phase_extend_for_work(struct world *world)
     const uint64_t made = work_done(world);
     const uint64_t apart_us = final_times_apart_us(world);
     const bool waits = apart_us > TIMES_APART_US;
-    const uint64_t most_us = world->options.duration_us + world->backlog_us + 4 * LIVENESS_US;
+    const uint64_t most_us = world->options.duration_us + world->backlog_us +
+                             world->timekeeping.lone_lead_us + 4 * LIVENESS_US;
     const uint64_t wanted_us = world->now_us + (waits ? apart_us : 0) + LIVENESS_US / 2;
     const uint64_t until_us = wanted_us < most_us ? wanted_us : most_us;
     if ((waits || made != world->work_done) && world->phase_until_us < until_us) {
