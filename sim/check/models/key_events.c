@@ -4,7 +4,9 @@ enum {
     EVENT_SET = 1,
     EVENT_EXPIRE = 2,
     EVENT_APPEND = 4,
-    EVENT_GONE = 8, /* `del` or `expired`. */
+    EVENT_DEL = 8,
+    EVENT_EXPIRED = 16,
+    EVENTS_OF_REMOVAL = EVENT_DEL | EVENT_EXPIRED,
     EVENTS_OF_WRITE = EVENT_SET | EVENT_EXPIRE | EVENT_APPEND
 };
 
@@ -17,8 +19,8 @@ static uint8_t event_of(struct bytes name)
     } EVENTS[] = {{"set", EVENT_SET},
                   {"expire", EVENT_EXPIRE},
                   {"append", EVENT_APPEND},
-                  {"del", EVENT_GONE},
-                  {"expired", EVENT_GONE}};
+                  {"del", EVENT_DEL},
+                  {"expired", EVENT_EXPIRED}};
     for (size_t i = 0; i < sizeof EVENTS / sizeof *EVENTS; i++) {
         if (bytes_equal(name, bytes_of_text(EVENTS[i].name))) {
             return EVENTS[i].event;
@@ -32,16 +34,18 @@ static uint8_t event_of(struct bytes name)
 static uint32_t find_missing(const struct key_events *events, uint32_t subscriber, uint32_t last)
 {
     const struct received_events *received = &events->received[subscriber];
-    uint8_t owed = EVENTS_OF_WRITE;
+    bool is_removed = false;
     for (uint32_t write = last; received->owed_from > 0 && write >= received->owed_from; write--) {
         if (events->outcomes[write] != KEY_WRITE_ACKNOWLEDGED) {
             continue;
         }
-        owed &= write > events->last_in_old_reshard ? UINT8_MAX : EVENTS_OF_WRITE;
-        if ((received->of_write[write] & owed) != owed) {
+        const uint8_t has = received->of_write[write];
+        const bool owes_removal = is_removed && write > events->last_in_old_reshard;
+        if ((has & EVENTS_OF_WRITE) != EVENTS_OF_WRITE ||
+            (owes_removal && (has & EVENTS_OF_REMOVAL) == 0)) {
             return write;
         }
-        owed |= EVENT_GONE; /* This write has deleted the key of the one before. */
+        is_removed = true; /* This write has deleted the key of the one before. */
     }
     return 0;
 }
@@ -75,8 +79,11 @@ void key_events_delivered(struct key_events *events,
     struct received_events *received = &events->received[subscriber];
     const uint8_t event = event_of(name);
     const bool is_possible = event != 0 && write >= 1 && write <= events->write_count;
-    const bool may_repeat = event == EVENT_GONE && write <= events->last_in_old_reshard;
-    if (!is_possible || ((received->of_write[write] & event) != 0 && !may_repeat)) {
+    /* A key is removed once, but an old reshard can add `expired` before or after that. */
+    const uint8_t removals =
+        write <= events->last_in_old_reshard ? event & EVENT_DEL : EVENTS_OF_REMOVAL;
+    const uint8_t excluded = (event & EVENTS_OF_REMOVAL) != 0 ? removals : event;
+    if (!is_possible || (received->of_write[write] & excluded) != 0) {
         violation_report(events->violation, "events", "subscriber %u gets `%.*s` for write %u, %s",
                          subscriber, (int)name.size, (const char *)name.data, write,
                          is_possible ? "whose change it has heard of" : "which has no such event");

@@ -52,17 +52,16 @@ static uint64_t keyspace_version(const struct world *world)
     return keyspace != NULL && keyspace->next_count == 0 ? keyspace->changed : UINT64_MAX;
 }
 
-/* Returns whether the keyspace may have been resharded since the first write. If that was before
- * cluster version 5, it tells the checker. */
-static bool note_reshard(struct world *world)
+/* Tells the checker if a reshard before cluster version 5 may have run since the last call. */
+static void note_old_reshard(struct world *world)
 {
     struct work_limit *state = &world->work_limit;
-    const bool is_resharded =
-        state->keyspace_version == UINT64_MAX || state->keyspace_version != keyspace_version(world);
-    if (is_resharded && world->maps.map->cluster_version < CLUSTER_VERSION_5) {
+    const uint64_t version = keyspace_version(world);
+    if ((version == UINT64_MAX || version != state->seen_version) &&
+        world->maps.map->cluster_version < CLUSTER_VERSION_5) {
         state->events.last_in_old_reshard = state->events.write_count;
     }
-    return is_resharded;
+    state->seen_version = version;
 }
 
 static void send_searches(struct actor *actor, uint32_t element_count)
@@ -75,11 +74,11 @@ static void send_searches(struct actor *actor, uint32_t element_count)
 
 static void send_transaction(struct actor *actor, struct work_limit *state)
 {
+    note_old_reshard(actor->world);
     const uint32_t write = ++state->events.write_count;
     if (write == 1) {
         state->keyspace_version = keyspace_version(actor->world);
     }
-    (void)note_reshard(actor->world);
     actor_send(actor, "MULTI");
     actor_send(actor, "INCR {work}begun");
     actor_send(actor, "DEL {work}key%u", state->events.last_acknowledged);
@@ -234,7 +233,9 @@ static void subscriber_on_reply(struct actor *actor, uint32_t at, const struct r
     }
     (void)read_u8(&r);
     /* Across a reshard, the events of the two shards may overtake each other. */
-    const bool is_ordered = !note_reshard(actor->world);
+    const bool is_ordered = state->keyspace_version != UINT64_MAX &&
+                            state->keyspace_version == keyspace_version(actor->world);
+    note_old_reshard(actor->world);
     key_events_delivered(&state->events, actor->number, (uint32_t)write,
                          read_bytes(&r, reader_left(&r)), is_ordered);
 }
