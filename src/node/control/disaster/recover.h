@@ -139,7 +139,7 @@ struct recover_plan {
     const struct recover_survey *surveys; /* Borrowed; sorted by node. */
     size_t survey_count;
     uint64_t former_id;           /* The old cluster's id. */
-    struct cluster_map *old_map;  /* Owned. The old cluster's last map. */
+    struct cluster_map *old_map;  /* Owned. Its last map, after recover_finish_reshards. */
     struct cluster_map *map;      /* Owned. The new cluster's map. */
     struct recover_group *groups; /* Owned. Group 0 first, then as in the map. */
     size_t group_count;

@@ -255,9 +255,12 @@ void life_driver_stop(struct leaderless_replica *replica)
     }
 }
 
-void life_driver_on_recover(struct leaderless_replica *replica)
+void life_driver_on_recover(struct leaderless_replica *replica, const struct cluster_map *map)
 {
-    if (!successor_is(replica)) {
+    const struct cluster_keyspace *keyspace =
+        cluster_map_keyspace(map, cluster_map_shard(map, replica->group)->keyspace);
+    const bool is_filled = replica->life.filled != 0 && replica->life.filled == keyspace->filled;
+    if (keyspace->succeeds == KEYSPACE_NONE && !is_filled) {
         life_driver_notify(replica, (struct life_event){.kind = LIFE_VECTOR_ADOPTED});
     }
     life_driver_notify(replica, (struct life_event){.kind = LIFE_PEER_LOST});

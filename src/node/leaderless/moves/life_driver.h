@@ -22,8 +22,9 @@ void life_driver_tick(struct leaderless_replica *replica);
 /* Frees the state of a move, and cancels its request to the map. */
 void life_driver_stop(struct leaderless_replica *replica);
 /* After a disaster recovery: the replica's state counts as complete, unless a reshard fills it, and
- * the replica resyncs with the other survivors. */
-void life_driver_on_recover(struct leaderless_replica *replica);
+ * the replica resyncs with the other survivors. `map` is the plan's old map, which has the shard
+ * and may be later than the node's. */
+void life_driver_on_recover(struct leaderless_replica *replica, const struct cluster_map *map);
 /* During log replay, frees entries of the replica's version vector if the origins (writing
  * replicas) in `coming` would not fit otherwise. An entry can be freed once the vector's floor, a
  * time that holds for all origins, covers it. The log records when the floor rose but not when

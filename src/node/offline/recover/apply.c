@@ -305,7 +305,7 @@ static void keep_leaderless_copy(const struct recover_job *rescue,
     if (replica == NULL || !cluster_members_have(&group->leaderless, rescue->survey->self)) {
         return;
     }
-    life_driver_on_recover(replica);
+    life_driver_on_recover(replica, rescue->plan->old_map);
 }
 
 static bool has_miscounted_source(const struct recover_plan *plan,

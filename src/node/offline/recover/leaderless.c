@@ -66,8 +66,8 @@ void recover_finish_reshards(struct recover_plan *plan)
         }
         const struct cluster_keyspace *keyspace = cluster_map_keyspace(map, successor->succeeds);
         const size_t old_count = count_complete(plan, keyspace);
-        if (old_count < keyspace->shard_count &&
-            new_count * keyspace->shard_count >= old_count * successor->shard_count) {
+        if (old_count == 0 ||
+            (old_count < keyspace->shard_count && new_count == successor->shard_count)) {
             map_edit_take_over(map, successor);
         }
     }

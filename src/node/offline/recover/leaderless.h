@@ -4,9 +4,10 @@
 
 #include "node/control/disaster/recover.h"
 
-/* Ends a sealed reshard in plan->old_map if an old shard is lost, and the survivors have at least
- * as large a share of the new shards as of the old ones. It may have ended without their knowledge.
- * Other reshards are cancelled in the new map. */
+/* Ends a sealed reshard in plan->old_map if that keeps more keys, and drops none that a complete
+ * old replica has: the survivors have all new shards but not all old ones, or some new and no old
+ * one. The reshard may have ended without their knowledge. Other reshards are cancelled in the new
+ * map. */
 void recover_finish_reshards(struct recover_plan *plan);
 /* Fills in the plan for `group`, whose id is already set. `shard` is its entry in the old cluster
  * map. */

@@ -199,7 +199,7 @@ static void keep_survivors(const struct recover_plan *plan, struct cluster_map *
     }
 }
 
-/* Cancels the reshards of leaderless keyspaces. Their new shards are only copies of the old ones,
+/* Cancels the remaining leaderless reshards. Their new shards are only copies of the old ones,
  * and may hold writes from lost nodes that the surviving replicas of the old shards never had. */
 static void cancel_reshards(struct cluster_map *map)
 {

@@ -1,9 +1,10 @@
-/* Reshards of leaderless keyspaces under heavy writes. */
+/* Reshards of leaderless keyspaces under heavy writes, and a recovery during one. */
 #include "base/min_max.h"
 #include "db/machine/versions.h"
 #include "harness/fake_disk.h"
 #include "harness/loose_world.h"
 #include "harness/node_inside.h"
+#include "harness/rescue_world.h"
 #include "node/background/bulk_scan.h"
 #include "node/leaderless/repair/page_reader.h"
 
@@ -243,5 +244,71 @@ TEST(a_resting_reshard_passes_many_writes_on_in_small_pages)
     }
     print_message("# %zu pages in a second\n", page_count);
     EXPECT(page_count > 40 && keyspace()->shard_count == 1);
+    loose_close();
+}
+
+/* The node's replica of the successor's shard for the key, if that has been filled. */
+static struct leaderless_replica *filled_replica(node_id id, int number)
+{
+    const struct node *node = loose_node(id);
+    const struct cluster_keyspace *successor = cluster_map_successor(node_map(node->ctx), loose);
+    if (successor == NULL) {
+        return NULL;
+    }
+    struct leaderless_replica *replica =
+        groups_leaderless(node->groups, view_group_of_key(&node->ctx->view, successor->id,
+                                                          bytes_of_text(key_of(number))));
+    return replica != NULL && replica->life.filled != 0 ? replica : NULL;
+}
+
+/* Finds a key for each of two filled shards of the node. */
+static bool find_filled_keys(node_id id, int out_numbers[2])
+{
+    size_t count = 0;
+    for (int i = 0; i < KEYS && count < 2; i++) {
+        const struct leaderless_replica *replica = filled_replica(id, i);
+        if (replica != NULL && (count == 0 || replica != filled_replica(id, out_numbers[0]))) {
+            out_numbers[count++] = i;
+        }
+    }
+    return count == 2;
+}
+
+TEST(a_lone_survivor_of_a_sealed_reshard_serves_its_filled_shard_and_its_unfilled_one)
+{
+    loose_open(3, 1, 1);
+    for (int i = 0; i < KEYS; i++) {
+        loose_set(1, LEVEL_ALL, key_of(i), "old");
+    }
+    const node_id survivor =
+        cluster_map_shard(root_map(&world), loose_shard())->replicas.nodes[0] % 3 + 1;
+    struct cluster_command command = {
+        .kind = CLUSTER_COMMAND_RESHARD, .made_for = keyspace()->changed, .keyspace = *keyspace()};
+    command.keyspace.shard_count = 6;
+    REQUIRE(root_change(&world, 1, &command) == Q_OK);
+    int numbers[2];
+    for (int i = 0; i < 10000 && !find_filled_keys(survivor, numbers); i++) {
+        root_step(&world);
+    }
+    REQUIRE(find_filled_keys(survivor, numbers));
+    loose_cut_off(survivor, true);
+    struct leaderless_replica *unfilled = filled_replica(survivor, numbers[1]);
+    unfilled->life.filled = 0;
+    leaderless_save_state(unfilled);
+    leaderless_replica_touch(unfilled);
+    world_run_for(&world, 200);
+    for (node_id id = 1; id <= 3; id++) {
+        world_crash(&world, id, 0);
+    }
+    struct rescue_case rescue;
+    rescue_case_open(&rescue, &world, &survivor, 1);
+    rescue_case_apply(&rescue, &world, survivor);
+    rescue_case_close(&rescue);
+    root_start(&world, survivor);
+    world_run_for(&world, 4000);
+    EXPECT(loose_holds(survivor, LEVEL_ALL, key_of(numbers[0]), "old"));
+    for (int i = 0; i < KEYS; i++) {
+        loose_set(survivor, LEVEL_ALL, key_of(i), "new");
+    }
     loose_close();
 }
