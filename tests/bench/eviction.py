@@ -109,6 +109,10 @@ def match_key_count(valkey, wanted):
     valkey.ok("CONFIG", "SET", "maxmemory", used + (wanted - count) * key_size)
 
 
+def mean_counts(pairs):
+    return [round(statistics.mean(side)) for side in zip(*pairs)]
+
+
 def compare_hits(options, policy):
     reads = TRACE_FACTOR * options.hit_keys
     batches = zipf_batches(RANGE_FACTOR * options.hit_keys, 2 * reads)
@@ -117,19 +121,22 @@ def compare_hits(options, policy):
         set_policy(ours, policy, options.hit_keys)
         valkey.ok("CONFIG", "SET", "maxmemory-policy", policy)
         exact, hits, counts = collections.OrderedDict(), collections.Counter(), []
-        capacity = options.hit_keys
+        capacity = valkey_target = options.hit_keys
+        is_full = False
         for number, keys in enumerate(batches, 1):
             found = {"ours": read_through(client, keys), "theirs": read_through(valkey, keys),
                      "exact": read_exactly(exact, capacity, keys)}
             is_measured = number > reads // READS_AT_ONCE
             hits.update(found if is_measured else {})
+            counts.append((client.ok("DBSIZE"), valkey.ok("DBSIZE")))
             if number % ADJUST_EVERY == 0:
-                pair = client.ok("DBSIZE"), valkey.ok("DBSIZE")
-                counts += [pair] if is_measured else []
-                capacity = pair[0] if info_number(client, "evicted_keys") else options.hit_keys
-                match_key_count(valkey, capacity)
+                if is_full:  # A single count varies with late eviction, and with Valkey's buffers.
+                    capacity, in_valkey = mean_counts(counts[-ADJUST_EVERY:])
+                    valkey_target += capacity - in_valkey
+                is_full = info_number(client, "evicted_keys") > 0
+                match_key_count(valkey, valkey_target)
     ratios = {side: 100 * count / reads for side, count in hits.items()}
-    held = [statistics.mean(side) for side in zip(*counts)]
+    held = mean_counts(counts[reads // READS_AT_ONCE:])
     expect(abs(held[0] / held[1] - 1) < 0.02, f"the servers held {held} keys")
     print(f"| {policy} | {held[0]:,.0f} : {held[1]:,.0f} | {ratios['ours']:.1f} % | "
           f"{ratios['theirs']:.1f} % | {ratios['exact']:.1f} % | "
