@@ -150,13 +150,16 @@ def pre_vote():
     wait_until(lambda: get(SHARD, alone)["raft"]["leader"], 60, "it knows a leader again")
     lab(f"/nodes/{alone}/isolate")
     rises(alone)
+    wait_until(lambda: term(alone) > max(term(node) for node in {1, 2, 3} - {alone}), 30,
+               "its term is the highest")
     expect(lab("/pre-vote/on")["pre_vote"])
     asks_first(alone)
     raised = term(alone)
     lab("/pre-vote/off")
     expect(lab("/heal")["pre_vote"])
     settled(cluster().resp(alone), "SET", "rejoined", 1)
-    wait_until(lambda: min(map(term, (1, 2, 3))) > raised, 30, "all have passed the raised term")
+    # An election among the other two may have reached that term, so that no further one is needed.
+    wait_until(lambda: min(map(term, (1, 2, 3))) >= raised, 30, "all have the raised term")
 
 
 @case("the end of a lease undoes the faults that were caused under it, and no others")
