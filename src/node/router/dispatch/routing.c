@@ -85,7 +85,7 @@ static bool reads_locally(struct router *router, struct node_request *request)
            engine->try_local_read(engine_state(router, route), route, request);
 }
 
-void request_first_try(struct router *router, struct node_request *request)
+Q_FLATTEN void request_first_try(struct router *router, struct node_request *request)
 {
     if (op_has(request->request.op, COMMAND_OF_REPLICA)) {
         ask_one_replica(router, request);
