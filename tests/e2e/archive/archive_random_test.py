@@ -356,6 +356,11 @@ class Judge:
         return path.suffix in (".catalog", ".retention") or (
             self.is_end_recorded and is_empty_segment(path))
 
+    def is_idle_end(self, path):
+        """Whether it is the last segment, has no writes, and so no catalog refers to it."""
+        return (not self.is_end_recorded and is_empty_segment(path)
+                and path == max(self.directory.rglob("*.segment")))
+
     @contextlib.contextmanager
     def damaged(self, path, is_missing):
         """Yields a description of the damage."""
@@ -377,13 +382,15 @@ class Judge:
         is_needless = self.is_needless(path)
         self.counts["needless"] += is_needless
         may_end_earlier = is_missing and path.suffix == ".segment" and not self.is_proven
+        loses_time = is_missing and self.is_idle_end(path)
         with self.damaged(path, is_missing) as damage:
             for moment, flags in (after, (None, self.latest_flags)):
                 state, err = self.restore(moment, *flags)
                 context = f"{damage}, {moment or 'latest'}\n{err}"
                 if state is None:
                     expect(not is_needless, f"refused without need: {context}")
-                    expect(path.name in err or (may_end_earlier and OUTSIDE.search(err)),
+                    may_be_outside = may_end_earlier or (moment and loses_time)
+                    expect(path.name in err or (may_be_outside and OUTSIDE.search(err)),
                            f"the cause is not named: {context}")
                 elif moment:
                     flaw = self.history.flaw(state, moment)
