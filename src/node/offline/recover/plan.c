@@ -115,6 +115,7 @@ static void plan_group(const struct recover_plan *plan, struct recover_group *gr
     if (best != NULL) {
         group->fate = best_leads ? RECOVER_WHOLE : RECOVER_FORCED;
     } else {
+        Q_CHECK(plan->survey_count > 0);
         /* Spread the empty groups over the survivors, to avoid moving many of them later. */
         group->source = plan->surveys[group->group % plan->survey_count].self;
         if (group->group == CLUSTER_GROUP_ROOT) {
