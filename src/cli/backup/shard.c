@@ -13,8 +13,6 @@
 
 /* Attempts per shard. Losing this many snapshots in a row means that the cluster is unstable. */
 #define TRIES_MAX 10
-/* A replica that cannot be read hands over to another, but there may be none that can. */
-#define READ_FAILURES_MAX 3
 /* Interval between renewals, well within a snapshot's lease of 60 s
  * (node/control/backup/backup_snapshot.h). */
 #define RENEW_MS 15000

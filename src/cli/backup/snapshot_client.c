@@ -5,6 +5,7 @@
 #include "base/os/heap.h"
 #include "base/text/base64.h"
 #include "cli/connect/credentials.h"
+#include "cli/connect/deadline.h"
 #include "cli/connect/http_client.h"
 #include "cli/connect/member_addresses.h"
 #include "cli/connect/retry.h"
@@ -18,7 +19,11 @@
 /* Timeout of one request. A healthy node answers sooner, and one that hangs must not use up
  * OPEN_MS. */
 #define ANSWER_MS 5000
-#define PATH_SIZE 200
+/* How long to wait for a damaged leader to hand over. It repeats a failed attempt after 10 s
+ * (node/raft/checksum/quarantine.c). */
+#define HAND_OVER_MS      15000
+#define HAND_OVER_POLL_MS 50
+#define PATH_SIZE         200
 
 /* Updates snapshots->addresses from one node's member list. Each node knows the HTTP addresses of
  * the nodes it has heard from. */
@@ -161,10 +166,16 @@ static const json_t *find_shard(const struct snapshot_client *snapshots, int64_t
     return NULL;
 }
 
+/* Like find_shard, but shard 0 is the group of the cluster map. */
+static const json_t *find_group(const struct snapshot_client *snapshots, int64_t shard)
+{
+    return shard == 0 ? json_object_get(snapshots->cluster, "map_group")
+                      : find_shard(snapshots, shard);
+}
+
 static int64_t leader_of(const struct snapshot_client *snapshots, int64_t shard)
 {
-    const json_t *found = shard == 0 ? json_object_get(snapshots->cluster, "map_group")
-                                     : find_shard(snapshots, shard);
+    const json_t *found = find_group(snapshots, shard);
     const int64_t leader = cluster_number(found, "leader");
     const json_t *replicas = json_object_get(found, "replicas");
     for (size_t i = 0; leader <= 0 && i < json_array_size(replicas); i++) {
@@ -407,9 +418,36 @@ static void write_ranges(const struct remote_snapshot_run *run, struct buf *out)
     heap_free(w.start);
 }
 
-static void note_read_failure(struct snapshot_client *snapshots,
-                              const struct remote_snapshot *snapshot,
-                              const struct buf *body)
+/* Whether the snapshot's node still leads its shard by the last map, although another could. */
+static bool is_still_leading(const struct snapshot_client *snapshots,
+                             const struct remote_snapshot *snapshot)
+{
+    const json_t *replicas = json_object_get(find_group(snapshots, snapshot->shard), "replicas");
+    const char *leader = snapshot_client_address(snapshots, leader_of(snapshots, snapshot->shard));
+    return json_array_size(replicas) > 1 && leader != NULL &&
+           strcmp(leader, snapshot->address) == 0;
+}
+
+/* Waits for a while until another node leads the shard, because a new snapshot on the same node
+ * would fail again. Returns false if the wait is cancelled. */
+static bool await_hand_over(struct snapshot_client *snapshots,
+                            const struct remote_snapshot *snapshot)
+{
+    const uint64_t until_ms = clock_monotonic_ms() + HAND_OVER_MS;
+    do {
+        if (snapshots->tick != NULL && !snapshots->tick(snapshots->context)) {
+            return false;
+        }
+        (void)snapshot_client_refresh(snapshots);
+    } while (is_still_leading(snapshots, snapshot) && deadline_pause(until_ms, HAND_OVER_POLL_MS));
+    return true;
+}
+
+/* Reports that the node cannot read the snapshot. Returns Q_EGONE, or Q_EUNAVAILABLE if the read is
+ * cancelled. */
+static int handle_read_failure(struct snapshot_client *snapshots,
+                               const struct remote_snapshot *snapshot,
+                               const struct buf *body)
 {
     char scratch[24];
     json_t *json = parse(body);
@@ -419,6 +457,8 @@ static void note_read_failure(struct snapshot_client *snapshots,
     snapshots->failure_count =
         snapshots->failed_shard == snapshot->shard ? snapshots->failure_count + 1 : 1;
     snapshots->failed_shard = snapshot->shard;
+    const bool is_last = snapshots->failure_count >= READ_FAILURES_MAX;
+    return is_last || await_hand_over(snapshots, snapshot) ? Q_EGONE : Q_EUNAVAILABLE;
 }
 
 int remote_snapshot_read_page(struct snapshot_client *snapshots,
@@ -447,13 +487,15 @@ int remote_snapshot_read_page(struct snapshot_client *snapshots,
                                    .body = buf_bytes(&request)};
     const int status = snapshot->address[0] != '\0' ? call_node(snapshots, call, &body) : 404;
     buf_deinit(&request);
+    int result = Q_EGONE;
     if (status == 200) {
         buf_append(out, buf_bytes(&body));
+        result = Q_OK;
     } else if (status == 500) {
-        note_read_failure(snapshots, snapshot, &body);
+        result = handle_read_failure(snapshots, snapshot, &body);
     }
     buf_deinit(&body);
-    return status == 200 ? Q_OK : Q_EGONE;
+    return result;
 }
 
 int remote_snapshot_read_table(struct snapshot_client *snapshots,

@@ -9,6 +9,9 @@
 #include "cli/backup/format/shard_file.h"
 #include "cli/connect/cluster_client.h"
 
+/* A replica that cannot be read hands over to another, but there may be none that can. */
+#define READ_FAILURES_MAX 3
+
 /* A connection to the cluster, which works as long as any node answers. */
 struct snapshot_client {
     struct cluster_client client;
@@ -23,8 +26,8 @@ struct snapshot_client {
     int pause_timeout_ms;
     int64_t failed_shard;   /* The last shard that a node could not read. */
     unsigned failure_count; /* Consecutive failures to read that shard. */
-    /* If set, called between the pages of a slot table. Returning false cancels the read with
-     * Q_EUNAVAILABLE. */
+    /* If set, called between the pages of a slot table, and while waiting for a new leader.
+     * Returning false cancels the read with Q_EUNAVAILABLE. */
     bool (*tick)(void *context);
     void *context;
 };
@@ -99,7 +102,8 @@ struct remote_snapshot_run {
     size_t range_count;
 };
 /* Appends one page to `out`. Returns Q_OK, or Q_EGONE if the snapshot or its node is gone. If the
- * node could not read the shard, its reason is printed. */
+ * node could not read the shard, prints its reason and waits for another leader; cancelling that
+ * wait returns Q_EUNAVAILABLE. */
 int remote_snapshot_read_page(struct snapshot_client *snapshots,
                               const struct remote_snapshot *snapshot,
                               const struct remote_snapshot_run *run,

@@ -6,8 +6,8 @@ count of keys in a backup, a snapshot or a recovery can notice it."""
 import json
 
 import e2e_path  # noqa: F401
-from harness import (QUORATE, Resp, Serve, case, contains, equal, expect, http_get, main, run,
-                     settled, wait_until)
+from harness import (QUORATE, ROOT, Resp, Serve, case, contains, encode, equal, expect, http_get,
+                     main, run, settled, wait_until)
 from helpers.rocks_files import Database, is_key_row
 
 LIMIT_S = 120
@@ -15,6 +15,7 @@ OPTIONS = ["--shards", 1, "--checksum-every-ms", 0, "--request-timeout-ms", 6000
 GROUP = 1
 KEY_COUNT = 50
 EXPIRING = ("k1", "k2")
+SLOW_SYNC = ROOT / "tests/e2e/helpers/preload/slow_sync.c"
 
 
 def tool(nodes, *words, at=1):
@@ -57,14 +58,20 @@ def plan_of(nodes, node):
     return out, err
 
 
+def start_with_damaged_leader(nodes, peer_env=None):
+    fill(nodes)
+    equal(tool(nodes, "leader", "move", GROUP, 1)[0], 0)
+    lose_key(nodes, [1])
+    for node in nodes.all_nodes():
+        nodes.start(node, env=peer_env if node != 1 else None)
+    nodes.wait_ready()
+    wait_until(lambda: leader(nodes) == 1, LIMIT_S, "the damaged replica leads")
+
+
 @case("a backup of a leader that lacks a key is taken from a peer, which then repairs the leader")
 def repaired():
     with Serve(3, OPTIONS) as nodes:
-        fill(nodes)
-        equal(tool(nodes, "leader", "move", GROUP, 1)[0], 0)
-        lose_key(nodes, [1])
-        nodes.start_all()
-        wait_until(lambda: leader(nodes) == 1, LIMIT_S, "the damaged replica leads")
+        start_with_damaged_leader(nodes)
         code, out, err = tool(nodes, "backup", nodes.directory / "backup")
         equal(code, 0, err)
         contains(out, f"complete: {KEY_COUNT} keys")
@@ -73,6 +80,23 @@ def repaired():
         contains(nodes.processes[1].stderr(), "event=key_count_mismatch group=1 job=backup")
         for node in (2, 3):
             expect("event=replica_fenced" not in nodes.processes[node].stderr())
+
+
+@case("a backup waits for the hand-over of a leader that lacks a key, if the peers sync slowly")
+def slow_hand_over():
+    with Serve(3, OPTIONS) as nodes:
+        library, switch = nodes.directory / "slow_sync.so", nodes.directory / "slow"
+        code, _, err = run(["cc", "-shared", "-fPIC", "-o", library, SLOW_SYNC])
+        equal(code, 0, err)
+        start_with_damaged_leader(nodes, {"LD_PRELOAD": str(library),
+                                          "SLOW_SYNC_FILE": str(switch)})
+        switch.touch()
+        # A successor must first store the writes in flight.
+        with Resp(nodes.resp(1), LIMIT_S) as writer:
+            writer.send(encode("SET", "k3", "w"))
+            code, out, err = tool(nodes, "backup", nodes.directory / "backup")
+        equal(code, 0, err)
+        contains(out, f"complete: {KEY_COUNT} keys")
 
 
 @case("an only replica that lacks a key serves on, is not backed up, and is salvaged by recover")
