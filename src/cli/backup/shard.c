@@ -47,6 +47,7 @@ static void renew_snapshots(struct backup *backup)
     for (size_t i = 0; i < backup->shard_count; i++) {
         const struct backup_shard *shard = &backup->shards[i];
         if (shard->data == NULL && shard->snapshot.address[0] != '\0' &&
+            &shard->snapshot != backup->snapshots.dropped &&
             !remote_snapshot_renew(&backup->snapshots, &shard->snapshot)) {
             forget_snapshots(backup, shard->snapshot.address);
         }

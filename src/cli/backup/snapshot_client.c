@@ -434,13 +434,15 @@ static bool await_hand_over(struct snapshot_client *snapshots,
                             const struct remote_snapshot *snapshot)
 {
     const uint64_t until_ms = clock_monotonic_ms() + HAND_OVER_MS;
+    bool is_cancelled = false;
+    snapshots->dropped = snapshot;
     do {
-        if (snapshots->tick != NULL && !snapshots->tick(snapshots->context)) {
-            return false;
-        }
         (void)snapshot_client_refresh(snapshots);
-    } while (is_still_leading(snapshots, snapshot) && deadline_pause(until_ms, HAND_OVER_POLL_MS));
-    return true;
+        is_cancelled = snapshots->tick != NULL && !snapshots->tick(snapshots->context);
+    } while (!is_cancelled && is_still_leading(snapshots, snapshot) &&
+             deadline_pause(until_ms, HAND_OVER_POLL_MS));
+    snapshots->dropped = NULL;
+    return !is_cancelled;
 }
 
 /* Reports that the node cannot read the snapshot. Returns Q_EGONE, or Q_EUNAVAILABLE if the read is

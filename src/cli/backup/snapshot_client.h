@@ -26,6 +26,8 @@ struct snapshot_client {
     int pause_timeout_ms;
     int64_t failed_shard;   /* The last shard that a node could not read. */
     unsigned failure_count; /* Consecutive failures to read that shard. */
+    /* While waiting for a new leader: the snapshot that its node has dropped. Otherwise NULL. */
+    const struct remote_snapshot *dropped;
     /* If set, called between the pages of a slot table, and while waiting for a new leader.
      * Returning false cancels the read with Q_EUNAVAILABLE. */
     bool (*tick)(void *context);

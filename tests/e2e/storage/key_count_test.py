@@ -97,6 +97,7 @@ def slow_hand_over():
             code, out, err = tool(nodes, "backup", nodes.directory / "backup")
         equal(code, 0, err)
         contains(out, f"complete: {KEY_COUNT} keys")
+        equal(err.count("cannot copy shard"), 1, err)
 
 
 @case("an only replica that lacks a key serves on, is not backed up, and is salvaged by recover")
