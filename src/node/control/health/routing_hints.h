@@ -31,10 +31,11 @@ struct node_shard_view {
     size_t replica_count;
 };
 
-/* Returns the number of slot ranges of a keyspace (KEYSPACE_NONE as in node/router/keyspaces). In
- * slot order, they cover all slots. Returns 0 before the cluster is known, or if there is no such
- * keyspace. A keyspace that is not placed by hash slots appears as one range that this node leads,
- * without followers: clients send all keys to this node, which forwards them. */
+/* Returns the number of slot ranges of a keyspace (KEYSPACE_NONE as in
+ * node/router/request/keyspaces). In slot order, they cover all slots. Returns 0 before the cluster
+ * is known, or if there is no such keyspace. A keyspace that is not placed by hash slots appears as
+ * one range that this node leads, without followers: clients send all keys to this node, which
+ * forwards them. */
 size_t node_shard_view_count(const struct node_context *ctx, keyspace_id keyspace);
 /* Gives the range at index `place`, which must be below node_shard_view_count. */
 void node_shard_view_at(const struct control *control,

@@ -1,4 +1,5 @@
-/* node/router/keyspaces and the cursors of SCAN: where keys are, in every kind of placement. */
+/* node/router/request/keyspaces and the cursors of SCAN: where keys are, in every kind of
+ * placement. */
 #include "base/os/heap.h"
 #include "db/reply.h"
 #include "harness/cluster_maps.h"
