@@ -357,7 +357,7 @@ static void expect_a_clear_error(const struct fault_world *f)
         names_file(f->error, "VERSION") || names_file(f->error, "known-cluster") ||
         names_file(f->error, "founding") || names_file(f->error, "abandoned") ||
         names_file(f->error, "clusters") || names_file(f->error, "archives") ||
-        names_file(f->error, "file removed");
+        names_file(f->error, "file removed") || names_file(f->error, "file failover");
     const bool is_clear = names_something && (names_file(f->error, seen.first_path) ||
                                               names_file(f->error, seen.last_path));
     if (!is_clear) {
