@@ -207,31 +207,30 @@ static int refuse_repeated(struct archive *archive,
     return Q_EINVAL;
 }
 
-/* Whether the time lies between two of the spans that precede `span`. */
-static bool is_in_earlier_gap(const struct catalog *catalog,
-                              const struct catalog_span *span,
-                              uint64_t at_ms)
+/* Whether a span that precedes `span` begins after the time. The cluster's clock may then have
+ * shown the time in a gap, or before the archive began. */
+static bool was_passed_earlier(const struct catalog *catalog,
+                               const struct catalog_span *span,
+                               uint64_t at_ms)
 {
-    bool has_before = false;
-    bool has_after = false;
     for (const struct catalog_span *earlier = catalog->spans; earlier < span; earlier++) {
         struct catalog_range range;
-        if (catalog_range_of(catalog, earlier, &range)) {
-            has_before |= range.to_ms < at_ms;
-            has_after |= has_before && range.from_ms > at_ms;
+        if (catalog_range_of(catalog, earlier, &range) && range.from_ms > at_ms) {
+            return true;
         }
     }
-    return has_after;
+    return false;
 }
 
-static int refuse_earlier_gap(struct archive *archive,
-                              const struct catalog_span *span,
-                              uint64_t at_ms)
+static int refuse_passed_earlier(struct archive *archive,
+                                 const struct catalog_span *span,
+                                 uint64_t at_ms)
 {
     char at[ARCHIVE_TIME_SIZE];
     (void)snprintf(archive->error, sizeof archive->error,
-                   "%s is in a gap of the archive. The cluster's clock went back later, and "
-                   "--span %" PRIu64 " restores the state from when it passed that time again",
+                   "%s is in a gap of the archive, or before its first span. The cluster's clock "
+                   "went back later, and --span %" PRIu64
+                   " restores the state from when it then passed that time",
                    archive_time_text(at_ms, at), span->number);
     return Q_EINVAL;
 }
@@ -273,8 +272,8 @@ int archive_plan_query(struct archive *archive,
         return refuse_repeated(archive, found, query->at_ms, after_ms);
     }
     if (found != NULL && query->span == ARCHIVE_ANY_SPAN &&
-        is_in_earlier_gap(catalog, found, query->at_ms)) {
-        return refuse_earlier_gap(archive, found, query->at_ms);
+        was_passed_earlier(catalog, found, query->at_ms)) {
+        return refuse_passed_earlier(archive, found, query->at_ms);
     }
     if (found != NULL) {
         return plan_in_span(archive, found, query, out_plan);

@@ -170,20 +170,17 @@ static const json_t *range_before(const json_t *ranges, const struct listed_even
     return NULL;
 }
 
-static bool needs_span(const json_t *ranges, uint64_t time_ms)
+/* Overwrites the archive's error. */
+static bool needs_span(struct archive *archive, uint64_t time_ms)
 {
-    size_t count = 0;
-    for (size_t i = 0; i < json_array_size(ranges); i++) {
-        const json_t *range = json_array_get(ranges, i);
-        const uint64_t repeated_ms = number_of(range, "repeated_from_ms");
-        if (number_of(range, "from_ms") <= time_ms && time_ms <= number_of(range, "to_ms")) {
-            count += repeated_ms != 0 && time_ms >= repeated_ms ? 2 : 1;
-        }
-    }
-    return count > 1;
+    struct archive_plan plan;
+    return archive_plan(archive, time_ms, &plan) == Q_EINVAL;
 }
 
-static void add_events(struct event_list *list, const json_t *ranges, json_t *events)
+static void add_events(struct archive *archive,
+                       struct event_list *list,
+                       const json_t *ranges,
+                       json_t *events)
 {
     const size_t count = list->seen_count < EVENTS_MAX ? list->seen_count : EVENTS_MAX;
     size_t listed_count = 0;
@@ -199,7 +196,7 @@ static void add_events(struct event_list *list, const json_t *ranges, json_t *ev
         json_t *json = json_pack(
             "{ss ss sI sb}", "kind", item.event.kind == CATALOG_FLUSH ? "flush" : "drop",
             "keyspace", name_of(&list->items[i], count - i), "span",
-            (json_int_t)number_of(range, "span"), "needs_span", needs_span(ranges, before_ms));
+            (json_int_t)number_of(range, "span"), "needs_span", needs_span(archive, before_ms));
         set_time(json, "time", item.event.time_ms);
         set_time(json, "before", before_ms);
         (void)json_array_append_new(events, json);
@@ -342,9 +339,9 @@ enum cli_exit archive_list(const struct cluster_client *client, struct archive *
     json_t *ranges = json_object_get(listing, "ranges");
     add_ranges(catalog, ranges, json_object_get(listing, "gaps"));
     add_bases(catalog, json_object_get(listing, "bases"));
-    add_events(&list, ranges, json_object_get(listing, "events"));
     char error[ARCHIVE_ERROR_SIZE];
     memcpy(error, archive->error, sizeof error);
+    add_events(archive, &list, ranges, json_object_get(listing, "events"));
     add_retention(client, archive, listing);
     if (client->output == CLI_JSON) {
         cluster_print_json(listing, client->out);

@@ -489,7 +489,7 @@ TEST(an_idle_time_does_not_need_the_next_entry)
 
 /* ---- plans and names ---- */
 
-TEST(a_time_in_a_gap_is_not_taken_from_a_later_span_that_passed_it_again)
+TEST(a_time_that_was_not_archived_is_not_taken_from_a_later_span_that_passed_it_again)
 {
     struct archive archive = {0};
     struct archive_plan plan;
@@ -502,6 +502,8 @@ TEST(a_time_in_a_gap_is_not_taken_from_a_later_span_that_passed_it_again)
         catalog_end_span(catalog, "a gap");
     }
     EXPECT(archive_plan(&archive, 250, &plan) == Q_EINVAL);
+    EXPECT(strstr(archive.error, "--span 2") != NULL);
+    EXPECT(archive_plan(&archive, 70, &plan) == Q_EINVAL); /* Before the first span. */
     EXPECT(strstr(archive.error, "--span 2") != NULL);
     const struct archive_query query = {.at_ms = 250, .span = 2};
     EXPECT(archive_plan_query(&archive, &query, &plan) == Q_OK);

@@ -454,3 +454,22 @@ TEST(the_listing_warns_if_undoing_a_flush_loses_earlier_writes)
     EXPECT(listing_says(&scene, "loses the 5 s before it, which are in a gap"));
     end(&scene);
 }
+
+TEST(the_listing_names_the_span_of_a_flush_if_a_restore_needs_it)
+{
+    struct scene scene;
+    begin(&scene);
+    struct catalog *catalog = &scene.writer.archive->catalog;
+    static const uint64_t begins_ms[] = {300000, 100000};
+    archive_writer_add_watermark(&scene.writer, 1000);
+    for (size_t i = 0; i < 2; i++) {
+        catalog_end_span(catalog, "a reason");
+        (void)add_base(catalog, begins_ms[i], true);
+        archive_writer_add_watermark(&scene.writer, begins_ms[i] + 60000);
+    }
+    archive_writer_add_event(
+        &scene.writer,
+        &(struct catalog_event){.kind = CATALOG_FLUSH, .time_ms = 130000, .name = "shop"});
+    EXPECT(listing_says(&scene, "--span 2"));
+    end(&scene);
+}
