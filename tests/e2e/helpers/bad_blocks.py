@@ -175,8 +175,13 @@ class Sample:
 
     @contextlib.contextmanager
     def client(self, node):
+        def is_settled():
+            try:
+                return client.command("SELECT", 1) == "OK"
+            except (ConnectionError, EOFError):
+                return True  # The node has stopped, so the caller's first command fails too.
         with Resp(self.nodes.resp(node), LIMIT_S) as client:
-            wait_until(lambda: client.command("SELECT", 1) == "OK", LIMIT_S, "SELECT")
+            wait_until(is_settled, LIMIT_S, "SELECT")
             yield client
 
     def wait_for(self, predicate, what):

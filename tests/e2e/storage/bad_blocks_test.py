@@ -135,8 +135,9 @@ def comparison(sample, counter):
                   0, "keys that the scrub takes for wrong")
         with sample.client(sample.holder) as client:
             client.command("SET", "other", 1)
-        return rounds() >= before + 6
-    before = rounds()
+        return rounds_at_first() + 6 <= rounds()
+    # The first count is taken in `has_ended`, whose callers expect that the holder may stop.
+    rounds_at_first = functools.cache(rounds)
     return has_ended
 
 
