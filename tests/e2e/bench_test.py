@@ -361,7 +361,7 @@ def memory_rows():
     need("kvrocks")
     for script, line_count, flags in (
             ("resident.py", 15, ["--scale", 0.002, "--rounds", 1, "--write-rounds", 1]),
-            ("eviction.py", 8, ["--keys", 2000, "--hit-keys", 2000, "--rounds", 1])):
+            ("eviction.py", 25, ["--keys", 2000, "--hit-keys", 2000, "--rounds", 1])):
         code, out, err = run([ROOT / "tests/bench" / script, *flags], limit_s=900,
                              env={"QUORATE_BIN": QUORATE})
         equal(code, 0, err)
