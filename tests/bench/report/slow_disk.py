@@ -7,6 +7,7 @@ import functools
 
 from generator import Load
 from harness import expect
+from helpers.preload_library import preload
 
 from .loads import generator
 from .systems import Quorate
@@ -24,7 +25,7 @@ class SlowDiskQuorate(Quorate):
         self.switch = self.directory / "slow"
 
     def start(self, node):
-        return super().start(node, {"LD_PRELOAD": self.slow_disk_library(),
+        return super().start(node, {"LD_PRELOAD": preload("slow_disk"),
                                     "SLOW_DISK_FILE": str(self.switch)})
 
 

@@ -2,7 +2,6 @@
 import base64
 import dataclasses
 import json
-import pathlib
 import re
 import shutil
 import time
@@ -11,6 +10,7 @@ import probes
 from generator import TOOLS, run_load
 from harness import (DEFAULT_SHARDS, QUORATE, Error, Process, Resp, Serve, Skip, encode, expect,
                      http_get, need, resp, run, wait_until)
+from helpers.preload_library import preload
 from helpers.tls_harness import Authority, TlsServe, context
 
 START_LIMIT_S = 300
@@ -25,7 +25,6 @@ DAY_S = 86400
 USER, PASSWORD = "app", "password-of-the-benchmark"
 # Queue libraries need INFO, and redis-benchmark needs CONFIG GET.
 RULES = ("on", f">{PASSWORD}", "~*", "&*", "+@all", "-@dangerous", "+info", "+config|get")
-PRELOAD = pathlib.Path(__file__).resolve().parent.parent / "preload" / "slow_disk.c"
 
 
 @dataclasses.dataclass(frozen=True)
@@ -80,16 +79,9 @@ class System(Serve):
                 process.kill()
         shutil.rmtree(self.directory, ignore_errors=True)
 
-    def slow_disk_library(self):
-        library = self.directory / "slow_disk.so"
-        if not library.exists():
-            code, _, err = run([need("cc"), "-O2", "-shared", "-fPIC", "-o", library, PRELOAD])
-            expect(code == 0, err)
-        return str(library)
-
     def start(self, node, env=None, **changes):
         if self.latencies.sync_us:
-            env = {"LD_PRELOAD": self.slow_disk_library(),
+            env = {"LD_PRELOAD": preload("slow_disk"),
                    "SLOW_SYNC_US": str(self.latencies.sync_us), **(env or {})}
         return super().start(node, env, **changes)
 

@@ -24,7 +24,8 @@ from harness import (LONG, QUORATE, Error, Resp, Serve, case, encode, equal, exp
                      new_directory, note, run, wait_until)
 from helpers.archiver import LIMIT_S, Archiver, is_empty_segment, now_ms, time_text
 from helpers.point_in_time import at_node, quorate, select
-from helpers.skewed_clocks import Skewed, library
+from helpers.preload_library import preload
+from helpers.skewed_clocks import Skewed
 
 WRITERS = range(3)
 # How far a cut may be from its time: see "Clock offsets" in docs/reference/archive.md.
@@ -114,7 +115,7 @@ class History:
         urls = ",".join(f"http://127.0.0.1:{self.cluster.http(node)}" for node in self.nodes)
         self.archivers.append(Archiver(
             {"QUORATE_URL": urls, "WALL_CLOCK_FILE": str(self.clock_file),
-             "LD_PRELOAD": str(library), "ASAN_OPTIONS": "verify_asan_link_order=0"},
+             "LD_PRELOAD": preload("wall_clock"), "ASAN_OPTIONS": "verify_asan_link_order=0"},
             "--base-interval-s", interval_s))
         self.archivers[-1].__enter__()
 

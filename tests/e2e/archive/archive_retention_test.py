@@ -10,9 +10,9 @@ import struct
 import time
 
 import e2e_path  # noqa: F401
-from harness import (ROOT, Serve, case, contains, equal, expect, main, need, new_directory, resp,
-                     run)
+from harness import Serve, case, contains, equal, expect, main, new_directory, resp, run
 from helpers.archiver import Archiver, url_of
+from helpers.preload_library import preload
 from helpers.s3_mock import error
 from helpers.s3_servers import MockS3
 
@@ -25,13 +25,10 @@ class Site(Serve):
 
     def __init__(self):
         super().__init__(1, ONE_SHARD)
-        directory = new_directory()
-        library, self.clock_file = directory / "wall_clock.so", directory / "clock"
-        source = ROOT / "tests/e2e/helpers/preload/wall_clock.c"
-        equal(run([need("cc"), "-shared", "-fPIC", "-o", library, source])[0], 0)
+        self.clock_file = new_directory() / "clock"
         self.clock_file.write_bytes(struct.pack("q", 0))
         self.clock_env = {
-            "LD_PRELOAD": str(library), "WALL_CLOCK_FILE": str(self.clock_file),
+            "LD_PRELOAD": preload("wall_clock"), "WALL_CLOCK_FILE": str(self.clock_file),
             "ASAN_OPTIONS": os.environ.get("ASAN_OPTIONS", "") + ":verify_asan_link_order=0"}
 
     def start(self, node, env=None, name=None, **changes):

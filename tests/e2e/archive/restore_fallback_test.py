@@ -17,8 +17,9 @@ from harness import (QUORATE, Serve, case, contains, equal, expect, main, new_di
                      wait_until)
 from helpers.archiver import Archiver, now_ms, time_text, url_of
 from helpers.point_in_time import LIMIT_S, Archive, at_node, quorate, select
+from helpers.preload_library import preload
 from helpers.s3_servers import MockS3
-from helpers.skewed_clocks import Skewed, library
+from helpers.skewed_clocks import Skewed
 
 HOUR_MS = 3600000
 
@@ -30,10 +31,10 @@ def started():
 
 
 def clock_env(shift_ms):
-    """A program that gets it sees another time of day. Skewed builds the library."""
+    """A program that gets it sees another time of day."""
     clock = new_directory() / "clock"
     clock.write_bytes(struct.pack("q", shift_ms))
-    return {"LD_PRELOAD": str(library), "WALL_CLOCK_FILE": str(clock),
+    return {"LD_PRELOAD": preload("wall_clock"), "WALL_CLOCK_FILE": str(clock),
             "ASAN_OPTIONS": os.environ.get("ASAN_OPTIONS", "") + ":verify_asan_link_order=0"}
 
 

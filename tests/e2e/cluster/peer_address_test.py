@@ -4,16 +4,15 @@
 import json
 
 import e2e_path  # noqa: F401
-from harness import (QUORATE, ROOT, Serve, case, contains, equal, main, need, run, wait_until)
+from harness import QUORATE, Serve, case, contains, equal, main, run, wait_until
+from helpers.preload_library import preload
 
 
 def join_stalled(cluster, node, contact):
     """Starts a node whose first lookup of `contact` never ends."""
-    library, begun = cluster.directory / "stalled_lookup.so", cluster.directory / "begun"
-    source = ROOT / "tests/e2e/helpers/preload/stalled_lookup.c"
-    equal(run([need("cc"), "-shared", "-fPIC", "-o", library, source])[0], 0)
-    process = cluster.start(node, {"LD_PRELOAD": str(library), "STALLED_LOOKUP_FILE": str(begun)},
-                            cluster=None, join=contact)
+    begun = cluster.directory / "begun"
+    env = {"LD_PRELOAD": preload("stalled_lookup"), "STALLED_LOOKUP_FILE": str(begun)}
+    process = cluster.start(node, env, cluster=None, join=contact)
     wait_until(begun.exists, 30, "the lookup begins")
     return process
 

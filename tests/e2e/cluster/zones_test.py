@@ -9,15 +9,15 @@ import threading
 import time
 
 import e2e_path  # noqa: F401
-from harness import (LONG, QUORATE, ROOT, Error, Serve, case, contains, encode, equal, expect,
+from harness import (LONG, QUORATE, Error, Serve, case, contains, encode, equal, expect,
                      limits_case, main, note, record_limit, run, wait_until)
+from helpers.preload_library import preload
 from helpers.slow_link import SlowServe
 from helpers.tls_harness import Authority, TlsServe, context
 
 ZONES = {1: "a", 2: "b", 3: "c", 4: "c"}
 DELAY_S = 0.03
 WAIT_S = 60
-SHIM = ROOT / "tests/e2e/helpers/preload/slow_sync.c"
 
 
 class Cluster(SlowServe, TlsServe):
@@ -45,10 +45,8 @@ def started(shards):
                *authority.flags()]
     with Cluster(4, context(authority.ca, authority.pair("client")), options) as cluster:
         cluster.ca = authority.ca
-        library = cluster.directory / "slow_sync.so"
-        equal(run(["cc", "-shared", "-fPIC", "-o", library, SHIM])[0], 0)
         for node in ZONES:
-            cluster.start(node, env={"LD_PRELOAD": str(library),
+            cluster.start(node, env={"LD_PRELOAD": preload("slow_sync"),
                                      "SLOW_SYNC_FILE": str(cluster.directory / f"slow{node}")})
         cluster.wait_ready()
         listed = "nodes in zone a: 1\nnodes in zone b: 2\nnodes in zone c: 3 4\n"

@@ -5,13 +5,12 @@ that leaves out a file or a level returns too few keys, too many, or wrong value
 """
 import collections
 import contextlib
-import functools
 import json
 import random
 import shutil
 
-from harness import (QUORATE, ROOT, Resp, Serve, equal, expect, http_get, new_directory, run,
-                     wait_until)
+from harness import QUORATE, Resp, Serve, equal, expect, http_get, run, wait_until
+from helpers.preload_library import preload
 from helpers.rocks_files import Database, is_key_row
 
 LIMIT_S = 120
@@ -25,22 +24,13 @@ OPTIONS = ["--shards", 1, "--table-memory", "1M", "--heal-damage=false", "--elec
 Block = collections.namedtuple("Block", "level file name place offset is_live")
 
 
-@functools.cache
-def preload():
-    library = new_directory() / "bad_block.so"
-    code, _, err = run(["cc", "-shared", "-fPIC", "-o", library,
-                        ROOT / "tests/e2e/helpers/preload/bad_block.c"])
-    equal(code, 0, err)
-    return library
-
-
 class Sample:
     """Two nodes, and keyspace k with one shard. The files of `holder` have the bad block."""
 
     def __init__(self, engine, replica_count, is_flat=False):
         self.nodes = Serve(2, OPTIONS)
         self.switch, self.hit = self.nodes.directory / "fault", self.nodes.directory / "hit"
-        self.env = {"LD_PRELOAD": str(preload()), "BAD_BLOCK_FILE": str(self.switch),
+        self.env = {"LD_PRELOAD": preload("bad_block"), "BAD_BLOCK_FILE": str(self.switch),
                     "BAD_BLOCK_HIT": str(self.hit)}
         self.values = {b"k%d" % n: random.randbytes(VALUE_SIZE) for n in range(KEY_COUNT)}
         self.old_values = {key: random.randbytes(VALUE_SIZE) for key in self.values}

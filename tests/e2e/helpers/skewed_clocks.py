@@ -2,9 +2,8 @@
 import os
 import struct
 
-from harness import QUORATE, ROOT, Serve, equal, need, new_directory, run
-
-library = new_directory() / "wall_clock.so"
+from harness import QUORATE, Serve
+from helpers.preload_library import preload
 
 
 class Skewed(Serve):
@@ -13,9 +12,6 @@ class Skewed(Serve):
     def __init__(self, shifts_ms, shards=3):
         super().__init__(len(shifts_ms), options=["--shards", shards])
         self.program = QUORATE
-        if not library.exists():
-            source = ROOT / "tests/e2e/helpers/preload/wall_clock.c"
-            equal(run([need("cc"), "-shared", "-fPIC", "-o", library, source])[0], 0)
         for node, shift_ms in zip(self.all_nodes(), shifts_ms):
             self.clock_file(node).write_bytes(struct.pack("q", shift_ms))
 
@@ -32,7 +28,7 @@ class Skewed(Serve):
 
     def start(self, node, env=None, name=None, **changes):
         sanitizer = os.environ.get("ASAN_OPTIONS", "") + ":verify_asan_link_order=0"
-        env = {"LD_PRELOAD": str(library), "ASAN_OPTIONS": sanitizer,
+        env = {"LD_PRELOAD": preload("wall_clock"), "ASAN_OPTIONS": sanitizer,
                "WALL_CLOCK_FILE": str(self.clock_file(node))}
         return super().start(node, env, name, **changes)
 

@@ -4,23 +4,15 @@ import random
 import re
 import time
 
-from harness import ROOT, Resp, equal, expect, http_get, need, run, wait_until
+from harness import Resp, equal, expect, http_get, wait_until
+from helpers.preload_library import preload
 
-SOURCE = ROOT / "tests" / "bench" / "preload" / "throttled_disk.c"
 RATE = 10**7
 VALUE_SIZE = 100_000
 LEVEL_0_FILES = 4  # So many flushes start a compaction.
 LIMIT_S = 240
 
 Outcome = collections.namedtuple("Outcome", "waits_s queued_max least_share seconds")
-
-
-def preload(source, directory):
-    """Builds a library, and returns the environment that loads it."""
-    library = directory / f"{source.stem}.so"
-    code, _, errors = run([need("cc"), "-shared", "-fPIC", "-o", library, source])
-    equal(code, 0, errors)
-    return {"LD_PRELOAD": str(library)}
 
 
 def disk_share(node):
@@ -35,7 +27,7 @@ def write_beside_compaction(node, flush_mib, watch_s=LIMIT_S):
     throttles the disk, and sends INCRs until that compaction has deleted its input, or for
     `watch_s`."""
     switch, database = node.directory / "slow", node.data_directory(1) / "db"
-    node.start(1, {**preload(SOURCE, node.directory), "SLOW_DISK_FILE": str(switch),
+    node.start(1, {"LD_PRELOAD": preload("throttled_disk"), "SLOW_DISK_FILE": str(switch),
                    "SLOW_DISK_RATE": str(RATE)}, table_memory=f"{4 * flush_mib}M",
                log_keep_bytes="1G", checksum_every_ms=0, request_timeout_ms=60000)
     node.wait_ready([1])

@@ -2,9 +2,10 @@
 # takes: 15 s
 """Flushes and compactions leave the disk to the log, and RocksDB reports what steers them."""
 import e2e_path  # noqa: F401
-from harness import (LONG, ROOT, Serve, case, contains, expect, limits_case, main, note,
-                     record_limit, wait_until)
-from helpers.throttled_disk import disk_share, preload, write_beside_compaction
+from harness import (LONG, Serve, case, contains, expect, limits_case, main, note, record_limit,
+                     wait_until)
+from helpers.preload_library import preload
+from helpers.throttled_disk import disk_share, write_beside_compaction
 
 QUEUED_MAX = 3 << 20
 
@@ -23,7 +24,7 @@ def slow_disk():
 @case("a node names the property or statistic that its RocksDB reports differently, and stops")
 def changed_library():
     with Serve(1) as node:
-        library = preload(ROOT / "tests/e2e/helpers/preload/changed_rocksdb.c", node.directory)
+        library = {"LD_PRELOAD": preload("changed_rocksdb")}
         for name in ("rocksdb.levelstats", "rocksdb.aggregated-table-properties",
                      "rocksdb.live-sst-files-size", "internal_delete_skipped_count"):
             process = node.start(1, {**library, "CHANGED_PROPERTY": name})

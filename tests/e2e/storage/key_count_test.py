@@ -6,8 +6,9 @@ count of keys in a backup, a snapshot or a recovery can notice it."""
 import json
 
 import e2e_path  # noqa: F401
-from harness import (QUORATE, ROOT, Resp, Serve, case, contains, encode, equal, expect, http_get,
-                     main, run, settled, wait_until)
+from harness import (QUORATE, Resp, Serve, case, contains, encode, equal, expect, http_get, main,
+                     run, settled, wait_until)
+from helpers.preload_library import preload
 from helpers.rocks_files import Database, is_key_row
 
 LIMIT_S = 120
@@ -15,7 +16,6 @@ OPTIONS = ["--shards", 1, "--checksum-every-ms", 0, "--request-timeout-ms", 6000
 GROUP = 1
 KEY_COUNT = 50
 EXPIRING = ("k1", "k2")
-SLOW_SYNC = ROOT / "tests/e2e/helpers/preload/slow_sync.c"
 
 
 def tool(nodes, *words, at=1):
@@ -85,10 +85,8 @@ def repaired():
 @case("a backup waits for the hand-over of a leader that lacks a key, if the peers sync slowly")
 def slow_hand_over():
     with Serve(3, OPTIONS) as nodes:
-        library, switch = nodes.directory / "slow_sync.so", nodes.directory / "slow"
-        code, _, err = run(["cc", "-shared", "-fPIC", "-o", library, SLOW_SYNC])
-        equal(code, 0, err)
-        start_with_damaged_leader(nodes, {"LD_PRELOAD": str(library),
+        switch = nodes.directory / "slow"
+        start_with_damaged_leader(nodes, {"LD_PRELOAD": preload("slow_sync"),
                                           "SLOW_SYNC_FILE": str(switch)})
         switch.touch()
         # A successor must first store the writes in flight.

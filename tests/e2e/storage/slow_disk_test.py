@@ -6,10 +6,10 @@ import re
 import time
 
 import e2e_path  # noqa: F401
-from harness import (QUORATE, ROOT, Error, Resp, Serve, case, encode, equal, expect, http_get, main,
-                     note, run, wait_until)
+from harness import (QUORATE, Error, Resp, Serve, case, encode, equal, expect, http_get, main, note,
+                     run, wait_until)
+from helpers.preload_library import preload
 
-SHIM = ROOT / "tests/bench/preload/slow_disk.c"
 COUNT = 2000
 PADDING = "x" * 300
 LARGE = b"y" * 20000
@@ -29,12 +29,10 @@ def ask(client, commands):
 
 
 def restart_with_slow_disk(nodes, env=(), **options):
-    library, switch = nodes.directory / "slow_disk.so", nodes.directory / "slow"
-    code, _, err = run(["cc", "-shared", "-fPIC", "-o", library, SHIM])
-    equal(code, 0, err)
+    switch = nodes.directory / "slow"
     nodes.processes[1].stop()
-    nodes.start(1, env={"LD_PRELOAD": str(library), "SLOW_DISK_FILE": str(switch), **dict(env)},
-                **options)
+    nodes.start(1, env={"LD_PRELOAD": preload("slow_disk"), "SLOW_DISK_FILE": str(switch),
+                        **dict(env)}, **options)
     nodes.wait_ready([1])
     switch.touch()
 

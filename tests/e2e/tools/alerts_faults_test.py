@@ -16,11 +16,11 @@ import yaml
 import e2e_path  # noqa: F401
 from harness import (QUORATE, ROOT, Resp, Serve, case, equal, http_get, main, need, new_directory,
                      run, settled, wait_until)
+from helpers.preload_library import preload
 from helpers.skewed_clocks import Skewed
 from helpers.slow_link import SlowServe
 
 ALERTS = ROOT / "packaging" / "alerts.yml"
-SHIM = ROOT / "tests/e2e/helpers/preload/slow_sync.c"
 LIMIT_S = 90
 SCRAPES = 12
 SHORT_LOG = ("--log-keep-bytes", "256K", "--wal-segment-size", "1M")
@@ -82,7 +82,7 @@ class Cluster(Observed, SlowServe):
     """Three nodes. Faults hit node 3, which leads nothing."""
 
     def start(self, node, **changes):
-        return super().start(node, env={"LD_PRELOAD": str(self.directory / "slow_sync.so"),
+        return super().start(node, env={"LD_PRELOAD": preload("slow_sync"),
                                         "SLOW_SYNC_FILE": str(self.directory / f"slow{node}"),
                                         "HUNG_SYNC_FILE": str(self.directory / f"hung{node}")},
                              **changes)
@@ -103,7 +103,6 @@ class Cluster(Observed, SlowServe):
 def healthy_cluster(*options):
     need("promtool")
     with Cluster(3, ["--shards", 1, *options]) as cluster:
-        equal(run(["cc", "-shared", "-fPIC", "-o", cluster.directory / "slow_sync.so", SHIM])[0], 0)
         cluster.start_all()
         equal(cluster.admin("leader", "evict", 3)[0], 0)
         cluster.await_tolerance()
