@@ -122,7 +122,7 @@ uint32_t backup_file_number(const struct backup *backup, const struct backup_sha
 /* Calls remote_snapshot_read_table, and raises the backup's format so that it can hold all records
  * of the snapshot. */
 int backup_read_table(struct backup *backup,
-                      const struct backup_shard *shard,
+                      struct backup_shard *shard,
                       struct shard_table *out_table);
 /* Calls shard_writer_finish, and records the file as the shard's data. */
 int backup_finish_file(struct backup *backup,

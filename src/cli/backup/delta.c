@@ -9,7 +9,7 @@
 
 struct comparison {
     struct backup *backup;
-    const struct remote_snapshot *snapshot;
+    struct remote_snapshot *snapshot;
     uint64_t old_keys;
     struct shard_diff diff;
 };

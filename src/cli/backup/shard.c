@@ -47,7 +47,6 @@ static void renew_snapshots(struct backup *backup)
     for (size_t i = 0; i < backup->shard_count; i++) {
         const struct backup_shard *shard = &backup->shards[i];
         if (shard->data == NULL && shard->snapshot.address[0] != '\0' &&
-            &shard->snapshot != backup->snapshots.dropped &&
             !remote_snapshot_renew(&backup->snapshots, &shard->snapshot)) {
             forget_snapshots(backup, shard->snapshot.address);
         }
@@ -80,7 +79,7 @@ bool backup_tick(void *context)
 
 /* Fetches the slots [at, end) of the table. */
 static int fetch(struct backup *backup,
-                 const struct remote_snapshot *snapshot,
+                 struct remote_snapshot *snapshot,
                  struct shard_writer *writer,
                  size_t at,
                  size_t end)
@@ -136,7 +135,7 @@ static size_t find_end(const struct backup *backup, const struct shard_table *ta
 }
 
 static int write_records(struct backup *backup,
-                         const struct remote_snapshot *snapshot,
+                         struct remote_snapshot *snapshot,
                          struct shard_writer *writer)
 {
     const struct shard_table *table = writer->scan.table;
@@ -206,7 +205,7 @@ static void choose_format(struct backup *backup,
 }
 
 int backup_read_table(struct backup *backup,
-                      const struct backup_shard *shard,
+                      struct backup_shard *shard,
                       struct shard_table *out_table)
 {
     const int result =
@@ -281,7 +280,7 @@ static double fetch_share(const struct backup *backup)
 /* Fetches all records of the shard into the spool, and builds `table` from them. Returns Q_ESTALE
  * if the spool fails. */
 static int fill_spool(struct backup *backup,
-                      const struct backup_shard *shard,
+                      struct backup_shard *shard,
                       struct shard_spool *spool,
                       struct shard_table *table)
 {

@@ -435,20 +435,18 @@ static bool await_hand_over(struct snapshot_client *snapshots,
 {
     const uint64_t until_ms = clock_monotonic_ms() + HAND_OVER_MS;
     bool is_cancelled = false;
-    snapshots->dropped = snapshot;
     do {
         (void)snapshot_client_refresh(snapshots);
         is_cancelled = snapshots->tick != NULL && !snapshots->tick(snapshots->context);
     } while (!is_cancelled && is_still_leading(snapshots, snapshot) &&
              deadline_pause(until_ms, HAND_OVER_POLL_MS));
-    snapshots->dropped = NULL;
     return !is_cancelled;
 }
 
-/* Reports that the node cannot read the snapshot. Returns Q_EGONE, or Q_EUNAVAILABLE if the read is
- * cancelled. */
+/* Reports that the node cannot read the snapshot, and has therefore dropped it. Returns Q_EGONE, or
+ * Q_EUNAVAILABLE if the read is cancelled. */
 static int handle_read_failure(struct snapshot_client *snapshots,
-                               const struct remote_snapshot *snapshot,
+                               struct remote_snapshot *snapshot,
                                const struct buf *body)
 {
     char scratch[24];
@@ -460,11 +458,13 @@ static int handle_read_failure(struct snapshot_client *snapshots,
         snapshots->failed_shard == snapshot->shard ? snapshots->failure_count + 1 : 1;
     snapshots->failed_shard = snapshot->shard;
     const bool is_last = snapshots->failure_count >= READ_FAILURES_MAX;
-    return is_last || await_hand_over(snapshots, snapshot) ? Q_EGONE : Q_EUNAVAILABLE;
+    const struct remote_snapshot dropped = *snapshot;
+    snapshot->address[0] = '\0';
+    return is_last || await_hand_over(snapshots, &dropped) ? Q_EGONE : Q_EUNAVAILABLE;
 }
 
 int remote_snapshot_read_page(struct snapshot_client *snapshots,
-                              const struct remote_snapshot *snapshot,
+                              struct remote_snapshot *snapshot,
                               const struct remote_snapshot_run *run,
                               uint64_t page,
                               struct buf *out)
@@ -501,7 +501,7 @@ int remote_snapshot_read_page(struct snapshot_client *snapshots,
 }
 
 int remote_snapshot_read_table(struct snapshot_client *snapshots,
-                               const struct remote_snapshot *snapshot,
+                               struct remote_snapshot *snapshot,
                                uint64_t alive_ms,
                                struct shard_table *out_table)
 {

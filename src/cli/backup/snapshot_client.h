@@ -26,8 +26,6 @@ struct snapshot_client {
     int pause_timeout_ms;
     int64_t failed_shard;   /* The last shard that a node could not read. */
     unsigned failure_count; /* Consecutive failures to read that shard. */
-    /* While waiting for a new leader: the snapshot that its node has dropped. Otherwise NULL. */
-    const struct remote_snapshot *dropped;
     /* If set, called between the pages of a slot table, and while waiting for a new leader.
      * Returning false cancels the read with Q_EUNAVAILABLE. */
     bool (*tick)(void *context);
@@ -104,17 +102,17 @@ struct remote_snapshot_run {
     size_t range_count;
 };
 /* Appends one page to `out`. Returns Q_OK, or Q_EGONE if the snapshot or its node is gone. If the
- * node could not read the shard, prints its reason and waits for another leader; cancelling that
- * wait returns Q_EUNAVAILABLE. */
+ * node could not read the shard, prints its reason, clears the snapshot's address, and waits for
+ * another leader; cancelling that wait returns Q_EUNAVAILABLE. */
 int remote_snapshot_read_page(struct snapshot_client *snapshots,
-                              const struct remote_snapshot *snapshot,
+                              struct remote_snapshot *snapshot,
                               const struct remote_snapshot_run *run,
                               uint64_t page,
                               struct buf *out);
 /* Reads the table of all slots that have keys in the snapshot. Returns Q_OK, Q_EGONE or Q_EPROTO.
  * The caller owns the table. */
 int remote_snapshot_read_table(struct snapshot_client *snapshots,
-                               const struct remote_snapshot *snapshot,
+                               struct remote_snapshot *snapshot,
                                uint64_t alive_ms,
                                struct shard_table *out_table);
 
