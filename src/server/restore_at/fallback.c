@@ -20,15 +20,14 @@ __attribute__((format(printf, 2, 3))) static void add_to_error(struct archive_re
 }
 
 /* Writes the flags that select a plan's time. Returns `out`. */
-static const char *choice_text(struct archive *archive,
+static const char *choice_text(const struct archive *archive,
                                const struct archive_plan *plan,
                                char out[CHOICE_SIZE])
 {
     char time[ARCHIVE_TIME_SIZE];
-    struct archive_plan any;
     const size_t size =
         (size_t)snprintf(out, CHOICE_SIZE, "--at %s", archive_time_text(plan->at_ms, time));
-    if (archive_plan(archive, plan->at_ms, &any) != Q_OK) {
+    if (archive_needs_span(archive, plan->at_ms)) {
         (void)snprintf(out + size, CHOICE_SIZE - size, " --span %" PRIu64, plan->span);
     }
     return out;

@@ -207,15 +207,16 @@ static int refuse_repeated(struct archive *archive,
     return Q_EINVAL;
 }
 
-/* Whether a span that precedes `span` begins after the time. The cluster's clock may then have
- * shown the time in a gap, or before the archive began. */
+/* Whether the cluster's clock was beyond the time before `span` began. It may then have shown the
+ * time in a gap, or before the archive began. */
 static bool was_passed_earlier(const struct catalog *catalog,
                                const struct catalog_span *span,
                                uint64_t at_ms)
 {
     for (const struct catalog_span *earlier = catalog->spans; earlier < span; earlier++) {
         struct catalog_range range;
-        if (catalog_range_of(catalog, earlier, &range) && range.from_ms > at_ms) {
+        if ((catalog_range_of(catalog, earlier, &range) && range.from_ms > at_ms) ||
+            catalog_stepped_back_from(earlier) > at_ms) {
             return true;
         }
     }
@@ -292,4 +293,11 @@ int archive_plan(struct archive *archive, uint64_t at_ms, struct archive_plan *o
 {
     return archive_plan_query(
         archive, &(struct archive_query){.at_ms = at_ms, .span = ARCHIVE_ANY_SPAN}, out_plan);
+}
+
+bool archive_needs_span(const struct archive *archive, uint64_t at_ms)
+{
+    struct archive view = *archive; /* The refusal's message goes into this copy. */
+    struct archive_plan plan;
+    return archive_plan(&view, at_ms, &plan) == Q_EINVAL;
 }

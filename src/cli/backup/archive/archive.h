@@ -76,6 +76,8 @@ int archive_plan_query(struct archive *archive,
                        struct archive_plan *out_plan);
 /* Calls archive_plan_query for any span and any base. */
 int archive_plan(struct archive *archive, uint64_t at_ms, struct archive_plan *out_plan);
+/* Whether a restore of the time must name a span, because the cluster's clock went back. */
+bool archive_needs_span(const struct archive *archive, uint64_t at_ms);
 
 /* A committed entry of the log of a shard, or of group 0. */
 struct archive_entry {

@@ -170,14 +170,7 @@ static const json_t *range_before(const json_t *ranges, const struct listed_even
     return NULL;
 }
 
-/* Overwrites the archive's error. */
-static bool needs_span(struct archive *archive, uint64_t time_ms)
-{
-    struct archive_plan plan;
-    return archive_plan(archive, time_ms, &plan) == Q_EINVAL;
-}
-
-static void add_events(struct archive *archive,
+static void add_events(const struct archive *archive,
                        struct event_list *list,
                        const json_t *ranges,
                        json_t *events)
@@ -193,10 +186,11 @@ static void add_events(struct archive *archive,
         }
         const uint64_t to_ms = number_of(range, "to_ms");
         const uint64_t before_ms = to_ms < item.event.time_ms ? to_ms : item.event.time_ms - 1;
-        json_t *json = json_pack(
-            "{ss ss sI sb}", "kind", item.event.kind == CATALOG_FLUSH ? "flush" : "drop",
-            "keyspace", name_of(&list->items[i], count - i), "span",
-            (json_int_t)number_of(range, "span"), "needs_span", needs_span(archive, before_ms));
+        json_t *json =
+            json_pack("{ss ss sI sb}", "kind", item.event.kind == CATALOG_FLUSH ? "flush" : "drop",
+                      "keyspace", name_of(&list->items[i], count - i), "span",
+                      (json_int_t)number_of(range, "span"), "needs_span",
+                      archive_needs_span(archive, before_ms));
         set_time(json, "time", item.event.time_ms);
         set_time(json, "before", before_ms);
         (void)json_array_append_new(events, json);
@@ -339,9 +333,9 @@ enum cli_exit archive_list(const struct cluster_client *client, struct archive *
     json_t *ranges = json_object_get(listing, "ranges");
     add_ranges(catalog, ranges, json_object_get(listing, "gaps"));
     add_bases(catalog, json_object_get(listing, "bases"));
+    add_events(archive, &list, ranges, json_object_get(listing, "events"));
     char error[ARCHIVE_ERROR_SIZE];
     memcpy(error, archive->error, sizeof error);
-    add_events(archive, &list, ranges, json_object_get(listing, "events"));
     add_retention(client, archive, listing);
     if (client->output == CLI_JSON) {
         cluster_print_json(listing, client->out);

@@ -505,9 +505,31 @@ TEST(a_time_that_was_not_archived_is_not_taken_from_a_later_span_that_passed_it_
     EXPECT(strstr(archive.error, "--span 2") != NULL);
     EXPECT(archive_plan(&archive, 70, &plan) == Q_EINVAL); /* Before the first span. */
     EXPECT(strstr(archive.error, "--span 2") != NULL);
+    archive.error[0] = '\0';
+    EXPECT(archive_needs_span(&archive, 70) && !archive_needs_span(&archive, 500));
+    EXPECT(archive.error[0] == '\0');
     const struct archive_query query = {.at_ms = 250, .span = 2};
     EXPECT(archive_plan_query(&archive, &query, &plan) == Q_OK);
     EXPECT(archive_plan(&archive, 500, &plan) == Q_OK && plan.span == 2);
+    catalog_deinit(catalog);
+}
+
+TEST(a_time_that_a_span_without_a_base_passed_before_a_step_back_needs_a_span)
+{
+    struct archive archive = {0};
+    struct catalog *catalog = &archive.catalog;
+    char reason[CATALOG_REASON_SIZE];
+    catalog_init(catalog, 1, CLUSTER);
+    add_base(catalog, 100000);
+    catalog_last_span(catalog)->complete_ms = 200000;
+    catalog_end_span(catalog, "a gap");
+    catalog_last_span(catalog)->complete_ms = 300000;
+    catalog_step_back_reason(50000, 250000, reason);
+    catalog_end_span(catalog, reason);
+    add_base(catalog, 255000);
+    catalog_last_span(catalog)->complete_ms = 400000;
+    EXPECT(archive_needs_span(&archive, 255000) && archive_needs_span(&archive, 299999));
+    EXPECT(!archive_needs_span(&archive, 150000) && !archive_needs_span(&archive, 300001));
     catalog_deinit(catalog);
 }
 

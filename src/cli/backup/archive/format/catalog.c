@@ -12,6 +12,7 @@
 #define FLAG_REBUILT 1U
 #define FLAG_FINAL   2U
 /* In the reason for a span's end, this precedes the time to which the clock went back. */
+#define STEP_BACK_BY "the cluster's clock went back by "
 #define STEP_BACK_TO " s, to Unix time "
 
 static void add_span(struct catalog *catalog, const struct catalog_span *span)
@@ -249,7 +250,7 @@ struct catalog_span *catalog_last_span(const struct catalog *catalog)
 void catalog_step_back_reason(uint64_t by_ms, uint64_t to_ms, char out[CATALOG_REASON_SIZE])
 {
     (void)snprintf(out, CATALOG_REASON_SIZE,
-                   "the cluster's clock went back by %" PRIu64 STEP_BACK_TO "%" PRIu64 " or later",
+                   STEP_BACK_BY "%" PRIu64 STEP_BACK_TO "%" PRIu64 " or later",
                    (by_ms + 500) / 1000, to_ms / 1000);
 }
 
@@ -257,6 +258,15 @@ static uint64_t step_back_target_ms(const char *reason)
 {
     const char *found = strstr(reason, STEP_BACK_TO);
     return found != NULL ? catalog_leading_number(found + strlen(STEP_BACK_TO)) * 1000 : UINT64_MAX;
+}
+
+uint64_t catalog_stepped_back_from(const struct catalog_span *span)
+{
+    const char *found = strstr(span->reason, STEP_BACK_BY);
+    const uint64_t target_ms = step_back_target_ms(span->reason);
+    return found != NULL && target_ms != UINT64_MAX
+               ? target_ms + catalog_leading_number(found + strlen(STEP_BACK_BY)) * 1000
+               : 0;
 }
 
 uint64_t catalog_repeated_from(const struct catalog *catalog, const struct catalog_span *span)

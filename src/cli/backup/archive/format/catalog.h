@@ -112,6 +112,9 @@ void catalog_end_span(struct catalog *catalog, const char *reason);
 /* Writes the reason for a span's end when the cluster's clock has gone back, to `to_ms` or later.
  * Both formats store that time only in this text, from which it is parsed again. */
 void catalog_step_back_reason(uint64_t by_ms, uint64_t to_ms, char out[CATALOG_REASON_SIZE]);
+/* Returns a time that the cluster's clock had reached before the step back in the span's reason, or
+ * 0. It can be after the span's end, if the step ended a later span that had no base. */
+uint64_t catalog_stepped_back_from(const struct catalog_span *span);
 /* Returns the first time of the span that the cluster's clock may have shown again after stepping
  * back, or UINT64_MAX. No later span need contain that time: a span's restorable times begin only
  * with its first base. */
