@@ -156,6 +156,8 @@ restore:
   keySecret: ""
   # A time in an archive. Default: its end.
   at: ""
+  # The span's number, if the cluster's clock went back and the restore asks for one.
+  span: ""
   # If that time cannot be restored, the nearest earlier one is.
   allowEarlier: false
   resources:

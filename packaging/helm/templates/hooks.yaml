@@ -68,6 +68,9 @@
             {{- with .at }}
             - {{ include "quorate.literal" (print "--at=" .) }}
             {{- end }}
+            {{- with regexFind "^[0-9]+$" (toString .span) }}
+            - --span={{ . }}
+            {{- end }}
             {{- if .allowEarlier }}
             - --allow-earlier
             {{- end }}

@@ -74,7 +74,7 @@
 {{- with .Values.restore }}
   {{- if and .s3 .claim }}
     {{- fail "set restore.s3 or restore.claim, not both" }}
-  {{- else if and (or .at .keySecret .s3Secret) (not (or .s3 .claim)) }}
+  {{- else if and (or .at .span .keySecret .s3Secret) (not (or .s3 .claim)) }}
     {{- fail "restore needs a source: set restore.s3 or restore.claim" }}
   {{- else if and $.Values.archive.enabled (not $.Values.archive.s3) (eq .claim (print $name "-archive")) }}
     {{- fail "restore.claim is also this release's archive: give the release another name" }}

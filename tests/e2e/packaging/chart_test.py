@@ -112,7 +112,7 @@ def s3_logins():
             ("Job", "quorate-members"), ("StatefulSet", "quorate"))], [name, name, None, None])
 
 
-@case("a restore accepts an earlier state only if the values say so")
+@case("a restore accepts an earlier state, or names a span, only if the values say so")
 def allow_earlier():
     def args(more):
         job = render(f"restore: {{s3: 's3://b/old', s3Secret: s{more}}}")["Job", "quorate-restore"]
@@ -120,6 +120,8 @@ def allow_earlier():
 
     equal(args(""), ["restore", "s3://b/old", "--once"])
     equal(args(", allowEarlier: true"), [*args(""), "--allow-earlier"])
+    for span in 0, 2:
+        equal(args(f", span: {span}"), [*args(""), f"--span={span}"])
 
 
 @case("the archiver gets a retention only if one is set")
