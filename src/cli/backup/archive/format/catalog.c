@@ -11,7 +11,7 @@
 #define VOID_SIZE    16
 #define FLAG_REBUILT 1U
 #define FLAG_FINAL   2U
-/* In the reason for a span's end, this precedes the time to which the clock went back. */
+/* In the reason for a span's end, these precede the size and the target of a step back. */
 #define STEP_BACK_BY "the cluster's clock went back by "
 #define STEP_BACK_TO " s, to Unix time "
 
