@@ -14,10 +14,9 @@ from harness import (QUORATE, Resp, Serve, case, contains, equal, expect, http_g
                      main, note, record_limit, run, settled, wait_until)
 from helpers import released
 from helpers.archiver import LIMIT_S, Archiver, now_ms, time_text, url_of
-from helpers.preload_library import preload
 from helpers.s3_mock import error
 from helpers.s3_servers import MockS3
-from helpers.skewed_clocks import Skewed
+from helpers.skewed_clocks import Skewed, wall_clock_env
 
 ONE_SHARD = ["--shards", 1]
 
@@ -42,9 +41,7 @@ def errors_of(archiver, *words):
 
 
 def with_clock_of(cluster):
-    return url_of(cluster) | {"LD_PRELOAD": preload("wall_clock"),
-                              "ASAN_OPTIONS": "verify_asan_link_order=0",
-                              "WALL_CLOCK_FILE": str(cluster.clock_file(1))}
+    return url_of(cluster) | wall_clock_env(cluster.clock_file(1))
 
 
 def step_back(cluster, format_number):

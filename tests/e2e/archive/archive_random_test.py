@@ -24,8 +24,7 @@ from harness import (LONG, QUORATE, Error, Resp, Serve, case, encode, equal, exp
                      new_directory, note, run, wait_until)
 from helpers.archiver import LIMIT_S, Archiver, is_empty_segment, now_ms, time_text
 from helpers.point_in_time import at_node, quorate, select
-from helpers.preload_library import preload
-from helpers.skewed_clocks import Skewed
+from helpers.skewed_clocks import Skewed, wall_clock_env
 
 WRITERS = range(3)
 # How far a cut may be from its time: see "Clock offsets" in docs/reference/archive.md.
@@ -113,10 +112,8 @@ class History:
     def begin_archive(self):
         interval_s = self.base_interval_s or self.draw.choice([5, 3600])
         urls = ",".join(f"http://127.0.0.1:{self.cluster.http(node)}" for node in self.nodes)
-        self.archivers.append(Archiver(
-            {"QUORATE_URL": urls, "WALL_CLOCK_FILE": str(self.clock_file),
-             "LD_PRELOAD": preload("wall_clock"), "ASAN_OPTIONS": "verify_asan_link_order=0"},
-            "--base-interval-s", interval_s))
+        self.archivers.append(Archiver({"QUORATE_URL": urls, **wall_clock_env(self.clock_file)},
+                                       "--base-interval-s", interval_s))
         self.archivers[-1].__enter__()
 
     def restart_archiver(self):

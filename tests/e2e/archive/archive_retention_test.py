@@ -12,9 +12,9 @@ import time
 import e2e_path  # noqa: F401
 from harness import Serve, case, contains, equal, expect, main, new_directory, resp, run
 from helpers.archiver import Archiver, url_of
-from helpers.preload_library import preload
 from helpers.s3_mock import error
 from helpers.s3_servers import MockS3
+from helpers.skewed_clocks import wall_clock_env
 
 ONE_SHARD = ["--shards", 1]
 DAY_MS = 24 * 3600 * 1000
@@ -27,9 +27,7 @@ class Site(Serve):
         super().__init__(1, ONE_SHARD)
         self.clock_file = new_directory() / "clock"
         self.clock_file.write_bytes(struct.pack("q", 0))
-        self.clock_env = {
-            "LD_PRELOAD": preload("wall_clock"), "WALL_CLOCK_FILE": str(self.clock_file),
-            "ASAN_OPTIONS": os.environ.get("ASAN_OPTIONS", "") + ":verify_asan_link_order=0"}
+        self.clock_env = wall_clock_env(self.clock_file)
 
     def start(self, node, env=None, name=None, **changes):
         return super().start(node, self.clock_env, name, **changes)

@@ -3,7 +3,6 @@
 # time limit: 600 s
 """Restores from a damaged or expiring archive, with a wrong clock, and with shifted deadlines."""
 import json
-import os
 import random
 import re
 import shutil
@@ -17,9 +16,8 @@ from harness import (QUORATE, Serve, case, contains, equal, expect, main, new_di
                      wait_until)
 from helpers.archiver import Archiver, now_ms, time_text, url_of
 from helpers.point_in_time import LIMIT_S, Archive, at_node, quorate, select
-from helpers.preload_library import preload
 from helpers.s3_servers import MockS3
-from helpers.skewed_clocks import Skewed
+from helpers.skewed_clocks import Skewed, wall_clock_env
 
 HOUR_MS = 3600000
 
@@ -34,8 +32,7 @@ def clock_env(shift_ms):
     """A program that gets it sees another time of day."""
     clock = new_directory() / "clock"
     clock.write_bytes(struct.pack("q", shift_ms))
-    return {"LD_PRELOAD": preload("wall_clock"), "WALL_CLOCK_FILE": str(clock),
-            "ASAN_OPTIONS": os.environ.get("ASAN_OPTIONS", "") + ":verify_asan_link_order=0"}
+    return wall_clock_env(clock)
 
 
 def flip(path):

@@ -6,6 +6,12 @@ from harness import QUORATE, Serve
 from helpers.preload_library import preload
 
 
+def wall_clock_env(clock_file):
+    """The environment that shifts a program's wall clock by the milliseconds in the file."""
+    return {"LD_PRELOAD": preload("wall_clock"), "WALL_CLOCK_FILE": str(clock_file),
+            "ASAN_OPTIONS": os.environ.get("ASAN_OPTIONS", "") + ":verify_asan_link_order=0"}
+
+
 class Skewed(Serve):
     """One node for each shift; each has a wall clock that the test sets."""
 
@@ -27,10 +33,7 @@ class Skewed(Serve):
         return [self.program, *super().command(node, **changes)[1:]]
 
     def start(self, node, env=None, name=None, **changes):
-        sanitizer = os.environ.get("ASAN_OPTIONS", "") + ":verify_asan_link_order=0"
-        env = {"LD_PRELOAD": preload("wall_clock"), "ASAN_OPTIONS": sanitizer,
-               "WALL_CLOCK_FILE": str(self.clock_file(node))}
-        return super().start(node, env, name, **changes)
+        return super().start(node, wall_clock_env(self.clock_file(node)), name, **changes)
 
     def restart_all(self):
         for process in self.processes.values():
