@@ -6,6 +6,7 @@ import signal
 import time
 
 from chaos import Cluster, Resp, case, encode, equal, expect, main, note, rounds, wait_until
+from helpers.refills import has_installed, wait_log_is_cut, wait_snapshots_end
 
 KEEP_BYTES = 65536
 KEYS = 4000
@@ -13,7 +14,6 @@ VALUE_SIZE = 6000
 BATCH = 100
 MARK = f"key{KEYS - 1}"  # Written last.
 CATCH_UP_LIMIT_S = 60
-WATCH_S = 2
 SPARE_ROUNDS = 20  # While every installation was over before the kill.
 
 
@@ -63,31 +63,31 @@ def is_installing(cluster, node):
 
 
 def kill_while_installing(cluster, victim, delay_max_s):
-    """Starts the node and kills it up to `delay_max_s` into its installation. False when it was
-    done before it could be hit."""
+    """Starts the node and kills it up to `delay_max_s` into its installation, or into the repeat of
+    an interrupted one. False when it was done before it could be hit."""
+    is_repeat = is_installing(cluster, victim)
     process = cluster.start(victim)
 
-    def has_news():
-        # An installation takes only milliseconds, and could pass while /readyz is asked.
-        until = time.monotonic() + WATCH_S
-        while time.monotonic() < until:
-            for _ in range(500):
-                if is_installing(cluster, victim):
-                    return True
-                time.sleep(0.0001)
-            if "snapshot_installed" in process.stderr():
+    def has_begun():
+        if is_repeat:  # Without the file, the repeat is over or was not needed.
+            return "snapshot_recovering" in process.stderr() or not is_installing(cluster, victim)
+        return is_installing(cluster, victim) or has_installed(process)
+
+    def watch():
+        """Polls faster than wait_until, because an installation takes only milliseconds."""
+        for _ in range(500):
+            if has_begun():
                 return True
-        return cluster.is_ready(victim)
+            time.sleep(0.0001)
+        return False
     try:
-        wait_until(has_news, CATCH_UP_LIMIT_S, f"node {victim} installs a snapshot")
+        wait_until(watch, CATCH_UP_LIMIT_S, f"node {victim} installs a snapshot")
     except AssertionError:
         note(process.stderr()[-4000:])
         raise
-    if delay_max_s:
-        time.sleep(random.uniform(0, delay_max_s))
-    hit = is_installing(cluster, victim)
+    time.sleep(random.uniform(0, delay_max_s))
     process.stop(signal.SIGKILL)
-    return hit and "snapshot_installed" not in process.stderr()
+    return is_installing(cluster, victim) and not has_installed(process)
 
 
 @case("a node that missed more than the log keeps catches up by snapshot, even if killed meanwhile")
@@ -102,8 +102,10 @@ def catch_up():
                 break
             lead = cluster.leader()
             victim = lead % 3 + 1
+            wait_snapshots_end(cluster)
             cluster.processes[victim].stop(signal.SIGKILL)
             values = write_all(cluster, cluster.resp(lead), generation)
+            wait_log_is_cut(cluster, victim, KEYS * VALUE_SIZE)
             # A delay can outlast the whole installation, so the first hit has none.
             while kill_while_installing(cluster, victim, 0.005 if hits else 0):
                 hits += 1

@@ -8,10 +8,13 @@ import signal
 import e2e_path  # noqa: F401
 from harness import (QUORATE, Process, Resp, Serve, case, contains, equal, expect, http_get, main,
                      new_directory, note, run, wait_until)
+from helpers.refills import wait_log_is_cut
 from helpers.settling import wait_settled
 from helpers.slow_link import SlowServe
 
 LIMIT_S = 60
+VALUE_SIZE = 50_000
+MISSED_COUNT = 400
 SHORT_LOG = ["--log-keep-bytes", "256K", "--wal-segment-size", "1M"]
 
 
@@ -27,8 +30,8 @@ def write(cluster, node, database, count):
     with Resp(cluster.resp(node)) as client:
         client.ok("SELECT", database)
         for i in range(count):
-            wait_until(lambda: client.command("SET", i, random.randbytes(50_000)) == "OK", LIMIT_S,
-                       "a write")
+            wait_until(lambda: client.command("SET", i, random.randbytes(VALUE_SIZE)) == "OK",
+                       LIMIT_S, "a write")
 
 
 def expect_refill_shown(cluster, asked, shard, behind, state):
@@ -61,7 +64,9 @@ def check_refill(state, database, options=()):
         equal(may_stop(cluster, writer, behind, "--wait-s", LIMIT_S)[0], 0)
         cluster.processes[behind].stop()
         equal(may_stop(cluster, writer, needed)[0], 1)
-        write(cluster, writer, database, 400)
+        write(cluster, writer, database, MISSED_COUNT)
+        if state in ("snapshot", "transfer"):
+            wait_log_is_cut(cluster, behind, MISSED_COUNT * VALUE_SIZE)
         cluster.links[behind].rate = 700_000
         cluster.start(behind)
         waiter = Process(command(cluster, behind, "member", "may-stop", needed, "--wait-s", 200),

@@ -14,7 +14,7 @@ from harness import (LONG, QUORATE, Serve, case, contains, equal, expect, http_g
 from helpers import released
 from helpers.peer_proxy import Proxy
 from helpers.refills import (LIMIT_S, MEGABYTE, OPTIONS, expect_local, fill, has_installed,
-                             interrupt_refill, refill, wait_installed)
+                             interrupt_refill, refill, wait_installed, wait_log_is_cut)
 
 
 class Meter(Proxy):
@@ -36,13 +36,6 @@ class Meter(Proxy):
         wait_until(lambda: self.size >= size, LIMIT_S, f"{size} bytes have passed")
 
 
-def wait_log_is_cut(cluster):
-    """Until then, node 3 could catch up from the log of node 1 or 2, without a snapshot."""
-    def segment_count(node):
-        return len(list((cluster.data_directory(node) / "wal").iterdir()))
-    wait_until(lambda: max(map(segment_count, (1, 2))) < 15, LIMIT_S, "the logs are cut")
-
-
 @case("a snapshot is compressed, and outlasts a cut, a change of leader and a kill of its receiver")
 def sent_once():
     with Serve(3, OPTIONS) as cluster, \
@@ -57,7 +50,7 @@ def sent_once():
         cluster.processes[3].stop()
         settled(cluster.resp(1), "DEL", "deleted")
         values = fill(cluster.resp(1), 60)
-        wait_log_is_cut(cluster)
+        wait_log_is_cut(cluster, 3, 60 * MEGABYTE)
         stored = 30 * MEGABYTE
 
         link.size, link.limit = 0, stored * 0.5
@@ -97,7 +90,7 @@ def damaged_parts():
         cluster.wait_ready()
         cluster.processes[3].stop()
         values = fill(cluster.resp(1), 36)
-        wait_log_is_cut(cluster)
+        wait_log_is_cut(cluster, 3, 36 * MEGABYTE)
         link.size, link.limit = 0, 11 * MEGABYTE
         process = cluster.start(3, **behind)
         staged = cluster.data_directory(3) / "snapshots"
@@ -151,8 +144,7 @@ def upgrade_and_rollback():
         programs = cluster.start_released, cluster.start
         for name in ("progress", "ingest"):
             for first, second in (programs, programs[::-1]):
-                values = wait_until(lambda: interrupt_refill(cluster, first, staged / name),
-                                    3 * LIMIT_S, "node 3 needs a snapshot")
+                values = interrupt_refill(cluster, first, staged / name)
                 note(f"{second.__name__} finds {sorted(os.listdir(staged))}")
                 process = second(3)
                 expect_local(cluster, 3, values)

@@ -4,11 +4,12 @@ import random
 import signal
 import time
 
-from harness import Resp, encode, resp, wait_until
+from harness import Resp, encode, equal, resp, wait_until
 
 OPTIONS = ["--shards", 1, "--log-keep-bytes", "256K", "--wal-segment-size", "1M"]
 VALUE_SIZE = 20000
 MEGABYTE = 10 ** 6
+MISSED_MEGABYTES = 12
 LIMIT_S = 90
 
 
@@ -41,38 +42,59 @@ def wait_installed(process):
     wait_until(lambda: has_installed(process), LIMIT_S, "it installs")
 
 
+def wait_snapshots_end(cluster):
+    """Waits until each sender knows that its snapshots have ended, which may be later than the
+    receiver. If the receiver stopped before that, the others would keep their logs for it."""
+    def has_open_stream(process):
+        log = process.stderr()
+        open_count = log.count("event=snapshot_send ") - log.count("event=snapshot_sent ")
+        return process.is_running() and open_count > 0
+    wait_until(lambda: not any(map(has_open_stream, cluster.processes.values())), LIMIT_S,
+               "no snapshot is being sent")
+
+
+def wait_log_is_cut(cluster, absent, missed_size):
+    """Waits until node `absent` needs a snapshot: every other node's log is smaller than the
+    `missed_size` bytes that it lacks. It must not have stopped during a catch-up. Even so, the
+    others keep its entries for an election timeout, and then drop them gradually."""
+    others = [node for node in cluster.all_nodes() if node != absent]
+
+    def log_size(node):
+        return sum(path.stat().st_size for path in (cluster.data_directory(node) / "wal").iterdir())
+
+    def is_cut():
+        resp(cluster.resp(others[0]), "DEL", "no such key")  # Segments are removed after a write.
+        return max(map(log_size, others)) < missed_size
+    wait_until(is_cut, LIMIT_S, "the logs are cut")
+
+
 def miss_writes(cluster, node, start):
-    """Stops the node, writes, and starts it again. Returns its new process and the values."""
+    """Stops the node, writes more than the log keeps, and starts it again. Returns its new process
+    and the values."""
+    wait_snapshots_end(cluster)
     cluster.processes[node].stop()
-    values = fill(cluster.resp(node % cluster.nodes + 1), 12)
-    time.sleep(0.5)  # The log is cut ten times a second.
+    values = fill(cluster.resp(node % cluster.nodes + 1), MISSED_MEGABYTES)
+    wait_log_is_cut(cluster, node, MISSED_MEGABYTES * MEGABYTE)
     return start(node), values
 
 
 def refill(cluster, node, start, has_snapshot=has_installed):
-    """Has the node miss writes until it needs a snapshot, and returns the last values. The log is
-    cut only after a flush, so a node may still catch up from it."""
-    def attempt():
-        process, values = miss_writes(cluster, node, start)
-        key = next(reversed(values))
-        wait_until(lambda: has_snapshot(process) or (
-            cluster.is_ready(node)
-            and resp(cluster.resp(node), "GET", key, "LEVEL", "local") == values[key]),
-            LIMIT_S, f"node {node} catches up")
-        return has_snapshot(process) and values
-    return wait_until(attempt, LIMIT_S, f"node {node} needs a snapshot")
+    """Has the node miss writes and receive a snapshot. Returns the values."""
+    process, values = miss_writes(cluster, node, start)
+    wait_until(lambda: has_snapshot(process), LIMIT_S, f"node {node} receives a snapshot")
+    return values
 
 
 def interrupt_refill(cluster, start, path):
-    """Kills node 3 when a snapshot has created `path`, which exists only for a moment. Returns the
-    values that the node has missed, or None if the log still had them."""
+    """Kills node 3 when a snapshot has created `path`. That exists only for a moment, so the kill
+    may come after the installation. Returns the values that the node has missed."""
     process, values = miss_writes(cluster, 3, start)
     with concurrent.futures.ThreadPoolExecutor() as pool:
-        caught_up = pool.submit(wait_until, lambda: not process.is_running() or cluster.is_ready(3),
-                                LIMIT_S, "node 3 catches up")
-        while not (path.exists() or caught_up.done()):
+        installed = pool.submit(wait_until,
+                                lambda: not process.is_running() or has_installed(process),
+                                LIMIT_S, "node 3 installs a snapshot")
+        while not (path.exists() or installed.done()):
             time.sleep(0.001)
-        got_snapshot = not caught_up.done() or has_installed(process)
-        process.stop(signal.SIGKILL)
-        caught_up.result()
-    return values if got_snapshot else None
+        equal(process.stop(signal.SIGKILL), -signal.SIGKILL, "the exit status of node 3")
+        installed.result()
+    return values

@@ -8,6 +8,7 @@ import re
 import e2e_path  # noqa: F401
 from harness import (QUORATE, Process, Resp, Serve, case, contains, encode, equal, expect, http_get,
                      main, run, wait_until)
+from helpers.refills import wait_log_is_cut
 
 LIMIT_S = 100
 COUNT = 12000
@@ -148,8 +149,7 @@ def snapshot():
         equal(nodes.processes[3].stop(limit_s=LIMIT_S), 0)
         wait_until(lambda: ask(nodes, 1, [("DEL", n) for n in range(9)]) == [0] * 9, LIMIT_S, "DEL")
         fill(nodes)
-        for node in (1, 2):  # Neither keeps the entries in memory.
-            restart(nodes, node)
+        wait_log_is_cut(nodes, 3, COUNT * len(PADDING) // 2)  # Each shard has half of the keys.
         process = nodes.start(3)
         wait_until(lambda: process.stderr().count("event=snapshot_installed") >= 2, LIMIT_S,
                    "both shards are installed")

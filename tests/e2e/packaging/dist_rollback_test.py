@@ -19,7 +19,8 @@ from harness import (FOUND_AT_ONCE, QUORATE, Process, Resp, Serve, Skip, case, c
                      equal, expect, http_get, main, new_directory, note, settled, wait_until)
 from helpers import released
 from helpers.empty_root import must, with_rocksdb_9
-from helpers.refills import LIMIT_S, OPTIONS, expect_local, fill, interrupt_refill, wait_installed
+from helpers.refills import (LIMIT_S, MEGABYTE, OPTIONS, expect_local, fill, interrupt_refill,
+                             wait_installed, wait_log_is_cut)
 
 KEY_COUNT = 3000
 BATCH_COUNT = 200
@@ -158,7 +159,7 @@ def exchange_snapshots(programs):
             cluster.restart_with(sender, [1, 2])
             cluster.stop(3)
             values = fill(cluster.resp(1), 24)
-            cluster.restart_with(sender, [1, 2])
+            wait_log_is_cut(cluster, 3, 24 * MEGABYTE)
             wait_installed(cluster.start_with(receiver, 3))
             expect_local(cluster, 3, values)
             cluster.restart_with(sender, [3])
@@ -166,8 +167,7 @@ def exchange_snapshots(programs):
             # The receiver stages table files, and the other version finds them after a crash.
             for name in ("progress", "ingest"):
                 start = functools.partial(cluster.start_with, receiver)
-                values = wait_until(lambda: interrupt_refill(cluster, start, staged / name),
-                                    3 * LIMIT_S, "node 3 needs a snapshot")
+                values = interrupt_refill(cluster, start, staged / name)
                 note(f"left staged: {sorted(os.listdir(staged))}")
                 cluster.start_with(sender, 3)
                 expect_local(cluster, 3, values)

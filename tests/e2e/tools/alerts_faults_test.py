@@ -17,6 +17,7 @@ import e2e_path  # noqa: F401
 from harness import (QUORATE, ROOT, Resp, Serve, case, equal, http_get, main, need, new_directory,
                      run, settled, wait_until)
 from helpers.preload_library import preload
+from helpers.refills import wait_log_is_cut
 from helpers.skewed_clocks import Skewed
 from helpers.slow_link import SlowServe
 
@@ -95,8 +96,10 @@ class Cluster(Observed, SlowServe):
     def leave_behind(self):
         """Stops node 3, and writes more than the others keep for it with SHORT_LOG."""
         self.processes[3].stop()
-        for key in range(200):
-            wait_until(lambda: self.write(key, 100_000), LIMIT_S, "a write")
+        count, size = 200, 100_000
+        for key in range(count):
+            wait_until(lambda: self.write(key, size), LIMIT_S, "a write")
+        wait_log_is_cut(self, 3, count * size)
 
 
 @contextlib.contextmanager
