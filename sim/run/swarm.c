@@ -1,6 +1,7 @@
 /* Implements sim_options_draw: draws the cluster, the network, the faults and the load of a
  * seed. */
 #include "base/hash.h"
+#include "core/cluster/version.h"
 #include "db/machine/machine.h"
 #include "sim/run/features.h"
 #include "sim/run/focused.h"
@@ -281,6 +282,9 @@ static void draw_admin_client(struct sim_options *out, uint64_t seed)
     out->user_percent = prng_chance(&prng, 1, 5) ? 30 : 0;
     out->upgrades = prng_chance(&prng, 1, 3);
     out->upgrades_from = (uint32_t)prng_between(&prng, 1, 4);
+    if (hash_bytes_seeded(bytes_of_text("previous release"), seed) % 2 == 0) {
+        out->upgrades_from = CLUSTER_VERSION_MAX - 1;
+    }
     if (out->upgrades && out->steward_every_us > out->duration_us / 50) {
         out->steward_every_us = out->duration_us / 50; /* Enough steps to finalize in most runs. */
     }

@@ -23,8 +23,9 @@
 #define CLUSTER_VERSION_5 ((uint16_t)5) /* Release 0.5.0. */
 #define CLUSTER_VERSION_6 ((uint16_t)6) /* Release 0.6.0. */
 #define CLUSTER_VERSION_7 ((uint16_t)7) /* Release 0.7.0. */
+#define CLUSTER_VERSION_8 ((uint16_t)8) /* Release 0.8.0. */
 /* The newest version that this program supports. */
-#define CLUSTER_VERSION_MAX CLUSTER_VERSION_7
+#define CLUSTER_VERSION_MAX CLUSTER_VERSION_8
 
 /* A nonce made from `random` and tagged with `version`, in 1..CLUSTER_VERSION_MAX. Never 0. */
 uint64_t cluster_nonce_new(uint64_t random, uint16_t version);

@@ -6,7 +6,7 @@ from harness import ROOT, Error, Process, Resp, Serve, equal, expect
 
 FIXTURES = ROOT / "tests" / "fixtures"
 BUILD_LIMIT_S = 900
-NEWEST = 7  # The cluster version of the current program.
+NEWEST = 8  # The cluster version of the current program.
 
 EXPIRES_AT_MS = 4102444800000  # The year 2100.
 BINARY = bytes(range(256))

@@ -90,10 +90,10 @@ TEST(another_format_is_refused_and_left_as_it_is)
     make(&place);
     EXPECT(data_directory_open(place.path, &directory, place.error, sizeof place.error) == Q_OK);
     data_directory_close(&directory);
-    put(&place, "VERSION", "quorate-data 8\n");
+    put(&place, "VERSION", "quorate-data 9\n");
     EXPECT(data_directory_open(place.path, &directory, place.error, sizeof place.error) ==
            Q_EINVAL);
-    EXPECT(strstr(place.error, "quorate-data 8") != NULL);
+    EXPECT(strstr(place.error, "quorate-data 9") != NULL);
     EXPECT(data_directory_open(place.path, &directory, place.error, sizeof place.error) ==
            Q_EINVAL);
     clean(&place);
