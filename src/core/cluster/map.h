@@ -97,6 +97,7 @@ struct cluster_keyspace {
     bool refuses_cross_shard; /* Atomic operations stay in one slot. Cluster version 3. */
     bool must_span_zones; /* zones.h; needs Raft, a fixed `replication` and cluster version 7. */
     uint8_t replication;  /* 1..CLUSTER_REPLICAS_MAX, CLUSTER_RF_ALL or CLUSTER_RF_GIVEN. */
+    uint8_t replication_goal; /* More replicas, for which nodes are lacking (replication.h). */
     uint16_t shard_count;
     uint16_t first_count;   /* Slots: the number of shards at creation, in equal ranges. */
     uint16_t virtual_nodes; /* Ring: tokens per shard; 0 otherwise. */
@@ -294,7 +295,6 @@ void cluster_map_delta(const struct cluster_map *map, uint64_t since, struct wri
  * - Q_EPROTO: the delta is malformed, or the result would be an invalid map. */
 int cluster_map_merge(struct cluster_map *map, struct bytes delta, struct cluster_map *scratch);
 
-/* Reads only the cluster id and version of an encoded delta. Returns false if its header is
- * truncated or malformed. */
+/* Reads only a delta's cluster id and version. False if its header is truncated or malformed. */
 bool cluster_map_peek(struct bytes delta, uint64_t *out_cluster_id, uint64_t *out_version);
 #endif

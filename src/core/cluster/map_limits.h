@@ -30,6 +30,8 @@ typedef uint32_t keyspace_id;
 #define CLUSTER_GROUP_FIRST ((group_id)1)
 
 #define CLUSTER_NUMBER_NONE UINT16_MAX
+/* The replication factor for a user who names none: the least that survives a lost node. */
+#define CLUSTER_RF_DEFAULT 3
 /* A replication factor: every node holds a replica, up to CLUSTER_REPLICAS_MAX. */
 #define CLUSTER_RF_ALL 0xff
 /* A replication factor: the keyspace's creator chooses the number and location of each shard's

@@ -61,7 +61,8 @@ enum cluster_command_kind {
     CLUSTER_COMMAND_SET_USER,
     CLUSTER_COMMAND_DELETE_USER,
     /* Raises the cluster version. The sender has checked that every member in map version
-     * `made_for` supports it. A member that has joined or changed since makes the command stale. */
+     * `made_for` supports it. A member that has joined or changed since makes the command stale.
+     * Reaching version 8 also raises replication factors (core/cluster/replication.h). */
     CLUSTER_COMMAND_FINALIZE,
     /* Since cluster version 2. An empty node has answered at the address of a member. Like REPLACE,
      * but marks all members at that address as lost (epoch.h), even one that was still joining. */
@@ -85,6 +86,11 @@ enum cluster_command_kind {
      * `made_for` is the map's version. Shards that have changed since are skipped, and the command
      * is stale only if it then changes nothing. */
     CLUSTER_COMMAND_MASTERS
+};
+
+struct cluster_keyspace_ids {
+    uint8_t count;
+    keyspace_id ids[CLUSTER_KEYSPACES_MAX];
 };
 
 /* A command uses only the fields for its kind; the others are zero. Each field's comment names the
@@ -117,6 +123,8 @@ struct cluster_command {
     struct cluster_members members; /* Target, placed. */
     /* Create, reshard: dead nodes, which get no replica at first. */
     node_id dead[CLUSTER_NODES_MAX];
+    /* Finalize, since cluster version 8: keyspaces that keep their replication factor. */
+    struct cluster_keyspace_ids kept;
     uint16_t passed;          /* Passed: the hash slots below this one are migrated. */
     uint16_t cluster_version; /* Finalize. */
     uint8_t dead_count;
