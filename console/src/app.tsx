@@ -99,11 +99,11 @@ function Notices({ state }: { state: Cluster }) {
   }
   return (
     <>
-      {health?.problem && (
-        <Notice tone={health.tone}>
-          <strong>{health.title}.</strong> {health.problem}
+      {health?.problems.map(({ tone, title, text }) => (
+        <Notice key={title} tone={tone}>
+          <strong>{title}.</strong> {text}
         </Notice>
-      )}
+      ))}
       {leftNode !== undefined && status && (
         <Notice tone="accent">
           {nodeTitle(leftNode)} stopped answering. This page now asks {nodeName(status.self)}.

@@ -15,19 +15,22 @@ import { entryText } from "../src/views/raft/sentences";
 import { timeoutSentence } from "../src/views/raft/timeouts";
 import { parseQuota } from "../src/views/usage/quota";
 
-export function refillsLowerHealth(): void {
+export function worstFindingLeads(): void {
   const shard = { id: 1, replicas: [1, 2, 3] };
   const nodes = shard.replicas.map((number) => ({ number, state: "up" }));
-  const summary = (reported: object) => {
+  const headline = (reported: object) => {
     const status = { verdict: "", nodes, keyspaces: [], shards: [shard], map_group: shard };
-    const { mayFail, title } = healthOf({ ...status, ...reported } as unknown as Status);
-    return [mayFail, title];
+    const { tone, title } = healthOf({ ...status, ...reported } as unknown as Status);
+    return [tone, title];
   };
-  assert.deepEqual(summary({ shards: [{ ...shard, available: false }] }), [-1, "No quorum"]);
-  assert.deepEqual(summary({ may_fail: 1, refills: [{ new: true }] }), [1, "Healthy"]);
-  assert.deepEqual(summary({ may_fail: 0, refills: [{ new: false }] }), [0, "Catching up"]);
-  const full = { nodes: nodes.map((one) => ({ ...one, disk_full: one.number > 1 })) };
-  assert.deepEqual(summary({ ...full, refills: [{ new: false }] }), [0, "Disk full"]);
+  const unknown = { code: "of_a_later_release", severity: "critical", title: "New", text: "" };
+  const down = { code: "nodes_down", severity: "warning", title: "Degraded", text: "" };
+  assert.deepEqual(headline({ findings: [] }), ["good", "Healthy"]);
+  assert.deepEqual(headline({ findings: [down] }), ["warn", "Degraded"]);
+  assert.deepEqual(headline({ findings: [unknown, down] }), ["bad", "New"]);
+  // A node of 0.7.0 sends no findings.
+  assert.deepEqual(headline({}), ["warn", "Not rated"]);
+  assert.deepEqual(headline({ shards: [{ ...shard, available: false }] }), ["bad", "Not rated"]);
 }
 
 /** The bytes of each text; null if it is no size. */

@@ -42,7 +42,6 @@ export interface NodeStatus {
   addresses: Record<string, string>;
   state: string;
   leads: number[];
-  disk_full?: boolean; // A shard refuses writes for lack of its space.
 }
 
 export interface Keyspace {
@@ -87,8 +86,17 @@ export interface Zone {
   text: string;
 }
 
+export interface StatusFinding {
+  code: string;
+  severity: "critical" | "warning";
+  title: string;
+  text: string;
+}
+
 export interface Status {
   verdict: string;
+  findings?: StatusFinding[]; // The worst comes first. Nodes before 0.8.0 lack them.
+  refuses_writes?: boolean;
   nodes: NodeStatus[];
   keyspaces: Keyspace[];
   keyspace_eviction?: Record<string, EvictionStatistics | undefined>;
@@ -96,7 +104,6 @@ export interface Status {
   shards: Shard[];
   profile?: ProfileStatus;
   cluster_id?: string | null;
-  memory?: { over_maxmemory?: boolean };
   map_version: number;
   map_group: Shard | null;
   may_fail?: number; // Nodes before 0.4.0 lack this and `refills`.

@@ -63,7 +63,7 @@ def codecs():
         base64.b64encode(b"".join(random.choices(pieces, k=random.randrange(9)))).decode()
         for _ in range(2000)])
     start().charts_have_gaps()
-    start().refills_lower_health()
+    start().worst_finding_leads()
     start().timeouts_are_explained()
     start().incidents_are_merged()
     start().list_entries_are_named_by_request()
@@ -117,11 +117,11 @@ def eviction():
     equal(settings(), (1 << 30, "volatile-ttl"))
     browser.set_eviction(keyspace="default", quota="512", policy="volatile-ttl",
                          warning=r"holds about .*iB.* 512 B it deletes about [\d.]+ [KM]iB")
-    browser.look(view="overview", where=".verdict", text="Cache full.*to default fail with OOM")
+    browser.look(view="overview", where=".verdict", text="Cache full.*default is full.*fail with OOM")
     browser.set_eviction(keyspace="default", quota="512", policy="noeviction",
                          warning="refuses writes that add data")
     browser.look(text="Quotas and eviction.*default512 B Full")
-    browser.look(view="overview", where=".verdict", text="Keyspace full.*default fail with NOSPACE")
+    browser.look(view="overview", where=".verdict", text="Keyspace full.*default is.*NOSPACE")
     browser.set_eviction(keyspace="default", quota="0", policy="noeviction")
     wait_until(lambda: settings() == (None, None), 30, "the policy is gone")
     wait_for_all_nodes(browser)

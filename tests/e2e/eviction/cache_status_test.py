@@ -17,6 +17,11 @@ def status_of(cluster, node=1):
     return json.loads(http_get(cluster.http(node), "/status")[2])
 
 
+def worst_finding(cluster):
+    worst = status_of(cluster)["findings"][0]
+    return worst["code"], worst["severity"]
+
+
 def full_keyspaces(cluster):
     return [each["name"] for each in status_of(cluster)["keyspaces"] if each.get("full")]
 
@@ -103,12 +108,14 @@ def full():
         with connect(cluster) as client:
             fill(client, 2 * QUOTA)
             equal(full_keyspaces(cluster), [])
-            for policy, error in (("volatile-lru", "OOM"), ("noeviction", "NOSPACE")):
+            for policy, error, code in (("volatile-lru", "OOM", "cache_full"),
+                                        ("noeviction", "NOSPACE", "keyspace_full")):
                 tool(cluster, "keyspace", "alter", "cache", "--quota", 1000, "--eviction", policy)
                 wait_until(lambda: str(client.command("SET", "a", 1)).startswith(error), 30, error)
                 equal(full_keyspaces(cluster), ["cache"])
                 contains(tool(cluster, "status").splitlines()[0],
                          "; keyspace cache is full and refuses writes")
+                equal(worst_finding(cluster), (code, "critical"))
             tool(cluster, "keyspace", "alter", "cache", "--quota", "1G")
             expect("full" not in status_of(cluster)["verdict"] and not full_keyspaces(cluster))
 
@@ -133,9 +140,11 @@ def full_disks():
         restart(3, **{"disk-reserve": "1P"})
         wait_until(lambda: "disk_low" in str(status_of(cluster)["refills"]), 30, "its report")
         expect("disk" not in expect_named([], "OK"))
+        wait_until(lambda: worst_finding(cluster) == ("disk_low", "warning"), 30, "the finding")
         restart(2, **{"disk-reserve": "1P"})
         contains(expect_named([2, 3], "NOSPACE"),
                  "; writes are refused for lack of disk space on node 2, node 3")
+        equal(worst_finding(cluster), ("disk_full", "critical"))
         restart(2)
         expect("disk" not in expect_named([], "OK"))
 

@@ -70,16 +70,25 @@ void http_split_brain_add(json_t *status, const struct front *front)
     (void)json_object_set_new(status, "ignored_list", make_ignored_list(front));
 }
 
-void http_split_brain_print_verdict(struct buf *out, const struct node *node)
+void http_split_brain_add_findings(struct status_findings *findings, const struct node *node)
 {
     struct foreign_status foreign[FOREIGN_CLUSTERS_MAX];
-    if (node_foreign_clusters(node->control, foreign) > 0) {
-        buf_append_format(out, "; %s: see quorate split-brain status",
-                          node_refuses_writes(node->ctx) ? "split brain, writes are refused"
-                          : foreign[0].has_diverged ? "split brain, two maps have this cluster id"
-                          : foreign[0].is_twin      ? "split brain, another zone was recovered too"
-                                                    : "another cluster has a node in common");
+    const size_t count = node_foreign_clusters(node->control, foreign);
+    if (count == 0) {
+        return;
     }
+    bool has_twin = false;
+    for (size_t i = 0; i < count; i++) {
+        has_twin |= foreign[i].is_twin;
+    }
+    const char *split = node_refuses_writes(node->ctx) ? "split brain, writes are refused"
+                        : foreign[0].has_diverged ? "split brain, two maps have this cluster id"
+                        : has_twin                ? "split brain, another zone was recovered too"
+                                                  : NULL;
+    buf_append_format(
+        status_findings_add(findings, split != NULL ? STATUS_SPLIT_BRAIN : STATUS_FOREIGN_CLUSTER),
+        "%s: see quorate split-brain status",
+        split != NULL ? split : "another cluster has a node in common");
 }
 
 void http_split_brain_print_metrics(struct buf *out, const struct node *node)

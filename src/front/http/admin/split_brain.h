@@ -4,6 +4,7 @@
 #ifndef Q_FRONT_HTTP_ADMIN_SPLIT_BRAIN_H
 #define Q_FRONT_HTTP_ADMIN_SPLIT_BRAIN_H
 
+#include "front/http/admin/findings.h"
 #include "front/http/routes.h"
 #include "front/session/session.h"
 
@@ -11,8 +12,7 @@
 
 /* Adds cluster_id, refuses_writes, foreign_clusters and ignored_list to a status document. */
 void http_split_brain_add(json_t *status, const struct front *front);
-/* Appends "; ..." to the one-line summary of /status if another cluster is involved. */
-void http_split_brain_print_verdict(struct buf *out, const struct node *node);
+void http_split_brain_add_findings(struct status_findings *findings, const struct node *node);
 void http_split_brain_print_metrics(struct buf *out, const struct node *node);
 /* POST /v1/cluster/split-brain/keep */
 void http_split_brain_keep(struct http_session *http, const struct http_words *words);

@@ -3,9 +3,9 @@
 #include "front/http/admin/cluster.h"
 #include "front/http/admin/split_brain.h"
 #include "front/http/admin/upgrade.h"
+#include "front/http/admin/verdict.h"
 #include "front/http/answer.h"
 #include "front/http/console/profile.h"
-#include "front/memory_limit.h"
 #include "front/stats/eviction_report.h"
 #include "front/stats/hit_report.h"
 #include "front/stats/lagging_replicas.h"
@@ -16,286 +16,10 @@
 #include "node/control/map/events.h"
 #include "node/control/membership/set_aside.h"
 #include "node/control/rebalance/resharding.h"
-#include "node/groups/disk_space.h"
 #include "node/leaderless/inspect/replica_status.h"
 #include "node/leaderless/storage/conflicts.h"
-#include "node/raft/eviction/eviction_stats.h"
 
 #include <stdio.h>
-
-/* Totals gathered in one pass over the shards. */
-struct overview {
-    const struct front *front;
-    const struct cluster_map *map; /* NULL while the cluster is not known. */
-    struct node_status status;
-    size_t alive;
-    size_t leaderless; /* Local Raft groups without a known leader. */
-    group_id leaderless_first;
-    size_t moving;
-    size_t unavailable; /* Shards with too few running replicas. */
-    struct fault_tolerance tolerance;
-    /* The fewest running replicas that any group has beyond a majority; negative = no majority. */
-    int spare;
-    group_id spare_group;
-    bool leads;     /* This node leads some group. */
-    bool has_cells; /* Some process runs several nodes (--cells). */
-    bool is_over_maxmemory;
-    /* The arrays are indexed like the map's nodes. */
-    /* The shards that each node leads; owned until added to the page. */
-    json_t *led[CLUSTER_NODES_MAX];
-    /* `lags` has each node's largest lag in the groups that this node leads, where `has_lag` is
-     * set. */
-    bool has_lag[CLUSTER_NODES_MAX];
-    const struct cluster_shard *stalled_shard; /* The first shard without a majority, or NULL. */
-    uint64_t lags[CLUSTER_NODES_MAX];
-    bool is_disk_full[CLUSTER_NODES_MAX]; /* A shard refuses writes for lack of its space. */
-};
-
-/* --- Gathering the overview --- */
-
-static void add_group(struct overview *overview, const struct cluster_shard *shard)
-{
-    int live = 0;
-    for (size_t i = 0; i < shard->replicas.count; i++) {
-        live += node_is_up(overview->front->node->control, shard->replicas.nodes[i]) ? 1 : 0;
-    }
-    const int spare = live - ((int)shard->replicas.count / 2 + 1);
-    if (spare < overview->spare) {
-        overview->spare = spare;
-        overview->spare_group = shard->group;
-    }
-    if (spare < 0 && shard->group != CLUSTER_GROUP_ROOT && overview->stalled_shard == NULL) {
-        overview->stalled_shard = shard;
-    }
-    overview->unavailable += shard->group != CLUSTER_GROUP_ROOT &&
-                             !shard_is_available(overview->front->node->control, shard);
-    overview->moving += cluster_shard_is_moving(shard) ? 1 : 0;
-    const struct cluster_node *leader = cluster_map_node(
-        overview->map, node_group_leader(overview->front->node->control, shard->group));
-    if (leader != NULL && shard->group != CLUSTER_GROUP_ROOT) {
-        (void)json_array_append_new(overview->led[leader - overview->map->nodes],
-                                    http_json_of_count(shard->group));
-    }
-}
-
-static void add_full_disks(struct overview *overview, const struct cluster_shard *shard)
-{
-    const struct cluster_map *map = overview->map;
-    const struct groups *groups = overview->front->node->groups;
-    if (!shard_is_in_use(map, shard) || disk_space_majority_has_room(groups, shard)) {
-        return;
-    }
-    for (size_t i = 0; i < map->node_count; i++) {
-        overview->is_disk_full[i] |= cluster_members_have(&shard->replicas, map->nodes[i].id) &&
-                                     node_disk_level(groups, map->nodes[i].id) != DISK_OK;
-    }
-}
-
-static void add_replica(struct overview *overview, size_t place)
-{
-    const struct cluster_map *map = overview->map;
-    struct node_group_status group;
-    node_group_status(overview->front->node->groups, place, &group);
-    if (node_group_leader(overview->front->node->control, group.group) == NODE_NONE) {
-        overview->leaderless_first =
-            overview->leaderless == 0 ? group.group : overview->leaderless_first;
-        overview->leaderless++;
-    }
-    for (size_t i = 0; i < map->node_count && group.role == RAFT_LEADER; i++) {
-        uint64_t lag = 0;
-        if (node_group_lag(overview->front->node->control, place, map->nodes[i].id, &lag)) {
-            overview->lags[i] = lag > overview->lags[i] ? lag : overview->lags[i];
-            overview->has_lag[i] = true;
-            overview->leads = true;
-        }
-    }
-}
-
-static void fill_overview(struct overview *overview)
-{
-    const struct cluster_map *map = overview->map;
-    overview->spare = CLUSTER_REPLICAS_MAX;
-    overview->is_over_maxmemory = memory_limit_is_reached_now(overview->front);
-    if (map != NULL) {
-        overview->tolerance = node_fault_tolerance(overview->front->node->control);
-    }
-    for (size_t i = 0; map != NULL && i < map->node_count; i++) {
-        overview->alive += node_is_up(overview->front->node->control, map->nodes[i].id) ? 1 : 0;
-        overview->led[i] = json_array();
-        overview->has_cells = overview->has_cells || map->nodes[i].first_cell != 0;
-    }
-    for (size_t i = 0; map != NULL && i <= map->shard_count; i++) {
-        add_group(overview, i == 0 ? &map->root : &map->shards[i - 1]);
-    }
-    for (size_t i = 0; map != NULL && i < map->shard_count; i++) {
-        add_full_disks(overview, &map->shards[i]);
-    }
-    for (size_t i = 0; map != NULL && i < node_group_count(overview->front->node->groups); i++) {
-        add_replica(overview, i);
-    }
-}
-
-/* --- The verdict: a one-line summary --- */
-
-static void print_group(struct buf *out, group_id group)
-{
-    if (group == CLUSTER_GROUP_ROOT) {
-        buf_append_text(out, "the cluster map");
-    } else {
-        buf_append_format(out, "shard %u", group);
-    }
-}
-
-/* Describes what still works in a group whose majority is unreachable. */
-static const char *what_is_left(const struct overview *overview, group_id group)
-{
-    if (group == CLUSTER_GROUP_ROOT) {
-        return "members and keyspaces stay as they are";
-    }
-    const struct cluster_shard *shard = cluster_map_shard(overview->map, group);
-    if (shard_replicas_running(overview->front->node->control, shard) == 0) {
-        return "none of its keys is served";
-    }
-    return cluster_shard_is_leaderless(overview->map, shard)
-               ? "only LEVEL one and causal are served"
-               : "only LEVEL local reads are served";
-}
-
-static void print_spare(struct buf *out, const struct overview *overview)
-{
-    /* A process has at most one replica of a group, so the number also holds for whole
-     * processes. */
-    const bool has_cells = overview->has_cells;
-    if (overview->spare < 0) {
-        buf_append_text(out, ", ");
-        print_group(out, overview->spare_group);
-        buf_append_format(out, " is below a majority: %s",
-                          what_is_left(overview, overview->spare_group));
-        if (overview->spare_group == CLUSTER_GROUP_ROOT && overview->stalled_shard != NULL) {
-            const group_id group = overview->stalled_shard->group;
-            buf_append_format(out, ", and shard %u is below a majority: %s", group,
-                              what_is_left(overview, group));
-        }
-    } else if (overview->leaderless > 0) {
-        buf_append_text(out, ", requests wait for an election");
-    } else if (overview->tolerance.may_fail == 0) {
-        buf_append_format(out, ", no further %s may fail", has_cells ? "process" : "node");
-    } else if (overview->tolerance.may_fail == 1) {
-        buf_append_format(out, ", one more %s may fail", has_cells ? "process" : "node");
-    } else {
-        buf_append_format(out, ", %d more %s may fail", overview->tolerance.may_fail,
-                          has_cells ? "processes" : "nodes");
-    }
-}
-
-static void print_leaders(struct buf *out, const struct overview *overview)
-{
-    if (overview->leaderless == 0 && overview->unavailable > 0) {
-        buf_append_format(out, "%zu %s unavailable", overview->unavailable,
-                          overview->unavailable == 1 ? "shard is" : "shards are");
-    } else if (overview->leaderless == 0) {
-        buf_append_text(out, "every shard has a leader");
-    } else if (overview->leaderless == 1) {
-        print_group(out, overview->leaderless_first);
-        buf_append_text(out, " has no leader");
-    } else {
-        buf_append_format(out, "%zu groups have no leader", overview->leaderless);
-    }
-}
-
-static void print_broken_links(struct buf *out, const struct control *control)
-{
-    const struct broken_link *links = NULL;
-    const size_t count = node_broken_links(control, &links);
-    if (count > 0) {
-        buf_append_format(out, "; node %u cannot reach node %u", links[0].from, links[0].to);
-    }
-    if (count > 1) {
-        buf_append_format(out, ", and %s%zu more %s broken",
-                          count == BROKEN_LINKS_MAX ? "at least " : "", count - 1,
-                          count == 2 ? "link is" : "links are");
-    }
-}
-
-static void print_known(struct buf *out, const struct overview *overview)
-{
-    const struct cluster_map *map = overview->map;
-    uint64_t largest = 0;
-    buf_append_format(out, "%zu/%zu nodes, ", overview->alive, map->node_count);
-    print_leaders(out, overview);
-    for (size_t i = 0; i < map->node_count; i++) {
-        largest = overview->lags[i] > largest ? overview->lags[i] : largest;
-    }
-    if (overview->leads) {
-        buf_append_format(out, ", largest lag %llu entries", (unsigned long long)largest);
-    }
-    if (overview->moving > 0) {
-        buf_append_format(out, ", %zu %s moving", overview->moving,
-                          overview->moving == 1 ? "group is" : "groups are");
-    }
-    for (size_t i = 0; i < map->node_count; i++) {
-        if (map->nodes[i].replaces != NODE_NONE) {
-            buf_append_format(out, ", node %u is replacing node %u", map->nodes[i].id,
-                              map->nodes[i].replaces);
-        }
-    }
-    if (overview->tolerance.behind > 0 && overview->spare >= 0 && overview->leaderless == 0) {
-        buf_append_format(out, ", %zu %s cannot acknowledge writes", overview->tolerance.behind,
-                          overview->tolerance.behind == 1 ? "replica" : "replicas");
-    }
-    print_spare(out, overview);
-    print_broken_links(out, overview->front->node->control);
-}
-
-/* Whether the keyspace refuses writes that add data, because of its quota. */
-static bool is_full(const struct groups *groups, const struct cluster_keyspace *keyspace)
-{
-    const uint64_t quota = stored_quota_of(keyspace);
-    return quota > 0 ? node_keyspace_size(groups, keyspace->id) >= quota
-                     : eviction_stats_of(groups, keyspace->id).is_out_of_memory;
-}
-
-static void print_refusals(struct buf *out, const struct overview *overview)
-{
-    for (size_t i = 0; i < overview->map->keyspace_count; i++) {
-        const struct cluster_keyspace *keyspace = &overview->map->keyspaces[i];
-        if (keyspace->succeeds == KEYSPACE_NONE &&
-            is_full(overview->front->node->groups, keyspace)) {
-            buf_append_format(out, "; keyspace %s is full and refuses writes", keyspace->name.text);
-        }
-    }
-    if (overview->is_over_maxmemory) {
-        buf_append_format(out, "; node %u is above its maxmemory and refuses writes",
-                          overview->status.self);
-    }
-    const char *before = "; writes are refused for lack of disk space on";
-    for (size_t i = 0; i < overview->map->node_count; i++) {
-        if (overview->is_disk_full[i]) {
-            buf_append_format(out, "%s node %u", before, overview->map->nodes[i].id);
-            before = ",";
-        }
-    }
-}
-
-/* One sentence a person can act on. */
-static json_t *make_verdict(const struct overview *overview)
-{
-    struct buf text = {0};
-    const char *waiting_for = overview->status.waiting_for;
-    if (!overview->status.booted || overview->map == NULL) {
-        buf_append_format(&text, "starting: %s", waiting_for);
-    } else {
-        print_known(&text, overview);
-        print_refusals(&text, overview);
-        http_split_brain_print_verdict(&text, overview->front->node);
-        if (waiting_for[0] != '\0') {
-            buf_append_format(&text, "; %s", waiting_for);
-        }
-    }
-    json_t *json = json_stringn((const char *)buf_bytes(&text).data, buf_size(&text));
-    buf_deinit(&text);
-    return json;
-}
 
 /* --- Nodes ------------------------------------------------------------------------------------ */
 
@@ -423,7 +147,7 @@ static json_t *make_keyspaces(const struct overview *overview)
         if (map->keyspaces[i].succeeds == KEYSPACE_NONE) {
             const struct node *node = overview->front->node;
             json_t *json = http_keyspace_json(node->control, map, &map->keyspaces[i]);
-            if (is_full(node->groups, &map->keyspaces[i])) {
+            if (overview_keyspace_is_full(overview, &map->keyspaces[i])) {
                 (void)json_object_set_new(json, "full", json_true());
             }
             (void)json_array_append_new(keyspaces, json);
@@ -659,9 +383,8 @@ static json_t *make_memory(const struct overview *overview)
 
 void http_status_print(struct buf *out, const struct front *front)
 {
-    struct overview overview = {.front = front, .map = node_map(front->node->ctx)};
-    node_status(front->node, &overview.status);
-    fill_overview(&overview);
+    struct overview overview;
+    overview_init(&overview, front);
     json_t *listeners = json_array();
     for (size_t i = 0; i < front->listener_count; i++) {
         (void)json_array_append_new(listeners, make_listener(&front->listeners[i]));
@@ -670,7 +393,7 @@ void http_status_print(struct buf *out, const struct front *front)
     json_t *shards = make_shards(&overview, &map_group);
     const uint64_t version = overview.map != NULL ? overview.map->version : 0;
     json_t *root = json_object();
-    (void)json_object_set_new(root, "verdict", make_verdict(&overview));
+    verdict_add_json(root, &overview);
     (void)json_object_set_new(root, "nodes", make_nodes(&overview));
     (void)json_object_set_new(root, "broken_links", make_broken_links(front->node->control));
     (void)json_object_set_new(root, "keyspaces", make_keyspaces(&overview));

@@ -3,6 +3,7 @@
 #ifndef Q_FRONT_HTTP_CONSOLE_PROFILE_H
 #define Q_FRONT_HTTP_CONSOLE_PROFILE_H
 
+#include "front/http/admin/findings.h"
 #include "front/session/session.h"
 
 #include <jansson.h>
@@ -26,6 +27,13 @@ struct console_profile {
     const char *(*encode_key)(struct bytes key, struct buf *out);
 };
 
+/* Returns NULL if the node has no profile, or its keyspace does not exist yet. */
+const struct cluster_keyspace *console_profile_keyspace(const struct front *front);
+/* Adds which requests fail in the profile's keyspace. Its keys are served without a majority of the
+ * cluster map. */
+void console_profile_add_findings(struct status_findings *findings,
+                                  const struct front *front,
+                                  const struct cluster_keyspace *keyspace);
 /* If the node has a profile, these add the member `profile` to the JSON of /v1/cluster/session and
  * of /status. */
 void console_profile_add_terms(json_t *session, const struct front *front);
