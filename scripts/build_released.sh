@@ -3,7 +3,7 @@
 # Does nothing when it is built already, or when QUORATE_RELEASED_BIN (for 0.1.0) or
 # QUORATE_RELEASED_0_N_BIN names a ready one.
 #
-# usage: scripts/build_released.sh [0.1.0|...|0.6.0]      JOBS=n limits the parallel jobs
+# usage: scripts/build_released.sh [0.1.0|...|0.7.0]      JOBS=n limits the parallel jobs
 set -euo pipefail
 cd "$(dirname "$0")/.."
 
@@ -15,6 +15,7 @@ case $release in
 0.4.0) commit=007f911b variable=QUORATE_RELEASED_0_4_BIN ;;
 0.5.0) commit=c4244a3e variable=QUORATE_RELEASED_0_5_BIN ;;
 0.6.0) commit=44e5c4ca variable=QUORATE_RELEASED_0_6_BIN ;;
+0.7.0) commit=22a8f1ce variable=QUORATE_RELEASED_0_7_BIN ;;
 *)
     echo "there is no release $release" >&2
     exit 2

@@ -8,7 +8,7 @@ import re
 from pathlib import Path
 
 E2E = Path(__file__).resolve().parent.parent / "tests" / "e2e"
-RELEASES = ("0.1.0", "0.2.0", "0.3.0", "0.4.0", "0.5.0", "0.6.0")
+RELEASES = ("0.1.0", "0.2.0", "0.3.0", "0.4.0", "0.5.0", "0.6.0", "0.7.0")
 # Only cases of the long run use the others.
 SHORT_RUN_RELEASES = RELEASES[2:]
 STARTS_RELEASE = re.compile(r"released\.program\(|start_released")

@@ -10,7 +10,7 @@ from clients import Clients
 from deployment import SPARE_HOST, Deployment, sections
 from harness import case, expect, main, note
 
-RELEASE, COMMIT = "0.6.0", "44e5c4ca0"
+RELEASE, COMMIT = "0.7.0", "22a8f1ced"
 
 
 @functools.cache

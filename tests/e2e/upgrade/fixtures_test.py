@@ -7,7 +7,8 @@ import tarfile
 import e2e_path  # noqa: F401
 from harness import (QUORATE, Serve, case, contains, equal, expect, http_get, main, run,
                      settled, wait_until)
-from helpers import released, released_0_2, released_0_3, released_0_4, released_0_5, released_0_6
+from helpers import (released, released_0_2, released_0_3, released_0_4, released_0_5, released_0_6,
+                     released_0_7)
 from helpers.archiver import Archiver, url_of
 from helpers.released import NEWEST
 
@@ -84,6 +85,8 @@ def check(server, release):
         released_0_5.check(server.resp(1))
     if release >= "0.6.0":
         released_0_6.check(server.resp(1))
+    if release >= "0.7.0":
+        released_0_7.check(server.resp(1))
 
 
 def add_cases(release, version):
@@ -120,6 +123,7 @@ add_cases("0.3.0", 3)
 add_cases("0.4.0", 4)
 add_cases("0.5.0", 5)
 add_cases("0.6.0", 6)
+add_cases("0.7.0", 7)
 
 
 @case("a data directory of 0.6.0 keeps its recorded master, and its cache goes on evicting")
@@ -166,6 +170,7 @@ def add_archive_cases(release):
 add_archive_cases("0.4.0")
 add_archive_cases("0.5.0")
 add_archive_cases("0.6.0")
+add_archive_cases("0.7.0")
 
 if __name__ == "__main__":
     main()
