@@ -122,7 +122,12 @@ enum history_outcome dialect_client_send(struct testbed *bed,
                                                                               : call.session};
     const size_t index = write_order_invoke(&bed->order, &op);
     const enum history_outcome outcome = send_call(bed, client, &call);
+    bed->order.ops[index].found_nothing = call.found_nothing;
+    bed->order.ops[index].found_value = call.found_value;
     write_order_return(&bed->order, index, outcome, call.value);
+    if (outcome == HISTORY_OK && bed->manager != NULL) {
+        losses_note_copies(bed, key, call.value);
+    }
     return outcome;
 }
 

@@ -23,6 +23,8 @@ struct key_call {
     /* Results. */
     struct buf found; /* For a read: text with the values; empty if the key is absent. */
     bool is_metadata_refused;
+    bool found_nothing; /* This and the next: as in struct order_op. */
+    bool found_value;
 };
 
 /* One request of the operator. */

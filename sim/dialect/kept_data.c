@@ -2,10 +2,7 @@
 
 #include "base/err.h"
 #include "base/os/heap.h"
-#include "db/machine/versions.h"
 #include "node/control/map/removal.h"
-#include "node/groups/groups.h"
-#include "node/leaderless/shards.h"
 #include "node/offline/offline_node.h"
 #include "sim/world/storage/engine.h"
 
@@ -48,34 +45,13 @@ static int start_offline(struct offline_node *jar,
     return err;
 }
 
-/* Some dialects store w12 as a JSON string. */
-static uint32_t parse_value(struct bytes text)
-{
-    uint32_t value = ORDER_ABSENT;
-    for (size_t i = 0; i < text.size; i++) {
-        if (text.data[i] >= '0' && text.data[i] <= '9') {
-            value = 10 * value + (uint32_t)(text.data[i] - '0');
-        }
-    }
-    return value;
-}
-
 static void read_key(struct testbed *bed, const struct node *node, uint32_t key)
 {
-    struct buf name = {0};
-    struct stored_version stored;
-    const struct cluster_shard *shard = losses_find_shard(bed, node->ctx, key, &name);
-    struct leaderless_replica *replica =
-        shard != NULL ? groups_leaderless(node->groups, shard->group) : NULL;
-    if (replica != NULL && stored_read(&replica->machine, buf_bytes(&name), &stored) == Q_OK) {
-        if (stored.record.version.dot.hlc != 0) {
-            const uint32_t value = parse_value(stored.record.value);
-            testbed_trace(bed, "set aside: k%u w%u", key, value);
-            write_order_note_kept(&bed->order, key, value);
-        }
-        stored_release(&replica->machine, &stored);
+    uint32_t value = ORDER_ABSENT;
+    if (losses_read_stored(bed, node, key, &value)) {
+        testbed_trace(bed, "set aside: k%u w%u", key, value);
+        write_order_note_kept(&bed->order, key, value);
     }
-    buf_deinit(&name);
 }
 
 void kept_data_read(struct testbed *bed, node_id place)

@@ -1,10 +1,16 @@
 #include "sim/dialect/losses.h"
 
 #include "base/check.h"
+#include "base/err.h"
+#include "db/machine/versions.h"
+#include "node/groups/groups.h"
+#include "node/leaderless/shards.h"
 #include "sim/dialect/evictions.h"
 #include "sim/dialect/hosts.h"
 
 #include <inttypes.h>
+
+_Static_assert(LOSSES_HOST_SETS == TESTBED_HOST_SETS, "one entry for each set of hosts");
 
 static uint64_t node_bit(node_id id)
 {
@@ -78,6 +84,54 @@ const struct cluster_shard *losses_find_shard(const struct testbed *bed,
                              node_group_of_key(ctx, keyspace->id, buf_bytes(stored)));
 }
 
+/* Some dialects store w12 as a JSON string. */
+static uint32_t parse_value(struct bytes text)
+{
+    uint32_t value = ORDER_ABSENT;
+    for (size_t i = 0; i < text.size; i++) {
+        if (text.data[i] >= '0' && text.data[i] <= '9') {
+            value = 10 * value + (uint32_t)(text.data[i] - '0');
+        }
+    }
+    return value;
+}
+
+bool losses_read_stored(const struct testbed *bed,
+                        const struct node *node,
+                        uint32_t key,
+                        uint32_t *out_value)
+{
+    struct buf name = {0};
+    struct stored_version stored;
+    const struct cluster_shard *shard = losses_find_shard(bed, node->ctx, key, &name);
+    struct leaderless_replica *replica =
+        shard != NULL ? groups_leaderless(node->groups, shard->group) : NULL;
+    bool has_version = false;
+    if (replica != NULL && stored_read(&replica->machine, buf_bytes(&name), &stored) == Q_OK) {
+        has_version = stored.record.version.dot.hlc != 0;
+        if (has_version) {
+            *out_value = parse_value(stored.record.value);
+        }
+        stored_release(&replica->machine, &stored);
+    }
+    buf_deinit(&name);
+    return has_version;
+}
+
+void losses_note_copies(struct testbed *bed, uint32_t key, uint32_t value)
+{
+    uint32_t hosts = 0;
+    for (node_id place = 1; place <= TESTBED_HOSTS; place++) {
+        uint32_t stored = ORDER_ABSENT;
+        if (hosts_map(bed, place) != NULL &&
+            losses_read_stored(bed, testnet_node(&bed->testnet, place), key, &stored) &&
+            stored == value) {
+            hosts |= host_bit(place);
+        }
+    }
+    bed->losses.copies[key][hosts] = true;
+}
+
 void losses_note_map(struct testbed *bed, node_id place)
 {
     const struct node_context *ctx = testnet_node(&bed->testnet, place)->ctx;
@@ -135,19 +189,27 @@ void losses_note_lost_disk(struct testbed *bed, node_id place)
     bed->losses.lost_hosts |= host_bit(place);
 }
 
+/* Whether every disk that had one of the round's writes to the key was wiped. */
+static bool has_lost_all_copies(const struct losses *losses, size_t key)
+{
+    bool has = false;
+    for (uint32_t hosts = 0; hosts < LOSSES_HOST_SETS && !has; hosts++) {
+        has = losses->copies[key][hosts] && (hosts & ~losses->lost_hosts) == 0;
+    }
+    return has;
+}
+
 void losses_conclude(struct testbed *bed)
 {
     for (size_t key = 0; key < ROUND_KEYS; key++) {
         const uint32_t lost = hosts_count(bed->losses.lost_hosts & bed->losses.holders[key]);
+        enum order_loss *loss = &bed->order.losses[key];
         if (lost == 0) {
-            bed->order.losses[key] = ORDER_LOSS_NONE;
-        } else if (bed->order.losses[key] == ORDER_LOSS_NONE) {
-            /* The replica manager writes to one replica while the others are down. */
-            const bool may_lack_quorum =
-                bed->manager != NULL &&
-                hosts_count(bed->round.impaired & bed->losses.holders[key]) > 1;
-            bed->order.losses[key] =
-                lost == 1 && !may_lack_quorum ? ORDER_LOSS_SINGLE_COPIES : ORDER_LOSS_ROUND;
+            *loss = ORDER_LOSS_NONE;
+        } else if (*loss == ORDER_LOSS_NONE && bed->manager != NULL) {
+            *loss = has_lost_all_copies(&bed->losses, key) ? ORDER_LOSS_ROUND : ORDER_LOSS_NONE;
+        } else if (*loss == ORDER_LOSS_NONE) {
+            *loss = lost == 1 ? ORDER_LOSS_SINGLE_COPIES : ORDER_LOSS_ROUND;
         }
     }
 }

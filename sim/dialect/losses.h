@@ -4,6 +4,7 @@
  * answer. A key may be lost entirely only if its last replica is forfeited. The round's writes to a
  * key may be lost if one of its replicas was wiped, or was removed during a fault and set its data
  * aside; kept_data.h looks for them there. A removed node that deletes its data excuses no loss.
+ * Under the replica manager, they may be lost only if all disks that had one of them were wiped.
  */
 #ifndef Q_SIM_DIALECT_LOSSES_H
 #define Q_SIM_DIALECT_LOSSES_H
@@ -12,7 +13,10 @@
 #include "sim/check/models/write_order.h"
 #include "sim/world/limits.h"
 
+#define LOSSES_HOST_SETS 256
+
 struct buf;
+struct node;
 struct node_context;
 struct testbed;
 
@@ -33,6 +37,8 @@ struct losses {
     uint64_t forfeited;                          /* The set of forfeited nodes. */
     uint32_t lost_hosts;                         /* Hosts whose data was wiped or set aside. */
     uint32_t holders[ROUND_KEYS];                /* Hosts that any map gave the key to. */
+    /* By key and set of hosts: whether just these had a write that a client has learnt of. */
+    bool copies[ROUND_KEYS][LOSSES_HOST_SETS];
 };
 
 /* Returns the key's shard, or NULL unless the key is in an existing leaderless keyspace. `stored`
@@ -41,6 +47,14 @@ const struct cluster_shard *losses_find_shard(const struct testbed *bed,
                                               const struct node_context *ctx,
                                               uint32_t key,
                                               struct buf *stored);
+/* Gets the key's value in the node's own replica, where a deletion is ORDER_ABSENT. Returns false
+ * if the node has no version of the key. */
+bool losses_read_stored(const struct testbed *bed,
+                        const struct node *node,
+                        uint32_t key,
+                        uint32_t *out_value);
+/* Records which hosts have this value, which a client has just written or read. */
+void losses_note_copies(struct testbed *bed, uint32_t key, uint32_t value);
 /* Call it after each turn of a host that has a map. */
 void losses_note_map(struct testbed *bed, node_id place);
 void losses_forfeit(struct testbed *bed, node_id place);

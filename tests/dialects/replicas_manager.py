@@ -1,4 +1,5 @@
 """The program of the dialect replicas and a client of it, for the tests of that dialect."""
+import contextlib
 import json
 import os
 import pathlib
@@ -39,17 +40,18 @@ class Manager:
         self.directory = new_directory()
         self.process = None
 
-    def start(self, nodes=None):
+    def start(self, nodes=None, program=QUORATE):
         """`nodes` is the count on the command line. A cluster grows to it, and never shrinks."""
         nodes = nodes or self.nodes
         self.nodes = max(self.nodes, nodes)
         environment = {"QUORATE_TOKEN": self.token} if self.token else None
-        self.process = Process([QUORATE, "serve", "--profile", "replicas", self.port, nodes,
+        self.process = Process([program, "serve", "--profile", "replicas", self.port, nodes,
                                 "--data-dir", self.directory / "data"], self.directory, "serve",
                                env=environment)
         self.process.more_logs = [self.directory / f"data/node-{node}/log"
                                   for node in range(self.nodes)]
-        wait_until(lambda: self.status("GET", "/nodes") == 200, READY_LIMIT_S, "an answer")
+        # The manager itself waits for up to 30 s for a node that does not start.
+        wait_until(lambda: self.status("GET", "/nodes") == 200, 30 + READY_LIMIT_S, "an answer")
 
     def ask(self, method, path, body=None, headers=None):
         """(status, answer) with the token, or with `headers` instead."""
@@ -109,6 +111,15 @@ class Manager:
 
     def wipe(self, node):
         shutil.rmtree(self.directory / f"data/node-{node}")
+
+    @contextlib.contextmanager
+    def broken(self, node):
+        """Keeps the node from starting."""
+        identity = self.directory / f"data/node-{node}/data/identity"
+        intact = identity.read_bytes()
+        identity.write_bytes(b"this node cannot start")
+        yield
+        identity.write_bytes(intact)
 
     def holders(self, key):
         status, answer = self.ask("GET", f"/nodes_for_key/{key}")

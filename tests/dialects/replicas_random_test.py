@@ -27,7 +27,6 @@ class Model:
         self.random = run.random
         self.manager = Manager(run.random.choice((1, 2, 3, 3, 3, 3, 4)), port=run.base_port())
         self.values = {}
-        self.past = {key: {404} for key in KEYS}
         self.written = 0
         self.failed = set()
         self.factor = None  # Full replication.
@@ -73,7 +72,7 @@ class Model:
         value = f"value{self.written}"
         self.run.log("write", key, value)
         equal(self.manager.write(key, value), 409 if key in self.values else 200)
-        self.past[key].add(self.values.setdefault(key, value))
+        self.values.setdefault(key, value)
 
     def probe(self):
         """Writes come first or last, so that events follow writes directly and the other way."""
@@ -150,7 +149,9 @@ class Model:
         while self.recover():
             for key in KEYS:
                 value = self.manager.read(key)
-                expect(value in self.past[key], f"{key} is {value}")
+                holders = self.nodes() if self.factor is None else set(self.manager.holders(key))
+                unserved = (503 if holders & self.live() else 404) if self.failed else None
+                expect(value in (self.values.get(key, 404), unserved), f"{key} is {value}")
         equal(self.manager.read("lost"), 404)
         return True
 

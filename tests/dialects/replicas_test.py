@@ -256,6 +256,33 @@ def total_failure():
     equal((manager.read("alone"), manager.read("lost")), (1, 404))
 
 
+@case("a key whose newest write is on a dead node gets 503, and other keys are served")
+def stale_nodes():
+    manager.use("full", 3)
+    equal([manager.write("gone", 0), manager.write("moved", "old")], [200, 200])
+    manager.fail(1, 2)
+    equal([manager.write("seat", "ann"), manager.status("DELETE", "/delete/gone"),
+           manager.status("PUT", "/update", {"key": "moved", "value": "new"})], [200] * 3)
+    manager.fail(0)
+    manager.recover(1, 2)
+    for key in ("seat", "gone", "moved"):
+        for method, path, body in (("GET", f"/read/{key}", None),
+                                   ("DELETE", f"/delete/{key}", None),
+                                   ("POST", "/write", {"key": key, "value": "bob"}),
+                                   ("PUT", "/update", {"key": key, "value": "bob"})):
+            status, answer = manager.ask(method, path, body)
+            equal(status, 503, f"{method} {key}")
+            contains(answer["message"], "newest write")
+    manager.all_readable("away", 10)
+    equal(manager.write("meanwhile", 1), 200)
+    manager.recover(0)
+    manager.fail(0, 1)
+    equal([manager.read(key) for key in ("seat", "gone", "moved", "meanwhile")],
+          ["ann", 404, "new", 1])
+    manager.recover(0, 1)
+    manager.use("consistent", 3)
+
+
 @case("a node that dies by itself comes back by itself")
 def crash():
     victim = manager.pids()[1]

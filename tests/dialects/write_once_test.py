@@ -90,7 +90,16 @@ def replicas():
     with paused(manager.pids()[0]):
         equal((manager.write("key", 1), manager.status("DELETE", "/delete/key")), (200, 200))
     manager.write_all("after", 3)
-    equal(manager.read("key"), 404)
+    equal((manager.read("key"), manager.write("key", 3)), (404, 200))
+    manager.use("consistent", 1)
+    for node in range(3):
+        client = redis.Redis("127.0.0.1", manager.port + NODE_PORTS_AWAY + 10 * node, db=1,
+                             socket_timeout=SETTLE_S)
+        line = "Q.WITH LEVEL one STAMP HERE GET key"
+        if node in manager.holders("key"):
+            equal(client.execute_command(*line.split()), b"3")
+        else:
+            expect("no replica" in error_of(client, line), f"node {node} forwards the read")
     manager.end()
 
 

@@ -44,7 +44,7 @@ static bool depends_on(const struct write_order *order, const struct order_op *o
     if (index < ROUND_KEYS) {
         return true;
     }
-    if (!set_has(&op->past, index) || (order->ignores_sessions && op->session != ORDER_CONVERGED)) {
+    if (!set_has(&op->past, index)) {
         return false;
     }
     return loss == ORDER_LOSS_NONE ||
@@ -123,8 +123,8 @@ static bool may_find(const struct write_order *order,
 {
     for (size_t i = 0; i < reader->begun_before_end; i++) {
         const struct order_op *op = &order->ops[i];
-        if (op->key == reader->key && op->verb == verb && op->outcome != HISTORY_FAILED &&
-            find_newer(order, reader, i) == NO_OP) {
+        if (op != reader && op->key == reader->key && op->verb == verb &&
+            op->outcome != HISTORY_FAILED && find_newer(order, reader, i) == NO_OP) {
             return true;
         }
     }
@@ -147,6 +147,15 @@ static void check_deletion(const struct write_order *order, const struct order_o
         violation_report(order->violation, "deleted",
                          "the deletion of key %u at %" PRIu64 " ms succeeds on an absent key",
                          deletion->key, deletion->began_ms);
+    }
+}
+
+static void check_presence(const struct write_order *order, const struct order_op *write)
+{
+    if (!may_find(order, write, ORDER_PUT)) {
+        violation_report(order->violation, "deleted",
+                         "the write of key %u at %" PRIu64 " ms finds a value in an absent key",
+                         write->key, write->began_ms);
     }
 }
 
@@ -173,7 +182,6 @@ static void check_append(struct write_order *order, size_t index)
 void write_order_start(struct write_order *order, const uint32_t values[ROUND_KEYS])
 {
     memset(order->sessions, 0, sizeof order->sessions);
-    order->ignores_sessions = false;
     order->kept = (struct order_set){0};
     order->count = ROUND_KEYS;
     for (uint32_t key = 0; key < ROUND_KEYS; key++) {
@@ -254,7 +262,11 @@ void write_order_check(struct write_order *order)
     }
     for (size_t i = ROUND_KEYS; i < order->count; i++) {
         const struct order_op *op = &order->ops[i];
-        if (op->verb == ORDER_GET && op->outcome == HISTORY_OK && op->value == ORDER_ABSENT) {
+        if (op->found_value) {
+            check_presence(order, op);
+        }
+        if (op->found_nothing ||
+            (op->verb == ORDER_GET && op->outcome == HISTORY_OK && op->value == ORDER_ABSENT)) {
             check_absence(order, op);
         } else if (op->verb == ORDER_DELETE && op->outcome == HISTORY_OK) {
             check_deletion(order, op);

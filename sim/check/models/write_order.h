@@ -51,6 +51,10 @@ struct order_op {
     uint32_t session;
     uint32_t value; /* The value written or read; for a list, its last element. */
     uint64_t began_ms;
+    /* What the answer to a conditional write says of the key. The caller may set them until the
+     * check. */
+    bool found_nothing;
+    bool found_value;
     /* Private. */
     enum history_outcome outcome;
     size_t begun_before_end; /* The number of operations begun when this one ended. */
@@ -61,7 +65,6 @@ struct order_op {
 struct write_order {
     struct violation *violation; /* Borrowed. */
     enum order_loss losses[ROUND_KEYS];
-    bool ignores_sessions;   /* This round's faults void all promises but convergence. */
     bool deletes_need_value; /* The interface refuses the deletion of an absent key. */
     size_t count;
     struct order_op ops[ORDER_OPS_MAX]; /* The first ROUND_KEYS are the starting values. */

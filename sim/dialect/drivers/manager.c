@@ -13,6 +13,7 @@
 #define SUPERVISE_EVERY_MS 20
 #define REPAIR_EVERY_MS    250
 #define START_WITHIN_MS    30000
+#define RESTART_WAIT_MS    2000
 /* The manager polls large JSON pages every few ms. Stretching such waits keeps a run cheap. */
 #define SHORT_SLEEP_MS     10
 #define SHORT_SLEEP_FACTOR 25
@@ -21,7 +22,7 @@
 
 struct manager_file {
     char name[32]; /* Empty = unused. */
-    uint8_t first;
+    struct buf text;
 };
 
 struct manager {
@@ -29,6 +30,8 @@ struct manager {
     struct replicas_dialect dialect;
     struct env clock;
     size_t task_count;
+    bool is_restarting;
+    uint32_t blocked; /* Hosts that fail to start. */
     bool is_locked[REPLICAS_LOCKS];
     struct manager_file files[FILES_MAX];
 };
@@ -91,27 +94,34 @@ static struct manager_file *find_file(const struct testbed *bed, const char *nam
     return NULL;
 }
 
-static int peek_file(void *context, const char *name)
+static bool read_file(void *context, const char *name, struct buf *out)
 {
     const struct manager_file *file = find_file(context, name);
-    return file != NULL ? file->first : -1;
+    if (file != NULL && out != NULL) {
+        buf_append(out, buf_bytes(&file->text));
+    }
+    return file != NULL;
 }
 
 static void remove_file(void *context, const char *name)
 {
     struct manager_file *file = find_file(context, name);
     if (file != NULL) {
-        file->name[0] = '\0';
+        buf_deinit(&file->text);
+        *file = (struct manager_file){0};
     }
 }
 
 static bool write_file(void *context, const char *name, const char *text)
 {
+    if (((struct testbed *)context)->manager->replicas.is_stopping) {
+        return false; /* The process counts as killed. */
+    }
     remove_file(context, name);
     struct manager_file *file = find_file(context, "");
     Q_CHECK(file != NULL);
     (void)snprintf(file->name, sizeof file->name, "%s", name);
-    file->first = (uint8_t)text[0];
+    buf_append_text(&file->text, text);
     return true;
 }
 
@@ -119,7 +129,7 @@ static bool start(void *context, size_t place, struct replicas_launch launch)
 {
     struct testbed *bed = context;
     struct testbed_host *host = &bed->hosts[host_of(place)];
-    if ((bed->round.held_down & host_bit(host_of(place))) != 0) {
+    if (((bed->round.held_down | bed->manager->blocked) & host_bit(host_of(place))) != 0) {
         return false;
     }
     host->is_installed = true;
@@ -236,6 +246,10 @@ static void run_request(struct testbed *bed, void *argument)
 {
     struct manager_request *request = argument;
     struct replicas_answer answer = {0};
+    while (bed->manager->is_restarting) {
+        testbed_sleep(bed, SUPERVISE_EVERY_MS);
+    }
+    bed->manager->task_count++;
     replicas_carry_out(&bed->manager->replicas, &request->request, &answer);
     if (request->http != NULL) {
         http_task_ended(request->http);
@@ -260,7 +274,6 @@ static void carry_out(void *context,
     struct manager_request *request = heap_alloc(sizeof *request);
     *request = (struct manager_request){.task.abandon = abandon, .http = http, .request = *wanted};
     http_await(http, &request->task);
-    bed->manager->task_count++;
     testbed_spawn(bed, run_request, request);
 }
 
@@ -286,34 +299,20 @@ static void repair(struct testbed *bed, void *argument)
     manager->task_count--;
 }
 
-static void await_cluster(struct testbed *bed, struct replicas *replicas)
+/* Starts the manager's process. Returns true when its cluster is complete, or false at
+ * `until_ms`. */
+static bool start_process(struct testbed *bed, uint64_t until_ms)
 {
-    while (!testbed_has_failed(bed) && replicas_open(replicas) != REPLICAS_COMPLETE) {
-        if (testbed_now(bed) > START_WITHIN_MS) {
-            violation_report(&bed->violation, "liveness", "the manager's cluster does not form");
-        }
-        testbed_sleep(bed, REPAIR_EVERY_MS);
-    }
-}
-
-void manager_start(struct testbed *bed)
-{
-    struct manager *manager = heap_alloc(sizeof *manager);
+    struct manager *manager = bed->manager;
     struct replicas *replicas = &manager->replicas;
-    bed->manager = manager;
-    bed->manager_http = &manager->dialect.http;
-    bed->hosts[TESTBED_MANAGER].front.env = &manager->clock;
-    manager->clock = (struct env){.context = bed, .monotonic_ms = monotonic_ms};
-    manager->dialect = (struct replicas_dialect){
-        .token = REPLICAS_TOKEN_DEFAULT, .context = bed, .carry_out = carry_out};
-    replicas_dialect_init(&manager->dialect);
+    *replicas = (struct replicas){0};
     replicas->env = (struct replicas_env){.context = bed,
                                           .monotonic_ms = monotonic_ms,
                                           .sleep = sleep_ms,
                                           .lock = lock,
                                           .unlock = unlock,
                                           .node_has_file = node_has_file,
-                                          .peek_file = peek_file,
+                                          .read_file = read_file,
                                           .write_file = write_file,
                                           .remove_file = remove_file,
                                           .start = start,
@@ -332,17 +331,79 @@ void manager_start(struct testbed *bed)
     }
     manager->task_count = 2;
     testbed_spawn(bed, supervise, manager);
-    await_cluster(bed, replicas);
+    bool is_complete = false;
+    while (!is_complete && !testbed_has_failed(bed) && testbed_now(bed) < until_ms) {
+        testbed_sleep(bed, REPAIR_EVERY_MS);
+        is_complete = replicas_open(replicas) == REPLICAS_COMPLETE;
+    }
     testbed_spawn(bed, repair, manager);
+    return is_complete;
 }
 
-void manager_stop(struct testbed *bed)
+static void end_process(struct testbed *bed)
 {
     replicas_stop(&bed->manager->replicas);
     while (bed->manager->task_count > 0) {
         testbed_sleep(bed, SUPERVISE_EVERY_MS);
     }
+    up_to_date_deinit(&bed->manager->replicas);
+}
+
+void manager_start(struct testbed *bed)
+{
+    struct manager *manager = heap_alloc(sizeof *manager);
+    bed->manager = manager;
+    bed->manager_http = &manager->dialect.http;
+    bed->hosts[TESTBED_MANAGER].front.env = &manager->clock;
+    manager->clock = (struct env){.context = bed, .monotonic_ms = monotonic_ms};
+    manager->dialect = (struct replicas_dialect){
+        .token = REPLICAS_TOKEN_DEFAULT, .context = bed, .carry_out = carry_out};
+    replicas_dialect_init(&manager->dialect);
+    if (!start_process(bed, START_WITHIN_MS)) {
+        violation_report(&bed->violation, "liveness", "the manager's cluster does not form");
+    }
+}
+
+void manager_restart(struct testbed *bed, uint32_t blocked)
+{
+    struct manager *manager = bed->manager;
+    testbed_trace(bed, "the manager restarts");
+    manager->is_restarting = true;
+    manager->blocked = blocked;
+    for (size_t i = 0; i < manager->replicas.count; i++) {
+        kill_host(bed, i);
+    }
+    end_process(bed);
+    (void)start_process(bed, testbed_now(bed) + RESTART_WAIT_MS); /* It serves without some. */
+    manager->is_restarting = false;
+}
+
+void manager_unblock(struct testbed *bed)
+{
+    bed->manager->blocked = 0;
+}
+
+uint32_t manager_hosts_since(const struct testbed *bed, uint64_t since_ms)
+{
+    const struct replicas *replicas = &bed->manager->replicas;
+    uint32_t hosts = 0;
+    for (size_t i = 0; i < replicas->count; i++) {
+        const struct replicas_node *node = &replicas->nodes[i];
+        if (node->is_running && !node->is_failed && !node->is_empty &&
+            node->started_at_ms < since_ms && hosts_map(bed, host_of(i)) != NULL) {
+            hosts |= host_bit(host_of(i));
+        }
+    }
+    return hosts;
+}
+
+void manager_stop(struct testbed *bed)
+{
+    end_process(bed);
     sockets_reset(bed, TESTBED_MANAGER);
+    for (size_t i = 0; i < FILES_MAX; i++) {
+        buf_deinit(&bed->manager->files[i].text);
+    }
     heap_free(bed->manager);
     bed->manager = NULL;
 }

@@ -6,6 +6,12 @@
 
 /* Creates bed->manager, which starts the hosts. Blocks until it serves. */
 void manager_start(struct testbed *bed);
+/* Kills the manager with its nodes, and starts it again. Blocks until it serves; clients wait that
+ * long. The hosts in `blocked` fail to start until manager_unblock. */
+void manager_restart(struct testbed *bed, uint32_t blocked);
+void manager_unblock(struct testbed *bed);
+/* Returns the hosts that have been running members since before that time. */
+uint32_t manager_hosts_since(const struct testbed *bed, uint64_t since_ms);
 /* Waits for the manager's requests to end, and frees it. */
 void manager_stop(struct testbed *bed);
 

@@ -134,6 +134,11 @@ static bool parse_stamp(struct bytes text, struct dot *out_stamp)
 static bool take_stamp(struct call *call, struct bytes value)
 {
     const enum command_id id = call->command->id;
+    if (id == CMD_GET && call->request.level == LEVEL_ONE && bytes_equal_word(value, "HERE") &&
+        !call->resp->transaction.is_open) {
+        call->request.level = LEVEL_LOCAL; /* No other replica may answer (rounds_take). */
+        return true;
+    }
     const bool is_plain =
         (id == CMD_SET && call->arg_count == 3) || (id == CMD_DEL && call->arg_count == 2);
     if (!is_plain || call->resp->transaction.is_open || call->keyspace->keeps_siblings ||

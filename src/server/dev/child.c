@@ -8,6 +8,7 @@
 
 #include <errno.h>
 #include <fcntl.h>
+#include <libgen.h>
 #include <poll.h>
 #include <signal.h>
 #include <stdio.h>
@@ -112,7 +113,21 @@ uint16_t dev_child_await_profile_ports(const struct dev_child *child, uint64_t u
     return 0;
 }
 
-bool dev_replace_file(const char *path, const char *text)
+static bool sync_parent(const char *path)
+{
+    char copy[PATH_MAX];
+    (void)snprintf(copy, sizeof copy, "%s", path);
+    const int fd = open(dirname(copy), O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+    if (fd < 0) {
+        return false;
+    }
+    /* Some file systems do not sync directories. */
+    const bool is_synced = fsync(fd) == 0 || errno == EINVAL;
+    (void)close(fd);
+    return is_synced;
+}
+
+bool dev_replace_file(const char *path, const char *text, bool is_durable)
 {
     char fresh[PATH_MAX + 8];
     (void)snprintf(fresh, sizeof fresh, "%s.new", path);
@@ -121,8 +136,10 @@ bool dev_replace_file(const char *path, const char *text)
     if (fd < 0) {
         return false;
     }
-    const bool is_written = write(fd, text, strlen(text)) == (ssize_t)strlen(text);
-    return close(fd) == 0 && is_written && rename(fresh, path) == 0;
+    const bool is_written =
+        write(fd, text, strlen(text)) == (ssize_t)strlen(text) && (!is_durable || fsync(fd) == 0);
+    return close(fd) == 0 && is_written && rename(fresh, path) == 0 &&
+           (!is_durable || sync_parent(path));
 }
 
 static void path_in(const struct dev_child *child, const char *name, char out[PATH_MAX])
@@ -137,7 +154,7 @@ static bool write_pid(const struct dev_child *child)
     char text[32];
     path_in(child, "pid", path);
     (void)snprintf(text, sizeof text, "%ld\n", (long)child->pid);
-    return dev_replace_file(path, text);
+    return dev_replace_file(path, text, false);
 }
 
 /* Returns the child's environment, without the variables that name a client's TLS files: `serve`

@@ -93,7 +93,7 @@ uint16_t dev_child_await_ports(const struct dev_child *child, uint64_t until_ms)
 /* Like dev_child_await_ports, for a profile's client and peer ports. */
 uint16_t dev_child_await_profile_ports(const struct dev_child *child, uint64_t until_ms);
 /* Replaces a file atomically, with one that only its owner can read. False: see errno. */
-bool dev_replace_file(const char *path, const char *text);
+bool dev_replace_file(const char *path, const char *text, bool is_durable);
 /* Starts the child process and writes DIR/pid. The child ends when this process does. */
 bool dev_child_start(struct dev_child *child,
                      const struct dev_launch *launch,

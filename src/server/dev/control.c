@@ -44,7 +44,7 @@ bool dev_control_publish(const char *path,
     /* On failure the file is empty, and is refused. */
     (void)json_dumpb(json, text, sizeof text - 1, 0);
     json_decref(json);
-    return dev_replace_file(path, text);
+    return dev_replace_file(path, text, false);
 }
 
 size_t dev_control_find_nodes(uint16_t *out_port)

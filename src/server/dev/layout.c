@@ -360,7 +360,7 @@ bool dev_layout_save(const struct dev_layout *layout, char *error, size_t error_
     (void)snprintf(text, sizeof text,
                    "{\"founders\": %u, \"processes\": %zu, \"port\": %u, \"sharding\": %u}\n",
                    layout->founder_count, layout->count, layout->port, layout->sharding);
-    if (!dev_replace_file(layout->path, text)) {
+    if (!dev_replace_file(layout->path, text, false)) {
         (void)snprintf(error, error_size, "cannot write %.300s: %s", layout->path, strerror(errno));
         return false;
     }

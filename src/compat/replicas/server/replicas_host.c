@@ -6,6 +6,7 @@
 #include "base/os/log.h"
 #include "cli/connect/http_client.h"
 #include "cli/connect/resp_connection.h"
+#include "cli/text/text_file.h"
 #include "server/program.h"
 
 #include <poll.h>
@@ -15,8 +16,9 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-#define POLL_MS 10
-#define STOP_MS 10000 /* Time between SIGTERM and SIGKILL. */
+#define POLL_MS       10
+#define FILE_SIZE_MAX (1 << 20)
+#define STOP_MS       10000 /* Time between SIGTERM and SIGKILL. */
 
 /* ---- time and locks ---- */
 
@@ -58,17 +60,13 @@ static bool node_has_file(void *context, size_t place, const char *file)
     return access(path, F_OK) == 0;
 }
 
-static int peek_file(void *context, const char *name)
+static bool read_file(void *context, const char *name, struct buf *out)
 {
     char path[PATH_MAX];
+    char error[200];
     path_of(context, name, path);
-    FILE *file = fopen(path, "re");
-    if (file == NULL) {
-        return -1;
-    }
-    const int first = fgetc(file);
-    (void)fclose(file);
-    return first == EOF ? 0 : first;
+    return out != NULL ? text_file_read(path, FILE_SIZE_MAX, out, error, sizeof error)
+                       : access(path, F_OK) == 0;
 }
 
 static bool write_file(void *context, const char *name, const char *text)
@@ -79,7 +77,7 @@ static bool write_file(void *context, const char *name, const char *text)
     *slash = '\0';
     (void)mkdir(path, 0700); /* Recreates a deleted node directory; usually it exists. */
     *slash = '/';
-    return dev_replace_file(path, text);
+    return dev_replace_file(path, text, true);
 }
 
 static void remove_file(void *context, const char *name)
@@ -268,7 +266,7 @@ bool replicas_host_init(struct replicas_host *host,
                                           .lock = lock,
                                           .unlock = unlock,
                                           .node_has_file = node_has_file,
-                                          .peek_file = peek_file,
+                                          .read_file = read_file,
                                           .write_file = write_file,
                                           .remove_file = remove_file,
                                           .start = start,

@@ -321,6 +321,7 @@ int replicas_serve(const struct replicas_config *config, char *error, size_t err
     }
     listener_close(server->listener);
     loop_free(server->loop); /* Waits for the threads. */
+    up_to_date_deinit(&server->replicas);
     data_directory_close(&server->directory);
     heap_free(server);
     return result;

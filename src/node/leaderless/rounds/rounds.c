@@ -191,13 +191,13 @@ static enum leaderless_level level_of(const struct node_context *ctx,
                                       const struct node_request *request)
 {
     switch (request->request.level) {
+    case LEVEL_LOCAL:
     case LEVEL_ONE: return LEADERLESS_ONE;
     case LEVEL_QUORUM: return LEADERLESS_QUORUM;
     case LEVEL_ALL: return LEADERLESS_ALL;
     case LEVEL_CAUSAL: return LEADERLESS_CAUSAL;
     case LEVEL_DEFAULT:
-    case LEVEL_LINEARIZABLE:
-    case LEVEL_LOCAL: break;
+    case LEVEL_LINEARIZABLE: break;
     }
     const struct cluster_shard *shard = cluster_map_shard(ctx->view.map, request->group);
     const struct cluster_keyspace *keyspace =
@@ -428,6 +428,10 @@ void rounds_take(struct leaderless_shards *shards,
     }
     if (request_is_remote(request)) {
         forward_reply_retry(shards->router, request);
+        return;
+    }
+    if (request->request.op == OP_GET && request->request.level == LEVEL_LOCAL) {
+        request_refuse(shards->router, request, "TRYAGAIN", "this node has no replica that serves");
         return;
     }
     /* Just after a reshard the other replicas are not ready either, and their refusal would cost a

@@ -4,6 +4,7 @@
  * Version vectors are compared rather than backlogs: a node's backlog has only its own writes, not
  * those that it passes on for a node that is down.
  */
+#include "base/os/heap_array.h"
 #include "compat/replicas/front/manager/manager.h"
 
 #include <stdio.h>
@@ -16,6 +17,7 @@
 /* The /status pages by node index; NULL for a node that does not serve. */
 struct statuses {
     json_t *of[NODES_MAX];
+    uint64_t since; /* up_to_date_now, before they were fetched. */
 };
 
 static void release_statuses(struct statuses *statuses)
@@ -30,6 +32,7 @@ static void release_statuses(struct statuses *statuses)
  * nodes are asked first. */
 static bool fetch_statuses(struct replicas *replicas, uint32_t required, struct statuses *out)
 {
+    out->since = up_to_date_now(replicas);
     for (size_t i = 0; i < replicas->count; i++) {
         if ((required >> i & 1) != 0 && !replicas_is_failed(replicas, i)) {
             out->of[i] = replicas_status(replicas, i);
@@ -77,32 +80,84 @@ static bool covers_vector(const json_t *vector, const json_t *goal)
     return true;
 }
 
-static bool has_reached(const json_t *status, const json_t *goal)
+static bool is_holder(const json_t *status, const json_t *shard)
 {
-    bool has =
-        replicas_json_number(status, "map_version") >= replicas_json_number(goal, "map_version");
-    const json_t *shards = json_object_get(status, "shards");
-    for (size_t i = 0; i < json_array_size(shards) && has; i++) {
-        const json_t *shard = json_array_get(shards, i);
-        const int64_t id = replicas_json_number(shard, "id");
-        has = !replicas_is_own_shard(shard) ||
-              !replicas_json_has(json_object_get(shard, "replicas"),
-                                 replicas_json_number(status, "self")) ||
-              covers_vector(vector_of(status, id), vector_of(goal, id));
-    }
-    return has;
+    return replicas_is_own_shard(shard) && replicas_json_has(json_object_get(shard, "replicas"),
+                                                             replicas_json_number(status, "self"));
 }
 
-static bool have_reached(const struct statuses *now, const struct statuses *goal)
+static bool has_map_of(const json_t *status, const json_t *goal)
 {
+    return replicas_json_number(status, "map_version") >= replicas_json_number(goal, "map_version");
+}
+
+/* Returns the nodes of `goal` whose map and writes to the shard the node with `status` has. A node
+ * without a vector has handed its writes to the replicas of its map. */
+static uint32_t find_covered(const json_t *status, int64_t shard, const struct statuses *goal)
+{
+    uint32_t covered = 0;
     for (size_t i = 0; i < NODES_MAX; i++) {
-        for (size_t k = 0; k < NODES_MAX && now->of[i] != NULL; k++) {
-            if (k != i && goal->of[k] != NULL && !has_reached(now->of[i], goal->of[k])) {
-                return false;
+        const json_t *other = goal->of[i];
+        if (other != NULL && has_map_of(status, other) &&
+            covers_vector(vector_of(status, shard), vector_of(other, shard))) {
+            covered |= 1U << i;
+        }
+    }
+    return covered;
+}
+
+/* Returns the shard's element of `shards`, which it appends if it is new. */
+static struct replicas_coverage *find_coverage(struct replicas_coverage **shards,
+                                               size_t *count,
+                                               const struct replicas_coverage *blank)
+{
+    for (size_t i = 0; i < *count; i++) {
+        if ((*shards)[i].shard == blank->shard) {
+            return &(*shards)[i];
+        }
+    }
+    ARRAY_APPEND(*shards, *count, *blank);
+    return &(*shards)[*count - 1];
+}
+
+/* Returns whether every node of `now` has reached the others of `goal`, and reports the replicas'
+ * progress to up_to_date.h. */
+static bool compare(struct replicas *replicas,
+                    const struct statuses *now,
+                    const struct statuses *goal)
+{
+    struct replicas_coverage blank = {.since = goal->since,
+                                      .with_data = replicas_places_with_data(replicas)};
+    struct replicas_coverage *coverages = NULL;
+    size_t count = 0;
+    bool have_reached = true;
+    for (size_t i = 0; i < NODES_MAX; i++) {
+        const json_t *status = now->of[i];
+        uint32_t others = 0;
+        for (size_t k = 0; k < NODES_MAX && status != NULL; k++) {
+            if (k != i && goal->of[k] != NULL) {
+                others |= 1U << k;
+                have_reached = have_reached && has_map_of(status, goal->of[k]);
+            }
+        }
+        const json_t *shards = json_object_get(status, "shards");
+        for (size_t k = 0; k < json_array_size(shards); k++) {
+            if (!is_holder(status, json_array_get(shards, k))) {
+                continue;
+            }
+            blank.shard = replicas_json_number(json_array_get(shards, k), "id");
+            const uint32_t covered = find_covered(status, blank.shard, goal) | 1U << i;
+            have_reached = have_reached && (others & ~covered) == 0;
+            if (vector_of(status, blank.shard) != NULL) {
+                struct replicas_coverage *coverage = find_coverage(&coverages, &count, &blank);
+                coverage->holders |= 1U << i;
+                coverage->covered[i] = covered;
             }
         }
     }
-    return true;
+    up_to_date_admit(replicas, coverages, count);
+    heap_free(coverages);
+    return have_reached;
 }
 
 bool replicas_catch_up(struct replicas *replicas, uint32_t required, uint64_t until_ms)
@@ -113,8 +168,8 @@ bool replicas_catch_up(struct replicas *replicas, uint32_t required, uint64_t un
     for (;;) {
         struct statuses now = {0};
         const bool is_fetched = fetch_statuses(replicas, required, &now);
-        is_done = is_fetched &&
-                  (have_reached(&now, &now) || (renew_at_ms != 0 && have_reached(&now, &goal)));
+        is_done = is_fetched && (compare(replicas, &now, &now) ||
+                                 (renew_at_ms != 0 && compare(replicas, &now, &goal)));
         if (is_fetched && replicas_now_ms(replicas) >= renew_at_ms) {
             release_statuses(&goal);
             goal = now;

@@ -12,8 +12,9 @@
 enum replicas_lock {
     /* Protects struct replicas. Held for short steps, never during a request to a node. */
     REPLICAS_LOCK_STATE,
-    REPLICAS_LOCK_CHANGE,    /* One failure or change of strategy at a time. */
-    REPLICAS_LOCK_FIRST_KEY, /* First of the key locks, chosen by hash: one writer per key. */
+    REPLICAS_LOCK_UP_TO_DATE, /* No other lock is taken while it is held. */
+    REPLICAS_LOCK_CHANGE,     /* One failure or change of strategy at a time. */
+    REPLICAS_LOCK_FIRST_KEY,  /* First of the key locks, chosen by hash: one writer per key. */
     REPLICAS_LOCKS = REPLICAS_LOCK_FIRST_KEY + REPLICAS_KEY_LOCKS
 };
 
@@ -46,9 +47,10 @@ struct replicas_env {
 
     /* Whether the node's data directory has the file; "." is the directory itself. */
     bool (*node_has_file)(void *context, size_t place, const char *name);
-    /* The first byte of a file in the manager's directory: 0 if it is empty, -1 if it is absent. */
-    int (*peek_file)(void *context, const char *name);
-    /* Atomically creates or replaces a file in the manager's directory. */
+    /* Appends a file of the manager's directory to `out`, which may be NULL. Returns false if the
+     * file is absent. */
+    bool (*read_file)(void *context, const char *name, struct buf *out);
+    /* Atomically and durably creates or replaces a file in the manager's directory. */
     bool (*write_file)(void *context, const char *name, const char *text);
     void (*remove_file)(void *context, const char *name);
 

@@ -7,12 +7,12 @@
  * fails, the next one gets the write with the same stamp (the write's version), so that it takes
  * effect only once (node/leaderless/rounds/retry.h).
  *
- * A read compares the local values of a majority of the replicas, or of all that are left, and
- * repeats until they agree. A read at level quorum would not work: it depends on the connection's
- * causal token, which all clients share here, and it fails while that token names a dead node.
+ * Only a replica that is up to date (up_to_date.h) answers a read or takes a write. After a write,
+ * each live replica's own value is read, to learn which of them still are. Quorums would not do,
+ * because one replica must serve while all others are dead.
  *
- * The longest-running node is asked first. It has missed the fewest writes, and need not wait for
- * its clock to pass the timestamps that its previous process reserved.
+ * A write goes to the longest-running node first. It has missed the fewest writes, and need not
+ * wait for its clock to pass the timestamps that its previous process reserved.
  */
 #include "base/hash.h"
 #include "base/os/heap.h"
@@ -22,9 +22,9 @@
 #include <stdio.h>
 
 #define PAUSE_MS 20
-/* Pause before a read is repeated. Replicas differ while a write is in flight or one of them
- * catches up. */
+/* A replica with another value is asked again after this pause, and for this long. */
 #define AGREE_PAUSE_MS 2
+#define AGREE_MS       50
 
 enum reach { REACH_ALL, REACH_QUORUM, REACH_ONE };
 
@@ -34,6 +34,7 @@ static const char *const LEVELS[] = {"all", "quorum", "one"};
 struct holding {
     uint32_t nodes[NODES_MAX];
     size_t count;
+    struct replicas_bucket bucket;
 };
 
 struct command {
@@ -51,6 +52,7 @@ struct write_state {
 
 enum found {
     FOUND_NOBODY, /* No replica has answered. */
+    FOUND_STALE,  /* A replica is alive, but none that is up to date has answered. */
     FOUND_NOTHING,
     FOUND_DONE,
     FOUND_UNCONFIRMED, /* The write may still take effect. */
@@ -106,28 +108,31 @@ static struct replicas_connection *ask(struct replicas *replicas,
     struct replicas_node *node = &replicas->nodes[place];
     struct replicas_connection *kept = take_kept(replicas, node);
     if (kept != NULL && replicas->env.ask(replicas->env.context, kept, words, count)) {
+        node->is_silent = false;
         return kept;
     }
     /* The pooled connection may have led to a process that has ended. */
     replicas_disconnect(replicas, kept);
     void *transport = replicas->env.connect(replicas->env.context, place);
-    if (transport == NULL) {
-        return NULL;
+    struct replicas_connection *fresh = NULL;
+    if (transport != NULL) {
+        fresh = heap_alloc(sizeof *fresh);
+        fresh->transport = transport;
     }
-    struct replicas_connection *fresh = heap_alloc(sizeof *fresh);
-    fresh->transport = transport;
-    if (!replicas->env.ask(replicas->env.context, fresh, words, count)) {
+    if (fresh != NULL && !replicas->env.ask(replicas->env.context, fresh, words, count)) {
         replicas_disconnect(replicas, fresh);
-        return NULL;
+        fresh = NULL;
     }
+    node->is_silent = fresh == NULL;
     return fresh;
 }
 
 /* ---- finding a key's replicas ---- */
 
-/* Reads the member numbers that end a Q.EXPLAIN reply. Returns false if one of them is unknown
- * here. */
+/* Reads the end of a Q.EXPLAIN reply: the shard, "leader", its number, "replicas", and an array of
+ * member numbers. Returns false if one of those is unknown here. */
 static bool read_holding(const struct replicas *replicas,
+                         struct bytes key,
                          const struct replicas_connection *connection,
                          struct holding *out)
 {
@@ -136,6 +141,7 @@ static bool read_holding(const struct replicas *replicas,
         at--;
     }
     const size_t said = connection->item_count - at;
+    out->bucket = up_to_date_bucket(at >= 5 ? connection->items[at - 5].number : 0, key);
     out->count = 0;
     for (; at < connection->item_count; at++) {
         for (uint32_t i = 0; i < replicas->count && out->count < NODES_MAX; i++) {
@@ -160,11 +166,11 @@ static bool find_holding(struct replicas *replicas, struct bytes key, struct hol
     for (size_t i = 0; i < live && out->count == 0; i++) {
         struct replicas_connection *connection = ask(replicas, places[i], words, 3);
         if (connection != NULL) {
-            if (!read_holding(replicas, connection, out)) {
+            if (!read_holding(replicas, key, connection, out)) {
                 struct replicas_view view;
                 replicas_view_init(&view, replicas); /* Learns the numbers of new members. */
                 replicas_view_deinit(&view);
-                (void)read_holding(replicas, connection, out);
+                (void)read_holding(replicas, key, connection, out);
             }
             keep_connection(replicas, places[i], connection);
         }
@@ -179,16 +185,6 @@ static bool find_holding(struct replicas *replicas, struct bytes key, struct hol
 
 /* ---- commands ---- */
 
-static struct replicas_connection *read_at(struct replicas *replicas,
-                                           size_t place,
-                                           const struct command *command)
-{
-    const struct bytes words[] = {bytes_of_text("Q.WITH"), bytes_of_text("LEVEL"),
-                                  bytes_of_text(LEVELS[REACH_ONE]), bytes_of_text(command->name),
-                                  command->key};
-    return ask(replicas, place, words, 5);
-}
-
 static enum found classify_reply(const struct replicas_connection *connection)
 {
     const struct resp_reply_item *reply = &connection->items[0];
@@ -199,6 +195,66 @@ static enum found classify_reply(const struct replicas_connection *connection)
         return is_error(connection, "WRONGTYPE") ? FOUND_OTHER_TYPE : FOUND_NOBODY;
     }
     return reply->type == RESP_TYPE_NIL ? FOUND_NOTHING : FOUND_DONE;
+}
+
+/* Reads the node's own replica. `out_value` is empty unless the result is FOUND_DONE. */
+static enum found read_at(struct replicas *replicas,
+                          size_t place,
+                          struct bytes key,
+                          struct buf *out_value)
+{
+    const struct bytes words[] = {bytes_of_text("Q.WITH"),
+                                  bytes_of_text("LEVEL"),
+                                  bytes_of_text(LEVELS[REACH_ONE]),
+                                  bytes_of_text("STAMP"),
+                                  bytes_of_text("HERE"),
+                                  bytes_of_text("GET"),
+                                  key};
+    struct replicas_connection *connection = ask(replicas, place, words, 7);
+    buf_clear(out_value);
+    if (connection == NULL) {
+        return FOUND_NOBODY;
+    }
+    const enum found found = classify_reply(connection);
+    if (found == FOUND_DONE) {
+        buf_append(out_value, connection->items[0].bytes);
+    }
+    keep_connection(replicas, place, connection);
+    return found;
+}
+
+/* Reads the key at the live replicas that are not in the bit set `agreeing`, and shrinks its
+ * up-to-date nodes to those that have this result. Returns false if a client must not be told the
+ * result. */
+static bool confirm(struct replicas *replicas,
+                    const struct holding *holding,
+                    struct bytes key,
+                    enum found found,
+                    struct bytes value,
+                    uint32_t agreeing)
+{
+    const uint64_t until_ms = replicas_now_ms(replicas) + AGREE_MS;
+    struct buf stored = {0};
+    for (;;) {
+        bool differs = false;
+        for (size_t i = 0; i < holding->count; i++) {
+            const uint32_t place = holding->nodes[i];
+            if ((agreeing >> place & 1) != 0 || replicas->nodes[place].is_silent ||
+                !replicas_is_member(replicas, place)) {
+                continue;
+            }
+            const enum found here = read_at(replicas, place, key, &stored);
+            const bool agrees = here == found && bytes_equal(buf_bytes(&stored), value);
+            agreeing |= agrees ? 1U << place : 0;
+            differs |= !agrees && here != FOUND_NOBODY;
+        }
+        if (!differs || replicas_now_ms(replicas) >= until_ms) {
+            break;
+        }
+        replicas_sleep(replicas, AGREE_PAUSE_MS);
+    }
+    buf_deinit(&stored);
+    return up_to_date_shrink(replicas, holding->bucket, agreeing);
 }
 
 /* Identifies the node's process; 0 = none runs. */
@@ -275,7 +331,7 @@ static enum found write_at(struct replicas *replicas,
     return found;
 }
 
-/* Tries the live replicas in turn until one gives a result. */
+/* Tries the live, up-to-date replicas in turn until one gives a result. */
 static enum found write_to(struct replicas *replicas,
                            const struct command *command,
                            const struct holding *holding,
@@ -285,105 +341,99 @@ static enum found write_to(struct replicas *replicas,
     live.count = replicas_order_live(replicas, live.nodes, live.count);
     const enum reach weaker = 2 * live.count > holding->count ? REACH_QUORUM : REACH_ONE;
     const enum reach reach = live.count == holding->count ? REACH_ALL : weaker;
+    const uint32_t up_to_date = up_to_date_members(replicas, holding->bucket);
     enum found found = FOUND_NOBODY;
+    up_to_date_begin_write(replicas, holding->bucket);
     for (size_t i = 0; i < live.count && found == FOUND_NOBODY; i++) {
-        found = write_at(replicas, live.nodes[i], command, reach, state);
+        if ((up_to_date >> live.nodes[i] & 1) != 0) {
+            found = write_at(replicas, live.nodes[i], command, reach, state);
+        }
     }
+    const enum found wanted = command->value.size > 0 ? FOUND_DONE : FOUND_NOTHING;
+    if (found == FOUND_DONE &&
+        !confirm(replicas, holding, command->key, wanted, command->value, 0)) {
+        state->is_in_doubt = true;
+        found = FOUND_NOBODY;
+    }
+    up_to_date_end_write(replicas, holding->bucket, state->is_in_doubt && found != FOUND_DONE);
     return found;
 }
 
-/* Returns the live replicas in reading order: the longest-running one, then the others in the key's
- * preference order. So the key's first live replica is always among the majority that is read. */
-static struct holding order_for_read(struct replicas *replicas, const struct holding *holding)
+/* Returns the result of the first up-to-date replica that answers, in the key's preference order.
+ * Silent ones are asked last. */
+static enum found read_from(struct replicas *replicas,
+                            struct bytes key,
+                            const struct holding *holding,
+                            struct replicas_answer *answer)
 {
-    struct holding order = *holding;
-    order.count = replicas_order_live(replicas, order.nodes, order.count) > 0 ? 1 : 0;
-    for (size_t i = 0; i < holding->count && order.count > 0; i++) {
-        if (holding->nodes[i] != order.nodes[0] &&
-            replicas_is_member(replicas, holding->nodes[i])) {
-            order.nodes[order.count++] = holding->nodes[i];
-        }
-    }
-    return order;
-}
-
-/* Returns the result of the first replica to answer. `out_agree` says whether the other replicas
- * that were read have the same value. */
-static enum found compare_replicas(struct replicas *replicas,
-                                   const struct command *command,
-                                   const struct holding *holding,
-                                   struct replicas_answer *answer,
-                                   bool *out_agree)
-{
-    const struct holding order = order_for_read(replicas, holding);
+    uint32_t unasked = up_to_date_members(replicas, holding->bucket);
     enum found found = FOUND_NOBODY;
-    size_t answered = 0;
-    uint32_t agreeing = 0;
-    *out_agree = true;
-    buf_clear(&answer->value);
-    for (size_t i = 0; i < order.count && 2 * answered <= holding->count; i++) {
-        const uint32_t place = order.nodes[i];
-        struct replicas_connection *connection = read_at(replicas, place, command);
-        if (connection == NULL) {
-            continue;
-        }
-        const enum found here = classify_reply(connection);
-        const struct bytes value =
-            here == FOUND_DONE ? connection->items[0].bytes : bytes_of_text("");
-        if (here != FOUND_NOBODY) {
-            if (answered++ == 0) {
-                found = here;
-                buf_append(&answer->value, value);
-            }
-            const bool agrees = here == found && bytes_equal(value, buf_bytes(&answer->value));
-            agreeing |= agrees ? 1U << place : 0;
-            *out_agree = *out_agree && agrees;
-        }
-        keep_connection(replicas, place, connection);
-    }
-    for (size_t i = holding->count; i > 0; i--) {
-        if ((agreeing >> holding->nodes[i - 1] & 1) != 0) {
-            answer->node = holding->nodes[i - 1];
+    for (size_t i = 0; i < 2 * holding->count && found == FOUND_NOBODY; i++) {
+        answer->node = holding->nodes[i % holding->count];
+        if ((unasked >> answer->node & 1) != 0 && replicas_is_member(replicas, answer->node) &&
+            (i >= holding->count || !replicas->nodes[answer->node].is_silent)) {
+            unasked &= ~(1U << answer->node);
+            found = read_at(replicas, answer->node, key, &answer->value);
         }
     }
-    return found;
+    const bool is_final =
+        found == FOUND_NOBODY || up_to_date_is_settled(replicas, holding->bucket) ||
+        confirm(replicas, holding, key, found, buf_bytes(&answer->value), 1U << answer->node);
+    return is_final ? found : FOUND_NOBODY;
 }
 
-static bool are_failed(struct replicas *replicas, const struct holding *holding)
+/* Says why no replica has served: FOUND_STALE or FOUND_NOBODY. `out_is_hopeless` says that none
+ * will before a client recovers a node. Any other node that does not answer is restarting. */
+static enum found explain_failure(struct replicas *replicas,
+                                  const struct command *command,
+                                  const struct holding *holding,
+                                  bool *out_is_hopeless)
 {
-    bool are_failed = true;
-    for (uint32_t i = 0; i < replicas->count && holding->count == 0; i++) {
-        are_failed = are_failed && replicas_is_failed(replicas, i);
-    }
+    const uint32_t all = (1U << replicas->count) - 1;
+    uint32_t holders = holding->count == 0 ? all : 0;
     for (size_t i = 0; i < holding->count; i++) {
-        are_failed = are_failed && replicas_is_failed(replicas, holding->nodes[i]);
+        holders |= 1U << holding->nodes[i];
     }
-    return are_failed;
+    uint32_t failed = 0;
+    uint32_t live = 0;
+    for (size_t i = 0; i < replicas->count; i++) {
+        failed |= replicas_is_failed(replicas, i) ? 1U << i : 0;
+        live |= replicas_is_member(replicas, i) ? 1U << i : 0;
+    }
+    *out_is_hopeless = (holders & ~failed) == 0;
+    if (holding->count == 0 ||
+        (holders & live & ~up_to_date_members(replicas, holding->bucket)) == 0) {
+        return !command->writes && (holders & live) != 0 ? FOUND_STALE : FOUND_NOBODY;
+    }
+    (void)replicas_catch_up(replicas, 0, 0); /* The stale replicas may have caught up. */
+    const uint32_t with_data = replicas_places_with_data(replicas);
+    const uint32_t sources = up_to_date_members(replicas, holding->bucket) & with_data;
+    *out_is_hopeless = sources != 0 ? (sources & ~failed) == 0 : (with_data & failed) != 0;
+    return FOUND_STALE;
 }
 
-/* Runs the command with retries. A node that was not failed on purpose and does not answer is
- * restarting, so it is waited for. */
+/* Runs the command with retries. */
 static enum found run_command(struct replicas *replicas,
                               const struct command *command,
                               struct replicas_answer *answer)
 {
-    const uint64_t began_ms = replicas_now_ms(replicas);
+    const uint64_t until_ms = replicas_now_ms(replicas) + REPLICAS_PATIENCE_MS;
     struct write_state write = {0};
     for (;;) {
         struct holding holding;
         enum found found = FOUND_NOBODY;
-        bool agree = true;
         if (find_holding(replicas, command->key, &holding)) {
             found = command->writes ? write_to(replicas, command, &holding, &write)
-                                    : compare_replicas(replicas, command, &holding, answer, &agree);
+                                    : read_from(replicas, command->key, &holding, answer);
         }
-        const uint64_t waited_ms = replicas_now_ms(replicas) - began_ms;
-        if ((found != FOUND_NOBODY && (agree || waited_ms >= REPLICAS_ASK_MS)) ||
-            are_failed(replicas, &holding) || replicas->is_stopping ||
-            waited_ms >= REPLICAS_PATIENCE_MS) {
+        bool is_over = true;
+        if (found == FOUND_NOBODY) {
+            found = explain_failure(replicas, command, &holding, &is_over);
+        }
+        if (is_over || replicas->is_stopping || replicas_now_ms(replicas) >= until_ms) {
             return write.is_in_doubt && found != FOUND_DONE ? FOUND_UNCONFIRMED : found;
         }
-        replicas_sleep(replicas, agree ? PAUSE_MS : AGREE_PAUSE_MS);
+        replicas_sleep(replicas, PAUSE_MS);
     }
 }
 
@@ -394,6 +444,10 @@ static enum replicas_outcome outcome_of(enum found found, struct replicas_answer
     answer->reason = "No replica of the key is alive; nothing is known to be written";
     switch (found) {
     case FOUND_NOBODY: return REPLICAS_UNAVAILABLE;
+    case FOUND_STALE:
+        answer->reason = "No live replica is known to have the key's newest write; nothing is "
+                         "written. Recover the dead nodes";
+        return REPLICAS_UNAVAILABLE;
     case FOUND_UNCONFIRMED:
         answer->reason = "The replicas have not confirmed the write; it may still take effect";
         return REPLICAS_UNAVAILABLE;

@@ -31,6 +31,7 @@
 #define Q_COMPAT_REPLICAS_FRONT_MANAGER_MANAGER_H
 
 #include "compat/replicas/front/manager/env.h"
+#include "compat/replicas/front/manager/up_to_date.h"
 #include "compat/replicas/front/replicas.h"
 
 #include <jansson.h>
@@ -42,6 +43,10 @@
 #define REPLICAS_PATIENCE_MS 10000
 /* Timeout of one request to a node; above the nodes' own request-timeout-ms. */
 #define REPLICAS_ASK_MS 2000
+/* The first line is the number of nodes, and the rest the sets of up_to_date.h. Its presence says
+ * that the cluster has been founded. Releases before 0.8.0 keep only the first line, so no set
+ * outlives the writes that they make. */
+#define REPLICAS_NODES_FILE "nodes"
 /* Idle connections pooled per node: one for each thread. */
 #define REPLICAS_CONNECTIONS_MAX 16
 
@@ -61,13 +66,15 @@ struct replicas_node {
     bool predates_founding;
     /* The node is failed and has no data; it runs only to answer probes as an empty node. */
     bool is_placeholder;
-    size_t killers; /* Threads that wait for the end of its process. */
+    atomic_bool is_silent; /* The last request to it has had no answer. */
+    size_t killers;        /* Threads that wait for the end of its process. */
     /* Pool of idle connections; owned. */
     struct replicas_connection *kept[REPLICAS_CONNECTIONS_MAX];
     size_t kept_count;
 };
 
-/* The owner zeroes it, sets `env`, and calls replicas_find_members. */
+/* The owner zeroes it, sets `env`, and calls replicas_find_members. It ends with up_to_date_deinit.
+ */
 struct replicas {
     struct replicas_env env;
     size_t count;
@@ -78,6 +85,8 @@ struct replicas {
      * without a loop. */
     void (*wake)(void *context);
     void *wake_context;
+    struct replicas_up_to_date up_to_date;
+    _Atomic uint64_t repair_at_ms;
     /* The rest is under the state lock. */
     struct replicas_node nodes[NODES_MAX];
     int64_t map_version; /* The newest map version seen. */
@@ -122,7 +131,8 @@ bool replicas_is_member(struct replicas *replicas, size_t place);
 /* Whether a client has failed the node. Any other node that exits is restarted. */
 bool replicas_is_failed(struct replicas *replicas, size_t place);
 bool replicas_is_full(struct replicas *replicas);
-/* Reduces `places` to the live members, the longest-running first. Returns their number. */
+/* Reduces `places` to the live members, the longest-running first and the silent ones last. Returns
+ * their number. */
 size_t replicas_order_live(struct replicas *replicas, uint32_t *places, size_t count);
 /* Returns the node's /status page, or NULL if it does not serve. The caller owns the result. */
 json_t *replicas_status(struct replicas *replicas, size_t place);
@@ -138,10 +148,13 @@ void replicas_find_members(struct replicas *replicas, size_t requested);
 void replicas_note_founded(struct replicas *replicas);
 /* Whether the node's directory belongs to a cluster. */
 bool replicas_has_data(const struct replicas *replicas, size_t place);
+/* Returns a bit for each node that has data. */
+uint32_t replicas_places_with_data(const struct replicas *replicas);
 /* Whether the node has no data, not even a partly deleted directory. */
 bool replicas_is_erased(const struct replicas *replicas, size_t place);
-/* Sets `is_refilling` before the node starts. A file keeps it across restarts of this process. */
-void replicas_note_starting(struct replicas *replicas, size_t place);
+/* Sets `is_refilling` before the node starts. A file keeps it across restarts of this process.
+ * Returns false if the node must not start, because the loss of its data cannot be recorded. */
+bool replicas_note_starting(struct replicas *replicas, size_t place);
 void replicas_note_refilled(struct replicas *replicas, size_t place);
 /* Whether the node runs and has no data yet. */
 bool replicas_is_joining(struct replicas *replicas, size_t place);
@@ -190,8 +203,8 @@ int replicas_change_map(struct replicas *replicas,
 
 /* catch_up.c */
 /* Waits until each node in the bit set `required` serves or is failed, and every serving node has
- * the writes that the others had. Checks at least once. Returns false if `until_ms` passes
- * first. */
+ * the writes that the others had. Checks at least once, and admits replicas to the sets of
+ * up_to_date.h. Returns false if `until_ms` passes first. */
 bool replicas_catch_up(struct replicas *replicas, uint32_t required, uint64_t until_ms);
 
 /* keys.c */
@@ -221,7 +234,8 @@ enum replicas_stage {
 /* Takes one step of startup, also after all data was deleted: replaces lost members, and creates
  * the keyspace if it is missing. */
 enum replicas_stage replicas_open(struct replicas *replicas);
-/* Whether the cluster is to be founded anew, or has lost members to replace. */
+/* Whether the cluster is to be founded anew, has lost members to replace, or is due to be searched
+ * for replicas that have caught up. */
 bool replicas_needs_repair(struct replicas *replicas);
 /* Makes one attempt at that repair, and blocks. Only one thread may call it at a time. */
 void replicas_repair(struct replicas *replicas);

@@ -9,8 +9,6 @@
 
 #include <stdio.h>
 
-/* The number of nodes in decimal. Its presence says that the cluster has been founded. */
-#define COUNT_FILE "nodes"
 /* Exists while a node that started empty lacks its keys. */
 #define REFILLING_FILE "node-%zu/refilling"
 
@@ -24,13 +22,22 @@ bool replicas_has_data(const struct replicas *replicas, size_t place)
     return has_file(replicas, place, "map");
 }
 
+uint32_t replicas_places_with_data(const struct replicas *replicas)
+{
+    uint32_t places = 0;
+    for (size_t i = 0; i < replicas->count; i++) {
+        places |= replicas_has_data(replicas, i) ? 1U << i : 0;
+    }
+    return places;
+}
+
 bool replicas_is_erased(const struct replicas *replicas, size_t place)
 {
     const bool has_never_joined = replicas->nodes[place].member == 0;
     return !has_file(replicas, place, has_never_joined ? "map" : ".");
 }
 
-void replicas_note_starting(struct replicas *replicas, size_t place)
+bool replicas_note_starting(struct replicas *replicas, size_t place)
 {
     const struct replicas_env *env = &replicas->env;
     char name[48];
@@ -40,7 +47,8 @@ void replicas_note_starting(struct replicas *replicas, size_t place)
         /* If this fails, the node's start fails too. */
         (void)env->write_file(env->context, name, "");
     }
-    replicas->nodes[place].is_refilling = is_empty || env->peek_file(env->context, name) >= 0;
+    replicas->nodes[place].is_refilling = is_empty || env->read_file(env->context, name, NULL);
+    return !is_empty || up_to_date_remove(replicas, place);
 }
 
 void replicas_note_refilled(struct replicas *replicas, size_t place)
@@ -52,21 +60,27 @@ void replicas_note_refilled(struct replicas *replicas, size_t place)
     replicas->nodes[place].is_refilling = false;
 }
 
-/* Returns the node count from COUNT_FILE, or 0 if there is no valid file. The count is one
- * digit. */
-static size_t load_count(const struct replicas *replicas)
+/* Loads REPLICAS_NODES_FILE. Returns its node count, which is one digit, or 0 if there is no valid
+ * file. */
+static size_t load_nodes_file(struct replicas *replicas)
 {
-    const int digit = replicas->env.peek_file(replicas->env.context, COUNT_FILE);
-    return digit >= '1' && digit <= '0' + NODES_MAX ? (size_t)(digit - '0') : 0;
+    struct buf file = {0};
+    (void)replicas->env.read_file(replicas->env.context, REPLICAS_NODES_FILE, &file);
+    const struct bytes text = buf_bytes(&file);
+    const int count = text.size > 0 ? text.data[0] - '0' : 0;
+    const bool is_valid = count >= 1 && count <= NODES_MAX;
+    if (is_valid) {
+        up_to_date_load(replicas, bytes_of(text.data + 1, text.size - 1));
+    }
+    buf_deinit(&file);
+    return is_valid ? (size_t)count : 0;
 }
 
 void replicas_note_founded(struct replicas *replicas)
 {
-    char text[24];
-    (void)snprintf(text, sizeof text, "%zu\n", replicas->count);
     replicas->is_founded = true;
-    /* Without the file, the next start goes by the nodes' directories. */
-    (void)replicas->env.write_file(replicas->env.context, COUNT_FILE, text);
+    up_to_date_save(
+        replicas); /* Without the file, the next start goes by the nodes' directories. */
 }
 
 void replicas_find_members(struct replicas *replicas, size_t requested)
@@ -81,7 +95,7 @@ void replicas_find_members(struct replicas *replicas, size_t requested)
             count = i + 1;
         }
     }
-    const size_t recorded = with_data > 0 ? load_count(replicas) : 0;
+    const size_t recorded = with_data > 0 ? load_nodes_file(replicas) : 0;
     count = recorded > count ? recorded : count;
     if (requested < count) {
         log_event(LOG_WARN, "node_count_kept", "requested=%zu nodes=%zu", requested, count);

@@ -7,16 +7,6 @@
 /* Delay before a placeholder starts, so that a deletion of the node's directory can finish. */
 #define PLACEHOLDER_DELAY_MS 500
 
-/* Returns a bit for each node that has data. */
-static uint32_t places_with_data(const struct replicas *replicas)
-{
-    uint32_t places = 0;
-    for (size_t i = 0; i < replicas->count; i++) {
-        places |= replicas_has_data(replicas, i) ? 1U << i : 0;
-    }
-    return places;
-}
-
 static void start(struct replicas *replicas, size_t place)
 {
     const struct replicas_env *env = &replicas->env;
@@ -24,13 +14,14 @@ static void start(struct replicas *replicas, size_t place)
     struct replicas_launch launch = {.awaits_invite = node->is_failed};
     if (!replicas_has_data(replicas, place)) {
         node->member = 0;
-        launch.contacts = replicas->is_founded && !node->is_failed ? places_with_data(replicas) : 0;
+        launch.contacts =
+            replicas->is_founded && !node->is_failed ? replicas_places_with_data(replicas) : 0;
     }
     node->is_placeholder = launch.awaits_invite;
     node->is_empty = launch.contacts != 0;
     node->predates_founding = false;
-    replicas_note_starting(replicas, place);
-    node->is_running = env->start(env->context, place, launch);
+    node->is_running =
+        replicas_note_starting(replicas, place) && env->start(env->context, place, launch);
     node->started_at_ms = replicas_now_ms(replicas);
     if (!node->is_running) {
         node->restart_at_ms = env->plan_restart(env->context, place);
@@ -215,7 +206,7 @@ bool replicas_is_full(struct replicas *replicas)
 
 size_t replicas_order_live(struct replicas *replicas, uint32_t *places, size_t count)
 {
-    uint64_t started_at_ms[NODES_MAX];
+    uint64_t ranks[NODES_MAX];
     size_t live = 0;
     for (size_t i = 0; i < count; i++) {
         const uint32_t place = places[i];
@@ -223,14 +214,15 @@ size_t replicas_order_live(struct replicas *replicas, uint32_t *places, size_t c
             continue;
         }
         replicas_lock(replicas, REPLICAS_LOCK_STATE);
-        const uint64_t own_ms = replicas->nodes[place].started_at_ms;
+        const struct replicas_node *node = &replicas->nodes[place];
+        const uint64_t rank = node->is_silent ? UINT64_MAX : node->started_at_ms;
         replicas_unlock(replicas, REPLICAS_LOCK_STATE);
         size_t at = live++;
-        for (; at > 0 && started_at_ms[at - 1] > own_ms; at--) {
-            started_at_ms[at] = started_at_ms[at - 1];
+        for (; at > 0 && ranks[at - 1] > rank; at--) {
+            ranks[at] = ranks[at - 1];
             places[at] = places[at - 1];
         }
-        started_at_ms[at] = own_ms;
+        ranks[at] = rank;
         places[at] = place;
     }
     return live;
@@ -257,6 +249,7 @@ json_t *replicas_status(struct replicas *replicas, size_t place)
         json_decref(status);
         return NULL;
     }
+    replicas->nodes[place].is_silent = false;
     return status;
 }
 

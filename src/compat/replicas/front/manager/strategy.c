@@ -14,6 +14,10 @@
 
 #define PAUSE_MS  10
 #define SETTLE_MS 30000 /* Longest wait for replicas to move or catch up. */
+/* Nodes restart and replicas move without a request, so the repair looks for replicas that have
+ * caught up: at this interval, and for this long. */
+#define REVIEW_EVERY_MS 1000
+#define REVIEW_MS       20
 /* The factor for consistent hashing if the client gives none; the same as for other keyspaces. */
 #define FACTOR_DEFAULT 3
 /* Exists while the client's factor is one and the cluster map may say two. */
@@ -115,7 +119,7 @@ static void raise_factor(struct replicas *replicas)
 
 static bool is_factor_raised(const struct replicas *replicas)
 {
-    return replicas->env.peek_file(replicas->env.context, RAISED_FILE) >= 0;
+    return replicas->env.read_file(replicas->env.context, RAISED_FILE, NULL);
 }
 
 static void forget_raised_factor(const struct replicas *replicas)
@@ -169,15 +173,20 @@ enum replicas_stage replicas_open(struct replicas *replicas)
 
 bool replicas_needs_repair(struct replicas *replicas)
 {
-    return !replicas->is_founded || replicas_has_joiners(replicas);
+    return !replicas->is_founded || replicas_has_joiners(replicas) ||
+           replicas_now_ms(replicas) >= replicas->repair_at_ms;
 }
 
 void replicas_repair(struct replicas *replicas)
 {
-    if (replicas->is_founded) {
-        replicas_replace_lost(replicas);
-    } else {
+    if (!replicas->is_founded) {
         (void)replicas_open(replicas); /* Repeated until is_founded is set. */
+        return;
+    }
+    replicas_replace_lost(replicas);
+    if (replicas_now_ms(replicas) >= replicas->repair_at_ms) {
+        (void)replicas_catch_up(replicas, 0, replicas_now_ms(replicas) + REVIEW_MS);
+        replicas->repair_at_ms = replicas_now_ms(replicas) + REVIEW_EVERY_MS;
     }
 }
 
