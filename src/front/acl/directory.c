@@ -55,8 +55,13 @@ static void compile(struct directory *directory, const struct cluster_map *map)
     for (size_t i = 0, end = count; i < count; i++) {
         end += selectors_init(&users[i], &users[end]);
     }
-    const bool is_open = users[place].record.is_enabled && users[place].record.takes_any_password;
-    directory->anonymous = is_open ? &users[place] : NULL;
+    const bool is_open = user_is_anybody(&users[place].record);
+    directory->anonymous = is_open && directory->initial == NULL ? &users[place] : NULL;
+    if (is_open && directory->initial != NULL) {
+        log_event(LOG_WARN, "cluster_open", "reason=\"%s\"",
+                  "the user default needs no password. This node refuses it, but nodes without "
+                  "--admin-password-file serve it; quorate user set default off closes them");
+    }
     if (directory->is_open_to_all) {
         directory->anonymous = &directory->unrestricted;
     }
@@ -110,11 +115,6 @@ static void follow_map(struct directory *directory, const struct cluster_map *ma
         recheck_session(s, was_anonymous);
     }
     heap_free(before);
-    if (directory->initial != NULL && directory->anonymous != NULL) {
-        log_event(LOG_WARN, "cluster_open", "reason=\"%s\"",
-                  "the user default was set to need no password, so clients that do not log in "
-                  "have its permissions; quorate user set default off closes the cluster");
-    }
 }
 
 /* Wakes the sessions that wait for the first map, once it has arrived or their wait has timed
@@ -171,11 +171,12 @@ void directory_turn(struct directory *directory)
 {
     const struct cluster_map *map = node_map(directory->front->node->ctx);
     const bool had_map = directory->has_map;
-    if (directory->initial != NULL && initial_admin_is_needed(map)) {
+    const bool is_outdated = map == NULL || !had_map || map->users_changed != directory->version;
+    if (is_outdated && directory->initial != NULL && initial_admin_is_needed(map)) {
         directory->has_map = false;
         directory->anonymous = NULL;
         initial_admin_turn(directory->initial, map);
-    } else if (map != NULL && (!had_map || map->users_changed != directory->version)) {
+    } else if (is_outdated && map != NULL) {
         follow_map(directory, map);
     }
     if (!had_map) {
@@ -215,11 +216,11 @@ bool front_awaits_users(const struct front *front)
 
 bool front_guards_dialects(const struct front *front)
 {
-    if (!front->checks_access) {
-        return false;
+    struct directory *directory = front->directory;
+    if (front->checks_access && !directory->has_map && node_map(front->node->ctx) != NULL) {
+        directory_turn(directory); /* The first map has arrived during this turn. */
     }
-    const struct user *user = directory_find(front->directory, bytes_of_text(USER_DEFAULT));
-    return front->directory->initial != NULL || (user != NULL && !user->has_all_keyspaces);
+    return front->checks_access && (directory->has_map || directory->initial != NULL);
 }
 
 /* ---- sessions ---- */

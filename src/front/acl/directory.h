@@ -81,9 +81,9 @@ const struct user *directory_find(const struct directory *directory, struct byte
 uint64_t directory_now_ms(const struct directory *directory);
 /* True while a node with an initial administrator waits for the users of its cluster. */
 bool front_awaits_users(const struct front *front);
-/* Returns whether the dialects' ports check users. Release 0.1.0 left those ports open. For
- * compatibility they stay open unless the node has an initial administrator, or the user `default`
- * is limited to certain keyspaces. */
+/* Returns whether the dialects' ports check users: whenever there are any. A node that knows no
+ * cluster has no keys, so the dialect answers by itself unless the node has an initial
+ * administrator. A request that then waits for the cluster must be checked again afterwards. */
 bool front_guards_dialects(const struct front *front);
 
 /* Returns the user whose permissions the session has, or NULL if it must log in. The result is

@@ -5,7 +5,6 @@
 #include "base/os/heap.h"
 #include "base/os/log.h"
 #include "front/acl/directory.h"
-#include "front/acl/rules.h"
 #include "node/router/map/map_change.h"
 
 /* Delays before a proposal is repeated for the same version of the users. */
@@ -47,38 +46,52 @@ static void on_proposed(struct map_change *proposal)
     }
 }
 
-static bool has_user(const struct cluster_map *map, const char *name)
+static const struct cluster_user *find_user(const struct cluster_map *map, const char *name)
 {
     for (size_t i = 0; i < map->user_count; i++) {
         if (strcmp(map->users[i].name, name) == 0) {
+            return &map->users[i];
+        }
+    }
+    return NULL;
+}
+
+static bool has_able_user(const struct cluster_map *map)
+{
+    for (size_t i = 0; i < map->user_count; i++) {
+        struct user user;
+        user_init(&user, &map->users[i]);
+        if (user_can_change_users(&user, true)) {
             return true;
         }
     }
     return false;
 }
 
-/* An `admin` that exists is replaced only if nobody could change users once `default` is off. */
-static bool lacks_admin(const struct cluster_map *map)
+/* Whether the next step is `admin`, and not `default off`. An `admin` that exists is replaced only
+ * if nobody could change users once `default` is off. */
+static bool is_admin_next(const struct cluster_map *map, const struct cluster_user *stored_default)
 {
-    bool has_able_user = false;
-    for (size_t i = 0; i < map->user_count; i++) {
-        struct user user;
-        user_init(&user, &map->users[i]);
-        has_able_user = has_able_user || user_can_change_users(&user);
+    if (stored_default != NULL) {
+        return !user_is_anybody(stored_default);
     }
-    return !has_able_user || !has_user(map, USER_ADMIN);
+    return map->user_count > 0 && (!has_able_user(map) || find_user(map, USER_ADMIN) == NULL);
 }
 
 static void propose(struct initial_admin *initial, const struct cluster_map *map)
 {
     const struct password_hasher *hasher = &initial->directory->hasher;
+    const struct cluster_user *stored_default = find_user(map, USER_DEFAULT);
     struct cluster_command command = {.kind = CLUSTER_COMMAND_SET_USER,
                                       .made_for = map->users_changed,
                                       .user = initial->admin.record};
-    initial->proposes_admin = map->user_count > 0 && lacks_admin(map);
-    if (!initial->proposes_admin) {
-        command.user = rules_new_user(bytes_of_text(USER_DEFAULT));
-        command.user.salt = hasher->new_salt(hasher->context);
+    initial->proposes_admin = is_admin_next(map, stored_default);
+    if (!initial->proposes_admin && stored_default != NULL) {
+        command.user = *stored_default;
+        command.user.is_enabled = false;
+    } else if (!initial->proposes_admin) {
+        command.user = (struct cluster_user){
+            .name = USER_DEFAULT, .commands = "-@all", .salt = hasher->new_salt(hasher->context)};
     }
     initial->is_proposing = true;
     initial->made_for = command.made_for;
@@ -113,8 +126,7 @@ void initial_admin_free(struct initial_admin *initial)
 
 bool initial_admin_is_needed(const struct cluster_map *map)
 {
-    return map == NULL || !has_user(map, USER_DEFAULT) ||
-           (map->user_count == 1 && !map->users[0].is_enabled);
+    return map == NULL || find_user(map, USER_DEFAULT) == NULL || !has_able_user(map);
 }
 
 void initial_admin_turn(struct initial_admin *initial, const struct cluster_map *map)

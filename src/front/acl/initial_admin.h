@@ -7,8 +7,9 @@
  * and requests wait. Meanwhile every node that has the password proposes `default off`, and then
  * `admin`. Each proposal is conditional on the version of the users, so the first wins and none can
  * overwrite a later change. With this order, the map never has a user while it is still open. A map
- * with only `default off` always means that the second step is still due, because the front end
- * refuses any other change that leaves no administrator.
+ * without an administrator always means that the second step is still due, because the front end
+ * refuses any other change that leaves none. A `default` without a password does not count as an
+ * administrator, since this node refuses it; if it is the only one, the same two steps follow.
  *
  * A map that has users but has never stored `default` is as open as one without users, and is
  * treated the same way. In that case `admin` is proposed first: once such a map has `default`, it
@@ -29,7 +30,7 @@ struct initial_admin *initial_admin_new(struct directory *directory, struct byte
 /* Call only when the node has stopped and no hasher job is left. `initial` may be NULL. */
 void initial_admin_free(struct initial_admin *initial);
 
-/* True when the map, which may be NULL, lacks `default` or has only `default off`. */
+/* True when the map, which may be NULL, lacks `default` or an administrator. */
 bool initial_admin_is_needed(const struct cluster_map *map);
 /* Call once per turn while initial_admin_is_needed. */
 void initial_admin_turn(struct initial_admin *initial, const struct cluster_map *map);

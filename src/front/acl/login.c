@@ -277,16 +277,19 @@ int login_finish(struct session *session, struct bytes name)
     const bool has_proof = attempt != NULL && attempt->state == ATTEMPT_DONE;
     const struct password_hash *proof = has_proof ? &attempt->job.hash : &none;
     const struct user *user = directory_find(session->front->directory, name);
-    const bool is_accepted =
-        user != NULL && (has_proof || user->record.takes_any_password) && user_accepts(user, proof);
+    const bool is_barred = user != NULL && session->front->directory->initial != NULL &&
+                           user_is_anybody(&user->record);
+    const bool is_accepted = user != NULL && !is_barred &&
+                             (has_proof || user->record.takes_any_password) &&
+                             user_accepts(user, proof);
     if (is_accepted) {
         login->user = user;
         login->proof = *proof;
         login->fingerprint = has_proof ? attempt->fingerprint : none;
     } else {
-        const char *reason = user == NULL               ? "unknown_user"
-                             : !user->record.is_enabled ? "disabled"
-                                                        : "wrong_password";
+        const char *reason = user == NULL                            ? "unknown_user"
+                             : !user->record.is_enabled || is_barred ? "disabled"
+                                                                     : "wrong_password";
         log_failure(session->front->directory, name, session->peer, session->kind, reason);
         acl_log_add(session, user != NULL ? user->record.name : "-", ACL_REASON_AUTH,
                     bytes_of_text("AUTH"));

@@ -184,8 +184,15 @@ bool user_includes(const struct user *user, const struct user *other)
            command_set_includes(&user->commands, &other->commands);
 }
 
-bool user_can_change_users(const struct user *user)
+bool user_is_anybody(const struct cluster_user *record)
+{
+    return record->is_enabled && record->takes_any_password &&
+           strcmp(record->name, USER_DEFAULT) == 0;
+}
+
+bool user_can_change_users(const struct user *user, bool is_node_closed)
 {
     return user->record.is_enabled && user_may_run(user, "acl|setuser") &&
+           !(is_node_closed && user_is_anybody(&user->record)) &&
            (user->record.takes_any_password || user->record.password_count > 0);
 }

@@ -50,7 +50,10 @@ bool user_has_database(const struct user *user,
 /* Returns true only if `user` certainly has all permissions of `other`. */
 bool user_includes(const struct user *user, const struct user *other);
 
+/* Returns whether this is the user `default`, enabled and without a password. Anybody can act as
+ * that user, except on a closed node: one with --admin-password-file. */
+bool user_is_anybody(const struct cluster_user *record);
 /* Returns whether the user can log in and run ACL SETUSER. */
-bool user_can_change_users(const struct user *user);
+bool user_can_change_users(const struct user *user, bool is_node_closed);
 
 #endif

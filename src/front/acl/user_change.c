@@ -134,11 +134,12 @@ static bool locks_out(const struct directory *directory, const struct cluster_us
 {
     struct user changed;
     user_init(&changed, record);
-    bool is_any_left = user_can_change_users(&changed);
+    const bool is_closed = directory->initial != NULL;
+    bool is_any_left = user_can_change_users(&changed, is_closed);
     for (size_t i = 0; i < directory->user_count; i++) {
         const struct user *other = &directory->users[i];
-        is_any_left |=
-            strcmp(other->record.name, record->name) != 0 && user_can_change_users(other);
+        is_any_left |= strcmp(other->record.name, record->name) != 0 &&
+                       user_can_change_users(other, is_closed);
     }
     return !is_any_left;
 }
@@ -337,7 +338,8 @@ static void decide_add(struct user_change *change)
 static void decide_delete(struct user_change *change)
 {
     const struct bytes name = change->words[change->next_name];
-    const struct cluster_user record = rules_new_user(name);
+    struct cluster_user record = {.commands = "-@all"};
+    memcpy(record.name, name.data, name.size);
     change->was_there = directory_find(change->directory, name) != NULL;
     propose(change, &record);
 }
