@@ -92,7 +92,7 @@ secrets:
   generate: false
 
 # ACL rules, and a secret with the key `password` and, during a rotation, `old-password`:
-#   shop: {rules: "on ~shop:* +@all -@admin", secret: shop-password}
+#   shop: {rules: "on ~shop:* &shop:* +@all -@admin", secret: shop-password}
 users: {}
 
 # Raft keyspaces to create or alter. Each needs its `number`. `shards` (default 16) applies only to

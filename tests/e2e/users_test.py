@@ -24,6 +24,8 @@ AUTH a b c; AUTH default x; AUTH nobody x; ACL SETUSER; ACL SETUSER a +nope; ACL
 ACL SETUSER a nope; ACL SETUSER a allkeys ~x; ACL USERS; ACL DELUSER default; RESET
 ACL SETUSER a allchannels on nopass ~x* ~y +@read -get; ACL GETUSER a; ACL LIST
 ACL SETUSER b on >pw ~b* +@string -append +@transaction +acl|whoami; ACL DELUSER a nobody a
+ACL SETUSER c; ACL GETUSER c; ACL DELUSER c
+CONFIG GET acl-pubsub-default
 ACL SETUSER root on nopass allkeys allcommands; ACL SETUSER default off; RESET; PING; GET b
 HELLO 3; NOPE; AUTH b wrong; AUTH b pw; ACL WHOAMI; SET b 1; GET c; MGET b c; APPEND b 1; PING
 ACL LIST; MULTI; SET b 2; SET c 2; EXEC; MULTI; DEL b; EXEC; MULTI; INCR b; EXEC; AUTH root x
@@ -77,7 +79,7 @@ def beside_redis():
 def making():
     contains(admin({}, "user", "set", "shop", ">pw", code=2), "--password-stdin")
     login(1).close()
-    admin(ROOT, "user", "set", "shop", "on ~shop:* +@all -@admin", "--password-stdin",
+    admin(ROOT, "user", "set", "shop", "on ~shop:* &* +@all -@admin", "--password-stdin",
           stdin=SECRET + "\n")
     admin(ROOT, "user", "set", "default", "off")
     admin(ROOT, "user", "set", "spare")

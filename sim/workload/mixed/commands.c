@@ -289,7 +289,7 @@ static void step_set_user(struct mixed_client *client)
 {
     if (client->mixed->has_users) {
         send_command(client, MIXED_SET_USER, 0,
-                     "ACL SETUSER app on >right ~{a}mix:* ~{b}mix:* +@all -acl %clindex",
+                     "ACL SETUSER app on >right ~{a}mix:* ~{b}mix:* &* +@all -acl %clindex",
                      one_in(client, 2) ? '+' : '-');
     }
 }

@@ -47,6 +47,10 @@ static void print_user(const struct cluster_client *client, const json_t *user)
     }
     buf_append_text(&keys, has_no_keyspace(user) ? " resetkeyspaces" : "");
     buf_append_text(&keys, cluster_truth(user, "cluster_commands") ? " clustercommands" : "");
+    const char *channels = cluster_field(user, "channels", unused);
+    if (client->output != CLI_PLAIN && channels[0] != '\0') {
+        buf_append_format(&keys, " %s", channels);
+    }
     buf_append(&keys, bytes_of("", 1));
     struct buf commands = {0};
     append_commands(&commands, user);

@@ -183,7 +183,7 @@ static const char *read_line(struct bytes line, json_t *users)
     if (json_object_getn(users, (const char *)name.data, name.size) != NULL) {
         return "an earlier line has the same user";
     }
-    /* A new user of Redis 7 has no channels, and one of Quorate has all. */
+    /* A node of release 0.7.0 leaves all channels to a user after `reset`. */
     json_t *user = json_pack("{s[ss]}", "rules", "reset", "resetchannels");
     const bool is_text = translate_rules(line, user) &&
                          json_object_setn(users, (const char *)name.data, name.size, user) == 0;

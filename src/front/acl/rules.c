@@ -163,8 +163,7 @@ static const char *apply_pattern(struct cluster_user *user, struct bytes rule)
     return add_pattern(user, bytes_of(stored, writer_size(&w)));
 }
 
-/* A record without channel rules allows all channels, as in release 0.1.0, and a lone `&` allows
- * none. */
+/* A record without channel rules allows all channels, and a lone `&` allows none. */
 static const char *apply_channel(struct cluster_user *user, struct bytes rule)
 {
     const bool is_all = bytes_equal(rule, bytes_of_text("&*"));
@@ -336,7 +335,7 @@ static const char *apply_word(struct cluster_user *user, struct bytes rule)
 struct cluster_user rules_new_user(struct bytes name)
 {
     Q_CHECK(cluster_user_name_is_valid(name));
-    struct cluster_user user = {.commands = "-@all"};
+    struct cluster_user user = {.keys = "&", .commands = "-@all"};
     memcpy(user.name, name.data, name.size);
     return user;
 }

@@ -4,7 +4,7 @@
 
 #include "front/acl/password.h"
 
-/* Returns a disabled user without permissions. `name` must be valid. */
+/* Returns a disabled user without commands, keys and channels. `name` must be valid. */
 struct cluster_user rules_new_user(struct bytes name);
 /* Returns whether the rule is ">password", "<password", "#hash" or "!hash". */
 bool rule_has_password(struct bytes rule);

@@ -26,7 +26,7 @@ static const struct option_table list_options = {
 static const struct option_table set_options = {
     .command = "user set",
     .purpose = "Makes or changes a user, by rules of ACL SETUSER.",
-    .examples = "  quorate user set shop 'on ~shop:* +@all -@admin' --password-stdin\n"
+    .examples = "  quorate user set shop 'on ~shop:* &shop:* +@all -@admin' --password-stdin\n"
                 "  quorate user set shop keyspace=shop\n"
                 "  quorate user set shop -- -keys\n"
                 "  quorate user set default off\n",

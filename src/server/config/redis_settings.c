@@ -8,7 +8,7 @@ static const struct {
 } SETTINGS[] = {
     {"requirepass ",
      "give the user admin a password with --admin-password-file FILE. For clients that send only "
-     "a password, then run `quorate user set default 'on ~* +@all' --password-stdin`"},
+     "a password, then run `quorate user set default 'on ~* &* +@all' --password-stdin`"},
     {"aclfile ", "users are stored in the cluster: run `quorate import users FILE`"},
     {"port ", "use --listener name=standalone,listen=HOST:PORT,mode=standalone,hello=redis for "
               "applications; --listen HOST:PORT moves the port of Quorate's tools"},

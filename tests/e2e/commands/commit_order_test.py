@@ -192,7 +192,8 @@ def queued_script():
         mixed.wait_ready()
         replace(mixed, 1)
         with Resp(mixed.resp(1)) as client:
-            client.ok("ACL", "SETUSER", "tenant", "on", "nopass", "+@all", "~*", "keyspace=0")
+            client.ok("ACL", "SETUSER", "tenant", "on", "nopass", "+@all", "~*", "&*",
+                      "keyspace=0")
             client.ok("AUTH", "tenant", "any")
             script = ("EVAL", "return redis.call('PUBLISH', '__keyevent@1__:set', 'k')", 0)
             client.ok("MULTI")

@@ -24,14 +24,14 @@ FOUNDERS = ",".join(f"127.0.0.1:{cluster.peer(node)}" for node in (1, 2, 3))
 
 # They take any password, which saves this test the hashes. Keyspace shop has the number 1.
 USERS = {
-    "root": "on nopass ~* +@all",
-    "disabled": "off nopass ~* +@all",
+    "root": "on nopass ~* &* +@all",
+    "disabled": "off nopass ~* &* +@all",
     "nothing": "on nopass ~*",
     "scraper": "on nopass +info",
     "reader": "on nopass ~* +@read +select",
-    "app": "on nopass ~* +@all -@admin",
-    "prefix": "on nopass ~own:* +@all -@admin",
-    "tenant": "on nopass ~* +@all keyspace=shop keyspace=carts",
+    "app": "on nopass ~* &* +@all -@admin",
+    "prefix": "on nopass ~own:* &* +@all -@admin",
+    "tenant": "on nopass ~* &* +@all keyspace=shop keyspace=carts",
 }
 
 
@@ -150,7 +150,7 @@ def users():
     contains(said, "no commands")
     equal(quorate(ROOT, "user", "set", "shop", "on ~* +@all -@admin keyspace=1"),
           "user shop is set\n")
-    contains(quorate(ROOT, "user", "list"), "~* keyspace=shop keyspace=carts")
+    contains(quorate(ROOT, "user", "list"), "~* keyspace=shop keyspace=carts &*")
     (files / "shop.password").write_text(SHOP_PASSWORD + "\n")
     shop = {"QUORATE_USER": "shop", "QUORATE_PASSWORD_FILE": str(files / "shop.password")}
     contains(quorate(shop, "keyspace", "list"), "carts")
@@ -350,7 +350,7 @@ def scripted_notifications():
                              (["~*", "keyspace=shop"], 4),
                              (["~a:*", "keyspace=1", "keyspace=db12", "keyspace=700"], 3),
                              (["~b", "(+publish ~* &__keyevent*)", "keyspace=shop"], 2)):
-            root.ok("ACL", "SETUSER", "notifier", "on", "nopass", "+@all", *rules)
+            root.ok("ACL", "SETUSER", "notifier", "on", "nopass", "&*", "+@all", *rules)
             with login("notifier", database=1) as user:
                 allowed = [name for name in channels
                            if not isinstance(user.command("PUBLISH", name, ""), Error)]
@@ -621,7 +621,7 @@ def existing_users():
             connection.ok("AUTH", "admin", PASSWORD)
             expect("cluster_open" not in old.processes[1].stderr())
             connection.ok("ACL", "SETUSER", "default", "on", "nopass", "~*", "+get")
-        equal(resp(old.resp(1), "GET", "k"), b"1")
+        equal(refusal(resp(old.resp(1), "GET", "k")), "NOAUTH")
         wait_until(lambda: "cluster_open" in old.processes[1].stderr(), WAIT_S, "a warning")
 
 

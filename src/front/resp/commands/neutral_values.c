@@ -52,7 +52,7 @@ static const struct {
 };
 
 const struct neutral_setting neutral_settings[] = {
-    {"acl-pubsub-default", "allchannels"},
+    {"acl-pubsub-default", "resetchannels"},
     {"aclfile", ""},
     {"active-defrag-cycle-max", "25"},
     {"active-defrag-cycle-min", "1"},
