@@ -30,6 +30,11 @@ void clients_wake(void *context, struct session *session)
     connection_wake(context);
 }
 
+bool clients_is_encrypted(const void *context)
+{
+    return connection_is_encrypted(context);
+}
+
 static size_t resp_clients(const struct server *server)
 {
     size_t count = 0;
@@ -371,6 +376,8 @@ int server_open_listeners(struct server *server, char *error, size_t error_size)
 {
     struct front *front = &server->front;
     front->listener_count = server->config.listener_count;
+    front->http_hosts = server->config.http_hosts;
+    front->is_encrypted = clients_is_encrypted;
     for (size_t i = 0; i < server->config.listener_count; i++) {
         const struct listener_config *config = &server->config.listeners[i];
         struct client_listener *listener = &server->resp[i];

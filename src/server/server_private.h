@@ -138,6 +138,8 @@ void clients_set_tls(struct listener_options *options,
                      const struct certificates *certificates);
 /* For session_new, with the connection as its context. */
 void clients_wake(void *context, struct session *session);
+/* For front->is_encrypted. */
+bool clients_is_encrypted(const void *context);
 /* Opens all client listeners, and has the node advertise their addresses. */
 int server_open_listeners(struct server *server, char *error, size_t error_size);
 /* Gives the listeners' addresses to a newly started node. */

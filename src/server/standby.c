@@ -52,9 +52,12 @@ static void serve(struct http_session *http)
     http_answer_error(http, 503, "not_ready", standby->message, bytes_of_text(standby->detail));
 }
 
-static void refuse(struct http_session *http, int status, const char *reason)
+/* No login can be checked yet. A client that sends one must still get the 503, so that it retries,
+ * and that answer holds no data. */
+static bool has_login(const struct http_session *http)
 {
-    http_answer_error(http, status, "bad_request", reason, bytes_of_text(""));
+    struct bytes unused;
+    return http_header_find(&http->request, "AUTHORIZATION", &unused);
 }
 
 static void *on_opened(void *context, struct connection *connection, const char *peer)
@@ -93,9 +96,12 @@ static void on_signal(uv_signal_t *handle, int number)
 static struct standby *open_ports(const struct config *config, const char *message)
 {
     struct standby *standby = heap_alloc(sizeof *standby);
-    standby->dialect = (struct http_dialect){.name = "standby", .serve = serve, .refuse = refuse};
+    standby->dialect =
+        (struct http_dialect){.name = "standby", .serve = serve, .has_login = has_login};
     standby->env.monotonic_ms = now_ms;
     standby->front.env = &standby->env;
+    standby->front.http_hosts = config->http_hosts;
+    standby->front.is_encrypted = clients_is_encrypted;
     standby->message = message;
     standby->detail = "";
     standby->loop = loop_new(&(struct loop_owner){standby, no_turn, no_deadline});

@@ -12,13 +12,13 @@ static const char scheme[] = "BASIC ";
 static bool refuse_login(struct http_session *http, const char *message)
 {
     buf_append_text(&http->headers, "WWW-Authenticate: Basic realm=\"quorate\"\r\n");
-    http_answer_error(http, 401, "unauthorized", message, bytes_of(NULL, 0));
+    http_turn_away(http, 401, "unauthorized", message, bytes_of(NULL, 0));
     return false;
 }
 
 static bool forbid(struct http_session *http, const char *message, struct bytes detail)
 {
-    http_answer_error(http, 403, "forbidden", message, detail);
+    http_turn_away(http, 403, "forbidden", message, detail);
     return false;
 }
 
@@ -56,7 +56,7 @@ static bool log_in(struct http_session *http, struct bytes header)
     }
     const int err = login_finish(http->session, name);
     if (err == Q_EBUSY) {
-        http_answer_error(http, 503, "busy", LOGIN_BUSY_TEXT, bytes_of(NULL, 0));
+        http_turn_away(http, 503, "busy", LOGIN_BUSY_TEXT, bytes_of(NULL, 0));
         return false;
     }
     return err == Q_OK || refuse_login(http, "invalid username-password pair or user is disabled");
@@ -82,8 +82,8 @@ static bool admits_without_map(struct http_session *http, enum http_need need)
     if ((need != HTTP_NEED_KEYS && !is_closed) || !session_awaits_map(http->session)) {
         struct node_status status;
         node_status(http->session->front->node, &status);
-        http_answer_error(http, 503, "not_ready", "this node does not know its cluster yet",
-                          bytes_of_text(status.waiting_for));
+        http_turn_away(http, 503, "not_ready", "this node does not know its cluster yet",
+                       bytes_of_text(status.waiting_for));
     }
     return false;
 }
@@ -179,6 +179,34 @@ bool http_access_admits(struct http_session *http, enum http_need need)
     return true;
 }
 
+bool http_access_has_password(struct http_session *http,
+                              const char *error,
+                              const char *message,
+                              struct bytes detail)
+{
+    struct session *session = http->session;
+    const struct front *front = session->front;
+    struct bytes header;
+    if (front->checks_access && http_header_find(&http->request, "AUTHORIZATION", &header)) {
+        /* Until it has users, a closed node accepts only its administrator's password anyway. */
+        if (front_awaits_users(front)) {
+            return true;
+        }
+        if (!admits(http, HTTP_NEED_KEYS)) {
+            return false;
+        }
+        if (!session_user(session)->record.takes_any_password) {
+            return true;
+        }
+    } else if (front->checks_access && front->directory->anonymous == NULL &&
+               (front->directory->has_map || front_awaits_users(front))) {
+        return refuse_login(http, message); /* Some clients log in only when challenged. */
+    }
+    login_cancel(session);
+    http_turn_away(http, 403, error, message, detail);
+    return false;
+}
+
 bool http_access_admits_body(struct http_session *http)
 {
     if (http_parser_body_size(&http->parser) <= ANONYMOUS_INPUT_MAX ||
@@ -191,8 +219,8 @@ bool http_access_admits_body(struct http_session *http)
         return refuse_anonymous(http);
     }
     if (!http->session->front->directory->has_map) {
-        http_answer_error(http, 503, "not_ready", "this node does not know its cluster yet",
-                          bytes_of(NULL, 0));
+        http_turn_away(http, 503, "not_ready", "this node does not know its cluster yet",
+                       bytes_of(NULL, 0));
         return false;
     }
     return log_in(http, header);
@@ -205,8 +233,11 @@ bool http_access_admits_dialect(struct http_session *http)
     }
     return admits(http, HTTP_NEED_KEYS) &&
            (session_has_dialect(http->session, http->dialect->keyspace, !is_reading(http)) ||
-            forbid(http, "this user needs the keyspace of this port, all keys, and the commands",
-                   bytes_of_text(is_reading(http) ? "get" : "set del")));
+            forbid(http,
+                   is_reading(http)
+                       ? "this user needs the keyspace of this port, all keys, and GET"
+                       : "this user needs the keyspace of this port, all keys, SET and DEL",
+                   bytes_of(NULL, 0)));
 }
 
 bool http_access_may_change_view(struct http_session *http)

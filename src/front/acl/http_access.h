@@ -1,7 +1,8 @@
 /* Authenticates HTTP requests (Basic authentication, RFC 7617) and checks their permissions.
  *
  * A request for keys needs the same permissions as the equivalent Redis command. A function that
- * returns false has already sent the error answer. All return true while there are no users.
+ * returns false has already sent the error answer. All but http_access_has_password return true
+ * while there are no users.
  */
 #ifndef Q_FRONT_ACL_HTTP_ACCESS_H
 #define Q_FRONT_ACL_HTTP_ACCESS_H
@@ -11,6 +12,12 @@
 /* The first check of every request. Also returns false, without an answer, if the request must wait
  * (login.is_waiting); the session then holds it and serves it again later. */
 bool http_access_admits(struct http_session *http, enum http_need need);
+/* For a request that needs a login which a stranger cannot guess: returns whether it has a user's
+ * password. Otherwise refuses it with this error, or waits like http_access_admits. */
+bool http_access_has_password(struct http_session *http,
+                              const char *error,
+                              const char *message,
+                              struct bytes detail);
 /* An earlier check, while the body is arriving: an anonymous session must log in to send a large
  * body. A refusal closes the connection. Also returns false if the session must wait; call it again
  * then. */

@@ -143,6 +143,19 @@ void http_answer_error(struct http_session *http,
     buf_deinit(&body);
 }
 
+void http_turn_away(struct http_session *http,
+                    int status,
+                    const char *error,
+                    const char *message,
+                    struct bytes detail)
+{
+    if (http->dialect->refuse != NULL) {
+        http->dialect->refuse(http, status, message);
+    } else {
+        http_answer_error(http, status, error, message, detail);
+    }
+}
+
 void http_answer_method(struct http_session *http, const char *allow)
 {
     char message[128];

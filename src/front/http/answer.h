@@ -23,6 +23,13 @@ void http_answer_error(struct http_session *http,
                        const char *error,
                        const char *message,
                        struct bytes detail);
+/* Like http_answer_error, for a request that never reaches the dialect of its port. An older
+ * system's port answers in its own form, which has only the message. */
+void http_turn_away(struct http_session *http,
+                    int status,
+                    const char *error,
+                    const char *message,
+                    struct bytes detail);
 /* Answers with the Content-Type `type`, or without one if that is NULL. */
 void http_answer_as(struct http_session *http, int status, const char *type, struct bytes body);
 /* 405; `allow` lists the methods that are possible: "GET, HEAD". */

@@ -14,15 +14,20 @@
 #ifndef Q_FRONT_HTTP_DIALECT_H
 #define Q_FRONT_HTTP_DIALECT_H
 
+#include <stdbool.h>
+
 struct http_session;
 
 struct http_dialect {
     const char *name;
     const char *keyspace; /* Name of an older system's own keyspace; NULL = keyspace 0. */
     void (*serve)(struct http_session *http);
-    /* Answers malformed input, after which the connection is closed. `reason` is a sentence without
-     * its period. */
+    /* Answers a request that is malformed or not admitted, as the older system words its errors.
+     * `reason` is a sentence without its period. NULL = as the native API does. */
     void (*refuse)(struct http_session *http, int status, const char *reason);
+    /* For a port that has no users: whether the request has a login that no web page can know
+     * (front/http/origin.h). May be NULL. */
+    bool (*has_login)(const struct http_session *http);
 };
 
 /* Quorate's own HTTP API (docs/reference/http.md). */

@@ -337,7 +337,6 @@ static void serve(struct http_session *http)
         if (routes[i].method == method) {
             if (!awaits_swap(http, &routes[i], &words) &&
                 http_access_admits(http, routes[i].need) &&
-                (method == HTTP_METHOD_GET || http_origin_may_change(http)) &&
                 http_inputs_admit(http, routes[i].inputs)) {
                 routes[i].serve(http, &words);
             }
@@ -347,9 +346,4 @@ static void serve(struct http_session *http)
     answer_method(http, first);
 }
 
-static void refuse(struct http_session *http, int status, const char *reason)
-{
-    http_answer_error(http, status, "bad_request", reason, bytes_of(NULL, 0));
-}
-
-const struct http_dialect http_native = {.name = "native", .serve = serve, .refuse = refuse};
+const struct http_dialect http_native = {.name = "native", .serve = serve};

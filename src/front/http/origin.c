@@ -1,6 +1,8 @@
 #include "front/http/origin.h"
 
 #include "base/text/address.h"
+#include "base/text/glob.h"
+#include "front/acl/http_access.h"
 #include "front/http/answer.h"
 #include "node/control/health/routing_hints.h"
 
@@ -60,9 +62,22 @@ static bool is_same_host(struct bytes a, struct bytes b)
 static bool is_own(const struct node *node, struct bytes host)
 {
     struct client_address addresses[LISTENERS_MAX];
-    const size_t count = node_client_addresses(node->control, node_self(node->ctx), addresses);
+    const size_t count =
+        node != NULL ? node_client_addresses(node->control, node_self(node->ctx), addresses) : 0;
     for (size_t i = 0; i < count; i++) {
         if (is_same_host(bytes_of_text(addresses[i].host), host)) {
+            return true;
+        }
+    }
+    return false;
+}
+
+static bool is_listed(const struct front *front, struct bytes host)
+{
+    const char *rest = front->http_hosts;
+    struct bytes pattern;
+    while (rest != NULL && address_list_take(&rest, &pattern)) {
+        if (pattern.size > 0 && glob_matches(pattern, host, GLOB_IGNORE_CASE)) {
             return true;
         }
     }
@@ -118,7 +133,7 @@ size_t http_origins_of_member(const struct control *control, node_id id, struct 
 
 static bool is_member(const struct node *node, struct bytes origin)
 {
-    const struct cluster_map *map = node_map(node->ctx);
+    const struct cluster_map *map = node != NULL ? node_map(node->ctx) : NULL;
     for (size_t i = 0; map != NULL && i < map->node_count; i++) {
         struct client_address addresses[LISTENERS_MAX];
         const size_t count = http_origins_of_member(node->control, map->nodes[i].id, addresses);
@@ -131,10 +146,11 @@ static bool is_member(const struct node *node, struct bytes origin)
     return false;
 }
 
-/* A numeric address cannot be rebound, so the page really comes from this host. */
-static bool is_same_number(const struct http_request *request, struct bytes host)
+/* Nobody else can rebind an address or a name of this node, so the page comes from this host. */
+static bool is_same_known_host(const struct http_session *http, struct bytes host)
 {
-    return is_number(host) && request->host.size > 0 && is_same_host(host, host_of(request->host));
+    return http->request.host.size > 0 && is_same_host(host, host_of(http->request.host)) &&
+           (is_number(host) || is_listed(http->session->front, host));
 }
 
 /* With https, a rebound name would fail the certificate check. */
@@ -175,20 +191,68 @@ bool http_origin_share(struct http_session *http)
     return http_origin_allow(http, origin);
 }
 
-bool http_origin_may_change(struct http_session *http)
+bool http_is_health_check(struct bytes path)
 {
+    static const char *const paths[] = {"/livez", "/readyz", "/health", "/healthz"};
+    for (size_t i = 0; i < sizeof paths / sizeof paths[0]; i++) {
+        if (bytes_equal(path, bytes_of_text(paths[i]))) {
+            return true;
+        }
+    }
+    return bytes_starts_with(path, "/readyz/");
+}
+
+/* Nobody can register a name without a dot. */
+static bool has_known_host(const struct http_session *http)
+{
+    const struct front *front = http->session->front;
+    if (http->request.host.size == 0) {
+        return true;
+    }
+    struct bytes host = host_of(http->request.host);
+    if (is_number(host) || memchr(host.data, '.', host.size) == NULL) {
+        return true;
+    }
+    host.size -= host.data[host.size - 1] == '.' ? 1 : 0; /* An absolute name. */
+    return is_listed(front, host) || is_own(front->node, host);
+}
+
+static bool admits_host(struct http_session *http)
+{
+    const struct session *session = http->session;
+    const struct front *front = session->front;
+    if (has_known_host(http) || http_is_health_check(http->request.path) ||
+        (front->is_encrypted != NULL && front->is_encrypted(session->context)) ||
+        (http->dialect->has_login != NULL && http->dialect->has_login(http))) {
+        return true;
+    }
+    return http_access_has_password(http, "foreign_host",
+                                    "the Host is no name of this node: log in with a password, "
+                                    "use TLS, or add the name to the node's setting http-hosts",
+                                    http->request.host);
+}
+
+/* No port changes anything on GET, HEAD or an unknown method, such as a preflight's OPTIONS. */
+static bool admits_origin(struct http_session *http)
+{
+    const struct node *node = http->session->front->node;
+    const enum http_method method = http->request.method;
     struct bytes origin = {0};
-    if (!http_header_find(&http->request, "ORIGIN", &origin)) {
+    if (method == HTTP_METHOD_GET || method == HTTP_METHOD_HEAD || method == HTTP_METHOD_OTHER ||
+        !http_header_find(&http->request, "ORIGIN", &origin)) {
         return true;
     }
     const struct bytes host = host_of(origin);
-    if (is_loopback(host) || is_same_number(&http->request, host) ||
-        is_own(http->session->front->node, host) || is_member(http->session->front->node, origin) ||
-        is_same_secure_origin(&http->request, origin)) {
+    if (is_loopback(host) || is_same_known_host(http, host) || is_own(node, host) ||
+        is_member(node, origin) || is_same_secure_origin(&http->request, origin)) {
         return true;
     }
-    http_answer_error(http, 403, "foreign_origin",
-                      "a web page of another host may change nothing here; nothing was done",
-                      origin);
+    http_turn_away(http, 403, "foreign_origin",
+                   "a web page of another host may change nothing here; nothing was done", origin);
     return false;
+}
+
+bool http_origin_admits(struct http_session *http)
+{
+    return admits_origin(http) && admits_host(http);
 }

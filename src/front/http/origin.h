@@ -1,10 +1,9 @@
-/* Checks the header Origin of requests from browsers: protection against DNS rebinding, and CORS
- * for the web console.
+/* Keeps foreign web pages away from every HTTP port, and gives CORS permission to the web console.
  *
- * A browser stops a page from reading other origins without their permission. But an attacker can
- * point the page's own host name at this node (DNS rebinding), and the browser then treats the node
- * as the page's origin. The host name in the request reveals that. Clients other than browsers send
- * no Origin.
+ * A browser lets a page send a change to any address, and names the page in the header Origin.
+ * Other clients send no Origin. A page cannot read the answers of another origin, unless it points
+ * its own host name at this node (DNS rebinding). The header Host then reveals that name. Such a
+ * page knows no password, and with TLS it fails the certificate check.
  *
  * The console that one member serves talks to all the others, so CORS permission goes to pages at a
  * member's HTTP address, and to no others.
@@ -18,14 +17,18 @@
  * listener can have it, because of the underscore. */
 #define HTTP_PUBLISHED_NAME "http_published"
 
-/* Returns whether the request may change anything, and otherwise answers 403. It may if it has no
- * Origin, or if the origin is loopback, the numeric address that the request was sent to, a host
- * that this node advertises, a member's HTTP address, or the https:// origin that the request was
- * sent to. */
-bool http_origin_may_change(struct http_session *http);
+/* The first check of every request on every port. Returns false after refusing it, or without an
+ * answer if it must wait for its login (acl/http_access.h).
+ *
+ * A request without a login or TLS needs no Host, or one that is an address, a name without a dot,
+ * or a name of this node. Health checks are exempt. A change needs no Origin, or one that is
+ * loopback, a host that this node advertises, or a member's HTTP address. The request's own Host
+ * counts too, if it is an address or a name of this node, or if the origin has https. */
+bool http_origin_admits(struct http_session *http);
+bool http_is_health_check(struct bytes path);
 
-/* Call first, for every request. Adds CORS headers if the origin is a member. Returns false if the
- * request was a CORS preflight, which this function has answered. */
+/* For every request of the native API. Adds CORS headers if the origin is a member. Returns false
+ * if the request was a CORS preflight, which this function has answered. */
 bool http_origin_share(struct http_session *http);
 /* Adds CORS headers for an `origin` that the caller has accepted. Returns false after answering a
  * preflight. */

@@ -1,7 +1,7 @@
 #include "front/http/overflow.h"
 
 #include "front/http/answer.h"
-#include "front/http/session.h"
+#include "front/http/origin.h"
 
 #define REQUESTS_MAX   (HTTP_OVERFLOW_MAX / 2)
 #define LONG_POLLS_MAX (HTTP_OVERFLOW_MAX / 4)
@@ -9,16 +9,8 @@
 /* These paths are answered within a second, whatever the state of the cluster. */
 static bool is_probe(struct bytes path)
 {
-    static const char *const paths[] = {"/livez",   "/readyz",  "/health",
-                                        "/healthz", "/metrics", "/status"};
-    for (size_t i = 0; i < sizeof paths / sizeof paths[0]; i++) {
-        if (bytes_equal(path, bytes_of_text(paths[i]))) {
-            return true;
-        }
-    }
-    const struct bytes of_keyspace = bytes_of_text("/readyz/");
-    return path.size > of_keyspace.size &&
-           bytes_equal(bytes_of(path.data, of_keyspace.size), of_keyspace);
+    return http_is_health_check(path) || bytes_equal(path, bytes_of_text("/metrics")) ||
+           bytes_equal(path, bytes_of_text("/status"));
 }
 
 static bool refuse(struct http_session *http)

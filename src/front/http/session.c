@@ -6,7 +6,9 @@
 #include "front/acl/http_access.h"
 #include "front/http/admin/backup_snapshot.h"
 #include "front/http/admin/change.h"
+#include "front/http/answer.h"
 #include "front/http/keys/changes.h"
+#include "front/http/origin.h"
 #include "front/http/overflow.h"
 #include "front/request_level.h"
 #include "front/resp/commands/swap_gate.h"
@@ -154,7 +156,7 @@ void http_begin_early_answer(struct http_session *http)
 static void refuse_input(struct http_session *http)
 {
     http_begin_early_answer(http);
-    http->dialect->refuse(http, http->parser.status, http->parser.error);
+    http_turn_away(http, http->parser.status, "bad_request", http->parser.error, bytes_of(NULL, 0));
 }
 
 static bool has_room(const struct http_session *http)
@@ -189,6 +191,10 @@ static bool must_hold(const struct http_session *http)
 
 static void serve(struct http_session *http)
 {
+    http->awaits_swap = false;
+    if (!http_origin_admits(http)) {
+        return;
+    }
     /* The requests of other dialects name no keyspace, so they wait for any SWAPDB. */
     const bool is_native = http->dialect == &http_native;
     http->awaits_swap = !is_native && http->session->front->swapping.closed_until_ms != 0;

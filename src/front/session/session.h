@@ -121,6 +121,11 @@ struct front {
     char http_date[32];     /* For the Date header. The owner keeps it current, or empty. */
     int process_id;         /* For INFO. */
     bool checks_access;     /* Users exist or may exist. Set by `directory`. */
+    /* The node's names for the header Host (front/http/origin.h): comma-separated, each a name or
+     * *.DOMAIN. Borrowed; NULL = none. */
+    const char *http_hosts;
+    /* Whether the session with this context (session_new) has TLS. NULL = none has. */
+    bool (*is_encrypted)(const void *context);
     uint64_t value_size_max;
     uint32_t bitmap_size_max;
     /* For CONFIG GET. */

@@ -425,6 +425,25 @@ static bool read_admin_password(struct options *options,
     return is_read;
 }
 
+static bool read_http_hosts(const struct options *options,
+                            struct config *config,
+                            char *error,
+                            size_t size)
+{
+    if (!http_hosts_read(options, config->http_hosts, (struct option_error){error, size})) {
+        return false;
+    }
+    struct address own = {0};
+    (void)address_parse(config->node.self, &own); /* Validated by read_cluster. */
+    http_hosts_add(config->http_hosts, own.host);
+    for (size_t i = 0; i < config->http_count; i++) {
+        http_hosts_add(config->http_hosts, config->http[i].listen.host);
+        http_hosts_add(config->http_hosts, config->http[i].advertise.host);
+        http_hosts_add(config->http_hosts, config->http[i].published.host);
+    }
+    return true;
+}
+
 bool config_from_options(struct options *options,
                          struct config *out_config,
                          char *error,
@@ -481,7 +500,8 @@ bool config_from_options(struct options *options,
     config.has_send_thread = profile == NULL && options_switch(options, "send-thread");
     config.gives_up_cells = options_switch(options, "give-up-cells");
     config.cell_port_step = (uint32_t)options_number(options, "cell-port-step");
-    if (!cell_config_check(&config, error, error_size) ||
+    if (!read_http_hosts(options, &config, error, error_size) ||
+        !cell_config_check(&config, error, error_size) ||
         !address_check(options, &config, error, error_size)) {
         return false;
     }

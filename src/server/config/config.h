@@ -6,6 +6,7 @@
 #include "front/session/session.h"
 #include "net/address.h"
 #include "node/node.h"
+#include "server/config/http_hosts.h"
 #include "server/config/listener_config.h"
 #include "server/config/memory_budget.h"
 #include "server/config/options.h"
@@ -50,6 +51,7 @@ struct config {
     size_t listener_count;                                /* 0 = no Redis clients. */
     struct http_listener_config http[HTTP_LISTENERS_MAX];
     size_t http_count;
+    char http_hosts[HTTP_HOSTS_SIZE]; /* For struct front. */
     struct address peer;
     struct tls_config tls;
     bool is_insecure;         /* --insecure was given. */

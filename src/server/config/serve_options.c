@@ -59,7 +59,8 @@ static const struct option_spec specs[] = {
 
     {"admin-password-file", OPTION_PATH, false, "",
      "file with the initial password of the user `admin`, the same on every node. Clients must "
-     "then log in. The user is created only if the user `default` has never been changed",
+     "then log in. The user is created if the user `default` has never been changed, or if no "
+     "other user can log in and change users",
      0, 0, NULL},
     {"tls-cert", OPTION_PATH, false, "",
      "PEM file with this node's certificate and its chain; enables TLS on all ports", 0, 0, NULL},
@@ -83,6 +84,11 @@ static const struct option_spec specs[] = {
     {"tls-peer-names", OPTION_TEXT, false, "",
      "comma-separated names, *.DOMAIN patterns or IP addresses; a peer's certificate must match "
      "one (default: any node certificate of the CAs)",
+     0, 0, NULL},
+    {"http-hosts", OPTION_TEXT, false, "",
+     "comma-separated names or *.DOMAIN patterns under which HTTP clients without a login or TLS "
+     "reach this node, such as a proxy's public name. Addresses, names without a dot and the "
+     "node's own names always work",
      0, 0, NULL},
     {"insecure", OPTION_SWITCH, false, "false",
      "allow addresses other than loopback without TLS or without a password", 0, 0, NULL},

@@ -85,11 +85,17 @@ static json_t *make_state(const struct lab *lab)
     return state;
 }
 
-static bool has_token(const struct lab *lab, const struct http_request *request)
+static struct lab *lab_of(const struct http_session *http)
 {
+    return ((const struct lab_dialect *)(const void *)http->dialect)->lab;
+}
+
+static bool has_token(const struct http_session *http)
+{
+    const struct http_request *request = &http->request;
     char wanted[LAB_TOKEN_SIZE + 8];
     struct bytes sent = {0};
-    (void)snprintf(wanted, sizeof wanted, "Bearer %s", lab->board->token);
+    (void)snprintf(wanted, sizeof wanted, "Bearer %s", lab_of(http)->board->token);
     if (!http_header_find(request, "AUTHORIZATION", &sent) || sent.size != strlen(wanted)) {
         return false;
     }
@@ -165,10 +171,9 @@ static void serve_authorized(struct http_session *http, struct lab *lab)
 
 static void serve(struct http_session *http)
 {
-    struct lab *lab = ((const struct lab_dialect *)(const void *)http->dialect)->lab;
-    const struct http_request *request = &http->request;
+    struct lab *lab = lab_of(http);
     struct bytes origin = {0};
-    const bool is_page = http_header_find(request, "ORIGIN", &origin);
+    const bool is_page = http_header_find(&http->request, "ORIGIN", &origin);
     if (is_page && !is_console(lab, origin)) {
         http_answer_error(http, 403, "foreign_origin",
                           "only the console of this cluster may use the lab", origin);
@@ -177,7 +182,7 @@ static void serve(struct http_session *http)
     if (is_page && !http_origin_allow(http, origin)) {
         return;
     }
-    if (!has_token(lab, request)) {
+    if (!has_token(http)) {
         buf_append_text(&http->headers, "WWW-Authenticate: Bearer\r\n");
         http_answer_error(http, 401, "unauthorized",
                           "send Authorization: Bearer with the token of a node's /v1/cluster/lab",
@@ -185,11 +190,6 @@ static void serve(struct http_session *http)
         return;
     }
     serve_authorized(http, lab);
-}
-
-static void refuse(struct http_session *http, int status, const char *reason)
-{
-    http_answer_error(http, status, "bad_request", reason, bytes_of(NULL, 0));
 }
 
 /* --- Life cycle --- */
@@ -238,7 +238,8 @@ struct lab *lab_new(struct dev_layout *layout,
                     size_t error_size)
 {
     struct lab *lab = heap_alloc(sizeof *lab);
-    lab->dialect = (struct lab_dialect){{.name = "lab", .serve = serve, .refuse = refuse}, lab};
+    lab->dialect =
+        (struct lab_dialect){{.name = "lab", .serve = serve, .has_login = has_token}, lab};
     lab->env.monotonic_ms = now_ms;
     lab->front.env = &lab->env;
     lab->loop = loop_new(&(struct loop_owner){lab, no_turn, no_deadline});

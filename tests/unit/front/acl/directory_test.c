@@ -108,10 +108,11 @@ static void begin(enum session_kind kind)
     bench->node.status.peer_count = 1;
     bench->node.status.peers[0].heard = true;
     maps_init(bench->node.map, 1, 0, 1, 1);
+    bench->node.map->cluster_version = CLUSTER_VERSION_2;
     open_directory();
     REQUIRE(!bench->front.checks_access);
-    REQUIRE(says("ACL SETUSER root on nopass ~* +@all\r\nAUTH root any", "+OK\r\n+OK"));
-    REQUIRE(says("ACL SETUSER app on >pw ~a:* +@all -@admin", "+OK"));
+    REQUIRE(says("ACL SETUSER root on nopass ~* &* +@all\r\nAUTH root any", "+OK\r\n+OK"));
+    REQUIRE(says("ACL SETUSER app on >pw ~a:* &* +@all -@admin", "+OK"));
     REQUIRE(says("ACL SETUSER default off", "+OK"));
     session_free(connect_from("a:1", kind));
 }
@@ -354,21 +355,20 @@ TEST(what_is_unsupported_or_too_much_is_refused_and_changes_nothing)
     EXPECT(says("ACL SETUSER u #0123456789abcdef0123456789abcdef0123456789abcdef0123456789abcdef",
                 "need cluster version 3") &&
            says("ACL SETUSER u@example.com on", "need cluster version 3"));
-    EXPECT(says("ACL SETUSER u &a", "need cluster version 2") &&
-           says("ACL SETUSER u (+get)", "need cluster version 3"));
+    EXPECT(says("ACL SETUSER u (+get)", "need cluster version 3"));
     EXPECT(says("ACL SETUSER u <secret", "'<...'") && says("ACL SETUSER u \"\"", "Syntax"));
     EXPECT(says("ACL SETUSER u \"~a ~*\"", "Syntax") && says("ACL SETUSER u level=x", "level"));
     EXPECT(says("ACL SETUSER u clustercommands", "need cluster version 4"));
     EXPECT(says("ACL SETUSER u >1 >2 >3 >4 >5", "4 passwords"));
     EXPECT(says("ACL SETUSER u >1 >1 >1 >1 >1 >1 >1 >1 >1", "8 passwords"));
     EXPECT(says_long("ACL SETUSER u >", PASSWORD_SIZE_MAX + 1, "512 bytes"));
-    EXPECT(says_long("ACL SETUSER u ~", USER_RULES_SIZE_3 - 1, "511 bytes"));
+    EXPECT(says_long("ACL SETUSER u &* ~", USER_RULES_SIZE_3 - 1, "511 bytes"));
     EXPECT(says_long("ACL SETUSER ", USER_NAME_SIZE, "1 to 63"));
     EXPECT(says("ACL DELUSER root", "nobody would") &&
            says("ACL SETUSER root -acl", "nobody would"));
     EXPECT(bench->node.map->version == version);
     EXPECT(says_long("ACL SETUSER ", USER_NAME_SIZE - 1, "+OK"));
-    EXPECT(says_long("ACL SETUSER u ~", USER_RULES_SIZE_3 - 2, "+OK"));
+    EXPECT(says_long("ACL SETUSER u &* ~", USER_RULES_SIZE_3 - 2, "+OK"));
     EXPECT(says_long("ACL SETUSER u on >1 >2 >3 >", PASSWORD_SIZE_MAX, "+OK"));
     EXPECT(says_long("AUTH u ", PASSWORD_SIZE_MAX + 1, "-WRONGPASS"));
     EXPECT(says_long("AUTH u ", PASSWORD_SIZE_MAX, "+OK"));
@@ -461,12 +461,15 @@ static bool ring_refuses(void)
     return refuses;
 }
 
-TEST(the_port_of_a_dialect_is_open_until_default_has_keyspace_rules)
+TEST(the_port_of_a_dialect_has_the_rights_of_default)
 {
     begin(SESSION_RESP);
-    bench->node.map->cluster_version = CLUSTER_VERSION_2;
+    EXPECT(ring_refuses());
+    as_root("ACL SETUSER default on");
     EXPECT(!ring_refuses());
-    as_root("ACL SETUSER default on keyspace=other");
+    as_root("ACL SETUSER default -get");
+    EXPECT(ring_refuses());
+    as_root("ACL SETUSER default +get keyspace=other");
     EXPECT(ring_refuses());
     end();
 }
@@ -511,6 +514,65 @@ TEST(an_existing_admin_keeps_its_password_unless_nobody_could_change_users)
         EXPECT(says("AUTH admin file", is_able ? "-WRONGPASS" : "+OK"));
         end();
     }
+}
+
+TEST(a_password_file_closes_a_cluster_whose_only_administrator_is_an_open_default)
+{
+    begin(SESSION_RESP);
+    as_root("ACL SETUSER default on -flushall");
+    as_root("ACL SETUSER root -acl");
+    restart_with_password("file");
+    EXPECT(says("GET k", "-NOAUTH") && says("AUTH admin file", "+OK"));
+    EXPECT(says("ACL LIST", "user default off nopass ~* &* +@all -flushall"));
+    end();
+}
+
+TEST(a_node_with_a_password_file_refuses_an_open_default)
+{
+    begin(SESSION_RESP);
+    as_root("ACL SETUSER default on");
+    restart_with_password("file");
+    EXPECT(says("GET k", "-NOAUTH") && says("AUTH default any", "-WRONGPASS"));
+    EXPECT(ring_refuses());
+    EXPECT(says("AUTH admin file", "-WRONGPASS"));
+    EXPECT(says("AUTH root any\r\nACL SETUSER root off", "nobody would be left"));
+    EXPECT(says("ACL SETUSER default >pw\r\nAUTH default pw", "+OK\r\n+OK"));
+    end();
+}
+
+TEST(only_a_password_makes_up_for_a_foreign_host)
+{
+    static const char *const refused[] = {"", "Authorization: Basic cm9vdDp4\r\n"}; /* root:x */
+    begin(SESSION_HTTP);
+    as_root("ACL SETUSER default on");
+    for (size_t i = 0; i < sizeof refused / sizeof refused[0]; i++) {
+        bench_send(bench, "GET /version HTTP/1.1\r\nHost: a.example\r\n");
+        bench_send(bench, refused[i]);
+        bench_send(bench, "\r\n");
+        EXPECT(answered(bench, 403, "foreign_host"));
+    }
+    bench_send(bench, "GET /version HTTP/1.1\r\nHost: a.example\r\n" AS_APP "\r\n");
+    settle();
+    EXPECT(answered(bench, 200, "version"));
+    bench_send(bench, "GET /version HTTP/1.1\r\nHost: a.example\r\n\r\n");
+    EXPECT(answered(bench, 403, "foreign_host"));
+    end();
+}
+
+TEST(a_new_user_has_no_channels_and_a_stored_one_keeps_them)
+{
+    begin(SESSION_RESP);
+    /* Earlier releases stored this text for a user without a rule for channels. */
+    EXPECT(strcmp(bench->node.map->users[0].keys, "~a:*") == 0);
+    as_root("ACL SETUSER app ~b:*");
+    EXPECT(says("AUTH app pw\r\nPUBLISH news x", "+OK\r\n:0"));
+    as_root("ACL SETUSER new on nopass ~* +@all");
+    EXPECT(says("AUTH new any\r\nPUBLISH news x", "-NOPERM") && says("PSUBSCRIBE *", "-NOPERM"));
+    as_root("ACL SETUSER new &news");
+    EXPECT(says("PUBLISH news x", ":0") && says("PUBLISH other x", "-NOPERM"));
+    as_root("ACL SETUSER new &* reset on nopass +@all");
+    EXPECT(says("PUBLISH news x", "-NOPERM"));
+    end();
 }
 
 TEST(channel_rules_limit_publishing_and_subscribing)
