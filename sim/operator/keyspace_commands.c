@@ -38,6 +38,7 @@ void keyspace_draw_alter(struct prng *prng,
     *out_command = (struct cluster_command){
         .kind = CLUSTER_COMMAND_ALTER, .made_for = keyspace->changed, .keyspace = *keyspace};
     out_command->keyspace.replication = (uint8_t)prng_between(prng, 1, map->node_count);
+    out_command->keyspace.replication_goal = 0;
 }
 
 bool keyspace_draw_drop(struct prng *prng,

@@ -320,6 +320,7 @@ static bool grow(struct session *session)
     struct cluster_command command = {
         .kind = CLUSTER_COMMAND_ALTER, .made_for = first->changed, .keyspace = *first};
     command.keyspace.replication = 3;
+    command.keyspace.replication_goal = 0;
     if (fleet->zones != NULL) {
         probe_keys_write(session);
         zone_alter_rule(session, true, 4);

@@ -62,6 +62,7 @@ void zone_alter_rule(struct session *session, bool is_required, uint8_t replicat
         .kind = CLUSTER_COMMAND_ALTER, .made_for = keyspace->changed, .keyspace = *keyspace};
     command.keyspace.must_span_zones = is_required;
     command.keyspace.replication = replication;
+    command.keyspace.replication_goal = 0;
     fleet_trace(fleet, "operator: alter %s --rf %u --span-zones=%d", keyspace->name.text,
                 replication, is_required);
     (void)command_send(session, via, &command);

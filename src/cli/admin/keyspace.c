@@ -117,6 +117,28 @@ void keyspace_print_eviction(const json_t *keyspace, const json_t *statistics, F
                                                    : "");
 }
 
+bool keyspace_awaits_nodes(const json_t *keyspace)
+{
+    return cluster_number(keyspace, "rf_wanted") > cluster_number(keyspace, "rf");
+}
+
+void keyspace_print_goals(const json_t *keyspaces, FILE *out)
+{
+    size_t count = 0;
+    for (size_t i = 0; i < json_array_size(keyspaces); i++) {
+        const json_t *keyspace = json_array_get(keyspaces, i);
+        char scratch[24];
+        if (keyspace_awaits_nodes(keyspace)) {
+            (void)fprintf(out, "%s %s has %lld of %lld",
+                          count++ == 0 ? "new nodes will get more replicas:" : ",",
+                          cluster_field(keyspace, "name", scratch),
+                          (long long)cluster_number(keyspace, "rf"),
+                          (long long)cluster_number(keyspace, "rf_wanted"));
+        }
+    }
+    (void)fputs(count > 0 ? "\n" : "", out);
+}
+
 /* Prints the settings for which the table has no column. */
 static void print_notes(const json_t *keyspace, FILE *out)
 {
@@ -147,6 +169,9 @@ enum cli_exit keyspace_list(const struct cluster_client *client)
     for (size_t i = 0; i < json_array_size(keyspaces) && client->output == CLI_TABLE; i++) {
         print_notes(json_array_get(keyspaces, i), client->out);
     }
+    if (client->output == CLI_TABLE) {
+        keyspace_print_goals(keyspaces, client->out);
+    }
     json_decref(cluster);
     return CLI_OK;
 }
@@ -173,7 +198,10 @@ static enum cli_exit show_keyspace(const struct cluster_client *client,
         print_row(client, keyspaces, NULL);
         print_row(client, keyspaces, keyspace);
         if (client->output == CLI_TABLE) {
+            json_t *alone = json_pack("[O]", keyspace);
             print_notes(keyspace, client->out);
+            keyspace_print_goals(alone, client->out);
+            json_decref(alone);
         }
         print_reshard(client, keyspace);
     }

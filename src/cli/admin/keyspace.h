@@ -19,5 +19,9 @@ enum cli_exit keyspace_drop(const struct keyspace_request *request);
 /* Prints a line on the keyspace's eviction policy, if it has one. `statistics` has the fields of
  * the keyspace's entry in `keyspace_eviction`. */
 void keyspace_print_eviction(const json_t *keyspace, const json_t *statistics, FILE *out);
+/* Whether the keyspace has fewer replicas than wanted, because the cluster has too few nodes. */
+bool keyspace_awaits_nodes(const json_t *keyspace);
+/* Prints one line on the keyspaces that await nodes, if there are any. */
+void keyspace_print_goals(const json_t *keyspaces, FILE *out);
 
 #endif

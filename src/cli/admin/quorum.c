@@ -1,7 +1,9 @@
 #include "cli/admin/quorum.h"
 
 #include "base/os/heap.h"
+#include "cli/admin/keyspace.h"
 #include "cli/connect/cluster_client.h"
+#include "core/cluster/map.h"
 
 #include <string.h>
 
@@ -155,14 +157,24 @@ static size_t at_most(size_t value, size_t limit)
     return value < limit ? value : limit;
 }
 
-/* Returns the largest replication factor of any keyspace, ignoring "all". */
+/* Whether the keyspace has a replica on every node, and may lose one with a node: its rf is "all",
+ * or it awaits nodes (core/cluster/replication.h). */
+static bool follows_nodes(const json_t *keyspace)
+{
+    const char *replicas = json_string_value(json_object_get(keyspace, "rf"));
+    return (replicas != NULL && strcmp(replicas, "all") == 0) ||
+           (keyspace_awaits_nodes(keyspace) && !cluster_truth(keyspace, "span_zones") &&
+            cluster_number(keyspace, "rf") != CLUSTER_RF_DEFAULT);
+}
+
+/* Returns the largest replication factor of the keyspaces that do not follow the nodes. */
 static size_t nodes_needed(const json_t *cluster)
 {
     const json_t *keyspaces = json_object_get(cluster, "keyspaces");
     json_int_t most = 0;
     for (size_t i = 0; i < json_array_size(keyspaces); i++) {
-        const json_int_t replicas =
-            json_integer_value(json_object_get(json_array_get(keyspaces, i), "rf"));
+        const json_t *keyspace = json_array_get(keyspaces, i);
+        const json_int_t replicas = follows_nodes(keyspace) ? 0 : cluster_number(keyspace, "rf");
         most = replicas > most ? replicas : most;
     }
     return (size_t)most;
@@ -220,7 +232,6 @@ static void forecast_map_group(const json_t *cluster,
                      voters[kind_of(cluster, node, node)] == 0;
 }
 
-/* Returns whether the keyspace has a replica on every node (rf "all"). */
 static bool is_on_all(const json_t *cluster, const char *name)
 {
     const json_t *keyspaces = json_object_get(cluster, "keyspaces");
@@ -228,8 +239,7 @@ static bool is_on_all(const json_t *cluster, const char *name)
         const json_t *keyspace = json_array_get(keyspaces, i);
         const char *found = json_string_value(json_object_get(keyspace, "name"));
         if (found != NULL && strcmp(found, name) == 0) {
-            const char *replicas = json_string_value(json_object_get(keyspace, "rf"));
-            return replicas != NULL && strcmp(replicas, "all") == 0;
+            return follows_nodes(keyspace);
         }
     }
     return false;

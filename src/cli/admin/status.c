@@ -346,6 +346,7 @@ static void print_table(const json_t *status, FILE *out)
     }
     print_unavailable(status, out);
     print_set_aside(status, "", out);
+    keyspace_print_goals(json_object_get(status, "keyspaces"), out);
     print_leader_settings(status, out);
     print_leader_zones(status, out);
     print_sentences(json_object_get(status, "span_zones"), out);

@@ -65,6 +65,28 @@ static void print_rows(const struct cluster_client *client, const json_t *upgrad
     }
 }
 
+/* Lists the keyspaces that finalizing gives more replicas. */
+static void print_raised(const struct cluster_client *client, const json_t *upgrade)
+{
+    const json_t *raised = json_object_get(upgrade, "raises_rf");
+    const bool is_plain = client->output == CLI_PLAIN;
+    if (!is_plain && json_array_size(raised) > 0) {
+        (void)fprintf(
+            client->out,
+            "\nfinalizing gives these keyspaces three replicas, as soon as there are nodes "
+            "for them; `quorate upgrade finalize --keep-rf NAME` leaves one as it is\n\n"
+            "%-20s RF\n",
+            "KEYSPACE");
+    }
+    for (size_t i = 0; i < json_array_size(raised); i++) {
+        const json_t *keyspace = json_array_get(raised, i);
+        char name[24];
+        char factor[24];
+        (void)fprintf(client->out, is_plain ? "raises-rf\t%s\t%s\n" : "%-20s %s\n",
+                      cluster_field(keyspace, "name", name), cluster_field(keyspace, "rf", factor));
+    }
+}
+
 /* Fetches the upgrade status, or prints an error and returns NULL. */
 static json_t *fetch(const struct cluster_client *client)
 {
@@ -115,22 +137,25 @@ enum cli_exit upgrade_status(const struct cluster_client *client)
         cluster_print_json(upgrade, client->out);
     } else {
         print_rows(client, upgrade);
+        print_raised(client, upgrade);
     }
     json_decref(upgrade);
     return CLI_OK;
 }
 
-enum cli_exit upgrade_finalize(const struct cluster_client *client)
+enum cli_exit upgrade_finalize(const struct cluster_client *client, json_t *kept)
 {
     json_t *upgrade = fetch(client);
     if (upgrade == NULL) {
         return CLI_ERROR;
     }
+    /* Nodes before 0.8.0 refuse the field. */
+    json_t *body = json_array_size(kept) > 0 ? json_pack("{sO}", "keep_rf", kept) : json_object();
     json_decref(upgrade);
     uint64_t cluster_version = 0;
     uint64_t map_version = 0;
-    const enum cli_exit code = cluster_change(client, "POST", UPGRADE_PATH "/finalize",
-                                              json_object(), &cluster_version, &map_version);
+    const enum cli_exit code = cluster_change(client, "POST", UPGRADE_PATH "/finalize", body,
+                                              &cluster_version, &map_version);
     if (code != CLI_OK) {
         return code;
     }

@@ -7,7 +7,8 @@
 #define UPGRADE_SUMMARY_SIZE 300
 
 enum cli_exit upgrade_status(const struct cluster_client *client);
-enum cli_exit upgrade_finalize(const struct cluster_client *client);
+/* `kept` is a borrowed list of the keyspaces' names that keep their replication factor. */
+enum cli_exit upgrade_finalize(const struct cluster_client *client, json_t *kept);
 
 /* Writes one sentence on `upgrade`, the JSON of GET /v1/cluster/upgrade, and returns whether an
  * upgrade is pending. Anything but an object (0.1.0 sends none) gives false and an empty text. */

@@ -136,20 +136,29 @@ static bool span_zones_is_valid(const struct cluster_map *map,
             map->cluster_version >= CLUSTER_VERSION_7);
 }
 
+static bool replication_is_valid(const struct cluster_map *map,
+                                 const struct cluster_keyspace *keyspace)
+{
+    const uint8_t factor = keyspace->replication;
+    const uint8_t goal = keyspace->replication_goal;
+    return factor > 0 &&
+           (factor <= CLUSTER_REPLICAS_MAX || factor == CLUSTER_RF_ALL ||
+            factor == CLUSTER_RF_GIVEN) &&
+           (goal == 0 || (goal > factor && goal <= CLUSTER_REPLICAS_MAX &&
+                          map->cluster_version >= CLUSTER_VERSION_8));
+}
+
 static bool keyspace_is_valid(const struct cluster_map *map, size_t at)
 {
     const struct cluster_keyspace *keyspace = &map->keyspaces[at];
-    const uint8_t replication = keyspace->replication;
     return keyspace->id != KEYSPACE_NONE && keyspace->id < map->next_keyspace &&
            keyspace->created <= keyspace->changed && keyspace->changed <= map->version &&
            (keyspace->number <= CLUSTER_NUMBER_MAX || keyspace->number == CLUSTER_NUMBER_NONE) &&
-           succession_is_valid(map, keyspace) && levels_are_valid(keyspace) && replication > 0 &&
-           (replication <= CLUSTER_REPLICAS_MAX || replication == CLUSTER_RF_ALL ||
-            replication == CLUSTER_RF_GIVEN) &&
-           keyspace->value_size_max > 0 && keyspace->value_size_max <= VALUE_SIZE_MAX &&
-           placement_fits(keyspace) && reshard_is_valid(keyspace) &&
-           eviction_is_valid(map, keyspace) && span_zones_is_valid(map, keyspace) &&
-           keyspace_is_new(map, at);
+           succession_is_valid(map, keyspace) && levels_are_valid(keyspace) &&
+           replication_is_valid(map, keyspace) && keyspace->value_size_max > 0 &&
+           keyspace->value_size_max <= VALUE_SIZE_MAX && placement_fits(keyspace) &&
+           reshard_is_valid(keyspace) && eviction_is_valid(map, keyspace) &&
+           span_zones_is_valid(map, keyspace) && keyspace_is_new(map, at);
 }
 
 static bool members_are_valid(const struct cluster_map *map, const struct cluster_members *members)

@@ -100,7 +100,9 @@ static void write_node(struct writer *w, const struct cluster_node *node)
 #define MORE_EVICTION 0x01U
 /* For must_span_zones; since cluster version 7. */
 #define MORE_SPAN_ZONES 0x02U
-#define MORE_KNOWN      (MORE_EVICTION | MORE_SPAN_ZONES)
+/* The replication goal follows; since cluster version 8. */
+#define MORE_GOAL  0x04U
+#define MORE_KNOWN (MORE_EVICTION | MORE_SPAN_ZONES | MORE_GOAL)
 /* Bits of the placement byte; since cluster version 2. */
 #define PLACEMENT_PROVISIONAL 0x80U
 #define PLACEMENT_CROSS_SLOT  0x40U
@@ -111,7 +113,8 @@ static void write_node(struct writer *w, const struct cluster_node *node)
 static unsigned more_flags_of(const struct cluster_keyspace *keyspace)
 {
     return (keyspace->eviction != EVICTION_NONE ? MORE_EVICTION : 0) |
-           (keyspace->must_span_zones ? MORE_SPAN_ZONES : 0);
+           (keyspace->must_span_zones ? MORE_SPAN_ZONES : 0) |
+           (keyspace->replication_goal != 0 ? MORE_GOAL : 0);
 }
 
 /* Writes the MORE_* flags and the fields that they announce, unless there are none. */
@@ -123,6 +126,9 @@ static void write_more(struct writer *w, const struct cluster_keyspace *keyspace
     }
     if ((flags & MORE_EVICTION) != 0) {
         write_u8(w, (uint8_t)keyspace->eviction);
+    }
+    if ((flags & MORE_GOAL) != 0) {
+        write_u8(w, keyspace->replication_goal);
     }
 }
 
@@ -408,6 +414,9 @@ static void read_more(struct reader *r, struct cluster_keyspace *out_keyspace)
     out_keyspace->must_span_zones = (flags & MORE_SPAN_ZONES) != 0;
     if ((flags & MORE_EVICTION) != 0) {
         out_keyspace->eviction = (enum eviction_policy)map_read_choice(r, EVICTION_POLICY_MAX);
+    }
+    if ((flags & MORE_GOAL) != 0) {
+        out_keyspace->replication_goal = (uint8_t)map_read_choice(r, CLUSTER_REPLICAS_MAX);
     }
 }
 

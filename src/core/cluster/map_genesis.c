@@ -5,6 +5,7 @@
 #include "core/cluster/change/map_edit.h"
 #include "core/cluster/map.h"
 #include "core/cluster/planner/spread.h"
+#include "core/cluster/replication.h"
 
 #define DEFAULT_NAME "default"
 
@@ -76,16 +77,13 @@ void cluster_map_from_genesis(struct cluster_map *map,
                                         .placement = CLUSTER_PLACEMENT_SLOTS,
                                         .level = CLUSTER_LEVEL_LINEARIZABLE,
                                         .floor = CLUSTER_LEVEL_LOCAL,
-                                        .replication = replication,
                                         .shard_count = shard_count,
                                         .first_count = shard_count,
                                         .value_size_max = (uint32_t)VALUE_SIZE_DEFAULT};
     if (map->cluster_version >= CLUSTER_VERSION_3) {
         keyspace.value_size_max = (uint32_t)VALUE_SIZE_MAX;
     }
-    if (nodes < replication) {
-        keyspace.replication = (uint8_t)nodes;
-    }
+    replication_ask(map, &keyspace, replication);
     const int err = cluster_name_set(&keyspace.name, bytes_of_text(DEFAULT_NAME));
     Q_CHECK(err == Q_OK);
     map->next_keyspace = keyspace.id + 1;

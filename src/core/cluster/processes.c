@@ -83,3 +83,12 @@ const struct cluster_node *cluster_next_cell(const struct cluster_map *map,
     }
     return NULL;
 }
+
+size_t cluster_count_staying(const struct cluster_map *map)
+{
+    bool stays[CLUSTER_NODES_MAX] = {false};
+    for (size_t i = 0; i < map->node_count; i++) {
+        stays[i] = cluster_node_stays(&map->nodes[i]);
+    }
+    return cluster_count_processes(map, stays);
+}

@@ -33,6 +33,8 @@ bool cluster_counts_as_process(const struct cluster_map *map, const bool *counts
 /* Counts the processes that have a node map->nodes[i] with counts[i] true. NULL counts all
  * processes. */
 size_t cluster_count_processes(const struct cluster_map *map, const bool *counts);
+/* Counts the processes that have a node which stays. */
+size_t cluster_count_staying(const struct cluster_map *map);
 /* Iterates over the other cells of `first`'s process. Returns the next one after `after` (NULL to
  * start), or NULL at the end. */
 const struct cluster_node *cluster_next_cell(const struct cluster_map *map,

@@ -2,6 +2,7 @@
 
 #include "base/check.h"
 #include "base/err.h"
+#include "base/min_max.h"
 #include "base/os/heap.h"
 #include "db/map_buf.h"
 #include "node/context/whole_file.h"
@@ -125,8 +126,9 @@ static void compile_map(struct view *view)
 void view_start(struct view *view, const struct cluster_genesis *genesis)
 {
     const struct cluster_list *list = &genesis->list;
+    const uint8_t on_all = (uint8_t)min_u64(list->count, CLUSTER_REPLICAS_MAX);
     cluster_map_from_genesis(view->map, genesis, list->shard_count > 0 ? list->shard_count : 1,
-                             list->replication > 0 ? list->replication : CLUSTER_REPLICAS_MAX);
+                             list->replication > 0 ? list->replication : on_all);
     compile_map(view);
 }
 

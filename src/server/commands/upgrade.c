@@ -5,6 +5,13 @@
 
 static const struct option_spec specs[] = {SUBCOMMAND_OPTIONS};
 
+static const struct option_spec finalize_specs[] = {
+    SUBCOMMAND_OPTIONS,
+    {"keep-rf", OPTION_TEXTS, false, "",
+     "a keyspace that keeps its one or two replicas instead of getting three; may be repeated", 0,
+     0, NULL},
+};
+
 static const struct option_table upgrade_status_options = {
     .command = "upgrade status",
     .purpose = "Shows the cluster version, and the version that each node supports.",
@@ -17,9 +24,9 @@ static const struct option_table upgrade_status_options = {
 static const struct option_table finalize_options = {
     .command = "upgrade finalize",
     .purpose = "Enables the new cluster version once all nodes support it; no rollback afterwards.",
-    .examples = "  quorate upgrade finalize\n",
-    .specs = specs,
-    .count = sizeof specs / sizeof specs[0],
+    .examples = "  quorate upgrade finalize\n  quorate upgrade finalize --keep-rf cache\n",
+    .specs = finalize_specs,
+    .count = sizeof finalize_specs / sizeof finalize_specs[0],
     .flags_only = true,
 };
 
@@ -32,8 +39,17 @@ static enum cli_exit run_status(const struct options *options, const struct clus
 static enum cli_exit run_finalize(const struct options *options,
                                   const struct cluster_client *client)
 {
-    (void)options;
-    return upgrade_finalize(client);
+    const char *text = NULL;
+    size_t size = 0;
+    json_t *kept = json_array();
+    while (options_texts(options, "keep-rf", json_array_size(kept), &text, &size)) {
+        json_t *name = json_stringn(text, size);
+        /* The node refuses a null, which stands for a name that is not UTF-8. */
+        (void)json_array_append_new(kept, name != NULL ? name : json_null());
+    }
+    const enum cli_exit code = upgrade_finalize(client, kept);
+    json_decref(kept);
+    return code;
 }
 
 static const struct subcommand subcommands[] = {

@@ -37,7 +37,6 @@ class Grown(Serve):
         self.start(2)
         self.start(3)
         self.wait_ready([1, 2, 3])
-        equal(tool(self, 1, "keyspace", "alter", "default", "--rf", "3")[0], 0)
         wait_settled(self, [1, 2, 3])
 
     def expect_return(self, value):

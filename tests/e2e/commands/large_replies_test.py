@@ -82,7 +82,7 @@ def upgrade():
             mixed.wait_ready()
             contains(str(read(mixed, 2))[:300], "quorate upgrade finalize")
         wait_announced(mixed, 1, [released.NEWEST] * 2)
-        equal(quorate(mixed, 1, "upgrade", "finalize")[0], 0)
+        equal(quorate(mixed, 1, "upgrade", "finalize", "--keep-rf", "default")[0], 0)
         wait_finalized(mixed, mixed.all_nodes())
         expect_items(read(mixed, 2))
 

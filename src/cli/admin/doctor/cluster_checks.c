@@ -1,6 +1,7 @@
 #include "cli/admin/doctor/cluster_checks.h"
 
 #include "cli/admin/doctor/lagging_replicas.h"
+#include "cli/admin/keyspace.h"
 #include "cli/admin/status.h"
 #include "cli/admin/upgrade.h"
 #include "cli/connect/member_addresses.h"
@@ -163,12 +164,13 @@ static void check_keyspaces(struct doctor *doctor, const json_t *status)
                 "for their keys fail: start the nodes that hold them",
                 unavailable, (long long)cluster_number(keyspace, "shards"), name);
         }
-        if (cluster_number(keyspace, "rf") == 1 && nodes > 1) {
+        if (cluster_number(keyspace, "rf") == 1 && nodes > 1 && !keyspace_awaits_nodes(keyspace)) {
             doctor_find(
                 doctor, 0, "keyspace", DOCTOR_AT_RISK,
                 "keyspace %.63s has one replica in a cluster of %zu nodes, so one lost disk loses "
                 "its data: quorate keyspace alter %.63s --rf %d",
-                name, nodes, name, nodes > 2 ? 3 : 2);
+                name, nodes, name,
+                nodes > 2 || json_object_get(keyspace, "rf_wanted") != NULL ? 3 : 2);
         }
     }
 }

@@ -10,6 +10,7 @@
 #include "cli/backup/restore/restore.h"
 #include "cli/script_numbers.h"
 #include "cli/text/plural.h"
+#include "core/cluster/map.h"
 
 #include <poll.h>
 #include <string.h>
@@ -17,7 +18,6 @@
 #define NUMBER_MAX     9999
 #define VALUE_SIZE_ANY 16777216 /* Stored values may exceed the keyspace's final size limit. */
 #define PATH_SIZE      200
-#define RF_DEFAULT     3
 #define SINGLE_HINT    ". --keyspace restores one keyspace into a running cluster"
 
 static const char *name_of(const json_t *keyspace)
@@ -167,29 +167,47 @@ bool restore_may_begin(struct restore *restore)
 
 /* ---- creating the keyspaces ---- */
 
-/* Returns the replication factor for a restored keyspace, as the JSON value of "rf". */
-static json_t *choose_rf(const struct restore *restore, const json_t *keyspace, int64_t processes)
+/* The number of replicas that the keyspace's user wanted. Before cluster version 8 a backup had
+ * only the number that there were nodes for, and manual placement refers to the old nodes. */
+static int64_t find_wanted_rf(const json_t *keyspace)
+{
+    const int64_t had = cluster_number(keyspace, "rf");
+    int64_t wanted = cluster_number(keyspace, "rf_wanted");
+    if (wanted == 0) {
+        wanted = had > CLUSTER_RF_DEFAULT ? had : CLUSTER_RF_DEFAULT;
+    }
+    /* An odd number does not fit the two zones that the keyspace may have spanned. */
+    const bool needs_even = cluster_truth(keyspace, "span_zones") && wanted > had && had % 2 == 0;
+    return needs_even && wanted < CLUSTER_REPLICAS_MAX ? wanted + wanted % 2 : wanted;
+}
+
+/* Sets the replication factor of a restored keyspace in the `body` that creates or alters it. */
+static void set_rf(const struct restore *restore,
+                   const json_t *keyspace,
+                   int64_t processes,
+                   json_t *body)
 {
     const char *asked = restore->request->rf;
-    const json_t *was = json_object_get(keyspace, "rf");
-    int64_t number = 0;
-    if (asked[0] != '\0') {
-        return bytes_to_int64(bytes_of_text(asked), &number) ? json_integer(number)
-                                                             : json_string(asked);
+    const char *was = json_string_value(json_object_get(keyspace, "rf"));
+    if (asked[0] != '\0' || (was != NULL && strcmp(was, "all") == 0)) {
+        const char *text = asked[0] != '\0' ? asked : was;
+        int64_t number = 0;
+        const bool is_number = bytes_to_int64(bytes_of_text(text), &number);
+        (void)json_object_set_new(body, "rf", is_number ? json_integer(number) : json_string(text));
+        return;
     }
-    if (json_is_string(was) && strcmp(json_string_value(was), "given") == 0) {
-        /* Manual placement refers to the old nodes, so it cannot be restored. */
-        return json_integer(processes < RF_DEFAULT ? processes : RF_DEFAULT);
+    const int64_t wanted = find_wanted_rf(keyspace);
+    const bool has_goals = cluster_number(restore->cluster, "cluster_version") >= CLUSTER_VERSION_8;
+    (void)json_object_set_new(body, has_goals ? "rf_wanted" : "rf",
+                              json_integer(has_goals || wanted < processes ? wanted : processes));
+    if (cluster_number(keyspace, "rf") > processes) {
+        cluster_error(
+            &restore->request->client,
+            "keyspace %s had %lld replicas and gets %lld, for there are no more nodes; %s",
+            name_of(keyspace), (long long)cluster_number(keyspace, "rf"), (long long)processes,
+            has_goals ? "new nodes will get the others"
+                      : "raise its --rf with `quorate keyspace alter` when there are");
     }
-    if (!json_is_integer(was) || json_integer_value(was) <= processes) {
-        return json_deep_copy(was);
-    }
-    cluster_error(&restore->request->client,
-                  "keyspace %s had %lld replicas and gets %lld, for there are no more nodes; "
-                  "`quorate keyspace alter %s --rf %lld` when there are",
-                  name_of(keyspace), (long long)json_integer_value(was), (long long)processes,
-                  name_of(keyspace), (long long)json_integer_value(was));
-    return json_integer(processes);
 }
 
 static void copy_field(json_t *to, const json_t *from, const char *field)
@@ -263,7 +281,7 @@ static bool take_first(struct restore *restore, const json_t *cluster, int64_t p
     if (wanted != NULL) {
         /* With --span-zones, the keyspace already has a number of replicas that fits the zones. */
         if (!cluster_truth(there, "span_zones") || restore->request->rf[0] != '\0') {
-            (void)json_object_set_new(body, "rf", choose_rf(restore, wanted, processes));
+            set_rf(restore, wanted, processes, body);
         }
         (void)json_object_set_new(body, "value_size_max", json_integer(VALUE_SIZE_ANY));
         remove_policy(body, there);
@@ -324,7 +342,7 @@ static bool create(struct restore *restore,
     if (restore->request->shards > 0 && may_have_others) {
         (void)json_object_set_new(body, "shards", json_integer(restore->request->shards));
     }
-    (void)json_object_set_new(body, "rf", choose_rf(restore, keyspace, processes));
+    set_rf(restore, keyspace, processes, body);
     (void)json_object_set_new(body, "number", json_integer(number));
     (void)json_object_set_new(body, "value_size_max", json_integer(VALUE_SIZE_ANY));
     return restore_change(restore, "POST", "/v1/cluster/keyspaces", body, 200) == 200;

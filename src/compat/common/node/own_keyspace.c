@@ -6,6 +6,7 @@
 #include "base/os/log.h"
 #include "compat/common/node/manual_placement.h"
 #include "compat/common/node/private.h"
+#include "core/cluster/replication.h"
 #include "node/context/context.h"
 #include "node/control/state.h"
 #include "node/router/map/map_change.h"
@@ -81,7 +82,7 @@ static bool spread_first(struct control *control, struct own_asking *asking)
     }
     struct cluster_command command = {
         .kind = CLUSTER_COMMAND_ALTER, .made_for = first->changed, .keyspace = *first};
-    command.keyspace.replication = CLUSTER_RF_ALL;
+    replication_ask(control->ctx->view.map, &command.keyspace, CLUSTER_RF_ALL);
     change_map(control->router, asking, &command);
     return true;
 }

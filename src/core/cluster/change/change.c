@@ -8,6 +8,7 @@
 #include "core/cluster/change/change_private.h"
 #include "core/cluster/change/map_edit.h"
 #include "core/cluster/processes.h"
+#include "core/cluster/replication.h"
 #include "core/cluster/zones.h"
 
 int change_none(struct change *change, uint32_t id)
@@ -46,8 +47,7 @@ const struct cluster_keyspace *change_find_short_keyspace(const struct cluster_m
                                                           size_t normal)
 {
     for (size_t i = 0; i < map->keyspace_count; i++) {
-        const uint8_t replication = map->keyspaces[i].replication;
-        if (replication <= CLUSTER_REPLICAS_MAX && replication > normal) {
+        if (!replication_allows(&map->keyspaces[i], normal)) {
             return &map->keyspaces[i];
         }
     }
@@ -211,6 +211,18 @@ int change_placed(struct change *change)
 
 /* --- The cluster version ---------------------------------------------------------------------- */
 
+/* The successor in a leaderless reshard has the factor of the keyspace that it succeeds. */
+static bool is_kept(const struct cluster_keyspace_ids *kept,
+                    const struct cluster_keyspace *keyspace)
+{
+    bool is = false;
+    for (size_t i = 0; i < kept->count; i++) {
+        is = is || kept->ids[i] ==
+                       (keyspace->succeeds != KEYSPACE_NONE ? keyspace->succeeds : keyspace->id);
+    }
+    return is;
+}
+
 static int change_finalize(struct change *change)
 {
     struct cluster_map *map = change->map;
@@ -230,6 +242,15 @@ static int change_finalize(struct change *change)
         for (size_t i = 0; i < map->keyspace_count; i++) {
             map->keyspaces[i].has_legacy_numbers = true;
             map->keyspaces[i].changed = version;
+        }
+    }
+    for (size_t i = 0; i < map->keyspace_count; i++) {
+        struct cluster_keyspace *keyspace = &map->keyspaces[i];
+        if (command->cluster_version >= CLUSTER_VERSION_8 &&
+            replication_is_raised_by_finalize(map, keyspace) &&
+            !is_kept(&command->kept, keyspace)) {
+            keyspace->replication_goal = CLUSTER_RF_DEFAULT;
+            keyspace->changed = version;
         }
     }
     map->cluster_version = command->cluster_version;
@@ -281,6 +302,9 @@ int cluster_map_apply(struct cluster_map *map,
                             .text = text_of(out_answer->text, sizeof out_answer->text)};
     const uint64_t version = map->version;
     const int result = apply_command(&change);
+    if (out_answer->changed) {
+        replication_follow_nodes(map);
+    }
     Q_CHECK((result == Q_OK) == (out_answer->text[0] == '\0'));
     Q_CHECK(map->version == version + (out_answer->changed ? 1 : 0));
     Q_CHECK(result == Q_OK || !out_answer->changed);

@@ -50,6 +50,14 @@ static void write_import(struct writer *w, const struct cluster_command *command
     import_record_write(w, &command->keyspace.import);
 }
 
+static void write_finalize(struct writer *w, const struct cluster_command *command)
+{
+    write_u16(w, command->cluster_version);
+    for (size_t i = 0; i < command->kept.count; i++) {
+        write_u32(w, command->kept.ids[i]);
+    }
+}
+
 static uint8_t state_byte(const struct cluster_node *node)
 {
     if (node->state != CLUSTER_NODE_REMOVING) {
@@ -128,7 +136,7 @@ void cluster_command_write(struct writer *w, const struct cluster_command *comma
     case CLUSTER_COMMAND_MASTERS: write_sized(w, command->masters); break;
     case CLUSTER_COMMAND_SET_USER: cluster_user_write(w, &command->user); break;
     case CLUSTER_COMMAND_DELETE_USER: cluster_user_write_name(w, &command->user); break;
-    case CLUSTER_COMMAND_FINALIZE: write_u16(w, command->cluster_version); break;
+    case CLUSTER_COMMAND_FINALIZE: write_finalize(w, command); break;
     }
 }
 
@@ -231,6 +239,18 @@ static void read_masters(struct reader *r, struct cluster_command *out_command)
     r->failed = r->failed || list.failed || out_command->masters.size > CLUSTER_COMMAND_MASTERS_MAX;
 }
 
+static void read_finalize(struct reader *r, struct cluster_command *out_command)
+{
+    const uint16_t version = read_u16(r);
+    struct cluster_keyspace_ids *kept = &out_command->kept;
+    out_command->cluster_version = version;
+    r->failed = r->failed || version < CLUSTER_VERSION_2 || version > CLUSTER_VERSION_MAX;
+    while (version >= CLUSTER_VERSION_8 && !r->failed && reader_left(r) > 0 &&
+           kept->count < CLUSTER_KEYSPACES_MAX) {
+        kept->ids[kept->count++] = read_u32(r);
+    }
+}
+
 static enum cluster_command_kind read_kind(struct reader *r)
 {
     const int kind = map_read_choice(r, CLUSTER_COMMAND_MASTERS);
@@ -293,11 +313,7 @@ int cluster_command_read(struct bytes bytes, struct cluster_command *out_command
     case CLUSTER_COMMAND_MASTERS: read_masters(&r, out_command); break;
     case CLUSTER_COMMAND_SET_USER: cluster_user_read(&r, &out_command->user); break;
     case CLUSTER_COMMAND_DELETE_USER: cluster_user_read_name(&r, &out_command->user); break;
-    case CLUSTER_COMMAND_FINALIZE:
-        out_command->cluster_version = read_u16(&r);
-        r.failed = r.failed || out_command->cluster_version < CLUSTER_VERSION_2 ||
-                   out_command->cluster_version > CLUSTER_VERSION_MAX;
-        break;
+    case CLUSTER_COMMAND_FINALIZE: read_finalize(&r, out_command); break;
     }
     return reader_is_done(&r) ? Q_OK : Q_EPROTO;
 }

@@ -7,6 +7,7 @@
 #include "core/cluster/map_codec.h"
 #include "core/cluster/placement.h"
 #include "core/cluster/processes.h"
+#include "core/cluster/replication.h"
 
 void change_print_keyspace(struct change *change, const struct cluster_keyspace *keyspace)
 {
@@ -111,7 +112,12 @@ int change_check_placement(struct change *change, keyspace_id self)
 static int check_replication(struct change *change, keyspace_id self)
 {
     const uint8_t wanted = change->command->keyspace.replication;
+    const uint8_t goal = change->command->keyspace.replication_goal;
     const size_t nodes = cluster_map_normal_count(change->map);
+    const bool has_goals = change->map->cluster_version >= CLUSTER_VERSION_8;
+    if (goal != 0 && (!has_goals || goal <= wanted)) {
+        return change_refuse(change, "a goal needs cluster version 8, and more replicas than now");
+    }
     if (wanted == CLUSTER_RF_GIVEN) {
         return change_check_placement(change, self);
     }
@@ -133,7 +139,9 @@ static int check_replication(struct change *change, keyspace_id self)
     text_word(&change->text, ", and the cluster has ");
     text_number(&change->text, nodes);
     text_word(&change->text, " that may hold data: add nodes, or ask for --rf ");
-    text_number(&change->text, nodes);
+    /* Lower advice would keep the keyspace from growing with the cluster. */
+    const bool may_grow = has_goals && nodes < CLUSTER_RF_DEFAULT && wanted > CLUSTER_RF_DEFAULT;
+    text_number(&change->text, may_grow ? CLUSTER_RF_DEFAULT : nodes);
     text_word(&change->text, nodes == 1 ? "" : " or less");
     return Q_EINVAL;
 }
@@ -384,7 +392,7 @@ static bool is_same(const struct cluster_keyspace *a, const struct cluster_keysp
     return a->number == b->number && memcmp(&a->name, &b->name, sizeof a->name) == 0 &&
            a->engine == b->engine && a->keeps_siblings == b->keeps_siblings &&
            a->placement == b->placement && a->level == b->level && a->floor == b->floor &&
-           a->replication == b->replication && placement_is_same(a, b) &&
+           replication_wanted(a) == replication_wanted(b) && placement_is_same(a, b) &&
            a->is_fully_ordered == b->is_fully_ordered && a->virtual_nodes == b->virtual_nodes &&
            a->value_size_max == b->value_size_max && a->quota == b->quota &&
            a->eviction == b->eviction && a->refuses_cross_shard == b->refuses_cross_shard &&
@@ -585,6 +593,7 @@ int change_alter(struct change *change)
     keyspace->floor = command->keyspace.floor;
     keyspace->is_fully_ordered = command->keyspace.is_fully_ordered;
     keyspace->replication = command->keyspace.replication;
+    keyspace->replication_goal = command->keyspace.replication_goal;
     keyspace->value_size_max = command->keyspace.value_size_max;
     keyspace->refuses_cross_shard = command->keyspace.refuses_cross_shard;
     keyspace->has_legacy_numbers = command->keyspace.has_legacy_numbers;
@@ -600,6 +609,7 @@ int change_alter(struct change *change)
     if (successor != NULL) {
         struct cluster_keyspace *too = map_edit_keyspace(change->map, successor->id);
         too->replication = keyspace->replication;
+        too->replication_goal = keyspace->replication_goal;
         too->changed = keyspace->changed;
     }
     return Q_OK;

@@ -23,8 +23,7 @@ int change_refuse(struct change *change, const char *text);
 /* Writes a refusal that names `what` and `id`, such as "node 3", and returns Q_ESTALE. */
 int change_stale(struct change *change, const char *what, uint32_t id, uint64_t changed);
 
-/* Returns a keyspace whose replication factor exceeds `normal`, the number of processes that can
- * hold replicas, or NULL. */
+/* Returns a keyspace that needs more than `normal` processes for its replicas, or NULL. */
 const struct cluster_keyspace *change_find_short_keyspace(const struct cluster_map *map,
                                                           size_t normal);
 

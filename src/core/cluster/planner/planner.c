@@ -115,11 +115,7 @@ void planner_propose(struct planner *planner,
 
 static size_t count_staying(const struct cluster_map *map)
 {
-    bool stays[CLUSTER_NODES_MAX] = {false};
-    for (size_t i = 0; i < map->node_count; i++) {
-        stays[i] = cluster_node_stays(&map->nodes[i]);
-    }
-    const size_t count = cluster_count_processes(map, stays);
+    const size_t count = cluster_count_staying(map);
     return count > 0 ? count : 1;
 }
 

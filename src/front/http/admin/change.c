@@ -203,7 +203,9 @@ static bool decide_finalize(struct http_change *change, struct cluster_command *
     struct buf why = {0};
     const bool is_ready =
         node_finalize_command(change->http->session->front->node->links, out_command, &why);
-    if (!is_ready) {
+    if (is_ready) {
+        out_command->kept = change->kept;
+    } else {
         buf_append(&why, bytes_of("", 1));
         refuse_change(change, 409, "refused", (const char *)buf_bytes(&why).data);
     }
@@ -341,7 +343,7 @@ static bool build_command(struct http_change *change,
         return decide_cross_slot(change, map, keyspace, out_command);
     }
     if (change->kind == HTTP_CHANGE_ALTER) {
-        http_keyspace_alter(&change->keyspace, keyspace, out_command);
+        http_keyspace_alter(&change->keyspace, map, keyspace, out_command);
         return true;
     }
     return decide_drop(change, keyspace, out_command);

@@ -33,6 +33,7 @@ struct http_change {
     bool evicts;                   /* Evict: whether `node` gives up its leaderships from now on. */
     struct cluster_name name;      /* Alter and drop. */
     struct http_keyspace keyspace; /* Owned: create and alter. */
+    struct cluster_keyspace_ids kept; /* Finalize: those that keep their replication factor. */
     bool is_forced; /* Drop: even if it has keys. Otherwise they are counted first. */
 
     /* Private. */

@@ -410,7 +410,15 @@ void http_cluster_upgrade(struct http_session *http, const struct http_words *wo
 void http_cluster_finalize(struct http_session *http, const struct http_words *words)
 {
     (void)words;
-    if (http_cluster_may_change(http) && takes_no_fields(http)) {
-        http_change_start(http_change_new(http, HTTP_CHANGE_FINALIZE));
+    if (!http_cluster_may_change(http)) {
+        return;
     }
+    struct http_change *change = http_change_new(http, HTTP_CHANGE_FINALIZE);
+    struct http_fields_error error;
+    if (!http_upgrade_read_kept(http->session->front, http->request.body, &change->kept, &error)) {
+        http_change_free(change);
+        answer_bad_field(http, &error);
+        return;
+    }
+    http_change_start(change);
 }

@@ -5,6 +5,7 @@
 #include "front/stats/eviction_report.h"
 #include "node/control/map/events.h"
 #include "node/groups/disk_space.h"
+#include "node/router/map/map_change.h"
 
 #include <stdio.h>
 
@@ -138,6 +139,22 @@ static json_t *make_reshard(const struct control *control,
     return json;
 }
 
+static void set_replication(json_t *json,
+                            const struct cluster_map *map,
+                            const struct cluster_keyspace *keyspace)
+{
+    if (keyspace->replication > CLUSTER_REPLICAS_MAX) {
+        (void)json_object_set_new(
+            json, "rf", json_string(keyspace->replication == CLUSTER_RF_ALL ? "all" : "given"));
+        return;
+    }
+    (void)json_object_set_new(json, "rf", http_json_of_count(keyspace->replication));
+    if (map->cluster_version >= CLUSTER_VERSION_8) {
+        (void)json_object_set_new(json, "rf_wanted",
+                                  http_json_of_count(replication_wanted(keyspace)));
+    }
+}
+
 static void set_quota(json_t *json, const struct cluster_keyspace *keyspace)
 {
     if (keyspace->quota > 0) {
@@ -164,11 +181,7 @@ json_t *http_keyspace_json(const struct control *control,
         (void)json_object_set_new(json, "conflicts",
                                   json_string(keyspace->keeps_siblings ? "siblings" : "lww"));
     }
-    (void)json_object_set_new(json, "rf",
-                              keyspace->replication == CLUSTER_RF_ALL ? json_string("all")
-                              : keyspace->replication == CLUSTER_RF_GIVEN
-                                  ? json_string("given")
-                                  : http_json_of_count(keyspace->replication));
+    set_replication(json, map, keyspace);
     (void)json_object_set_new(json, "placement",
                               json_string(cluster_placement_text(keyspace->placement)));
     (void)json_object_set_new(json, "shards", http_json_of_count(keyspace->shard_count));

@@ -7,7 +7,6 @@
 #include "node/control/health/local_status.h"
 
 /* Defaults for settings that the request omits. */
-#define DEFAULT_REPLICATION   3
 #define DEFAULT_SHARDS        16
 #define DEFAULT_VIRTUAL_NODES 64
 
@@ -148,6 +147,15 @@ static bool take_replication(const json_t *value, void *out)
     return is_fine;
 }
 
+static bool take_goal(const json_t *value, void *out)
+{
+    struct http_keyspace *keyspace = out;
+    uint64_t number = 0;
+    const bool is_fine = take_number(value, 1, CLUSTER_REPLICAS_MAX, &number);
+    keyspace->said.replication_goal = (uint8_t)number;
+    return is_fine;
+}
+
 static bool take_placement(const json_t *value, void *out)
 {
     struct http_keyspace *keyspace = out;
@@ -269,6 +277,7 @@ static const struct http_field fields[] = {
     {"order", "\"partial\" or \"full\"", take_order},
     {"cross_shard", "\"allow\" or \"refuse\"", take_cross_shard},
     {"rf", "a number from 1 to 7, or \"all\"", take_replication},
+    {"rf_wanted", "a number from 1 to 7", take_goal},
     {"placement", "\"slots\", \"ring\", \"mod\", \"ranges\", \"full\" or \"rendezvous\"",
      take_placement},
     {"shards", "a number from 1 to 4096", take_shards},
@@ -313,7 +322,8 @@ static bool has_other_settings(const struct http_keyspace *wanted)
            wanted->has_virtual_nodes || wanted->has_level || wanted->has_floor ||
            wanted->has_value_size || wanted->has_order || wanted->has_quota ||
            wanted->has_cross_shard || wanted->has_leader_zone || wanted->has_script_numbers ||
-           wanted->has_eviction || wanted->has_span_zones || wanted->said.restore_id != 0;
+           wanted->has_eviction || wanted->has_span_zones || wanted->said.restore_id != 0 ||
+           wanted->said.replication_goal != 0;
 }
 
 bool http_keyspace_read(struct bytes body,
@@ -333,6 +343,10 @@ bool http_keyspace_read(struct bytes body,
     if (is_new && out_keyspace->said.restore_id != 0) {
         *out_error = (struct http_fields_error){"only a keyspace that exists takes this field",
                                                 "restore_id"};
+        return false;
+    }
+    if (out_keyspace->has_replication && out_keyspace->said.replication_goal != 0) {
+        *out_error = (struct http_fields_error){"give either this field or rf", "rf_wanted"};
         return false;
     }
     if (is_new && out_keyspace->has_script_numbers) {
@@ -375,14 +389,24 @@ static uint16_t shards_wanted(const struct http_keyspace *wanted, enum cluster_p
     return placement == CLUSTER_PLACEMENT_FULL ? 1 : DEFAULT_SHARDS;
 }
 
-/* Without an explicit factor, uses the default, or the number of nodes if that is lower. */
-static uint8_t replication_wanted(const struct http_keyspace *wanted, const struct cluster_map *map)
+/* `rf` waits for nodes only as far as the default does. Whoever asks for more relies on them, so
+ * the cluster map refuses a number that it cannot give now. */
+static void set_replication(const struct http_keyspace *wanted,
+                            const struct cluster_map *map,
+                            struct cluster_keyspace *keyspace)
 {
-    if (wanted->has_replication) {
-        return wanted->said.replication;
+    const struct cluster_keyspace *said = &wanted->said;
+    if (said->replication_goal != 0) {
+        replication_ask(map, keyspace, said->replication_goal);
+    } else if (wanted->has_replication && said->replication <= CLUSTER_RF_DEFAULT &&
+               map->cluster_version >= CLUSTER_VERSION_8) {
+        replication_ask(map, keyspace, said->replication);
+    } else if (wanted->has_replication) {
+        keyspace->replication = said->replication;
+        keyspace->replication_goal = 0;
+    } else if (keyspace->replication == 0) {
+        replication_ask(map, keyspace, CLUSTER_RF_DEFAULT);
     }
-    const size_t nodes = cluster_map_normal_count(map);
-    return (uint8_t)(nodes < DEFAULT_REPLICATION ? (nodes > 0 ? nodes : 1) : DEFAULT_REPLICATION);
 }
 
 void http_keyspace_create(const struct http_keyspace *wanted,
@@ -406,7 +430,7 @@ void http_keyspace_create(const struct http_keyspace *wanted,
     keyspace->placement = wanted->has_placement     ? said->placement
                           : wanted->split_count > 0 ? CLUSTER_PLACEMENT_RANGES
                                                     : CLUSTER_PLACEMENT_SLOTS;
-    keyspace->replication = replication_wanted(wanted, map);
+    set_replication(wanted, map, keyspace);
     keyspace->shard_count = shards_wanted(wanted, keyspace->placement);
     if (keyspace->placement == CLUSTER_PLACEMENT_RING) {
         keyspace->virtual_nodes = DEFAULT_VIRTUAL_NODES;
@@ -433,6 +457,7 @@ void http_keyspace_create(const struct http_keyspace *wanted,
 }
 
 void http_keyspace_alter(const struct http_keyspace *wanted,
+                         const struct cluster_map *map,
                          const struct cluster_keyspace *present,
                          struct cluster_command *out_command)
 {
@@ -442,7 +467,7 @@ void http_keyspace_alter(const struct http_keyspace *wanted,
     struct cluster_keyspace *keyspace = &out_command->keyspace;
     keyspace->name = wanted->has_name ? said->name : present->name;
     keyspace->number = wanted->has_number ? said->number : present->number;
-    keyspace->replication = wanted->has_replication ? said->replication : present->replication;
+    set_replication(wanted, map, keyspace);
     keyspace->placement = wanted->has_placement ? said->placement : present->placement;
     keyspace->engine = wanted->has_engine ? said->engine : present->engine;
     keyspace->keeps_siblings =

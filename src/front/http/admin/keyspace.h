@@ -50,6 +50,7 @@ void http_keyspace_create(const struct http_keyspace *wanted,
                           const struct cluster_map *map,
                           struct cluster_command *out_command);
 void http_keyspace_alter(const struct http_keyspace *wanted,
+                         const struct cluster_map *map,
                          const struct cluster_keyspace *present,
                          struct cluster_command *out_command);
 

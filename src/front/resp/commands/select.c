@@ -80,9 +80,12 @@ static void fill_create(const struct node *node, uint16_t number, struct cluster
                                                      .level = first->level,
                                                      .floor = first->floor,
                                                      .is_provisional = true,
-                                                     .replication = first->replication,
                                                      .shard_count = 1,
                                                      .value_size_max = first->value_size_max}};
+    if (map->cluster_version < CLUSTER_VERSION_8) {
+        command->keyspace.replication = first->replication; /* A lowered factor would stay. */
+    }
+    replication_ask(map, &command->keyspace, replication_wanted(first));
     name_database(map, &command->keyspace);
     dead_nodes_name(node->control, map, command);
     size_t processes = 0;
@@ -93,7 +96,7 @@ static void fill_create(const struct node *node, uint16_t number, struct cluster
     /* With too few nodes alive, a replica on a dead node is better than a refusal. The retry
      * in request_map_change() does not cover CLUSTER_RF_ALL, which would be accepted with fewer
      * replicas. */
-    if (processes < cluster_map_replication(map, first)) {
+    if (processes < cluster_map_replication(map, &command->keyspace)) {
         command->dead_count = 0;
     }
 }

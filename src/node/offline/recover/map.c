@@ -8,6 +8,7 @@
 #include "base/os/heap.h"
 #include "core/cluster/change/map_edit.h"
 #include "core/cluster/processes.h"
+#include "core/cluster/replication.h"
 #include "db/map_buf.h"
 
 /* ---- the old map ---- */
@@ -231,6 +232,7 @@ struct cluster_map *recover_new_map(const struct recover_plan *plan, uint64_t cl
     }
     keep_survivors(plan, map);
     cancel_reshards(map);
+    replication_follow_nodes(map);
     if (!cluster_map_is_valid(map)) {
         heap_free(map);
         return NULL;

@@ -11,6 +11,7 @@
 
 #include "base/os/buf.h"
 #include "core/cluster/change/change.h"
+#include "core/cluster/replication.h"
 #include "node/router/router.h"
 
 /* The default and the maximum timeout of a change. */
