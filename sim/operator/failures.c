@@ -21,7 +21,7 @@ bool failures_lose_disk(struct session *session, node_id place)
 {
     struct fleet *fleet = &session->fleet;
     bool has_other = false;
-    for (node_id other = 1; other <= SIM_NODES_MAX; other++) {
+    for (node_id other = 1; other <= SIM_NODES_MAX && !session->spares_disks; other++) {
         has_other = has_other || (other != place && fleet_is_member(fleet, other));
     }
     if (has_other) {

@@ -72,6 +72,7 @@ struct session {
     size_t key_count;
     uint64_t keys_checked_at; /* fleet.map_changes at the last probe_keys_excuse. */
     bool is_repairing;        /* The operator follows the runbook, and makes no mistakes. */
+    bool spares_disks;        /* No failure costs a disk. */
     bool is_answered;         /* The current command has its answer. */
     struct map_change change;
     struct node_invitation invitation;
@@ -93,8 +94,8 @@ void failures_strike(struct session *session);
 void failures_step(struct session *session);
 /* Ends all failures: afterwards every machine that has a disk runs and is connected. */
 void failures_end(struct session *session);
-/* Discards the machine's disk, unless no other member would have one. Returns whether the disk was
- * discarded. */
+/* Discards the machine's disk, unless no other member would have one, or disks are spared. Returns
+ * whether the disk was discarded. */
 bool failures_lose_disk(struct session *session, node_id place);
 
 /* Draws the next outage, for a cluster that is whole. */

@@ -2,6 +2,7 @@
 
 #include "sim/audit/heap_count.h"
 #include "sim/dialect/run.h"
+#include "sim/operator/growth.h"
 #include "sim/operator/operator.h"
 #include "sim/scenario/apply_backlog.h"
 #include "sim/scenario/departures.h"
@@ -49,6 +50,7 @@ static const struct scenario SCENARIOS[] = {
     {12, UINT64_C(0x5245414459000001), .run = apply_backlog_run},
     {6, UINT64_C(0x434F504945530001), .run_and_count = late_copies_run},
     {8, UINT64_C(0x4D495353494E4701), .run_and_count = missing_keys_run},
+    {8, UINT64_C(0x47524F5754480001), .run = growth_run},
 };
 
 static bool is_chosen(uint64_t seed, uint64_t one_seed_in, uint64_t salt)
