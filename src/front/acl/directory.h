@@ -83,7 +83,7 @@ uint64_t directory_now_ms(const struct directory *directory);
 bool front_awaits_users(const struct front *front);
 /* Returns whether the dialects' ports check users: whenever there are any. A node that knows no
  * cluster has no keys, so the dialect answers by itself unless the node has an initial
- * administrator. A request that then waits for the cluster must be checked again afterwards. */
+ * administrator. The node refuses the requests that are still waiting when it joins a cluster. */
 bool front_guards_dialects(const struct front *front);
 
 /* Returns the user whose permissions the session has, or NULL if it must log in. The result is

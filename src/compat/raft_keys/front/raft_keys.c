@@ -3,7 +3,6 @@
 #include "base/check.h"
 #include "base/os/heap.h"
 #include "db/reply.h"
-#include "front/acl/directory.h"
 #include "front/http/answer.h"
 #include "front/http/json_text.h"
 #include "node/control/health/local_status.h"
@@ -22,7 +21,6 @@
 #define NOT_VALID       "The request is not valid"
 #define VALUE_NOT_VALID "The request value is not valid"
 #define TYPE_NOT_KNOWN  "The request type is not correct"
-#define USERS_CHANGED   "the users have changed meanwhile; nothing was done"
 
 static void answer_text(struct http_session *http, int status, const char *text)
 {
@@ -99,13 +97,6 @@ static void answer_error(struct http_session *http, struct bytes reply, struct b
     buf_deinit(&body);
 }
 
-/* A request may have waited for the cluster before its users were known. */
-static bool may_still_run(const struct http_session *http, bool writes)
-{
-    return !front_guards_dialects(http->session->front) ||
-           session_has_dialect(http->session, NULL, writes);
-}
-
 static void answer_list(struct http_session *http, struct reader *r, int64_t count)
 {
     struct buf body = {0};
@@ -131,9 +122,7 @@ static void on_list(struct node_request *request, struct bytes reply)
     struct reader r = reader_of(reply);
     struct reply_item item = {.kind = REPLY_ERROR};
     (void)reply_read(&r, &item);
-    if (!may_still_run(http, false)) {
-        answer_text(http, 503, USERS_CHANGED);
-    } else if (item.kind == REPLY_ARRAY) {
+    if (item.kind == REPLY_ARRAY) {
         answer_list(http, &r, item.integer);
     } else if (item.kind == REPLY_NIL) {
         answer_empty(http, 404);
@@ -207,30 +196,25 @@ static void on_quorum(struct node_request *request, struct bytes reply)
     struct reader r = reader_of(reply);
     struct reply_item item = {.kind = REPLY_ERROR};
     (void)reply_read(&r, &item);
-    if (item.kind == REPLY_ERROR) {
-        answer_error(http, reply, item.bytes);
-    } else if (!may_still_run(http, true)) {
-        answer_text(http, 503, USERS_CHANGED);
-    } else {
+    if (item.kind != REPLY_ERROR) {
         write_kept(http);
         return;
     }
     buf_deinit(&http->kept);
+    answer_error(http, reply, item.bytes);
     session_wake(http->session);
 }
 
 /* A leader that has just lost its followers would still append a write to its log. The write would
  * be answered 503, yet take effect when they return. So if no quorum is reachable, an empty
- * linearizable read goes first, and the write is submitted only if that read succeeds. The
- * same read makes a write wait until the users are known. */
+ * linearizable read goes first, and the write is submitted only if that read succeeds. */
 static void write_with_quorum(struct http_session *http, const struct request *request)
 {
-    const struct front *front = http->session->front;
+    const struct node *node = http->session->front->node;
     struct node_status status;
-    node_status(front->node, &status);
+    node_status(node, &status);
     keep_request(http, request);
-    const bool knows_users = !front->checks_access || front->directory->has_map;
-    if (knows_users && has_quorum(front->node->control, &status)) {
+    if (has_quorum(node->control, &status)) {
         write_kept(http);
         return;
     }
