@@ -303,6 +303,12 @@ def manager():
     equal(listening_ports(manager.process.pid), {manager.port})
     expect_no_pages(manager.port, dialect_routes("replicas"), {"Authorization": f"Bearer {TOKEN}"})
     manager.end()
+    manager.token = "own"
+    manager.start()
+    expect_no_pages(manager.port, dialect_routes("replicas"), {"Authorization": "Bearer guess"})
+    equal(manager.ask("GET", "/nodes", None, {"Host": FOREIGN, "Authorization": "Bearer own"})[0],
+          200)
+    manager.end()
 
 
 @case("the lab of quorate dev serves no foreign page")

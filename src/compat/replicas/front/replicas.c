@@ -361,6 +361,12 @@ static bool is_authorised(const struct http_session *http)
     return difference == 0;
 }
 
+/* A web page can know the published token. */
+static bool has_login(const struct http_session *http)
+{
+    return strcmp(dialect_of(http)->token, REPLICAS_TOKEN_DEFAULT) != 0 && is_authorised(http);
+}
+
 static void serve(struct http_session *http)
 {
     struct bytes rest;
@@ -399,5 +405,6 @@ static void serve(struct http_session *http)
 
 void replicas_dialect_init(struct replicas_dialect *dialect)
 {
-    dialect->http = (struct http_dialect){.name = "replicas", .serve = serve, .refuse = refuse};
+    dialect->http = (struct http_dialect){
+        .name = "replicas", .serve = serve, .refuse = refuse, .has_login = has_login};
 }
