@@ -1,0 +1,171 @@
+"""Opens the clusters that earlier releases left behind: tests/fixtures/RELEASE/clusters."""
+import collections
+import concurrent.futures
+import json
+import re
+import signal
+import sys
+import tarfile
+import time
+import zlib
+
+from harness import QUORATE, case, equal, expect, http_get, run, wait_until
+from helpers.released import FIXTURES, NEWEST
+from helpers.rocks_files import SPACE_KEY, Database
+
+RELEASES = ("0.1.0", "0.2.0", "0.3.0", "0.4.0", "0.5.0", "0.6.0", "0.7.0")
+LIMIT_S = 120
+# With these, replicas compare their checksums at once, and stop without waiting for clients.
+OPTIONS = ["--checksum-every-ms", 200, "--drain-ms", 0]
+HINTS = ["--hint-bytes-max", "16M"]
+CLUSTERS_AT_ONCE = 6  # Most of a cluster's time goes to waiting for elections and leases.
+META, LOCK = b"\0applied", b"\0lock"
+
+
+def path_of(release, name):
+    return FIXTURES / release / "clusters" / f"{name}.tar.xz"
+
+
+def unpack(release, name, directory):
+    """Returns the facts that the maker has noted."""
+    with tarfile.open(path_of(release, name)) as archive:
+        archive.extractall(directory)
+    return json.loads((directory / "facts.json").read_text())
+
+
+def summary(reply):
+    """The form of a reply in the facts."""
+    if isinstance(reply, list):
+        return [summary(item) for item in reply]
+    if isinstance(reply, bytes):
+        return reply.decode() if len(reply) < 100 else f"{len(reply)} bytes, {zlib.crc32(reply)}"
+    return reply
+
+
+def wait_for(predicate, what):
+    """As wait_until, but asks seldom enough for several clusters to share a small machine."""
+    def after_pause():
+        time.sleep(0.15)
+        return predicate()
+    return wait_until(after_pause, LIMIT_S, what)
+
+
+def start_and_upgrade(start, http, directories):
+    """Starts old directories with the current program, and brings them to the newest version.
+
+    `start` starts all nodes without waiting for them, and `http` is a native HTTP address of one.
+    Returns what the operator is told."""
+    start()
+
+    def finalize():
+        code, output, errors = run([QUORATE, "upgrade", "finalize", "--http", http])
+        if code != 0:
+            raise ValueError(errors)
+        return output + errors
+    told = wait_for(finalize, "the upgrade is finalized")
+    wait_until(lambda: all((one / "VERSION").read_text() == f"quorate-data {NEWEST}\n"
+                           for one in directories), LIMIT_S, "all nodes have the newest version")
+    return told
+
+
+def add_cases(sentences, check):
+    """Adds a case for each fixture whose name is in `sentences`. It calls check(release, name),
+    while the next cases' checks run in the background."""
+    fixtures = [(release, name) for name in sentences for release in RELEASES
+                if path_of(release, name).exists()]
+    equal({name for _, name in fixtures}, set(sentences), "the stored fixtures")
+    pool = concurrent.futures.ThreadPoolExecutor(CLUSTERS_AT_ONCE)
+    jobs = {}
+
+    def result(fixture):
+        if not jobs:
+            jobs.update({one: pool.submit(check, *one) for one in fixtures
+                         if any(word in text(one) for word in sys.argv[1:] or [""])})
+        jobs[fixture].result()
+
+    def text(fixture):
+        return f"{fixture[0]} {fixture[1]}: {sentences[fixture[1]]}"
+
+    for fixture in fixtures:
+        case(text(fixture))(lambda fixture=fixture: result(fixture))
+
+
+def expect_no_divergence(processes):
+    """A replica whose checksum differs is refilled, so only the logs tell of it."""
+    for path in (path for process in processes for path in process.logs() if path.exists()):
+        equal(re.findall(r".*event=(?:replicas_disagree|replica_diverged|key_count_mismatch).*",
+                         path.read_text(errors="replace")), [], path.name)
+
+
+def cluster_map(cluster, node):
+    return json.loads(http_get(cluster.http(node), "/v1/cluster")[2])
+
+
+def stop_all(processes):
+    """Stops them at the same time. They flush their rows."""
+    for process in processes:
+        process.send_signal(signal.SIGTERM)
+    equal({process.wait(LIMIT_S) for process in processes}, {0}, "the exit codes")
+    expect_no_divergence(processes)
+
+
+def stored_groups(directory):
+    """The rows of each group in a stopped node."""
+    groups = collections.defaultdict(dict)
+    with Database(directory) as database:
+        for name, value in database.rows().items():
+            groups[int.from_bytes(name[:4], "big")][name[4:]] = value
+    return groups
+
+
+def live_keys(rows):
+    """Leaderless replicas forget deleted keys at different times, and have rows of their own."""
+    return {name: value for name, value in rows.items()
+            if name[0] == SPACE_KEY and value[:1] != b"T"}
+
+
+def unfinished_work(directories, layout):
+    """Compares the rows of the stopped nodes' replicas. Returns a text if a lock remains, or if
+    replicas differ that may still catch up. `directories` is by the nodes' numbers."""
+    stored = {number: stored_groups(directory) for number, directory in directories.items()}
+    engines = {keyspace["name"]: keyspace["engine"] for keyspace in layout["keyspaces"]}
+    for shard in layout["shards"]:
+        replicas = [stored[number][shard["id"]] for number in shard["replicas"]]
+        is_level = False
+        if engines[shard["keyspace"]] == "raft":
+            is_level = len({rows.pop(META)[:8] for rows in replicas}) == 1
+        else:
+            replicas = list(map(live_keys, replicas))
+        differing = {name for rows in replicas for name, _ in rows.items() ^ replicas[0].items()}
+        if differing:
+            text = f"{len(differing)} rows of group {shard['id']} differ, such as {min(differing)}"
+            expect(not is_level, text)
+            return text
+        if any(name.startswith(LOCK) for name in replicas[0]):
+            return f"a lock remains in group {shard['id']}"
+    return None
+
+
+def expect_same_rows(cluster, nodes, wait_at_rest):
+    """Stops the cluster and compares its replicas. Only a stopped node shows its rows, so the
+    cluster runs again, for longer each time, while work remains."""
+    for pause_s in (1, 20, 60, None):  # A decision is kept for twice the request timeout.
+        maps = {node: cluster_map(cluster, node) for node in nodes}
+        stop_all(cluster.processes.values())
+        work = unfinished_work({one["self"]: cluster.data_directory(node)
+                                for node, one in maps.items()}, maps[nodes[0]])
+        if work is None:
+            return
+        expect(pause_s, work)
+        cluster.start_all()
+        time.sleep(pause_s)
+        wait_at_rest(cluster)
+
+
+def upgrade(cluster):
+    """Calls start_and_upgrade for a cluster of the harness, and waits until it is ready."""
+    nodes = cluster.all_nodes()
+    told = start_and_upgrade(lambda: [cluster.start(node) for node in nodes],
+                             f"127.0.0.1:{cluster.http(1)}", [*map(cluster.data_directory, nodes)])
+    cluster.wait_ready()
+    return told
