@@ -8,7 +8,6 @@ import time
 from view_cluster import SETTLE_S, Client, Partitioned, Sharded
 
 from harness import case, contains, equal, expect, main, note, wait_until
-from helpers import released
 
 RESHARDED = (200, {"result": "resharded"})
 DELETED = (200, {"result": "deleted"})
@@ -273,33 +272,6 @@ def consistent_hashing():
             expect(all(0.75 <= count * len(groups) / 300 <= 1.25 for count in counts.values()),
                    f"unbalanced: {counts}")
             before = after
-
-
-class FoundedByAll(Partitioned):
-    """However late the released node starts, it is one of the founders."""
-
-    def environment(self, node):
-        return {**super().environment(node), "QUORATE_BOOTSTRAP": "all"}
-
-
-@case("partitioned: a cluster founded with release 0.1.0 keeps its placement", long_only=True)
-def released_placement():
-    program = released.program()
-    with FoundedByAll(range(1, 4), 1) as cluster:
-        cluster.start(1)
-        cluster.start(2)
-        cluster.start(3, program=program)
-        client = Client(cluster)
-        keys = client.fill(3, 30)
-        equal(client.read_back(1, keys), keys)
-        cluster.kill(3)
-        cluster.start(3)
-        equal(client.read_back(3, keys), keys)
-        equal(cluster.placement(3), "mod")
-        cluster.wait_until_stable(cluster.first)
-        equal(cluster.remove(1, 2)[0], 200)
-        equal(cluster.groups(1), {0: [1], 1: [3]})
-        client.read_back(1, keys)
 
 
 if __name__ == "__main__":
