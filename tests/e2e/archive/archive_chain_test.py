@@ -12,7 +12,7 @@ import time
 import e2e_path  # noqa: F401
 from harness import (QUORATE, Resp, Serve, case, contains, equal, expect, http_get, limits_case,
                      main, note, record_limit, run, settled, wait_until)
-from helpers import released
+from helpers import old_clusters, released
 from helpers.archiver import LIMIT_S, Archiver, now_ms, time_text, url_of
 from helpers.s3_mock import error
 from helpers.s3_servers import MockS3
@@ -44,12 +44,14 @@ def with_clock_of(cluster):
     return url_of(cluster) | wall_clock_env(cluster.clock_file(1))
 
 
-def step_back(cluster, format_number):
-    """All clocks are an hour ahead for a moment. A later flush is undone with the listed words."""
+def archive_step_back(cluster, program=QUORATE):
+    """All clocks are an hour ahead for a moment, and a flush follows."""
     def last_ms():
         return archiver.listing()["ranges"][-1]["to_ms"]
 
-    with Archiver(with_clock_of(cluster)) as archiver:
+    archiver = Archiver(with_clock_of(cluster))
+    archiver.program = program
+    with archiver:
         write(cluster, "early")
         cluster.shift(cluster.all_nodes(), 3600000)
         archiver.wait(lambda: last_ms() > now_ms() + 3000000, "the archive is ahead")
@@ -62,6 +64,11 @@ def step_back(cluster, format_number):
         archiver.wait(lambda: last_ms() > flushed_ms, "the flush is archived")
         archiver.stop()
     archiver.env = url_of(cluster)
+    return archiver
+
+
+def expect_two_spans(archiver, cluster, format_number):
+    """The flush is undone with the listed words."""
     found = archiver.listing()
     equal(found["format"], format_number)
     contains(found["ranges"][-1]["began"], "clock went back by")
@@ -74,14 +81,13 @@ def step_back(cluster, format_number):
     equal(keys_at(archiver, cluster, at, "--span", span), {"early", "late"})
     equal(keys_at(archiver, cluster, at, "--span", found["ranges"][0]["span"]), {"early"})
     archiver.backup("--verify")
-    return archiver
 
 
 @case("when time goes back a span begins, and a time in two spans needs --span")
 def time_goes_back():
     with Skewed([0, 0, 0], shards=1) as cluster:
         cluster.start_all()
-        step_back(cluster, 2)
+        expect_two_spans(archive_step_back(cluster), cluster, 2)
 
 
 @case("time that goes back begins a span in format 1 too, and 0.4.0 reads and continues it",
@@ -90,7 +96,8 @@ def time_goes_back_in_format_1():
     with Skewed([0, 0, 0], shards=1) as cluster:
         cluster.program = released.program("0.4.0")
         cluster.start_all()
-        archiver = step_back(cluster, 1)
+        archiver = archive_step_back(cluster)
+        expect_two_spans(archiver, cluster, 1)
         events = archiver.listing()["events"]
         archiver.program = released.program("0.4.0")
         archiver.backup("--verify")
@@ -312,6 +319,33 @@ def upgrade():
         new.backup("--verify")
         for at, expected in history:
             equal(keys_at(new, cluster, at), expected)
+
+
+@case("a stored archive of 0.4.0 goes on without a gap when its cluster is upgraded")
+def stored_archive():
+    with Serve(1, ONE_SHARD) as cluster:
+        history = old_clusters.unpack("0.4.0", "archived", cluster.directory)["history"]
+        archiver = Archiver(url_of(cluster), "--retain-s", "3650d",
+                            destination=cluster.directory / "archive")
+        equal(archiver.listing()["format"], 1)
+        old_clusters.upgrade(cluster)
+        with archiver:
+            archiver.wait(lambda: archiver.listing()["format"] == 2, "the archive is in format 2")
+            write(cluster, "new")
+            history.append((archiver.catch_up(), ["archived", "logged", "new"]))
+        equal(archiver.listing()["gaps"], [])
+        archiver.backup("--verify")
+        for at, expected in history:
+            equal(keys_at(archiver, cluster, at), set(expected))
+
+
+@case("a stored archive of 0.4.0 in which time goes back restores both of its spans")
+def stored_spans():
+    with Serve(1, ONE_SHARD) as cluster:
+        old_clusters.unpack("0.4.0", "archive-spans", cluster.directory)
+        cluster.start_all()
+        expect_two_spans(Archiver(url_of(cluster), destination=cluster.directory / "archive"),
+                         cluster, 1)
 
 
 @case("a leftover archiver of 0.4.0 does not disturb the live one on S3")

@@ -7,7 +7,7 @@ import time
 import e2e_path  # noqa: F401
 from harness import (QUORATE, Error, Resp, Serve, case, contains, equal, expect, http_get,
                      main, new_directory, run, wait_until)
-from helpers import released
+from helpers import old_clusters
 from helpers.skewed_clocks import Skewed
 
 HOUR_MS = 3600 * 1000
@@ -129,31 +129,17 @@ def all_clocks_ahead():
             equal([ask(where, "EXISTS", f"{{{key}}}soon", key) for key in KEYS], [1] * len(KEYS))
 
 
-@case("shards that 0.1.0 left a day ahead are reported, and recover when the upgrade is finalized",
-      long_only=True)
+@case("shards that 0.1.0 left with their time ahead recover when the cluster is upgraded")
 def left_by_release():
-    with Skewed([0, 0, 0]) as cluster:
-        cluster.program = released.program()
-        cluster.start_all()
+    with Serve(3) as cluster:
+        facts = old_clusters.unpack("0.1.0", "clock-ahead", cluster.directory)
+        old_clusters.upgrade(cluster)
         for key in KEYS:
-            ask(cluster, "SET", f"{{{key}}}soon", "v", "EX", "3600")
-        cluster.shift(NODES, DAY_MS)
-        for key in KEYS:
-            ask(cluster, "SET", key, "ahead")
-        before = version(cluster, KEYS[0])
-        cluster.shift(NODES, 0)
-        cluster.program = QUORATE
-        cluster.restart_all()
-        expect(not means_real_time(cluster, KEYS[0]), "unchanged until it is finalized")
-        told = [one["text"] for one in findings(cluster, "time") if one["result"] == "wrong"]
-        contains(" ".join(told), "finalize the upgrade")
-        finalize = [QUORATE, "upgrade", "finalize", "--http", f"127.0.0.1:{cluster.http(1)}"]
-        wait_until(lambda: run(finalize)[0] == 0, 30, "the upgrade is finalized")
-        for key in KEYS:
+            equal(ask(cluster, "GET", key), b"ahead")
             wait_until(lambda key=key: means_real_time(cluster, key), 20, "the shard is rewound")
             equal(ask(cluster, "GET", f"{{{key}}}soon"), None)
         expect_right_time(cluster, "finalized")
-        expect(version(cluster, KEYS[0]) > before, "versions grow")
+        expect(version(cluster, KEYS[0]) > facts["version"], "versions grow")
 
 
 def expect_leaderless_follows(cluster, name):
@@ -191,4 +177,5 @@ def leaderless():
         contains(" ".join(one["text"] for one in findings(cluster, "time")), "leaderless")
 
 
-main()
+if __name__ == "__main__":
+    main()

@@ -6,11 +6,10 @@ import json
 import signal
 
 import e2e_path  # noqa: F401
-from harness import (QUORATE, Resp, Serve, case, contains, equal, expect, http_get, main,
-                     new_directory, run, wait_until)
-from helpers import released
+from harness import (QUORATE, Resp, Serve, case, contains, equal, expect, http_get, main, run,
+                     wait_until)
+from helpers import old_clusters, released
 from helpers.archiver import Archiver, url_of
-from helpers.upgrade_cluster import wait_announced, wait_finalized
 
 LEGACY, SHORTEST = b"19.989999999999998", b"19.99"
 BOOKS = ("a", "b", "c", "d")  # They are in different shards.
@@ -27,9 +26,8 @@ return {redis.call('ECHO', 19.99), redis.call('ZINCRBY', KEYS[1], '19.99', '0.1'
         redis.call('ZPOPMIN', KEYS[1]), redis.call('GEOPOS', KEYS[2], 'place')}"""
 NOTICE = "scripts keep the 17-digit text of numbers in "
 
-cluster = released.Mixed(3, ["--shards", 2])
-cluster.release = "0.3.0"
-backups = new_directory()
+cluster = Serve(3, ["--shards", 2])
+backups = cluster.directory  # The fixture has "old-tool" and "unfinalized".
 
 
 def quorate(server, *words, program=QUORATE, code=0):
@@ -71,26 +69,11 @@ def expect_books_are_found(server, **where):
 
 @case("after finalizing, scripts see the numbers of 0.3.0 through every node, also across shards")
 def upgrade():
-    for node in cluster.all_nodes():
-        cluster.start_released(node)
-    cluster.wait_ready()
-    ask(cluster, "FUNCTION", "LOAD", LIBRARY)
-    ask(cluster, "EVAL", ADD, len(BOOKS), *BOOKS, 5)
-    before = texts(cluster)
-    quorate(cluster, "backup", backups / "old-tool", program=released.program("0.3.0"))
-    for node in cluster.all_nodes():
-        cluster.processes[node].stop()
-        cluster.start(node)
-        cluster.wait_ready()
-    quorate(cluster, "backup", backups / "unfinalized")
-    contains(quorate(cluster, "keyspace", "alter", "default", "--script-numbers", "shortest",
-                     code=1), "needs cluster version 5")
-    wait_announced(cluster, 1, [released.NEWEST] * 3)
-    contains(quorate(cluster, "upgrade", "finalize"), NOTICE + "default;")
-    wait_finalized(cluster, cluster.all_nodes())
+    before = old_clusters.unpack("0.3.0", "script-numbers", cluster.directory)["texts"]
+    contains(old_clusters.upgrade(cluster), NOTICE + "default;")
     for node in cluster.all_nodes():
         expect_books_are_found(cluster, node=node)
-        equal(texts(cluster, node=node), before)
+        equal(old_clusters.summary(texts(cluster, node=node)), before)
     long_script = "for i = 1, 3e7 do end " + ADD
     equal(ask(cluster, "EVAL", long_script, len(BOOKS), *BOOKS, 0), 5 * len(BOOKS))
 

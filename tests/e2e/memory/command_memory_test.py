@@ -14,7 +14,7 @@ import time
 import e2e_path  # noqa: F401
 from harness import (LONG, QUORATE, Error, Resp, Serve, case, contains, encode, equal, expect,
                      http_get, main, note, run, settled, wait_until)
-from helpers import released
+from helpers import old_clusters, released
 from helpers.memory_sweep import (BUDGET, CALL, COUNTERS, MIB, OPTIONS, VALUE, Sweep,
                                   commands_without_recipe, expect_within)
 
@@ -238,12 +238,15 @@ def unequal():
         wait_until(lambda: copy_in_multi(nodes.resp(1)) == [1], 100, "the limit is raised")
 
 
-def replay(nodes, start_first):
+def log_large_copy(nodes, start_first):
     start_first(1, **ROOMY)
     nodes.wait_ready()
     fill(nodes.resp(1), 40)
     equal(copy_in_multi(nodes.resp(1)), [1])  # A lone COPY that gives way spills, and then fits.
     nodes.processes[1].kill()
+
+
+def replay(nodes):
     for _ in range(2):
         process = nodes.start(1, memory="80M")
         expect(process.wait(100) > 0, "it did not stop with an error")
@@ -259,15 +262,16 @@ def replay(nodes, start_first):
 @case("a node that cannot afford a committed entry stops, and names a budget that is enough")
 def unaffordable():
     with Serve(1, PATIENT) as nodes:
-        replay(nodes, nodes.start)
+        log_large_copy(nodes, nodes.start)
+        replay(nodes)
 
 
 @case("so it does for an entry of 0.3.0; until the upgrade is finalized, it refuses new ones",
       long_only=True)
 def older():
-    with released.Mixed(1, PATIENT) as nodes:
-        nodes.release = "0.3.0"
-        replay(nodes, nodes.start_released)
+    with Serve(1, PATIENT) as nodes:
+        old_clusters.unpack("0.3.0", "large-copy", nodes.directory)
+        replay(nodes)
         start(nodes, 1, memory="80M")
         with Resp(nodes.resp(1), 100) as client:
             expect_refused(client.command("COPY", "{k}queue", "{k}other"))
