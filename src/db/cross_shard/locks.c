@@ -7,6 +7,7 @@
 #include "db/machine/contention.h"
 #include "db/machine/machine_private.h"
 #include "db/transaction.h"
+#include "db/types/key/flush.h"
 
 /* The claim of the oldest transaction that holds the key by name; NULL = none does. */
 static const struct key_claim *first_holder(const struct machine *machine, struct bytes key)
@@ -93,10 +94,11 @@ bool locks_admit(const struct machine *machine, const struct request *request, s
         .machine = machine, .is_paused = machine->locks->wide_holder != NULL, .writes = writes};
     const bool may_be_stale =
         !writes && (request->level == LEVEL_LOCAL || request->op == OP_INSPECT);
-    if (may_be_stale || all_keys(&visit, request, is_unlocked)) {
+    const bool is_flush = request->op == flush_op(); /* It names no key, but changes all. */
+    if (may_be_stale || (!is_flush && all_keys(&visit, request, is_unlocked))) {
         return true;
     }
-    const bool is_wide_lock = machine->locks->wide_holder != NULL;
+    const bool is_wide_lock = is_flush || machine->locks->wide_holder != NULL;
     reply_redirect(
         reply, (struct reply_redirect){.cause = is_wide_lock ? REDIRECT_PAUSED : REDIRECT_LOCKED,
                                        .key = visit.locked_key});

@@ -10,6 +10,7 @@
 #include "base/mark.h"
 #include "db/reply.h"
 #include "db/script/evaluate.h"
+#include "db/types/key/flush.h"
 #include "node/context/context.h"
 #include "node/context/payload.h"
 #include "node/router/cross_shard/adapter.h"
@@ -67,6 +68,15 @@ static void split_request(struct router *router, struct node_request *request)
     payload_unref(payload);
 }
 
+/* Whether the request is a FLUSHDB that concerns only its shard. A reshard may have ended that
+ * while the request waited for a lock. */
+static bool flushes_one_shard(const struct node_context *ctx, const struct node_request *request)
+{
+    return request->request.op == flush_op() &&
+           (request->is_part ||
+            !keyspace_has_several_shards(node_keyspace(ctx, request->request.keyspace)));
+}
+
 Q_NOINLINE void request_regroup(struct router *router, struct node_request *request)
 {
     if (request->order.is_queued && request->group != GROUP_SEVERAL) {
@@ -86,7 +96,8 @@ Q_NOINLINE void request_regroup(struct router *router, struct node_request *requ
         cross_shard_take(router->cross_shard, request, NULL);
         return;
     }
-    const bool stays = asked->op == OP_SCAN || request_has_script(asked);
+    const bool stays = asked->op == OP_SCAN || request_has_script(asked) ||
+                       flushes_one_shard(router->ctx, request);
     if (stays && !finder.has_group) {
         finder.group = request->group;
         finder.has_group = cluster_map_shard(router->ctx->view.map, request->group) != NULL;
