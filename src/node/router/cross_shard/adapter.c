@@ -172,7 +172,8 @@ static bool next_shard(void *context, keyspace_id id, size_t *at, group_id *out_
     const struct cluster_map *map = router->ctx->view.map;
     while (*at < map->shard_count) {
         const struct cluster_shard *shard = &map->shards[(*at)++];
-        if (shard->keyspace == id) {
+        if (id == KEYSPACE_NONE ? !cluster_shard_is_leaderless(map, shard)
+                                : shard->keyspace == id) {
             *out_group = shard->group;
             return true;
         }

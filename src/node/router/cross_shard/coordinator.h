@@ -91,8 +91,8 @@ void coordinator_begin(struct coordinator *coordinator, const struct transaction
 /* `done` will not be called. The transaction is given up unless it is decided. */
 void coordinator_cancel(struct coordinator *coordinator, const void *owner);
 
-/* Stops all writes to a keyspace, until coordinator_resume or the deadline. `done` gets the number
- * of the pause as an integer. */
+/* Stops all writes to a keyspace, or with KEYSPACE_NONE to all Raft keyspaces, until
+ * coordinator_resume or the deadline. `done` gets the number of the pause as an integer. */
 void coordinator_pause(struct coordinator *coordinator, const struct transaction_order *order);
 /* Ends a pause. `done` gets TRANSACTION_DONE only if no write has passed during it. Returns false
  * if there is no such pause. */

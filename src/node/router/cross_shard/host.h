@@ -79,8 +79,8 @@ struct cross_shard_host {
     group_id (*locate)(void *context, keyspace_id id, struct bytes key);
     /* Called only for a transaction_order that has `slots`. */
     const struct placement *(*placement)(void *context, keyspace_id id);
-    /* Iterates over the keyspace's shards, starting with *at = 0. Returns false when there are no
-     * more. */
+    /* Iterates over the keyspace's shards, or with KEYSPACE_NONE over all Raft shards, starting
+     * with *at = 0. Returns false when there are no more. */
     bool (*next_shard)(void *context, keyspace_id id, size_t *at, group_id *out_group);
     /* Whether a shard that this version of the map had has been removed. */
     bool (*is_gone)(void *context, group_id group, uint64_t map_version);

@@ -1,5 +1,8 @@
-/* Pauses the writes to all shards of a Raft keyspace, so that snapshots which are taken meanwhile
- * show one point in time. Reads continue. */
+/* Pauses the writes to all shards of one Raft keyspace, or of all, so that snapshots which are
+ * taken meanwhile show one point in time. Reads continue.
+ *
+ * A pause is one transaction across shards. So it locks all shards in one round, and cannot
+ * deadlock with another pause. */
 #ifndef Q_NODE_ROUTER_CROSS_SHARD_PAUSE_H
 #define Q_NODE_ROUTER_CROSS_SHARD_PAUSE_H
 
@@ -15,8 +18,8 @@ struct write_pause {
     uint64_t number; /* Set by node_pause_begin, passed to node_pause_end; below 2^53. */
 };
 
-/* The pause ends by itself after `limit_ms`, which includes the wait for it to begin. The keyspace
- * must exist, and the cluster must have version 3. */
+/* `id` is a Raft keyspace, or KEYSPACE_NONE for all in this node's map. The pause ends by itself
+ * after `limit_ms`, which includes the wait for it to begin. The cluster must have version 3. */
 void node_pause_begin(struct router *router,
                       struct write_pause *pause,
                       keyspace_id id,

@@ -241,7 +241,12 @@ static void begin_attempt(struct coordination *transaction)
     if (transaction->head.scope != LOCK_KEYS) {
         add_all_shards(transaction);
     }
-    Q_CHECK(workspace->shards != NULL);
+    if (workspace->shards == NULL) {
+        Q_CHECK(is_pause(transaction));
+        coordination_fail(transaction, "ERR", "there is no Raft keyspace");
+        refuse_transaction(transaction);
+        return;
+    }
     transaction->takes_locks |= !workspace->is_read_only;
     transaction->awaits_grants = transaction->takes_locks && host->grants_at_release(host->context);
     shared_locks_begin(&transaction->shared, workspace);

@@ -1,4 +1,5 @@
 /* Writes that meet the pause of a backup. */
+#include "db/types/key/flush.h"
 #include "node/router/cross_shard/pause.h"
 #include "unit/node/router/caller.h"
 
@@ -81,5 +82,24 @@ TEST(a_write_across_shards_gives_up_on_a_pause_of_three_timeouts)
     EXPECT(node_says(&world, 1, "MSET a 1 b 2", "TRYAGAIN"));
     world_run_for(&world, (uint64_t)2 * TIMEOUT_MS);
     EXPECT(node_says(&world, 1, "MGET a b", "0 0"));
+    world_close(&world);
+}
+
+TEST(a_flush_of_one_shard_waits_for_the_pause_of_all_keyspaces)
+{
+    const node_id leader = open_one_shard(&world, 3);
+    struct router *router = world.places[leader].node->router;
+    backup = (struct write_pause){.done = ignore_done};
+    node_pause_begin(router, &backup, KEYSPACE_NONE, TIMEOUT_MS);
+    world_run_for(&world, 100);
+    REQUIRE(backup.is_held);
+    struct caller caller = {.world = &world, .node = node_beside(&world, leader, true)};
+    const struct answer *flush = caller_submit(&caller, (struct request){.op = flush_op()});
+    world_run_for(&world, 500);
+    EXPECT(flush->count == 0 && node_says(&world, leader, "GET ready", "1"));
+    node_pause_end(router, &backup);
+    EXPECT(answer_says(&world, flush, "OK"));
+    EXPECT(backup.is_held && node_says(&world, leader, "GET ready", "nil"));
+    caller_close(&caller);
     world_close(&world);
 }
