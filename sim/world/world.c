@@ -632,6 +632,7 @@ struct world *world_new(const struct sim_options *options)
     swap_db_init(world);
     expiry_hold_init(world);
     cache_writers_init(world);
+    backup_moment_init(world);
     world->mixed = mixed_new(world);
     enter_phase(world, PHASE_FIRE, options->duration_us);
     wake_clients(world);
@@ -662,6 +663,7 @@ void world_free(struct world *world)
         host_deinit(&world->hosts[id]);
     }
     backup_client_deinit(&world->backup);
+    backup_moment_deinit(world);
     archiver_free(world->archiver);
     feed_cache_deinit(&world->cache);
     watch_client_deinit(&world->watcher);

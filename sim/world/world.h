@@ -30,6 +30,7 @@
 #include "sim/workload/actor.h"
 #include "sim/workload/admin/admin_client.h"
 #include "sim/workload/admin/backup_client.h"
+#include "sim/workload/admin/backup_moment.h"
 #include "sim/workload/admin/cache_admin.h"
 #include "sim/workload/admin/expiry_hold.h"
 #include "sim/workload/canary.h"
@@ -188,6 +189,7 @@ struct world {
     struct map_book maps;
     struct admin_client admin;
     struct backup_client backup;
+    struct backup_moment moment;
     struct archiver *archiver; /* Owned; NULL = none. */
     struct mixed *mixed;       /* Owned; NULL = none. */
     struct watch_client watcher;

@@ -28,6 +28,17 @@ struct host *archiver_pick_host(struct world *world, struct prng *prng)
     return archiver_can_reach(host) ? host : NULL;
 }
 
+struct host *archiver_find_leader(struct world *world, group_id group)
+{
+    for (node_id id = 1; id <= world->options.node_count; id++) {
+        const struct raft *raft = host_raft(&world->hosts[id], group);
+        if (raft != NULL && raft->role == RAFT_LEADER) {
+            return &world->hosts[id];
+        }
+    }
+    return NULL;
+}
+
 /* ---- answers ---- */
 
 static void on_pause(struct write_pause *pause)
@@ -113,13 +124,7 @@ static struct host *next_host(const struct archiver_base *base)
     if (base->step != BASE_CUT) {
         return base->step == BASE_READ ? base->cuts[base->place].host : base->pauser;
     }
-    for (node_id id = 1; id <= base->world->options.node_count; id++) {
-        const struct raft *raft = host_raft(&base->world->hosts[id], base->cuts[base->place].group);
-        if (raft != NULL && raft->role == RAFT_LEADER) {
-            return &base->world->hosts[id];
-        }
-    }
-    return NULL;
+    return archiver_find_leader(base->world, base->cuts[base->place].group);
 }
 
 static void send_next_request(struct archiver_base *base, struct host *host)

@@ -43,6 +43,8 @@ bool archiver_can_read_log(const struct host *host);
 bool archiver_can_reach(const struct host *host);
 /* Draws a host. Returns NULL if that host cannot be reached. */
 struct host *archiver_pick_host(struct world *world, struct prng *prng);
+/* Returns a host that believes that it leads the group, or NULL. */
+struct host *archiver_find_leader(struct world *world, group_id group);
 
 /* Advances the base backup. Returns whether it is under way. */
 bool archiver_base_step(struct archiver_base *base);
