@@ -2,6 +2,7 @@
 
 #include "base/err.h"
 #include "base/os/heap.h"
+#include "cli/backup/archive/end.h"
 #include "cli/backup/archive/restorable.h"
 #include "cli/backup/format/rows_file.h"
 #include "db/archive/row_page.h"
@@ -13,6 +14,10 @@
 /* An entry or row above this size is copied several times in memory, so the engine's caches shrink
  * to make room for it. */
 #define LARGE_ENTRY_SIZE ((size_t)8 * 1024 * 1024)
+/* The archiver reads one node after another, so the logs end at different moments. A replay of all
+ * entries therefore stops at the last watermark, unless that would drop more than this time of
+ * writes, or those that a stopping archiver has saved. */
+#define UNEVEN_END_MS 1000
 
 static void follow_space(struct archive_replay *run)
 {
@@ -256,12 +261,16 @@ bool archive_replay_run(struct archive_replay *run, keyspace_id keyspace)
                    source_check_choose(run->check, run->plan, run->until_ms, &run->watermark_ms))) {
         return false;
     }
-    run->replay = replay_new(&(struct replay_options){.engine = engine,
-                                                      .until_ms = run->until_ms,
-                                                      .keyspace = keyspace,
-                                                      .queue_size_max = QUEUE_SIZE_MAX,
-                                                      .on_stop = source_check_stop,
-                                                      .context = run->check});
+    const bool trims_end = run->until_ms == REPLAY_ALL_TIMES && run->archive != NULL &&
+                           !archive_is_end_recorded(run->archive);
+    run->replay = replay_new(
+        &(struct replay_options){.engine = engine,
+                                 .until_ms = trims_end ? run->plan->at_ms : run->until_ms,
+                                 .overrun_ms_max = trims_end ? UNEVEN_END_MS : 0,
+                                 .keyspace = keyspace,
+                                 .queue_size_max = QUEUE_SIZE_MAX,
+                                 .on_stop = source_check_stop,
+                                 .context = run->check});
     /* Flushing the cache at the end detects a full disk before the cluster is changed. */
     return check_replay(run, source_check_add_stops(run->check, run->replay)) &&
            (run->archive == NULL || replay_log(run)) &&

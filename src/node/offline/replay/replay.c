@@ -251,6 +251,16 @@ static bool rewinds_into_limit(const struct replay *replay, const struct raft_en
            (uint64_t)request.a <= replay->options.until_ms;
 }
 
+static bool overruns_limit(const struct replay *replay,
+                           const struct replay_shard *shard,
+                           const struct raft_entry *entry)
+{
+    const struct replay_options *options = &replay->options;
+    const uint64_t time_ms = shard_time_at(&shard->machine.time, entry->hlc);
+    return options->overrun_ms_max != 0 && time_ms > options->until_ms &&
+           time_ms - options->until_ms > options->overrun_ms_max;
+}
+
 /* ---- completing decided transactions ---- */
 
 /* Applies the COMMIT that the leader of the transaction's deciding (home) shard would send. Does
@@ -385,6 +395,9 @@ int replay_add(struct replay *replay,
     replay_queue_append(&shard->queue, entry);
     shard->last_stamp = entry->hlc;
     shard->rewind_index = rewinds_into_limit(replay, entry) ? index : shard->rewind_index;
+    if (overruns_limit(replay, shard, entry)) {
+        replay->options.until_ms = REPLAY_ALL_TIMES;
+    }
     replay->added_size += sizeof *entry + entry->payload.size;
     if (replay->added_size < replay->options.queue_size_max / WORK_SHARE) {
         return Q_OK;

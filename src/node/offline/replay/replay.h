@@ -27,6 +27,8 @@ struct replay_stop {
 struct replay_options {
     struct engine *engine; /* Borrowed. */
     uint64_t until_ms;     /* Entries with a later shard time are left out. */
+    /* If not 0: `until_ms` is dropped when an entry is later than it by more than this. */
+    uint64_t overrun_ms_max;
     keyspace_id keyspace;  /* The only one to replay; KEYSPACE_NONE = all. */
     size_t queue_size_max; /* Bytes of waiting entries in memory; more go to the engine. */
     uint32_t purge_max;    /* Must equal the cluster's setting (struct machine). */
