@@ -14,6 +14,8 @@ archive       CPU time, storage and memory of backup --follow (needs root) and r
     tests/bench/archive.py test-all quorate
 away          catch-up of a leaderless replica after ten minutes of downtime
     tests/bench/away.py test-all quorate
+backup-pause  the longest write during a backup of 2, 16 and 64 databases
+    tests/bench/backup_pause.py test-all quorate
 catch-up      restarts, refills, reshards and restores on slow links (needs root)
     tests/bench/catch_up.py test-all quorate
 churn         CPU time of collections under churn, mass expiry and large deletes

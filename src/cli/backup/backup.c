@@ -14,8 +14,10 @@
 #include <poll.h>
 #include <string.h>
 
-/* Attempts at a backup. It starts over when keyspaces or shards change. */
-#define TRIES_MAX 5
+/* Attempts at a backup. It starts over when keyspaces change, or a snapshot or a pause is lost. */
+#define TRIES_MAX 10
+/* Write pauses that may expire. Each has stalled writes for twice as long as the one before. */
+#define LOST_PAUSES_MAX 5
 /* The pause before starting over, so that the queried node learns of the change. */
 #define MAP_PAUSE_MS 200
 
@@ -173,7 +175,7 @@ static bool begin_again(struct backup *backup)
 
 static bool copy_shards(struct backup *backup)
 {
-    for (int tries = 0; tries < TRIES_MAX; tries++) {
+    for (int tries = 0; tries < TRIES_MAX && backup->lost_pauses < LOST_PAUSES_MAX; tries++) {
         int result = backup_snapshot_all(backup);
         const struct backup_request *request = backup->request;
         if (result == Q_OK && request->on_cut != NULL &&
@@ -192,8 +194,8 @@ static bool copy_shards(struct backup *backup)
         }
     }
     cluster_error(&backup->request->client,
-                  "keyspaces and shards change all the time, or a shard has no leader: see "
-                  "`quorate doctor`");
+                  "the shards could not be copied as of one moment: keyspaces change all the time, "
+                  "or nodes are failing or too slow; see `quorate doctor`");
     return false;
 }
 

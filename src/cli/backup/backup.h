@@ -2,8 +2,9 @@
  * (docs/internals/backup.md).
  *
  * A backup snapshot (a "cut" in field names and routes) is taken of every shard before the first
- * shard is read. If a snapshot is lost with its node, that shard starts over on another node. The
- * whole backup starts over if a reshard begins or removes a shard meanwhile.
+ * shard is read, and those of all Raft shards show one moment. So the whole backup starts over if
+ * one of those is lost, or if keyspaces change while they are taken. A leaderless shard whose
+ * snapshot is lost starts over alone.
  */
 #ifndef Q_CLI_BACKUP_BACKUP_H
 #define Q_CLI_BACKUP_BACKUP_H
@@ -100,10 +101,10 @@ struct backup {
 
 bool backup_has_keyspace(const struct backup *backup, const json_t *keyspace);
 
-/* The next three functions return Q_OK; Q_ESTALE if keyspaces or shards have changed, so that the
- * backup must start over; or another error after printing a message. */
+/* The next three functions return Q_OK; Q_ESTALE if the backup must start over; or another error
+ * after printing a message. */
 
-/* Lists the shards, and takes their snapshots in quick succession. */
+/* Lists the shards, and takes their snapshots. */
 int backup_snapshot_all(struct backup *backup);
 /* Replaces a snapshot that was lost. */
 int backup_snapshot_again(struct backup *backup, struct backup_shard *shard);

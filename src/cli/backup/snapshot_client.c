@@ -362,6 +362,56 @@ int remote_snapshot_open(struct snapshot_client *snapshots,
     return result;
 }
 
+/* ---- opening several ---- */
+
+/* Returns the `cuts` of the node's answer, or NULL. The caller owns the result. */
+static json_t *open_at(const struct snapshot_client *snapshots,
+                       const char *address,
+                       json_t *request)
+{
+    struct buf text = {0};
+    struct buf body = {0};
+    (void)json_dump_callback(request, cluster_append_json, &text, JSON_COMPACT);
+    const struct http_call call = {address, "POST", "/v1/cluster/cuts", .body = buf_bytes(&text)};
+    json_t *answer = call_node(snapshots, call, &body) == 200 ? parse(&body) : NULL;
+    json_t *cuts = json_incref(json_object_get(answer, "cuts"));
+    json_decref(answer);
+    buf_deinit(&body);
+    buf_deinit(&text);
+    return cuts;
+}
+
+void remote_snapshot_open_many(const struct snapshot_client *snapshots,
+                               struct remote_snapshot *const *cuts,
+                               size_t count,
+                               bool are_of_rows)
+{
+    json_t *requests = json_object(); /* By the leader's address. */
+    const char *address = NULL;
+    for (size_t i = 0; i < count; i++) {
+        address = snapshot_client_address(snapshots, leader_of(snapshots, cuts[i]->shard));
+        if (address != NULL && json_object_get(requests, address) == NULL) {
+            (void)json_object_set_new(requests, address,
+                                      json_pack("{s[] sb}", "shards", "rows", are_of_rows));
+        }
+        (void)json_array_append_new(json_object_get(json_object_get(requests, address), "shards"),
+                                    json_integer(cuts[i]->shard));
+    }
+    json_t *request = NULL;
+    json_object_foreach(requests, address, request)
+    {
+        json_t *taken = open_at(snapshots, address, request);
+        /* The answer keeps the order of the request. */
+        for (size_t i = 0, next = 0; i < count && next < json_array_size(taken); i++) {
+            if (cluster_number(json_array_get(taken, next), "shard") == cuts[i]->shard) {
+                take_snapshot(cuts[i], address, cuts[i]->shard, json_array_get(taken, next++));
+            }
+        }
+        json_decref(taken);
+    }
+    json_decref(requests);
+}
+
 /* ---- open snapshots ---- */
 
 static bool ask_of(const struct snapshot_client *snapshots,
@@ -533,46 +583,46 @@ int remote_snapshot_read_table(struct snapshot_client *snapshots,
 static int ask_about_pause(const struct snapshot_client *snapshots,
                            const char *method,
                            const struct remote_snapshot_pause *pause,
-                           int64_t *out_number,
-                           bool *out_is_busy)
+                           json_t **out_answer)
 {
     struct cluster_client client = cluster_client_at(&snapshots->client, pause->address);
     client.timeout_ms = snapshots->pause_timeout_ms;
-    json_t *answer = NULL;
-    const int status = cluster_ask(&client, method, pause->path, NULL, &answer);
-    *out_number = cluster_number(answer, "pause");
-    char scratch[24];
-    *out_is_busy = status == 503 && strcmp(cluster_field(answer, "error", scratch), "busy") == 0;
-    json_decref(answer);
-    return status;
+    return cluster_ask(&client, method, pause->path, NULL, out_answer);
 }
 
-bool remote_snapshot_pause_begin(struct snapshot_client *snapshots,
-                                 int64_t shard,
-                                 unsigned factor,
-                                 struct remote_snapshot_pause *out_pause)
+int remote_snapshot_pause_begin(struct snapshot_client *snapshots,
+                                int64_t shard,
+                                unsigned factor,
+                                struct remote_snapshot_pause *out_pause)
 {
-    const size_t size = (size_t)snprintf(out_pause->path, sizeof out_pause->path,
-                                         "/v1/cluster/shards/%" PRId64 "/pauses", shard);
-    (void)snprintf(out_pause->path + size, sizeof out_pause->path - size, "?factor=%u", factor);
+    char route[64] = "/v1/cluster/pauses";
+    if (shard != 0) {
+        (void)snprintf(route, sizeof route, "/v1/cluster/shards/%" PRId64 "/pauses", shard);
+    }
+    (void)snprintf(out_pause->path, sizeof out_pause->path, "%s?factor=%u", route, factor);
     int status = Q_EUNAVAILABLE;
-    int64_t number = 0;
-    out_pause->is_busy = false;
+    json_t *answer = NULL;
     size_t left = locator_node_count(snapshots->client.locator);
     do {
         (void)snprintf(out_pause->address, sizeof out_pause->address, "%s", snapshots->client.http);
         if (is_of_cluster(snapshots, out_pause->address)) {
-            status = ask_about_pause(snapshots, "POST", out_pause, &number, &out_pause->is_busy);
+            status = ask_about_pause(snapshots, "POST", out_pause, &answer);
         }
     } while (status < 0 && --left > 0 && locator_fail_over(snapshots->client.locator));
-    (void)snprintf(out_pause->path + size, sizeof out_pause->path - size, "/%" PRId64, number);
-    return status == 200;
+    (void)snprintf(out_pause->path, sizeof out_pause->path, "%s/%" PRId64, route,
+                   cluster_number(answer, "pause"));
+    out_pause->map_version = cluster_number(answer, "map_version");
+    char scratch[24];
+    const bool is_busy = strcmp(cluster_field(answer, "error", scratch), "busy") == 0;
+    json_decref(answer);
+    return status == 200 ? Q_OK : status == 404 ? Q_ENOTFOUND : is_busy ? Q_EBUSY : Q_EUNAVAILABLE;
 }
 
 bool remote_snapshot_pause_end(const struct snapshot_client *snapshots,
                                const struct remote_snapshot_pause *pause)
 {
-    int64_t number = 0;
-    bool is_busy = false;
-    return ask_about_pause(snapshots, "DELETE", pause, &number, &is_busy) == 200;
+    json_t *answer = NULL;
+    const int status = ask_about_pause(snapshots, "DELETE", pause, &answer);
+    json_decref(answer);
+    return status == 200;
 }

@@ -80,6 +80,12 @@ int remote_snapshot_open_share(struct snapshot_client *snapshots,
 int remote_snapshot_open_rows(struct snapshot_client *snapshots,
                               int64_t shard,
                               struct remote_snapshot *out_cut);
+/* Takes snapshots of Raft groups with one request to each of their leaders. The caller sets each
+ * one's `shard`. It neither retries nor prints: a snapshot that was not taken is left as it was. */
+void remote_snapshot_open_many(const struct snapshot_client *snapshots,
+                               struct remote_snapshot *const *cuts,
+                               size_t count,
+                               bool are_of_rows);
 /* Tells the node to release the snapshot. */
 void remote_snapshot_close(struct snapshot_client *snapshots, struct remote_snapshot *snapshot);
 /* Extends the snapshot's lease. Returns false if the snapshot is gone or the node does not
@@ -116,19 +122,20 @@ int remote_snapshot_read_table(struct snapshot_client *snapshots,
                                uint64_t alive_ms,
                                struct shard_table *out_table);
 
-/* A write pause. While it lasts, no shard of the keyspace accepts writes. */
+/* A write pause. While it lasts, no shard of its keyspaces accepts writes. */
 struct remote_snapshot_pause {
     char address[300]; /* The HTTP address of the node that maintains the pause. */
     char path[96];
-    bool is_busy; /* A long script or transaction prevented the pause. */
+    int64_t map_version; /* The pause covers at least this map's shards; 0 = not reported. */
 };
 
-/* Pauses writes to the keyspace of `shard`, for at most `factor` times the usual time limit.
- * Returns false if no node could begin the pause. */
-bool remote_snapshot_pause_begin(struct snapshot_client *snapshots,
-                                 int64_t shard,
-                                 unsigned factor,
-                                 struct remote_snapshot_pause *out_pause);
+/* Pauses writes to the keyspace of `shard`, or with 0 to all Raft keyspaces, for at most `factor`
+ * times the usual time limit. Returns Q_OK; Q_EBUSY if a long script or transaction prevented it;
+ * Q_ENOTFOUND if the node knows no such shard or route; or Q_EUNAVAILABLE. */
+int remote_snapshot_pause_begin(struct snapshot_client *snapshots,
+                                int64_t shard,
+                                unsigned factor,
+                                struct remote_snapshot_pause *out_pause);
 /* Ends the pause. Returns false if it may have ended earlier by itself. */
 bool remote_snapshot_pause_end(const struct snapshot_client *snapshots,
                                const struct remote_snapshot_pause *pause);

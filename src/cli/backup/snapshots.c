@@ -1,5 +1,8 @@
 /* Decides which backup snapshots a backup consists of, and takes them (docs/internals/backup.md).
  *
+ * The snapshots of all Raft shards are taken, and the cluster map is checked, during one pause of
+ * their writes. So they show one moment.
+ *
  * In a Raft keyspace that is being resharded, a shard may be both a source and a target of slot
  * migration, and then needs two snapshots. The sources are snapshotted first. Each reports as
  * `passed` how far it has migrated its slots. The targets then contribute exactly those slots, so
@@ -9,6 +12,7 @@
 #include "base/os/heap.h"
 #include "cli/backup/backup.h"
 #include "cli/connect/deadline.h"
+#include "core/cluster/map.h"
 
 #include <inttypes.h>
 #include <poll.h>
@@ -112,16 +116,17 @@ static json_t *layout_of(const json_t *map)
     return layout;
 }
 
-static bool layout_is_same(struct backup *backup)
+/* Returns whether the node at `address` has the keyspaces and shards that the backup lists. */
+static bool layout_is_same(const struct backup *backup, const char *address)
 {
-    if (!snapshot_client_refresh(&backup->snapshots)) {
-        return false;
-    }
+    const struct cluster_client node = cluster_client_at(&backup->snapshots.client, address);
+    json_t *map = cluster_fetch(&node, NULL);
     json_t *before = layout_of(backup->map);
-    json_t *now = layout_of(backup->snapshots.cluster);
+    json_t *now = layout_of(map);
     const bool is_same = json_equal(before, now);
     json_decref(before);
     json_decref(now);
+    json_decref(map);
     return is_same;
 }
 
@@ -164,7 +169,7 @@ static void write_share(const struct backup *backup,
     json_decref(share);
 }
 
-static int open_once(struct backup *backup, struct backup_shard *shard)
+static int request_snapshot(struct backup *backup, struct backup_shard *shard)
 {
     struct buf share = {0};
     if (remote_snapshot_needs_share(shard->keyspace)) {
@@ -175,6 +180,13 @@ static int open_once(struct backup *backup, struct backup_shard *shard)
                         : remote_snapshot_open_share(&backup->snapshots, shard->id,
                                                      buf_bytes(&share), &shard->snapshot);
     buf_deinit(&share);
+    return result;
+}
+
+/* Takes the shard's snapshot, unless it has one. */
+static int open_once(struct backup *backup, struct backup_shard *shard)
+{
+    const int result = shard->snapshot.address[0] == '\0' ? request_snapshot(backup, shard) : Q_OK;
     /* A reshard's id is the map version in which it began. */
     const bool is_after_reshard =
         result == Q_OK && shard->snapshot.reshard > cluster_number(backup->map, "version");
@@ -206,69 +218,163 @@ static int open_snapshot(struct backup *backup, struct backup_shard *shard)
     return result;
 }
 
-/* ---- one point in time ---- */
+/* ---- the write pause ---- */
 
-/* Returns whether the keyspace's writes must be paused while its shards are snapshotted, so that
- * all show one point in time. */
-static bool needs_pause(const struct backup *backup, const json_t *keyspace)
+/* The pauses that together stop the writes to the backup's Raft shards. */
+struct pauses {
+    struct remote_snapshot_pause held[CLUSTER_KEYSPACES_MAX];
+    size_t count;
+};
+
+static bool is_raft_shard(const struct backup_shard *shard)
 {
-    return cluster_number(backup->map, "cluster_version") >= 3 && !is_leaderless(keyspace) &&
-           (cluster_number(keyspace, "shards") > 1 || remote_snapshot_needs_share(keyspace));
+    return shard->keyspace != NULL && !is_leaderless(shard->keyspace);
 }
 
-static bool begin_pause(struct backup *backup,
-                        int64_t shard,
-                        struct remote_snapshot_pause *out_pause)
+static size_t count_raft_shards(const struct backup *backup)
+{
+    size_t count = 0;
+    for (size_t i = 0; i < backup->shard_count; i++) {
+        count += is_raft_shard(&backup->shards[i]);
+    }
+    return count;
+}
+
+static int add_pause(struct backup *backup, int64_t shard, struct pauses *pauses)
+{
+    if (pauses->count == CLUSTER_KEYSPACES_MAX) {
+        return Q_EPROTO;
+    }
+    const int result = remote_snapshot_pause_begin(
+        &backup->snapshots, shard, 1U << backup->lost_pauses, &pauses->held[pauses->count]);
+    pauses->count += result == Q_OK;
+    return result;
+}
+
+/* Returns whether all pauses have held until now. */
+static bool end_pauses(const struct backup *backup, struct pauses *pauses)
+{
+    bool have_held = true;
+    while (pauses->count > 0) {
+        const struct remote_snapshot_pause *pause = &pauses->held[--pauses->count];
+        const bool may_lack_shards =
+            pause->map_version != 0 && pause->map_version < cluster_number(backup->map, "version");
+        have_held &= remote_snapshot_pause_end(&backup->snapshots, pause) && !may_lack_shards;
+    }
+    return have_held;
+}
+
+/* A node of release 0.7.0 pauses one keyspace at a time. All backups ask for those in the same
+ * order, so that they cannot deadlock. */
+static int try_pauses(struct backup *backup, struct pauses *pauses)
+{
+    int result = backup->request->keyspace == NULL ? add_pause(backup, 0, pauses) : Q_ENOTFOUND;
+    if (result != Q_ENOTFOUND) {
+        return result;
+    }
+    result = Q_OK;
+    for (size_t i = 0; i < backup->shard_count && result == Q_OK; i++) {
+        const struct backup_shard *shard = &backup->shards[i];
+        if (is_raft_shard(shard) && (i == 0 || shard[-1].keyspace != shard->keyspace)) {
+            result = add_pause(backup, shard->id, pauses);
+        }
+    }
+    if (result != Q_OK) {
+        (void)end_pauses(backup, pauses); /* They were of no use. */
+    }
+    return result;
+}
+
+/* Returns Q_OK; Q_EBUSY if the backup must fail; or another error if it may be tried again. */
+static int begin_pauses(struct backup *backup, struct pauses *pauses)
 {
     const uint64_t until_ms = clock_monotonic_ms() + BUSY_MS;
-    while (!remote_snapshot_pause_begin(&backup->snapshots, shard, 1U << backup->lost_pauses,
-                                        out_pause)) {
-        if (!out_pause->is_busy || clock_monotonic_ms() >= until_ms || !backup_tick(backup)) {
-            return false;
-        }
+    int result = try_pauses(backup, pauses);
+    while (result == Q_EBUSY && clock_monotonic_ms() < until_ms && backup_tick(backup)) {
         (void)poll(NULL, 0, BUSY_RETRY_MS);
+        result = try_pauses(backup, pauses);
     }
-    return true;
+    if (result == Q_EBUSY && !backup->is_cancelled) {
+        cluster_error(&backup->request->client,
+                      "long scripts or transactions keep a shard busy, so its writes cannot be "
+                      "paused: wait for them, or use SCRIPT KILL");
+    }
+    return result;
 }
 
-/* Takes the snapshots of one keyspace, whose shards are adjacent in the list from index *at on, and
- * advances *at past them. */
-static int snapshot_keyspace(struct backup *backup, size_t *at)
+/* ---- one moment ---- */
+
+/* Takes most snapshots of Raft groups with one request to each node. The others, such as those that
+ * depend on a reshard's progress, follow one by one. */
+static int open_raft_snapshots(struct backup *backup)
 {
-    const struct backup_shard *first = &backup->shards[*at];
-    const bool pauses = needs_pause(backup, first->keyspace);
-    struct remote_snapshot_pause pause;
-    /* If the pause fails, the snapshots are useless, but are still tried because their errors name
-     * the cause. */
-    const bool is_paused = pauses && begin_pause(backup, first->id, &pause);
-    if (!is_paused && backup->is_cancelled) {
-        return Q_EBUSY;
+    struct remote_snapshot **cuts = heap_alloc(backup->shard_count * sizeof(void *));
+    size_t count = 0;
+    for (size_t i = 0; i < backup->shard_count; i++) {
+        struct backup_shard *shard = &backup->shards[i];
+        if (shard->has_rows ||
+            (is_raft_shard(shard) && !remote_snapshot_needs_share(shard->keyspace))) {
+            shard->snapshot.shard = shard->id;
+            cuts[count++] = &shard->snapshot;
+        }
     }
-    if (pauses && pause.is_busy) {
-        cluster_error(&backup->request->client,
-                      "long scripts or transactions keep keyspace %s busy, so its writes cannot "
-                      "be paused: wait for them, or use SCRIPT KILL",
-                      json_string_value(json_object_get(first->keyspace, "name")));
-        return Q_EBUSY;
-    }
+    remote_snapshot_open_many(&backup->snapshots, cuts, count, backup->request->takes_rows);
+    heap_free(cuts);
     int result = Q_OK;
-    for (; result == Q_OK && *at < backup->shard_count &&
-           backup->shards[*at].keyspace == first->keyspace;
-         ++*at) {
-        result = open_snapshot(backup, &backup->shards[*at]);
+    for (size_t i = 0; i < backup->shard_count && result == Q_OK; i++) {
+        struct backup_shard *shard = &backup->shards[i];
+        result = is_leaderless(shard->keyspace) ? Q_OK : open_snapshot(backup, shard);
     }
-    const bool is_one_point =
-        !pauses || (is_paused && remote_snapshot_pause_end(&backup->snapshots, &pause));
-    backup->lost_pauses += is_paused && !is_one_point;
-    return result == Q_OK && !is_one_point ? Q_ESTALE : result;
+    return result;
+}
+
+/* Checks that no keyspace was created, swapped or otherwise changed since the shards were listed.
+ * Any node's map may lag, so a backup of all keyspaces asks the node that has just given it a
+ * snapshot of group 0, and has thereby proven that it leads that group. */
+static int check_layout(struct backup *backup, struct remote_snapshot *out_proof)
+{
+    const struct backup_shard *last = &backup->shards[backup->shard_count - 1];
+    const char *address = backup->snapshots.client.http;
+    if (last->keyspace == NULL) {
+        address = last->snapshot.address;
+    } else if (backup->request->keyspace == NULL && count_raft_shards(backup) > 0 &&
+               cluster_number(backup->map, "cluster_version") >= CLUSTER_VERSION_4) {
+        const int result = remote_snapshot_open_rows(&backup->snapshots, 0, out_proof);
+        if (result != Q_OK) {
+            return result;
+        }
+        address = out_proof->address;
+    }
+    return layout_is_same(backup, address) ? Q_OK : Q_ESTALE;
+}
+
+static int snapshot_one_moment(struct backup *backup)
+{
+    const bool needs_pause = count_raft_shards(backup) > 1 &&
+                             cluster_number(backup->map, "cluster_version") >= CLUSTER_VERSION_3;
+    struct pauses pauses = {0};
+    const int paused = needs_pause ? begin_pauses(backup, &pauses) : Q_OK;
+    if (paused == Q_EBUSY) {
+        return paused;
+    }
+    /* If the pause has failed, the snapshots are useless, but are still tried because their errors
+     * name the cause. */
+    struct remote_snapshot proof = {0};
+    int result = open_raft_snapshots(backup);
+    result = result == Q_OK ? check_layout(backup, &proof) : result;
+    const bool has_held = end_pauses(backup, &pauses);
+    remote_snapshot_close(&backup->snapshots, &proof);
+    backup->lost_pauses += !has_held;
+    return result == Q_OK && (paused != Q_OK || !has_held) ? Q_ESTALE : result;
 }
 
 int backup_snapshot_all(struct backup *backup)
 {
     int result = list_shards(backup) ? Q_OK : Q_ENOTFOUND;
     backup->began_ms = clock_wall_ms();
-    for (size_t i = 0; i < backup->shard_count && result == Q_OK;) {
-        const struct backup_shard *shard = &backup->shards[i];
+    /* Leaderless shards may take seconds to catch up, so they come before the pause. */
+    for (size_t i = 0; i < backup->shard_count && result == Q_OK; i++) {
+        struct backup_shard *shard = &backup->shards[i];
         if (remote_snapshot_needs_share(shard->keyspace) && reshard_of(shard) == 0) {
             cluster_error(&backup->request->client,
                           "keyspace %s is being resharded, and this node's release cannot back "
@@ -276,23 +382,18 @@ int backup_snapshot_all(struct backup *backup)
                           json_string_value(json_object_get(shard->keyspace, "name")));
             return Q_EPROTO;
         }
-        result = snapshot_keyspace(backup, &i);
+        result = is_leaderless(shard->keyspace) ? open_once(backup, shard) : Q_OK;
     }
+    result = result == Q_OK ? snapshot_one_moment(backup) : result;
     backup->cut_ms = clock_wall_ms();
-    return result == Q_OK && !layout_is_same(backup) ? Q_ESTALE : result;
+    return result;
 }
 
 int backup_snapshot_again(struct backup *backup, struct backup_shard *shard)
 {
-    if (shard->has_rows || needs_pause(backup, shard->keyspace)) {
-        return Q_ESTALE; /* A later snapshot would be inconsistent with the others. */
+    if (!is_leaderless(shard->keyspace)) {
+        return Q_ESTALE; /* A later snapshot would be of another moment than the others. */
     }
-    /* A source has migrated more slots since its lost snapshot, so the targets' snapshots are
-     * dropped too. Targets are copied later, and get new snapshots then. */
-    for (size_t i = 0; i < backup->shard_count && !shard->is_target; i++) {
-        if (backup->shards[i].keyspace == shard->keyspace && backup->shards[i].is_target) {
-            remote_snapshot_close(&backup->snapshots, &backup->shards[i].snapshot);
-        }
-    }
-    return open_snapshot(backup, shard);
+    shard->snapshot.address[0] = '\0';
+    return open_once(backup, shard);
 }
