@@ -40,8 +40,9 @@ VOLUME /var/lib/quorate
 # Below the volume's own directory, which may belong to somebody else.
 #
 # None of these chooses what the node is: that is left to whoever runs it. QUORATE_BIND is for the
-# ports of an older system's profile. QUORATE_HTTP serves `quorate status` inside the
-# container, also beside a profile. QUORATE_PROBE_SOCKET serves the health check on any ports.
+# ports of an older system's profile; `replicas` then needs QUORATE_TOKEN or --insecure.
+# QUORATE_HTTP serves `quorate status` inside the container, also beside a profile.
+# QUORATE_PROBE_SOCKET serves the health check on any ports.
 #
 # RES_OPTIONS: name servers of container networks lose questions while containers come and go. Nodes
 # ask again anyway, and would otherwise wait 5 s and more for each answer that does not come; so

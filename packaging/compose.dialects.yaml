@@ -127,11 +127,13 @@ services:
     volumes: ["./ring-nodes.txt:/etc/quorate/nodes.txt:ro"]
     ports: ["127.0.0.1:9003:9003"]
 
-  # One container with three nodes, which fail and recover on request.
+  # One container with three nodes, which fail and recover on request. Its token is
+  # $QUORATE_TOKEN, or else the published one, which --insecure allows: so keep the port on loopback.
   replicas:
     <<: *node
     profiles: [replicas]
-    command: serve --profile replicas
+    command: serve --profile replicas --insecure
+    environment: {QUORATE_TOKEN: "${QUORATE_TOKEN:-your_api_token_here}"}
     ports: ["127.0.0.1:5000:5000"]
 
 networks:

@@ -174,7 +174,7 @@ def hung():
 def any_port():
     need_image()
     for name, words in (("moved", ["--http", "127.0.0.1:9999"]),
-                        ("profile", ["serve", "--profile", "replicas"])):
+                        ("profile", ["serve", "--profile", "replicas", "--insecure"])):
         podman("run", "--detach", "--read-only", "--name", name, IMAGE, *words)
         wait_until(lambda name=name: is_healthy(name), SETTLE_S, f"{name} is healthy")
     # The command line tools load libcurl only when they need it.

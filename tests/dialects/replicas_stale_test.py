@@ -34,7 +34,9 @@ def restart():
     with manager.broken(0):
         manager.start()
         manager.all_readable("old", KEYS)
+        manager.fail(0)  # Otherwise each request waits for the node.
         equal((manager.read("seat"), manager.write("seat", "bob")), (503, 503))
+    manager.recover(0)
     expect_seat_back(manager)
 
 

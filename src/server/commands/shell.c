@@ -6,6 +6,7 @@
 #include "base/os/heap.h"
 #include "compat/replicas/cli/replicas_shell.h"
 #include "compat/replicas/front/replicas.h"
+#include "compat/replicas/server/replicas_file.h"
 #include "compat/ring/cli/ring_shell.h"
 #include "front/commands.h"
 #include "server/commands/commands.h"
@@ -51,9 +52,20 @@ const struct option_table shell_options = {
 
 static enum cli_exit run_replicas(const struct options *options)
 {
+    struct replicas_file file;
+    char error[800];
+    if (!replicas_file_read(&file, error, sizeof error)) {
+        (void)fprintf(stderr, "quorate shell: %s\n", error);
+        return CLI_USAGE;
+    }
+    char address[32];
+    (void)snprintf(address, sizeof address, "127.0.0.1:%u",
+                   file.port != 0 ? file.port : REPLICAS_PORT_DEFAULT);
+    const bool has_token =
+        getenv("QUORATE_TOKEN") != NULL || strcmp(options_origin(options, "token"), "flag") == 0;
     const struct replicas_client client = {
-        .address = options->operand_count > 0 ? options->operands[0] : "127.0.0.1:5000",
-        .token = options_text(options, "token"),
+        .address = options->operand_count > 0 ? options->operands[0] : address,
+        .token = has_token || file.token[0] == '\0' ? options_text(options, "token") : file.token,
         .timeout_ms = (int)options_number(options, "timeout-ms")};
     return replicas_shell_run(&client, stdin, stdout, isatty(STDIN_FILENO) == 1);
 }

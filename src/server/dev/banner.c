@@ -175,6 +175,11 @@ void dev_banner_print(const struct dev_layout *layout,
         (void)fprintf(out, "%s127.0.0.1:%zu", i > 0 ? "," : "",
                       layout->children[0].port + 1U + DEV_PORTS_PER_NODE * i);
     }
+    if (member->is_manager && strcmp(layout->token, REPLICAS_TOKEN_DEFAULT) != 0) {
+        (void)fprintf(
+            out,
+            "\nthey need your token in QUORATE_PASSWORD, and the console as the password of admin");
+    }
     (void)fprintf(out, "\nWrite and read a key:\n");
     if (launch->certs != NULL) {
         (void)fprintf(out, "  export CURL_CA_BUNDLE=");

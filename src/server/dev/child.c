@@ -247,17 +247,14 @@ static size_t write_opening_words(const struct dev_child *child,
     if (launch->profile != NULL) {
         (void)snprintf(words[count++], size, "--bind=%s", dev_launch_host(launch));
     }
-    if (child->is_manager) {
-        return count;
-    }
-    if (launch->profile != NULL) {
+    if (launch->profile != NULL && !child->is_manager) {
         (void)snprintf(words[count++], size, "--peer=%s", child->peer);
     }
     if (!dev_launch_has_flag(launch, "--insecure")) {
         (void)snprintf(words[count++], size, "--insecure");
     }
     const char *const names[] = {"name=client", "name=http"};
-    for (size_t i = 0; i < sizeof names / sizeof names[0]; i++) {
+    for (size_t i = 0; i < sizeof names / sizeof names[0] && !child->is_manager; i++) {
         if (!dev_launch_has_flag(launch, names[i])) {
             (void)snprintf(words[count++], size, "--listener=%s,advertise=127.0.0.1", names[i]);
         }
@@ -303,6 +300,9 @@ static size_t write_words(const struct dev_child *child,
     }
     if (launch->is_open) {
         count += write_opening_words(child, launch, words + count);
+    } else if (child->is_manager && !dev_launch_has_flag(launch, "--bind")) {
+        /* The older system's settings file may name another host. */
+        (void)snprintf(words[count++], size, "--bind=%s", dev_launch_host(launch));
     }
     if (launch->profile != NULL) {
         (void)snprintf(words[count++], size, "--profile=%s", launch->profile);

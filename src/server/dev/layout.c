@@ -3,6 +3,7 @@
 #include "base/err.h"
 #include "base/os/clock.h"
 #include "compat/common/server/profile.h"
+#include "compat/replicas/server/replicas_file.h"
 #include "compat/ring/cli/ring_client.h"
 #include "server/config/config.h"
 
@@ -45,6 +46,23 @@ static unsigned given_number(const struct options *options, const char *name)
     return is_given ? (unsigned)options_number(options, name) : 0;
 }
 
+static bool read_replicas_file(struct dev_layout *layout, char *error, size_t error_size)
+{
+    struct replicas_file file;
+    if (!replicas_file_read(&file, error, error_size)) {
+        return false;
+    }
+    if (layout->port == 0 && file.port > DEV_PROFILE_PORT_MAX) {
+        (void)snprintf(error, error_size, REPLICAS_FILE ": the port is above %d; give --port",
+                       DEV_PROFILE_PORT_MAX);
+        return false;
+    }
+    layout->founder_count = layout->founder_count != 0 ? layout->founder_count : file.node_count;
+    layout->port = layout->port != 0 ? layout->port : file.port;
+    (void)snprintf(layout->token, sizeof layout->token, "%s", file.token);
+    return true;
+}
+
 static bool read_given(struct dev_layout *layout,
                        const struct options *options,
                        char *error,
@@ -66,6 +84,9 @@ static bool read_given(struct dev_layout *layout,
     }
     if (refusal != NULL) {
         (void)snprintf(error, error_size, "%s", refusal);
+        return false;
+    }
+    if (profile->system == DEV_REPLICAS && !read_replicas_file(layout, error, error_size)) {
         return false;
     }
     const char *text =
@@ -211,6 +232,9 @@ static bool plan_manager(struct dev_layout *layout,
     /* The token can come from a flag, the environment or a file. */
     struct options serve;
     options_init(&serve, &serve_options);
+    if (layout->token[0] != '\0') {
+        options_set_default(&serve, "token", layout->token); /* From the older system's file. */
+    }
     const bool is_loaded =
         options_load(&serve, (int)options->rest_count, options->rest, environ, error, error_size);
     (void)snprintf(layout->token, sizeof layout->token, "%s", options_text(&serve, "token"));

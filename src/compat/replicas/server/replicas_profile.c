@@ -10,18 +10,20 @@
 #include "base/os/heap.h"
 #include "base/os/log.h"
 #include "compat/common/server/profile.h"
+#include "compat/replicas/server/replicas_file.h"
 #include "compat/replicas/server/replicas_server.h"
+#include "front/acl/password.h"
 #include "server/config/config.h"
 #include "server/config/options_private.h"
 #include "server/memory/cgroup.h"
 #include "server/probe.h"
 
+#include <ctype.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
 
-#define PORT_DEFAULT  5000
 #define NODES_DEFAULT 3
 #define FLAG_SIZE     (OPTION_VALUE_SIZE_MAX + 80)
 
@@ -41,8 +43,8 @@ static const struct profile_setting settings[] = {
 };
 
 /* Settings of the manager itself, which are not passed on to the nodes. */
-static const char *const OWN[] = {"profile",  "bind",        "token",
-                                  "data-dir", "clients-max", "probe-socket"};
+static const char *const OWN[] = {"profile",     "bind",         "token",   "data-dir",
+                                  "clients-max", "probe-socket", "insecure"};
 /* Settings that the manager assigns to each node, and the user may not set. */
 static const char *const PLACES[] = {"cluster",  "join", "await-invite", "listen",
                                      "listener", "http", "peer",         "advertise"};
@@ -76,8 +78,6 @@ static bool read_operands(const struct options *options,
                           struct replicas_config *config,
                           struct option_error error)
 {
-    config->listen.port = PORT_DEFAULT;
-    config->node_count = NODES_DEFAULT;
     if (options->operand_count > 2) {
         (void)snprintf(error.text, error.size,
                        "profile replicas takes a port and a number of "
@@ -91,6 +91,52 @@ static bool read_operands(const struct options *options,
         config->node_count = read_number(options->operands[1], NODES_MAX, "number of nodes", error);
     }
     return config->listen.port != 0 && config->node_count != 0;
+}
+
+static bool read_file(struct options *options,
+                      struct replicas_config *config,
+                      struct option_error error)
+{
+    struct replicas_file file;
+    if (!replicas_file_read(&file, error.text, error.size) ||
+        (file.token[0] != '\0' &&
+         !options_offer(options, "token", file.token, REPLICAS_FILE, error)) ||
+        (file.host[0] != '\0' &&
+         !options_offer(options, "bind", file.host, REPLICAS_FILE, error))) {
+        return false;
+    }
+    (void)snprintf(config->listen.host, sizeof config->listen.host, "%s",
+                   options_is_set(options, "bind") ? options_text(options, "bind") : "127.0.0.1");
+    config->listen.port = file.port != 0 ? file.port : REPLICAS_PORT_DEFAULT;
+    config->node_count = file.node_count != 0 ? file.node_count : NODES_DEFAULT;
+    return true;
+}
+
+static bool check_token(const struct options *options,
+                        const struct address *listen,
+                        struct option_error error)
+{
+    const char *token = options_text(options, "token");
+    const size_t size = strlen(token);
+    /* An HTTP header can hold no line break, and loses the blanks at its end. */
+    if (size == 0 || size > PASSWORD_SIZE_MAX || strpbrk(token, "\r\n") != NULL ||
+        isblank((unsigned char)token[size - 1])) {
+        (void)snprintf(
+            error.text, error.size,
+            "token (%s): it must have 1 to %d bytes, no line break, and no blank at its end",
+            options_origin(options, "token"), PASSWORD_SIZE_MAX);
+        return false;
+    }
+    struct sockaddr_storage where;
+    if (strcmp(token, REPLICAS_TOKEN_DEFAULT) == 0 && !options_switch(options, "insecure") &&
+        !(address_resolve(listen, &where) && address_is_loopback(&where))) {
+        (void)snprintf(error.text, error.size,
+                       "bind (%s): others may reach %.200s:%u, and everybody knows the default "
+                       "token; set QUORATE_TOKEN to one of your own, or allow that with --insecure",
+                       options_origin(options, "bind"), listen->host, (unsigned)listen->port);
+        return false;
+    }
+    return true;
 }
 
 /* Returns whether the user has set this option. QUORATE_HTTP does not count, because the container
@@ -221,9 +267,8 @@ static int run(struct options *options)
     struct replicas_config config = {0};
     char error[800];
     const struct option_error where = {error, sizeof error};
-    (void)snprintf(config.listen.host, sizeof config.listen.host, "%s",
-                   options_is_set(options, "bind") ? options_text(options, "bind") : "127.0.0.1");
-    if (!read_operands(options, &config, where) || !offer_settings(options, &config, where)) {
+    if (!read_file(options, &config, where) || !read_operands(options, &config, where) ||
+        !check_token(options, &config.listen, where) || !offer_settings(options, &config, where)) {
         (void)fprintf(stderr, "quorate serve: %s\n", error);
         return EXIT_USAGE;
     }

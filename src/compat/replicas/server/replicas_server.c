@@ -7,6 +7,8 @@
 #include "base/os/log.h"
 #include "cli/connect/credentials.h"
 #include "compat/common/server/console_profiles.h"
+#include "compat/replicas/front/node_token.h"
+#include "front/acl/initial_admin.h"
 #include "front/http/session.h"
 #include "server/directory/data_directory.h"
 #include "server/notify.h"
@@ -286,10 +288,23 @@ static void run_server(struct replicas_server *server, const struct replicas_con
     close_handles(server);
 }
 
+/* Makes the nodes demand a token of the user's own, and the manager log in with it. */
+static bool share_token(const char *token)
+{
+    if (strcmp(token, REPLICAS_TOKEN_DEFAULT) == 0) {
+        credentials_replace(bytes_of(NULL, 0), bytes_of(NULL, 0));
+        return unsetenv(NODE_TOKEN_VARIABLE) == 0;
+    }
+    credentials_replace(bytes_of_text(USER_ADMIN), bytes_of_text(token));
+    return setenv(NODE_TOKEN_VARIABLE, token, 1) == 0;
+}
+
 int replicas_serve(const struct replicas_config *config, char *error, size_t error_size)
 {
-    /* The manager's nodes have no users, so no credentials are sent to them. */
-    credentials_replace(bytes_of(NULL, 0), bytes_of(NULL, 0));
+    if (!share_token(config->token)) {
+        (void)snprintf(error, error_size, "cannot pass the token to the nodes");
+        return Q_EIO;
+    }
     struct replicas_server *server = heap_alloc(sizeof *server);
     struct replicas_host *host = &server->host;
     int result = data_directory_open(config->directory, &server->directory, error, error_size);

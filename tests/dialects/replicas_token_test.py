@@ -1,0 +1,151 @@
+#!/usr/bin/python3
+# takes: 25 s
+"""The token of the dialect replicas: what it guards, and the older system's settings file."""
+import base64
+import codecs
+import json
+
+from replicas_manager import NODE_PORTS_AWAY, TOKEN, Manager  # First: it sets the harness's path.
+
+from harness import (QUORATE, Error, Resp, case, contains, equal, expect, free_base_port, http_get,
+                     main, new_directory, run)
+
+SERVE = [QUORATE, "serve", "--profile", "replicas"]
+
+
+def node_ports(manager):
+    return [manager.port + NODE_PORTS_AWAY + 10 * node for node in range(manager.nodes)]
+
+
+def http_as(port, path, password, user="admin", method="GET", body=None):
+    login = base64.b64encode(f"{user}:{password}".encode()).decode()
+    headers = {"Authorization": f"Basic {login}"} if password else {}
+    status, _, text = http_get(port + 1, path, method, headers, body)
+    return status, text
+
+
+def expect_guarded(manager, *wrong):
+    for port in node_ports(manager):
+        for password in (None, TOKEN, *wrong):
+            for user in ("admin", "default", "guest"):
+                for path in ("/v1/replicas/card", "/v1/cluster", "/status"):
+                    equal(http_as(port, path, password, user)[0], 401, f"{user}:{password} {path}")
+            with Resp(port) as client:
+                expect(password is None or isinstance(client.command("AUTH", password), Error))
+                contains(str(client.command("SELECT", 1)), "NOAUTH")
+        equal(http_as(port, "/v1/replicas/card", manager.token), (200, b'"secret"'))
+        with Resp(port) as client:
+            client.ok("AUTH", manager.token)
+            client.ok("SELECT", 1)
+            equal(client.command("GET", "card"), b'"secret"')
+
+
+@case("a token of the user's own guards every node, whatever the directory was made with")
+def guards_nodes():
+    manager = Manager()
+    manager.start()
+    equal(manager.write("card", "secret"), 200)
+    first = node_ports(manager)[0]
+    with Resp(first) as client:
+        client.ok("ACL", "SETUSER", "guest", "on", ">old user", "~*", "+@all")
+    for token, wrong in (("first: token", "old user"), ("second token", "first: token")):
+        manager.end()
+        manager.token = token
+        manager.start()
+        equal(manager.read("card"), "secret")
+        expect_guarded(manager, wrong)
+    manager.fail(1)
+    manager.wipe(1)
+    manager.recover(1)
+    expect_guarded(manager)
+    code, out, _ = run([QUORATE, "status", "--http", f"127.0.0.1:{first + 1}"],
+                       env={"QUORATE_PASSWORD": manager.token})
+    contains(out, "3/3 nodes", f"exit code {code}")
+    with Resp(first) as client:
+        client.ok("AUTH", manager.token)
+        contains(str(client.command("ACL", "SETUSER", "other", "on", "nopass")), "NOPERM")
+    equal(http_as(first, "/v1/cluster/users/guest", manager.token, method="DELETE")[0], 409)
+    for log in manager.process.logs():
+        expect(manager.token not in log.read_text(), f"the token is in {log}")
+    manager.end()
+    manager.token = None
+    manager.start()
+    equal((manager.read("card"), http_as(first, "/v1/replicas/card", None)),
+          ("secret", (200, b'"secret"')))
+    manager.end()
+
+
+@case("beyond loopback, the published token needs --insecure")
+def published_token():
+    def check(*flags, **variables):
+        return run([*SERVE, "--check-config", *flags], env=variables)
+
+    for code, _, err in (check(QUORATE_BIND="0.0.0.0"), check("--bind", "0.0.0.0"),
+                         check("--bind", "0.0.0.0", QUORATE_TOKEN=TOKEN)):
+        equal(code, 2, err)
+        contains(err, "QUORATE_TOKEN")
+        contains(err, "--insecure")
+    for code, _, err in (check("--insecure", QUORATE_BIND="0.0.0.0"), check("--bind", "127.0.0.2"),
+                         check(QUORATE_BIND="0.0.0.0", QUORATE_TOKEN="x" * 512)):
+        equal(code, 0, err)
+    code, _, err = check(QUORATE_TOKEN="x" * 513)
+    equal(code, 2)
+    contains(err, "512 bytes")
+
+
+def beside(content):
+    directory = new_directory()
+    (directory / "config").mkdir()
+    (directory / "config/config.json").write_bytes(content)
+    return directory
+
+
+@case("quorate dev and the shell take the token, port and nodes from config/config.json")
+def settings_file():
+    port = free_base_port()
+    settings = {"host": "127.0.0.1", "port": port, "nodes_db": 2, "API_TOKEN": "from the file"}
+    directory = beside(json.dumps(settings).encode())
+    code, out, err = run([QUORATE, "dev", "--profile", "replicas", "--detach"], cwd=directory)
+    try:
+        equal(code, 0, out + err)
+        equal(Manager(2, port=port).status("GET", "/nodes"), 403)
+        equal(run([QUORATE, "dev", "kill", 1], cwd=directory)[:2], (0, "node 1 is down\n"))
+        equal(run([QUORATE, "shell", "--profile", "replicas"], stdin=b"nodes\n", cwd=directory),
+              (0, "node 0: alive\nnode 1: dead\n", ""))
+    finally:
+        equal(run([QUORATE, "dev", "stop"], cwd=directory)[0], 0)
+
+
+@case("config/config.json is read as editors save it, and arguments override it")
+def saved_files():
+    text = '{\r\n  "API_TOKEN": "s3cret",\r\n  "host": "0.0.0.0", "port": 5001\r\n}\r\n'
+    for content in (text.encode(), codecs.BOM_UTF8 + text.encode(), text.encode("utf-16")):
+        directory = beside(content)
+        code, out, err = run([*SERVE, "--print-config"], cwd=directory)
+        equal(code, 0, err)
+        contains(out, "replicas-0.0.0.0:5001")
+        contains(out, "token = s3cret  ; config/config.json")
+    contains(run([*SERVE, 5002, "--bind", "127.0.0.1", "--print-config"], cwd=directory)[1],
+             "replicas-127.0.0.1:5002")
+
+
+@case("a config/config.json that cannot be honoured is refused, without showing the token")
+def refused_files():
+    for content, reason in ((b"", "not JSON"), (b'{\n"API_TOKEN": s3cret}', "config.json:2"),
+                            (b'{"API_TOKEN": "a", "API_TOKEN": "s3cret"}', "duplicate"),
+                            (b'["s3cret"]', "JSON object"), (b'{"API_TOKEN": ""}', '"API_TOKEN"'),
+                            (b'{"api_token": "s3cret"}', '"api_token" is unknown'),
+                            (b'{"API_TOKEN": "s3cret "}', "no blank"),
+                            (b'{"port": "5000"}', '"port" must'),
+                            (b'{"port": 70000}', '"port" must'),
+                            (b'{"nodes_db": 8}', '"nodes_db" must'),
+                            (b'{"host": "0.0.0.0"}', "--insecure")):
+        code, _, err = run([*SERVE, "--check-config"], cwd=beside(content))
+        equal(code, 2, f"{content}")
+        contains(err, reason)
+        contains(err, "config/config.json")
+        expect("s3cret" not in err, err)
+
+
+if __name__ == "__main__":
+    main()
