@@ -36,6 +36,7 @@ ROOMS = {
     "cli": ["base/", "cli/", "client/transport.h", "core/cluster/slot.h", "db/command.h",
             "db/command_options.h", "db/reply_outcome.h", "db/types/type.h", "tls/", "wire/",
             "core/cluster/eviction_policy.h", "core/cluster/import_record.h", "core/cluster/map.h",
+            "core/cluster/restore_mark.h",
             "db/archive/", "db/machine/keys.h"],
     "client": ["base/", "client/", "core/cluster/slot.h", "db/command.h", "db/command_options.h",
                "tls/", "wire/"],

@@ -242,6 +242,7 @@ def interrupted():
                  "--port", target.resp(1)]
         process = Process(words, backups, "killed")
         with Resp(target.resp(2)) as connection:
+            connection.ok("Q.IDENTITY", "RESTORE")
             wait_until(lambda: connection.command("DBSIZE") > 1000, 60, "keys")
         process.kill()
         expect(process.child.returncode == -signal.SIGKILL, "it was done already")
@@ -261,6 +262,7 @@ def restore_without_leader():
                            f"127.0.0.1:{target.http(1)}", "--port", target.resp(2)], backups,
                           "restore")
         with Resp(target.resp(2)) as connection:
+            connection.ok("Q.IDENTITY", "RESTORE")
             wait_until(lambda: connection.command("DBSIZE") > 1000, 60, "keys")
         expect(process.is_running(), "it was done already")
         target.processes[3].kill()

@@ -4,6 +4,7 @@
 #include "cli/admin/upgrade.h"
 #include "cli/script_numbers.h"
 #include "cli/text/plural.h"
+#include "core/cluster/restore_mark.h"
 
 #include <string.h>
 
@@ -197,7 +198,19 @@ static void print_unavailable(const json_t *status, FILE *out)
                           cluster_field(keyspace, "name", a), count,
                           cluster_field(keyspace, "shards", b));
         }
+        if (status_describe_restore(keyspace) != NULL) {
+            (void)fprintf(out, "%s\n", status_describe_restore(keyspace));
+        }
     }
+}
+
+const char *status_describe_restore(const json_t *keyspace)
+{
+    char scratch[24];
+    const struct bytes name = bytes_of_text(cluster_field(keyspace, "name", scratch));
+    return restore_mark_parse(name, NULL) != RESTORE_MARK_NONE
+               ? json_string_value(json_object_get(keyspace, "restoring"))
+               : NULL;
 }
 
 /* Prints the evictions and pins set by `quorate leader`, which last until they are undone. */

@@ -14,5 +14,8 @@ size_t status_unavailable_count(const json_t *status, const json_t *keyspace);
 /* Describes entry `place` of the status document's `set_aside`, which lists data that removed nodes
  * have kept. Returns false past the last entry. */
 bool status_describe_set_aside(const json_t *status, size_t place, char out[STATUS_SET_ASIDE_SIZE]);
+/* Returns what the node says about the restore whose mark `keyspace` has as its name, or NULL.
+ * Borrowed from `keyspace`. */
+const char *status_describe_restore(const json_t *keyspace);
 
 #endif

@@ -124,6 +124,10 @@ static int connect_to_node(struct cluster_session *session)
     session->is_refused = false;
     /* Before SELECT, which can create a keyspace. */
     result = result == Q_OK ? identify(session) : result;
+    if (result == Q_OK && session->is_restore && /* Release 0.7.0 refuses it, and needs none. */
+        prepare(session, "Q.IDENTITY", "RESTORE", NULL) == Q_EUNAVAILABLE) {
+        result = Q_EUNAVAILABLE;
+    }
     if (result == Q_OK) {
         result = resp_connection_select(connection, session->label, wait_ms(session),
                                         session->error, sizeof session->error);

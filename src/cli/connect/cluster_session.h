@@ -22,6 +22,7 @@ struct cluster_session {
     bool learns_members;     /* The session may move to nodes that the user did not list. */
     bool negotiates_options; /* Turn trailing options (LEVEL, REQID) off, if the first node can. */
     int max_idle_ms;         /* For CLIENT MAX-IDLE: below timeout_ms; 0 = none. */
+    bool is_restore;         /* The session may use keyspaces whose restore is unfinished. */
     /* Output. */
     struct resp_connection *connection; /* Owned; NULL if closed. Holds the last reply. */
     bool has_option_prefix;             /* Trailing options are off: use Q.WITH. */

@@ -8,6 +8,7 @@
 #include "cli/backup/backup.h"
 #include "cli/backup/folder.h"
 #include "cli/backup/target.h"
+#include "cli/backup/unfinished.h"
 #include "cli/export/guard.h"
 #include "cli/follow/lock.h"
 #include "cli/import/source.h"
@@ -109,6 +110,10 @@ static bool choose_jobs(struct exporting *exporting)
     const json_t *keyspaces = json_object_get(exporting->manifest, "keyspaces");
     exporting->jobs = heap_alloc((json_array_size(keyspaces) + 1) * sizeof *exporting->jobs);
     if (request->keyspace == NULL) {
+        if (!unfinished_leave_out(&request->client, exporting->manifest)) {
+            return false;
+        }
+        keyspaces = json_object_get(exporting->manifest, "keyspaces");
         for (size_t i = 0; i < json_array_size(keyspaces); i++) {
             const json_t *keyspace = json_array_get(keyspaces, i);
             if (json_is_integer(json_object_get(keyspace, "number"))) {
@@ -123,6 +128,9 @@ static bool choose_jobs(struct exporting *exporting)
     keyspace = keyspace != NULL ? keyspace : find_keyspace(keyspaces, "number", request->keyspace);
     if (keyspace == NULL) {
         cluster_error(&request->client, "the backup has no keyspace %s", request->keyspace);
+        return false;
+    }
+    if (!unfinished_check(&request->client, keyspaces, keyspace)) {
         return false;
     }
     const int64_t database =

@@ -23,6 +23,8 @@ static const struct {
      {400, "needs_raft", "this needs an order of writes, and so a raft keyspace"}},
     {"ERR storage", {500, "storage", "this node cannot read its disk; ask another one"}},
     {"ERR the keyspace was dropped", {404, "no_keyspace", "the keyspace was dropped meanwhile"}},
+    {"LOADING ",
+     {503, "loading", "nothing was done; the keyspace is being restored: see the detail"}},
     {"NOREPLICAS ", {503, "unavailable", "nothing was done; try again, or with another level"}},
     {"NOSNAPSHOT ",
      {503, "no_snapshot", "this node cannot scan from a snapshot now; see the detail"}},

@@ -10,6 +10,7 @@
 #include "front/resp/cluster/topology.h"
 #include "front/resp/session.h"
 #include "front/watch/feed.h"
+#include "node/router/request/keyspaces.h"
 
 #include <stdio.h>
 
@@ -158,8 +159,8 @@ static void advance_feed(struct followed *followed)
 static void on_done(struct feed *feed, struct bytes error)
 {
     struct followed *followed = feed->owner;
-    if (error.size > 0 && !followed->is_named &&
-        node_keyspace(feed->front->node->ctx, feed->keyspace) == NULL) {
+    const struct node_context *ctx = feed->front->node->ctx;
+    if (error.size > 0 && !followed->is_named && node_keyspace(ctx, feed->keyspace) == NULL) {
         return; /* The keyspace was dropped. */
     }
     struct resp_session *resp = followed->subscriber->resp;
@@ -167,6 +168,8 @@ static void on_done(struct feed *feed, struct bytes error)
         char cause[256];
         (void)snprintf(cause, sizeof cause, "%.*s", (int)error.size, (const char *)error.data);
         resp_drop(resp, DROP_MISSED_NOTIFICATIONS, cause);
+    } else if (restore_mark_find(node_map(ctx), node_keyspace(ctx, feed->keyspace)) != NULL) {
+        advance_feed(followed); /* As in Redis, loading a key is no event. */
     } else if (feed->has_missed) {
         resp_drop(resp, DROP_MISSED_NOTIFICATIONS, "a shard no longer remembers its changes");
     } else {
@@ -195,6 +198,7 @@ static struct followed *follow_keyspace(struct subscriber *subscriber,
                       .count_max = PAGE_COUNT,
                       .wait_ms = WAIT_MS,
                       .wants_events = true,
+                      .outlasts_restore = true,
                       .from_first = notifier->has_updated && keyspace->id > notifier->known_max &&
                                     keyspace->engine == CLUSTER_ENGINE_RAFT,
                       .done = on_done,

@@ -370,6 +370,9 @@ static void submit_call(struct call *call, enum run run, struct dispatch_batch *
     slot->node_request.token = resp_causal_token(resp);
     slot->level = request_level_named(call->keyspace, call->request.level);
     slot->run = run;
+    if (resp->is_tool) {
+        slot->node_request.is_of_restore = call_is_of_restore(call);
+    }
     if (call->has_stamp) {
         add_retry(slot, &call->copy);
     }

@@ -19,6 +19,9 @@ void call_print_unknown(const struct call *call);
 /* The part of a FLUSHALL inside MULTI that flushes the databases other than the selected one. */
 struct resp_task *start_flush_others(struct call *call);
 
+/* Whether the command comes from `quorate restore` (cluster/identity.c). */
+bool call_is_of_restore(const struct call *call);
+
 /* On failure, the functions below print the error and return false. */
 bool call_integer(struct call *call, struct bytes text, int64_t *out_value);
 bool call_syntax_error(struct call *call);
@@ -27,6 +30,8 @@ bool call_arity_fits(struct call *call);
 bool call_enter_subcommand(struct call *call);
 /* Sets call->keyspace. */
 bool call_find_keyspace(struct call *call);
+/* Checks that `keyspace` has no unfinished restore, for a command that the router does not see. */
+bool call_may_use(struct call *call, const struct cluster_keyspace *keyspace);
 /* Checks that all keys of the command are in one hash slot, else CROSSSLOT (transaction.c). */
 bool call_one_slot(struct call *call);
 /* Build the requests of EXEC and WATCH from the connection's state (transaction.c). */

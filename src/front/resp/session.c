@@ -48,6 +48,7 @@ void resp_session_reset(struct resp_session *resp)
     resp->skip_this = false;
     resp->knows_cluster = false;
     resp->is_tool = false;
+    resp->is_restore = false;
     resp->reads_here = false;
     resp->keyspace = KEYSPACE_NONE;
     resp->keyspace_number = 0;

@@ -93,6 +93,7 @@ struct resp_session {
     bool has_unnumbered;  /* The last script or transaction began before cluster version 4. */
     bool knows_cluster;   /* Sent a command that only cluster-aware clients send. */
     bool is_tool;         /* Sent Q.IDENTITY, and expects any node to answer for all keys. */
+    bool is_restore;      /* Sent Q.IDENTITY RESTORE. */
     bool reads_here;      /* Sent READONLY. */
     keyspace_id keyspace; /* Set by SELECT; KEYSPACE_NONE = keyspace 0. */
     uint16_t keyspace_number;

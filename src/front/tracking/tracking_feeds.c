@@ -389,6 +389,7 @@ static struct followed *follow_keyspace(struct tracking *tracking,
                                    .keyspace = keyspace,
                                    .count_max = FEED_COUNT_MAX,
                                    .from_first = from_first,
+                                   .outlasts_restore = true,
                                    .done = on_done,
                                    .owner = followed};
     (void)feed_init(&followed->feed, (struct bytes){0}, (struct bytes){0});

@@ -3,6 +3,7 @@
 #include "base/check.h"
 #include "base/os/heap_array.h"
 #include "node/router/read/watch_changes.h"
+#include "node/router/request/keyspaces.h"
 
 #include <stdio.h>
 
@@ -205,6 +206,22 @@ static void finish_feed(struct feed *feed, struct bytes error)
     feed->done(feed, error);
 }
 
+/* Returns true after ending the feed, because its keyspace is being restored. */
+static bool ends_for_restore(struct feed *feed)
+{
+    static const char PREFIX[] = "LOADING ";
+    const struct node_context *ctx = feed->front->node->ctx;
+    char error[sizeof PREFIX + RESTORE_MARK_TEXT_SIZE];
+    if (feed->outlasts_restore ||
+        !restore_mark_explain(node_map(ctx), node_keyspace(ctx, feed->keyspace),
+                              error + sizeof PREFIX - 1)) {
+        return false;
+    }
+    memcpy(error, PREFIX, sizeof PREFIX - 1);
+    finish_feed(feed, bytes_of_text(error));
+    return true;
+}
+
 /* Whether a reshard has removed the current shard since follow_map. */
 static bool is_shard_removed(const struct feed *feed)
 {
@@ -363,6 +380,9 @@ static void advance_feed(struct feed *feed)
     }
     feed->is_stepping = false;
     feed->is_confirming = false;
+    if (ends_for_restore(feed)) {
+        return;
+    }
     if (has_news(feed) || is_time_up(feed)) {
         finish_feed(feed, (struct bytes){0});
         return;

@@ -39,9 +39,10 @@ struct feed {
     keyspace_id keyspace;
     size_t count_max;
     uint64_t wait_ms;
-    bool from_first;      /* Without a position, begin at the first entry instead of now. */
-    bool is_linearizable; /* Ask the leaders, and so find every acknowledged write. */
-    bool wants_events;    /* Keyspace notifications instead of changes. */
+    bool from_first;       /* Without a position, begin at the first entry instead of now. */
+    bool is_linearizable;  /* Ask the leaders, and so find every acknowledged write. */
+    bool wants_events;     /* Keyspace notifications instead of changes. */
+    bool outlasts_restore; /* Go on, instead of failing, while a restore fills the keyspace. */
     struct token *token; /* Borrowed. The answer includes the writes that it covers. May be NULL. */
     /* Called once for each feed_start, possibly before that returns. `error` is the text of an
      * error reply, or empty on success; the changes are in `found`. */

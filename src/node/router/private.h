@@ -49,6 +49,7 @@ struct router {
     struct list counting;
     struct list assemblies; /* See gather_memory.h. */
     struct async_reads fetching;
+    uint64_t unmarked_version;           /* The last map without a restore (restore_guard.h). */
     keyspace_id cross_slot;              /* See keyspace_note_cross_slot. */
     struct map_change cross_slot_change; /* Records `cross_slot` in the cluster map. */
     struct list map_retries; /* Changes of the cluster map that wait for their next attempt. */

@@ -127,6 +127,7 @@ def lose_node(words, number):
         tool = Process([QUORATE, *words, "--url", f"redis://127.0.0.1:{cluster.resp(lost)}",
                         "--timeout-ms", 8000], new_directory())
         with Resp(port) as connection:
+            connection.ok("Q.IDENTITY", "RESTORE")
             # No pause between the questions, so that the tool is caught at work.
             wait_until(lambda: any(connection.command("EXISTS", "list") == 1 for _ in range(2000)),
                        60, "the tool writes")

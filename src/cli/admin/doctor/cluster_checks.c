@@ -156,6 +156,12 @@ static void check_keyspaces(struct doctor *doctor, const json_t *status)
         const json_t *keyspace = json_array_get(keyspaces, i);
         char scratch[24];
         const char *name = cluster_field(keyspace, "name", scratch);
+        const char *restore = status_describe_restore(keyspace);
+        if (restore != NULL) {
+            const bool is_first = cluster_number(keyspace, "number") == 0;
+            doctor_find(doctor, 0, "restore", is_first ? DOCTOR_WRONG : DOCTOR_WORTH_KNOWING, "%s",
+                        restore);
+        }
         const size_t unavailable = status_unavailable_count(status, keyspace);
         if (unavailable > 0) {
             doctor_find(

@@ -52,8 +52,8 @@ const json_t *restore_find_first(const json_t *keyspaces)
 bool restore_is_unfinished(const json_t *keyspace)
 {
     char scratch[24];
-    return bytes_starts_with(bytes_of_text(cluster_field(keyspace, "name", scratch)),
-                             RESTORE_MARKER_PREFIX);
+    return restore_mark_parse(bytes_of_text(cluster_field(keyspace, "name", scratch)), NULL) !=
+           RESTORE_MARK_NONE;
 }
 
 json_t *restore_fetch_cluster(const struct cluster_client *client)
@@ -270,8 +270,8 @@ static void remove_policy(json_t *body, const json_t *there)
     }
 }
 
-/* The first keyspace always exists, so it is altered instead of created. It gets its temporary
- * name, and the settings for loading. */
+/* The first keyspace always exists, so it is altered instead of created. It keeps its temporary
+ * name, and gets the settings for loading. */
 static bool take_first(struct restore *restore, const json_t *cluster, int64_t processes)
 {
     const json_t *there = restore_find_first(json_object_get(cluster, "keyspaces"));
@@ -287,10 +287,11 @@ static bool take_first(struct restore *restore, const json_t *cluster, int64_t p
         remove_policy(body, there);
         if (json_object_get(there, "eviction") != NULL &&
             json_object_get(wanted, "eviction") == NULL) {
-            cluster_error(&restore->request->client,
-                          "warning: keyspace %s loses its eviction policy and quota, because the "
-                          "backup has no policy for it",
-                          name_of(there));
+            cluster_error(
+                &restore->request->client,
+                "warning: keyspace %s loses its eviction policy and quota, because the "
+                "backup has no policy for it",
+                name_of(restore_find_first(json_object_get(restore->cluster, "keyspaces"))));
         }
     }
     return restore_alter(restore, name_of(there), body) &&

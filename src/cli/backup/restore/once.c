@@ -36,11 +36,8 @@ static uint64_t read_begun_id(const json_t *cluster)
     const json_t *first = restore_find_first(json_object_get(cluster, "keyspaces"));
     char scratch[24];
     uint64_t id = 0;
-    return restore_is_unfinished(first) &&
-                   manifest_read_hex(
-                       cluster_field(first, "name", scratch) + strlen(RESTORE_MARKER_PREFIX), &id)
-               ? id
-               : 0;
+    (void)restore_mark_parse(bytes_of_text(cluster_field(first, "name", scratch)), &id);
+    return id; /* Still 0 without a mark. */
 }
 
 static void print_complete(const struct restore_request *request)

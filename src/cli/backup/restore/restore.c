@@ -9,6 +9,7 @@
 #include "cli/backup/restore/deadline_shift.h"
 #include "cli/backup/restore/once.h"
 #include "cli/backup/scripts.h"
+#include "cli/backup/unfinished.h"
 #include "cli/connect/credentials.h"
 #include "cli/text/plural.h"
 
@@ -289,6 +290,7 @@ static void open_session(struct restore *restore)
     locator_start_at(resp_nodes, restore->endpoints.resp, restore->endpoints.cluster_id);
     cluster_learn_members(&request->client);
     restore->session = cluster_session_for(resp_nodes, "0");
+    restore->session.is_restore = true;
     if (cluster_session_open(&restore->session) == Q_OK) {
         restore->cluster = restore_fetch_cluster(&request->client);
     } else {
@@ -323,13 +325,12 @@ static bool restore_all(struct restore *restore)
     const struct restore_request *request = restore->request;
     const json_t *keyspaces = json_object_get(restore->manifest, "keyspaces");
     const bool is_single = restore->name[0] != '\0';
-    (void)snprintf(restore->marker, sizeof restore->marker, RESTORE_MARKER_PREFIX "%016llx",
-                   (unsigned long long)restore->id);
     restore->numbers = heap_alloc((json_array_size(keyspaces) + 1) * sizeof *restore->numbers);
     open_session(restore);
+    restore_choose_marker(restore);
     bool is_done = restore->cluster != NULL && restore_is_supported(restore) &&
                    (is_single ? restore_single_may_begin(restore) : restore_may_begin(restore)) &&
-                   restore_make_keyspaces(restore);
+                   restore_close_first(restore) && restore_make_keyspaces(restore);
     if (is_done) {
         begin_writing(restore);
     }
@@ -341,6 +342,7 @@ static bool restore_all(struct restore *restore)
                backup_scripts_restore(&request->client, &restore->session, restore->manifest)) &&
               (is_single ? restore_single_name(restore) : restore_name_keyspaces(restore));
     if (is_done) {
+        restore_await_nodes(restore);
         warn_of_lagging_replicas(&request->client);
     }
     restore_writer_deinit(&restore->writer);
@@ -470,10 +472,10 @@ static bool read_backup(struct restore *restore)
         }
         return has_users;
     }
-    if ((request->keyspace != NULL || request->name != NULL) && !restore_single_choose(restore)) {
-        return false;
-    }
-    return run_pass(restore, "verify", 0, survey_shards);
+    const bool is_single = request->keyspace != NULL || request->name != NULL;
+    return (is_single ? restore_single_choose(restore)
+                      : unfinished_leave_out(&request->client, restore->manifest)) &&
+           run_pass(restore, "verify", 0, survey_shards);
 }
 
 /* Warns of a backup without keys, or with --once refuses it. Such a backup is usually of a new

@@ -1,9 +1,9 @@
 /* `quorate restore DIR`: fills a new cluster from a backup (docs/internals/backup.md).
  *
  * The cluster may have any number of nodes and shards, but no data. While it is being filled, its
- * first keyspace (number 0) is named `restoring-<id of the backup>`. That name identifies an
- * interrupted restore, which may be repeated from the beginning. At the end, the contents are
- * compared by digests, and the users are added.
+ * first keyspace (number 0) has a temporary name with the backup's id (mark.c). That name keeps
+ * clients out, and identifies an interrupted restore, which may be repeated from the beginning. At
+ * the end, the contents are compared by digests, and the users are added.
  *
  * A single keyspace can be restored into a running cluster. The manifest is then narrowed to that
  * keyspace in memory, and that keyspace has the temporary name until it is complete.
@@ -17,6 +17,7 @@
 #include "cli/backup/users.h"
 #include "cli/connect/endpoints.h"
 #include "cli/text/progress.h"
+#include "core/cluster/restore_mark.h"
 
 struct restore_request {
     struct cluster_client client;
@@ -80,8 +81,6 @@ enum cli_exit restore_from(const struct restore_request *request,
                            const struct restore_source *source);
 
 /* ---- internals, shared by the files of this folder ---- */
-
-#define RESTORE_MARKER_PREFIX "restoring-"
 
 /* One reading of all records. A restore has up to three: to verify, to write and to compare. */
 struct restore_pass {
@@ -182,6 +181,17 @@ int restore_change(const struct restore *restore,
                    int expected);
 /* Alters the keyspace `name`, and takes ownership of `body`. */
 bool restore_alter(const struct restore *restore, const char *name, json_t *body);
+
+/* mark.c */
+
+/* Sets restore->marker to the temporary name that an interrupted run has left, or else to a new
+ * one. */
+void restore_choose_marker(struct restore *restore);
+/* If the restore fills keyspace 0, closes that to clients, and checks that it is still empty.
+ * Prints the reason when it returns false. */
+bool restore_close_first(struct restore *restore);
+/* Waits briefly until the nodes that are up have seen the end of the restore, and serve clients. */
+void restore_await_nodes(const struct restore *restore);
 
 /* check.c */
 

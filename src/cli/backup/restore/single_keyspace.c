@@ -2,11 +2,12 @@
  *
  * The keyspace is created under a temporary name and number, and gets the real ones once it is
  * verified, so clients never see it partly filled. Keyspace 0 cannot be dropped or created, so it
- * is filled in place, if it is empty. Redis clients reach keyspace 0 whatever its name, so that
- * requires --in-place.
+ * is filled in place, if it is empty. Its clients get errors meanwhile, so that requires
+ * --in-place.
  */
 #include "base/hash.h"
 #include "cli/backup/restore/restore.h"
+#include "cli/backup/unfinished.h"
 
 #include <string.h>
 
@@ -72,6 +73,9 @@ bool restore_single_choose(struct restore *restore)
         list_choices(restore, keyspaces);
         return false;
     }
+    if (!unfinished_check(&request->client, keyspaces, keyspace)) {
+        return false;
+    }
     char unused[24];
     const char *own = cluster_field(keyspace, "name", unused);
     const json_t *number = json_object_get(keyspace, "number");
@@ -99,9 +103,8 @@ static bool may_fill_first(struct restore *restore)
     }
     if (!restore->request->is_in_place) {
         cluster_error(&restore->request->client,
-                      "%s is keyspace 0, which Redis clients use while it is filled: the backup "
-                      "would overwrite what they write. Nothing was changed: restore a copy "
-                      "with --as NAME, or stop all its clients and add --in-place",
+                      "%s is keyspace 0, whose clients would get errors until it is filled. "
+                      "Nothing was changed: restore a copy with --as NAME, or add --in-place",
                       restore->is_repeated ? restore->marker : restore->name);
         return false;
     }
@@ -165,9 +168,9 @@ void restore_single_advise(const struct restore *restore)
         return;
     }
     cluster_error(client,
-                  "clients may have written to keyspace 0. To start again, stop them, save what "
-                  "they wrote, run FLUSHDB in database 0 and repeat the command. To keep it as "
-                  "it is, run `quorate keyspace alter %s --rename %s`",
+                  "clients may have written to keyspace 0. To start again, send Q.IDENTITY RESTORE "
+                  "on a connection, save what they wrote, send FLUSHDB, and repeat the command. To "
+                  "keep it as it is, run `quorate keyspace alter %s --rename %s`",
                   restore->marker, restore->name);
 }
 

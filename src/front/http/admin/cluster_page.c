@@ -5,7 +5,9 @@
 #include "front/stats/eviction_report.h"
 #include "node/control/map/events.h"
 #include "node/groups/disk_space.h"
+#include "node/links/peers.h"
 #include "node/router/map/map_change.h"
+#include "node/router/request/keyspaces.h"
 
 #include <stdio.h>
 
@@ -219,6 +221,10 @@ json_t *http_keyspace_json(const struct control *control,
     if (keyspace->restore_id != 0) {
         (void)json_object_set_new(json, "restore_id", http_json_of_count(keyspace->restore_id));
     }
+    char unfinished[RESTORE_MARK_TEXT_SIZE];
+    if (restore_mark_explain(map, keyspace, unfinished)) {
+        (void)json_object_set_new(json, "restoring", json_string(unfinished));
+    }
     set_quota(json, keyspace);
     set_prefixes(json, &keyspace->prefixes);
     (void)json_object_set_new(json, "reshard", make_reshard(control, map, keyspace));
@@ -277,6 +283,19 @@ static json_t *make_shards(const struct front *front,
     return json;
 }
 
+/* Returns the newest version of the map that all nodes that are up are known to have. */
+static uint64_t common_version(const struct node *node)
+{
+    uint64_t version = node_map(node->ctx)->version;
+    for (size_t i = 0; i < links_peer_count(node->links); i++) {
+        const struct peer *peer = links_peer_at(node->links, i);
+        if (peer->connected && peer->map_version < version && node_is_up(node->control, peer->id)) {
+            version = peer->map_version;
+        }
+    }
+    return version;
+}
+
 void http_cluster_print(struct buf *out, const struct front *front)
 {
     const struct cluster_map *map = node_map(front->node->ctx);
@@ -305,6 +324,8 @@ void http_cluster_print(struct buf *out, const struct front *front)
     json_t *root = json_object();
     (void)json_object_set_new(root, "cluster", json_string(id));
     (void)json_object_set_new(root, "version", http_json_of_count(map->version));
+    (void)json_object_set_new(root, "common_version",
+                              http_json_of_count(common_version(front->node)));
     (void)json_object_set_new(root, "cluster_version", http_json_of_count(map->cluster_version));
     (void)json_object_set_new(root, "self", http_json_of_count(node_self(front->node->ctx)));
     (void)json_object_set_new(root, "nodes", nodes);

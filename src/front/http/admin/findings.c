@@ -23,6 +23,8 @@ static const struct {
                               ": those that add data fail with NOSPACE, as the quota is reached"},
     [STATUS_CACHE_FULL] = {"cache_full", CRITICAL, "Cache full", true,
                            ": those that add data fail with OOM, as no key may be evicted"},
+    [STATUS_RESTORING] = {"restoring", CRITICAL, "Restore unfinished", true,
+                          ": if it is not running, repeat the `quorate restore` command"},
     [STATUS_STARTING] = {"starting", WARNING, "Starting"},
     [STATUS_LIMITED] = {"limited", WARNING, "Limited"},
     [STATUS_NODES_DOWN] = {"nodes_down", WARNING, "Degraded"},

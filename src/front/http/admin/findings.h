@@ -21,6 +21,7 @@ enum status_finding {
     STATUS_MEMORY_FULL,
     STATUS_KEYSPACE_FULL,
     STATUS_CACHE_FULL,
+    STATUS_RESTORING,
     /* Warnings. */
     STATUS_STARTING,
     STATUS_LIMITED,

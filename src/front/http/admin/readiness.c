@@ -7,6 +7,7 @@
 #include "node/control/health/probe.h"
 #include "node/control/health/readiness.h"
 #include "node/control/membership/split_brain.h"
+#include "node/router/request/keyspaces.h"
 
 struct readiness_check {
     struct http_task task;
@@ -114,6 +115,11 @@ void http_readiness_of_keyspace(struct http_session *http, const struct http_wor
         node_keyspace_by_name(http->session->front->node->ctx, words->at[0]);
     if (keyspace == NULL) {
         http_answer_error(http, 404, "no_keyspace", "there is no such keyspace", words->at[0]);
+        return;
+    }
+    char unfinished[RESTORE_MARK_TEXT_SIZE];
+    if (restore_mark_explain(node_map(http->session->front->node->ctx), keyspace, unfinished)) {
+        answer_not_ready(http, "being restored", bytes_of_text(unfinished));
         return;
     }
     start_probe(http, level, keyspace->id);

@@ -8,6 +8,7 @@
 #include "node/control/health/zone_loss.h"
 #include "node/groups/disk_space.h"
 #include "node/node.h"
+#include "node/router/request/keyspaces.h"
 
 /* --- The summary with which the verdict begins --- */
 
@@ -186,6 +187,12 @@ static void find_in_keyspaces(struct status_findings *findings, const struct ove
             buf_append_format(
                 status_findings_add(findings, is_cache ? STATUS_CACHE_FULL : STATUS_KEYSPACE_FULL),
                 "keyspace %s is full and refuses writes", keyspace->name.text);
+        }
+        /* Any other keyspace with a mark is new, and has no clients yet. */
+        if (keyspace->number == 0 && restore_mark_find(overview->map, keyspace) != NULL) {
+            buf_append_format(status_findings_add(findings, STATUS_RESTORING),
+                              "clients get LOADING until the restore %s is finished",
+                              keyspace->name.text);
         }
         if (keyspace->must_span_zones && !zones_rule_is_in_force(overview->map, keyspace)) {
             buf_append_format(status_findings_add(findings, STATUS_ZONES_NOT_SPANNED),

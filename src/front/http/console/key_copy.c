@@ -123,8 +123,12 @@ void http_inspect_copy(struct http_session *http, const struct http_words *words
     const struct cluster_keyspace *keyspace =
         http_cluster_is_known(http) ? http_options_keyspace(http, words->at[0]) : NULL;
     struct buf key = {0};
-    if (keyspace != NULL && http_inspect_read_key(http, &key) &&
-        http_access_has_key(http, OP_GET, buf_bytes(&key))) {
+    char unfinished[RESTORE_MARK_TEXT_SIZE];
+    if (restore_mark_explain(node_map(http->session->front->node->ctx), keyspace, unfinished)) {
+        http_answer_error(http, 503, "loading", "the keyspace is being restored",
+                          bytes_of_text(unfinished));
+    } else if (keyspace != NULL && http_inspect_read_key(http, &key) &&
+               http_access_has_key(http, OP_GET, buf_bytes(&key))) {
         answer_copy(http, keyspace, buf_bytes(&key));
     }
     buf_deinit(&key);

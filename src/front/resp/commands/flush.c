@@ -9,6 +9,7 @@
 #include "front/resp/causal.h"
 #include "front/resp/handlers.h"
 #include "front/resp/session.h"
+#include "node/router/request/keyspaces.h"
 
 #define PAGE_COUNT 128
 
@@ -21,6 +22,7 @@ struct flushing {
     int64_t cursor;  /* SCAN cursor in a leaderless keyspace. */
     bool has_erased; /* Some keys have already been deleted. */
     bool is_asking;  /* A reply that comes during the submit call is handled after it. */
+    bool is_of_restore;
     size_t done;
     size_t count;
     keyspace_id keyspaces[];
@@ -61,8 +63,11 @@ static void on_answer(struct node_request *request, struct bytes reply);
 static void submit_request(struct flushing *flushing, struct request request)
 {
     request.keyspace = flushing->keyspaces[flushing->done];
-    flushing->request = (struct node_request){
-        .request = request, .token = flushing->token, .done = on_answer, .owner = flushing};
+    flushing->request = (struct node_request){.request = request,
+                                              .token = flushing->token,
+                                              .is_of_restore = flushing->is_of_restore,
+                                              .done = on_answer,
+                                              .owner = flushing};
     flushing->is_asking = true;
     router_submit(flushing->node->router, &flushing->request);
     flushing->is_asking = false;
@@ -157,7 +162,8 @@ static void run(struct resp_task *base)
 }
 
 /* FLUSHALL covers the keyspaces that SELECT can reach. That includes provisional ones, which seem
- * unwritten: this node's map may predate their first write. */
+ * unwritten: this node's map may predate their first write. A keyspace that is being restored has
+ * no keys yet, as far as clients can tell. */
 static bool is_wanted(const struct call *call,
                       const struct cluster_keyspace *keyspace,
                       bool is_rest)
@@ -165,13 +171,14 @@ static bool is_wanted(const struct call *call,
     if (keyspace->id == call->keyspace->id) {
         return !is_rest;
     }
-    return call->command->id == CMD_FLUSHALL && keyspace->number != CLUSTER_NUMBER_NONE;
+    return call->command->id == CMD_FLUSHALL && keyspace->number != CLUSTER_NUMBER_NONE &&
+           restore_mark_find(node_map(call->resp->session->front->node->ctx), keyspace) == NULL;
 }
 
 /* `is_rest`: the selected keyspace has been emptied already. */
 static struct resp_task *new_flush_task(struct call *call, bool is_rest)
 {
-    if (!call_has_no_options(call)) {
+    if (!call_has_no_options(call) || !call_may_use(call, call->keyspace)) {
         return NULL;
     }
     if (!flush_takes_arguments(call->args + 1, call->arg_count - 1)) {
@@ -200,6 +207,7 @@ static struct resp_task *new_flush_task(struct call *call, bool is_rest)
         (struct resp_task){.run = run, .abandon = abandon, .runs_alone = true, .writes_keys = true};
     flushing->node = node;
     flushing->has_erased = is_rest;
+    flushing->is_of_restore = call_is_of_restore(call);
     flushing->token = resp_causal_token(call->resp);
     return &flushing->base;
 }

@@ -75,7 +75,7 @@ struct resp_task *start_import(struct call *call)
     const struct node *node = call->resp->session->front->node;
     const struct cluster_keyspace *keyspace = node_keyspace(node->ctx, call->resp->keyspace);
     struct import_record record;
-    if (!call_has_no_options(call)) {
+    if (!call_has_no_options(call) || !call_may_use(call, keyspace)) {
         return NULL;
     }
     if (!node_has_version(node->ctx, CLUSTER_VERSION_4) || keyspace == NULL) {

@@ -17,6 +17,7 @@
 #include "node/background/preload.h"
 #include "node/control/health/placement_view.h"
 #include "node/raft/eviction/eviction_stats.h"
+#include "node/router/request/keyspaces.h"
 
 #include <inttypes.h>
 
@@ -203,11 +204,15 @@ static void info_memory(struct buf *out, const struct report *report)
     info_eviction(out, report);
 }
 
-/* These values are constant: every acknowledged write is on disk, and a node that cannot write its
- * log stops. */
+/* Except for `loading`, these values are constant: every acknowledged write is on disk, and a node
+ * that cannot write its log stops. */
 static void info_persistence(struct buf *out, const struct report *report)
 {
-    buf_append_text(out, "# Persistence\r\nloading:0\r\naof_enabled:1\r\nasync_loading:0\r\n"
+    const struct node_context *ctx = report->front->node->ctx;
+    buf_append_format(out, "# Persistence\r\nloading:%d\r\n",
+                      restore_mark_find(node_map(ctx), node_keyspace(ctx, report->selected)) !=
+                          NULL);
+    buf_append_text(out, "aof_enabled:1\r\nasync_loading:0\r\n"
                          "rdb_bgsave_in_progress:0\r\naof_rewrite_in_progress:0\r\n");
     buf_append_format(out, "rdb_changes_since_last_save:0\r\nrdb_last_save_time:%" PRIu64 "\r\n",
                       wall_ms_of(report->front) / 1000);

@@ -9,6 +9,7 @@
 #include "front/resp/handlers.h"
 #include "node/control/health/local_status.h"
 #include "node/router/map/map_change.h"
+#include "node/router/request/keyspaces.h"
 
 #include <stdio.h>
 
@@ -101,6 +102,12 @@ static void fill_create(const struct node *node, uint16_t number, struct cluster
     }
 }
 
+/* A write that a restore keeps out must not claim a database, whose number the restore may need. */
+static bool needs_claim(const struct node *node, const struct cluster_keyspace *keyspace)
+{
+    return keyspace->is_provisional && restore_mark_find(node_map(node->ctx), keyspace) == NULL;
+}
+
 /* Finds the map change that the command must wait for. Returns false if there is none. */
 static bool find_change(struct call *call, struct cluster_command *out_command)
 {
@@ -129,7 +136,7 @@ static bool find_change(struct call *call, struct cluster_command *out_command)
     choose(resp, keyspace);
     *out_command =
         (struct cluster_command){.kind = CLUSTER_COMMAND_USE, .keyspace = {.id = keyspace->id}};
-    return keyspace->is_provisional && (call->command->flags & COMMAND_WRITE) != 0;
+    return needs_claim(node, keyspace) && (call->command->flags & COMMAND_WRITE) != 0;
 }
 
 /* Like find_change, for the database that MOVE, COPY or SWAPDB writes to. */
@@ -141,7 +148,7 @@ static bool find_target_change(const struct node *node,
     if (keyspace != NULL) {
         *out_command =
             (struct cluster_command){.kind = CLUSTER_COMMAND_USE, .keyspace = {.id = keyspace->id}};
-        return keyspace->is_provisional;
+        return needs_claim(node, keyspace);
     }
     const bool may_create = number > 0 && number < DATABASE_COUNT && node_map(node->ctx) != NULL &&
                             node_map(node->ctx)->cluster_version >= CLUSTER_VERSION_3;

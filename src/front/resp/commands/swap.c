@@ -226,7 +226,7 @@ static const struct cluster_keyspace *find_database(struct call *call, size_t pl
                                                  : "'swapdb' needs two raft keyspaces");
         return NULL;
     }
-    return keyspace;
+    return call_may_use(call, keyspace) ? keyspace : NULL;
 }
 
 /* Checks this first, so that no client is held for a swap that cannot succeed. Returns false after

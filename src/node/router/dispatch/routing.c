@@ -7,6 +7,7 @@
 #include "node/router/cross_shard/adapter.h"
 #include "node/router/forward/outcome_lookup.h"
 #include "node/router/private.h"
+#include "node/router/request/restore_guard.h"
 
 static const struct shard_engine *engine_of(const struct router *router, const struct route *route)
 {
@@ -24,6 +25,9 @@ static void dispatch_to_engine(struct router *router, struct node_request *reque
     if (op_has(request->request.op, COMMAND_OF_REPLICA)) {
         /* The request is for one specific replica, so it cannot be retried elsewhere. */
         request_refuse(router, request, "TRYAGAIN", "the replica has gone, or its keys have");
+        return;
+    }
+    if (restore_guard_is_needed(router) && restore_guard_refuses(router, request)) {
         return;
     }
     struct route *route = groups_route(router->groups, request->group);

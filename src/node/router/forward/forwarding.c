@@ -39,6 +39,7 @@
 #include "node/router/request/pipeline_lanes.h"
 #include "node/router/request/request_body.h"
 #include "node/router/request/requests.h"
+#include "node/router/request/restore_guard.h"
 
 /* The leader gives up a little earlier, so that its answer arrives before the asker's deadline. */
 #define FORWARD_MARGIN_PERCENT 90
@@ -682,6 +683,8 @@ void forward_receive(struct router *router,
     remote->base.owner = router;
     remote->base.timeout_ms = timeout_ms > 0 ? timeout_ms : 1;
     if (groups_route(router->groups, group) == NULL ||
+        (restore_guard_is_needed(router) &&
+         restore_guard_outdates(router, group, header->map_version)) ||
         request_decode(body, &remote->base.request, router->ctx->args) != Q_OK) {
         answer_without_request(router, remote, body);
         heap_free(remote);

@@ -8,6 +8,7 @@
 #include "node/context/context.h"
 #include "node/router/private.h"
 #include "node/router/request/requests.h"
+#include "node/router/request/restore_guard.h"
 
 #include <stdio.h>
 
@@ -248,6 +249,10 @@ bool keyspace_admits(struct router *router, struct node_request *request)
         const char *prefix = NULL;
         const char *text = node_keyspace_missing(router->ctx, request->request.keyspace, &prefix);
         request_refuse_unsubmitted(request, prefix, text);
+        return false;
+    }
+    request->is_guarded = !request->is_of_restore;
+    if (restore_guard_is_needed(router) && restore_guard_refuses(router, request)) {
         return false;
     }
     const char *why = why_not(router->ctx, keyspace, &request->request);

@@ -8,6 +8,7 @@
 
 #include "base/bytes.h"
 #include "core/cluster/map.h"
+#include "core/cluster/restore_mark.h"
 #include "node/parts.h"
 
 /* Lookups return NULL if there is no such keyspace. KEYSPACE_NONE means keyspace 0, a connection's

@@ -32,7 +32,8 @@ struct node_request {
      * `version` (engine/unlogged_write.h). A later write would have to wait for its answer, so the
      * caller sets this only if it has none at hand. The node may clear it. */
     bool may_skip_log;
-    bool only_here; /* In, leaderless SCAN: skip the shards without a local replica. */
+    bool only_here;     /* In, leaderless SCAN: skip the shards without a local replica. */
+    bool is_of_restore; /* In: it may use a keyspace whose restore is unfinished. */
     /* In: the shard of an OP_CHANGES, an OP_ACKNOWLEDGED (WAIT) or an OP_DBSIZE; 0 = the whole
      * keyspace. */
     group_id only_group;
@@ -95,6 +96,7 @@ struct node_request {
     uint32_t charged_at_ms; /* When waiting time was last accounted (timing.h). */
     bool waits_for_script;  /* PARKED because a script holds it up. */
     bool is_part;           /* Part of an admitted request, so exempt from the limits. */
+    bool is_guarded;        /* An unfinished restore refuses it (restore_guard.h). */
     bool is_remote;         /* Another node has forwarded it: it is a struct remote_request. */
     node_id only_to;        /* The node to inspect, or the leaderless replica to try first. */
     bool maybe_executed;    /* An earlier attempt may take effect. */

@@ -2,6 +2,7 @@
 
 #include "base/check.h"
 #include "base/os/heap.h"
+#include "core/cluster/restore_mark.h"
 #include "core/hlc/hlc.h"
 #include "node/context/context.h"
 #include "node/groups/groups.h"
@@ -134,6 +135,7 @@ static void ask_shards(struct scan_snapshot *snapshot, const struct node_request
         part->barrier = (struct node_request){.request = barrier,
                                               .timeout_ms = like->timeout_ms,
                                               .token = like->token,
+                                              .is_guarded = true,
                                               .done = on_barrier,
                                               .owner = snapshot};
         request_submit(snapshot->router, &part->barrier, part->group);
@@ -160,6 +162,11 @@ struct scan_snapshot *scan_snapshot_new(struct router *router, const struct node
     const struct cluster_keyspace *keyspace = node_keyspace(router->ctx, like->request.keyspace);
     if (!router->ctx->booted || keyspace == NULL) {
         fail_scan(snapshot, "this node does not know the keyspace yet; see /status");
+        return snapshot;
+    }
+    char unfinished[RESTORE_MARK_TEXT_SIZE];
+    if (restore_mark_explain(router->ctx->view.map, keyspace, unfinished)) {
+        reply_error(&snapshot->error, "LOADING", "%s", unfinished);
         return snapshot;
     }
     if (router->scan_snapshot_count >= SCAN_SNAPSHOTS_MAX) {

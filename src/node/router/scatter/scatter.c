@@ -350,6 +350,7 @@ static void submit_parts(struct scatter *scatter, const struct bytes *args)
             scatter->whole->timeout_ms == 0 && scatter->window >= scatter->part_count;
         part->base.timeout_ms = is_default ? 0 : (uint32_t)left_ms;
         part->base.is_part = true;
+        part->base.is_guarded = scatter->whole->is_guarded;
         part->base.token = scatter->whole->token;
         part->base.pipeline = scatter->whole->pipeline;
         /* A request that was split after it was queued keeps its own place in the pipeline. */
