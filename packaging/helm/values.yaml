@@ -158,7 +158,7 @@ restore:
   at: ""
   # The span's number, if the cluster's clock went back and the restore asks for one.
   span: ""
-  # If that time cannot be restored, the nearest earlier one is.
+  # If that time cannot be restored, the nearest earlier one is. Leaderless keyspaces need this.
   allowEarlier: false
   resources:
     requests: {cpu: 100m, memory: 256Mi}

@@ -200,7 +200,7 @@ class Soak:
         with Serve() as target:
             target.start_all()
             Archiver(url_of(target), destination=archiver.destination).restore(
-                at_ms, "--rf", 1, "--no-users")
+                at_ms, "--rf", 1, "--no-users", "--allow-earlier")
             with self.cluster.connect(self.cluster.resp(1)) as source, \
                     Resp(target.resp(1), LIMIT_S) as restored:
                 states = [read_all(source), read_all(restored)]

@@ -7,6 +7,7 @@
 #include "cli/backup/archive/restorable.h"
 #include "cli/backup/folder.h"
 #include "cli/backup/format/shard_reader.h"
+#include "cli/backup/unfinished.h"
 #include "server/memory/allocator.h"
 #include "server/restore_at/fallback.h"
 #include "server/restore_at/map_manifest.h"
@@ -87,23 +88,42 @@ static bool replay_wanted(struct archive_restore *restore)
            archive_replay_run(run, restore->keyspace);
 }
 
-static void warn_of_clocks(const struct archive_restore *restore)
+/* run.error says why some state is older than the time asked for. Returns whether the user has
+ * allowed that; otherwise the error is completed. */
+static bool accept_earlier(struct archive_restore *restore)
 {
-    if (restore->run.was_clock_ahead) {
-        cluster_error(&restore->request->client,
-                      "warning: the cluster's clock was ahead at %s, so writes before that time "
-                      "may be left out. A time after the clock was corrected has them",
-                      restore->time);
+    struct archive_replay *run = &restore->run;
+    if (!restore->fallback.options->allows_earlier) {
+        const size_t used = strlen(run->error);
+        (void)snprintf(run->error + used, sizeof run->error - used,
+                       ", and --allow-earlier accepts the earlier state");
+        return false;
     }
-    const uint64_t held_back_ms = replay_held_back_ms(restore->run.replay);
-    if (held_back_ms < restore->fallback.plan.at_ms - CLOCK_ERROR_MS_MAX) {
-        char time[ARCHIVE_TIME_SIZE];
-        cluster_error(
-            &restore->request->client,
-            "warning: some writes from %s on are left out, because they depend on writes with a "
-            "time after %s. The nodes' clocks disagreed: a later time may restore more",
-            archive_time_text(held_back_ms, time), restore->time);
+    cluster_error(run->client, "warning: %s. As --allow-earlier permits, the state is EARLIER",
+                  run->error);
+    restore->fallback.is_earlier = true;
+    return true;
+}
+
+static bool accept_clocks(struct archive_restore *restore)
+{
+    struct archive_replay *run = &restore->run;
+    const uint64_t held_back_ms = replay_held_back_ms(run->replay);
+    char time[ARCHIVE_TIME_SIZE];
+    if (run->was_clock_ahead) {
+        (void)snprintf(run->error, sizeof run->error,
+                       "the cluster's clock was ahead at %s, so writes before that time may be "
+                       "left out. A time after the clock was corrected has them",
+                       restore->time);
+    } else if (held_back_ms < restore->fallback.plan.at_ms - CLOCK_ERROR_MS_MAX) {
+        (void)snprintf(run->error, sizeof run->error,
+                       "some writes from %s on are left out, because they depend on writes with a "
+                       "time after %s. The nodes' clocks disagreed: a later time may restore more",
+                       archive_time_text(held_back_ms, time), restore->time);
+    } else {
+        return true;
     }
+    return accept_earlier(restore);
 }
 
 /* ---- the shards of the manifest ---- */
@@ -129,13 +149,12 @@ static bool is_leaderless(const json_t *keyspace)
 }
 
 /* Returns the keyspace's borrowed `data` in the leaderless base, or NULL if the keyspace is newer
- * than that base. */
+ * than that base, or was still being restored then. */
 static json_t *leaderless_data(const struct archive_restore *restore, const json_t *keyspace)
 {
-    const json_t *stored =
-        restore_find_keyspace(json_object_get(restore->leaderless.manifest, "keyspaces"), "id",
-                              json_object_get(keyspace, "id"));
-    return json_object_get(stored, "data");
+    const json_t *keyspaces = json_object_get(restore->leaderless.manifest, "keyspaces");
+    const json_t *stored = restore_find_keyspace(keyspaces, "id", json_object_get(keyspace, "id"));
+    return unfinished_covers(keyspaces, stored) ? NULL : json_object_get(stored, "data");
 }
 
 /* Opens the plan's leaderless base if a keyspace needs it, and checks the shards that will be
@@ -167,27 +186,40 @@ static bool open_leaderless(struct archive_restore *restore)
     return err == Q_OK;
 }
 
-static void add_leaderless(struct archive_restore *restore, const json_t *keyspace, json_t *data)
+/* A leaderless keyspace has no log, so it is exact only at the time of a base. A rehearsal accepts
+ * that, because it checks the archive and restores nothing. */
+static bool add_leaderless(struct archive_restore *restore, const json_t *keyspace, json_t *data)
 {
+    struct archive_replay *run = &restore->run;
+    const struct archive_plan *plan = &restore->fallback.plan;
     json_t *stored = leaderless_data(restore, keyspace);
     if (stored != NULL) {
         (void)json_array_extend(data, stored);
     }
-    if (restore->run.archive == NULL) {
-        return; /* A base alone has all keyspaces as of its own time. */
+    if (run->archive == NULL) {
+        return true; /* A base alone has all keyspaces as of its own time. */
     }
-    const char *name = json_string_value(json_object_get(keyspace, "name"));
     char time[ARCHIVE_TIME_SIZE];
-    (void)archive_time_text(restore->fallback.plan.leaderless_ms, time);
-    cluster_error(
-        &restore->request->client,
-        "warning: keyspace %s is leaderless, so the archive has no log of it: %s its last base, of "
-        "%s",
-        name, stored != NULL ? "it comes from" : "it is empty, because it is newer than", time);
+    (void)archive_time_text(plan->leaderless_ms, time);
     (void)json_object_set_new(restore->source.report, "leaderless_at", json_string(time));
+    if ((stored != NULL && plan->leaderless_ms >= plan->at_ms) ||
+        unfinished_covers(json_object_get(restore->source.manifest, "keyspaces"), keyspace)) {
+        return true;
+    }
+    (void)snprintf(run->error, sizeof run->error,
+                   "keyspace %s is leaderless, so the archive has no log of it: %s its last base, "
+                   "of %s. `quorate backup --list` shows the bases, whose times restore exactly",
+                   json_string_value(json_object_get(keyspace, "name")),
+                   stored != NULL ? "it comes from" : "it is empty, because it is newer than",
+                   time);
+    if (restore->request->verify_only) {
+        cluster_error(run->client, "%s", run->error);
+        return true;
+    }
+    return accept_earlier(restore);
 }
 
-static void add_shards(struct archive_restore *restore)
+static bool add_shards(struct archive_restore *restore)
 {
     const json_t *keyspaces = json_object_get(restore->source.manifest, "keyspaces");
     for (size_t i = 0; i < json_array_size(keyspaces); i++) {
@@ -196,12 +228,13 @@ static void add_shards(struct archive_restore *restore)
         if (!is_restored(restore, keyspace)) {
             continue;
         }
-        if (is_leaderless(keyspace)) {
-            add_leaderless(restore, keyspace, data);
-        } else {
+        if (!is_leaderless(keyspace)) {
             add_replayed(restore, (keyspace_id)cluster_number(keyspace, "id"), data);
+        } else if (!add_leaderless(restore, keyspace, data)) {
+            return false;
         }
     }
+    return true;
 }
 
 static int scan_page(void *scan, struct bytes page)
@@ -305,7 +338,6 @@ static void describe_source(struct archive_restore *restore)
     (void)archive_time_text(plan->at_ms, restore->time);
     (void)json_object_set_new(report, "at", json_string(restore->time));
     (void)json_object_set_new(report, "exact", json_boolean(!is_latest));
-    (void)json_object_set_new(report, "earlier", json_boolean(restore->fallback.is_earlier));
     (void)json_object_set_new(report, "end_recorded",
                               json_boolean(archive_is_end_recorded(restore->run.archive)));
     (void)json_object_set_new(report, "span", json_integer((json_int_t)plan->span));
@@ -346,9 +378,8 @@ static bool prepare_archive(struct archive_restore *restore)
     }
     if (has_plan) {
         describe_source(restore);
-        warn_of_clocks(restore);
     }
-    return has_plan;
+    return has_plan && (restore->request->only_users || accept_clocks(restore));
 }
 
 static bool prepare_base(struct archive_restore *restore)
@@ -391,8 +422,12 @@ static enum cli_exit restore_replayed(const struct restore_request *request,
                    .context = &restore}};
     allocator_configure(MEMORY_BUDGET);
     enum cli_exit code = CLI_ERROR;
-    if (store != NULL ? prepare_archive(&restore) : prepare_base(&restore)) {
-        add_shards(&restore);
+    if ((store != NULL ? prepare_archive(&restore) : prepare_base(&restore)) &&
+        add_shards(&restore)) {
+        if (store != NULL) {
+            (void)json_object_set_new(restore.source.report, "earlier",
+                                      json_boolean(restore.fallback.is_earlier));
+        }
         (void)json_object_set_new(restore.source.report, "compared",
                                   source_report_json(&restore.run.compared));
         if (restore.run.compared.mismatch_count > 0) {

@@ -35,9 +35,9 @@ def write(cluster, value, node=1):
     return keys
 
 
-def contents_at(archiver, cluster, at, keyspace="default"):
+def contents_at(archiver, cluster, at, keyspace="default", flags=()):
     name = f"copy{next(copies)}"
-    archiver.restore(at, "--keyspace", keyspace, "--as", name, "--shards", 1)
+    archiver.restore(at, "--keyspace", keyspace, "--as", name, "--shards", 1, *flags)
     with Resp(cluster.resp(1), LIMIT_S) as client:
         client.ok("SELECT", name)
         return {key: client.ok("GET", key) for key in client.ok("KEYS", "*")}
@@ -216,7 +216,7 @@ def expire_and_restore(archiver, cluster, names):
     expect(kept["to_ms"] - kept["from_ms"] >= 4000, kept)
     for at, keys in [one for one in history if one[0] >= kept["from_ms"]][:2]:
         equal(contents_at(archiver, cluster, at), keys)
-    equal(contents_at(archiver, cluster, kept["to"], "carts"), {b"cart": cart})
+    equal(contents_at(archiver, cluster, kept["to"], "carts", ["--allow-earlier"]), {b"cart": cart})
 
 
 RETENTION = ("--retain-s", 4, "--base-interval-s", 3, "--leaderless-interval-s", 1)

@@ -32,6 +32,7 @@ TOLERANCE_MS = 1000
 # Each is longer than a run, so no two moments have the same cluster time. One is beyond retention.
 STEPS_MS = [3600_000, -3600_000, 2 * 3600_000, 10 * 86400_000]
 OUTSIDE = re.compile(r"gap|nearest|the archive (begins|ends)|can be restored")
+WRONG_CLOCKS = re.compile(r"clock was ahead|clocks disagreed")
 
 # `real_ms` is by the test's clock, `cluster_ms` by that of most nodes. `branch` counts the reverts
 # and recoveries before it.
@@ -303,6 +304,8 @@ class Judge:
                               "--keyspace", "default", "--as", "copy", "--shards", 1, "-o", "json",
                               *at_node(self.target), *flags], LIMIT_S)
         expect(code in (0, 1, 2), f"the restore ends with {code}: {err}")
+        if code and WRONG_CLOCKS.search(err) and "--allow-earlier" not in flags:
+            return self.restore(moment, *flags, "--allow-earlier")
         self.counts["refused" if code else "restored"] += 1
         if code:
             return None, err

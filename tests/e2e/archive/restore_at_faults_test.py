@@ -162,7 +162,7 @@ def staged_pages():
             equal(report["keys"], 1)
 
 
-@case("after clocks were ahead, later times restore exactly, and times in between get a warning",
+@case("after clocks were ahead, later times restore exactly, and times in between are refused",
       long_only=True)
 def rewound_clocks():
     with Skewed([0, 0, 0], shards=1) as cluster:
@@ -183,8 +183,11 @@ def rewound_clocks():
             corrected_ms = now_ms()
             client.ok("APPEND", "key", "d")
             archive.catch_up()
+            contains(archive.restore_to(cluster, ahead_ms, "--keyspace", "default", "--as", "early",
+                                        code=1)[1], "clock was ahead")
             for at_ms, value in ((ahead_ms, b"a"), (corrected_ms, b"abc"), (None, b"abcd")):
-                copy, warnings = archive.copy(cluster, at_ms)
+                flags = ["--allow-earlier"] if at_ms == ahead_ms else []
+                copy, warnings = archive.copy(cluster, at_ms, flags=flags)
                 equal(copy.ok("GET", "key"), value)
                 equal("clock was ahead" in warnings, at_ms == ahead_ms, warnings)
 

@@ -71,7 +71,12 @@ def everything():
                 first.ok(*words)
             time.sleep(0.3)
             archive.catch_up()
-        report, warnings = archive.restore_to(new, at_ms)
+        refusal = archive.restore_to(new, at_ms, code=1)[1]
+        for part in ("keyspace carts is leaderless", "--allow-earlier", "Nothing was changed"):
+            contains(refusal, part)
+        equal(archive.restore_to(new, at_ms, "--verify-only")[0]["earlier"], False)
+        report, warnings = archive.restore_to(new, at_ms, "--allow-earlier")
+        equal(report["earlier"], True)
         first = select(new, 0)
         expect([contents(first), contents(select(new, 1)), first.ok(*field_expiry)] == expected)
         equal([first.ok("EVALSHA", sha, 0), first.ok("FCALL", "one", 0)], [b"loaded", 1])
@@ -83,6 +88,8 @@ def everything():
         equal(report["leaderless_at"], base_time)
         contains(warnings, f"it comes from its last base, of {base_time}")
         contains(warnings, "keyspace newer is leaderless")
+        exact, _ = archive.copy(new, archive.listing()["bases"][0]["time_ms"], "carts")
+        equal(exact.ok("GET", "cart"), b"in the base")
 
 
 @case("the listed times undo a FLUSHALL and a drop, and names mean what they meant then")

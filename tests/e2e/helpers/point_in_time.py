@@ -44,8 +44,8 @@ class Archive(Archiver):
         equal(list(self.scratch.iterdir()), [], "scratch files")
         return json.loads(out) if code == 0 else None, err
 
-    def copy(self, cluster, ms, keyspace="default"):
+    def copy(self, cluster, ms, keyspace="default", flags=()):
         """A client of a new keyspace that holds `keyspace` as it was then, and the warnings."""
         report, err = self.restore_to(cluster, ms, "--keyspace", keyspace, "--as",
-                                      f"copy{now_ms()}", "--shards", 1, "--rf", 1)
+                                      f"copy{now_ms()}", "--shards", 1, "--rf", 1, *flags)
         return select(cluster, report["number"]), err

@@ -143,7 +143,7 @@ def check_archive(release, name, key_flags):
         archiver = Archiver(url_of(server), destination=unpack(release, name, server.directory),
                             key_flags=key_flags)
         archiver.backup("--verify")
-        archiver.restore(archiver.listing()["events"][0]["before"])
+        archiver.restore(archiver.listing()["events"][0]["before"], "--allow-earlier")
         check(server, release)
         released.check_user(server.resp(1))
 
