@@ -246,7 +246,7 @@ def from_etcd():
     create("etcd", 5)
     path = new_directory() / "keys.json"
     path.write_text(json.dumps(ETCD, indent=1))
-    out, err = quorate("etcd", path, "--keyspace", "5")
+    out, err = quorate("etcd", path, "--keyspace", "5", "--leased", "persist")
     contains(out, "all 3 keys of")
     contains(err, "1 key had a lease")
     with keyspace(5) as here:
@@ -310,7 +310,8 @@ def sick_target():
         node = Sick()
         node.start()
         code, out, err = run([QUORATE, "import", "etcd", "-", "--port", str(node.port),
-                              "--timeout-ms", "500", *words], stdin=json.dumps(ETCD).encode())
+                              "--timeout-ms", "500", "--leased", "skip", *words],
+                             stdin=json.dumps(ETCD).encode())
         equal(code, 1, out + err)
         contains(err, "the disk is sick")
         expect(question in node.asked and b"SET" not in node.asked, str(node.asked))

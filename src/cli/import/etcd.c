@@ -26,6 +26,7 @@ struct etcd {
     struct import_source source; /* Must be first, so that the two can be cast to each other. */
     FILE *in;                    /* Owned; can be rewound. */
     off_t size;
+    enum etcd_leased leased;
     const struct import_sink *sink;
     /* The page that is being read. */
     struct buf bytes;
@@ -78,7 +79,8 @@ static int visit(void *context, struct bytes key, struct bytes value)
 static int read_all(struct import_source *source, const struct import_sink *sink)
 {
     struct etcd *etcd = (struct etcd *)source;
-    struct etcd_dump dump = {.visit = visit, .context = etcd};
+    struct etcd_dump dump = {
+        .visit = visit, .context = etcd, .skips_leased = etcd->leased == ETCD_LEASED_SKIP};
     import_source_begin(source);
     etcd->sink = sink;
     etcd->count = 0;
@@ -134,7 +136,7 @@ static int count_only(void *context, struct bytes key, struct bytes value)
     return Q_OK;
 }
 
-/* Checks that the dump is complete, and sets the source's note about leases. */
+/* Checks that the dump is complete and can be imported, and sets the source's note about leases. */
 static bool validate_dump(struct etcd *etcd,
                           bool allows_empty_values,
                           char error[IMPORT_ERROR_SIZE])
@@ -160,11 +162,22 @@ static bool validate_dump(struct etcd *etcd,
                        etcd->source.name);
         return false;
     }
+    if (dump.leased > 0 && etcd->leased == ETCD_LEASED_REFUSE) {
+        (void)snprintf(error, IMPORT_ERROR_SIZE,
+                       "%.100s has %llu %s with a lease, which would never expire here, so a lock "
+                       "would stay held. Nothing was done: `--leased skip` leaves such keys out, "
+                       "and `--leased persist` makes them permanent",
+                       etcd->source.name, (unsigned long long)dump.leased,
+                       plural(dump.leased, "key", "keys"));
+        return false;
+    }
     if (dump.leased > 0) {
         (void)snprintf(etcd->source.note, sizeof etcd->source.note,
-                       "%llu %s a lease in etcd, and %s not expire here",
-                       (unsigned long long)dump.leased, plural(dump.leased, "key had", "keys had"),
-                       plural(dump.leased, "does", "do"));
+                       "%llu %s a lease in etcd, and %s", (unsigned long long)dump.leased,
+                       plural(dump.leased, "key had", "keys had"),
+                       etcd->leased == ETCD_LEASED_SKIP
+                           ? plural(dump.leased, "is left out", "are left out")
+                           : plural(dump.leased, "does not expire here", "do not expire here"));
     }
     return true;
 }
@@ -202,10 +215,12 @@ static FILE *open_dump(const char *path, char error[IMPORT_ERROR_SIZE])
 
 struct import_source *import_etcd_open(const char *path,
                                        bool allows_empty_values,
+                                       enum etcd_leased leased,
                                        char error[IMPORT_ERROR_SIZE])
 {
     struct etcd *etcd = heap_alloc(sizeof *etcd);
     const bool is_stdin = strcmp(path, "-") == 0;
+    etcd->leased = leased;
     etcd->source.read = read_all;
     etcd->source.close = close_source;
     (void)snprintf(etcd->source.name, IMPORT_NAME_SIZE, "%.300s", is_stdin ? "etcd" : path);

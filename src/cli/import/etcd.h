@@ -6,11 +6,15 @@
 
 #include "cli/import/source.h"
 
+/* What happens to keys with a lease. A dump does not say when a lease ends. */
+enum etcd_leased { ETCD_LEASED_REFUSE, ETCD_LEASED_SKIP, ETCD_LEASED_PERSIST };
+
 /* `path` "-" means standard input. The whole input is read once here, so that a truncated file is
  * detected before anything is written. Returns NULL on failure, with a message in `error`. The
  * caller frees the result with source->close. */
 struct import_source *import_etcd_open(const char *path,
                                        bool allows_empty_values,
+                                       enum etcd_leased leased,
                                        char error[IMPORT_ERROR_SIZE]);
 
 #endif

@@ -106,7 +106,11 @@ static bool take_key(struct reader *reader, const json_t *kv)
     }
     dump->keys++;
     dump->values += buf_size(&reader->value) > 0 ? 1 : 0;
-    dump->leased += number_of(json_object_get(kv, "lease")) != 0 ? 1 : 0;
+    const bool is_leased = number_of(json_object_get(kv, "lease")) != 0;
+    dump->leased += is_leased ? 1 : 0;
+    if (is_leased && dump->skips_leased) {
+        return true;
+    }
     reader->result = dump->visit(dump->context, buf_bytes(&reader->key), buf_bytes(&reader->value));
     return reader->result == Q_OK;
 }

@@ -17,6 +17,7 @@ struct etcd_dump {
      * reading with that result. */
     int (*visit)(void *context, struct bytes key, struct bytes value);
     void *context;
+    bool skips_leased; /* Keys with a lease are counted, but not visited. */
     /* Output. */
     uint64_t keys;
     uint64_t values; /* Values that are not empty. */

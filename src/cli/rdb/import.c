@@ -20,7 +20,6 @@ struct importing {
     FILE *file;
     uint64_t file_size; /* 0 if the input is a pipe. */
     uint64_t offset;
-    bool is_aof_base;
     uint16_t first_number; /* The number of request->keyspace. */
     char keyspace[24];
     json_t *filled;   /* Owned: the databases seen so far that are imported. */
@@ -60,8 +59,13 @@ static int read_file(void *context, uint8_t *out, size_t size)
 static void take_aux(void *context, struct bytes name, struct bytes value)
 {
     struct importing *importing = context;
-    importing->is_aof_base |=
-        bytes_equal(name, bytes_of_text("aof-base")) && bytes_equal(value, bytes_of_text("1"));
+    if (bytes_equal(name, bytes_of_text("aof-base")) && bytes_equal(value, bytes_of_text("1"))) {
+        cluster_error(&importing->request->client,
+                      "%s is the base of an append-only file, and lacks the writes since its last "
+                      "rewrite. Let a Redis server load the whole directory, and SAVE",
+                      importing->request->path);
+        importing->refusal = CLI_ERROR;
+    }
 }
 
 static void take_key(void *context, uint64_t database, struct bytes key)
@@ -227,12 +231,6 @@ static void print_result(const struct importing *importing)
         cluster_error(client, "warning: %s has no checksum, so damage may have gone unnoticed",
                       importing->request->path);
     }
-    if (importing->is_aof_base) {
-        cluster_error(client,
-                      "warning: %s is the base of an append-only file, and lacks the writes since "
-                      "its last rewrite",
-                      importing->request->path);
-    }
     if (client->output == CLI_TABLE) {
         print_sentence(importing);
     } else if (client->output == CLI_PLAIN) {
@@ -287,7 +285,7 @@ static enum cli_exit import_file(struct importing *importing)
         return CLI_USAGE;
     }
     const enum cli_exit code = run_pass(importing, false);
-    const bool is_whole = importing->loader.module_keys == 0 && !importing->is_aof_base;
+    const bool is_whole = importing->loader.module_keys == 0;
     return code == CLI_OK ? record_state(importing, is_whole ? IMPORT_COPIED : IMPORT_PARTIAL)
                           : code;
 }

@@ -53,6 +53,9 @@ static const struct option_spec etcd_specs[] = {
     IMPORT_OPTIONS,
     {"allow-empty-values", OPTION_SWITCH, false, "false",
      "accept a dump in which every value is empty, as in one made with --keys-only", 0, 0, NULL},
+    {"leased", OPTION_CHOICE, false, "refuse",
+     "whether keys with a lease stop the import, are left out, or become permanent", 0, 0,
+     "refuse|skip|persist"},
 };
 
 static const struct option_table redis_options = {
@@ -291,7 +294,12 @@ static enum cli_exit run_etcd(const struct options *options, const struct cluste
     }
     const struct import_request request = request_of(options, client);
     const bool allows_empty_values = options_switch(options, "allow-empty-values");
-    return run(&request, import_etcd_open(options->operands[0], allows_empty_values, error), error);
+    const char *choice = options_text(options, "leased");
+    const enum etcd_leased leased = strcmp(choice, "skip") == 0      ? ETCD_LEASED_SKIP
+                                    : strcmp(choice, "persist") == 0 ? ETCD_LEASED_PERSIST
+                                                                     : ETCD_LEASED_REFUSE;
+    return run(&request, import_etcd_open(options->operands[0], allows_empty_values, leased, error),
+               error);
 }
 
 static const struct subcommand subcommands[] = {

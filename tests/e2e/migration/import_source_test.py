@@ -345,9 +345,21 @@ def sound_dumps():
             ("-", codecs.BOM_UTF8 + dump([1, 2, 3]), []),
             ("-", dump([1, 2, 3], value=b""), ["--allow-empty-values"])):
         contains(quorate_import("etcd", path, *target, *flags, stdin=text)[0], "all 3 keys")
-    text = b'{"header":{"revision":"7"},"kvs":[{"key":"YQ==","lease":"7587"}],"count":"1"}'
-    out, err = quorate_import("etcd", "-", *target, "-o", "json", stdin=text)
-    contains(err, "1 key had a lease in etcd, and does not expire")
+
+
+@case("a key with a lease becomes permanent, or is left out, only if the user says so")
+def leased_keys():
+    target = keyspace(9)
+    text = json.dumps({"header": HEADER, "count": "2", "kvs": [
+        {"key": "YQ==", "value": "YQ==", "lease": "7587"}, {"key": "Yg==", "value": "Yg=="}]})
+    for flags, code, message, values in (
+            ([], 1, "1 key with a lease", [None, None]),
+            (["--leased", "skip"], 0, "1 key had a lease in etcd, and is left out", [None, b"b"]),
+            (["--leased", "persist", "--replace"], 0, "and does not expire", [b"a", b"b"])):
+        out, err = quorate_import("etcd", "-", *target, *flags, "-o", "json", code=code,
+                                  stdin=text.encode())
+        contains(err, message)
+        equal(ask(target, "MGET", "a", "b"), values)
     contains(json.loads(out)["note"], "1 key had a lease")
 
 

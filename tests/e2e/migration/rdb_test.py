@@ -142,6 +142,9 @@ def functions():
         ours.ok("FUNCTION", "FLUSH")
 
 
+AOF_BASE = b"\xfa\x08aof-base\xc0\x01"  # The auxiliary field that marks such a file.
+
+
 def file_of(*records, version=b"REDIS0010"):
     return with_checksum(version + b"\xfe\x00" + b"".join(records) + b"\xff")
 
@@ -164,6 +167,7 @@ def bad_files():
                 (file_of(b"\xf3", version=b"VALKEY080"), "slot migration"),
                 (b"\x1f\x8b" + sound, "not an RDB file"),
                 (b"", "truncated"),
+                (file_of(AOF_BASE, first), "base of an append-only file", "SAVE"),
                 (sound + encode("DEL", "first"), "append-only")):
             path.write_bytes(data)
             said = quorate("import", "rdb", path, code=1)
@@ -176,8 +180,10 @@ def bad_files():
         equal(ours.ok("MGET", "first", "doc", "last"), [b"v", None, b"value"])
         contains(quorate("import", "rdb", "-", "--replace", stdin=sound[:-1], code=1), "incomplete")
         contains(quorate("import", "rdb", "-", "--replace", stdin=sound + b"*1", code=1), "append")
-        contains(quorate("import", "rdb", "-", "--replace",
-                         stdin=file_of(b"\xfa\x08aof-base\xc0\x01")), "lacks the writes")
+        ours.ok("DEL", "first")
+        contains(quorate("import", "rdb", "-", "--replace", code=1,
+                         stdin=file_of(AOF_BASE, first)), "nothing was imported")
+        equal(ours.ok("EXISTS", "first"), 0)
         contains(quorate("import", "rdb", "-", "--replace", stdin=sound[:-8] + bytes(8)),
                  "no checksum")
 
