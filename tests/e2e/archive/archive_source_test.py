@@ -324,6 +324,8 @@ def mismatch():
             expect("NOT verified" in said and "and verified" not in said, said)
             contains(archiver.restore("latest", "--keyspace", 0, "--as", "copy", code=1),
                      "Nothing was changed")
+            # With one shard a base logs no pause, so it is compared before the last checksum is.
+            archiver.quorate("keyspace", "drop", "kept", "--force")
             take_base(archiver)
             second_ms = archiver.listing()["bases"][1]["time_ms"]  # A third may have followed.
             contains(archiver.restore(second_ms, "--verify-only", code=1), "from bases/00000002")
