@@ -20,6 +20,7 @@ sys.path.insert(0, str(ROOT / "tests" / "e2e"))
 from dev_cluster import Cluster  # noqa: E402
 from harness import (QUORATE, Error, Resp, Serve, case, contains, equal, expect,  # noqa: E402
                      free_base_port, http_get, main, new_directory, raw_exchange, run, wait_until)
+from helpers.tls_harness import Authority, context  # noqa: E402
 from replicas_manager import TOKEN, Manager  # noqa: E402
 
 WAIT_S = 60
@@ -320,6 +321,15 @@ def lab():
         login = {"Authorization": f"Bearer {token}"}
         equal(ask(port, "GET", "/v1/lab", {"Host": FOREIGN, **login})[0], 200)
         equal(ask(port, "POST", "/v1/lab/heal", {"Origin": f"http://{FOREIGN}", **login})[0], 403)
+
+
+@case("with optional TLS, only the connections that use it may name any host")
+def optional_tls():
+    authority = Authority()
+    with Serve(1, options=[*authority.flags(), "--tls-mode", "optional"]) as node:
+        node.start_all()
+        for tls, wanted in ((context(authority.ca), 200), (None, 403)):
+            equal(http_get(node.http(1), "/status", headers={"Host": FOREIGN}, tls=tls)[0], wanted)
 
 
 @case("a page under a listed name may change keys, and http-hosts takes only names")
