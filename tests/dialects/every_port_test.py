@@ -300,7 +300,8 @@ def before_the_map():
 @case("the port of replicas serves no foreign page that knows the published token")
 def manager():
     manager = Manager(1)
-    manager.start()
+    manager.start(flags=NAMES)
+    expect_own_hosts(manager.port, "/nodes", {"Authorization": f"Bearer {TOKEN}"})
     equal(listening_ports(manager.process.pid), {manager.port})
     expect_no_pages(manager.port, dialect_routes("replicas"), {"Authorization": f"Bearer {TOKEN}"})
     manager.end()

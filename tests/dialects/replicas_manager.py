@@ -40,14 +40,14 @@ class Manager:
         self.directory = new_directory()
         self.process = None
 
-    def start(self, nodes=None, program=QUORATE):
+    def start(self, nodes=None, program=QUORATE, flags=()):
         """`nodes` is the count on the command line. A cluster grows to it, and never shrinks."""
         nodes = nodes or self.nodes
         self.nodes = max(self.nodes, nodes)
         environment = {"QUORATE_TOKEN": self.token} if self.token else None
         self.process = Process([program, "serve", "--profile", "replicas", self.port, nodes,
-                                "--data-dir", self.directory / "data"], self.directory, "serve",
-                               env=environment)
+                                "--data-dir", self.directory / "data", *flags], self.directory,
+                               "serve", env=environment)
         self.process.more_logs = [self.directory / f"data/node-{node}/log"
                                   for node in range(self.nodes)]
         # The manager itself waits for up to 30 s for a node that does not start.

@@ -268,7 +268,8 @@ static int run(struct options *options)
     char error[800];
     const struct option_error where = {error, sizeof error};
     if (!read_file(options, &config, where) || !read_operands(options, &config, where) ||
-        !check_token(options, &config.listen, where) || !offer_settings(options, &config, where)) {
+        !check_token(options, &config.listen, where) || !offer_settings(options, &config, where) ||
+        !http_hosts_read(options, config.http_hosts, where)) {
         (void)fprintf(stderr, "quorate serve: %s\n", error);
         return EXIT_USAGE;
     }
@@ -280,6 +281,7 @@ static int run(struct options *options)
         (void)puts("the configuration is sound");
         return EXIT_OK;
     }
+    http_hosts_add(config.http_hosts, config.listen.host);
     return serve_manager(options, &config);
 }
 

@@ -213,6 +213,7 @@ static int listen_to_clients(struct replicas_server *server,
 {
     server->env.monotonic_ms = monotonic_ms;
     server->front.env = &server->env;
+    server->front.http_hosts = config->http_hosts;
     server->dialect = (struct replicas_dialect){.token = config->token,
                                                 .port = config->listen.port,
                                                 .context = server,

@@ -5,9 +5,11 @@
 
 #include "compat/replicas/server/replicas_host.h"
 #include "net/address.h"
+#include "server/config/http_hosts.h"
 
 struct replicas_config {
     struct address listen;
+    char http_hosts[HTTP_HOSTS_SIZE]; /* For struct front. */
     const char *token;
     const char *probe_socket; /* Empty = none. */
     char directory[PATH_MAX]; /* Absolute. */
