@@ -244,7 +244,7 @@ KEY_ROUTES = {"/v1/{keyspace}", "/v1/{keyspace}/{key}", "/v1/cluster/keyspaces/{
               "/v1/cluster/keyspaces/{name}/copy", COMMANDS_ROUTE}
 BACKUP_ROUTES = {"/v1/cluster/shards/{shard}/cut", "/v1/cluster/cuts/{cut}",
                  "/v1/cluster/cuts/{cut}/records", "/v1/cluster/cuts/{cut}/slots",
-                 "/v1/cluster/cuts/{cut}/digests",
+                 "/v1/cluster/cuts/{cut}/digests", "/v1/cluster/cuts",
                  "/v1/cluster/shards/{shard}/pauses", "/v1/cluster/shards/{shard}/pauses/{pause}"}
 BODIES = {"/v1/{keyspace}": b'[{"op": "get", "key": "99"}]', "/v1/{keyspace}/{key}": b"1",
           "/v1/cluster/shards/{shard}/cut": None, COMMANDS_ROUTE: b'[["SET", "99", "1"]]'}
@@ -297,6 +297,7 @@ def routes():
             path += "?wait=0" if template.endswith("/changes") else ""
             path += "?for=99" if template.endswith("/copy") else ""
             body = BODIES.get(template, b"{}") if method not in ("GET", "DELETE") else None
+            body = b'{"shards": [%d]}' % shard if template == "/v1/cluster/cuts" else body
             allowed = users_of_route(method, template, keyspace)
             for user in sorted([None, *USERS], key=lambda each: each in allowed):
                 status, _, answer = ask(user, method, path, body, node)
