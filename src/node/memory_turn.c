@@ -31,8 +31,9 @@ void node_memory_turn(struct node *node)
      * compaction. */
     ledger->accounts[LEDGER_LOG].is_draining = ledger->accounts[LEDGER_WRITE_CACHE].is_draining ||
                                                ledger->accounts[LEDGER_COMPACTION].is_draining;
+    const struct request_load load = requests_load(node->router);
     ledger->accounts[LEDGER_REQUESTS].used =
-        requests_load(node->router).bytes + (wal_appended(ctx->wal) - wal_durable(ctx->wal));
+        load.bytes + load.result_bytes + (wal_appended(ctx->wal) - wal_durable(ctx->wal));
     ledger->accounts[LEDGER_HISTORIES].used = memory_of_histories(node->groups);
     ledger_tick(ledger, ctx->now_ms);
     if (ledger->claim_count == 0) {

@@ -375,10 +375,13 @@ void requests_resume_due(struct router *router, struct replica *replica)
     while (link != NULL) {
         struct node_request *request = request_at(link);
         list_remove(link);
-        if (time_tick_drop_rewound(request, clock_ms) || has_waited_enough(replica, request)) {
-            request_read_again(router, replica, request);
-        } else {
+        if (!time_tick_drop_rewound(request, clock_ms) && !has_waited_enough(replica, request)) {
             list_append(&replica->requests->due_reads, link);
+        } else if (request->is_unlogged && router_has_read_enough(router)) {
+            request_make_ready(replica, request, request->index); /* For the next turn. */
+            replica_touch(replica);
+        } else {
+            request_read_again(router, replica, request);
         }
         link = list_first(&moved);
     }

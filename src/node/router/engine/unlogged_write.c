@@ -8,6 +8,7 @@
 #include "db/script/evaluate.h"
 #include "node/context/context.h"
 #include "node/router/private.h"
+#include "node/router/request/results.h"
 #include "node/router/request/timing.h"
 
 /* An operation is not tested while this many of its requests in a row have had an effect. */
@@ -50,20 +51,12 @@ static void begin_wait(struct router *router,
 {
     request->is_unlogged = true;
     request->held_reply = reply;
+    result_charge(router, request, reply != NULL ? reply->size : 0);
     request->awaited_index = index;
     request->term = 0;
     request->order.term = replica->raft.hard.term;
     request->order.is_chainable = false;
     request_start_read(router, replica, request);
-}
-
-/* Turns a local client's write that has waited here in vain into one that is logged. */
-static void start_over_here(struct node_request *request)
-{
-    payload_unref(request->held_reply);
-    request->held_reply = NULL;
-    request->is_unlogged = false;
-    request->may_skip_log = false;
 }
 
 Q_NOINLINE static bool try_command(struct router *router,
@@ -81,7 +74,7 @@ Q_NOINLINE static bool try_command(struct router *router,
                                  ? raft->log.last_index
                                  : max_u64(raft->commit_index, raft->term_start_index);
     struct buf reply = buf_take_spare(&router->spare_reply);
-    const bool is_final = replica->machine.meta.applied_index >= index;
+    const bool is_final = replica->machine.meta.applied_index >= index && results_have_room(router);
     const bool is_taken = lacks_effect(router, replica, request, is_final, &reply);
     struct payload *held = is_taken && is_final ? payload_copy_of(buf_bytes(&reply)) : NULL;
     buf_leave_spare(&reply, &router->spare_reply, SPARE_REPLY_MAX);
@@ -107,7 +100,9 @@ bool unlogged_write_try(struct router *router,
         forward_reply_retry(router, request);
         return true;
     }
-    start_over_here(request);
+    result_release(router, request);
+    request->is_unlogged = false;
+    request->may_skip_log = false;
     return false;
 }
 
@@ -120,19 +115,16 @@ Q_NOINLINE void unlogged_write_take_evaluated(struct router *router,
     begin_wait(router, replica, request, replica->raft.log.last_index, reply);
 }
 
-/* Finds the reply of a write that arrived while the applied state was too old. */
+/* Finds the reply of a write that arrived while the applied state was too old, or while there was
+ * no room for its reply. */
 static bool test_again(struct router *router,
                        struct replica *replica,
                        struct node_request *request,
                        struct buf *scratch)
 {
     Q_MARK(UNLOGGED_TESTED_AGAIN);
-    if (!shard_clock_admits(replica, &request->request) ||
-        !lacks_effect(router, replica, request, true, scratch)) {
-        return false;
-    }
-    request->held_reply = payload_copy_of(buf_bytes(scratch));
-    return true;
+    return shard_clock_admits(replica, &request->request) &&
+           lacks_effect(router, replica, request, true, scratch);
 }
 
 Q_NOINLINE void unlogged_write_serve(struct router *router,
@@ -152,6 +144,7 @@ Q_NOINLINE void unlogged_write_serve(struct router *router,
     }
     if (!still_leads ||
         (request->held_reply == NULL && !test_again(router, replica, request, scratch))) {
+        result_release(router, request);
         request->index = 0;
         router->dispatch.route(router, request);
         return;
@@ -161,8 +154,10 @@ Q_NOINLINE void unlogged_write_serve(struct router *router,
     if (request->token != NULL && request->pipeline != NULL && request->pipeline->keeps_writes) {
         causality_show(router, request); /* The pipeline takes the shard's time from the token. */
     }
-    struct payload *reply = request->held_reply;
+    struct payload *held = request->held_reply;
+    const struct bytes reply = held != NULL ? payload_bytes(held) : buf_bytes(scratch);
     request->held_reply = NULL;
-    request_finish(router, request, payload_bytes(reply));
-    payload_unref(reply);
+    router->read_bytes += reply.size;
+    request_finish(router, request, reply);
+    payload_unref(held);
 }

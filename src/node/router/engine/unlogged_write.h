@@ -1,10 +1,10 @@
 /* Answers a client's write that changes nothing as a linearizable read, without a log entry
  * (docs/decisions/0198-writes-without-effect.md).
  *
- * The leader finds the write's reply when the write arrives, and holds it. The write then waits in
- * the states of a read: until a majority has confirmed the leader, and until the entries that the
- * reply depends on are applied in the same term. If that fails, the write has had no effect, and
- * starts over at its client's node.
+ * The leader finds the write's reply when the write arrives, and holds it (request/results.h). The
+ * write then waits in the states of a read: until a majority has confirmed the leader, and until
+ * the entries that the reply depends on are applied in the same term. If that fails, the write has
+ * had no effect, and starts over at its client's node.
  *
  * Nothing records such a reply, so a write whose reply is lost runs again, and may then have an
  * effect. So no write of its connection may follow it into the log before its answer has arrived:

@@ -13,6 +13,7 @@
 #include "node/router/request/pipeline_lanes.h"
 #include "node/router/request/request_body.h"
 #include "node/router/request/requests.h"
+#include "node/router/request/results.h"
 #include "node/router/request/timing.h"
 
 #include <stdarg.h>
@@ -25,6 +26,9 @@ void request_unlink_state(struct router *router, struct node_request *request)
         request->waits_for_script = false;
         Q_CHECK(router->parked_count > 0);
         router->parked_count--;
+    }
+    if (request->result_size > 0) {
+        result_release(router, request);
     }
     request_move(request, REQUEST_SUBMITTED);
     list_remove(&request->link);

@@ -93,6 +93,7 @@ struct node_request {
     size_t reply_size;      /* COMPLETING: SIZE_MAX = the entry was overwritten. */
     uint32_t hops;          /* Consecutive leader hints followed. */
     uint32_t extended_ms;   /* Added to the deadline for a stalled node or a paused shard. */
+    uint32_t result_size;   /* The request's share of router->result_bytes. */
     uint32_t charged_at_ms; /* When waiting time was last accounted (timing.h). */
     bool waits_for_script;  /* PARKED because a script holds it up. */
     bool is_part;           /* Part of an admitted request, so exempt from the limits. */

@@ -90,10 +90,7 @@ void request_body_release(struct node_request *request)
 {
     payload_unref(request->payload);
     request->payload = NULL;
-    if (request->is_unlogged) {
-        payload_unref(request->held_reply);
-        request->is_unlogged = false;
-    }
+    request->is_unlogged = false;
     if (request->heap_args != NULL) {
         heap_free(request->heap_args);
         request->heap_args = NULL;

@@ -26,7 +26,7 @@ static const uint32_t SOURCES[] = {
     [REQUEST_RESOLVING] = IN(FORWARDED) | IN(PROPOSED),
     [REQUEST_COMPLETING] = IN(PROPOSED) | IN(ATTACHED),
     [REQUEST_READING] = IN(SUBMITTED),
-    [REQUEST_READY] = IN(SUBMITTED) | IN(READING) | IN(RUNNING),
+    [REQUEST_READY] = IN(SUBMITTED) | IN(READING) | IN(DUE) | IN(RUNNING),
     [REQUEST_DUE] = SERVING | IN(RUNNING),
     [REQUEST_RUNNING] = SERVING | IN(ATTACHED),
     [REQUEST_FETCHING] = SERVING,
@@ -96,6 +96,8 @@ static void check_request(const struct groups *groups, const struct node_request
     const uint32_t of_unlogged = request->is_unlogged ? IN(READING) | IN(READY) | IN(DUE) : 0;
     Q_CHECK(!is_in(request, request_is_write(request) ? of_reads & ~of_unlogged : of_writes));
     Q_CHECK(!is_in(request, of_unlogged) || !request->order.is_chainable);
+    Q_CHECK(!request->is_unlogged || request->held_reply == NULL ||
+            request->held_reply->size == request->result_size);
     const uint32_t at_replica = IN(ATTACHED) | IN(PROPOSED) | IN(READING) | IN(READY);
     Q_CHECK(!is_in(request, at_replica) || groups_replica(groups, request->group) != NULL);
     /* Only the client's node orders a request, forwards it and looks for its keys. */
@@ -112,6 +114,7 @@ void request_states_check(const struct router *router)
 {
     size_t count = 0;
     size_t bytes = 0;
+    size_t result_bytes = 0;
     size_t parked_count = 0;
     size_t poll_count = 0;
     uint64_t deadline_ms = 0;
@@ -123,9 +126,11 @@ void request_states_check(const struct router *router)
         deadline_ms = request->deadline_ms;
         count++;
         bytes += request->body_size;
+        result_bytes += request->result_size;
         parked_count += request->state == REQUEST_PARKED;
         poll_count += is_long_poll(request);
     }
     Q_CHECK(count == router->request_count && bytes == router->request_bytes);
+    Q_CHECK(result_bytes == router->result_bytes);
     Q_CHECK(parked_count == router->parked_count && poll_count == router->poll_count);
 }

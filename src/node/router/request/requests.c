@@ -34,6 +34,12 @@ bool write_follows_doubt(const struct node_request *request)
                                       : request->pipeline->has_had_doubt;
 }
 
+size_t requests_bytes_max(const struct router *router)
+{
+    const size_t max = router->ctx->options.waiting_bytes_max;
+    return max > 0 ? max : WAITING_BYTES_MAX;
+}
+
 static size_t large_bytes(const struct router *router)
 {
     return router->large_request != NULL ? router->large_request->body_size : 0;
@@ -74,9 +80,7 @@ static bool is_full(struct router *router, const struct node_request *request)
     if (op_has(request->request.op, COMMAND_UNLOCKS) || request->request.op == OP_KILL_SCRIPTS) {
         return count > router->ctx->options.parked_max + RELEASES_RESERVE;
     }
-    const size_t bytes_max = router->ctx->options.waiting_bytes_max > 0
-                                 ? router->ctx->options.waiting_bytes_max
-                                 : WAITING_BYTES_MAX;
+    const size_t bytes_max = requests_bytes_max(router);
     if (count <= router->ctx->options.parked_max / 2 && router->request_bytes <= bytes_max / 2) {
         return false;
     }
@@ -120,6 +124,7 @@ Q_FLATTEN void request_submit(struct router *router, struct node_request *reques
     list_init(&request->deadline_link);
     request->id_link.table = NULL;
     request->id = ++router->last_request_id;
+    request->result_size = 0;
     request->index = 0;
     request->term = 0;
     request->read_now_ms = 0;
@@ -187,6 +192,7 @@ struct request_load requests_load(const struct router *router)
     return (struct request_load){.count = router->request_count,
                                  .poll_count = router->poll_count,
                                  .bytes = router->request_bytes,
+                                 .result_bytes = router->result_bytes,
                                  .large_bytes = large_bytes(router),
                                  .served_total = router->served_total};
 }

@@ -15,7 +15,7 @@
 
 /* Requests beyond options.parked_max that a node takes if they release a transaction's locks. */
 #define RELEASES_RESERVE 8
-/* A write with a larger reply is logged, because the limits on memory do not count held replies. */
+/* A write with a larger reply is logged, because its reply could not wait for memory. */
 #define UNLOGGED_REPLY_MAX ((size_t)1024 * 1024)
 
 /* request/completion.c */
@@ -47,11 +47,14 @@ struct request_load {
     size_t count;
     size_t poll_count; /* Long polls among them. */
     size_t bytes;
+    size_t result_bytes; /* See results.h. */
     /* The part of `bytes` that one large request, exempt from the limit, takes. */
     size_t large_bytes;
     uint64_t served_total; /* Total of the requests for user data submitted since the start. */
 };
 struct request_load requests_load(const struct router *router);
+/* The limit on request_load.bytes. */
+size_t requests_bytes_max(const struct router *router);
 /* Whether the request waits for an event. A read of changes may also just fetch a page. */
 static inline bool is_long_poll(const struct node_request *request)
 {

@@ -20,6 +20,7 @@
 #include "node/raft/stall_keepalive.h"
 #include "node/router/private.h"
 #include "node/router/request/admission.h"
+#include "node/router/request/results.h"
 #include "node/router/request/timing.h"
 #include "node/router/scripts/script_texts.h"
 #include "node/router/write/quota.h"
@@ -672,6 +673,11 @@ Q_NOINLINE struct payload *scripting_evaluate(struct router *router,
                                               bool *out_is_reply)
 {
     const struct request *decoded = &request->request;
+    result_release(router, request);
+    if (!results_have_room(router)) {
+        try_later(router, request);
+        return NULL;
+    }
     if (!may_run(router, request, decoded)) {
         return NULL;
     }

@@ -6,6 +6,7 @@
 #include "db/machine/request_ids/id_window.h"
 #include "node/context/context.h"
 #include "node/router/private.h"
+#include "node/router/request/results.h"
 
 /* Inserts a request into the list of proposed writes, which is sorted by index. The right place is
  * nearly always the end. */
@@ -92,6 +93,9 @@ bool request_append(struct router *router,
     replica_set_payload(replica, index, entry);
     if (request == NULL) {
         return true;
+    }
+    if (entry != request->payload) {
+        result_charge(router, request, entry->size);
     }
     request->index = index;
     request->term = replica->raft.hard.term;

@@ -15,6 +15,7 @@ static struct world world;
 static node_id leader;
 static node_id follower;
 static struct caller client;
+static struct caller *sender = &client;
 
 static void connect_to(node_id id)
 {
@@ -53,11 +54,11 @@ static void open_world(size_t node_count)
     start_world();
 }
 
-/* The client's next request is the last that it has at hand. */
+/* The sender's next request is the last that it has at hand. */
 static struct caller *alone(void)
 {
-    client.answers[client.count].request.may_skip_log = true;
-    return &client;
+    sender->answers[sender->count].request.may_skip_log = true;
+    return sender;
 }
 
 static struct answer *ask(const char *text)
@@ -208,6 +209,62 @@ TEST(a_script_waits_for_the_commit_of_what_it_saw_and_holds_up_no_read)
     hold_disks(false);
     EXPECT(answer_says(&world, script, "new") && last_index() == before);
     answer_deinit(&write);
+    close_world();
+}
+
+static size_t result_bytes(void)
+{
+    return requests_load(world.places[leader].node->router).result_bytes;
+}
+
+enum { CROWD = 40, VALUE_SIZE = 10000, RESULTS_MAX = 4 * VALUE_SIZE };
+
+/* Many connections at the leader send a request that returns a large `k`, all in one turn. */
+static void require_bounded_results(struct answer *(*send)(const char *), const char *text)
+{
+    static char page[VALUE_SIZE + 1];
+    static struct caller crowd[CROWD];
+    memset(page, 'p', VALUE_SIZE);
+    open_world(3);
+    struct answer write = {0};
+    answer_set(&world, leader, &write, "k", page);
+    REQUIRE(answer_says(&world, &write, "OK"));
+    world.places[leader].node->ctx->options.waiting_bytes_max = (size_t)2 * RESULTS_MAX;
+    for (size_t i = 0; i < CROWD; i++) {
+        crowd[i] = (struct caller){.world = &world, .node = leader};
+        sender = &crowd[i];
+        (void)send(text);
+    }
+    sender = &client;
+    REQUIRE(result_bytes() > RESULTS_MAX && result_bytes() < RESULTS_MAX + 2 * VALUE_SIZE);
+    for (size_t i = 0; i < CROWD; i++) {
+        answer_wait(&world, &crowd[i].answers[0]);
+        REQUIRE(buf_size(&crowd[i].answers[0].reply) > VALUE_SIZE);
+        caller_close(&crowd[i]);
+    }
+    REQUIRE(result_bytes() == 0);
+    answer_deinit(&write);
+}
+
+TEST(commands_beyond_the_limit_on_results_are_answered_without_an_entry)
+{
+    require_bounded_results(ask, "SET k new NX GET");
+    EXPECT(unlogged_count() == CROWD);
+    close_world();
+}
+
+TEST(scripts_without_effect_wait_while_results_fill_their_limit)
+{
+    require_bounded_results(ask_script, GET_K);
+    EXPECT(unlogged_count() == CROWD);
+    close_world();
+}
+
+TEST(scripts_that_write_wait_while_their_entries_fill_the_limit_on_results)
+{
+    require_bounded_results(ask_script,
+                            "redis.call('expire', KEYS[1], 999) return redis.call('get', KEYS[1])");
+    EXPECT(unlogged_count() == 0);
     close_world();
 }
 

@@ -1,0 +1,27 @@
+#include "node/router/request/results.h"
+
+#include "node/context/context.h"
+#include "node/router/private.h"
+
+bool results_have_room(const struct router *router)
+{
+    return router->result_bytes <= requests_bytes_max(router) / 2;
+}
+
+void result_charge(struct router *router, struct node_request *request, size_t size)
+{
+    router->result_bytes = router->result_bytes - request->result_size + size;
+    request->result_size = (uint32_t)size;
+}
+
+void result_release(struct router *router, struct node_request *request)
+{
+    if (!results_have_room(router)) {
+        requests_retry_parked(router);
+    }
+    result_charge(router, request, 0);
+    if (request->is_unlogged) {
+        payload_unref(request->held_reply);
+        request->held_reply = NULL;
+    }
+}
