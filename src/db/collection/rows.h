@@ -34,6 +34,13 @@ uint64_t tree_visit_pages(struct tree *tree, uint64_t rank, page_visit_fn visit,
 void collection_stored_sizes(struct bytes contents,
                              struct live_size out_sizes[COLLECTION_TREES_MAX]);
 
+/* Whether a tree only repeats the entries of another in a second order (docs/formats/storage.md).
+ * Such an index does not count as data. */
+static inline bool tree_is_index(uint8_t tag, size_t tree)
+{
+    return tree == 3 || (tree == 1 && tag != VALUE_STREAM_TREE);
+}
+
 /* How many more leaves may be read, and how many bytes of them. */
 struct leaf_budget {
     size_t leaves;

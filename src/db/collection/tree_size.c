@@ -41,8 +41,24 @@ static void leave_page(struct size_walk *walk)
     struct size_step *step = &walk->steps[--walk->depth];
     if (step->row.exists) {
         page_free(step->page);
-        value_release(walk->collection->machine, &step->row);
+        if (step->row.is_pinned) {
+            engine_value_release(walk->collection->engine, &step->row.pinned);
+        }
     }
+}
+
+/* Reads the row of a page. A missing row is no error. */
+static int read_page_row(struct collection *collection, uint64_t number, struct value *out_row)
+{
+    uint8_t room[STORAGE_KEY_PAGE_SIZE];
+    const struct bytes key = storage_key_page(room, collection->group, collection->id, number);
+    if (collection->machine != NULL) {
+        return row_read(collection->machine, key, out_row);
+    }
+    const int err = engine_get_at(collection->engine, collection->snapshot, key, &out_row->pinned);
+    out_row->exists = out_row->is_pinned = err == Q_OK;
+    out_row->contents = out_row->pinned.bytes;
+    return err == Q_ENOTFOUND ? Q_OK : err;
 }
 
 static void enter_child(struct size_walk *walk, const struct page *parent, size_t index)
@@ -54,15 +70,12 @@ static void enter_child(struct size_walk *walk, const struct page *parent, size_
     if (step->page != NULL) {
         return;
     }
-    uint8_t room[STORAGE_KEY_PAGE_SIZE];
-    const uint64_t number = page_child_number(parent, index);
-    const int err =
-        row_read(collection->machine,
-                 storage_key_page(room, collection->group, collection->id, number), &step->row);
+    const int err = read_page_row(collection, page_child_number(parent, index), &step->row);
     step->page = step->row.exists ? page_read(step->row.contents) : NULL;
     if (step->page != NULL && step->page->level + 1 == parent->level &&
         step->page->entries == child->count) {
-        if (!slice_spend(&collection->machine->slice, slice_cost_of_row(step->page->bytes.size))) {
+        if (collection->machine != NULL &&
+            !slice_spend(&collection->machine->slice, slice_cost_of_row(step->page->bytes.size))) {
             collection->err = SLICE_INTERRUPTED;
         }
         return;

@@ -2,6 +2,7 @@
 
 #include "base/check.h"
 #include "base/err.h"
+#include "db/collection/rows.h"
 #include "db/eviction/heat_table.h"
 
 #include <string.h>
@@ -120,6 +121,35 @@ int candidate_scan_read(struct candidate_scan *scan, struct engine *view)
     }
     ops->iterator_free(iterator);
     return err;
+}
+
+int candidate_measure(struct engine *view,
+                      group_id group,
+                      struct bytes key,
+                      struct bytes row,
+                      struct eviction_candidate *out_candidate)
+{
+    if (!eviction_candidate_parse(key, row, out_candidate)) {
+        return Q_ECORRUPT;
+    }
+    struct reader r = reader_of(row);
+    struct value_header header;
+    value_header_read(&r, &header);
+    const struct bytes contents = read_bytes(&r, reader_left(&r));
+    if (!live_size_of(key, header.type, contents).is_partial) {
+        return Q_OK;
+    }
+    struct collection collection;
+    struct leaf_budget budget = {SIZE_MAX, SIZE_MAX};
+    collection_open_stored(&collection, view, NULL, group, contents);
+    out_candidate->size = key.size;
+    for (size_t i = 0; i < COLLECTION_TREES_MAX; i++) {
+        if (!tree_is_index(header.type, i)) {
+            tree_measure(&collection.trees[i], &budget);
+            out_candidate->size += collection.trees[i].bytes;
+        }
+    }
+    return collection_close(&collection);
 }
 
 bool scanned_key_next(struct reader *r, struct scanned_key *out_key)

@@ -29,6 +29,13 @@ void candidate_scan_begin_by_expiry(struct candidate_scan *scan, uint64_t from_m
 /* Reads the next slice from `view`, whose gets and iterators must see one state. Returns Q_OK,
  * Q_ECORRUPT or the engine's error; after an error the slice can be read again. */
 int candidate_scan_read(struct candidate_scan *scan, struct engine *view);
+/* As eviction_candidate_parse, but reads the pages of a collection whose row lacks their size, as
+ * it does in a shard without a policy. Returns Q_OK, Q_ECORRUPT or the engine's error. */
+int candidate_measure(struct engine *view,
+                      group_id group,
+                      struct bytes key,
+                      struct bytes row,
+                      struct eviction_candidate *out_candidate);
 /* Reads one key of a slice, and borrows it. Returns false at the end. */
 bool scanned_key_next(struct reader *r, struct scanned_key *out_key);
 

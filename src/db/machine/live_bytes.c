@@ -7,20 +7,13 @@
 #include "db/collection/rows.h"
 #include "db/machine/eviction.h"
 
-/* Whether a tree only repeats the entries of another in a second order (docs/formats/storage.md).
- * Such an index does not count as data. */
-static bool is_index(uint8_t tag, size_t tree)
-{
-    return tree == 3 || (tree == 1 && tag != VALUE_STREAM_TREE);
-}
-
 static struct live_size size_of_collection(uint8_t tag, struct bytes contents)
 {
     struct live_size sizes[COLLECTION_TREES_MAX];
     collection_stored_sizes(contents, sizes);
     struct live_size sum = {0};
     for (size_t i = 0; i < COLLECTION_TREES_MAX; i++) {
-        sum.bytes += is_index(tag, i) ? 0 : sizes[i].bytes;
+        sum.bytes += tree_is_index(tag, i) ? 0 : sizes[i].bytes;
         sum.is_partial |= sizes[i].is_partial;
     }
     return sum;

@@ -33,6 +33,11 @@ struct top_keys {
 /* Fills in the rankings. Also starts the search for the largest keys, or keeps it going. */
 void node_top_keys(struct router *router, struct top_keys *out);
 
+/* A value for the field `a` of OP_DBSIZE, in a Raft keyspace at cluster version 8. The reply is
+ * then [live bytes, those of keys with a TTL], as an eviction policy would count them. It takes a
+ * scan. */
+#define DBSIZE_LIVE_BYTES 2
+
 #define KEY_SETS_MAX 256
 
 /* Sampled requests that used several keys together. */

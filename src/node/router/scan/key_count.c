@@ -1,4 +1,4 @@
-/* Counts keys, for DBSIZE and for one hash slot.
+/* Counts keys, for DBSIZE and for one hash slot, and their live bytes for a forecast of eviction.
  *
  * A Raft shard keeps a count of its keys (db/machine/layout.h). Where that is not complete, and for
  * a slot or a leaderless shard, a background scan counts the keys in a snapshot of the engine,
@@ -6,10 +6,13 @@
  */
 #include "base/inline.h"
 #include "base/mark.h"
+#include "base/min_max.h"
 #include "base/os/heap.h"
+#include "db/eviction/candidate_scan.h"
 #include "node/background/bulk_scan.h"
 #include "node/context/context.h"
 #include "node/raft/replica.h"
+#include "node/router/diagnosis.h"
 #include "node/router/private.h"
 #include "node/router/request/requests.h"
 
@@ -24,12 +27,14 @@ struct key_count_job {
     struct engine *view;    /* Borrowed from the scan. */
     group_id group;
     bool is_of_slot;
+    bool is_of_bytes; /* It counts live bytes instead of keys. */
     uint16_t slot;
     uint64_t now_ms;                 /* Shard time of the snapshot, for expiry. */
     struct slot_ownership ownership; /* Owned: which keys the shard had at the snapshot. */
     /* A running slice changes the remaining fields. */
     struct engine_iterator *iterator; /* Owned; NULL before the first slice. */
     int64_t count;
+    int64_t expiring_bytes;
     bool is_done;
 };
 
@@ -49,16 +54,16 @@ static void open_iterator(struct key_count_job *counting)
 
 static bool is_there(const struct key_count_job *counting,
                      struct bytes storage_key,
-                     struct bytes row)
+                     struct bytes row,
+                     struct bytes *out_key)
 {
     struct reader r = reader_of(row);
     struct value_header header;
     value_header_read(&r, &header);
     uint64_t place = 0;
-    struct bytes key;
     return (header.expires_ms == 0 || header.expires_ms > counting->now_ms) &&
-           storage_key_split(storage_key, &place, &key) &&
-           slot_ownership_has(&counting->ownership, key);
+           storage_key_split(storage_key, &place, out_key) &&
+           slot_ownership_has(&counting->ownership, *out_key);
 }
 
 static int count_slice(void *owner, struct engine *view)
@@ -73,8 +78,19 @@ static int count_slice(void *owner, struct engine *view)
             return view->ops->iterator_error(counting->iterator);
         }
         const struct bytes row = view->ops->iterator_value(counting->iterator);
-        counting->count += is_there(counting, view->ops->iterator_key(counting->iterator), row);
-        size += row.size;
+        struct bytes key;
+        struct eviction_candidate candidate = {0};
+        if (is_there(counting, view->ops->iterator_key(counting->iterator), row, &key)) {
+            const int err = counting->is_of_bytes
+                                ? candidate_measure(view, counting->group, key, row, &candidate)
+                                : Q_OK;
+            if (err != Q_OK) {
+                return err;
+            }
+            counting->count += counting->is_of_bytes ? (int64_t)candidate.size : 1;
+            counting->expiring_bytes += candidate.expires_ms != 0 ? (int64_t)candidate.size : 0;
+        }
+        size += max_u64(row.size, candidate.size);
     }
     return Q_OK;
 }
@@ -86,7 +102,13 @@ static void on_slice_counted(void *owner, int err)
         request_fail(counting->router, counting->request, "ERR", "storage: %s", err_text(err));
     } else if (counting->is_done) {
         struct buf reply = {0};
+        if (counting->is_of_bytes) {
+            reply_array(&reply, 2);
+        }
         reply_integer(&reply, counting->count);
+        if (counting->is_of_bytes) {
+            reply_integer(&reply, counting->expiring_bytes);
+        }
         Q_MARK(REQUEST_COUNTED);
         request_finish(counting->router, counting->request, buf_bytes(&reply));
         buf_deinit(&reply);
@@ -100,7 +122,7 @@ static bool answer_at_once(struct router *router,
                            struct replica *replica,
                            struct node_request *request)
 {
-    if (request->request.op != OP_DBSIZE) {
+    if (request->request.op != OP_DBSIZE || request->request.a == DBSIZE_LIVE_BYTES) {
         return false;
     }
     uint64_t keys = 0;
@@ -148,6 +170,7 @@ void key_count_begin(struct router *router, struct machine *machine, struct node
     counting->view = bulk_scan_pin(counting->scan);
     counting->group = machine->group;
     counting->is_of_slot = request->request.op == OP_SLOT_COUNT;
+    counting->is_of_bytes = !counting->is_of_slot && request->request.a == DBSIZE_LIVE_BYTES;
     counting->slot = (uint16_t)request->request.a;
     counting->now_ms = machine_expiry_ms(machine);
     slot_ownership_copy(&counting->ownership, &machine->ownership);
