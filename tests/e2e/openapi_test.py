@@ -165,6 +165,7 @@ def keyspaces():
     ask(200, "POST", create, JSON, json.dumps({"name": "carts", "shards": 2}))
     ask(409, "POST", create, JSON, json.dumps({"name": "carts"}))
     ask(200, "PATCH", carts, JSON, json.dumps({"value_size_max": 1000}))
+    ask(412, "PATCH", carts, JSON, json.dumps({"value_size_max": 9, "unchanged_since": 1}))
     ask(409, "PATCH", carts, JSON, json.dumps({"placement": "ring"}))
     ask(409, "PATCH", carts, JSON, json.dumps({"eviction": "volatile-ttl"}))
     ask(200, "PATCH", carts, JSON, json.dumps({"quota": 1 << 30, "eviction": "volatile-ttl"}))
@@ -272,7 +273,8 @@ def console():
     ask(200, "GET", "/v1/cluster/keyspaces/copies/copy?for=k")
     ask(200, "DELETE", "/v1/cluster/keyspaces/copies?force=true")
     for status, body in ((200, b'{"prefixes": ["a"]}'), (400, b"{}"), (409, b'{"splits": ["m"]}'),
-                         (413, b" " * 70000)):
+                         (200, b'{"quota": 1}'), (200, b'{"quota": 1, "eviction": "allkeys-lru"}'),
+                         (409, b'{"eviction": "allkeys-lru"}'), (413, b" " * 70000)):
         ask(status, "POST", f"{here}/forecast", JSON, body)
     ask(404, "POST", f"{nowhere}/forecast", JSON, b"{}")
     ask(415, "POST", f"{here}/forecast", BYTES, b"{}")

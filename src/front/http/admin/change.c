@@ -336,6 +336,13 @@ static bool build_command(struct http_change *change,
         end_change(change);
         return false;
     }
+    /* If this node's map is behind, the command is stale, and the next try checks again. */
+    const uint64_t seen = change->keyspace.unchanged_since;
+    if (seen != 0 && keyspace->changed > seen) {
+        refuse_change(change, 412, "condition_failed",
+                      "somebody else has changed the keyspace meanwhile; nothing was done");
+        return false;
+    }
     if (change->kind == HTTP_CHANGE_ALTER && http_keyspace_is_reshard(&change->keyspace)) {
         return decide_reshard(change, map, keyspace, out_command);
     }

@@ -13,6 +13,8 @@
 #define QUOTA_MAX      (UINT64_C(1) << 50) /* All JSON readers keep numbers this small exact. */
 #define RESTORE_ID_MAX ((UINT64_C(1) << 53) - 1) /* The largest exact one. */
 
+#define ONLY_EXISTING "only a keyspace that exists takes this field"
+
 void http_keyspace_deinit(struct http_keyspace *keyspace)
 {
     buf_deinit(&keyspace->splits);
@@ -95,6 +97,12 @@ static bool take_restore_id(const json_t *value, void *out)
 {
     struct http_keyspace *keyspace = out;
     return take_number(value, 1, RESTORE_ID_MAX, &keyspace->said.restore_id);
+}
+
+static bool take_unchanged_since(const json_t *value, void *out)
+{
+    struct http_keyspace *keyspace = out;
+    return take_number(value, 1, INT64_MAX, &keyspace->unchanged_since);
 }
 
 static bool take_leader_zone(const json_t *value, void *out)
@@ -298,6 +306,7 @@ static const struct http_field fields[] = {
     {"prefixes",
      "a list of texts of 1 to 63 printable ASCII characters without '{', 510 bytes in all",
      take_prefixes},
+    {"unchanged_since", "a version of the cluster map", take_unchanged_since},
     {"force", "true or false", take_force},
 };
 
@@ -340,9 +349,12 @@ bool http_keyspace_read(struct bytes body,
         *out_error = (struct http_fields_error){"a keyspace needs a name", "name"};
         return false;
     }
+    if (is_new && out_keyspace->unchanged_since != 0) {
+        *out_error = (struct http_fields_error){ONLY_EXISTING, "unchanged_since"};
+        return false;
+    }
     if (is_new && out_keyspace->said.restore_id != 0) {
-        *out_error = (struct http_fields_error){"only a keyspace that exists takes this field",
-                                                "restore_id"};
+        *out_error = (struct http_fields_error){ONLY_EXISTING, "restore_id"};
         return false;
     }
     if (out_keyspace->has_replication && out_keyspace->said.replication_goal != 0) {

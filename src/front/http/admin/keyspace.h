@@ -31,6 +31,7 @@ struct http_keyspace {
     bool has_cross_shard;
     bool has_prefixes;
     bool is_forced;               /* Reshard even though cross-slot operations will then fail. */
+    uint64_t unchanged_since;     /* The map version that the client has seen; 0 = any. */
     struct cluster_keyspace said; /* The values of the given settings. */
     size_t split_count;
     struct buf splits; /* Owned; encoded as in cluster_command.splits. */
