@@ -23,6 +23,13 @@ size_t node_foreign_clusters(const struct control *control,
     return 0;
 }
 
+size_t node_former_clusters(const struct control *control, uint64_t out[FOREIGN_CLUSTERS_MAX])
+{
+    (void)control;
+    (void)out;
+    return 0;
+}
+
 bool node_refuses_writes(const struct node_context *ctx)
 {
     (void)ctx;

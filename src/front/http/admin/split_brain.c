@@ -38,6 +38,17 @@ static json_t *make_foreign(const struct foreign_status *foreign)
     return json;
 }
 
+static json_t *make_former(const struct node *node)
+{
+    uint64_t ids[FOREIGN_CLUSTERS_MAX];
+    const size_t count = node_former_clusters(node->control, ids);
+    json_t *list = json_array();
+    for (size_t i = 0; i < count; i++) {
+        (void)json_array_append_new(list, make_id(ids[i]));
+    }
+    return list;
+}
+
 static json_t *make_ignored_list(const struct front *front)
 {
     struct cluster_address nonmember;
@@ -64,6 +75,7 @@ void http_split_brain_add(json_t *status, const struct front *front)
         (void)json_array_append_new(list, make_foreign(&foreign[i]));
     }
     (void)json_object_set_new(status, "cluster_id", make_id(map != NULL ? map->cluster_id : 0));
+    (void)json_object_set_new(status, "former_clusters", make_former(front->node));
     (void)json_object_set_new(status, "refuses_writes",
                               json_boolean(node_refuses_writes(front->node->ctx)));
     (void)json_object_set_new(status, "foreign_clusters", list);

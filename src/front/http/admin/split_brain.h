@@ -10,7 +10,8 @@
 
 #include <jansson.h>
 
-/* Adds cluster_id, refuses_writes, foreign_clusters and ignored_list to a status document. */
+/* Adds cluster_id, former_clusters, refuses_writes, foreign_clusters and ignored_list to a status
+ * document. */
 void http_split_brain_add(json_t *status, const struct front *front);
 void http_split_brain_add_findings(struct status_findings *findings, const struct node *node);
 void http_split_brain_print_metrics(struct buf *out, const struct node *node);

@@ -6,6 +6,7 @@
 #include "front/http/answer.h"
 #include "front/http/console/profile.h"
 #include "front/http/origin.h"
+#include "node/node_status.h"
 #include "node/router/request/keyspaces.h"
 
 #include <stdio.h>
@@ -159,6 +160,9 @@ void http_console_session(struct http_session *http, const struct http_words *wo
     (void)json_object_set_new(json, "keys", http_json_of_bytes(bytes_of_text(keys)));
     (void)json_object_set_new(json, "keyspaces", make_keyspaces(http));
     (void)json_object_set_new(json, "lab", json_boolean(front->console.lab_port != 0));
+    struct node_clock_status clock;
+    node_clock_status(front->node, &clock);
+    (void)json_object_set_new(json, "unix_ms", http_json_of_count(clock.now_ms));
     console_profile_add_terms(json, front);
     http_answer_json(http, 200, json);
 }

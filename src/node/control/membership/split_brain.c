@@ -433,6 +433,19 @@ size_t node_foreign_clusters(const struct control *control,
     return count;
 }
 
+size_t node_former_clusters(const struct control *control, uint64_t out[FOREIGN_CLUSTERS_MAX])
+{
+    const struct foreign_clusters *foreign = &split_brain_of(control)->foreign;
+    size_t count = 0;
+    for (size_t i = 0; i < foreign->count; i++) {
+        const struct foreign_cluster *cluster = &foreign->all[i];
+        if (cluster->verdict == FOREIGN_FORMER || cluster->verdict == FOREIGN_FAILED_OVER) {
+            out[count++] = cluster->id;
+        }
+    }
+    return count;
+}
+
 bool node_refuses_writes(const struct node_context *ctx)
 {
     return ctx->has_split_brain;

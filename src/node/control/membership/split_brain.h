@@ -44,6 +44,8 @@ struct foreign_status {
  * their number. */
 size_t node_foreign_clusters(const struct control *control,
                              struct foreign_status out[FOREIGN_CLUSTERS_MAX]);
+/* The ids of the clusters that a recovery has replaced by this node's. Returns their number. */
+size_t node_former_clusters(const struct control *control, uint64_t out[FOREIGN_CLUSTERS_MAX]);
 bool node_refuses_writes(const struct node_context *ctx);
 /* For a node without a cluster: whether some cluster has recently counted it as a member, so that
  * it is about to rejoin. */
