@@ -7,12 +7,13 @@ import type { Session } from "./api/types";
 import { Login } from "./login";
 import { type Cluster, cluster, connect, showLogin } from "./state/cluster";
 import { healthOf } from "./state/health";
-import { forgetKeyspace } from "./state/keyspace";
-import { href, route } from "./state/route";
+import { forgetKeyspace, useKeyspace } from "./state/keyspace";
+import { lookout, mayBeRunning, membersThat } from "./state/lookout";
+import { href, type Params, route } from "./state/route";
 import { useStore } from "./state/store";
-import { nodeName, nodeTitle } from "./state/terms";
+import { nodeName, nodeNames, nodeTitle } from "./state/terms";
 import { theme, toggleTheme } from "./state/theme";
-import { duration } from "./ui/format";
+import { capitalize, duration } from "./ui/format";
 import { Badge, Button, Empty, Failure, Notice, type Option, Select } from "./ui/widgets";
 import { Commands } from "./views/commands/commands";
 import { Keys } from "./views/keys/keys";
@@ -86,6 +87,31 @@ function Tools({ state }: { state: Cluster }) {
   );
 }
 
+const RECOVERY_NOTICE_MS = 60_000;
+
+/** Warns of members that run although the asked node misses them, and links to their consoles. */
+function OtherSide({ state }: { state: Cluster }) {
+  useStore(lookout);
+  const { status, members } = state;
+  const refusing = membersThat("refuses", members);
+  const isCutOff = status?.map_group?.available === false;
+  const running = isCutOff ? membersThat("runs", mayBeRunning(members)) : [];
+  const others = refusing.length > 0 ? refusing : running;
+  const [first] = others;
+  if (!status || !first) return null;
+  const names = nodeNames(others.map(({ number }) => number));
+  return (
+    <Notice tone="warn">
+      <strong>This may be the abandoned side.</strong>{" "}
+      {refusing.length > 0
+        ? `${capitalize(names)} can be reached, but this page is refused there, as it is after a recovery or a removal.`
+        : `This browser reaches ${names}, but ${nodeName(status.self)} does not.`}{" "}
+      A recovery at both sides splits the cluster, so first{" "}
+      <a href={`${first.base}/`}>open the console of {nodeName(first.number)}</a>.
+    </Notice>
+  );
+}
+
 function Notices({ state }: { state: Cluster }) {
   const { status, error, updatedAt, leftNode } = state;
   const health = status && healthOf(status);
@@ -109,6 +135,11 @@ function Notices({ state }: { state: Cluster }) {
           {nodeTitle(leftNode)} stopped answering. This page now asks {nodeName(status.self)}.
         </Notice>
       )}
+      {status && Date.now() - (state.recoveredAt ?? 0) < RECOVERY_NOTICE_MS && (
+        <Notice tone="accent">
+          The cluster was recovered. This page now asks {nodeName(status.self)}.
+        </Notice>
+      )}
       {state.policyIsOld && (
         <Notice tone="accent">A node has joined or moved. Reload the page to include it.</Notice>
       )}
@@ -116,8 +147,7 @@ function Notices({ state }: { state: Cluster }) {
   );
 }
 
-function Content({ view, state }: { view: string; state: Cluster }) {
-  const { params } = useStore(route);
+function Content({ view, params, state }: { view: string; params: Params; state: Cluster }) {
   const [crash] = useErrorBoundary();
   const { session, status, members, base, error } = state;
   const View = CLUSTER_VIEWS[view];
@@ -145,11 +175,13 @@ function Content({ view, state }: { view: string; state: Cluster }) {
 
 export function App() {
   const state = useStore(cluster);
-  const wanted = useStore(route).view;
+  const { view: wanted, params } = useStore(route);
   const main = useRef<HTMLElement>(null);
   const titles = titlesFor(state.session);
   const view = titles.has(wanted) ? wanted : state.session?.info === false ? "keys" : "overview";
   const title = state.needsLogin ? "Log in" : titles.get(view);
+  const hasKeyspace = !CLUSTER_VIEWS[view];
+  const keyspace = useKeyspace(state.session, hasKeyspace ? params : undefined);
   useEffect(() => {
     document.title = `${title} · Quorate`;
   }, [title]);
@@ -166,7 +198,11 @@ export function App() {
         </span>
         <nav aria-label="Views">
           {[...titles].map(([name, text]) => (
-            <a key={name} href={href(name)} aria-current={name === view ? "page" : undefined}>
+            <a
+              key={name}
+              href={href(name, CLUSTER_VIEWS[name] ? {} : { keyspace })}
+              aria-current={name === view ? "page" : undefined}
+            >
               {text}
             </a>
           ))}
@@ -175,8 +211,16 @@ export function App() {
       </header>
       <main ref={main} tabIndex={-1} class={state.error === undefined ? "page" : "page stale"}>
         <h1 class="hidden">{title}</h1>
-        <div class="notices">{state.session && <Notices state={state} />}</div>
-        <Content key={view} view={view} state={state} />
+        <div class="notices">
+          {state.session && <Notices state={state} />}
+          <OtherSide state={state} />
+        </div>
+        <Content
+          key={view}
+          view={view}
+          params={hasKeyspace ? { ...params, keyspace } : params}
+          state={state}
+        />
       </main>
     </>
   );

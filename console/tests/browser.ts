@@ -56,7 +56,8 @@ export function current(): Page {
 /** Chromium logs every request that fails, also to a node that a test has killed. */
 export function takeErrors(allowsFailedRequests: boolean): string[] {
   const taken = errors.filter(
-    (text) => !(allowsFailedRequests && text.startsWith("Failed to load resource")),
+    (text) =>
+      !(allowsFailedRequests && /^Failed to load resource|blocked by CORS policy/.test(text)),
   );
   errors = [];
   return taken;

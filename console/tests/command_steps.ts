@@ -8,7 +8,7 @@ function prompt() {
 }
 
 async function enter(text: string): Promise<void> {
-  await show("commands");
+  await current().getByRole("link", { name: "Commands" }).click();
   await button("Clear").click();
   await current().locator(".exchange").first().waitFor({ state: "detached" });
   await prompt().fill(text);

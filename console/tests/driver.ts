@@ -11,6 +11,7 @@ import * as logic from "./logic_steps";
 import * as measures from "./measure_steps";
 import * as profiles from "./profile_steps";
 import * as raft from "./raft_steps";
+import * as safety from "./safety_steps";
 import * as users from "./user_steps";
 import * as views from "./view_steps";
 
@@ -27,6 +28,7 @@ const steps: Record<string, Step> = {
   ...measures,
   ...profiles,
   ...raft,
+  ...safety,
   ...users,
   ...views,
 };

@@ -195,7 +195,7 @@ export async function screenshot(options: {
 }) {
   await current().setViewportSize(options.phone ? PHONE : LAPTOP);
   const toggle = button(`Use the ${options.dark ? "dark" : "light"} theme`);
-  if (await toggle.isVisible()) await toggle.click();
+  if (await toggle.isVisible()) await toggle.dispatchEvent("click"); // Also behind a dialog.
   await current().mouse.move(0, 0);
   await fitsItsWidth();
   await current().screenshot({

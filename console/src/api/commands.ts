@@ -1,7 +1,7 @@
 // Commands on data, through POST /v1/cluster/keyspaces/NAME/commands.
 
 import type { Bytes } from "./bytes";
-import { keyspacePath, requestJson } from "./http";
+import { keyspacePath, mayHaveHappened, messageOf, OutcomeUnknown, requestJson } from "./http";
 import type { Engine } from "./types";
 
 export type Command = (Bytes | number)[];
@@ -29,7 +29,11 @@ export function isError(reply: Reply | undefined): reply is { error: string } {
 
 /** One reply for each command; errors are replies. */
 export async function tryCommands(target: Target, commands: Command[]): Promise<Reply[]> {
-  const route = target.level ? `commands?level=${encodeURIComponent(target.level)}` : "commands";
+  const query = new URLSearchParams({
+    ...(target.level && { level: target.level }),
+    ...(commands.some(([name]) => name === "Q.WITH") && { allow: "server" }),
+  });
+  const route = query.size > 0 ? `commands?${query}` : "commands";
   const { results } = await requestJson<{ results: Reply[] }>(
     target.base,
     keyspacePath(target.keyspace, route),
@@ -44,6 +48,27 @@ export async function runCommands(target: Target, commands: Command[]): Promise<
   const failed = replies.find(isError);
   if (failed) throw new Error(failed.error);
   return replies;
+}
+
+async function tryWrites(target: Target, writes: Command[], hasId: boolean): Promise<Reply[]> {
+  const replies = await tryCommands(target, writes).catch((error) => {
+    throw mayHaveHappened(error) ? new OutcomeUnknown(messageOf(error), hasId) : error;
+  });
+  const unknown = replies.filter(isError).find(({ error }) => error.startsWith("OUTCOMEUNKNOWN"));
+  if (unknown) throw new OutcomeUnknown(unknown.error, hasId);
+  return replies;
+}
+
+/** In a Raft keyspace, a repeat with the same id gets the first reply. May throw OutcomeUnknown. */
+export async function tryWrite(target: Target, write: Command, requestId: string): Promise<Reply> {
+  const [reply = null] = await tryWrites(target, [["Q.WITH", "REQID", requestId, ...write]], true);
+  return reply;
+}
+
+/** Writes that must not be repeated. Throws OutcomeUnknown, or the first error. */
+export async function runWrites(target: Target, writes: Command[]): Promise<void> {
+  const failed = (await tryWrites(target, writes, false)).find(isError);
+  if (failed) throw new Error(failed.error);
 }
 
 export async function runCommand<T extends Reply>(target: Target, ...command: Command): Promise<T> {

@@ -8,9 +8,26 @@ export class ApiError extends Error {
   constructor(
     readonly status: number,
     message: string,
+    readonly isFromNode = false, // A proxy's error says nothing about what the node has done.
   ) {
     super(message);
   }
+}
+
+/** A write may or may not have happened. If `isRepeatable`, sending it again does it only once. */
+export class OutcomeUnknown extends Error {
+  constructor(
+    message: string,
+    readonly isRepeatable: boolean,
+  ) {
+    super(message);
+  }
+}
+
+/** Whether a request that has failed with `error` may still have been carried out. */
+export function mayHaveHappened(error: unknown): boolean {
+  if (!(error instanceof ApiError)) return true;
+  return error.status === 0 || (error.status >= 500 && !(error.status === 503 && error.isFromNode));
 }
 
 export function messageOf(error: unknown): string {
@@ -52,6 +69,8 @@ export interface RequestOptions {
   body?: string;
   headers?: Record<string, string>;
   timeoutMs?: number;
+  /** Takes the place of the time limit. */
+  signal?: AbortSignal;
   /** The request is completed even if the page closes. */
   keepalive?: boolean;
 }
@@ -59,7 +78,7 @@ export interface RequestOptions {
 function errorOf(status: number, text: string): ApiError {
   try {
     const { message, detail } = JSON.parse(text) as { message: string; detail?: string };
-    return new ApiError(status, detail ? `${message} (${detail})` : message);
+    return new ApiError(status, detail ? `${message} (${detail})` : message, true);
   } catch {
     return new ApiError(status, `HTTP status ${status}`);
   }
@@ -86,7 +105,7 @@ export async function request(
       },
       keepalive: options.keepalive,
       credentials: "omit", // Otherwise a 401 opens the browser's own password dialog.
-      signal: AbortSignal.timeout(options.timeoutMs ?? TIMEOUT_MS),
+      signal: options.signal ?? AbortSignal.timeout(options.timeoutMs ?? TIMEOUT_MS),
     });
     text = await response.text();
   } catch {

@@ -34,6 +34,7 @@ export interface Session {
   keys: string;
   keyspaces: SessionKeyspace[];
   lab: boolean;
+  unix_ms?: number; // Cluster time. Nodes before 0.8.0 do not tell it.
   profile?: ProfileTerms;
 }
 
@@ -42,9 +43,11 @@ export interface NodeStatus {
   addresses: Record<string, string>;
   state: string;
   leads: number[];
+  zone?: string;
 }
 
 export interface Keyspace {
+  id: number;
   name: string;
   engine: Engine;
   rf: number | string;
@@ -55,6 +58,13 @@ export interface Keyspace {
   quota?: number;
   full?: boolean; // It refuses writes because of its quota.
   eviction?: string;
+}
+
+/** What a quota and a policy would do, by the measure of that policy. */
+export interface QuotaForecast {
+  bytes: number;
+  evicted_bytes: number;
+  refuses_writes: boolean;
 }
 
 export interface EvictionStatistics {
@@ -104,6 +114,7 @@ export interface Status {
   shards: Shard[];
   profile?: ProfileStatus;
   cluster_id?: string | null;
+  former_clusters?: string[]; // Nodes before 0.8.0 do not tell them.
   map_version: number;
   map_group: Shard | null;
   may_fail?: number; // Nodes before 0.4.0 lack this and `refills`.

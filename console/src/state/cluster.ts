@@ -1,8 +1,9 @@
 // The connection to the cluster: who is logged in, which node is asked, and what it says.
-// When that node stops answering, the first other member that answers takes its place.
+// When that node stops answering, another member takes its place, but none that a recovery has left out.
 
 import { ApiError, basicAuthorization, messageOf, requestJson, setLogin } from "../api/http";
 import type { NodeStatus, Session, Status } from "../api/types";
+import { isAbandoned, succeeds } from "./lineage";
 import { repeat } from "./poll";
 import { Store } from "./store";
 import { compareNodes, learnTerms } from "./terms";
@@ -20,6 +21,7 @@ export interface Cluster {
   updatedAt?: number;
   error?: string; // No node answers: the rest is stale.
   leftNode?: number; // The node that stopped answering, after a failover.
+  recoveredAt?: number; // When the page has moved to a cluster that a recovery has made.
   policyIsOld: boolean; // The page's content security policy lacks a member.
 }
 
@@ -38,6 +40,7 @@ export const cluster = new Store<Cluster>({
 /** The node behind HOME; null once several have answered there, as behind a load balancer. */
 let homeNode: number | null | undefined;
 let sessionAt = 0;
+let clockSkewMs = 0; // Cluster time minus the browser's.
 let leftAt = 0;
 let stop = () => {};
 
@@ -73,9 +76,13 @@ async function ask(base: string): Promise<Partial<Cluster>> {
       session ? options : { timeoutMs: 15000 },
     );
     sessionAt = Date.now();
+    clockSkewMs = (session.unix_ms ?? sessionAt) - sessionAt;
   }
   if (!session.info) return { base, session, status: undefined, members: [] };
   const status = await requestJson<Status>(base, "/status", options);
+  if (isAbandoned(status, cluster.value.status)) {
+    throw new Error(`${new URL(base).host} has the cluster from before a recovery`);
+  }
   if (base === HOME && homeNode !== status.self && status.map_version > 0) {
     homeNode = homeNode === undefined ? status.self : null;
   }
@@ -90,7 +97,12 @@ async function askAny(): Promise<Partial<Cluster>> {
   } catch (error) {
     if (error instanceof ApiError && error.status >= 400 && error.status < 500) throw error;
     const others = members.flatMap((m) => (m.base !== null && m.base !== base ? [m.base] : []));
-    const answer = await Promise.any(others.map(ask)).catch(() => Promise.reject(error));
+    const answers = others.map(ask);
+    const ifCurrent = (answer: Partial<Cluster>) =>
+      (answer.status?.map_version ?? 0) >= (status?.map_version ?? 0) ? answer : Promise.reject();
+    const answer = await Promise.any(answers.map((one) => one.then(ifCurrent)))
+      .catch(() => Promise.any(answers))
+      .catch(() => Promise.reject(error));
     leftAt = Date.now();
     return { ...answer, leftNode: members.find((m) => m.base === base)?.number ?? status?.self };
   }
@@ -109,6 +121,7 @@ async function poll(isStopped: () => boolean): Promise<void> {
     cluster.update({
       ...answer,
       leftNode,
+      ...(succeeds(answer.status, cluster.value.status) && { recoveredAt: Date.now() }),
       needsLogin: false,
       error: undefined,
       updatedAt: Date.now(),
@@ -127,6 +140,12 @@ export function connect(base?: string): void {
   sessionAt = 0;
   if (base !== undefined) cluster.update({ base, leftNode: undefined });
   stop = repeat(poll, () => pace(1000));
+}
+
+/** Its time is the cluster's, because a shard refuses ids whose time is far from its own. */
+export function newRequestId(): string {
+  const name = Array.from(crypto.getRandomValues(new Uint32Array(4)), (n) => n.toString(36));
+  return `${Date.now() + clockSkewMs}-${name.join("")}`;
 }
 
 export function showLogin(): void {

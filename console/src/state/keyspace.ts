@@ -1,17 +1,19 @@
-// The keyspace that Keys and Commands work in. It lasts for the tab, until the user chooses another.
+// The keyspace that Keys and Commands work in. Only the address selects it. The tab remembers the
+// last one, to put it into the links to those views.
 
+import { useLayoutEffect } from "preact/hooks";
 import { tryStorage } from "../api/http";
 import type { Session } from "../api/types";
 import { cluster } from "./cluster";
-import type { Params } from "./route";
+import { completeAddress, type Params } from "./route";
 
 const ITEM = "quorate-keyspace";
 const PROFILE_ITEM = "quorate-profile";
 let profile = tryStorage(() => sessionStorage.getItem(PROFILE_ITEM));
-let chosen = tryStorage(() => sessionStorage.getItem(ITEM));
+let last = tryStorage(() => sessionStorage.getItem(ITEM));
 
 export function forgetKeyspace(): void {
-  chosen = null;
+  last = null;
   tryStorage(() => sessionStorage.removeItem(ITEM));
 }
 
@@ -21,23 +23,25 @@ cluster.subscribe(() => {
 });
 
 /**
- * Returns the keyspace of a view, and remembers it. One that is gone stays chosen, so that nothing
- * is written to another by surprise. A link to a key means the same in every tab.
+ * With the `params` of Keys or Commands, returns their keyspace, and adds it to an address that has
+ * none. Without, returns the last one. One that is gone stays chosen, so that nothing is written to
+ * another by surprise.
  */
-export function chooseKeyspace(session: Session, params: Params): string | undefined {
+export function useKeyspace(session: Session | undefined, params?: Params): string | undefined {
   // The older systems are often tried in turn, at the same address.
-  const running = session.profile?.name ?? "";
-  if (running !== (profile ?? "")) {
+  const running = session?.profile?.name ?? "";
+  if (session && running !== (profile ?? "")) {
     forgetKeyspace();
     profile = running;
     tryStorage(() => sessionStorage.setItem(PROFILE_ITEM, running));
   }
-  const remembered = params.key === undefined ? chosen : null;
-  const own = session.keyspaces.find((one) => one.name === session.profile?.keyspace);
-  const name = params.keyspace ?? remembered ?? own?.name ?? session.keyspaces[0]?.name;
-  if (name !== undefined && name !== chosen) {
-    chosen = name;
+  const own = session?.keyspaces.find((one) => one.name === session.profile?.keyspace);
+  const name = session && params && (params.keyspace ?? (own ?? session.keyspaces[0])?.name);
+  useLayoutEffect(() => {
+    if (name === undefined) return;
+    last = name;
     tryStorage(() => sessionStorage.setItem(ITEM, name));
-  }
-  return name;
+    if (params?.keyspace === undefined) completeAddress({ keyspace: name });
+  }, [name, params]);
+  return params ? name : (last ?? undefined);
 }

@@ -23,3 +23,10 @@ export function href(view: string, params: Params = {}): string {
 export function navigate(view: string, params: Params): void {
   location.hash = href(view, params);
 }
+
+/** Adds what the view has chosen by default, without a new entry in the browser's history. */
+export function completeAddress(added: Params): void {
+  const { view, params } = parse();
+  history.replaceState(null, "", href(view, { ...added, ...params }));
+  route.update(parse());
+}

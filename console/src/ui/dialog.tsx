@@ -1,37 +1,96 @@
 // A modal form. The browser's <dialog> traps the focus and closes on Escape.
 
 import type { ComponentChildren } from "preact";
-import { useId, useLayoutEffect, useRef } from "preact/hooks";
+import { useId, useLayoutEffect, useRef, useState } from "preact/hooks";
+import { OutcomeUnknown } from "../api/http";
+import { newRequestId } from "../state/cluster";
 import { useAction } from "../state/poll";
-import { Button, Failure, Form } from "./widgets";
+import { route } from "../state/route";
+import { Store, useStore } from "../state/store";
+import { Button, Failure, Form, Notice } from "./widgets";
+
+const dialogs = new Store({ isOpen: false });
+
+/** `value`, as it was when a dialog opened. So new data cannot take a form and its draft away. */
+export function useHeldInDialog<T>(value: T): T {
+  const held = useRef(value);
+  if (!useStore(dialogs).isOpen) held.current = value;
+  return held.current;
+}
+
+/** Thrown by a write whose condition does not hold. It has certainly not been made. */
+export class Conflict extends Error {}
+
+/** A write without an answer. Only the same input with the same id may be sent again. */
+interface Doubt {
+  requestId: string;
+  isRepeatable: boolean;
+}
 
 export function Dialog(props: {
   title: string;
   action: string;
   isDangerous?: boolean;
-  /** What it throws is shown, and the dialog stays open. */
-  onSubmit: () => Promise<void>;
+  /** The dialog does not know yet what it has to announce. */
+  isWaiting?: boolean;
+  /** What it throws is shown, and the dialog stays open. A repeat has the same `requestId`. */
+  onSubmit: (requestId: string) => Promise<void>;
   onClose: () => void;
   children: ComponentChildren;
 }) {
   const dialog = useRef<HTMLDialogElement>(null);
   const titleId = useId();
   const { busy, error, run } = useAction();
-  useLayoutEffect(() => dialog.current?.showModal(), []);
+  const [doubt, setDoubt] = useState<Doubt>();
+  const close = () => dialog.current?.close();
+  useLayoutEffect(() => {
+    dialog.current?.showModal();
+    dialogs.update({ isOpen: true });
+    // Another address may select another target.
+    const unsubscribe = route.subscribe(() => dialog.current?.close());
+    return () => {
+      unsubscribe();
+      dialogs.update({ isOpen: false });
+    };
+  }, []);
   const submit = async () => {
-    await props.onSubmit();
-    dialog.current?.close();
+    const requestId = doubt?.requestId ?? newRequestId();
+    try {
+      await props.onSubmit(requestId);
+    } catch (failure) {
+      if (failure instanceof Conflict) setDoubt(undefined);
+      if (failure instanceof OutcomeUnknown) {
+        setDoubt({ requestId, isRepeatable: failure.isRepeatable });
+      }
+      throw failure;
+    }
+    close();
   };
+  const isBlocked = busy || (doubt ? !doubt.isRepeatable : props.isWaiting);
   return (
     <dialog ref={dialog} aria-labelledby={titleId} onClose={props.onClose}>
-      <Form class="stack" onSubmit={() => run(submit)}>
+      <Form class="stack" onSubmit={() => isBlocked || run(submit)}>
         <h2 id={titleId}>{props.title}</h2>
-        {props.children}
+        <fieldset
+          class="stack"
+          disabled={doubt !== undefined}
+          onBeforeInput={(event) => busy && event.preventDefault()}
+        >
+          {props.children}
+        </fieldset>
         <Failure error={error} />
+        {doubt && (
+          <Notice tone="warn">
+            <strong>The outcome is unknown:</strong> this may have been done.{" "}
+            {doubt.isRepeatable
+              ? "Trying again is safe, because it takes effect only once."
+              : "Close this dialog, and check before you repeat it."}
+          </Notice>
+        )}
         <div class="buttons end">
-          <Button onClick={() => dialog.current?.close()}>Cancel</Button>
-          <Button submits kind={props.isDangerous ? "danger" : "primary"} disabled={busy}>
-            {props.action}
+          <Button onClick={close}>{doubt ? "Close" : "Cancel"}</Button>
+          <Button submits kind={props.isDangerous ? "danger" : "primary"} disabled={isBlocked}>
+            {doubt?.isRepeatable ? "Try again" : props.action}
           </Button>
         </div>
       </Form>

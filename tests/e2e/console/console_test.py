@@ -116,8 +116,8 @@ def eviction():
     browser.look(text=r"Quotas and eviction.*default1 GiBvolatile-ttl [\d.]+ [KM]iB0")
     equal(settings(), (1 << 30, "volatile-ttl"))
     browser.set_eviction(keyspace="default", quota="512", policy="volatile-ttl",
-                         warning=r"holds about .*iB.* 512 B it deletes about [\d.]+ [KM]iB")
-    browser.look(view="overview", where=".verdict", text="Cache full.*default is full.*fail with OOM")
+                         warning=r"holds about .*iB.* 512 B it deletes about \d+ B.*and refuses")
+    browser.look(view="overview", where=".verdict", text="Cache full.*default is.*OOM")
     browser.set_eviction(keyspace="default", quota="512", policy="noeviction",
                          warning="refuses writes that add data")
     browser.look(text="Quotas and eviction.*default512 B Full")
@@ -254,7 +254,8 @@ def chosen_keyspace():
     equal((ask("DBSIZE"), http_get(dev.http(1), "/v1/staging/a")[0]), (size, 404))
     equal(http_get(dev.http(1), "/v1/cluster/keyspaces/staging", "DELETE")[0], 200)
     browser.open(url(1))
-    browser.look(view="keys", text="No such keyspace")
+    browser.follow("Keys")
+    browser.look(text="No such keyspace")
     browser.look(view="commands?keyspace=default", text="Command in default")
 
 

@@ -1,7 +1,7 @@
 // The command line: Redis commands with the rights of the logged-in user.
 
 import { useLayoutEffect, useRef, useState } from "preact/hooks";
-import { chooseKeyspace } from "../../state/keyspace";
+import { OutcomeUnknown } from "../../api/http";
 import { useAction } from "../../state/poll";
 import { navigate } from "../../state/route";
 import { useStore } from "../../state/store";
@@ -97,13 +97,18 @@ function Prompt(props: {
   );
 }
 
+function explainDoubt(error: unknown): never {
+  if (!(error instanceof OutcomeUnknown)) throw error;
+  throw new Error(`${error.message}. The outcome is unknown: check before you repeat a write.`);
+}
+
 export function Commands({ session, base, params }: Omit<ViewProps, "status">) {
   const { exchanges } = useStore(transcript);
   const [text, setText] = useState("");
   const [unconfirmed, setUnconfirmed] = useState<Typed[]>();
   const action = useAction();
   const names = session.keyspaces.map(({ name }) => name);
-  const keyspace = chooseKeyspace(session, params);
+  const { keyspace } = params;
   if (keyspace === undefined) {
     return <Empty title="No keyspaces">User {session.user} can use none.</Empty>;
   }
@@ -116,7 +121,7 @@ export function Commands({ session, base, params }: Omit<ViewProps, "status">) {
   const submit = async () => {
     const commands = parseInput(text);
     if (effects(commands).length > 0) setUnconfirmed(commands);
-    else if (commands.length > 0) await send(commands);
+    else if (commands.length > 0) await send(commands).catch(explainDoubt);
   };
   return (
     <Card

@@ -2,7 +2,7 @@
 
 import type { Bytes } from "../../api/bytes";
 import { COMMANDS_TIMEOUT_MS } from "../../api/commands";
-import { ApiError, keyspacePath, messageOf, request } from "../../api/http";
+import { keyspacePath, mayHaveHappened, messageOf, OutcomeUnknown, request } from "../../api/http";
 import { cluster } from "../../state/cluster";
 import { Store } from "../../state/store";
 import { linesOf, parseReplies, type ReplyLine } from "./replies";
@@ -69,9 +69,7 @@ export function nameOf({ words }: Typed): string {
 /** A refusal names its command by the index in the request, as "([1])". */
 function failureOf(error: unknown, commands: Typed[]): Error {
   const message = messageOf(error);
-  if (!(error instanceof ApiError) || error.status === 0 || error.status >= 500) {
-    return new Error(`${message}. The outcome is unknown: check before you repeat a write.`);
-  }
+  if (mayHaveHappened(error)) return new OutcomeUnknown(message, false);
   const [, reason, index] = message.match(/^(.*) \(\[(\d+)\]\)$/) ?? [];
   const refused = commands[Number(index)];
   return new Error(`Nothing was run: ${refused ? `${nameOf(refused)}: ${reason}` : message}.`);

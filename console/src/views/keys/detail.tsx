@@ -2,16 +2,16 @@
 
 import { useEffect, useRef, useState } from "preact/hooks";
 import type { Bytes } from "../../api/bytes";
-import { runCommand, tryCommands } from "../../api/commands";
+import { type Command, type Reply, runCommand, runWrites, tryCommands } from "../../api/commands";
 import { RING_HEAD_SIZE } from "../../api/ring";
 import type { Member } from "../../state/cluster";
 import { useLoad } from "../../state/poll";
 import { href } from "../../state/route";
 import { encodingOf, keyName } from "../../state/terms";
-import { Dialog } from "../../ui/dialog";
+import { Dialog, useHeldInDialog } from "../../ui/dialog";
 import { duration, optional, plural, size } from "../../ui/format";
 import { Await, Button, Card, Data, Empty, Facts, TextField } from "../../ui/widgets";
-import { CHANGED, readNewest } from "./conditional";
+import { CHANGED, type Condition, readNewest, useWrite } from "./conditional";
 import type { KeyProps } from "./context";
 import { Copies } from "./copies";
 import { Elements } from "./elements";
@@ -20,50 +20,86 @@ import { COLLECTIONS } from "./types";
 
 async function describe({ scope, name }: KeyProps) {
   const type = await runCommand<string>(scope.reads, "TYPE", name);
-  const lengthCommand = COLLECTIONS[type]?.lengthCommand ?? "STRLEN";
-  const [ttl, length] = await tryCommands(scope.reads, [
+  const readLength = [COLLECTIONS[type]?.lengthCommand ?? "STRLEN", name];
+  const readExpiry = ["PEXPIRETIME", name];
+  const [ttl, length, expiry] = await tryCommands(scope.reads, [
     ["PTTL", name],
-    [lengthCommand, name],
+    readLength,
+    ...(scope.keyspace.engine === "raft" ? [readExpiry] : []),
   ]);
+  const ifRead = (read: Command, reply?: Reply): Condition[] =>
+    typeof reply === "number" ? [[read, reply]] : [];
   return {
     type,
     ttlMs: typeof ttl === "number" ? ttl : undefined,
     length: typeof length === "number" ? length : undefined,
+    sameLength: ifRead(readLength, length),
+    sameExpiry: ifRead(readExpiry, expiry),
   };
 }
 
-/** A leaderless keyspace has no EXPIRE: a string is written again, with the new time. */
-async function setTtl({ scope, name }: KeyProps, text: string): Promise<void> {
-  const ms = Math.round(Number(text) * 1000);
-  const expires = text.trim() !== "";
-  if (expires && !(ms > 0 && Number.isSafeInteger(ms))) {
-    throw new Error("The TTL must be a positive number of seconds, or empty.");
-  }
-  if (scope.keyspace.engine === "raft") {
-    const command = expires ? ["PEXPIRE", name, ms] : ["PERSIST", name];
-    const isSet = await runCommand<number>(scope.writes, ...command);
-    // PERSIST also answers 0 for a key that has no TTL.
-    if (!isSet && (expires || !(await readNewest<number>(scope, "EXISTS", name)))) {
-      throw new Error(CHANGED);
+type About = Awaited<ReturnType<typeof describe>>;
+
+function TtlDialog(props: KeyProps & { about: About; onClose: () => void }) {
+  const { scope, name } = props;
+  const { ttlMs = -1, sameExpiry } = props.about;
+  const [text, setText] = useState(ttlMs < 0 ? "" : String(Math.ceil(ttlMs / 1000)));
+  const { write, isWarned, label } = useWrite(props);
+  const save = async (requestId: string) => {
+    const ms = Math.round(Number(text) * 1000);
+    const expires = text.trim() !== "";
+    if (expires && !(ms > 0 && Number.isSafeInteger(ms))) {
+      throw new Error("The TTL must be a positive number of seconds, or empty.");
     }
-  } else {
+    if (scope.keyspace.engine === "raft") {
+      // An application may renew the TTL all the time.
+      const shown: Condition[] = [[["EXISTS", name], 1], ...(isWarned ? [] : sameExpiry)];
+      return write(requestId, shown, [expires ? ["PEXPIRE", name, ms] : ["PERSIST", name]]);
+    }
+    // A leaderless keyspace has no EXPIRE: a string is written again, with the new time.
     const value = await readNewest<Bytes | null>(scope, "GET", name);
     if (value === null) throw new Error(CHANGED);
-    await runCommand(scope.writes, "SET", name, value, ...(expires ? ["PX", ms] : []));
-  }
-  scope.refresh();
+    await runWrites(scope.writes, [["SET", name, value, ...(expires ? ["PX", ms] : [])]]);
+    scope.refresh();
+  };
+  return (
+    <Dialog title="Time to live" action={label("Save")} onClose={props.onClose} onSubmit={save}>
+      <TextField label="Seconds from now; empty for no expiry" value={text} onInput={setText} />
+    </Dialog>
+  );
 }
 
-function TtlDialog(props: KeyProps & { ttlMs: number; onClose: () => void }) {
-  const [text, setText] = useState(props.ttlMs < 0 ? "" : String(Math.ceil(props.ttlMs / 1000)));
+function DeleteDialog(
+  props: KeyProps & {
+    about: About;
+    amount?: string;
+    sameValue?: Condition;
+    onDeleted: () => void;
+    onClose: () => void;
+  },
+) {
+  const { scope, name, about } = props;
+  const [sameValue] = useState(about.type === "string" && props.sameValue ? [props.sameValue] : []);
+  const { write, isWarned, label } = useWrite(props);
+  const remove = async (requestId: string) => {
+    // A busy key changes all the time, so after one warning only its type counts.
+    const contents = isWarned ? [] : [...sameValue, ...about.sameLength];
+    await write(requestId, [[["TYPE", name], about.type], ...contents], [["DEL", name]]);
+    props.onDeleted();
+  };
   return (
     <Dialog
-      title="Time to live"
-      action="Save"
+      title="Delete this key?"
+      action={label("Delete")}
+      isDangerous
       onClose={props.onClose}
-      onSubmit={() => setTtl(props, text)}
+      onSubmit={remove}
     >
-      <TextField label="Seconds from now; empty for no expiry" value={text} onInput={setText} />
+      <p>
+        <Data of={name} />
+        {props.amount && !isWarned && ` (${props.amount})`} will be deleted from keyspace{" "}
+        {scope.keyspace.name}. This cannot be undone.
+      </p>
     </Dialog>
   );
 }
@@ -72,10 +108,11 @@ export function Detail(props: KeyProps & { members: Member[] }) {
   const { scope, name } = props;
   const { keyspace, reads } = scope;
   const [dialog, setDialog] = useState<"ttl" | "delete">();
-  const about = useLoad("key", () => describe(props), {
+  const loaded = useLoad("key", () => describe(props), {
     revision: `${scope.revision} ${reads.base} ${reads.level}`,
     intervalMs: 5000,
   });
+  const about = useHeldInDialog(loaded);
   const type = about.data?.type ?? "none";
   const collection = COLLECTIONS[type];
   const head = encodingOf(keyspace.name) === "ring" ? RING_HEAD_SIZE : 0;
@@ -91,11 +128,7 @@ export function Detail(props: KeyProps & { members: Member[] }) {
     box.current?.focus();
   }, [type, dialog]);
   const close = () => setDialog(undefined);
-  const remove = async () => {
-    await runCommand(scope.writes, "DEL", name);
-    wasDeletedHere.current = true;
-    scope.refresh();
-  };
+  const sameValue = useRef<Condition | undefined>(undefined);
   const actions = scope.mayWrite && type !== "none" && (
     <div class="buttons">
       {hasTtl && <Button onClick={() => setDialog("ttl")}>Set TTL</Button>}
@@ -134,7 +167,14 @@ export function Detail(props: KeyProps & { members: Member[] }) {
                     length={length}
                   />
                 ) : (
-                  <StringValue scope={scope} name={name} length={length ?? 0} />
+                  <StringValue
+                    scope={scope}
+                    name={name}
+                    length={length ?? 0}
+                    onShown={(shown) => {
+                      sameValue.current = shown;
+                    }}
+                  />
                 )}
               </>
             )
@@ -142,23 +182,21 @@ export function Detail(props: KeyProps & { members: Member[] }) {
         </Await>
       </Card>
       <Copies {...props} />
-      {dialog === "ttl" && (
-        <TtlDialog scope={scope} name={name} ttlMs={about.data?.ttlMs ?? -1} onClose={close} />
+      {dialog === "ttl" && about.data && (
+        <TtlDialog scope={scope} name={name} about={about.data} onClose={close} />
       )}
-      {dialog === "delete" && (
-        <Dialog
-          title="Delete this key?"
-          action="Delete"
-          isDangerous
+      {dialog === "delete" && about.data && (
+        <DeleteDialog
+          scope={scope}
+          name={name}
+          about={about.data}
+          amount={about.data.length === undefined ? undefined : amount(about.data.length)}
+          sameValue={sameValue.current}
+          onDeleted={() => {
+            wasDeletedHere.current = true;
+          }}
           onClose={close}
-          onSubmit={remove}
-        >
-          <p>
-            <Data of={name} />
-            {about.data?.length !== undefined && ` (${amount(about.data.length)})`} will be deleted
-            from keyspace {keyspace.name}. This cannot be undone.
-          </p>
-        </Dialog>
+        />
       )}
     </div>
   );

@@ -3,8 +3,9 @@
 import type { ComponentChildren } from "preact";
 import { useState } from "preact/hooks";
 import { type Bytes, fromEscaped, needsEscapes, toEscaped } from "../../api/bytes";
+import { useAction } from "../../state/poll";
 import { Dialog } from "../../ui/dialog";
-import { Check, TextField } from "../../ui/widgets";
+import { Check, Failure, TextField } from "../../ui/widgets";
 
 const MULTILINE = ["Value", "Element"];
 
@@ -14,7 +15,7 @@ export function Editor(props: {
   labels: string[];
   /** Of the first field. */
   initial?: Bytes;
-  onSubmit: (values: Bytes[]) => Promise<void>;
+  onSubmit: (values: Bytes[], requestId: string) => Promise<void>;
   onClose: () => void;
   children?: ComponentChildren;
 }) {
@@ -25,14 +26,28 @@ export function Editor(props: {
   const [texts, setTexts] = useState<Record<string, string>>({
     [first]: isBinary || typeof initial !== "string" ? toEscaped(initial, true) : initial,
   });
+  const switching = useAction();
   const read = (label: string) =>
     usesEscapes ? fromEscaped(texts[label] ?? "") : (texts[label] ?? "");
+  // A stored value is written anew in the other notation. Typed text is only read differently.
+  const switchNotation = (on: boolean) =>
+    switching.run(async () => {
+      if (props.initial !== undefined) {
+        const bytes = read(first);
+        const isMultiline = MULTILINE.includes(first);
+        if (!on && needsEscapes(bytes, isMultiline)) {
+          throw new Error("This value has bytes that can only be edited as \\xNN.");
+        }
+        setTexts({ ...texts, [first]: on ? toEscaped(bytes, isMultiline) : String(bytes) });
+      }
+      setUsesEscapes(on);
+    });
   return (
     <Dialog
       title={props.title}
       action={props.action}
       onClose={props.onClose}
-      onSubmit={() => props.onSubmit(labels.map(read))}
+      onSubmit={(requestId) => props.onSubmit(labels.map(read), requestId)}
     >
       {props.children}
       {labels.map((label) => {
@@ -51,9 +66,10 @@ export function Editor(props: {
           <TextField key={label} label={label} value={texts[label] ?? ""} onInput={set} />
         );
       })}
-      <Check checked={usesEscapes} onChange={setUsesEscapes}>
+      <Check checked={usesEscapes} onChange={switchNotation}>
         Read {"\\xNN"} as a byte, and {"\\\\"} as a backslash
       </Check>
+      <Failure error={switching.error} />
     </Dialog>
   );
 }

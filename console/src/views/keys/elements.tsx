@@ -8,7 +8,7 @@ import { useLoad } from "../../state/poll";
 import { Dialog } from "../../ui/dialog";
 import { indentJson } from "../../ui/json";
 import { Await, Button, Data, Empty, Pager, Table } from "../../ui/widgets";
-import { CHANGED, type Condition, writeIf } from "./conditional";
+import { CHANGED, type Condition, useWrite } from "./conditional";
 import type { KeyProps } from "./context";
 import { Editor } from "./editor";
 import type { Collection, Row } from "./types";
@@ -69,13 +69,10 @@ function ChangeDialog(
 ) {
   const { scope, name, collection, change, onClose } = props;
   const [unit] = collection.unit;
-  const write = async (conditions: Condition[], commands: Command[], failure: string) => {
-    const isWritten = await writeIf(props, conditions, commands);
-    scope.refresh();
-    if (!isWritten) throw new Error(failure);
-  };
-  const add = (values: Bytes[]) =>
+  const { write, label } = useWrite(props);
+  const add = (values: Bytes[], requestId: string) =>
     write(
+      requestId,
       conditionsToAdd(name, collection, values),
       [collection.add(name, values)],
       collection.addReplaces
@@ -86,7 +83,7 @@ function ChangeDialog(
     return (
       <Editor
         title={`Add ${unit}`}
-        action="Add"
+        action={label("Add")}
         labels={collection.inputs}
         onClose={onClose}
         onSubmit={add}
@@ -94,8 +91,8 @@ function ChangeDialog(
     );
   }
   const { row } = change;
-  const apply = (commands: Command[]) =>
-    write(conditionsOf(name, collection, row), commands, CHANGED);
+  const apply = (requestId: string, commands: Command[]) =>
+    write(requestId, conditionsOf(name, collection, row), commands);
   const subject = (
     <p>
       {collection.columns[0]} <Data of={row[0]} />
@@ -106,11 +103,13 @@ function ChangeDialog(
     return (
       <Editor
         title={`Edit ${unit}`}
-        action="Save"
+        action={label("Save")}
         labels={collection.columns.slice(1)}
         initial={shownValues(collection, row)[0]}
         onClose={onClose}
-        onSubmit={async ([value = ""]) => apply([await update(name, row, value, scope.checks)])}
+        onSubmit={async ([value = ""], id) =>
+          apply(id, [await update(name, row, value, scope.checks)])
+        }
       >
         {subject}
       </Editor>
@@ -119,10 +118,10 @@ function ChangeDialog(
   return (
     <Dialog
       title={`Remove this ${unit}?`}
-      action="Remove"
+      action={label("Remove")}
       isDangerous
       onClose={onClose}
-      onSubmit={() => apply(collection.remove(name, row))}
+      onSubmit={(requestId) => apply(requestId, collection.remove(name, row))}
     >
       {subject}
       <p>

@@ -3,7 +3,6 @@
 import { useRef, useState } from "preact/hooks";
 import { fromPercent, toPercent } from "../../api/bytes";
 import { READ_LEVELS } from "../../api/commands";
-import { chooseKeyspace } from "../../state/keyspace";
 import { navigate } from "../../state/route";
 import { encodingOf, storedKey } from "../../state/terms";
 import { Badge, Button, Empty, Select } from "../../ui/widgets";
@@ -20,7 +19,7 @@ export function Keys({ session, members, base, params }: Omit<ViewProps, "status
   const [chosenLevel, setLevel] = useState("");
   const [isCreating, setIsCreating] = useState(false);
   const browser = useRef<HTMLDivElement>(null);
-  const chosen = chooseKeyspace(session, params);
+  const chosen = params.keyspace;
   if (chosen === undefined) {
     return <Empty title="No keyspaces">User {session.user} can use none.</Empty>;
   }

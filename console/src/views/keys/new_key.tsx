@@ -2,6 +2,7 @@
 
 import { useState } from "preact/hooks";
 import type { Bytes } from "../../api/bytes";
+import { Conflict } from "../../ui/dialog";
 import { Select } from "../../ui/widgets";
 import { writeIf } from "./conditional";
 import type { Scope } from "./context";
@@ -16,7 +17,7 @@ export function NewKey(props: {
   const { keyspace } = props.scope;
   const [type, setType] = useState("string");
   const collection = COLLECTIONS[type];
-  const create = async ([key = "", ...values]: Bytes[]) => {
+  const create = async ([key = "", ...values]: Bytes[], requestId: string) => {
     const command = collection?.add(key, values) ?? [
       "SET",
       key,
@@ -25,15 +26,16 @@ export function NewKey(props: {
     ];
     const isCreated = await writeIf(
       { scope: props.scope, name: key },
+      requestId,
       [[["EXISTS", key], 0]],
       [command],
     );
-    if (!isCreated) throw new Error("A key of that name exists already.");
+    if (!isCreated) throw new Conflict("A key of that name exists already.");
     props.onCreated(key);
   };
   return (
     <Editor
-      title="New key"
+      title={`New key in ${keyspace.name}`}
       action="Create"
       labels={["Key", ...(collection?.inputs ?? ["Value"])]}
       onSubmit={create}

@@ -8,7 +8,7 @@ import { clientValue } from "../../state/terms";
 import { count, size } from "../../ui/format";
 import { indentJson } from "../../ui/json";
 import { Await, Button, Failure, Pager, Scroll } from "../../ui/widgets";
-import { CHANGED, readNewest, writeIf } from "./conditional";
+import { type Condition, readNewest, useWrite } from "./conditional";
 import type { KeyProps } from "./context";
 import { Editor } from "./editor";
 
@@ -35,27 +35,30 @@ async function readOriginal(props: KeyProps): Promise<Original> {
   return { value: (await runCommand<Bytes | null>(props.scope.reads, "GET", props.name)) ?? "" };
 }
 
-/** Keeps the TTL. False if somebody else has changed the value. */
-async function write(props: KeyProps, original: Original, value: Bytes): Promise<boolean> {
-  const { scope, name } = props;
-  const { writes } = scope;
-  if (scope.keyspace.engine === "raft") {
-    const reply = await runCommand(writes, "SET", name, value, "IFEQ", original.value, "KEEPTTL");
-    return reply !== null;
-  }
-  if (original.context !== undefined) {
-    const replace = ["Q.REPLACE", name, original.context, value];
-    return writeIf(props, [[["EXISTS", name], 1]], [replace]);
-  }
-  const ttlMs = await readNewest<number>(scope, "PTTL", name);
-  const set = ["SET", name, value, ...(ttlMs > 0 ? ["PX", ttlMs] : [])];
-  return writeIf(props, [[["GET", name], original.value]], [set]);
-}
-
-async function save(props: KeyProps, original: Original, value: Bytes): Promise<void> {
-  const isWritten = await write(props, original, value);
-  props.scope.refresh();
-  if (!isWritten) throw new Error(CHANGED);
+/** The edit keeps the TTL. */
+function ValueEditor(props: KeyProps & { original: Original; onClose: () => void }) {
+  const { scope, name, original } = props;
+  const { write, label } = useWrite(props);
+  const save = async ([value = ""]: Bytes[], requestId: string) => {
+    if (original.context !== undefined) {
+      const replace = ["Q.REPLACE", name, original.context, value];
+      return write(requestId, [[["EXISTS", name], 1]], [replace]);
+    }
+    const isRaft = scope.keyspace.engine === "raft";
+    const ttlMs = isRaft ? 0 : await readNewest<number>(scope, "PTTL", name);
+    const set = ["SET", name, value, ...(isRaft ? ["KEEPTTL"] : ttlMs > 0 ? ["PX", ttlMs] : [])];
+    return write(requestId, [[["GET", name], original.value]], [set]);
+  };
+  return (
+    <Editor
+      title="Edit value"
+      action={label("Save")}
+      labels={["Value"]}
+      initial={original.value}
+      onSubmit={save}
+      onClose={props.onClose}
+    />
+  );
 }
 
 function Value({ of, label }: { of: Bytes; label: string }) {
@@ -68,7 +71,10 @@ function Value({ of, label }: { of: Bytes; label: string }) {
   );
 }
 
-export function StringValue(props: KeyProps & { length: number }) {
+/** `onShown` gets the condition that the bytes on the screen are still there. */
+export function StringValue(
+  props: KeyProps & { length: number; onShown: (shown: Condition) => void },
+) {
   const { scope, name, length } = props;
   const { siblings } = scope.keyspace;
   const pageCount = siblings ? 1 : Math.max(1, Math.ceil(length / PAGE_BYTES));
@@ -80,10 +86,13 @@ export function StringValue(props: KeyProps & { length: number }) {
   const first = page * PAGE_BYTES;
   const loaded = useLoad(
     "value",
-    async () =>
-      siblings
-        ? (await readSiblings(props)).values
-        : [await runCommand<Bytes>(scope.reads, "GETRANGE", name, first, first + PAGE_BYTES - 1)],
+    async () => {
+      if (siblings) return (await readSiblings(props)).values;
+      const read = ["GETRANGE", name, first, first + PAGE_BYTES - 1];
+      const value = await runCommand<Bytes>(scope.reads, ...read);
+      props.onShown([read, value]);
+      return [value];
+    },
     {
       revision: `${page} ${length} ${scope.revision} ${scope.reads.base} ${scope.reads.level}`,
       intervalMs: 5000,
@@ -138,14 +147,7 @@ export function StringValue(props: KeyProps & { length: number }) {
         )}
       </div>
       {original && (
-        <Editor
-          title="Edit value"
-          action="Save"
-          labels={["Value"]}
-          initial={original.value}
-          onSubmit={([value = ""]) => save(props, original, value)}
-          onClose={() => setOriginal(undefined)}
-        />
+        <ValueEditor {...props} original={original} onClose={() => setOriginal(undefined)} />
       )}
     </>
   );

@@ -4,7 +4,9 @@ import { useState } from "preact/hooks";
 import { requestJson } from "../../api/http";
 import type { Finding } from "../../api/types";
 import type { Member } from "../../state/cluster";
+import { lookout, mayBeRunning } from "../../state/lookout";
 import { type ByNode, useLoadEach } from "../../state/poll";
+import { useStore } from "../../state/store";
 import { nodeTitle, translate } from "../../state/terms";
 import { capitalize, plural } from "../../ui/format";
 import { Badge, Card, Check, Empty, usePages } from "../../ui/widgets";
@@ -12,8 +14,12 @@ import { Badge, Card, Check, Empty, usePages } from "../../ui/widgets";
 const TONES = { wrong: "bad", note: "warn", fine: "good" } as const;
 const ORDER = Object.keys(TONES);
 
-/** Every node also judges the whole cluster; that counts only of the node that is asked. */
+/**
+ * Every node also judges the whole cluster; that counts only of the node that is asked. Its advice on
+ * zones takes the nodes that it misses for lost, so it is left out while they may be running.
+ */
 function collect(members: Member[], self: number, answers: ByNode<{ findings: Finding[] }>) {
+  const isSound = (one: Finding) => one.check !== "zones" || mayBeRunning(members).length === 0;
   return members
     .flatMap(({ number, state }): Finding[] => {
       const { data, error } = answers[number] ?? {};
@@ -21,7 +27,7 @@ function collect(members: Member[], self: number, answers: ByNode<{ findings: Fi
         const isOwn = (one: Finding) => one.node !== null && one.check !== "peers";
         return data?.findings.filter((one) => number === self || isOwn(one)) ?? [];
       }
-      return state === "unreachable"
+      return state === "unreachable" && !mayBeRunning(members).some((m) => m.number === number)
         ? [
             {
               node: number,
@@ -39,11 +45,13 @@ function collect(members: Member[], self: number, answers: ByNode<{ findings: Fi
             },
           ];
     })
+    .filter(isSound)
     .sort((a, b) => ORDER.indexOf(a.result) - ORDER.indexOf(b.result));
 }
 
 export function Findings(props: { members: Member[]; self: number; intervalMs: number }) {
   const [showsAll, setShowsAll] = useState(false);
+  useStore(lookout);
   // When a node comes or goes, the findings from before are void.
   const states = props.members.map((member) => member.state).join();
   const ask = ({ base }: Member) =>

@@ -48,6 +48,7 @@ function NodeRow({
       <th scope="row">
         <span class="dot" style={{ background: colorOf(member.number - 1) }} />
         {nodeTitle(member.number)}
+        {member.zone && <span class="muted"> in {member.zone}</span>}
       </th>
       <td>
         <Badge tone={isDown ? "bad" : member.state === "up" ? "good" : "warn"}>
@@ -138,7 +139,7 @@ export function Overview(props: ViewProps) {
         </Table>
         {pager}
       </Card>
-      <Zones status={status} />
+      <Zones status={status} members={members} />
       <div class="grid halves">
         <Findings members={members} self={status.self} intervalMs={pace(10000)} />
         <Activity status={status} base={props.base} histories={histories} />

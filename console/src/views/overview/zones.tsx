@@ -1,6 +1,10 @@
 // What the loss of each zone would do, and whether --span-zones is in force.
 
-import type { Status } from "../../api/types";
+import type { Status, Zone } from "../../api/types";
+import type { Member } from "../../state/cluster";
+import { lookout, mayBeRunning } from "../../state/lookout";
+import { useStore } from "../../state/store";
+import { nodeName } from "../../state/terms";
 import { capitalize } from "../../ui/format";
 import { Badge, Card } from "../../ui/widgets";
 
@@ -10,7 +14,16 @@ const LOSSES = {
   loses_writes: { tone: "bad", title: "loses writes" },
 } as const;
 
-export function Zones({ status }: { status: Status }) {
+/** A node advises to recover without a zone that it misses. That is wrong if the zone runs. */
+function textOf({ name, text }: Zone, members: Member[], self: number): string {
+  const own = members.filter(({ zone }) => zone === name);
+  return own.every(({ state }) => state === "unreachable") && mayBeRunning(own).length > 0
+    ? `${nodeName(self)} reaches no node of zone ${name}, but that zone may be running`
+    : text;
+}
+
+export function Zones({ status, members }: { status: Status; members: Member[] }) {
+  useStore(lookout);
   const { zones = [], span_zones: rules = [] } = status;
   if (zones.length + rules.length === 0) return null;
   return (
@@ -22,10 +35,10 @@ export function Zones({ status }: { status: Status }) {
             <span>{capitalize(text)}.</span>
           </li>
         ))}
-        {zones.map(({ name, loss, text }) => (
-          <li key={`zone ${name}`}>
-            <Badge tone={LOSSES[loss].tone}>{LOSSES[loss].title}</Badge>
-            <span>{capitalize(text)}.</span>
+        {zones.map((zone) => (
+          <li key={`zone ${zone.name}`}>
+            <Badge tone={LOSSES[zone.loss].tone}>{LOSSES[zone.loss].title}</Badge>
+            <span>{capitalize(textOf(zone, members, status.self))}.</span>
           </li>
         ))}
       </ul>

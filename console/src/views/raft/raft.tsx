@@ -3,7 +3,7 @@
 import { useMemo } from "preact/hooks";
 import type { Replica } from "../../api/types";
 import { useEach } from "../../state/poll";
-import { navigate } from "../../state/route";
+import { href, navigate } from "../../state/route";
 import { compareNodes, mainShard, nodeTitle, shardLabel, shardNoun } from "../../state/terms";
 import { capitalize, count, optional } from "../../ui/format";
 import { Empty, Facts, type Option, Select } from "../../ui/widgets";
@@ -21,9 +21,9 @@ export function Raft(props: ViewProps) {
   const { status, members, params } = props;
   const groups = [...status.shards, ...(status.map_group ? [status.map_group] : [])];
   const shard =
-    groups.find(({ id }) => String(id) === params.shard) ??
-    mainShard(status, LAB_KEYSPACES.raft) ??
-    groups[0];
+    params.shard === undefined
+      ? (mainShard(status, LAB_KEYSPACES.raft) ?? groups[0])
+      : groups.find(({ id }) => String(id) === params.shard);
   const holders = members.filter(({ number }) => shard?.replicas.includes(number));
   const replicas = useEach<Replica>(holders, `/v1/cluster/shards/${shard?.id}`, INTERVAL_MS);
   const pickers = useMemo(() => {
@@ -51,7 +51,14 @@ export function Raft(props: ViewProps) {
       </>
     );
   }, [status, shard]);
-  if (!shard) return <Empty title="No shards">The cluster has not formed yet.</Empty>;
+  if (groups.length === 0) return <Empty title="No shards">The cluster has not formed yet.</Empty>;
+  if (!shard) {
+    return (
+      <Empty title="No such shard">
+        The cluster has no shard {params.shard}. <a href={href("raft")}>Choose another.</a>
+      </Empty>
+    );
+  }
   const nodes = shard.replicas.toSorted(compareNodes);
   const engine = status.keyspaces.find(({ name }) => name === shard.keyspace)?.engine ?? "raft";
   // Of two that think they lead, the one with the higher term does.

@@ -1,6 +1,6 @@
 // The topology of one keyspace: which node has which shard, and which shard has which keys.
 
-import { navigate } from "../../state/route";
+import { href, navigate } from "../../state/route";
 import { shardNoun } from "../../state/terms";
 import { capitalize, count } from "../../ui/format";
 import { Empty, Facts, Select } from "../../ui/widgets";
@@ -11,7 +11,15 @@ import { Placement } from "./placement";
 export function Topology({ session, status, base, members, params }: ViewProps) {
   const keyspace =
     status.keyspaces.find((one) => one.name === (params.keyspace ?? session.profile?.keyspace)) ??
-    status.keyspaces[0];
+    (params.keyspace === undefined ? status.keyspaces[0] : undefined);
+  if (!keyspace && status.keyspaces.length > 0) {
+    return (
+      <Empty title="No such keyspace">
+        The cluster has no keyspace {params.keyspace}.{" "}
+        <a href={href("topology")}>Choose another.</a>
+      </Empty>
+    );
+  }
   if (!keyspace) return <Empty title="No keyspaces">The cluster has not formed yet.</Empty>;
   const sizes = status.shards
     .filter((one) => one.keyspace === keyspace.name)

@@ -1,5 +1,6 @@
 // Quotas as text, and what lowering one does.
 
+import type { QuotaForecast } from "../../api/types";
 import { size } from "../../ui/format";
 
 export const NO_POLICY = "noeviction";
@@ -20,13 +21,13 @@ export function parseQuota(text: string): number | undefined {
   return Math.floor(Number(number) * 1024 ** UNITS.indexOf(unit.toUpperCase()));
 }
 
-/** What happens at once to a keyspace of `used` bytes. Undefined if they fit into the quota. */
-export function excessText(used: number, quota: number, policy: string): string | undefined {
-  if (quota === 0 || used <= quota) return undefined;
-  const start = `It holds about ${size(used)}, so with a quota of ${size(quota)}`;
-  if (policy === NO_POLICY) return `${start} it refuses writes that add data.`;
-  const excess = `about ${size(used - quota)}`;
-  return policy.startsWith("allkeys-")
-    ? `${start} it deletes ${excess} now.`
-    : `${start} it deletes ${excess} now, or refuses writes if too few keys have a TTL.`;
+/** What happens at once. Undefined if the keyspace fits into the quota. */
+export function forecastText(forecast: QuotaForecast, quota: number): string | undefined {
+  const { bytes, evicted_bytes: evicted, refuses_writes: refuses } = forecast;
+  const effects = [
+    evicted > 0 && `deletes about ${size(evicted)} (${Math.ceil((100 * evicted) / bytes)} %) now`,
+    refuses && "refuses writes that add data",
+  ].filter(Boolean);
+  if (effects.length === 0) return undefined;
+  return `It holds about ${size(bytes)}, so with a quota of ${size(quota)} it ${effects.join(", and ")}.`;
 }

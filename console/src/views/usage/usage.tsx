@@ -118,7 +118,7 @@ export function Usage(props: ViewProps) {
         <Ranking title="Keyspaces" aside="Stored in one replica" rows={sizes} unit="bytes" />
       </div>
       <HitRatios {...props} />
-      <Eviction {...props} sizes={merge(sizes, "bytes")} />
+      <Eviction {...props} />
     </>
   );
 }
