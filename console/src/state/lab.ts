@@ -1,7 +1,7 @@
 // The lab of `quorate dev`: its processes, its faults, and the requests that cause them.
 
 import { useState } from "preact/hooks";
-import { requestJson } from "../api/http";
+import { ApiError, requestJson } from "../api/http";
 import type { LabNode, LabState } from "../api/types";
 import type { Member } from "./cluster";
 import { useAction, useLoad } from "./poll";
@@ -25,7 +25,22 @@ async function askLab(base: string, path: string, method = "GET"): Promise<LabSt
   access ??= await requestJson<Access>(base, "/v1/cluster/lab");
   const headers = { Authorization: `Bearer ${access.token}` };
   const keepalive = method === "POST"; // An experiment heals its faults as the page closes.
-  return requestJson<LabState>(access.url, `/v1/lab${path}`, { method, headers, keepalive });
+  try {
+    return await requestJson<LabState>(access.url, `/v1/lab${path}`, {
+      method,
+      headers,
+      keepalive,
+    });
+  } catch (error) {
+    // After a restart of `quorate dev`, the lab has another token, and may have another port.
+    if (error instanceof ApiError && [0, 401, 403].includes(error.status)) {
+      const now = await requestJson<Access>(base, "/v1/cluster/lab").catch(() => undefined);
+      // The page's content security policy allows only the port that it was loaded with.
+      if (now && now.url !== access.url) location.reload();
+      else access = now ?? access;
+    }
+    throw error;
+  }
 }
 
 /** Polls the lab if `isAllowed`, and has it record the Raft group `shard`. */

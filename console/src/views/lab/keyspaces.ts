@@ -24,13 +24,11 @@ export function missingKeyspaces(status: Status): [engine: string, name: string]
   );
 }
 
-export async function createKeyspaces(
-  base: string,
-  status: Status,
-  nodeCount: number,
-): Promise<void> {
+export async function createKeyspaces(base: string, status: Status): Promise<void> {
+  // A number of replicas is refused while fewer nodes can take one.
+  const rf = status.nodes.every(({ state }) => state === "up") ? status.nodes.length : "all";
   for (const [engine, name] of missingKeyspaces(status)) {
-    const json = { name, engine, shards: 1, rf: nodeCount };
+    const json = { name, engine, shards: 1, rf };
     await requestJson(base, "/v1/cluster/keyspaces", { json, timeoutMs: 15000 });
     await request(base, `/v1/${name}/${PROBE_KEY}`, {
       method: "PUT",

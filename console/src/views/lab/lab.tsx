@@ -82,7 +82,7 @@ function Bench({ status, members, base }: ViewProps) {
     .flatMap(({ member }) => member?.number ?? []);
   const rest = nodes.map(({ number }) => number).filter((number) => !cutOff.includes(number));
   const create = async () => {
-    await createKeyspaces(base, status, processes.length);
+    await createKeyspaces(base, status);
     connect();
   };
   return (

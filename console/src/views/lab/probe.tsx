@@ -7,6 +7,7 @@ import type { Engine } from "../../api/types";
 import type { Member } from "../../state/cluster";
 import { useAction, useLoadEach } from "../../state/poll";
 import { href } from "../../state/route";
+import { Store, useStore } from "../../state/store";
 import { nodeTitle } from "../../state/terms";
 import { duration } from "../../ui/format";
 import {
@@ -26,8 +27,15 @@ import { keyPath, LAB_KEYSPACES, PROBE_KEY, WRITE_LEVELS } from "./keyspaces";
 
 interface Answer {
   value?: string | null; // null: there is no such key.
+  version?: bigint;
   error?: ApiError;
   ms: number;
+}
+
+/** The timestamp in a key's version. */
+function versionOf(headers: Headers): bigint | undefined {
+  const digits = headers.get("Quorate-Version")?.match(/^\d+/)?.[0];
+  return digits === undefined ? undefined : BigInt(digits);
 }
 
 /** `token` is that of the last write, which a causal read must see. */
@@ -35,8 +43,12 @@ async function read(node: Member, engine: Engine, level: string, token: string):
   const began = performance.now();
   const headers = level === "causal" ? { "Quorate-Token": token } : undefined;
   try {
-    const { text } = await request(node.base, keyPath(engine, PROBE_KEY, level), { headers });
-    return { value: text, ms: performance.now() - began };
+    const answer = await request(node.base, keyPath(engine, PROBE_KEY, level), { headers });
+    return {
+      value: answer.text,
+      version: versionOf(answer.headers),
+      ms: performance.now() - began,
+    };
   } catch (error) {
     if (!(error instanceof ApiError)) throw error;
     return {
@@ -46,9 +58,9 @@ async function read(node: Member, engine: Engine, level: string, token: string):
   }
 }
 
-function Result({ answer, written }: { answer?: Answer; written?: string }) {
+function Result({ answer, written }: { answer?: Answer; written?: bigint }) {
   if (!answer) return <span class="muted">…</span>;
-  const { value, error, ms } = answer;
+  const { value, version, error, ms } = answer;
   if (error) {
     return (
       <span title={explainError(error.message)}>
@@ -56,11 +68,11 @@ function Result({ answer, written }: { answer?: Answer; written?: string }) {
       </span>
     );
   }
-  const isOther = written !== undefined && value !== written;
+  const isStale = written !== undefined && version !== undefined && version < written;
   return (
     <>
       {typeof value === "string" ? <Data of={value} limit={24} /> : <i class="muted">no key</i>}{" "}
-      {isOther ? (
+      {isStale ? (
         <Badge tone="warn">stale</Badge>
       ) : (
         <span class="muted small">{duration(Math.ceil(ms))}</span>
@@ -72,9 +84,13 @@ function Result({ answer, written }: { answer?: Answer; written?: string }) {
 interface Write {
   value: string;
   node: number;
+  version?: bigint;
   token: string;
   at: number;
 }
+
+/** The last write to each engine. Its causal token outlives the view. */
+const lastWrites = new Store<Partial<Record<Engine, Write>>>({});
 
 function Reads(props: { nodes: Member[]; cutOff: number[]; engine: Engine; last?: Write }) {
   const { nodes, engine, last } = props;
@@ -98,7 +114,7 @@ function Reads(props: { nodes: Member[]; cutOff: number[]; engine: Engine; last?
           </th>
           {levels.map((level) => (
             <td key={level}>
-              <Result answer={answers[number]?.data?.[level]} written={last?.value} />
+              <Result answer={answers[number]?.data?.[level]} written={last?.version} />
             </td>
           ))}
         </tr>
@@ -112,7 +128,7 @@ export function Probe({ nodes, cutOff }: { nodes: Member[]; cutOff: number[] }) 
   const [chosenLevel, setLevel] = useState("");
   const [through, setThrough] = useState("");
   const [value, setValue] = useState("banana");
-  const [writes, setWrites] = useState<Partial<Record<Engine, Write>>>({});
+  const writes = useStore(lastWrites);
   const { busy, error, run } = useAction();
   const levels = WRITE_LEVELS[engine];
   const level = levels.includes(chosenLevel) ? chosenLevel : levels[0];
@@ -126,7 +142,9 @@ export function Probe({ nodes, cutOff }: { nodes: Member[]; cutOff: number[] }) 
       headers: { "Quorate-Token": "" },
     });
     const token = headers.get("Quorate-Token") ?? "";
-    setWrites({ ...writes, [engine]: { value, node: node.number, token, at: Date.now() } });
+    lastWrites.update({
+      [engine]: { value, version: versionOf(headers), node: node.number, token, at: Date.now() },
+    });
   };
   return (
     <Card
