@@ -23,7 +23,7 @@ HISTORY = "/v1/cluster/history"
 @functools.cache
 def cluster():
     """More nodes than replicas."""
-    dev = Dev(4)
+    dev = Dev(4, options=["--", "--http-hosts", "db.example"])
     dev.start()
     return dev
 
