@@ -3,7 +3,6 @@
 #include "base/err.h"
 #include "base/os/clock.h"
 #include "cli/backup/folder.h"
-#include "cli/backup/restore/restore.h"
 #include "cli/backup/target.h"
 #include "cli/text/plural.h"
 
@@ -30,7 +29,6 @@ struct summary {
     char cluster[40];
     uint64_t keys;
     uint64_t cut_ms;
-    bool is_half_restored; /* The backup was taken while its cluster was being restored. */
     char error[OBJECT_ERROR_SIZE];
 };
 
@@ -65,8 +63,6 @@ static int summarize(const struct series *series,
         (void)snprintf(out->cluster, sizeof out->cluster, "%s",
                        json_string_value(json_object_get(manifest, "cluster")));
         out->cut_ms = (uint64_t)cluster_number(manifest, "cut_ms");
-        out->is_half_restored =
-            restore_is_unfinished(restore_find_first(json_object_get(manifest, "keyspaces")));
         backup_folders_note_references(manifest, series->references);
     }
     if (err == Q_OK && verifies) {
@@ -269,7 +265,7 @@ static bool leaves_latest(const struct series *series,
                           const struct object_store_options *storage,
                           const struct summary *added)
 {
-    if (added->keys > 0 && !added->is_half_restored) {
+    if (added->keys > 0) {
         return false;
     }
     char error[OBJECT_ERROR_SIZE];
@@ -280,8 +276,7 @@ static bool leaves_latest(const struct series *series,
     if (is_foreign) {
         cluster_error(series->client,
                       "warning: " SERIES_LATEST " stays at a backup of another cluster, because "
-                      "this one %s",
-                      added->is_half_restored ? "is being restored" : "has no keys");
+                      "this one has no keys");
     }
     return is_foreign;
 }

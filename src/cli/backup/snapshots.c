@@ -11,6 +11,8 @@
 #include "base/err.h"
 #include "base/os/heap.h"
 #include "cli/backup/backup.h"
+#include "cli/backup/restore/restore.h"
+#include "cli/backup/unfinished.h"
 #include "cli/connect/deadline.h"
 #include "core/cluster/map.h"
 
@@ -36,12 +38,33 @@ static bool takes_rows(const struct backup *backup, const json_t *keyspace)
     return backup->request->takes_rows && !is_leaderless(keyspace);
 }
 
+/* An archive needs a keyspace that is being restored, because its log goes on. */
+static bool is_for_archive(const struct backup *backup)
+{
+    return backup->request->takes_rows || backup->request->only_leaderless;
+}
+
+/* Returns false after printing an error if only keyspaces that are being restored are wanted. */
+static bool accepts_restores(const struct backup *backup, const json_t *keyspaces)
+{
+    const struct backup_request *request = backup->request;
+    if (request->keyspace == NULL) {
+        return is_for_archive(backup) || unfinished_report(&request->client, keyspaces);
+    }
+    json_t *name = json_string(request->keyspace);
+    const json_t *wanted = restore_find_keyspace(keyspaces, "name", name);
+    json_decref(name);
+    return unfinished_check(&request->client, keyspaces, wanted);
+}
+
 bool backup_has_keyspace(const struct backup *backup, const json_t *keyspace)
 {
     const char *wanted = backup->request->keyspace;
     const char *name = json_string_value(json_object_get(keyspace, "name"));
     return name != NULL && (wanted == NULL || strcmp(wanted, name) == 0) &&
-           (!backup->request->only_leaderless || is_leaderless(keyspace));
+           (!backup->request->only_leaderless || is_leaderless(keyspace)) &&
+           (is_for_archive(backup) ||
+            !unfinished_covers(json_object_get(backup->map, "keyspaces"), keyspace));
 }
 
 /* ---- the list of shards ---- */
@@ -71,6 +94,9 @@ static bool list_shards(struct backup *backup)
 {
     backup->map = json_incref(backup->snapshots.cluster);
     const json_t *keyspaces = json_object_get(backup->map, "keyspaces");
+    if (!accepts_restores(backup, keyspaces)) {
+        return false;
+    }
     const size_t count = json_array_size(json_object_get(backup->map, "shards"));
     backup->shards = heap_alloc((2 * count + 1) * sizeof *backup->shards);
     backup->format = RECORD_FORMAT_1; /* Release 0.1.0 can read this format. */

@@ -107,9 +107,9 @@ def interrupted():
         quorate(source, "backup", series, "--keep", 5)
         begun = os.readlink(series / "latest")
         backup_id = json.loads((series / "latest" / "manifest.json").read_text())["checksum"]
-        patch(target, "default", name=f"restoring-{backup_id}")
         quorate(target, "put", "old", "1")
-        contains(quorate(target, "backup", series, "--keep", 5), "this one is being restored")
+        patch(target, "default", name=f"restoring-{backup_id}_all")
+        contains(quorate(target, "backup", series, "--keep", 5, code=1), "half restored")
         equal(os.readlink(series / "latest"), begun)
         quorate(source, "put", "later", "1")
         quorate(source, "backup", series, "--keep", 5)
