@@ -20,6 +20,7 @@
 #include "node/router/request/admission.h"
 #include "node/router/request/moved_keys.h"
 #include "node/router/request/request_body.h"
+#include "node/router/request/restore_guard.h"
 #include "node/router/scripts/scripting.h"
 #include "node/router/write/quota.h"
 
@@ -152,6 +153,17 @@ static const struct cluster_keyspace *keyspace(void *context, keyspace_id id)
 {
     struct router *router = context;
     return node_keyspace(router->ctx, id);
+}
+
+static bool is_closed(void *router, keyspace_id id, struct buf *out_error)
+{
+    char text[RESTORE_MARK_TEXT_SIZE];
+    if (!restore_guard_is_needed(router) || !restore_guard_closes(router, id, text)) {
+        return false;
+    }
+    buf_clear(out_error);
+    reply_error(out_error, "LOADING", "%s", text);
+    return true;
 }
 
 static group_id locate(void *context, keyspace_id id, struct bytes key)
@@ -293,6 +305,7 @@ struct cross_shard *cross_shard_new(struct router *router)
         .map_version = map_version,
         .grants_at_release = grants_at_release,
         .keyspace = keyspace,
+        .is_closed = is_closed,
         .locate = locate,
         .placement = placement,
         .next_shard = next_shard,
@@ -538,6 +551,7 @@ static struct member_order order_of(const struct node_context *ctx, struct node_
                   .waited_ms = request->turned_away >= LOCKED_TRIES_MAX ? WAITED_MS : 0,
                   .token = request->token,
                   .slots = request->slots,
+                  .is_guarded = request->is_guarded,
                   .done = transaction_done,
                   .delayed = transaction_delayed,
                   .stamped = request->stamped != NULL ? transaction_stamped : NULL,

@@ -382,6 +382,7 @@ void commit_group_start(struct grouping *grouping, struct member_queue *queue)
     const struct transaction_order *first = &member_at(group->members.next)->order;
     struct transaction_order order = {.keyspace = first->keyspace,
                                       .slots = first->slots,
+                                      .is_guarded = first->is_guarded,
                                       .request = first->request,
                                       .request_id = first->request_id,
                                       .deadline_ms = group->deadline_ms,

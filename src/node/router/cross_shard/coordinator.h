@@ -62,6 +62,7 @@ struct transaction_order {
     const struct token *token;    /* Copied; may be NULL. */
     const struct slot_set *slots; /* As in struct node_request. */
     struct takeover_gate *gate;   /* The takeover gate that admitted it. Borrowed; may be NULL. */
+    bool is_guarded;              /* As in struct node_request. */
     void (*done)(void *owner, const struct transaction_end *end);
     /* Returns the ms to add to the transaction's deadline. May be NULL. */
     uint32_t (*delayed)(void *context, void *owner, enum transaction_delay delay);

@@ -76,6 +76,8 @@ struct cross_shard_host {
     bool (*grants_at_release)(void *context);
     /* Returns NULL if the keyspace was dropped. Borrowed for this call. */
     const struct cluster_keyspace *(*keyspace)(void *context, keyspace_id id);
+    /* Whether an unfinished restore closes the keyspace; the error then replaces `out_error`. */
+    bool (*is_closed)(void *context, keyspace_id id, struct buf *out_error);
     group_id (*locate)(void *context, keyspace_id id, struct bytes key);
     /* Called only for a transaction_order that has `slots`. */
     const struct placement *(*placement)(void *context, keyspace_id id);

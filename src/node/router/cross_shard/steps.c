@@ -606,7 +606,9 @@ static void advance_undecided(struct coordination *transaction, enum verdict ver
         buf_clear(&transaction->error);
         reply_error(&transaction->error, "ERR", SCRIPT_KILLED_TEXT);
         refuse_transaction(transaction);
-    } else if (verdict == VERDICT_FAIL) {
+    } else if (verdict == VERDICT_FAIL ||
+               (transaction->order.is_guarded &&
+                host->is_closed(host->context, transaction->order.keyspace, &transaction->error))) {
         refuse_transaction(transaction);
     } else if (transaction->order.done == NULL || transaction->has_paused ||
                (is_late(transaction) && !is_valid)) {

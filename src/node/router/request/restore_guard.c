@@ -1,6 +1,5 @@
 #include "node/router/request/restore_guard.h"
 
-#include "core/cluster/restore_mark.h"
 #include "node/router/request/keyspaces.h"
 
 /* A map without a mark is remembered, and not searched again. */
@@ -17,13 +16,20 @@ static bool map_has_mark(struct router *router)
     return false;
 }
 
+bool restore_guard_closes(struct router *router,
+                          keyspace_id id,
+                          char out_text[RESTORE_MARK_TEXT_SIZE])
+{
+    return map_has_mark(router) &&
+           restore_mark_explain(router->ctx->view.map, node_keyspace(router->ctx, id), out_text);
+}
+
 bool restore_guard_refuses(struct router *router, struct node_request *request)
 {
-    const struct node_context *ctx = router->ctx;
     char text[RESTORE_MARK_TEXT_SIZE];
     /* Change feeds decide for themselves, because Pub/Sub and client tracking must go on. */
-    if (!request->is_guarded || request->request.op == OP_CHANGES || !map_has_mark(router) ||
-        !restore_mark_explain(ctx->view.map, node_keyspace(ctx, request->request.keyspace), text)) {
+    if (!request->is_guarded || request->request.op == OP_CHANGES ||
+        !restore_guard_closes(router, request->request.keyspace, text)) {
         return false;
     }
     if (request->state == REQUEST_SUBMITTED) {
