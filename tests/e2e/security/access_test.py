@@ -571,6 +571,7 @@ def restore_in_place_again():
     marker = re.findall(r"restoring-\w+", "\n".join(logged("admin_request")))[-1]
     quorate(ROOT, "keyspace", "alter", "default", "--rename", marker)
     with login("root") as root:
+        root.ok("Q.IDENTITY", "RESTORE")
         root.ok("MSET", "balance", 7, "{balance}new", 1)
         contains(quorate(ROOT, *words, code=1), "--in-place")
         equal(root.ok("GET", "balance"), b"7")
