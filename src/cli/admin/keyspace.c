@@ -169,9 +169,6 @@ enum cli_exit keyspace_list(const struct cluster_client *client)
     for (size_t i = 0; i < json_array_size(keyspaces) && client->output == CLI_TABLE; i++) {
         print_notes(json_array_get(keyspaces, i), client->out);
     }
-    if (client->output == CLI_TABLE) {
-        keyspace_print_goals(keyspaces, client->out);
-    }
     json_decref(cluster);
     return CLI_OK;
 }
