@@ -369,7 +369,7 @@ static enum found read_from(struct replicas *replicas,
     uint32_t unasked = up_to_date_members(replicas, holding->bucket);
     enum found found = FOUND_NOBODY;
     for (size_t i = 0; i < 2 * holding->count && found == FOUND_NOBODY; i++) {
-        answer->node = holding->nodes[i % holding->count];
+        answer->node = holding->nodes[i < holding->count ? i : i - holding->count];
         if ((unasked >> answer->node & 1) != 0 && replicas_is_member(replicas, answer->node) &&
             (i >= holding->count || !replicas->nodes[answer->node].is_silent)) {
             unasked &= ~(1U << answer->node);
