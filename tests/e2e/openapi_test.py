@@ -191,10 +191,16 @@ def cuts():
         cursor = ask(200, "GET", f"/v1/cluster/scripts?cursor={cursor}")["cursor"]
     equal(cursor, None)
     ask(400, "GET", "/v1/cluster/scripts?cursor=x")
-    pauses = "/v1/cluster/shards/1/pauses"
-    ask(400, "POST", f"{pauses}?factor=17")
-    pause = ask(200, "POST", f"{pauses}?factor=2")["pause"]
-    ask(200, "DELETE", f"{pauses}/{pause}")
+    for pauses in ("/v1/cluster/pauses", "/v1/cluster/shards/1/pauses"):
+        ask(400, "POST", f"{pauses}?factor=17")
+        pause = ask(200, "POST", f"{pauses}?factor=2")["pause"]
+        ask(200, "DELETE", f"{pauses}/{pause}")
+    ask(404, "DELETE", "/v1/cluster/pauses/x")
+    made = ask(200, "POST", "/v1/cluster/cuts", JSON, '{"shards": [2, 99, 1]}')["cuts"]
+    equal([cut["shard"] for cut in made], [2, 1])
+    ask(400, "POST", "/v1/cluster/cuts", JSON, '{"shards": []}')
+    ask(413, "POST", "/v1/cluster/cuts", JSON, TOO_MUCH)
+    ask(415, "POST", "/v1/cluster/cuts")
     ask(404, "POST", "/v1/cluster/shards/99/pauses")
     ask(404, "DELETE", f"/v1/cluster/shards/99/pauses/{pause}")
     make = "/v1/cluster/shards/1/cut"

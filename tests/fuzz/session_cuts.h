@@ -56,7 +56,9 @@ void node_pause_cancel(struct router *router, struct write_pause *pause)
 void node_backup_open(struct control *control, struct backup_opening *opening)
 {
     struct fake_node *node = fake_of(control);
-    Q_CHECK(node->opening == NULL);
+    if (node->opening != NULL) {
+        end_opening(node); /* One request may open several. */
+    }
     node->opening = opening;
     if (node->answers_at_once) {
         end_opening(node);

@@ -7,6 +7,7 @@
 #include "base/text/base64.h"
 #include "base/text/text.h"
 #include "front/acl/http_access.h"
+#include "front/http/admin/cluster.h"
 #include "front/http/admin/outdated_backup.h"
 #include "front/http/answer.h"
 #include "front/http/json_text.h"
@@ -24,15 +25,24 @@
 /* Enough for PLACE_RANGES_MAX in base64. */
 #define RANGES_BODY_MAX ((size_t)1024 * 1024)
 
-/* A pending request: opening a backup snapshot (a "cut"), reading a page, or pausing writes. */
+/* A pending request: opening backup snapshots ("cuts"), reading a page, or pausing writes. */
 struct http_snapshot {
-    struct http_session *http; /* Borrowed: the session that owns this. */
-    bool is_opening;
-    struct backup_opening opening;
-    uint16_t *passed; /* Owned: the array behind opening.passed. */
+    struct http_session *http;       /* Borrowed: the session that owns this. */
+    struct backup_opening *openings; /* Owned. */
+    size_t opening_count;
+    size_t awaited_count; /* For a request for several snapshots: those that have not ended. */
+    uint16_t *passed;     /* Owned: the array behind the first opening's `passed`. */
     struct backup_page page;
     struct write_pause pause;
+    uint64_t map_version; /* The version of this node's map when it was asked to pause. */
 };
+
+static void free_task(struct http_snapshot *cut)
+{
+    heap_free(cut->openings);
+    heap_free(cut->passed);
+    heap_free(cut);
+}
 
 void http_snapshot_free(struct http_snapshot *cut)
 {
@@ -41,21 +51,22 @@ void http_snapshot_free(struct http_snapshot *cut)
     }
     if (cut->pause.done != NULL) {
         node_pause_cancel(cut->http->session->front->node->router, &cut->pause);
-    } else if (cut->is_opening) {
-        node_backup_open_cancel(&cut->opening);
-    } else {
+    } else if (cut->page.done != NULL) {
         node_backup_read_cancel(&cut->page);
     }
-    heap_free(cut->passed);
-    heap_free(cut);
+    for (size_t i = 0; i < cut->opening_count; i++) {
+        node_backup_open_cancel(&cut->openings[i]);
+    }
+    free_task(cut);
 }
 
 /* Makes the session wait until end_task. */
-static struct http_snapshot *begin_task(struct http_session *http, bool is_opening)
+static struct http_snapshot *begin_task(struct http_session *http, size_t opening_count)
 {
     struct http_snapshot *cut = heap_alloc(sizeof *cut);
     cut->http = http;
-    cut->is_opening = is_opening;
+    cut->openings = opening_count > 0 ? heap_alloc(opening_count * sizeof *cut->openings) : NULL;
+    cut->opening_count = opening_count;
     http->cut = cut;
     http->is_waiting = true;
     return cut;
@@ -68,8 +79,7 @@ static void end_task(struct http_snapshot *cut)
     Q_CHECK(http->cut == cut);
     http->cut = NULL;
     http->is_waiting = false;
-    heap_free(cut->passed);
-    heap_free(cut);
+    free_task(cut);
     session_wake(http->session);
 }
 
@@ -168,7 +178,7 @@ static void on_opened(struct backup_opening *opening)
     end_task(cut);
 }
 
-/* Parses the body into cut->opening. Returns false if it is malformed. */
+/* Parses the body into the opening. Returns false if it is malformed. */
 static bool read_share(struct http_snapshot *cut, struct bytes body)
 {
     json_t *json = body.size > 0 ? json_text_load(text_skip_mark(body), JSON_REJECT_DUPLICATES)
@@ -186,10 +196,10 @@ static bool read_share(struct http_snapshot *cut, struct bytes body)
             json_is_integer(json_array_get(passed, i)) && slot >= 0 && slot <= BACKUP_SLOT_END;
         cut->passed[i] = (uint16_t)slot;
     }
-    cut->opening.reshard = (uint64_t)reshard;
-    cut->opening.is_of_rows = is_of_rows;
-    cut->opening.passed = cut->passed;
-    cut->opening.passed_count = count;
+    cut->openings->reshard = (uint64_t)reshard;
+    cut->openings->is_of_rows = is_of_rows;
+    cut->openings->passed = cut->passed;
+    cut->openings->passed_count = count;
     json_decref(json);
     return is_sound;
 }
@@ -204,14 +214,86 @@ void http_snapshot_open(struct http_session *http, struct bytes id)
     if (!http_access_has_shard(http, group)) {
         return;
     }
-    struct http_snapshot *cut = begin_task(http, true);
-    cut->opening = (struct backup_opening){.group = group, .done = on_opened, .owner = cut};
+    struct http_snapshot *cut = begin_task(http, 1);
+    *cut->openings = (struct backup_opening){.group = group, .done = on_opened, .owner = cut};
     if (read_share(cut, http->request.body)) {
-        node_backup_open(http->session->front->node->control, &cut->opening);
+        node_backup_open(http->session->front->node->control, cut->openings);
     } else {
         answer_bad_share(http);
         end_task(cut);
     }
+}
+
+/* ---- opening several ---- */
+
+/* When the last opening has ended, answers with the snapshots that were taken. */
+static void count_opening(struct http_snapshot *cut)
+{
+    if (--cut->awaited_count > 0) {
+        return;
+    }
+    const struct node_context *ctx = cut->http->session->front->node->ctx;
+    json_t *cuts = json_array();
+    for (size_t i = 0; i < cut->opening_count; i++) {
+        if (cut->openings[i].result == Q_OK) {
+            (void)json_array_append_new(cuts, make_snapshot(ctx, &cut->openings[i].cut));
+        }
+    }
+    http_answer_json(cut->http, 200, json_pack("{s:o}", "cuts", cuts));
+    end_task(cut);
+}
+
+static void on_one_opened(struct backup_opening *opening)
+{
+    count_opening(opening->owner);
+}
+
+/* Checks the body, and that the user may access its shards. Returns false after answering with an
+ * error. */
+static bool may_open_many(struct http_session *http, const json_t *body)
+{
+    const json_t *shards = json_object_get(body, "shards");
+    const size_t count = json_array_size(shards);
+    bool is_sound = count > 0 && count <= CLUSTER_SHARDS_MAX + 1 &&
+                    json_object_size(body) == 1U + json_is_boolean(json_object_get(body, "rows"));
+    for (size_t i = 0; i < count && is_sound; i++) {
+        const json_int_t id = json_integer_value(json_array_get(shards, i));
+        is_sound = json_is_integer(json_array_get(shards, i)) && id >= 0 && id <= UINT32_MAX;
+        if (is_sound && !http_access_has_shard(http, (group_id)id)) {
+            return false;
+        }
+    }
+    if (!is_sound) {
+        http_answer_error(http, 400, "bad_field",
+                          "the body needs `shards`, an array of 1 to 4097 ids, and may have "
+                          "`rows`, a boolean",
+                          bytes_of(NULL, 0));
+    }
+    return is_sound;
+}
+
+void http_snapshot_open_many(struct http_session *http, const struct http_words *words)
+{
+    (void)words;
+    if (!http_cluster_may_change(http)) {
+        return;
+    }
+    json_t *body = json_text_load(text_skip_mark(http->request.body), JSON_REJECT_DUPLICATES);
+    if (may_open_many(http, body)) {
+        const json_t *shards = json_object_get(body, "shards");
+        struct http_snapshot *cut = begin_task(http, json_array_size(shards));
+        cut->awaited_count = cut->opening_count + 1; /* The extra one outlasts this loop. */
+        for (size_t i = 0; i < cut->opening_count; i++) {
+            cut->openings[i] = (struct backup_opening){
+                .group = (group_id)json_integer_value(json_array_get(shards, i)),
+                .done = on_one_opened,
+                .owner = cut,
+                .is_of_rows = json_is_true(json_object_get(body, "rows"))};
+            node_backup_open(http->session->front->node->control, &cut->openings[i]);
+        }
+        count_opening(cut);
+    }
+    json_decref(body);
 }
 
 /* ---- renewing and closing ---- */
@@ -361,7 +443,7 @@ static void read_page(struct http_session *http, struct bytes id, enum backup_co
     if (has_ranges && ranges == NULL) {
         return;
     }
-    struct http_snapshot *cut = begin_task(http, false);
+    struct http_snapshot *cut = begin_task(http, 0);
     cut->page = (struct backup_page){.cut = number,
                                      .content = content,
                                      .slot_from = (uint32_t)from,
@@ -398,71 +480,93 @@ static void on_paused(struct write_pause *pause)
 {
     struct http_snapshot *cut = pause->owner;
     if (pause->is_held) {
-        http_answer_json(cut->http, 200, json_pack("{s:I}", "pause", (json_int_t)pause->number));
+        http_answer_json(cut->http, 200,
+                         json_pack("{s:I,s:I}", "pause", (json_int_t)pause->number, "map_version",
+                                   (json_int_t)cut->map_version));
     } else if (pause->is_busy) {
         http_answer_error(cut->http, 503, "busy",
                           "a long script or transaction kept the pause from beginning: try again",
                           bytes_of(NULL, 0));
     } else {
         http_answer_error(cut->http, 503, "unavailable",
-                          "the writes of this keyspace were not paused all the time: begin again",
+                          "the writes were not paused all the time: begin again",
                           bytes_of(NULL, 0));
     }
     end_task(cut);
 }
 
-/* Returns the Raft keyspace of the named shard, or NULL after answering with an error. */
-static const struct cluster_keyspace *read_pausable(struct http_session *http, struct bytes word)
+/* Finds the Raft keyspace of the named shard. Returns false after answering with an error. */
+static bool read_keyspace(struct http_session *http, struct bytes word, keyspace_id *out_id)
 {
-    const struct front *front = http->session->front;
     uint64_t group = 0;
     if (!read_number(http, word, &group)) {
-        return NULL;
+        return false;
     }
-    const struct cluster_map *map = node_map(front->node->ctx);
+    const struct cluster_map *map = node_map(http->session->front->node->ctx);
     const struct cluster_shard *shard =
         map != NULL && group <= UINT32_MAX ? cluster_map_shard(map, (group_id)group) : NULL;
-    const struct cluster_keyspace *keyspace =
-        shard != NULL ? cluster_map_keyspace(map, shard->keyspace) : NULL;
-    if (keyspace == NULL || keyspace->engine != CLUSTER_ENGINE_RAFT) {
+    if (shard == NULL || shard->keyspace == KEYSPACE_NONE ||
+        cluster_shard_is_leaderless(map, shard)) {
         http_answer_error(http, 404, "not_found", "there is no such shard of a Raft keyspace",
                           word);
+        return false;
+    }
+    *out_id = shard->keyspace;
+    return http_access_has_shard(http, shard->group);
+}
+
+/* Returns NULL after answering with an error. */
+static struct http_snapshot *begin_pause_task(struct http_session *http, uint64_t number)
+{
+    const struct node_context *ctx = http->session->front->node->ctx;
+    if (node_map(ctx) == NULL) {
+        http_answer_error(http, 503, "not_ready", "this node is starting", bytes_of(NULL, 0));
         return NULL;
     }
-    if (front->checks_access && !http_access_has_shard(http, shard->group)) {
-        return NULL;
-    }
-    if (!node_has_version(front->node->ctx, CLUSTER_VERSION_3)) {
+    if (!node_has_version(ctx, CLUSTER_VERSION_3)) {
         http_answer_error(http, 409, "refused",
                           "a pause needs cluster version 3: run `quorate upgrade finalize` first",
                           bytes_of(NULL, 0));
         return NULL;
     }
-    return keyspace;
+    struct http_snapshot *cut = begin_task(http, 0);
+    cut->pause = (struct write_pause){.done = on_paused, .owner = cut, .number = number};
+    cut->map_version = node_map(ctx)->version;
+    return cut;
 }
 
 void http_snapshot_pause(struct http_session *http, const struct http_words *words)
 {
-    const struct cluster_keyspace *keyspace = read_pausable(http, words->at[0]);
+    const struct node *node = http->session->front->node;
+    keyspace_id id = KEYSPACE_NONE;
     uint64_t factor = 1;
-    if (keyspace == NULL || !take_number(http, "factor", PAUSE_FACTOR_MAX, &factor)) {
+    if ((words->count > 0 && !read_keyspace(http, words->at[0], &id)) ||
+        !take_number(http, "factor", PAUSE_FACTOR_MAX, &factor)) {
         return;
     }
-    const size_t shards = (size_t)keyspace->shard_count + keyspace->next_count;
-    struct http_snapshot *cut = begin_task(http, false);
-    cut->pause = (struct write_pause){.done = on_paused, .owner = cut};
-    node_pause_begin(
-        http->session->front->node->router, &cut->pause, keyspace->id,
-        (uint32_t)((factor > 0 ? factor : 1) * (PAUSE_MS + PAUSE_MS_PER_SHARD * shards)));
+    struct http_snapshot *cut = begin_pause_task(http, 0);
+    if (cut == NULL) {
+        return;
+    }
+    const struct cluster_map *map = node_map(node->ctx);
+    uint32_t limit_ms = PAUSE_MS;
+    for (size_t i = 0; i < map->shard_count; i++) {
+        limit_ms += id == KEYSPACE_NONE || map->shards[i].keyspace == id ? PAUSE_MS_PER_SHARD : 0;
+    }
+    node_pause_begin(node->router, &cut->pause, id,
+                     factor > 0 ? (uint32_t)factor * limit_ms : limit_ms);
 }
 
 void http_snapshot_resume(struct http_session *http, const struct http_words *words)
 {
+    keyspace_id unused = KEYSPACE_NONE;
     uint64_t number = 0;
-    if (read_pausable(http, words->at[0]) == NULL || !read_number(http, words->at[1], &number)) {
+    if ((words->count > 1 && !read_keyspace(http, words->at[0], &unused)) ||
+        !read_number(http, words->at[words->count - 1], &number)) {
         return;
     }
-    struct http_snapshot *cut = begin_task(http, false);
-    cut->pause = (struct write_pause){.done = on_paused, .owner = cut, .number = number};
-    node_pause_end(http->session->front->node->router, &cut->pause);
+    struct http_snapshot *cut = begin_pause_task(http, number);
+    if (cut != NULL) {
+        node_pause_end(http->session->front->node->router, &cut->pause);
+    }
 }

@@ -3,6 +3,7 @@
  * "cut".
  *
  *   POST   /v1/cluster/shards/ID/cut     opens a snapshot of a shard that this node leads
+ *   POST   /v1/cluster/cuts              opens those of several shards at once
  *   GET    /v1/cluster/cuts/ID           checks that it still exists, and renews it
  *   GET    /v1/cluster/cuts/ID/records   ?page=N&from=SLOT&to=SLOT&alive=MS
  *   GET    /v1/cluster/cuts/ID/slots     same parameters: checksums of its hash slots
@@ -12,6 +13,8 @@
  *   DELETE /v1/cluster/cuts/ID           closes the snapshot
  *   POST   /v1/cluster/shards/ID/pauses  pauses writes to all shards of the keyspace
  *   DELETE /v1/cluster/shards/ID/pauses/N
+ *   POST   /v1/cluster/pauses            pauses writes to all Raft keyspaces
+ *   DELETE /v1/cluster/pauses/N
  *
  * All are asynchronous: the connection waits for the node, but the event loop does not.
  */
@@ -27,6 +30,7 @@ struct http_words;
 /* Each of these answers the request, now or later. The caller has checked the method. `id` is the
  * path segment as sent. */
 void http_snapshot_open(struct http_session *http, struct bytes id);
+void http_snapshot_open_many(struct http_session *http, const struct http_words *words);
 void http_snapshot_show(struct http_session *http, struct bytes id);
 void http_snapshot_close(struct http_session *http, struct bytes id);
 void http_snapshot_read(struct http_session *http, struct bytes id, bool records);

@@ -97,6 +97,42 @@ TEST(a_cut_is_opened_and_each_reason_against_it_has_its_answer)
     bench_free(bench);
 }
 
+static void ask_for_cuts(struct bench *bench, const char *body)
+{
+    char text[400];
+    snprintf(text, sizeof text,
+             "POST /v1/cluster/cuts HTTP/1.1\r\nHost: localhost\r\n"
+             "Content-Type: application/json\r\nContent-Length: %zu\r\n\r\n%s",
+             strlen(body), body);
+    bench_send(bench, text);
+}
+
+TEST(a_request_for_several_cuts_lists_those_that_were_made)
+{
+    struct bench *bench = new_bench();
+    ask_for_cuts(bench, "{\"shards\":[3],\"rows\":true}");
+    REQUIRE(bench->node.cut_opening != NULL);
+    EXPECT(bench->node.cut_opening->is_of_rows);
+    end_opening(bench, Q_OK, NODE_NONE);
+    EXPECT(got(bench, 200, "{\"cuts\":[{\"cut\":77,\"node\":1,\"shard\":3,"));
+    ask_for_cuts(bench, "{\"shards\":[3]}");
+    end_opening(bench, Q_ENOTLEADER, 2);
+    EXPECT(got(bench, 200, "{\"cuts\":[]}"));
+    const char *const bad[] = {"",
+                               "[3]",
+                               "{\"shards\":[]}",
+                               "{\"shards\":[3,-1]}",
+                               "{\"shards\":[4294967296]}",
+                               "{\"shards\":[\"3\"]}",
+                               "{\"shards\":[3],\"rows\":1}",
+                               "{\"shards\":[3],\"reshard\":1}"};
+    for (size_t i = 0; i < sizeof bad / sizeof bad[0]; i++) {
+        ask_for_cuts(bench, bad[i]);
+        EXPECT(bench->node.cut_opening == NULL && got(bench, 400, "needs `shards`"));
+    }
+    bench_free(bench);
+}
+
 TEST(pages_are_asked_for_by_slots_and_answered_as_bytes)
 {
     struct bench *bench = new_bench();
@@ -131,7 +167,7 @@ TEST(what_makes_no_sense_is_refused_before_the_node_hears_of_it)
     EXPECT(is_refused(bench, "GET", "/cuts/5/records?page=x", 400, "\"detail\":\"page\""));
     EXPECT(is_refused(bench, "GET", "/cuts/x/records", 404, "\"not_found\""));
     EXPECT(is_refused(bench, "GET", "/cuts/5/other", 404, "\"not_found\""));
-    EXPECT(is_refused(bench, "GET", "/cuts", 404, "\"not_found\""));
+    EXPECT(is_refused(bench, "GET", "/cuts", 405, "Allow: POST"));
     EXPECT(is_refused(bench, "POST", "/cuts/5", 405, "Allow: GET, HEAD, DELETE"));
     EXPECT(is_refused(bench, "POST", "/cuts/5/slots", 405, "Allow: GET"));
     EXPECT(is_refused(bench, "GET", "/shards/5/cut", 405, "Allow: POST"));
