@@ -48,7 +48,8 @@ if(QUORATE_LTO AND CMAKE_C_COMPILER_ID STREQUAL "GNU" AND CMAKE_BUILD_TYPE STREQ
     node/router/request/keyspaces.c node/router/request/moved_keys.c node/router/request/origin.c
     node/router/request/pipeline*.c node/router/request/request_body.c
     node/router/request/request_state.c node/router/request/requests.c node/router/request/results.c
-    node/router/scan/key_count.c node/router/scripts/scripting.c node/router/write/*.c
+    node/router/scan/key_count.c node/router/scripts/script_host.c
+    node/router/scripts/scripting.c node/router/write/*.c
     store/cache/memtable.c store/cache/row_*.c store/cache/write_cache.c
     store/cache/write_cache_get.c store/cache/write_cache_memory.c
     store/wal/format.c store/wal/index.c store/wal/wal.c

@@ -1,5 +1,5 @@
-/* The functions that scripting.c shares with the long_script*.c files: they set up a script's
- * host, and handle its result. */
+/* The functions that short and long scripts share: they set up a script's host, and handle its
+ * result. */
 #ifndef Q_NODE_ROUTER_SCRIPTS_SCRIPT_HOST_H
 #define Q_NODE_ROUTER_SCRIPTS_SCRIPT_HOST_H
 
@@ -29,6 +29,8 @@ void script_return_sandbox(struct router *router, struct sandbox *sandbox);
 struct evaluation_host script_host_of(struct script_context *asking, const struct request *request);
 /* Implements evaluation_host.find_text for a struct script_context. */
 bool script_find_text(void *context, const struct script_sha *sha, struct bytes *out_text);
+/* Implements evaluation_host.log; `context` may be NULL. */
+void script_log_line(void *context, int level, struct bytes text);
 /* If a finished evaluation has used keys of several hash slots, records that for its keyspace. */
 void script_note_keys(struct router *router, const struct evaluation *evaluation);
 /* Encodes the entry that evaluate_write has made with the result `err`. The caller owns the result.
