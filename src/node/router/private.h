@@ -41,8 +41,7 @@ struct router {
     size_t poll_count;    /* The long polls among them. */
     size_t request_bytes; /* The sum of the requests' body_size. */
     size_t result_bytes;  /* The sum of their result_size (results.h). */
-    /* A request that is larger than half the limit on request_bytes, and does not count toward that
-     * limit; or NULL. */
+    /* A request above half the limit on request_bytes, which does not count toward it; or NULL. */
     const struct node_request *large_request;
     uint64_t last_request_id;
     uint64_t served_total; /* See struct request_load. */
