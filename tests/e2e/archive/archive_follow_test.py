@@ -176,7 +176,8 @@ def restore_fixture(name):
         archiver = Archiver(url_of(cluster), destination=directory / name)
         archiver.backup("--verify")
         listing = archiver.listing()
-        report = json.loads(archiver.restore(listing["events"][0]["before"], "-o", "json"))
+        report = json.loads(archiver.restore(listing["events"][0]["before"], "-o", "json",
+                                             "--allow-earlier"))
         for check in (released.check, released.check_user, released_0_2.check, released_0_3.check):
             check(cluster.resp(1))
     return listing, report
