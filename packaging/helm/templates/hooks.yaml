@@ -107,10 +107,7 @@
       containers:
         {{- range $index, $user := $names }}
         - name: user-{{ $index }}
-          command:
-            - sh
-            - -c
-            - cd /etc/quorate/user && grep -q . password && grep -ahs . password old-password | quorate user set --password-stdin -- "$0" reset "$1"
+          {{- include "quorate.script" (list $ "user") | nindent 10 }}
           args:
             - {{ include "quorate.literal" $user }}
             - {{ include "quorate.literal" (get $.Values.users $user).rules }}

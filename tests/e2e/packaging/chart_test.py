@@ -1,6 +1,7 @@
 #!/usr/bin/python3
-# takes: 8 s
+# takes: 10 s
 """What the Helm chart renders and refuses. chart_cluster_test.py runs it."""
+import json
 import shutil
 
 import yaml
@@ -289,6 +290,34 @@ def keyspaces_hook():
             equal(apply(values), {"cache": (1, 2, 64 << 20, "allkeys-lru"),
                                   "default": (0, 16, 5000000000, None)})
         equal(apply("{cache: {number: 2}}")["cache"], (2, 2, None, None))
+
+
+@case("the users hook gives a new user no channels, and leaves all to one who has them")
+def users_hook():
+    directory = new_directory()
+    (directory / "password").write_text("tea")
+    with Serve(1) as node:
+        node.start_all()
+        variables = {"QUORATE_URL": f"http://127.0.0.1:{node.http(1)}",
+                     "PATH": f"{directory}:/usr/bin:/bin"}
+        (directory / "quorate").symlink_to(QUORATE)
+
+        def channels_after(name, rules):
+            job = render(yaml.safe_dump({"users": {name: {"rules": rules, "secret": "s"}}}))
+            (container,) = pod_of(job["Job", "quorate-users"])["containers"]
+            code, out, err = run([expand(word, {}).replace("/etc/quorate/user", str(directory))
+                                  for word in container["command"] + container["args"]],
+                                 env=variables)
+            equal(code, 0, out + err)
+            users = json.loads(run([QUORATE, "user", "list", "-o", "json"], env=variables)[1])
+            return next(user["channels"] for user in users["users"] if user["name"] == name)
+
+        for name, rules, channels in (("shop", "on ~* &* +@all", "&*"),
+                                      ("shop", "on ~shop:* +@all", "&*"),
+                                      ("sho", "on (&* +publish)", ""), ("sho", "on +get", ""),
+                                      ("shop", "on &shop:* +@all", "&shop:*"),
+                                      ("shop", "on +@all", "")):
+            equal(channels_after(name, rules), channels, f"{name}: {rules}")
 
 
 @case("the keyspaces hook sets --span-zones, and keeps it unless the values remove it")
