@@ -21,6 +21,7 @@ from dev_cluster import Cluster  # noqa: E402
 from harness import (QUORATE, Error, Resp, Serve, case, contains, equal, expect,  # noqa: E402
                      free_base_port, http_get, main, new_directory, raw_exchange, run, wait_until)
 from helpers.tls_harness import Authority, context  # noqa: E402
+from openapi import Api  # noqa: E402
 from replicas_manager import TOKEN, Manager  # noqa: E402
 
 WAIT_S = 60
@@ -29,6 +30,7 @@ NAMES = ["--http-hosts", "Proxy.example, *.db.example"]
 HEALTH = {"/health", "/healthz", "/livez", "/readyz", "/readyz/default"}
 PUBLIC = HEALTH | {"/version", "/openapi.json"}
 HELLO = b"\x80\x01\x00\x01" + struct.pack(">i", 5) + b"hello" + struct.pack(">ib", 1, 0)
+documents = {}  # The OpenAPI file of each dialect's port, against which its refusals are held.
 password_file = new_directory() / "password"
 password_file.write_text("secret\n")
 
@@ -43,8 +45,9 @@ def routes_of(document):
             if method in ("get", "put", "post", "patch", "delete")]
 
 
-def dialect_routes(profile):
-    return routes_of((ROOT / "docs/reference/openapi" / f"{profile}.json").read_text())
+def dialect_routes(profile, port):
+    documents[port] = Api(profile)
+    return routes_of(json.dumps(documents[port].document))
 
 
 def listening_ports(pid):
@@ -122,7 +125,7 @@ class Node(Serve):
     def routes(self, port):
         if port == self.http(1):
             return routes_of(http_get(port, "/openapi.json")[2])
-        return dialect_routes(self.profile)
+        return dialect_routes(self.profile, port)
 
     def acl(self, *words, user="admin"):
         with Resp(self.resp(1), WAIT_S) as client:
@@ -139,7 +142,9 @@ def ask(port, method, path, headers):
         kind = "octet-stream" if path == "/v1/default/1" else "json"
         headers = {"Content-Type": f"application/{kind}", **headers}
         sent = '[["GET", "k"]]' if path.endswith("/commands") else '[{"op": "get", "key": "k"}]'
-    status, _, body = http_get(port, path, method, headers, sent, WAIT_S)
+    status, got, body = http_get(port, path, method, headers, sent, WAIT_S)
+    if port in documents and status in (401, 403):
+        documents[port].hold(method, path, status, got, body)
     return status, body.decode(errors="replace")
 
 
@@ -197,8 +202,6 @@ def expect_refused_on_http(node, port, headers, wanted):
         if path not in PUBLIC and not (wanted == 403 and path == "/v1/cluster/session"):
             status, body = ask(port, method, path, headers)
             equal(status, wanted, f"{method} {path}: {body}")
-            if node.profile == "partitioned" and port == node.own(1):
-                equal(sorted(json.loads(body)), ["error", "msg"])
 
 
 def expect_closed(node):
@@ -220,6 +223,7 @@ def expect_closed(node):
 
 
 def check_profile(profile):
+    documents.clear()
     with Node(profile) as node:
         for has_users in (False, True):
             if has_users:
@@ -303,11 +307,12 @@ def manager():
     manager.start(flags=NAMES)
     expect_own_hosts(manager.port, "/nodes", {"Authorization": f"Bearer {TOKEN}"})
     equal(listening_ports(manager.process.pid), {manager.port})
-    expect_no_pages(manager.port, dialect_routes("replicas"), {"Authorization": f"Bearer {TOKEN}"})
+    routes = dialect_routes("replicas", manager.port)
+    expect_no_pages(manager.port, routes, {"Authorization": f"Bearer {TOKEN}"})
     manager.end()
     manager.token = "own"
     manager.start()
-    expect_no_pages(manager.port, dialect_routes("replicas"), {"Authorization": "Bearer guess"})
+    expect_no_pages(manager.port, routes, {"Authorization": "Bearer guess"})
     equal(manager.ask("GET", "/nodes", None, {"Host": FOREIGN, "Authorization": "Bearer own"})[0],
           200)
     manager.end()
@@ -315,6 +320,7 @@ def manager():
 
 @case("the lab of quorate dev serves no foreign page")
 def lab():
+    documents.clear()
     with Cluster("--nodes", 1, "--base-port", free_base_port(1)) as dev:
         token = json.loads(http_get(dev.console, "/v1/cluster/lab")[2])["token"]
         (port,) = listening_ports(dev.process.pid)
@@ -335,6 +341,7 @@ def optional_tls():
 
 @case("a page under a listed name may change keys, and http-hosts takes only names")
 def setting():
+    documents.clear()
     with Serve(1, options=NAMES) as node:
         node.start_all()
         for origin, wanted in (("proxy.example:8080", 200), ("a.db.example", 403)):

@@ -39,7 +39,8 @@ def documented():
     return {(path, method, status)
             for path, item in API["paths"].items()
             for method, operation in item.items() if method != "parameters"
-            for status in operation["responses"]}
+            for status, response in operation["responses"].items()
+            if "x-rare" not in resolve(response)}
 
 
 def fits(schema, value):
