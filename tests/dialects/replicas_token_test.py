@@ -100,33 +100,37 @@ def beside(content):
     return directory
 
 
-@case("quorate dev and the shell take the token, port and nodes from config/config.json")
+@case("quorate dev and the shell take the token from config/config.json")
 def settings_file():
     port = free_base_port()
-    settings = {"host": "127.0.0.1", "port": port, "nodes_db": 2, "API_TOKEN": "from the file"}
-    directory = beside(json.dumps(settings).encode())
-    code, out, err = run([QUORATE, "dev", "--profile", "replicas", "--detach"], cwd=directory)
+    directory = beside(json.dumps({"API_TOKEN": "from the file"}).encode())
+    shell = [QUORATE, "shell", "--profile", "replicas", f"127.0.0.1:{port}"]
+    code, out, err = run([QUORATE, "dev", "--profile", "replicas", "--port", port, "--nodes", 2,
+                          "--detach"], cwd=directory)
     try:
         equal(code, 0, out + err)
         equal(Manager(2, port=port).status("GET", "/nodes"), 403)
         equal(run([QUORATE, "dev", "kill", 1], cwd=directory)[:2], (0, "node 1 is down\n"))
-        equal(run([QUORATE, "shell", "--profile", "replicas"], stdin=b"nodes\n", cwd=directory),
-              (0, "node 0: alive\nnode 1: dead\n", ""))
+        listed = (0, "node 0: alive\nnode 1: dead\n", "")
+        equal(run(shell, stdin=b"nodes\n", cwd=directory), listed)
+        equal(run(shell, stdin=b"nodes\n", cwd=beside(b'{"database": "shop"}'),
+                  env={"QUORATE_TOKEN": "from the file"}), listed)
     finally:
         equal(run([QUORATE, "dev", "stop"], cwd=directory)[0], 0)
 
 
 @case("config/config.json is read as editors save it, and arguments override it")
 def saved_files():
-    text = '{\r\n  "API_TOKEN": "s3cret",\r\n  "host": "0.0.0.0", "port": 5001\r\n}\r\n'
+    text = '{\r\n  "API_TOKEN": "s3cret",\r\n  "host": "127.0.0.1", "port": 5000\r\n}\r\n'
     for content in (text.encode(), codecs.BOM_UTF8 + text.encode(), text.encode("utf-16")):
         directory = beside(content)
         code, out, err = run([*SERVE, "--print-config"], cwd=directory)
         equal(code, 0, err)
-        contains(out, "replicas-0.0.0.0:5001")
+        contains(out, "replicas-127.0.0.1:5000")
         contains(out, "token = s3cret  ; config/config.json")
-    contains(run([*SERVE, 5002, "--bind", "127.0.0.1", "--print-config"], cwd=directory)[1],
-             "replicas-127.0.0.1:5002")
+    out = run([*SERVE, 5002, "--token", "mine", "--print-config"], cwd=directory)[1]
+    contains(out, "replicas-127.0.0.1:5002")
+    contains(out, "token = mine")
 
 
 @case("a config/config.json that cannot be honoured is refused, without showing the token")
@@ -134,12 +138,11 @@ def refused_files():
     for content, reason in ((b"", "not JSON"), (b'{\n"API_TOKEN": s3cret}', "config.json:2"),
                             (b'{"API_TOKEN": "a", "API_TOKEN": "s3cret"}', "duplicate"),
                             (b'["s3cret"]', "JSON object"), (b'{"API_TOKEN": ""}', '"API_TOKEN"'),
-                            (b'{"api_token": "s3cret"}', '"api_token" is unknown'),
+                            (b'{"api_token": "s3cret"}', '"api_token" cannot'),
                             (b'{"API_TOKEN": "s3cret "}', "no blank"),
-                            (b'{"port": "5000"}', '"port" must'),
-                            (b'{"port": 70000}', '"port" must'),
-                            (b'{"nodes_db": 8}', '"nodes_db" must'),
-                            (b'{"host": "0.0.0.0"}', "--insecure")):
+                            (b'{"port": 5432}', '"port" cannot'),
+                            (b'{"nodes_db": 2}', '"nodes_db" cannot'),
+                            (b'{"host": "127.0.0.2"}', '"host" cannot')):
         code, _, err = run([*SERVE, "--check-config"], cwd=beside(content))
         equal(code, 2, f"{content}")
         contains(err, reason)

@@ -52,20 +52,17 @@ const struct option_table shell_options = {
 
 static enum cli_exit run_replicas(const struct options *options)
 {
-    struct replicas_file file;
+    const bool is_given =
+        getenv("QUORATE_TOKEN") != NULL || strcmp(options_origin(options, "token"), "flag") == 0;
+    char token[OPTION_VALUE_SIZE_MAX] = "";
     char error[800];
-    if (!replicas_file_read(&file, error, sizeof error)) {
+    if (!is_given && !replicas_file_read(token, error, sizeof error)) {
         (void)fprintf(stderr, "quorate shell: %s\n", error);
         return CLI_USAGE;
     }
-    char address[32];
-    (void)snprintf(address, sizeof address, "127.0.0.1:%u",
-                   file.port != 0 ? file.port : REPLICAS_PORT_DEFAULT);
-    const bool has_token =
-        getenv("QUORATE_TOKEN") != NULL || strcmp(options_origin(options, "token"), "flag") == 0;
     const struct replicas_client client = {
-        .address = options->operand_count > 0 ? options->operands[0] : address,
-        .token = has_token || file.token[0] == '\0' ? options_text(options, "token") : file.token,
+        .address = options->operand_count > 0 ? options->operands[0] : "127.0.0.1:5000",
+        .token = token[0] != '\0' ? token : options_text(options, "token"),
         .timeout_ms = (int)options_number(options, "timeout-ms")};
     return replicas_shell_run(&client, stdin, stdout, isatty(STDIN_FILENO) == 1);
 }

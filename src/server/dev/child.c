@@ -300,9 +300,6 @@ static size_t write_words(const struct dev_child *child,
     }
     if (launch->is_open) {
         count += write_opening_words(child, launch, words + count);
-    } else if (child->is_manager && !dev_launch_has_flag(launch, "--bind")) {
-        /* The older system's settings file may name another host. */
-        (void)snprintf(words[count++], size, "--bind=%s", dev_launch_host(launch));
     }
     if (launch->profile != NULL) {
         (void)snprintf(words[count++], size, "--profile=%s", launch->profile);

@@ -46,23 +46,6 @@ static unsigned given_number(const struct options *options, const char *name)
     return is_given ? (unsigned)options_number(options, name) : 0;
 }
 
-static bool read_replicas_file(struct dev_layout *layout, char *error, size_t error_size)
-{
-    struct replicas_file file;
-    if (!replicas_file_read(&file, error, error_size)) {
-        return false;
-    }
-    if (layout->port == 0 && file.port > DEV_PROFILE_PORT_MAX) {
-        (void)snprintf(error, error_size, REPLICAS_FILE ": the port is above %d; give --port",
-                       DEV_PROFILE_PORT_MAX);
-        return false;
-    }
-    layout->founder_count = layout->founder_count != 0 ? layout->founder_count : file.node_count;
-    layout->port = layout->port != 0 ? layout->port : file.port;
-    (void)snprintf(layout->token, sizeof layout->token, "%s", file.token);
-    return true;
-}
-
 static bool read_given(struct dev_layout *layout,
                        const struct options *options,
                        char *error,
@@ -86,7 +69,7 @@ static bool read_given(struct dev_layout *layout,
         (void)snprintf(error, error_size, "%s", refusal);
         return false;
     }
-    if (profile->system == DEV_REPLICAS && !read_replicas_file(layout, error, error_size)) {
+    if (profile->system == DEV_REPLICAS && !replicas_file_read(layout->token, error, error_size)) {
         return false;
     }
     const char *text =

@@ -57,7 +57,7 @@ static _Noreturn void become_server(const char *port, const char *directory, pid
     const int fd = open(log, O_WRONLY | O_CREAT | O_APPEND | O_CLOEXEC, 0600);
     if (getppid() == parent && fd >= 0 && dup2(fd, 1) >= 0 && dup2(fd, 2) >= 0) {
         (void)execl(program_path(), "quorate", "serve", "--profile=replicas", port, "3", data,
-                    "--bind=127.0.0.1", "--token=" REPLICAS_TOKEN_DEFAULT, (char *)NULL);
+                    "--token=" REPLICAS_TOKEN_DEFAULT, (char *)NULL);
     }
     _exit(EXIT_ERROR);
 }

@@ -1,6 +1,5 @@
 #include "compat/replicas/server/replicas_file.h"
 
-#include "base/limits.h"
 #include "cli/text/text_file.h"
 
 #include <errno.h>
@@ -10,55 +9,35 @@
 
 #define FILE_SIZE_MAX 65536
 
-static bool take_text(const json_t *value, char out[OPTION_VALUE_SIZE_MAX])
+/* Returns NULL, or what is wrong with the member. The contract defines only the token, so no other
+ * member is interpreted. One that restates a default is harmless, whatever it means. */
+static const char *take_member(const char *name, const json_t *value, char *out_token)
 {
-    const size_t size = json_string_length(value);
-    if (size == 0 || size >= OPTION_VALUE_SIZE_MAX) {
-        return false;
-    }
-    memcpy(out, json_string_value(value), size + 1);
-    return true;
-}
-
-static bool take_number(const json_t *value, uint16_t most, uint16_t *out_number)
-{
-    const json_int_t number = json_integer_value(value);
-    *out_number = (uint16_t)number;
-    return number >= 1 && number <= most;
-}
-
-/* Returns NULL, or what is wrong with the member. */
-static const char *take_member(struct replicas_file *file, const char *name, const json_t *value)
-{
-    static const char not_text[] = "must be a string of 1 to 4095 bytes";
-    _Static_assert(OPTION_VALUE_SIZE_MAX == 4096 && NODES_MAX == 7, "the messages say so");
     if (strcmp(name, "API_TOKEN") == 0) {
-        return take_text(value, file->token) ? NULL : not_text;
+        const size_t size = json_string_length(value);
+        if (size == 0 || size >= OPTION_VALUE_SIZE_MAX) {
+            return "must be a string that holds the token";
+        }
+        memcpy(out_token, json_string_value(value), size + 1);
+        return NULL;
     }
-    if (strcmp(name, "host") == 0) {
-        return take_text(value, file->host) ? NULL : not_text;
-    }
-    if (strcmp(name, "port") == 0) {
-        return take_number(value, UINT16_MAX, &file->port)
-                   ? NULL
-                   : "must be a whole number from 1 to 65535, without quotes";
-    }
-    if (strcmp(name, "nodes_db") == 0) {
-        return take_number(value, NODES_MAX, &file->node_count)
-                   ? NULL
-                   : "must be a whole number from 1 to 7, without quotes";
-    }
-    return "is unknown: profile replicas takes API_TOKEN, host, port and nodes_db. If the file is "
-           "another program's, start in another directory";
+    json_t *defaults =
+        json_pack("{s:s, s:i, s:i}", "host", "127.0.0.1", "port", 5000, "nodes_db", 3);
+    const bool is_default = json_equal(value, json_object_get(defaults, name)) != 0;
+    json_decref(defaults);
+    return is_default ? NULL
+                      : "cannot be honoured: only API_TOKEN is read. Remove it, and give the port, "
+                        "the number of nodes and --bind as arguments. If the file is another "
+                        "program's, start in another directory";
 }
 
-static bool take_members(json_t *root, struct replicas_file *file, char *error, size_t error_size)
+static bool take_members(json_t *root, char *out_token, char *error, size_t error_size)
 {
     const char *name = NULL;
     json_t *value = NULL;
     json_object_foreach(root, name, value)
     {
-        const char *problem = take_member(file, name, value);
+        const char *problem = take_member(name, value, out_token);
         if (problem != NULL) {
             json_t *text = json_string(name);
             char quoted[80] = "";
@@ -71,9 +50,9 @@ static bool take_members(json_t *root, struct replicas_file *file, char *error, 
     return true;
 }
 
-bool replicas_file_read(struct replicas_file *out_file, char *error, size_t error_size)
+bool replicas_file_read(char out_token[OPTION_VALUE_SIZE_MAX], char *error, size_t error_size)
 {
-    *out_file = (struct replicas_file){0};
+    out_token[0] = '\0';
     struct stat status;
     if (lstat(REPLICAS_FILE, &status) != 0 && (errno == ENOENT || errno == ENOTDIR)) {
         return true;
@@ -96,7 +75,7 @@ bool replicas_file_read(struct replicas_file *out_file, char *error, size_t erro
     } else if (!json_is_object(root)) {
         (void)snprintf(error, error_size, REPLICAS_FILE ": this must be a JSON object");
     }
-    const bool is_read = json_is_object(root) && take_members(root, out_file, error, error_size);
+    const bool is_read = json_is_object(root) && take_members(root, out_token, error, error_size);
     json_decref(root);
     return is_read;
 }

@@ -24,6 +24,7 @@
 #include <string.h>
 #include <unistd.h>
 
+#define PORT_DEFAULT  5000
 #define NODES_DEFAULT 3
 #define FLAG_SIZE     (OPTION_VALUE_SIZE_MAX + 80)
 
@@ -78,6 +79,8 @@ static bool read_operands(const struct options *options,
                           struct replicas_config *config,
                           struct option_error error)
 {
+    config->listen.port = PORT_DEFAULT;
+    config->node_count = NODES_DEFAULT;
     if (options->operand_count > 2) {
         (void)snprintf(error.text, error.size,
                        "profile replicas takes a port and a number of "
@@ -93,23 +96,11 @@ static bool read_operands(const struct options *options,
     return config->listen.port != 0 && config->node_count != 0;
 }
 
-static bool read_file(struct options *options,
-                      struct replicas_config *config,
-                      struct option_error error)
+static bool read_file(struct options *options, struct option_error error)
 {
-    struct replicas_file file;
-    if (!replicas_file_read(&file, error.text, error.size) ||
-        (file.token[0] != '\0' &&
-         !options_offer(options, "token", file.token, REPLICAS_FILE, error)) ||
-        (file.host[0] != '\0' &&
-         !options_offer(options, "bind", file.host, REPLICAS_FILE, error))) {
-        return false;
-    }
-    (void)snprintf(config->listen.host, sizeof config->listen.host, "%s",
-                   options_is_set(options, "bind") ? options_text(options, "bind") : "127.0.0.1");
-    config->listen.port = file.port != 0 ? file.port : REPLICAS_PORT_DEFAULT;
-    config->node_count = file.node_count != 0 ? file.node_count : NODES_DEFAULT;
-    return true;
+    char token[OPTION_VALUE_SIZE_MAX];
+    return replicas_file_read(token, error.text, error.size) &&
+           (token[0] == '\0' || options_offer(options, "token", token, REPLICAS_FILE, error));
 }
 
 static bool check_token(const struct options *options,
@@ -267,7 +258,9 @@ static int run(struct options *options)
     struct replicas_config config = {0};
     char error[800];
     const struct option_error where = {error, sizeof error};
-    if (!read_file(options, &config, where) || !read_operands(options, &config, where) ||
+    (void)snprintf(config.listen.host, sizeof config.listen.host, "%s",
+                   options_is_set(options, "bind") ? options_text(options, "bind") : "127.0.0.1");
+    if (!read_file(options, where) || !read_operands(options, &config, where) ||
         !check_token(options, &config.listen, where) || !offer_settings(options, &config, where) ||
         !http_hosts_read(options, config.http_hosts, where)) {
         (void)fprintf(stderr, "quorate serve: %s\n", error);
