@@ -63,7 +63,9 @@ struct router {
     struct buf spare_reply;      /* An empty buffer that reads reuse. */
     size_t parked_count;
     uint64_t parked_retry_at_ms;
-    struct list unsettled;    /* Requests whose keys are locked, or moving to another group. */
+    size_t first_retried;  /* The place of the route whose parked requests are retried first. */
+    bool has_new_room;     /* Results have made room since the parked requests were last retried. */
+    struct list unsettled; /* Requests whose keys are locked, or moving to another group. */
     uint64_t unsettled_at_ms; /* When `unsettled` is retried next. */
     struct reservations reservations;
     struct list scan_snapshots; /* Snapshots for scans that are held, or about to be taken. */
@@ -167,11 +169,9 @@ void forward_note_chainable(struct router *router, const struct node_request *re
 bool route_knows_leader(const struct route *route);
 
 /* forward/retry.c */
-/* Whether request_handle_unknown would retry this write or look up its outcome, instead of ending
- * it. */
+/* Whether request_handle_unknown would retry this write or look up its outcome, and not end it. */
 bool request_is_retryable(const struct node_request *request);
-/* Handles a write whose outcome is unknown: retries it if that is safe, or looks up the outcome, or
- * else answers OUTCOMEUNKNOWN. */
+/* Retries a write in doubt if that is safe, or looks up its outcome, or answers OUTCOMEUNKNOWN. */
 void request_handle_unknown(struct router *router, struct node_request *request);
 /* Routes the request again after an attempt that certainly had no effect. */
 void request_retry(struct router *router, struct node_request *request);

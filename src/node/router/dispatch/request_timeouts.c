@@ -14,6 +14,7 @@
 #include "node/router/private.h"
 #include "node/router/request/pipeline_lanes.h"
 #include "node/router/request/requests.h"
+#include "node/router/request/results.h"
 #include "node/router/scatter/gather_memory.h"
 
 #include <stdio.h>
@@ -149,6 +150,22 @@ static void expire(struct router *router, struct node_request *request)
     }
 }
 
+/* The shard whose scripts fill the room for results goes last next time, or it would starve the
+ * shards after it. */
+static void retry_parked(struct router *router)
+{
+    const size_t first = router->first_retried;
+    router->has_new_room = false;
+    for (size_t i = 0; i < groups_route_count(router->groups); i++) {
+        const size_t place = (first + i) % groups_route_count(router->groups);
+        const bool had_room = results_have_room(router);
+        requests_route_all(router, &groups_route_at(router->groups, place)->router->parked);
+        if (had_room && !results_have_room(router)) {
+            router->first_retried = place + 1;
+        }
+    }
+}
+
 void requests_tick(struct router *router)
 {
     forward_check_tick(router);
@@ -164,9 +181,7 @@ void requests_tick(struct router *router)
     }
     if (router->parked_count > 0 && router->ctx->now_ms >= router->parked_retry_at_ms) {
         router->parked_retry_at_ms = router->ctx->now_ms + PARKED_RETRY_MS;
-        for (size_t i = 0; i < groups_route_count(router->groups); i++) {
-            requests_route_all(router, &groups_route_at(router->groups, i)->router->parked);
-        }
+        retry_parked(router);
     }
 }
 

@@ -11,6 +11,9 @@
 #include "node/router/request/requests.h"
 
 bool results_have_room(const struct router *router);
+/* New room goes to the parked scripts first. An ordered forward cannot wait among them, so it takes
+ * any room that it finds. */
+bool results_admit_script(const struct router *router, const struct node_request *request);
 /* Counts `size` bytes for the request, in place of its earlier result. */
 void result_charge(struct router *router, struct node_request *request, size_t size);
 /* Ends the count, and frees a held reply. */

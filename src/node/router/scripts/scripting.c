@@ -541,7 +541,7 @@ Q_NOINLINE struct payload *scripting_evaluate(struct router *router,
 {
     const struct request *decoded = &request->request;
     result_release(router, request);
-    if (!results_have_room(router)) {
+    if (!results_admit_script(router, request)) {
         try_later(router, request);
         return NULL;
     }

@@ -10,12 +10,15 @@
 #define T(text) bytes_of_text(text)
 
 static const char GET_K[] = "return redis.call('get', KEYS[1])";
+static const char TOUCH_K[] =
+    "redis.call('expire', KEYS[1], 999) return redis.call('get', KEYS[1])";
 
 static struct world world;
 static node_id leader;
 static node_id follower;
 static struct caller client;
 static struct caller *sender = &client;
+static const char *script_key = "k";
 
 static void connect_to(node_id id)
 {
@@ -69,8 +72,8 @@ static struct answer *ask(const char *text)
 static struct answer *ask_script(const char *code)
 {
     const struct script_sha sha = script_sha_of(T(code));
-    const struct bytes args[] = {
-        script_sha_bytes(&sha), T(code), T(""), T(""), T(""), T("1"), T("k")};
+    const struct bytes args[] = {script_sha_bytes(&sha), T(code), T(""), T(""), T(""), T("1"),
+                                 T(script_key)};
     return caller_submit(alone(), (struct request){.op = OP_SCRIPT, .args = args, .arg_count = 7});
 }
 
@@ -219,23 +222,36 @@ static size_t result_bytes(void)
 
 enum { CROWD = 40, VALUE_SIZE = 10000, RESULTS_MAX = 4 * VALUE_SIZE };
 
+static struct caller crowd[CROWD];
+
+static void store_page(const char *key)
+{
+    static char page[VALUE_SIZE + 1];
+    memset(page, 'p', VALUE_SIZE);
+    struct answer write = {0};
+    answer_set(&world, leader, &write, key, page);
+    REQUIRE(answer_says(&world, &write, "OK"));
+    answer_deinit(&write);
+    world.places[leader].node->ctx->options.waiting_bytes_max = (size_t)2 * RESULTS_MAX;
+}
+
+/* A new connection at the leader sends the request. */
+static void join_crowd(size_t place, struct answer *(*send)(const char *), const char *text)
+{
+    crowd[place] = (struct caller){.world = &world, .node = leader};
+    sender = &crowd[place];
+    (void)send(text);
+    sender = &client;
+}
+
 /* Many connections at the leader send a request that returns a large `k`, all in one turn. */
 static void require_bounded_results(struct answer *(*send)(const char *), const char *text)
 {
-    static char page[VALUE_SIZE + 1];
-    static struct caller crowd[CROWD];
-    memset(page, 'p', VALUE_SIZE);
     open_world(3);
-    struct answer write = {0};
-    answer_set(&world, leader, &write, "k", page);
-    REQUIRE(answer_says(&world, &write, "OK"));
-    world.places[leader].node->ctx->options.waiting_bytes_max = (size_t)2 * RESULTS_MAX;
+    store_page("k");
     for (size_t i = 0; i < CROWD; i++) {
-        crowd[i] = (struct caller){.world = &world, .node = leader};
-        sender = &crowd[i];
-        (void)send(text);
+        join_crowd(i, send, text);
     }
-    sender = &client;
     REQUIRE(result_bytes() > RESULTS_MAX && result_bytes() < RESULTS_MAX + 2 * VALUE_SIZE);
     for (size_t i = 0; i < CROWD; i++) {
         answer_wait(&world, &crowd[i].answers[0]);
@@ -243,7 +259,6 @@ static void require_bounded_results(struct answer *(*send)(const char *), const 
         caller_close(&crowd[i]);
     }
     REQUIRE(result_bytes() == 0);
-    answer_deinit(&write);
 }
 
 TEST(commands_beyond_the_limit_on_results_are_answered_without_an_entry)
@@ -262,9 +277,79 @@ TEST(scripts_without_effect_wait_while_results_fill_their_limit)
 
 TEST(scripts_that_write_wait_while_their_entries_fill_the_limit_on_results)
 {
-    require_bounded_results(ask_script,
-                            "redis.call('expire', KEYS[1], 999) return redis.call('get', KEYS[1])");
+    require_bounded_results(ask_script, TOUCH_K);
     EXPECT(unlogged_count() == 0);
+    close_world();
+}
+
+static void start_crowd(const char *key)
+{
+    store_page(key);
+    script_key = key;
+    for (size_t i = 0; i < CROWD; i++) {
+        join_crowd(i, ask_script, TOUCH_K);
+    }
+}
+
+static void close_crowd(void)
+{
+    for (size_t i = 0; i < CROWD; i++) {
+        caller_close(&crowd[i]);
+    }
+    script_key = "k";
+}
+
+TEST(scripts_that_wait_for_room_let_the_node_sleep)
+{
+    open_world(3);
+    start_crowd("k");
+    hold_disks(true);
+    world_run_for(&world, 100);
+    size_t sleeps = 0;
+    for (size_t i = 0; i < 100; i++) {
+        world_step(&world);
+        sleeps += node_next_deadline(world.places[leader].node) > world.now_ms;
+    }
+    EXPECT(result_bytes() > RESULTS_MAX && sleeps > 50);
+    hold_disks(false);
+    close_crowd();
+    close_world();
+}
+
+/* The client's script has a small result. Each of the crowd sends its next script a step after the
+ * reply to its last. */
+static bool is_served_beside_crowd(const char *crowd_key, const char *own_key)
+{
+    start_crowd(crowd_key);
+    script_key = own_key;
+    const struct answer *own = ask_script("return redis.call('set', KEYS[1], 'small')");
+    script_key = crowd_key;
+    bool has_reply[CROWD] = {false};
+    for (size_t step = 0; step < 1000 && own->count == 0; step++) {
+        world_step(&world);
+        for (size_t i = 0; i < CROWD; i++) {
+            if (has_reply[i]) {
+                caller_close(&crowd[i]);
+                join_crowd(i, ask_script, TOUCH_K);
+            }
+            has_reply[i] = crowd[i].answers[0].count > 0;
+        }
+    }
+    const bool is_served = own->count == 1;
+    close_crowd();
+    return answer_says(&world, own, "OK") && is_served;
+}
+
+TEST(a_crowd_with_large_results_starves_no_script_of_another_shard)
+{
+    world_prepare(&world, 1);
+    world.options.shard_count = 2;
+    world_start(&world, 1);
+    world_run_for(&world, 3000);
+    leader = 1;
+    connect_to(leader);
+    EXPECT(is_served_beside_crowd("k", "a")); /* These keys are in different shards. */
+    EXPECT(is_served_beside_crowd("a", "k"));
     close_world();
 }
 
