@@ -105,7 +105,7 @@ function OtherSide({ state }: { state: Cluster }) {
       <strong>This may be the abandoned side.</strong>{" "}
       {refusing.length > 0
         ? `${capitalize(names)} can be reached, but this page is refused there, as it is after a recovery or a removal.`
-        : `This browser reaches ${names}, but ${nodeName(status.self)} does not.`}{" "}
+        : `This browser has just reached ${names}, but ${nodeName(status.self)} cannot.`}{" "}
       A recovery at both sides splits the cluster, so first{" "}
       <a href={`${first.base}/`}>open the console of {nodeName(first.number)}</a>.
     </Notice>

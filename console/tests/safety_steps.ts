@@ -44,13 +44,18 @@ export function canSubmit(): Promise<boolean> {
   return dialog().locator("[type=submit]").isEnabled();
 }
 
-/** The node carries out the next request whose body has `word`, but its answer is lost. */
+/**
+ * The node carries out the next request whose body has `word`, but its answer is lost. Meanwhile the
+ * user tries to cancel.
+ */
 export async function loseReplyTo(word: string): Promise<void> {
   let isArmed = true;
   await current().route("**/v1/cluster/keyspaces/**", async (route) => {
     if (!isArmed || !route.request().postData()?.includes(word)) return route.fallback();
     isArmed = false;
     await route.fetch();
+    await button("Cancel", dialog()).dispatchEvent("click");
+    await current().keyboard.press("Escape");
     return route.abort();
   });
 }
@@ -72,6 +77,11 @@ export async function keyIsReadAgain(): Promise<void> {
   for (let i = 0; i < 2; i++) {
     await current().waitForResponse((one) => one.request().postData()?.includes('"PTTL"') ?? false);
   }
+}
+
+/** Returns once the page has begun two more requests for `url`, and so has dealt with one. */
+export async function asksTwice(url: string): Promise<void> {
+  for (let i = 0; i < 2; i++) await current().waitForRequest(url);
 }
 
 export async function goBack(): Promise<void> {

@@ -10,7 +10,7 @@ import { Store } from "./store";
 
 const INTERVAL_MS = 2000;
 /** A recovery restarts the survivors, which must not look lost meanwhile. */
-const RESTART_MS = 30_000;
+const RESTART_MS = 60_000;
 
 /** A node that `refuses` runs, but does not count this page's origin as a member of its cluster. */
 type Presence = "silent" | "runs" | "refuses";
@@ -21,7 +21,7 @@ interface Sighting {
   answeredAt: number;
 }
 
-/** By member number. A member is missing if it counts as up, or has not been looked for yet. */
+/** By member number. It has the missed members that were looked for, and a cut-off asked node. */
 export const lookout = new Store<{ nodes: Record<number, Sighting | undefined> }>({ nodes: {} });
 
 async function find(base: string): Promise<Presence> {
@@ -55,10 +55,14 @@ async function sight({ number, base }: Member): Promise<[number, Sighting]> {
 
 repeat(
   async () => {
-    const { members, error, needsLogin } = cluster.value;
+    const { members, status, error, needsLogin } = cluster.value;
     const missed = members.filter(({ state }) => error !== undefined || state === "unreachable");
     const nodes = Object.fromEntries(needsLogin ? [] : await Promise.all(missed.map(sight)));
-    if (missed.length + Object.keys(lookout.value.nodes).length > 0) lookout.update({ nodes });
+    // If a recovery restarts the asked node, the page moves to the other side, which misses it.
+    if (status?.map_group?.available === false) {
+      nodes[status.self] ??= { presence: "runs", last: "runs", answeredAt: Date.now() };
+    }
+    if (Object.keys({ ...nodes, ...lookout.value.nodes }).length > 0) lookout.update({ nodes });
   },
   () => pace(INTERVAL_MS),
 );

@@ -68,7 +68,13 @@ export function Dialog(props: {
   };
   const isBlocked = busy || (doubt ? !doubt.isRepeatable : props.isWaiting);
   return (
-    <dialog ref={dialog} aria-labelledby={titleId} onClose={props.onClose}>
+    // A write that is under way cannot be cancelled, and only this dialog will tell its outcome.
+    <dialog
+      ref={dialog}
+      aria-labelledby={titleId}
+      onCancel={(event) => busy && event.preventDefault()}
+      onClose={props.onClose}
+    >
       <Form class="stack" onSubmit={() => isBlocked || run(submit)}>
         <h2 id={titleId}>{props.title}</h2>
         <fieldset
@@ -88,7 +94,9 @@ export function Dialog(props: {
           </Notice>
         )}
         <div class="buttons end">
-          <Button onClick={close}>{doubt ? "Close" : "Cancel"}</Button>
+          <Button disabled={busy} onClick={close}>
+            {doubt ? "Close" : "Cancel"}
+          </Button>
           <Button submits kind={props.isDangerous ? "danger" : "primary"} disabled={isBlocked}>
             {doubt?.isRepeatable ? "Try again" : props.action}
           </Button>

@@ -1,7 +1,7 @@
 #!/usr/bin/python3
 """The web console in Chromium while one of two sites is lost or cut off. A site is one network
 namespace, so this needs root. The browser reaches both. The cases build on each other."""
-# takes: 50 s
+# takes: 70 s
 import functools
 import json
 
@@ -102,6 +102,26 @@ def lost_zone():
     sites.browser.look(where=".verdict", text="Healthy")
 
 
+@case("while the survivors restart, as in a failover, the page does not advise one without them")
+def survivors_restart():
+    sites = start()
+    browser = sites.browser
+    sites.network.set_cut(HOSTS["east"], True)
+    browser.look(text="may be the abandoned side")
+    wait_until(lambda: not sites.status(1)["map_group"]["available"], WAIT_S, "east is alone")
+    browser.asks_twice(f"{url(1)}status")
+    for machine in (4, 3):
+        sites.processes[machine].kill()
+    browser.look(text="stopped answering")
+    browser.asks_twice(f"{url(3)}livez")
+    sites.expect_no_advice()
+    sites.network.set_cut(HOSTS["east"], False)
+    for machine in (3, 4):
+        sites.start(machine)
+    sites.wait_for_the_rule()
+    browser.look(where=".verdict", text="Healthy")
+
+
 @case("a page that asks the abandoned side follows the failover, and never advises a second one")
 def failover():
     sites = start()
@@ -110,7 +130,7 @@ def failover():
     sites.network.set_cut(HOSTS["east"], True)
     browser.look(where=".verdict", text="No quorum")
     sites.expect_no_advice()
-    browser.look(text="may be the abandoned side. This browser reaches nodes")
+    browser.look(text="may be the abandoned side. This browser has just reached nodes")
     sites.recover(3, "east")
     browser.look(text="The cluster was recovered")
     browser.look(where=".verdict", text="Zones not spanned.*2 of 2")
