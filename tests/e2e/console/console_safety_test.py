@@ -123,6 +123,20 @@ def stale_quota():
     equal(rule_of("staging"), (3 << 30, None))
 
 
+@case("the quota dialog leaves alone another keyspace that has taken the name")
+def renamed_keyspace():
+    launch()
+    create("pages")
+    browser = open_quota("pages", "1M", "allkeys-lru")
+    browser.look(where="dialog .notice", text="within this quota")
+    call("PATCH", "/pages", {"name": "old-pages"})
+    create("pages")
+    browser.confirm(action="Save", error="dropped or renamed")
+    equal((rule_of("pages"), rule_of("old-pages")), ((None, None), (None, None)))
+    for name in ("pages", "old-pages"):
+        equal(http_get(server.http(1), f"/v1/cluster/keyspaces/{name}", "DELETE")[0], 200)
+
+
 @case("a copied address and the Back button lead to the keyspace that was shown")
 def keyspace_in_address():
     browser = start("keys")

@@ -111,8 +111,8 @@ export function Settings(props: { base: string; keyspace: Keyspace; onClose: () 
     if (bytes === 0 && evicts)
       throw new Error(`An eviction policy needs a quota. Enter one, or choose ${NO_POLICY}.`);
     const { keyspaces, findings, map_version } = await requestJson<Status>(base, "/status");
-    const now = keyspaces.find(({ id }) => id === shown.id);
-    if (!now) throw new Conflict(`Keyspace ${name} was dropped. Nothing was done.`);
+    const now = keyspaces.find((one) => one.id === shown.id && one.name === name);
+    if (!now) throw new Conflict(`Keyspace ${name} was dropped or renamed. Nothing was done.`);
     if (isSame(ruleOf(now), rule)) return;
     if (!isSame(ruleOf(now), ruleOf(shown))) {
       setShown(now);
