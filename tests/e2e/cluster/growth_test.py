@@ -59,8 +59,12 @@ def moves():
     with Growing(2) as cluster:
         cluster.found()
         cluster.fill([0])
+        expect("lacks_nodes" not in str(cluster.status(1)["findings"]))
         cluster.add(2)
         equal(cluster.factors(), {"default": (2, 3)})
+        findings = cluster.status(1)["findings"]
+        expect({"code": "lacks_nodes", "severity": "warning", "title": "Too few nodes",
+                "text": "keyspace default has 2 of 3 replicas: add nodes"} in findings, findings)
         cluster.tool("member", "remove", 1, node=2)
         equal(cluster.factors(2), {"default": (1, 3)})
         cluster.expect_filled(2, [0])

@@ -36,6 +36,7 @@ static const struct {
     [STATUS_BROKEN_LINKS] = {"broken_links", WARNING, "Broken link", true},
     [STATUS_FOREIGN_CLUSTER] = {"foreign_cluster", WARNING, "Another cluster", true},
     [STATUS_MEMBERSHIP] = {"membership", WARNING, "Waiting", true},
+    [STATUS_LACKS_NODES] = {"lacks_nodes", WARNING, "Too few nodes", false, ": add nodes"},
 };
 
 struct buf *status_findings_add(struct status_findings *findings, enum status_finding finding)

@@ -177,6 +177,7 @@ static void find_in_nodes(struct status_findings *findings, const struct overvie
 
 static void find_in_keyspaces(struct status_findings *findings, const struct overview *overview)
 {
+    const bool has_profile = console_profile_keyspace(overview->front) != NULL;
     for (size_t i = 0; i < overview->map->keyspace_count; i++) {
         const struct cluster_keyspace *keyspace = &overview->map->keyspaces[i];
         if (keyspace->succeeds != KEYSPACE_NONE) {
@@ -197,6 +198,12 @@ static void find_in_keyspaces(struct status_findings *findings, const struct ove
         if (keyspace->must_span_zones && !zones_rule_is_in_force(overview->map, keyspace)) {
             buf_append_format(status_findings_add(findings, STATUS_ZONES_NOT_SPANNED),
                               "keyspace %s: --span-zones is not in force", keyspace->name.text);
+        }
+        /* A single node is no fault, and a profile's own settings say how many it has. */
+        if (keyspace->replication_goal != 0 && keyspace->replication > 1 && !has_profile) {
+            buf_append_format(status_findings_add(findings, STATUS_LACKS_NODES),
+                              "keyspace %s has %u of %u replicas", keyspace->name.text,
+                              keyspace->replication, keyspace->replication_goal);
         }
     }
 }
