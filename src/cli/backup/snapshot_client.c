@@ -187,6 +187,13 @@ static int64_t leader_of(const struct snapshot_client *snapshots, int64_t shard)
     return leader > 0 ? leader : json_integer_value(json_array_get(replicas, 0));
 }
 
+bool snapshot_client_reaches(const struct snapshot_client *snapshots, int64_t shard)
+{
+    const char *address =
+        snapshot_client_address(snapshots, cluster_number(find_group(snapshots, shard), "leader"));
+    return address != NULL && is_of_cluster(snapshots, address);
+}
+
 bool remote_snapshot_needs_share(const json_t *keyspace)
 {
     char scratch[24];

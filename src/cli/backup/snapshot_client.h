@@ -39,6 +39,8 @@ void snapshot_client_deinit(struct snapshot_client *snapshots);
 bool snapshot_client_refresh(struct snapshot_client *snapshots);
 /* The HTTP address of a node; NULL when it is not known. */
 const char *snapshot_client_address(const struct snapshot_client *snapshots, int64_t number);
+/* Whether the last map names a leader of the shard (0 = the map's group), and that node answers. */
+bool snapshot_client_reaches(const struct snapshot_client *snapshots, int64_t shard);
 
 /* A backup snapshot that a node holds. A zeroed struct means none. */
 struct remote_snapshot {

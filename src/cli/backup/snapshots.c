@@ -142,14 +142,16 @@ static json_t *layout_of(const json_t *map)
     return layout;
 }
 
-/* Returns whether the node at `address` has the keyspaces and shards that the backup lists. */
+/* Returns whether the node at `address` knows of no change to the keyspaces and shards that the
+ * backup lists. Releases describe a keyspace differently, so the version is compared first. */
 static bool layout_is_same(const struct backup *backup, const char *address)
 {
     const struct cluster_client node = cluster_client_at(&backup->snapshots.client, address);
     json_t *map = cluster_fetch(&node, NULL);
     json_t *before = layout_of(backup->map);
     json_t *now = layout_of(map);
-    const bool is_same = json_equal(before, now);
+    const bool is_newer = cluster_number(map, "version") > cluster_number(backup->map, "version");
+    const bool is_same = map != NULL && (!is_newer || json_equal(before, now));
     json_decref(before);
     json_decref(now);
     json_decref(map);
@@ -354,30 +356,56 @@ static int open_raft_snapshots(struct backup *backup)
     return result;
 }
 
-/* Checks that no keyspace was created, swapped or otherwise changed since the shards were listed.
- * Any node's map may lag, so a backup of all keyspaces asks the node that has just given it a
- * snapshot of group 0, and has thereby proven that it leads that group. */
-static int check_layout(struct backup *backup, struct remote_snapshot *out_proof)
+/* A pause stops the writes of all shards while it waits for one. So this first waits for each Raft
+ * group whose leader is unknown or does not answer, by taking a trial snapshot. */
+static int await_leaders(struct backup *backup)
 {
-    const struct backup_shard *last = &backup->shards[backup->shard_count - 1];
-    const char *address = backup->snapshots.client.http;
-    if (last->keyspace == NULL) {
-        address = last->snapshot.address;
-    } else if (backup->request->keyspace == NULL && count_raft_shards(backup) > 0 &&
-               cluster_number(backup->map, "cluster_version") >= CLUSTER_VERSION_4) {
-        const int result = remote_snapshot_open_rows(&backup->snapshots, 0, out_proof);
-        if (result != Q_OK) {
-            return result;
+    int result = Q_OK;
+    for (size_t i = 0; i < backup->shard_count && result == Q_OK; i++) {
+        struct backup_shard *shard = &backup->shards[i];
+        if (!is_leaderless(shard->keyspace) &&
+            !snapshot_client_reaches(&backup->snapshots, shard->id)) {
+            result = open_once(backup, shard);
+            remote_snapshot_close(&backup->snapshots, &shard->snapshot);
         }
-        address = out_proof->address;
     }
-    return layout_is_same(backup, address) ? Q_OK : Q_ESTALE;
+    return result;
+}
+
+/* Checks that no keyspace was created, swapped or otherwise changed since the shards were listed.
+ * Any node's map may lag, except that of a node that has just given a snapshot of group 0, `root`.
+ * Without one, all nodes that have given a snapshot are asked. */
+static bool layout_has_held(const struct backup *backup, const struct remote_snapshot *root)
+{
+    if (root->address[0] != '\0') {
+        return layout_is_same(backup, root->address);
+    }
+    json_t *asked = json_object();
+    bool is_same = true;
+    for (size_t i = 0; i < backup->shard_count && is_same; i++) {
+        const char *address = backup->shards[i].snapshot.address;
+        if (json_object_get(asked, address) == NULL) {
+            (void)json_object_set_new(asked, address, json_true());
+            is_same = layout_is_same(backup, address);
+        }
+    }
+    json_decref(asked);
+    return is_same;
 }
 
 static int snapshot_one_moment(struct backup *backup)
 {
-    const bool needs_pause = count_raft_shards(backup) > 1 &&
-                             cluster_number(backup->map, "cluster_version") >= CLUSTER_VERSION_3;
+    const int64_t version = cluster_number(backup->map, "cluster_version");
+    const bool needs_pause = count_raft_shards(backup) > 1 && version >= CLUSTER_VERSION_3;
+    (void)snapshot_client_refresh(&backup->snapshots); /* On failure, the older leaders serve. */
+    int result = needs_pause ? await_leaders(backup) : Q_OK;
+    if (result != Q_OK) {
+        return result;
+    }
+    const struct backup_shard *last = &backup->shards[backup->shard_count - 1];
+    const bool takes_proof = last->keyspace != NULL && backup->request->keyspace == NULL &&
+                             count_raft_shards(backup) > 0 && version >= CLUSTER_VERSION_4 &&
+                             snapshot_client_reaches(&backup->snapshots, 0);
     struct pauses pauses = {0};
     const int paused = needs_pause ? begin_pauses(backup, &pauses) : Q_OK;
     if (paused == Q_EBUSY) {
@@ -386,8 +414,14 @@ static int snapshot_one_moment(struct backup *backup)
     /* If the pause has failed, the snapshots are useless, but are still tried because their errors
      * name the cause. */
     struct remote_snapshot proof = {0};
-    int result = open_raft_snapshots(backup);
-    result = result == Q_OK ? check_layout(backup, &proof) : result;
+    result = open_raft_snapshots(backup);
+    if (result == Q_OK && takes_proof) {
+        result = remote_snapshot_open_rows(&backup->snapshots, 0, &proof);
+    }
+    if (result == Q_OK &&
+        !layout_has_held(backup, last->keyspace == NULL ? &last->snapshot : &proof)) {
+        result = Q_ESTALE;
+    }
     const bool has_held = end_pauses(backup, &pauses);
     remote_snapshot_close(&backup->snapshots, &proof);
     backup->lost_pauses += !has_held;

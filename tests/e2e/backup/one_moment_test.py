@@ -150,8 +150,12 @@ def back_up(server, part=None, action=None):
     return directory, relay
 
 
+def cluster_page(server, node=1):
+    return json.loads(http_get(server.http(node), "/v1/cluster")[2])
+
+
 def shard_of(server, database):
-    page = json.loads(http_get(server.http(1), "/v1/cluster")[2])
+    page = cluster_page(server)
     name = next(one["name"] for one in page["keyspaces"] if one["number"] == database)
     return next(one for one in page["shards"] if one["keyspace"] == name)
 
@@ -301,6 +305,53 @@ def reshard():
     expect_one_moment("restore", directory)
     with restored("restore", directory) as target, connect(target, SHIPMENTS) as client:
         equal(client.ok("DBSIZE"), 2001)
+
+
+@case("a backup that waits for a dead shard pauses no writes")
+def dead_shard():
+    with Serve(3, ["--shards", 1]) as server:
+        server.start_all()
+        quorate(server, "keyspace", "create", "lone", "--shards", 3, "--rf", 1)
+        server.processes[3].kill()
+        directory = new_directory()
+        with Relay(server) as relay:
+            tool = Process([QUORATE, "backup", directory / "backup", "--http",
+                            f"127.0.0.1:{relay.port}"], directory, "tool")
+            wait_until(lambda: relay.count(b"/status") >= 8 or relay.count(BEGIN), 60,
+                       "the tool looks for a leader")
+            equal(relay.count(BEGIN), 0)
+            server.start(3)
+            wait_until(lambda: not tool.is_running(), 60, "the backup ends")
+        expect((directory / "backup" / "manifest.json").exists(), tool.stderr)
+
+
+@case("a backup needs neither the HTTP port of the cluster map's leader, nor the map's majority")
+def without_map_leader():
+    with Serve(3, ["--shards", 1]) as server, socket.socket() as closed:
+        closed.bind(("127.0.0.1", 0))
+        for node in server.all_nodes():
+            server.start(node, listener=f"name=http,advertise=127.0.0.1:{closed.getsockname()[1]}")
+        server.wait_ready()
+        quorate(server, "keyspace", "alter", "default", "--rf", 1)
+        wait_until(lambda: len(shard_of(server, 0)["replicas"]) == 1, 60, "a single replica")
+        places = {server.status(node)["self"]: node for node in server.all_nodes()}
+        (home,) = shard_of(server, 0)["replicas"]
+        port = server.http(places[home])
+        with connect(server, 0) as client:
+            client.ok("SET", "count", 7)
+
+        def expect_backup():
+            directory = new_directory() / "backup"
+            quorate(server, "backup", directory, port=port)
+            with restored("restore", directory) as target:
+                equal(read(target, 0), b"7")
+        quorate(server, "leader", "evict", home)
+        wait_until(lambda: cluster_page(server, places[home])["map_group"]["leader"]
+                   not in (home, None), 60, "another node leads the map")
+        expect_backup()
+        for number in places.keys() - {home}:
+            server.processes[places[number]].kill()
+        expect_backup()
 
 
 @case("a backup is one moment through a node of release 0.7.0, and through a new one beside it")

@@ -367,6 +367,12 @@ def mixed_nodes():
         cluster.quorate("restore", backup())
         wait_until(lambda: not cluster.marks(2), 30, "the end of the restore")
         expect_whole(cluster, 0, 3, 4)
+        cluster.interrupt_restore("--keyspace", "shop", "--as", "late")
+        for node in (1, 2):  # One of the two differs in its release from the map's leader.
+            wait_until(lambda node=node: cluster.marks(node), 30, "the mark")
+            directory = new_directory() / "backup"
+            cluster.quorate("backup", directory, "--url", f"http://127.0.0.1:{cluster.http(node)}")
+            equal(backed_up_names(directory), ["carts", "default", "shop"])
 
 
 main()
