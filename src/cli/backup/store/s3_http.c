@@ -76,7 +76,7 @@ static int is_stalled(
     return now_ms - timer->moved_at_ms > timer->limit_ms;
 }
 
-/* The caller owns the result. */
+/* Returns the URL in the canonical form that is signed. The caller owns the result. */
 static struct buf url_of(const struct s3_connection *connection,
                          const char *key,
                          const struct s3_pair *query)
@@ -132,25 +132,12 @@ static struct curl_slist *set_request(const struct s3_connection *connection,
     } else if (strcmp(request->method, "HEAD") == 0) {
         (void)curl.easy_setopt(handle, CURLOPT_NOBODY, 1L);
     }
-    if (s3_signature_is_needed(url)) {
-        s3_signature_add(&headers, &connection->config, request->method, url);
-    }
+    s3_signature_add(&headers, &connection->config, request->method, url);
     struct curl_slist *list = list_of(&headers);
     (void)curl.easy_setopt(handle, CURLOPT_URL, url);
     (void)curl.easy_setopt(handle, CURLOPT_CUSTOMREQUEST, request->method);
     (void)curl.easy_setopt(handle, CURLOPT_HTTPHEADER, list);
     return list;
-}
-
-/* Fails if libcurl cannot sign; it would then send the secret key as a password. */
-static CURLcode set_login(const struct s3_connection *connection)
-{
-    const struct s3_config *config = &connection->config;
-    char provider[sizeof config->region + 16];
-    (void)snprintf(provider, sizeof provider, "aws:amz:%s:s3", config->region);
-    (void)curl.easy_setopt(connection->handle, CURLOPT_USERNAME, config->credentials.access_key);
-    (void)curl.easy_setopt(connection->handle, CURLOPT_PASSWORD, config->credentials.secret_key);
-    return curl.easy_setopt(connection->handle, CURLOPT_AWS_SIGV4, provider);
 }
 
 static void explain(CURLcode code, const char *detail, uint64_t stall_ms, struct s3_response *out)
@@ -164,8 +151,6 @@ static void explain(CURLcode code, const char *detail, uint64_t stall_ms, struct
         text = "the server does not speak TLS; begin the endpoint with http://";
     } else if (code == CURLE_URL_MALFORMAT || code == CURLE_UNSUPPORTED_PROTOCOL) {
         hint = "; check --s3-endpoint";
-    } else if (code == CURLE_UNKNOWN_OPTION || code == CURLE_NOT_BUILT_IN) {
-        text = "this libcurl cannot sign S3 requests";
     } else if (code == CURLE_WRITE_ERROR) {
         text = "the answer is too large";
     } else {
@@ -179,9 +164,7 @@ static void explain(CURLcode code, const char *detail, uint64_t stall_ms, struct
     }
 }
 
-static void perform(const struct s3_connection *connection,
-                    bool needs_signature,
-                    struct s3_response *response)
+static void perform(const struct s3_connection *connection, struct s3_response *response)
 {
     CURL *handle = connection->handle;
     char detail[CURL_ERROR_SIZE] = "";
@@ -201,10 +184,7 @@ static void perform(const struct s3_connection *connection,
     (void)curl.easy_setopt(handle, CURLOPT_NOPROGRESS, 0L);
     const char *ca_file = connection->config.ca_file;
     curl_library_set_trust(handle, ca_file[0] != '\0' ? ca_file : NULL);
-    CURLcode code = needs_signature ? set_login(connection) : CURLE_OK;
-    if (code == CURLE_OK) {
-        code = curl.easy_perform(handle);
-    }
+    const CURLcode code = curl.easy_perform(handle);
     (void)curl.easy_getinfo(handle, CURLINFO_RESPONSE_CODE, &response->status);
     curl.easy_reset(handle); /* Keeps the connection open. */
     if (code != CURLE_OK) {
@@ -236,9 +216,8 @@ void s3_http_exchange(struct s3_connection *connection,
         return;
     }
     struct buf url = url_of(connection, key, request->query);
-    const char *text = terminated(&url);
-    struct curl_slist *headers = set_request(connection, request, text);
-    perform(connection, !s3_signature_is_needed(text), response);
+    struct curl_slist *headers = set_request(connection, request, terminated(&url));
+    perform(connection, response);
     buf_deinit(&url);
     curl.slist_free_all(headers);
     if (request->root != NULL || response->status / 100 != 2) {
@@ -257,7 +236,7 @@ void s3_http_post_form(struct s3_connection *connection,
     (void)curl.easy_setopt(connection->handle, CURLOPT_URL, url);
     (void)curl.easy_setopt(connection->handle, CURLOPT_POSTFIELDSIZE_LARGE, (curl_off_t)form.size);
     (void)curl.easy_setopt(connection->handle, CURLOPT_POSTFIELDS, (const char *)form.data);
-    perform(connection, false, response);
+    perform(connection, response);
     response->xml = s3_xml_parse(buf_bytes(&response->body));
 }
 

@@ -1,8 +1,4 @@
-/* Performs signed HTTP requests to an S3 server, on a connection that is kept open.
- *
- * libcurl signs the request. Version 7.88 signs the URL as it is written and sends no
- * x-amz-content-sha256, so this module writes the canonical URL and adds that header.
- */
+/* Performs signed HTTP requests to an S3 server, on a connection that is kept open. */
 #ifndef Q_CLI_BACKUP_STORE_S3_HTTP_H
 #define Q_CLI_BACKUP_STORE_S3_HTTP_H
 

@@ -39,11 +39,6 @@ void s3_headers_add_digests(struct s3_headers *headers, const struct s3_request 
     }
 }
 
-bool s3_signature_is_needed(const char *url)
-{
-    return strstr(url + strcspn(url, "?"), "%2B") != NULL;
-}
-
 static int compare_names(const void *a, const void *b)
 {
     return strcmp(((const struct s3_pair *)a)->name, ((const struct s3_pair *)b)->name);
@@ -61,7 +56,7 @@ static void hash_request(struct s3_headers *headers,
     buf_append_format(&text, "%s\n", method);
     buf_append(&text, bytes_of(target, path_size));
     buf_append_text(&text, "\n");
-    buf_append_text(&text, target + path_size + 1);
+    buf_append_text(&text, target + path_size + (target[path_size] == '?' ? 1 : 0));
     qsort(headers->pairs, headers->count, sizeof headers->pairs[0], compare_names);
     for (size_t i = 0; i < headers->count; i++) {
         buf_append_format(&text, "\n%s:", headers->pairs[i].name);
@@ -101,10 +96,14 @@ void s3_signature_add(struct s3_headers *headers,
                       const char *method,
                       const char *url)
 {
-    Q_CHECK(s3_signature_is_needed(url));
     const char *host = url + strcspn(url, "/") + 2;
     const int host_size = (int)strcspn(host, "/");
     (void)snprintf(headers->host, sizeof headers->host, "%.*s", host_size, host);
+    /* A proxy may drop the default port, which would break the signature. */
+    char *port = strrchr(headers->host, ':');
+    if (port != NULL && strcmp(port, strncmp(url, "https", 5) == 0 ? ":443" : ":80") == 0) {
+        *port = '\0';
+    }
     s3_headers_add(headers, "host", headers->host);
     const time_t now = (time_t)(clock_wall_ms() / 1000);
     struct tm parts;

@@ -1,4 +1,4 @@
-/* Computes AWS Signature Version 4 for the S3 requests that libcurl may sign wrongly.
+/* Computes AWS Signature Version 4 for S3 requests, which libcurl may sign wrongly.
  *
  * libcurl 8.14, which Debian 13 has, signs %2B in a query as %20, and no other spelling of a plus
  * sign gets through. Amazon's continuation tokens contain plus signs, and so may a prefix.
@@ -27,10 +27,8 @@ void s3_headers_add(struct s3_headers *headers, const char *name, const char *va
  * Lock requires the MD5. */
 void s3_headers_add_digests(struct s3_headers *headers, const struct s3_request *request);
 
-/* Returns whether this module, instead of libcurl, must sign the request. `url` must be
- * canonical. */
-bool s3_signature_is_needed(const char *url);
-/* Adds the host, the date and the authorization, which covers all headers. Call it last. */
+/* Adds the host, the date and the authorization, which covers all headers. Call it last. `url` must
+ * be canonical. */
 void s3_signature_add(struct s3_headers *headers,
                       const struct s3_config *config,
                       const char *method,

@@ -1,6 +1,7 @@
 /* The parts of the S3 backend that send nothing: settings, encodings and part sizes. */
 #include "base/prng.h"
 #include "cli/backup/store/s3.h"
+#include "cli/backup/store/s3_signature.h"
 #include "harness/seeds.h"
 #include "harness/temporary_directory.h"
 
@@ -184,4 +185,19 @@ TEST(a_web_identity_token_goes_to_amazon_only_for_a_bucket_there)
     assert_string_equal(config.web_identity.sts_url, "https://localhost:8");
     (void)unsetenv("AWS_ENDPOINT_URL_STS");
     (void)unsetenv("AWS_WEB_IDENTITY_TOKEN_FILE");
+}
+
+TEST(the_signed_host_has_no_default_port)
+{
+    static const struct s3_pair hosts[] = {{"https://s3.example:443/b/k", "s3.example"},
+                                           {"http://s3.example:80/b/?prefix=a%3A80", "s3.example"},
+                                           {"http://s3.example:443/b/k", "s3.example:443"},
+                                           {"https://s3.example:4430/b/k", "s3.example:4430"},
+                                           {"http://[::1]:80/b/k", "[::1]"},
+                                           {"http://[::80]/b/k", "[::80]"}};
+    for (size_t i = 0; i < sizeof hosts / sizeof hosts[0]; i++) {
+        struct s3_headers headers = {0};
+        s3_signature_add(&headers, &config, "GET", hosts[i].name);
+        EXPECT(strcmp(headers.host, hosts[i].value) == 0);
+    }
 }
