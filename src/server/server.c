@@ -6,6 +6,7 @@
 #include "base/os/cpu_clock.h"
 #include "base/os/heap.h"
 #include "base/os/log.h"
+#include "base/text/hex.h"
 #include "cli/admin/doctor/doctor.h"
 #include "compat/common/node/force_single_node.h"
 #include "compat/common/server/console_profiles.h"
@@ -264,9 +265,7 @@ static void fill_front(struct server *server)
                   "run_id=0 reason=\"getrandom failed, so INFO shows a run id of zeros\"");
         memset(random, 0, sizeof random);
     }
-    for (size_t i = 0; i < sizeof random; i++) {
-        (void)snprintf(front->run_id + 2 * i, 3, "%02x", random[i]);
-    }
+    (void)hex_write(bytes_of(random, sizeof random), front->run_id);
     front->started_at_ms = clock_monotonic_ms();
     front->process_id = getpid();
     front->value_size_max = server->config.node.value_size_max;

@@ -2,6 +2,7 @@
 
 #include "base/check.h"
 #include "base/err.h"
+#include "base/text/hex.h"
 
 static int fail_request(struct http_parser *parser, int status, const char *text)
 {
@@ -384,15 +385,6 @@ static int read_chunks(struct http_parser *parser, uint8_t *data, size_t size)
 
 /* --- The request --- */
 
-static int hex_value(uint8_t c)
-{
-    if (c >= '0' && c <= '9') {
-        return c - '0';
-    }
-    const uint8_t lower = c | 0x20;
-    return lower >= 'a' && lower <= 'f' ? lower - 'a' + 10 : -1;
-}
-
 /* Decodes %XX escapes in place. Returns false if an escape is malformed. */
 static bool percent_decode(uint8_t *text, size_t size, size_t *out_size)
 {
@@ -400,10 +392,11 @@ static bool percent_decode(uint8_t *text, size_t size, size_t *out_size)
     for (size_t from = 0; from < size; from++) {
         uint8_t c = text[from];
         if (c == '%') {
-            if (size - from < 3 || hex_value(text[from + 1]) < 0 || hex_value(text[from + 2]) < 0) {
+            const int escaped = hex_byte_at(bytes_of(text, size), from + 1);
+            if (escaped < 0) {
                 return false;
             }
-            c = (uint8_t)(hex_value(text[from + 1]) * 16 + hex_value(text[from + 2]));
+            c = (uint8_t)escaped;
             from += 2;
         }
         text[to++] = c;

@@ -1,6 +1,7 @@
 #include "wire/resp_inline.h"
 
 #include "base/check.h"
+#include "base/text/hex.h"
 
 /* Tokenizer state for both counting and splitting. Decoded bytes go to `out`, which is NULL when
  * only counting. */
@@ -25,15 +26,6 @@ static void put_byte(struct cutter *c, uint8_t byte)
     c->out_size++;
 }
 
-static int hex_value(uint8_t c)
-{
-    if (c >= '0' && c <= '9') {
-        return c - '0';
-    }
-    const uint8_t lower = c | 0x20;
-    return lower >= 'a' && lower <= 'f' ? lower - 'a' + 10 : -1;
-}
-
 static uint8_t unescape_char(uint8_t c)
 {
     switch (c) {
@@ -50,8 +42,9 @@ static uint8_t unescape_char(uint8_t c)
 static void cut_escape(struct cutter *c)
 {
     const uint8_t *at = c->line + c->at;
-    if (c->size - c->at >= 4 && at[1] == 'x' && hex_value(at[2]) >= 0 && hex_value(at[3]) >= 0) {
-        put_byte(c, (uint8_t)(hex_value(at[2]) * 16 + hex_value(at[3])));
+    const int byte = at[1] == 'x' ? hex_byte_at(bytes_of(c->line, c->size), c->at + 2) : -1;
+    if (byte >= 0) {
+        put_byte(c, (uint8_t)byte);
         c->at += 4;
         return;
     }

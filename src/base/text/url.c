@@ -1,5 +1,7 @@
 #include "base/text/url.h"
 
+#include "base/text/hex.h"
+
 #define LOCAL_HOST "127.0.0.1"
 
 static const struct {
@@ -26,28 +28,16 @@ static struct bytes skip_bytes(struct bytes text, size_t count)
     return count < text.size ? bytes_of(text.data + count, text.size - count) : bytes_of_text("");
 }
 
-/* Returns the value of the hexadecimal digit at `at`, or -1 if there is none. */
-static int hex_at(struct bytes text, size_t at)
-{
-    const int c = at < text.size ? text.data[at] : 0;
-    if (c >= '0' && c <= '9') {
-        return c - '0';
-    }
-    return (c | 0x20) >= 'a' && (c | 0x20) <= 'f' ? (c | 0x20) - 'a' + 10 : -1;
-}
-
 static const char *percent_decode(struct bytes text, char *out, size_t size)
 {
     size_t used = 0;
     for (size_t i = 0; i < text.size; i++) {
         int c = text.data[i];
         if (c == '%') {
-            const int high = hex_at(text, i + 1);
-            const int low = hex_at(text, i + 2);
-            if (high < 0 || low < 0) {
+            c = hex_byte_at(text, i + 1);
+            if (c < 0) {
                 return "'%' must be followed by two hexadecimal digits; write % itself as %25";
             }
-            c = high * 16 + low;
             i += 2;
         }
         if (c == 0) {

@@ -1,17 +1,11 @@
 /* Splits the command lines of `quorate shell` into words, with the quoting of redis-cli, and parses
  * keyspace names from INFO. */
+#include "base/text/hex.h"
 #include "base/text/text.h"
 #include "cli/shell/shell.h"
 
 #include <ctype.h>
 #include <string.h>
-
-static int digit_of(uint8_t c)
-{
-    const char *digits = "0123456789abcdef";
-    const char *found = c != '\0' ? strchr(digits, tolower(c)) : NULL;
-    return found != NULL ? (int)(found - digits) : -1;
-}
 
 /* Decodes the escape sequence that follows a backslash in double quotes, at *at, and advances *at
  * past it. */
@@ -21,11 +15,10 @@ static uint8_t escaped(struct bytes line, size_t *at)
     static const char MEANINGS[] = "\n\r\t\b\a";
     const uint8_t c = line.data[(*at)++];
     const char *name = c != '\0' ? strchr(NAMES, c) : NULL;
-    const int high = c == 'x' && *at + 1 < line.size ? digit_of(line.data[*at]) : -1;
-    const int low = high >= 0 ? digit_of(line.data[*at + 1]) : -1;
-    if (high >= 0 && low >= 0) {
+    const int byte = c == 'x' ? hex_byte_at(line, *at) : -1;
+    if (byte >= 0) {
         *at += 2;
-        return (uint8_t)(high * 16 + low);
+        return (uint8_t)byte;
     }
     return name != NULL ? (uint8_t)MEANINGS[name - NAMES] : c;
 }

@@ -1,6 +1,7 @@
 #include "cli/top/report.h"
 
 #include "base/array.h"
+#include "base/text/hex.h"
 #include "cli/connect/cluster_client.h"
 #include "cli/text/size_text.h"
 #include "cli/text/terminal.h"
@@ -176,25 +177,16 @@ bool top_report_is_partial(const json_t *report)
 
 /* ---- fields ---- */
 
-static int hex_value(char digit)
-{
-    if (digit >= '0' && digit <= '9') {
-        return digit - '0';
-    }
-    return digit >= 'A' && digit <= 'F' ? digit - 'A' + 10 : -1;
-}
-
 /* Keys and arguments come percent-encoded. */
 static void append_text(struct buf *out, const json_t *value, bool is_encoded)
 {
     struct buf text = {0};
     for (const char *at = json_is_string(value) ? json_string_value(value) : ""; *at != '\0';
          at++) {
-        const bool is_escape =
-            is_encoded && at[0] == '%' && hex_value(at[1]) >= 0 && hex_value(at[2]) >= 0;
-        buf_append_uint(&text,
-                        (uint8_t)(is_escape ? hex_value(at[1]) * 16 + hex_value(at[2]) : *at), 1);
-        at += is_escape ? 2 : 0;
+        const int byte =
+            is_encoded && *at == '%' ? hex_byte_at(bytes_of(at, strnlen(at, 3)), 1) : -1;
+        buf_append_uint(&text, (uint8_t)(byte >= 0 ? byte : *at), 1);
+        at += byte >= 0 ? 2 : 0;
     }
     terminal_append(out, buf_bytes(&text), TERMINAL_ITEM);
     buf_deinit(&text);

@@ -1,5 +1,6 @@
 #include "core/cluster/restore_mark.h"
 
+#include "base/text/hex.h"
 #include "core/cluster/text.h"
 
 #define PREFIX_SIZE (sizeof RESTORE_MARK_PREFIX - 1)
@@ -39,17 +40,10 @@ static enum restore_mark parse_suffix(struct bytes suffix)
 
 enum restore_mark restore_mark_parse(struct bytes name, uint64_t *out_id)
 {
-    if (name.size < ID_END || !bytes_starts_with(name, RESTORE_MARK_PREFIX)) {
-        return RESTORE_MARK_NONE;
-    }
     uint64_t id = 0;
-    for (size_t i = PREFIX_SIZE; i < ID_END; i++) {
-        const uint8_t c = name.data[i];
-        const bool is_digit = c >= '0' && c <= '9';
-        if (!is_digit && (c < 'a' || c > 'f')) {
-            return RESTORE_MARK_NONE;
-        }
-        id = id << 4 | (uint64_t)(is_digit ? c - '0' : c - 'a' + 10);
+    if (name.size < ID_END || !bytes_starts_with(name, RESTORE_MARK_PREFIX) ||
+        !hex_read_u64(bytes_of(name.data + PREFIX_SIZE, ID_END - PREFIX_SIZE), &id)) {
+        return RESTORE_MARK_NONE;
     }
     const enum restore_mark mark = parse_suffix(bytes_of(name.data + ID_END, name.size - ID_END));
     if (mark != RESTORE_MARK_NONE && out_id != NULL) {

@@ -1,6 +1,7 @@
 /* Handlers of the RESP command ACL and its subcommands. */
 #include "base/err.h"
 #include "base/os/heap.h"
+#include "base/text/hex.h"
 #include "front/acl/resp_access.h"
 #include "front/acl/rules.h"
 #include "front/acl/selectors.h"
@@ -32,9 +33,8 @@ static void print_buf(struct buf *out, struct buf *text)
  * about them. */
 static void append_hash(struct buf *out, const struct password_hash *hash)
 {
-    for (size_t i = 0; i < sizeof hash->bytes; i++) {
-        buf_append_format(out, "%02x", hash->bytes[i]);
-    }
+    char text[2 * sizeof hash->bytes + 1];
+    buf_append_text(out, hex_write(bytes_of(hash->bytes, sizeof hash->bytes), text));
 }
 
 static void append_permissions(struct buf *text, const struct cluster_user *user)
@@ -338,9 +338,8 @@ void answer_acl_genpass(struct call *call)
     while (buf_size(&text) < size) {
         /* Salts come from the system's secure generator. */
         const struct password_salt salt = directory->hasher.new_salt(directory->hasher.context);
-        for (size_t i = 0; i < sizeof salt.bytes; i++) {
-            buf_append_format(&text, "%02x", salt.bytes[i]);
-        }
+        char digits[2 * sizeof salt.bytes + 1];
+        buf_append_text(&text, hex_write(bytes_of(salt.bytes, sizeof salt.bytes), digits));
     }
     buf_chop_to(&text, size);
     print_buf(call->out, &text);

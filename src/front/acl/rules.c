@@ -3,6 +3,7 @@
 #include "base/check.h"
 #include "base/err.h"
 #include "base/text/glob.h"
+#include "base/text/hex.h"
 #include "db/keys/access_rules.h"
 #include "front/acl/absent_commands.h"
 #include "front/acl/category.h"
@@ -347,20 +348,9 @@ bool rule_has_password(struct bytes rule)
 
 bool rule_read_hash(struct bytes rule, struct password_hash *out_hash)
 {
-    static const char digits[] = "0123456789abcdef";
-    struct password_hash hash = {{0}};
-    if (rule.size != 1 + PASSWORD_DIGEST_SIZE || (rule.data[0] != '#' && rule.data[0] != '!')) {
-        return false;
-    }
-    for (size_t i = 0; i < PASSWORD_DIGEST_SIZE; i++) {
-        const char *digit = memchr(digits, rule.data[1 + i], sizeof digits - 1);
-        if (digit == NULL) {
-            return false;
-        }
-        hash.bytes[i / 2] = (uint8_t)(hash.bytes[i / 2] << 4 | (digit - digits));
-    }
-    *out_hash = hash;
-    return true;
+    return rule.size > 0 && (rule.data[0] == '#' || rule.data[0] == '!') &&
+           hex_read(bytes_of(rule.data + 1, rule.size - 1), out_hash->bytes,
+                    sizeof out_hash->bytes);
 }
 
 const char *rule_apply(struct cluster_user *user,

@@ -1,5 +1,6 @@
 #include "front/http/form.h"
 
+#include "base/text/hex.h"
 #include "base/text/utf8.h"
 
 #define REPLACEMENT "\xef\xbf\xbd" /* U+FFFD. */
@@ -86,23 +87,14 @@ static enum form_result append_text(struct bytes text,
 
 /* --- Urlencoded ------------------------------------------------------------------------------- */
 
-static int hex_value(uint8_t c)
-{
-    const int lower = c | 0x20;
-    return c >= '0' && c <= '9' ? c - '0' : lower >= 'a' && lower <= 'f' ? lower - 'a' + 10 : -1;
-}
-
 /* Decodes the byte at `*at`, and moves past it. */
 static uint8_t take_decoded(struct bytes text, size_t *at)
 {
     const uint8_t c = text.data[(*at)++];
-    if (c == '%' && text.size - *at >= 2) {
-        const int high = hex_value(text.data[*at]);
-        const int low = hex_value(text.data[*at + 1]);
-        if (high >= 0 && low >= 0) {
-            *at += 2;
-            return (uint8_t)(16 * high + low);
-        }
+    const int escaped = c == '%' ? hex_byte_at(text, *at) : -1;
+    if (escaped >= 0) {
+        *at += 2;
+        return (uint8_t)escaped;
     }
     return c == '+' ? ' ' : c;
 }

@@ -1,6 +1,7 @@
 #include "front/http/json_scan.h"
 
 #include "base/check.h"
+#include "base/text/hex.h"
 #include "base/text/text.h"
 #include "base/text/utf8.h"
 
@@ -39,17 +40,12 @@ static bool read_unicode_escape(struct bytes text, size_t at, uint32_t *out_code
     if (text.size - at < UNICODE_ESCAPE || text.data[at] != '\\' || text.data[at + 1] != 'u') {
         return false;
     }
-    uint32_t code = 0;
-    for (size_t i = at + 2; i < at + UNICODE_ESCAPE; i++) {
-        const uint32_t c = text.data[i];
-        const uint32_t lower = c | 0x20;
-        const bool is_digit = c >= '0' && c <= '9';
-        if (!is_digit && (lower < 'a' || lower > 'f')) {
-            return false;
-        }
-        code = 16 * code + (is_digit ? c - '0' : lower - 'a' + 10);
+    const int high = hex_byte_at(text, at + 2);
+    const int low = hex_byte_at(text, at + 4);
+    if (high < 0 || low < 0) {
+        return false;
     }
-    *out_code = code;
+    *out_code = (uint32_t)(256 * high + low);
     return true;
 }
 

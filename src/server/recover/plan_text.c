@@ -1,6 +1,7 @@
 /* Prints a disaster recovery plan as text, as tables, or as the JSON report that `quorate recover`
  * reads back. */
 #include "base/os/heap.h"
+#include "base/text/hex.h"
 #include "node/offline/recover/proof.h"
 #include "server/recover/recover.h"
 
@@ -70,13 +71,8 @@ static bool is_lost(const struct recover_case *all, const struct cluster_node *n
 
 static json_t *hex_text(struct bytes bytes)
 {
-    static const char digits[] = "0123456789abcdef";
     char *text = heap_alloc_raw(2 * bytes.size + 1);
-    for (size_t i = 0; i < bytes.size; i++) {
-        text[2 * i] = digits[bytes.data[i] >> 4];
-        text[2 * i + 1] = digits[bytes.data[i] & 15];
-    }
-    json_t *json = json_stringn(text, 2 * bytes.size);
+    json_t *json = json_string(hex_write(bytes, text));
     heap_free(text);
     return json;
 }

@@ -3,6 +3,7 @@
 #include "base/check.h"
 #include "base/err.h"
 #include "base/os/heap.h"
+#include "base/text/hex.h"
 #include "cli/text/text_file.h"
 #include "node/offline/recover/proof.h"
 #include "server/directory/data_directory.h"
@@ -204,28 +205,12 @@ enum cli_exit recover_apply_to(const struct recover_case *all, const char *path)
 
 /* ---- reports ---- */
 
-static int digit_of(char c)
-{
-    if (c >= '0' && c <= '9') {
-        return c - '0';
-    }
-    return c >= 'a' && c <= 'f' ? c - 'a' + 10 : -1;
-}
-
 static bool read_hex(const char *text, struct buf *out)
 {
     const size_t size = strlen(text) / 2;
-    uint8_t *bytes = buf_reserve(out, size);
-    for (size_t i = 0; i < size; i++) {
-        const int high = digit_of(text[2 * i]);
-        const int low = digit_of(text[2 * i + 1]);
-        if (high < 0 || low < 0) {
-            return false;
-        }
-        bytes[i] = (uint8_t)(high << 4 | low);
-    }
-    buf_added(out, size);
-    return text[2 * size] == '\0';
+    const bool is_read = hex_read(bytes_of_text(text), buf_reserve(out, size), size);
+    buf_added(out, is_read ? size : 0);
+    return is_read;
 }
 
 static enum cli_exit add_reported(struct recover_case *all,
@@ -253,22 +238,6 @@ static enum cli_exit add_reported(struct recover_case *all,
     return result;
 }
 
-/* Parses 16 hexadecimal digits. */
-static bool read_hash(const char *text, uint64_t *out_hash)
-{
-    uint64_t hash = 0;
-    size_t digits = 0;
-    while (text != NULL && text[digits] != '\0' && digits < 17) {
-        const int digit = digit_of(text[digits++]);
-        if (digit < 0) {
-            return false;
-        }
-        hash = hash << 4 | (uint64_t)digit;
-    }
-    *out_hash = hash;
-    return digits == 16;
-}
-
 enum cli_exit recover_add_report(struct recover_case *all, const char *path)
 {
     json_error_t reason;
@@ -280,9 +249,10 @@ enum cli_exit recover_add_report(struct recover_case *all, const char *path)
                 : NULL;
     buf_deinit(&text);
     const json_t *survivors = json_object_get(report, "survivors");
+    const char *plan = json_string_value(json_object_get(report, "plan"));
     enum cli_exit result = CLI_OK;
-    if (json_array_size(survivors) == 0 ||
-        !read_hash(json_string_value(json_object_get(report, "plan")), &all->named_plan)) {
+    if (json_array_size(survivors) == 0 || plan == NULL ||
+        !hex_read_u64(bytes_of_text(plan), &all->named_plan)) {
         cluster_error(all->client, "%s is not a report of quorate recover plan -o json%s%s", path,
                       report == NULL ? ": " : "", report == NULL ? reason.text : "");
         result = CLI_ERROR;

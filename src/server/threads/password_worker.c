@@ -1,6 +1,7 @@
 #include "server/threads/password_worker.h"
 
 #include "base/check.h"
+#include "base/text/hex.h"
 
 #include <openssl/evp.h>
 #include <openssl/hmac.h>
@@ -42,10 +43,7 @@ static struct bytes digest_of(struct bytes password, char out[PASSWORD_DIGEST_SI
     uint8_t digest[PASSWORD_DIGEST_SIZE / 2];
     const int made = EVP_Digest(password.data, password.size, digest, NULL, EVP_sha256(), NULL);
     Q_CHECK(made == 1);
-    for (size_t i = 0; i < sizeof digest; i++) {
-        (void)snprintf(out + 2 * i, 3, "%02x", digest[i]);
-    }
-    return bytes_of(out, PASSWORD_DIGEST_SIZE);
+    return bytes_of_text(hex_write(bytes_of(digest, sizeof digest), out));
 }
 
 /* Runs in a thread of libuv's pool. */

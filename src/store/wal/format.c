@@ -2,6 +2,7 @@
 
 #include "base/err.h"
 #include "base/hash.h"
+#include "base/text/hex.h"
 
 #define MAGIC UINT32_C(0x31425751) /* "QWB1" */
 
@@ -132,17 +133,6 @@ int wal_record_decode(struct reader *reader, struct wal_record *out_record)
 
 bool wal_segment_name_parse(const char *name, uint64_t *out_number)
 {
-    if (strlen(name) != 20 || strcmp(name + 16, ".seg") != 0) {
-        return false;
-    }
-    uint64_t number = 0;
-    for (size_t i = 0; i < 16; i++) {
-        const char c = name[i];
-        if (!((c >= '0' && c <= '9') || (c >= 'a' && c <= 'f'))) {
-            return false;
-        }
-        number = number << 4 | (uint64_t)(c <= '9' ? c - '0' : c - 'a' + 10);
-    }
-    *out_number = number;
-    return true;
+    return strlen(name) == 20 && strcmp(name + 16, ".seg") == 0 &&
+           hex_read_u64(bytes_of(name, 16), out_number);
 }

@@ -2,6 +2,7 @@
 
 #include "base/err.h"
 #include "base/hash.h"
+#include "base/text/hex.h"
 #include "cli/backup/format/rows_file.h"
 #include "cli/backup/format/shard_reader.h"
 #include "cli/backup/scripts.h"
@@ -25,20 +26,7 @@ json_t *manifest_hex(uint64_t value)
 
 bool manifest_read_hex(const char *text, uint64_t *out_value)
 {
-    if (text == NULL) {
-        return false;
-    }
-    uint64_t value = 0;
-    for (size_t i = 0; i < HEX_SIZE; i++) {
-        const char c = text[i];
-        const bool is_digit = c >= '0' && c <= '9';
-        if (!is_digit && !(c >= 'a' && c <= 'f')) {
-            return false;
-        }
-        value = value << 4 | (uint64_t)(is_digit ? c - '0' : c - 'a' + 10);
-    }
-    *out_value = value;
-    return true;
+    return text != NULL && hex_read_u64(bytes_of(text, strnlen(text, HEX_SIZE)), out_value);
 }
 
 /* ---- writing ---- */

@@ -1,6 +1,7 @@
 #include "front/http/admin/split_brain.h"
 
 #include "base/err.h"
+#include "base/text/hex.h"
 #include "front/http/admin/cluster.h"
 #include "front/http/answer.h"
 #include "front/http/keys/fields.h"
@@ -9,8 +10,6 @@
 #include "node/control/membership/split_brain.h"
 
 #include <string.h>
-
-#define ID_DIGITS 16
 
 static json_t *make_id(uint64_t cluster_id)
 {
@@ -120,17 +119,7 @@ void http_split_brain_print_metrics(struct buf *out, const struct node *node)
 
 static bool take_id(const json_t *value, void *out)
 {
-    static const char DIGITS[] = "0123456789abcdef";
-    const char *text = json_string_value(value);
-    if (text == NULL || json_string_length(value) != ID_DIGITS ||
-        strspn(text, DIGITS) != ID_DIGITS) {
-        return false;
-    }
-    uint64_t *id = out;
-    for (size_t i = 0; i < ID_DIGITS; i++) {
-        *id = *id << 4 | (uint64_t)(strchr(DIGITS, text[i]) - DIGITS);
-    }
-    return true;
+    return hex_read_u64(bytes_of(json_string_value(value), json_string_length(value)), out);
 }
 
 void http_split_brain_keep(struct http_session *http, const struct http_words *words)
