@@ -1,28 +1,11 @@
 #include "cli/admin/inspect.h"
 
-#include "base/os/buf.h"
+#include "base/os/percent.h"
 #include "cli/text/terminal.h"
 #include "wire/http.h"
 
 #include <string.h>
 #include <time.h>
-
-static bool is_plain(char c)
-{
-    return (c >= '0' && c <= '9') || (c >= 'A' && c <= 'Z') || (c >= 'a' && c <= 'z') ||
-           (c != '\0' && strchr("-_~:", c) != NULL);
-}
-
-static void append_encoded(struct buf *path, const char *text)
-{
-    for (; *text != '\0'; text++) {
-        if (is_plain(*text)) {
-            buf_append(path, bytes_of(text, 1));
-        } else {
-            buf_append_format(path, "%%%02X", (unsigned)(unsigned char)*text);
-        }
-    }
-}
 
 /* Formats `ms` in UTC, as in "2026-12-20 11:02:33.120", or as "-" if it is 0. */
 static const char *time_of(int64_t ms, char out[40])
@@ -64,9 +47,9 @@ enum cli_exit inspect_key(const struct inspect_request *request)
     const struct cluster_client *client = &request->client;
     struct buf path = {0};
     buf_append_text(&path, "/v1/");
-    append_encoded(&path, request->keyspace);
+    percent_encode(&path, bytes_of_text(request->keyspace), "-_~:");
     buf_append_text(&path, "/");
-    append_encoded(&path, request->key);
+    percent_encode(&path, bytes_of_text(request->key), "-_~:");
     buf_append(&path, bytes_of("?inspect=1", sizeof "?inspect=1"));
     json_t *answer = cluster_get(client, (const char *)buf_bytes(&path).data, "replicas");
     buf_deinit(&path);

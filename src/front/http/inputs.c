@@ -1,5 +1,6 @@
 #include "front/http/inputs.h"
 
+#include "base/os/percent.h"
 #include "front/http/answer.h"
 
 #include <stdio.h>
@@ -261,12 +262,8 @@ static bool check_body(const struct check *check)
  * percent-encoded. */
 static void append_ignored(struct buf *out, struct bytes name)
 {
-    for (size_t i = 0; i < name.size && i < IGNORED_SIZE_MAX; i++) {
-        const uint8_t c = name.data[i];
-        const bool is_plain = (lower(c) >= 'a' && lower(c) <= 'z') || (c >= '0' && c <= '9') ||
-                              c == '-' || c == '.' || c == '_' || c == '%';
-        buf_append_format(out, is_plain ? "%c" : "%%%02X", c);
-    }
+    const size_t size = name.size < IGNORED_SIZE_MAX ? name.size : IGNORED_SIZE_MAX;
+    percent_encode(out, bytes_of(name.data, size), "-._%");
     buf_append_text(out, name.size > IGNORED_SIZE_MAX ? "..." : "");
 }
 

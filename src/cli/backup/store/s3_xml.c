@@ -2,9 +2,9 @@
 
 #include "base/check.h"
 #include "base/os/heap.h"
+#include "base/os/percent.h"
 #include "base/text/text.h"
 
-#include <ctype.h>
 #include <expat.h>
 #include <limits.h>
 #include <sodium.h>
@@ -128,14 +128,7 @@ void s3_xml_append_escaped(struct buf *out, const char *text)
 
 void s3_url_encode(struct buf *out, const char *text, bool is_path)
 {
-    for (; *text != '\0'; text++) {
-        const uint8_t byte = (uint8_t)*text;
-        if ((byte < 0x80 && isalnum(byte)) || strchr(is_path ? "-._~/" : "-._~", byte) != NULL) {
-            buf_append(out, bytes_of(text, 1));
-        } else {
-            buf_append_format(out, "%%%02X", byte);
-        }
-    }
+    percent_encode(out, bytes_of_text(text), is_path ? "-._~/" : "-._~");
 }
 
 bool s3_url_decode(const char *text, char *out, size_t size)

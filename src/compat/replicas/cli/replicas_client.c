@@ -1,23 +1,11 @@
 #include "compat/replicas/cli/replicas_client.h"
 
 #include "base/err.h"
+#include "base/os/percent.h"
 #include "cli/connect/cluster_client.h"
 #include "cli/connect/http_client.h"
 
 #include <stdio.h>
-
-static void append_encoded(struct buf *out, struct bytes text)
-{
-    static const char plain[] = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789"
-                                "-._~";
-    for (size_t i = 0; i < text.size; i++) {
-        if (text.data[i] != '\0' && strchr(plain, text.data[i]) != NULL) {
-            buf_append(out, bytes_of(text.data + i, 1));
-        } else {
-            buf_append_format(out, "%%%02X", text.data[i]);
-        }
-    }
-}
 
 static int make_error(const char *reason, json_t **out_answer)
 {
@@ -37,7 +25,7 @@ int replicas_call(const struct replicas_client *client,
     struct buf headers = {0};
     struct buf text = {0};
     buf_append_text(&whole_path, path);
-    append_encoded(&whole_path, rest);
+    percent_encode(&whole_path, rest, "-._~");
     buf_append(&whole_path, bytes_of("", 1));
     buf_append_format(&headers, "Authorization: Bearer %s\r\n", client->token);
     buf_append(&headers, bytes_of("", 1));

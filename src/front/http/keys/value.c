@@ -1,5 +1,6 @@
 #include "front/http/keys/value.h"
 
+#include "base/os/percent.h"
 #include "base/text/base64.h"
 #include "front/http/json_text.h"
 
@@ -24,13 +25,7 @@ static bool has_dot_segment(struct bytes key)
 
 void http_key_encode(struct buf *out, struct bytes key)
 {
-    const char *kept = has_dot_segment(key) ? "-_~:@" : "-._~:/@";
-    for (size_t i = 0; i < key.size; i++) {
-        const uint8_t c = key.data[i];
-        const bool is_plain = (c >= '0' && c <= '9') || (c >= 'a' && c <= 'z') ||
-                              (c >= 'A' && c <= 'Z') || (c != '\0' && strchr(kept, c) != NULL);
-        buf_append_format(out, is_plain ? "%c" : "%%%02X", c);
-    }
+    percent_encode(out, key, has_dot_segment(key) ? "-_~:@" : "-._~:/@");
 }
 
 void http_key_print(struct buf *out, struct bytes key)
