@@ -9,17 +9,6 @@
 
 static const uint8_t utf8_mark[3] = {0xef, 0xbb, 0xbf};
 
-static size_t encode_utf8(uint32_t point, uint8_t out[TEXT_DECODED_SIZE_MAX])
-{
-    static const uint8_t leads[] = {0x00, 0xc0, 0xe0, 0xf0};
-    const size_t size = point < 0x80 ? 1 : point < 0x800 ? 2 : point < 0x10000 ? 3 : 4;
-    for (size_t i = size - 1; i > 0; i--, point >>= 6) {
-        out[i] = (uint8_t)(0x80 | (point & 0x3f));
-    }
-    out[0] = (uint8_t)(leads[size - 1] | point);
-    return size;
-}
-
 static uint32_t held_unit(const struct text_decoder *decoder, size_t index)
 {
     const uint32_t first = decoder->held[2 * index];
@@ -52,7 +41,7 @@ static size_t decode_utf16(struct text_decoder *decoder, uint8_t out[TEXT_DECODE
     const bool is_mark = point == BYTE_ORDER_MARK && !decoder->has_begun;
     decoder->held_size = 0;
     decoder->has_begun = true;
-    return is_mark ? 0 : encode_utf8(point, out);
+    return is_mark ? 0 : utf8_encode(point, out);
 }
 
 static size_t release_held(struct text_decoder *decoder, uint8_t out[TEXT_DECODED_SIZE_MAX])

@@ -59,3 +59,14 @@ struct bytes utf8_drop_partial(struct bytes text)
     }
     return text;
 }
+
+size_t utf8_encode(uint32_t point, uint8_t out[4])
+{
+    static const uint8_t leads[] = {0x00, 0xc0, 0xe0, 0xf0};
+    const size_t size = point < 0x80 ? 1 : point < 0x800 ? 2 : point < 0x10000 ? 3 : 4;
+    for (size_t i = size - 1; i > 0; i--, point >>= 6) {
+        out[i] = (uint8_t)(0x80 | (point & 0x3f));
+    }
+    out[0] = (uint8_t)(leads[size - 1] | point);
+    return size;
+}

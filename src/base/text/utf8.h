@@ -1,4 +1,4 @@
-/* Validates and sanitizes UTF-8 in arbitrary bytes. */
+/* Encodes UTF-8, and validates and sanitizes it in arbitrary bytes. */
 #ifndef Q_BASE_TEXT_UTF8_H
 #define Q_BASE_TEXT_UTF8_H
 
@@ -15,5 +15,7 @@ size_t utf8_printable_size(struct bytes text);
 size_t utf8_copy_printable(struct bytes text, char *out, size_t room);
 /* `text` without a last character that was cut in the middle. */
 struct bytes utf8_drop_partial(struct bytes text);
+/* Writes the character with that code point, and returns its size. */
+size_t utf8_encode(uint32_t point, uint8_t out[4]);
 
 #endif

@@ -74,15 +74,8 @@ static size_t read_escape(struct bytes text, size_t at, uint32_t *out_code)
 
 static void append_utf8(struct buf *out, uint32_t code)
 {
-    static const uint8_t lead[] = {0, 0x00, 0xc0, 0xe0, 0xf0};
-    const size_t size = code < 0x80 ? 1 : code < 0x800 ? 2 : code < 0x10000 ? 3 : 4;
     uint8_t bytes[4];
-    for (size_t i = size - 1; i > 0; i--) {
-        bytes[i] = (uint8_t)(0x80 | (code & 0x3f));
-        code >>= 6;
-    }
-    bytes[0] = (uint8_t)(lead[size] | code);
-    buf_append(out, bytes_of(bytes, size));
+    buf_append(out, bytes_of(bytes, utf8_encode(code, bytes)));
 }
 
 /* Returns whether `written`, the inside of a valid JSON string, decodes to `name`. */
