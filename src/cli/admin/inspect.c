@@ -1,6 +1,7 @@
 #include "cli/admin/inspect.h"
 
 #include "base/os/percent.h"
+#include "cli/table.h"
 #include "cli/text/terminal.h"
 #include "wire/http.h"
 
@@ -22,24 +23,34 @@ static const char *time_of(int64_t ms, char out[40])
     return out;
 }
 
-static void print_replica(const json_t *replica, enum cli_output output, FILE *out)
+static void print_list(const struct cluster_client *client,
+                       const struct table *table,
+                       const json_t *answer,
+                       const char *list)
 {
-    char node[24];
-    char size[24];
-    char scratch[24];
+    if (client->output == CLI_JSON) {
+        cluster_print_json(answer, client->out);
+    } else {
+        table_print(table, json_object_get(answer, list), client->output, client->out);
+    }
+}
+
+/* A replica that failed has only its node, and its error in the last column. */
+static void append_replica_cell(struct buf *out,
+                                const json_t *replica,
+                                const char *field,
+                                bool is_plain)
+{
+    (void)is_plain;
     char written[40];
     const char *error = json_string_value(json_object_get(replica, "error"));
-    const char *form =
-        output == CLI_PLAIN ? "%s\t%s\t%s\t%s\t%s\t%s\n" : "%-5s %-8s %-9s %-24s %-22s %s\n";
-    if (error != NULL) {
-        (void)fprintf(out, form, cluster_field(replica, "node", node), "-", "-", "-", "-", error);
-        return;
+    if (error != NULL && strcmp(field, "node") != 0) {
+        buf_append_text(out, strcmp(field, "has") == 0 ? error : "-");
+    } else if (strcmp(field, "written_ms") == 0) {
+        buf_append_text(out, time_of(cluster_number(replica, field), written));
+    } else {
+        table_append_field(out, replica, field);
     }
-    (void)fprintf(out, form, cluster_field(replica, "node", node),
-                  cluster_field(replica, "holds", scratch), cluster_field(replica, "size", size),
-                  time_of(cluster_number(replica, "written_ms"), written),
-                  cluster_field(replica, "version", scratch),
-                  cluster_field(replica, "has", scratch));
 }
 
 enum cli_exit inspect_key(const struct inspect_request *request)
@@ -56,29 +67,19 @@ enum cli_exit inspect_key(const struct inspect_request *request)
     if (answer == NULL) {
         return CLI_ERROR;
     }
-    const json_t *replicas = json_object_get(answer, "replicas");
-    if (client->output == CLI_JSON) {
-        cluster_print_json(answer, client->out);
-    } else if (client->output == CLI_TABLE) {
-        (void)fprintf(client->out, "%-5s %-8s %-9s %-24s %-22s %s\n", "node", "holds", "size",
-                      "written (UTC)", "version", "has applied");
-    }
-    for (size_t i = 0; client->output != CLI_JSON && i < json_array_size(replicas); i++) {
-        print_replica(json_array_get(replicas, i), client->output, client->out);
-    }
+    static const struct table_column columns[] = {{"node", "node", -5},
+                                                  {"holds", "holds", -8},
+                                                  {"size", "size", -9},
+                                                  {"written_ms", "written (UTC)", -24},
+                                                  {"version", "version", -22},
+                                                  {"has", "has applied", 0},
+                                                  {0}};
+    print_list(client, &(struct table){columns, append_replica_cell, NULL}, answer, "replicas");
     json_decref(answer);
     return CLI_OK;
 }
 
 /* ---- conflicts ---- */
-
-/* Formats stored bytes as a C string for one column of a row. The result borrows from `memory`. */
-static const char *format_field(struct buf *memory, struct bytes text)
-{
-    terminal_append(memory, text, TERMINAL_ITEM);
-    buf_append(memory, bytes_of("", 1));
-    return (const char *)buf_bytes(memory).data;
-}
 
 static struct bytes bytes_of_member(const json_t *object, const char *name)
 {
@@ -88,7 +89,7 @@ static struct bytes bytes_of_member(const json_t *object, const char *name)
 }
 
 /* Nodes of 0.1.0 do not encode the key, and send no key_size. */
-static const char *format_key_field(struct buf *memory, const json_t *conflict)
+static void append_key(struct buf *out, const json_t *conflict)
 {
     const struct bytes sent = bytes_of_member(conflict, "key");
     struct buf decoded = {0};
@@ -96,31 +97,31 @@ static const char *format_key_field(struct buf *memory, const json_t *conflict)
     size_t size = 0;
     const bool is_decoded =
         json_object_get(conflict, "key_size") != NULL && http_path_decode(sent, key, &size);
-    const char *cell = format_field(memory, is_decoded ? bytes_of(key, size) : sent);
+    terminal_append(out, is_decoded ? bytes_of(key, size) : sent, TERMINAL_ITEM);
     buf_deinit(&decoded);
-    return cell;
 }
 
-static void print_conflict(const json_t *conflict, const struct cluster_client *client)
+static void append_conflict_cell(struct buf *out,
+                                 const json_t *conflict,
+                                 const char *field,
+                                 bool is_plain)
 {
-    char won[24];
-    char lost[24];
-    char keyspace[24];
+    (void)is_plain;
     char written[40];
     const json_t *loser = json_object_get(conflict, "lost");
-    struct buf key = {0};
-    struct buf value = {0};
-    const bool was_deletion = json_is_true(json_object_get(loser, "deleted"));
-    const char *form = client->output == CLI_PLAIN ? "%s\t%s\t%s\t%s\t%s\t%s\n"
-                                                   : "%-24s %-12s %-20s %-8s %-7s %s\n";
-    (void)fprintf(client->out, form, time_of(cluster_number(loser, "written_ms"), written),
-                  cluster_field(conflict, "keyspace", keyspace), format_key_field(&key, conflict),
-                  cluster_field(loser, "node", lost),
-                  cluster_field(json_object_get(conflict, "won"), "node", won),
-                  was_deletion ? "(deleted)"
-                               : format_field(&value, bytes_of_member(loser, "value")));
-    buf_deinit(&key);
-    buf_deinit(&value);
+    if (strcmp(field, "written_ms") == 0) {
+        buf_append_text(out, time_of(cluster_number(loser, field), written));
+    } else if (strcmp(field, "keyspace") == 0) {
+        table_append_field(out, conflict, field);
+    } else if (strcmp(field, "key") == 0) {
+        append_key(out, conflict);
+    } else if (strcmp(field, "value") != 0) {
+        table_append_field(out, json_object_get(conflict, field), "node");
+    } else if (cluster_truth(loser, "deleted")) {
+        buf_append_text(out, "(deleted)");
+    } else {
+        terminal_append(out, bytes_of_member(loser, field), TERMINAL_ITEM);
+    }
 }
 
 enum cli_exit inspect_conflicts(const struct cluster_client *client)
@@ -129,16 +130,14 @@ enum cli_exit inspect_conflicts(const struct cluster_client *client)
     if (answer == NULL) {
         return CLI_ERROR;
     }
-    const json_t *conflicts = json_object_get(answer, "conflicts");
-    if (client->output == CLI_JSON) {
-        cluster_print_json(answer, client->out);
-    } else if (client->output == CLI_TABLE) {
-        (void)fprintf(client->out, "%-24s %-12s %-20s %-8s %-7s %s\n", "written (UTC)", "keyspace",
-                      "key", "by node", "lost to", "value");
-    }
-    for (size_t i = 0; client->output != CLI_JSON && i < json_array_size(conflicts); i++) {
-        print_conflict(json_array_get(conflicts, i), client);
-    }
+    static const struct table_column columns[] = {{"written_ms", "written (UTC)", -24},
+                                                  {"keyspace", "keyspace", -12},
+                                                  {"key", "key", -20},
+                                                  {"lost", "by node", -8},
+                                                  {"won", "lost to", -7},
+                                                  {"value", "value", 0},
+                                                  {0}};
+    print_list(client, &(struct table){columns, append_conflict_cell, NULL}, answer, "conflicts");
     json_decref(answer);
     return CLI_OK;
 }

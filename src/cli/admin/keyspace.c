@@ -1,6 +1,7 @@
 #include "cli/admin/keyspace.h"
 
 #include "base/err.h"
+#include "cli/table.h"
 #include "cli/text/plural.h"
 #include "cli/text/size_text.h"
 
@@ -9,11 +10,8 @@
 #define PATH_SIZE 256
 #define COUNT_MS  2000
 
-static const struct {
-    const char *field;
-    const char *title;
-    int width;
-} columns[] = {
+/* The widths are the least ones, and cells are aligned to the left. */
+static const struct table_column columns[] = {
     {"name", "keyspace", 20},
     {"number", "number", 7},
     {"engine", "engine", 7},
@@ -42,29 +40,27 @@ static int column_width(const json_t *keyspaces, size_t column)
     return width;
 }
 
-static const char *column_text(const json_t *keyspace, size_t column, char scratch[SIZE_TEXT_SIZE])
+static void append_cell(struct buf *out, const json_t *keyspace, const char *field, bool is_plain)
 {
-    const json_t *value = json_object_get(keyspace, columns[column].field);
-    return column + 1 == COLUMN_COUNT && json_is_integer(value)
-               ? size_text(json_integer_value(value), scratch)
-               : cluster_field(keyspace, columns[column].field, scratch);
+    (void)is_plain;
+    char text[SIZE_TEXT_SIZE];
+    const json_t *value = json_object_get(keyspace, field);
+    buf_append_text(out, strcmp(field, "size_bytes") == 0 && json_is_integer(value)
+                             ? size_text(json_integer_value(value), text)
+                             : cluster_field(keyspace, field, text));
 }
 
-/* Prints the row of `keyspace`, or the column titles if it is NULL. */
-static void print_row(const struct cluster_client *client,
-                      const json_t *keyspaces,
-                      const json_t *keyspace)
+/* Prints the table of `rows`, which are some or all of `keyspaces`. */
+static void print_rows(const struct cluster_client *client,
+                       const json_t *keyspaces,
+                       const json_t *rows)
 {
-    const bool is_table = client->output == CLI_TABLE;
-    const size_t count = is_table ? COLUMN_COUNT : COLUMN_COUNT - 1;
-    for (size_t i = 0; i < count && (is_table || keyspace != NULL); i++) {
-        char scratch[24];
-        (void)fprintf(client->out, "%-*s%s", is_table ? column_width(keyspaces, i) : 0,
-                      keyspace != NULL ? column_text(keyspace, i, scratch) : columns[i].title,
-                      i + 1 == count ? "\n"
-                      : is_table     ? " "
-                                     : "\t");
+    struct table_column shown[COLUMN_COUNT + 1] = {{0}};
+    for (size_t i = 0; i < (client->output == CLI_TABLE ? COLUMN_COUNT : COLUMN_COUNT - 1); i++) {
+        shown[i] = columns[i];
+        shown[i].width = -column_width(keyspaces, i);
     }
+    table_print(&(struct table){shown, append_cell, NULL}, rows, client->output, client->out);
 }
 
 /* Mentions a reshard in progress, because the row shows the old number of shards until it ends. */
@@ -161,10 +157,7 @@ enum cli_exit keyspace_list(const struct cluster_client *client)
     if (client->output == CLI_JSON) {
         cluster_print_json(keyspaces, client->out);
     } else {
-        print_row(client, keyspaces, NULL);
-        for (size_t i = 0; i < json_array_size(keyspaces); i++) {
-            print_row(client, keyspaces, json_array_get(keyspaces, i));
-        }
+        print_rows(client, keyspaces, keyspaces);
     }
     for (size_t i = 0; i < json_array_size(keyspaces) && client->output == CLI_TABLE; i++) {
         print_notes(json_array_get(keyspaces, i), client->out);
@@ -192,14 +185,13 @@ static enum cli_exit show_keyspace(const struct cluster_client *client,
             cluster_print_json(keyspace, client->out);
             continue;
         }
-        print_row(client, keyspaces, NULL);
-        print_row(client, keyspaces, keyspace);
+        json_t *alone = json_pack("[O]", keyspace);
+        print_rows(client, keyspaces, alone);
         if (client->output == CLI_TABLE) {
-            json_t *alone = json_pack("[O]", keyspace);
             print_notes(keyspace, client->out);
             keyspace_print_goals(alone, client->out);
-            json_decref(alone);
         }
+        json_decref(alone);
         print_reshard(client, keyspace);
     }
     json_decref(cluster);

@@ -5,6 +5,7 @@
 #include "cli/admin/quorum.h"
 #include "cli/admin/status.h"
 #include "cli/connect/locator.h"
+#include "cli/table.h"
 #include "cli/text/plural.h"
 
 #include <poll.h>
@@ -17,40 +18,26 @@
 
 /* --- The list --------------------------------------------------------------------------------- */
 
-static void print_table(const json_t *nodes, FILE *out)
+static void append_cell(struct buf *out, const json_t *node, const char *field, bool is_plain)
 {
-    const int width = cluster_address_width(nodes, 28);
-    (void)fprintf(out, "%-6s %-9s %-*s %-6s %-9s %s\n", "node", "state", width, "peer address",
-                  "alive", "replicas", "leads");
-    for (size_t i = 0; i < json_array_size(nodes); i++) {
-        const json_t *node = json_array_get(nodes, i);
-        char a[24];
-        char b[24];
-        char c[24];
-        (void)fprintf(out, "%-6s %-9s %-*s %-6s %-9s %s", cluster_field(node, "number", a),
-                      cluster_field(node, "state", b), width, cluster_field(node, "address", b),
-                      cluster_field(node, "alive", b), cluster_field(node, "replicas", b),
-                      cluster_field(node, "leads", c));
-        const int64_t old = cluster_number(node, "replaces");
-        if (old > 0) {
-            (void)fprintf(out, "  (replaces node %lld)", (long long)old);
-        }
-        (void)fputc('\n', out);
+    table_append_field(out, node, field);
+    const int64_t old = cluster_number(node, "replaces");
+    if (strcmp(field, "leads") == 0 && old > 0 && !is_plain) {
+        buf_append_format(out, "  (replaces node %lld)", (long long)old);
     }
 }
 
-static void print_plain(const json_t *nodes, FILE *out)
+static void print_nodes(const struct cluster_client *client, const json_t *nodes)
 {
-    for (size_t i = 0; i < json_array_size(nodes); i++) {
-        const json_t *node = json_array_get(nodes, i);
-        char a[24];
-        char b[24];
-        char c[24];
-        (void)fprintf(out, "%s\t%s\t%s\t%s\t%s\t%s\n", cluster_field(node, "number", a),
-                      cluster_field(node, "state", b), cluster_field(node, "address", b),
-                      cluster_field(node, "alive", b), cluster_field(node, "replicas", b),
-                      cluster_field(node, "leads", c));
-    }
+    const int width = cluster_address_width(nodes, 28);
+    const struct table_column columns[] = {{"number", "node", -6},
+                                           {"state", "state", -9},
+                                           {"address", "peer address", -width},
+                                           {"alive", "alive", -6},
+                                           {"replicas", "replicas", -9},
+                                           {"leads", "leads", 0},
+                                           {0}};
+    table_print(&(struct table){columns, append_cell, NULL}, nodes, client->output, client->out);
 }
 
 /* Warns if some leaders are unknown. A node knows a shard's leader only if it has a replica of the
@@ -102,11 +89,11 @@ enum cli_exit member_list(const struct cluster_client *client)
     json_t *nodes = json_object_get(cluster, "nodes");
     switch (client->output) {
     case CLI_TABLE:
-        print_table(nodes, client->out);
+        print_nodes(client, nodes);
         print_zones(nodes, client->out);
         print_unknown_leaders(client, cluster);
         break;
-    case CLI_PLAIN: print_plain(nodes, client->out); break;
+    case CLI_PLAIN: print_nodes(client, nodes); break;
     case CLI_JSON: cluster_print_json(nodes, client->out); break;
     }
     json_decref(cluster);

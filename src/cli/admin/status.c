@@ -3,6 +3,7 @@
 #include "cli/admin/keyspace.h"
 #include "cli/admin/upgrade.h"
 #include "cli/script_numbers.h"
+#include "cli/table.h"
 #include "cli/text/plural.h"
 #include "core/cluster/restore_mark.h"
 
@@ -21,24 +22,6 @@ static void join_numbers(const json_t *list, char *out, size_t size)
         const int length = snprintf(out + used, size - used, "%s%" JSON_INTEGER_FORMAT,
                                     i > 0 ? " " : "", json_integer_value(json_array_get(list, i)));
         used += length > 0 ? (size_t)length : 0;
-    }
-}
-
-static void print_keyspaces(const json_t *keyspaces, FILE *out)
-{
-    if (json_array_size(keyspaces) > 0) {
-        (void)fprintf(out, "\n%-20s %-7s %-10s %-4s %-10s %s\n", "keyspace", "number", "engine",
-                      "rf", "placement", "shards");
-    }
-    for (size_t i = 0; i < json_array_size(keyspaces); i++) {
-        const json_t *keyspace = json_array_get(keyspaces, i);
-        char a[24];
-        char b[24];
-        char c[24];
-        (void)fprintf(out, "%-20s %-7s %-10s %-4s %-10s %s\n", cluster_field(keyspace, "name", a),
-                      cluster_field(keyspace, "number", a), cluster_field(keyspace, "engine", b),
-                      cluster_field(keyspace, "rf", b), cluster_field(keyspace, "placement", c),
-                      cluster_field(keyspace, "shards", c));
     }
 }
 
@@ -327,31 +310,55 @@ static void print_memory(const json_t *status, FILE *out)
     }
 }
 
-static void print_nodes(const json_t *nodes, FILE *out)
+static void append_cell(struct buf *out, const json_t *row, const char *field, bool is_plain)
 {
-    const int width = cluster_address_width(nodes, 24);
-    (void)fprintf(out, "\n%-5s %-*s %-12s %-6s %s\n", "node", width, "peer address", "state", "lag",
-                  "leads shards");
-    for (size_t i = 0; i < json_array_size(nodes); i++) {
-        const json_t *node = json_array_get(nodes, i);
-        char a[24];
-        char b[24];
-        char c[24];
+    (void)is_plain;
+    if (strcmp(field, "address") == 0) {
+        buf_append_text(out, cluster_node_address(row));
+    } else if (strcmp(field, "leads") == 0 || strcmp(field, "replicas") == 0) {
         char numbers[LEADS_SIZE];
-        join_numbers(json_object_get(node, "leads"), numbers, sizeof numbers);
-        (void)fprintf(out, "%-5s %-*s %-12s %-6s %s\n", cluster_field(node, "number", a), width,
-                      cluster_node_address(node), cluster_field(node, "state", b),
-                      cluster_field(node, "lag", c), numbers);
+        join_numbers(json_object_get(row, field), numbers, sizeof numbers);
+        buf_append_text(out, numbers);
+    } else {
+        table_append_field(out, row, field);
     }
+}
+
+static void print_list(const struct table_column *columns, const json_t *rows, FILE *out)
+{
+    if (json_array_size(rows) > 0) {
+        (void)fputc('\n', out);
+        table_print(&(struct table){columns, append_cell, NULL}, rows, CLI_TABLE, out);
+    }
+}
+
+static void print_lists(const json_t *status, FILE *out)
+{
+    const int width = cluster_address_width(json_object_get(status, "nodes"), 24);
+    const struct table_column nodes[] = {
+        {"number", "node", -5}, {"address", "peer address", -width}, {"state", "state", -12},
+        {"lag", "lag", -6},     {"leads", "leads shards", 0},        {0}};
+    const struct table_column keyspaces[] = {{"name", "keyspace", -20},
+                                             {"number", "number", -7},
+                                             {"engine", "engine", -10},
+                                             {"rf", "rf", -4},
+                                             {"placement", "placement", -10},
+                                             {"shards", "shards", 0},
+                                             {0}};
+    const struct table_column shards[] = {{"id", "shard", -6},       {"keyspace", "keyspace", -12},
+                                          {"leader", "leader", -7},  {"replicas", "replicas", -12},
+                                          {"term", "term", -8},      {"commit", "commit", -12},
+                                          {"applied", "applied", 0}, {0}};
+    (void)fputc('\n', out);
+    table_print(&(struct table){nodes, append_cell, NULL}, json_object_get(status, "nodes"),
+                CLI_TABLE, out);
+    print_list(keyspaces, json_object_get(status, "keyspaces"), out);
+    print_list(shards, json_object_get(status, "shards"), out);
 }
 
 static void print_table(const json_t *status, FILE *out)
 {
     char a[24];
-    char b[24];
-    char c[24];
-    char d[24];
-    char numbers[LEADS_SIZE];
     (void)fprintf(out, "%s\n", cluster_field(status, "verdict", a));
     char upgrade[UPGRADE_SUMMARY_SIZE];
     if (upgrade_summarize(json_object_get(status, "upgrade"), upgrade)) {
@@ -373,56 +380,38 @@ static void print_table(const json_t *status, FILE *out)
     print_backlog(status, out);
     print_differences(status, out);
     print_memory(status, out);
-    print_nodes(json_object_get(status, "nodes"), out);
-    print_keyspaces(json_object_get(status, "keyspaces"), out);
-    const json_t *shards = json_object_get(status, "shards");
-    if (json_array_size(shards) > 0) {
-        (void)fprintf(out, "\n%-6s %-12s %-7s %-12s %-8s %-12s %s\n", "shard", "keyspace", "leader",
-                      "replicas", "term", "commit", "applied");
-    }
-    for (size_t i = 0; i < json_array_size(shards); i++) {
-        const json_t *shard = json_array_get(shards, i);
-        char e[24];
-        char f[24];
-        join_numbers(json_object_get(shard, "replicas"), numbers, sizeof numbers);
-        (void)fprintf(out, "%-6s %-12s %-7s %-12s %-8s %-12s %s\n", cluster_field(shard, "id", a),
-                      cluster_field(shard, "keyspace", b), cluster_field(shard, "leader", c),
-                      numbers, cluster_field(shard, "term", d), cluster_field(shard, "commit", e),
-                      cluster_field(shard, "applied", f));
-    }
+    print_lists(status, out);
 }
 
 /* Prints one tab-separated record per line, for awk and cut. */
 static void print_plain(const json_t *status, FILE *out)
 {
-    char a[24];
-    char b[24];
-    char c[24];
-    char d[24];
-    char e[24];
-    char numbers[LEADS_SIZE];
-    (void)fprintf(out, "verdict\t%s\n", cluster_field(status, "verdict", a));
-    const json_t *nodes = json_object_get(status, "nodes");
-    for (size_t i = 0; i < json_array_size(nodes); i++) {
-        const json_t *node = json_array_get(nodes, i);
-        join_numbers(json_object_get(node, "leads"), numbers, sizeof numbers);
-        (void)fprintf(out, "node\t%s\t%s\t%s\t%s\t%s\n", cluster_field(node, "number", a),
-                      cluster_node_address(node), cluster_field(node, "state", b), numbers,
-                      cluster_field(node, "lag", c));
-    }
-    const json_t *keyspaces = json_object_get(status, "keyspaces");
-    for (size_t i = 0; i < json_array_size(keyspaces); i++) {
-        const json_t *keyspace = json_array_get(keyspaces, i);
-        (void)fprintf(out, "keyspace\t%s\t%s\t%s\t%s\n", cluster_field(keyspace, "name", a),
-                      cluster_field(keyspace, "number", b), cluster_field(keyspace, "rf", c),
-                      cluster_field(keyspace, "shards", d));
-    }
-    const json_t *shards = json_object_get(status, "shards");
-    for (size_t i = 0; i < json_array_size(shards); i++) {
-        const json_t *shard = json_array_get(shards, i);
-        (void)fprintf(out, "shard\t%s\t%s\t%s\t%s\t%s\n", cluster_field(shard, "id", a),
-                      cluster_field(shard, "leader", b), cluster_field(shard, "term", c),
-                      cluster_field(shard, "commit", d), cluster_field(shard, "applied", e));
+    static const struct {
+        const char *list;
+        const char *tag;
+        struct table_column columns[6];
+    } records[] = {{"nodes",
+                    "node",
+                    {{.field = "number"},
+                     {.field = "address"},
+                     {.field = "state"},
+                     {.field = "leads"},
+                     {.field = "lag"}}},
+                   {"keyspaces",
+                    "keyspace",
+                    {{.field = "name"}, {.field = "number"}, {.field = "rf"}, {.field = "shards"}}},
+                   {"shards",
+                    "shard",
+                    {{.field = "id"},
+                     {.field = "leader"},
+                     {.field = "term"},
+                     {.field = "commit"},
+                     {.field = "applied"}}}};
+    char scratch[24];
+    (void)fprintf(out, "verdict\t%s\n", cluster_field(status, "verdict", scratch));
+    for (size_t i = 0; i < sizeof records / sizeof records[0]; i++) {
+        const struct table table = {records[i].columns, append_cell, records[i].tag};
+        table_print(&table, json_object_get(status, records[i].list), CLI_PLAIN, out);
     }
     print_set_aside(status, "set-aside\t", out);
 }

@@ -2,6 +2,7 @@
 
 #include "cli/connect/member_addresses.h"
 #include "cli/script_numbers.h"
+#include "cli/table.h"
 
 #include <string.h>
 
@@ -35,56 +36,42 @@ bool upgrade_summarize(const json_t *upgrade, char out_text[UPGRADE_SUMMARY_SIZE
 
 static void print_rows(const struct cluster_client *client, const json_t *upgrade)
 {
-    char number[24];
     char unused[24];
     char version[24];
     const json_t *nodes = json_object_get(upgrade, "nodes");
-    const int width = cluster_address_width(nodes, 24);
-    if (client->output == CLI_PLAIN) {
+    const bool is_plain = client->output == CLI_PLAIN;
+    if (is_plain) {
         (void)fprintf(client->out, "cluster\t%s\t%s\n",
                       cluster_field(upgrade, "cluster_version", version),
                       cluster_field(upgrade, "finalized", unused));
     } else {
         char summary[UPGRADE_SUMMARY_SIZE];
         (void)upgrade_summarize(upgrade, summary); /* Only the text is needed. */
-        (void)fprintf(client->out, "%s\n\n%-5s %-*s %-9s %s\n", summary, "NODE", width, "ADDRESS",
-                      "SUPPORTS", "CONVERTING");
+        (void)fprintf(client->out, "%s\n\n", summary);
     }
-    for (size_t i = 0; i < json_array_size(nodes); i++) {
-        const json_t *node = json_array_get(nodes, i);
-        char converting[24];
-        (void)cluster_field(node, "number", number);
-        const char *address = cluster_field(node, "address", unused);
-        const char *supports = cluster_field(node, "supported_version", version);
-        if (client->output == CLI_PLAIN) {
-            (void)fprintf(client->out, "node\t%s\t%s\t%s\n", number, address, supports);
-        } else {
-            (void)fprintf(client->out, "%-5s %-*s %-9s %s\n", number, width, address, supports,
-                          cluster_field(node, "converting", converting));
-        }
-    }
+    const struct table_column columns[] = {
+        {"number", "NODE", -5},
+        {"address", "ADDRESS", -cluster_address_width(nodes, 24)},
+        {"supported_version", "SUPPORTS", -9},
+        {is_plain ? NULL : "converting", "CONVERTING", 0},
+        {0}};
+    table_print(&(struct table){columns, NULL, "node"}, nodes, client->output, client->out);
 }
 
 /* Lists the keyspaces that finalizing gives more replicas. */
 static void print_raised(const struct cluster_client *client, const json_t *upgrade)
 {
     const json_t *raised = json_object_get(upgrade, "raises_rf");
-    const bool is_plain = client->output == CLI_PLAIN;
-    if (!is_plain && json_array_size(raised) > 0) {
-        (void)fprintf(
-            client->out,
-            "\nfinalizing gives these keyspaces three replicas, as soon as there are nodes "
-            "for them; `quorate upgrade finalize --keep-rf NAME` leaves one as it is\n\n"
-            "%-20s RF\n",
-            "KEYSPACE");
+    if (json_array_size(raised) == 0) {
+        return;
     }
-    for (size_t i = 0; i < json_array_size(raised); i++) {
-        const json_t *keyspace = json_array_get(raised, i);
-        char name[24];
-        char factor[24];
-        (void)fprintf(client->out, is_plain ? "raises-rf\t%s\t%s\n" : "%-20s %s\n",
-                      cluster_field(keyspace, "name", name), cluster_field(keyspace, "rf", factor));
+    if (client->output != CLI_PLAIN) {
+        (void)fputs("\nfinalizing gives these keyspaces three replicas, as soon as there are nodes "
+                    "for them; `quorate upgrade finalize --keep-rf NAME` leaves one as it is\n\n",
+                    client->out);
     }
+    static const struct table_column columns[] = {{"name", "KEYSPACE", -20}, {"rf", "RF", 0}, {0}};
+    table_print(&(struct table){columns, NULL, "raises-rf"}, raised, client->output, client->out);
 }
 
 /* Fetches the upgrade status, or prints an error and returns NULL. */

@@ -1,6 +1,7 @@
 #include "cli/admin/user.h"
 
 #include "cli/connect/credentials.h"
+#include "cli/table.h"
 #include "cli/text/terminal.h"
 #include "cli/text/text_file.h"
 
@@ -8,7 +9,6 @@
 #include <unistd.h>
 
 #define USERS_PATH "/v1/cluster/users"
-#define ROW_FORMAT "%-16s %-5s %-9s %-12s %-20s %s\n"
 
 static bool has_no_keyspace(const json_t *user)
 {
@@ -16,7 +16,7 @@ static bool has_no_keyspace(const json_t *user)
     return json_is_array(keyspaces) && json_array_size(keyspaces) == 0;
 }
 
-/* Appends the user's command rules, its selectors and a terminating NUL. */
+/* Appends the user's command rules and its selectors. */
 static void append_commands(struct buf *out, const json_t *user)
 {
     static const char *const parts[] = {"keys", "channels", "commands"};
@@ -30,41 +30,56 @@ static void append_commands(struct buf *out, const json_t *user)
             buf_append_format(out, "%s%s", rules, k == 2 ? ")" : rules[0] != '\0' ? " " : "");
         }
     }
-    buf_append(out, bytes_of("", 1));
 }
 
-static void print_user(const struct cluster_client *client, const json_t *user)
+static void append_keys(struct buf *out, const json_t *user, bool is_plain)
 {
-    char count[24];
     char unused[24];
     const char *patterns = cluster_field(user, "keys", unused);
     const json_t *keyspaces = json_object_get(user, "keyspaces");
-    struct buf keys = {0};
-    buf_append_text(&keys, patterns[0] != '\0' ? patterns : "-");
+    buf_append_text(out, patterns[0] != '\0' ? patterns : "-");
     for (size_t i = 0; i < json_array_size(keyspaces); i++) {
         const char *name = json_string_value(json_array_get(keyspaces, i));
-        buf_append_format(&keys, " keyspace=%s", name != NULL ? name : "");
+        buf_append_format(out, " keyspace=%s", name != NULL ? name : "");
     }
-    buf_append_text(&keys, has_no_keyspace(user) ? " resetkeyspaces" : "");
-    buf_append_text(&keys, cluster_truth(user, "cluster_commands") ? " clustercommands" : "");
+    buf_append_text(out, has_no_keyspace(user) ? " resetkeyspaces" : "");
+    buf_append_text(out, cluster_truth(user, "cluster_commands") ? " clustercommands" : "");
     const char *channels = cluster_field(user, "channels", unused);
-    if (client->output != CLI_PLAIN && channels[0] != '\0') {
-        buf_append_format(&keys, " %s", channels);
+    if (!is_plain && channels[0] != '\0') {
+        buf_append_format(out, " %s", channels);
     }
-    buf_append(&keys, bytes_of("", 1));
-    struct buf commands = {0};
-    append_commands(&commands, user);
+}
+
+static void append_cell(struct buf *out, const json_t *user, const char *field, bool is_plain)
+{
+    if (strcmp(field, "enabled") == 0) {
+        buf_append_text(out, cluster_truth(user, field) ? "on" : "off");
+    } else if (strcmp(field, "passwords") == 0 && cluster_truth(user, "nopass")) {
+        buf_append_text(out, "nopass");
+    } else if (strcmp(field, "keys") == 0) {
+        append_keys(out, user, is_plain);
+    } else if (strcmp(field, "commands") == 0) {
+        append_commands(out, user);
+    } else {
+        table_append_field(out, user, field);
+    }
+}
+
+/* Prints the row of `user`, or the column titles if it is NULL. */
+static void print_user(const struct cluster_client *client, const json_t *user)
+{
+    static const struct table_column columns[] = {{"name", "NAME", -16},
+                                                  {"enabled", "STATE", -5},
+                                                  {"passwords", "PASSWORDS", -9},
+                                                  {"level", "LEVEL", -12},
+                                                  {"keys", "KEYS", -20},
+                                                  {"commands", "COMMANDS", 0},
+                                                  {0}};
     struct buf row = {0};
-    buf_append_format(
-        &row, client->output == CLI_PLAIN ? "%s\t%s\t%s\t%s\t%s\t%s\n" : ROW_FORMAT,
-        cluster_field(user, "name", unused), cluster_truth(user, "enabled") ? "on" : "off",
-        cluster_truth(user, "nopass") ? "nopass" : cluster_field(user, "passwords", count),
-        cluster_field(user, "level", unused), (const char *)buf_bytes(&keys).data,
-        (const char *)buf_bytes(&commands).data);
+    table_append_row(&row, &(struct table){columns, append_cell, NULL}, user,
+                     client->output == CLI_PLAIN);
     terminal_write(client->out, buf_bytes(&row), TERMINAL_MESSAGE);
     buf_deinit(&row);
-    buf_deinit(&commands);
-    buf_deinit(&keys);
 }
 
 /* Appends the space-separated rules in `text` to `rules`. Returns an error message, or NULL on
@@ -180,9 +195,8 @@ enum cli_exit user_list(const struct cluster_client *client)
     const json_t *users = json_object_get(json, "users");
     if (client->output == CLI_JSON) {
         cluster_print_json(json, client->out);
-    } else if (client->output == CLI_TABLE) {
-        (void)fprintf(client->out, ROW_FORMAT, "NAME", "STATE", "PASSWORDS", "LEVEL", "KEYS",
-                      "COMMANDS");
+    } else {
+        print_user(client, NULL);
     }
     for (size_t i = 0; client->output != CLI_JSON && i < json_array_size(users); i++) {
         print_user(client, json_array_get(users, i));

@@ -3,6 +3,7 @@
 #include "base/array.h"
 #include "base/text/hex.h"
 #include "cli/connect/cluster_client.h"
+#include "cli/table.h"
 #include "cli/text/size_text.h"
 #include "cli/text/terminal.h"
 
@@ -14,12 +15,6 @@
 /* How rows of different nodes about the same key are combined. */
 enum merge { MERGE_NONE, MERGE_SUM, MERGE_MAX };
 
-struct column {
-    const char *field;
-    const char *title;
-    int width; /* Negative: aligned to the left. */
-};
-
 /* One list in a node's page, shown as a table. Rows are sorted by the first column, then by the
  * second. */
 static const struct section {
@@ -27,7 +22,7 @@ static const struct section {
     const char *title;
     enum top_view view;
     enum merge merge;
-    struct column columns[COLUMNS_MAX + 1];
+    struct table_column columns[COLUMNS_MAX + 1];
 } SECTIONS[] = {
     {"busiest",
      "Busiest keys",
@@ -228,23 +223,6 @@ static void append_column(struct buf *out, const json_t *row, const char *field,
 
 /* ---- printing ---- */
 
-/* Appends one table row, or the column titles if `row` is NULL. */
-static void append_row(struct buf *out, const struct section *section, const json_t *row)
-{
-    struct buf text = {0};
-    for (const struct column *column = section->columns; column->field != NULL; column++) {
-        buf_clear(&text);
-        if (row != NULL) {
-            append_column(&text, row, column->field, false);
-        }
-        buf_append(&text, bytes_of("", 1));
-        buf_append_format(out, "%*s%c", column->width,
-                          row != NULL ? (const char *)buf_bytes(&text).data : column->title,
-                          column[1].field != NULL ? ' ' : '\n');
-    }
-    buf_deinit(&text);
-}
-
 static void append_sections(const json_t *report, size_t rows_max, struct buf *out)
 {
     const json_t *errors = json_object_get(report, "errors");
@@ -267,11 +245,12 @@ static void append_sections(const json_t *report, size_t rows_max, struct buf *o
                               (long long)cluster_number(report, "scanned_percent"));
         }
         buf_append_text(out, json_array_size(rows) > 0 ? "\n" : ": none\n");
+        const struct table table = {section->columns, append_column, NULL};
         for (size_t i = 0; i < json_array_size(rows) && i < rows_max; i++) {
             if (i == 0) {
-                append_row(out, section, NULL);
+                table_append_row(out, &table, NULL, false);
             }
-            append_row(out, section, json_array_get(rows, i));
+            table_append_row(out, &table, json_array_get(rows, i), false);
         }
         buf_append_text(out, "\n");
     }
@@ -321,13 +300,9 @@ void top_report_plain(const json_t *report, struct buf *out)
     for (size_t k = 0; k <= SECTION_COUNT; k++) {
         const struct section *section = k < SECTION_COUNT ? &SECTIONS[k] : &ERRORS;
         const json_t *rows = json_object_get(report, section->name);
+        const struct table table = {section->columns, append_column, section->name};
         for (size_t i = 0; i < json_array_size(rows); i++) {
-            buf_append_text(out, section->name);
-            for (const struct column *column = section->columns; column->field != NULL; column++) {
-                buf_append_text(out, "\t");
-                append_column(out, json_array_get(rows, i), column->field, true);
-            }
-            buf_append_text(out, "\n");
+            table_append_row(out, &table, json_array_get(rows, i), true);
         }
     }
 }

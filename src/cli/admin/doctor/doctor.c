@@ -5,6 +5,7 @@
 #include "cli/admin/doctor/node_checks.h"
 #include "cli/admin/doctor/quota.h"
 #include "cli/admin/user.h"
+#include "cli/table.h"
 
 /* A node's verdict can end with up to 1 KiB of text about what the node is waiting for. */
 #define VERDICT_SIZE 2048
@@ -24,11 +25,6 @@ static void found_hold(void *context, bool is_wrong, const char *text)
     doctor_find(context, 0, "expiry", is_wrong ? DOCTOR_WRONG : DOCTOR_WORTH_KNOWING, "%s", text);
 }
 
-static const char *text_of(const json_t *finding, const char *name)
-{
-    return json_string_value(json_object_get(finding, name));
-}
-
 static void print_findings(const struct doctor *doctor, const char *verdict)
 {
     const struct cluster_client *client = doctor->client;
@@ -40,15 +36,9 @@ static void print_findings(const struct doctor *doctor, const char *verdict)
         json_decref(json);
         return;
     }
-    for (size_t i = 0; i < json_array_size(doctor->findings); i++) {
-        const json_t *finding = json_array_get(doctor->findings, i);
-        char number[24];
-        const char *format =
-            client->output == CLI_PLAIN ? "%s\t%s\t%s\t%s\n" : "%-5s %-6s %-9s %s\n";
-        (void)fprintf(client->out, format, text_of(finding, "result"),
-                      cluster_field(finding, "node", number), text_of(finding, "check"),
-                      text_of(finding, "text"));
-    }
+    static const struct table_column columns[] = {
+        {"result", NULL, -5}, {"node", NULL, -6}, {"check", NULL, -9}, {"text", NULL, 0}, {0}};
+    table_print(&(struct table){.columns = columns}, doctor->findings, client->output, client->out);
     (void)fprintf(client->out, client->output == CLI_PLAIN ? "verdict\t%s\n" : "\n%s\n", verdict);
 }
 
