@@ -10,10 +10,11 @@
 #include "cli/admin/doctor/doctor.h"
 #include "compat/common/node/force_single_node.h"
 #include "compat/common/server/console_profiles.h"
-#include "compat/replicas/front/node_token.h"
+#include "compat/replicas/front/replicas.h"
 #include "core/cluster/processes.h"
 #include "db/machine/keys.h"
 #include "db/machine/memory/meter.h"
+#include "front/acl/directory.h"
 #include "front/broadcast_receiver.h"
 #include "front/http/overflow.h"
 #include "front/session/turn.h"
@@ -311,9 +312,9 @@ static void open_users(struct server *server)
 {
     const struct password_hasher hasher =
         password_worker_init(&server->password_worker, server->loop);
-    const char *token = getenv(NODE_TOKEN_VARIABLE);
-    if (token != NULL && !server->config.skips_auth) {
-        node_token_open(&server->front, &hasher, bytes_of_text(token));
+    const char *token = getenv(REPLICAS_TOKEN_VARIABLE);
+    if (token != NULL && token[0] != '\0' && !server->config.skips_auth) {
+        (void)directory_new_with_token(&server->front, &hasher, bytes_of_text(token));
         return;
     }
     (void)directory_new(&server->front, &hasher, server->config.skips_auth,

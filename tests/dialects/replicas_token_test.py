@@ -63,7 +63,7 @@ def guards_nodes():
     contains(out, "3/3 nodes", f"exit code {code}")
     with Resp(first) as client:
         client.ok("AUTH", manager.token)
-        contains(str(client.command("ACL", "SETUSER", "other", "on", "nopass")), "NOPERM")
+        contains(str(client.command("ACL", "SETUSER", "other", "on", "nopass")), "manager's token")
     equal(http_as(first, "/v1/cluster/users/guest", manager.token, method="DELETE")[0], 409)
     for log in manager.process.logs():
         expect(manager.token not in log.read_text(), f"the token is in {log}")

@@ -33,24 +33,27 @@ static void free_script_rights(struct directory *directory)
     heap_free(directory->script_rights);
 }
 
-static void compile(struct directory *directory, const struct cluster_map *map)
+/* `records` are sorted by name. */
+static void compile(struct directory *directory,
+                    const struct cluster_user *records,
+                    size_t record_count)
 {
-    size_t room = map->user_count + 1;
-    for (size_t i = 0; i < map->user_count; i++) {
-        room += selectors_count(&map->users[i]);
+    size_t room = record_count + 1;
+    for (size_t i = 0; i < record_count; i++) {
+        room += selectors_count(&records[i]);
     }
     struct user *users = heap_alloc(room * sizeof *users);
     size_t count = 0;
-    while (count < map->user_count && strcmp(map->users[count].name, USER_DEFAULT) < 0) {
-        user_init(&users[count], &map->users[count]);
+    while (count < record_count && strcmp(records[count].name, USER_DEFAULT) < 0) {
+        user_init(&users[count], &records[count]);
         count++;
     }
     const size_t place = count;
-    if (place == map->user_count || strcmp(map->users[place].name, USER_DEFAULT) != 0) {
+    if (place == record_count || strcmp(records[place].name, USER_DEFAULT) != 0) {
         users[count++] = directory->unrestricted;
     }
-    for (size_t i = place; i < map->user_count; i++) {
-        user_init(&users[count++], &map->users[i]);
+    for (size_t i = place; i < record_count; i++) {
+        user_init(&users[count++], &records[i]);
     }
     for (size_t i = 0, end = count; i < count; i++) {
         end += selectors_init(&users[i], &users[end]);
@@ -69,7 +72,6 @@ static void compile(struct directory *directory, const struct cluster_map *map)
     directory->script_rights = heap_alloc(count * sizeof *directory->script_rights);
     directory->users = users;
     directory->user_count = count;
-    directory->version = map->users_changed;
     directory->has_map = true;
 }
 
@@ -103,7 +105,8 @@ static void follow_map(struct directory *directory, const struct cluster_map *ma
     struct user *before = directory->users;
     const struct user *was_anonymous = directory->anonymous;
     const size_t before_count = directory->user_count;
-    compile(directory, map);
+    compile(directory, map->users, map->user_count);
+    directory->version = map->users_changed;
     for (size_t i = 0; i < before_count; i++) {
         const struct cluster_user *record = &before[i].record;
         const struct user *now = directory_find(directory, bytes_of_text(record->name));
@@ -115,6 +118,18 @@ static void follow_map(struct directory *directory, const struct cluster_map *ma
         recheck_session(s, was_anonymous);
     }
     heap_free(before);
+}
+
+/* Makes the two users of the token, once it is hashed and the node has a map. */
+static void adopt_token(struct directory *directory, const struct cluster_map *map)
+{
+    initial_admin_turn(directory->initial, NULL); /* Without a map, it only hashes the password. */
+    const struct cluster_user *admin = &initial_admin_user(directory->initial)->record;
+    if (!directory->has_map && map != NULL && admin->password_count > 0) {
+        struct cluster_user records[] = {*admin, *admin};
+        memcpy(records[1].name, USER_DEFAULT, sizeof USER_DEFAULT);
+        compile(directory, records, 2);
+    }
 }
 
 /* Wakes the sessions that wait for the first map, once it has arrived or their wait has timed
@@ -132,15 +147,13 @@ static void wake_waiting(struct directory *directory)
     }
 }
 
-struct directory *directory_new(struct front *front,
+static struct directory *create(struct front *front,
                                 const struct password_hasher *hasher,
-                                bool is_open_to_all,
                                 struct bytes admin_password)
 {
     struct directory *directory = heap_alloc(sizeof *directory);
     directory->front = front;
     directory->hasher = *hasher;
-    directory->is_open_to_all = is_open_to_all;
     user_init(&directory->unrestricted, &open_default);
     list_init(&directory->attempts_hashing);
     list_init(&directory->attempts_waiting);
@@ -150,6 +163,36 @@ struct directory *directory_new(struct front *front,
         directory->initial = initial_admin_new(directory, admin_password);
     }
     front->directory = directory;
+    return directory;
+}
+
+struct directory *directory_new(struct front *front,
+                                const struct password_hasher *hasher,
+                                bool is_open_to_all,
+                                struct bytes admin_password)
+{
+    struct directory *directory = create(front, hasher, admin_password);
+    directory->is_open_to_all = is_open_to_all;
+    directory_turn(directory);
+    return directory;
+}
+
+/* No hash of a token is stored, and the manager's port compares it at once. So a slow hash would
+ * only delay each recovery. */
+static struct password_salt new_cheap_salt(void *context)
+{
+    (void)context;
+    return (struct password_salt){.iterations = 1};
+}
+
+struct directory *directory_new_with_token(struct front *front,
+                                           const struct password_hasher *hasher,
+                                           struct bytes token)
+{
+    struct password_hasher cheap = *hasher;
+    cheap.new_salt = new_cheap_salt;
+    struct directory *directory = create(front, &cheap, token);
+    directory->has_token = true;
     directory_turn(directory);
     return directory;
 }
@@ -172,7 +215,9 @@ void directory_turn(struct directory *directory)
     const struct cluster_map *map = node_map(directory->front->node->ctx);
     const bool had_map = directory->has_map;
     const bool is_outdated = map == NULL || !had_map || map->users_changed != directory->version;
-    if (is_outdated && directory->initial != NULL && initial_admin_is_needed(map)) {
+    if (directory->has_token) {
+        adopt_token(directory, map);
+    } else if (is_outdated && directory->initial != NULL && initial_admin_is_needed(map)) {
         directory->has_map = false;
         directory->anonymous = NULL;
         initial_admin_turn(directory->initial, map);
@@ -185,7 +230,7 @@ void directory_turn(struct directory *directory)
     user_changes_turn(directory);
     audit_turn(directory);
     directory->front->checks_access = map == NULL || map->user_count > 0 || !directory->has_map ||
-                                      !list_is_empty(&directory->changes);
+                                      directory->has_token || !list_is_empty(&directory->changes);
 }
 
 const struct user *directory_find(const struct directory *directory, struct bytes name)

@@ -11,6 +11,10 @@
  *
  * Permissions are checked where a request arrives, never where it is applied, because replicas with
  * maps of different ages must not diverge (decision 0030).
+ *
+ * A node of the replica manager ignores the map's users. It has `default` and `admin`, whose
+ * password is the manager's token. Nothing is stored, so a new token applies at once to an old data
+ * directory, needs no quorum, and leaves data that any release can open.
  */
 #ifndef Q_FRONT_ACL_DIRECTORY_H
 #define Q_FRONT_ACL_DIRECTORY_H
@@ -50,6 +54,7 @@ struct directory {
     const struct user *anonymous;
     /* Sessions that have not logged in are unrestricted, whatever the map says. */
     bool is_open_to_all;
+    bool has_token; /* The users come from the replica manager's token, which `initial` hashes. */
 
     /* login.c */
     struct list attempts_hashing; /* At most one for each user. */
@@ -71,6 +76,10 @@ struct directory *directory_new(struct front *front,
                                 const struct password_hasher *hasher,
                                 bool is_open_to_all,
                                 struct bytes admin_password);
+/* Like directory_new, for a node of the replica manager. `token` is not empty. */
+struct directory *directory_new_with_token(struct front *front,
+                                           const struct password_hasher *hasher,
+                                           struct bytes token);
 /* Call only when no session and no hasher job is left. `directory` may be NULL. */
 void directory_free(struct directory *directory);
 /* Call after each turn of the node. */

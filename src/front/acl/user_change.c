@@ -492,6 +492,9 @@ void user_change_start(struct user_change *change, user_change_done_fn done, voi
 {
     change->done = done;
     change->owner = owner;
+    if (change->directory->has_token) {
+        change->refusal = "this node has no users to change: its password is its manager's token";
+    }
     if (change->refusal != NULL) {
         end_change(change, Q_EINVAL, change->refusal);
         return;

@@ -1,6 +1,5 @@
 #include "front/session/turn.h"
 
-#include "compat/replicas/front/node_token.h"
 #include "compat/ring/front/ring_session.h"
 #include "front/acl/directory.h"
 #include "front/broadcast_receiver.h"
@@ -36,7 +35,7 @@ void front_turn(struct front *front)
     swap_turn(front, now_ms);
     transfers_turn(front, now_ms);
     audience_turn(front, now_ms);
-    if (front->directory != NULL && !node_token_turn(front->directory)) {
+    if (front->directory != NULL) {
         directory_turn(front->directory);
     }
     topologies_turn(front, now_ms);

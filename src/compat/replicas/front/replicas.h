@@ -28,6 +28,8 @@
 #include <stdint.h>
 
 #define REPLICAS_TOKEN_DEFAULT "your_api_token_here"
+/* Gives the token to the nodes. It is not a setting, so it avoids the settings' prefix QUORATE_. */
+#define REPLICAS_TOKEN_VARIABLE "_QUORATE_MANAGED_TOKEN"
 
 enum replicas_verb {
     REPLICAS_WRITE,

@@ -7,7 +7,6 @@
 #include "base/os/log.h"
 #include "cli/connect/credentials.h"
 #include "compat/common/server/console_profiles.h"
-#include "compat/replicas/front/node_token.h"
 #include "front/acl/initial_admin.h"
 #include "front/http/session.h"
 #include "server/directory/data_directory.h"
@@ -294,10 +293,10 @@ static bool share_token(const char *token)
 {
     if (strcmp(token, REPLICAS_TOKEN_DEFAULT) == 0) {
         credentials_replace(bytes_of(NULL, 0), bytes_of(NULL, 0));
-        return unsetenv(NODE_TOKEN_VARIABLE) == 0;
+        return unsetenv(REPLICAS_TOKEN_VARIABLE) == 0;
     }
     credentials_replace(bytes_of_text(USER_ADMIN), bytes_of_text(token));
-    return setenv(NODE_TOKEN_VARIABLE, token, 1) == 0;
+    return setenv(REPLICAS_TOKEN_VARIABLE, token, 1) == 0;
 }
 
 int replicas_serve(const struct replicas_config *config, char *error, size_t error_size)
