@@ -100,9 +100,9 @@ static void check_clock(struct doctor *doctor, int64_t node, const struct doctor
     if (fabs(ahead_s) > CLOCK_OFF_S + unsure_s) {
         doctor_find(
             doctor, node, "clock", DOCTOR_WRONG,
-            "it is %.1f s %s of this machine's: have both follow NTP; if most nodes are wrong, "
+            "it is %.1f s %s this machine's: have both follow NTP; if most nodes are wrong, "
             "keys expire at the wrong time",
-            fabs(ahead_s), ahead_s > 0 ? "ahead" : "behind");
+            fabs(ahead_s), ahead_s > 0 ? "ahead of" : "behind");
     } else {
         doctor_find(doctor, node, "clock", DOCTOR_FINE, "within %.0f ms of this machine's",
                     (fabs(ahead_s) + unsure_s) * 1000);
