@@ -8,7 +8,7 @@ import json
 from replicas_manager import NODE_PORTS_AWAY, TOKEN, Manager  # First: it sets the harness's path.
 
 from harness import (QUORATE, Error, Resp, case, contains, equal, expect, free_base_port, http_get,
-                     main, new_directory, run)
+                     main, new_directory, run, wait_until)
 
 SERVE = [QUORATE, "serve", "--profile", "replicas"]
 
@@ -58,9 +58,9 @@ def guards_nodes():
     manager.wipe(1)
     manager.recover(1)
     expect_guarded(manager)
-    code, out, _ = run([QUORATE, "status", "--http", f"127.0.0.1:{first + 1}"],
-                       env={"QUORATE_PASSWORD": manager.token})
-    contains(out, "3/3 nodes", f"exit code {code}")
+    status = [QUORATE, "status", "--http", f"127.0.0.1:{first + 1}"]
+    wait_until(lambda: "3/3 nodes" in run(status, env={"QUORATE_PASSWORD": manager.token})[1], 120,
+               "status shows that the emptied node is replaced")
     with Resp(first) as client:
         client.ok("AUTH", manager.token)
         contains(str(client.command("ACL", "SETUSER", "other", "on", "nopass")), "manager's token")

@@ -110,9 +110,9 @@ def backups():
         expect_bitmap(new.resp(1), ALL_BITS, bits)
         expect_bitmap(new.resp(1), ALL_BITS, later, "later")
     with new_cluster("--bitmap-size-max", "16M") as new:
-        contains(tool(new, "restore", series / "latest", code=1), "bitmap-size-max")
         contains(str(resp(new.resp(1), "EVAL", "redis.call('SETBIT', 'b', 2^27, 1)", 0)),
                  "bitmap-size-max")
+        contains(tool(new, "restore", series / "latest", code=1), "bitmap-size-max")
 
 
 @case("export and import keep them: by file, from a server, and when following")

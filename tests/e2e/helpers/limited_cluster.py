@@ -67,7 +67,7 @@ class LimitedCluster:
             self.start(node)
         for node in self.members:
             self.wait_ready(node)
-        self.cli("user", "set", "app", "on ~* +@all -@admin", "--password-stdin",
+        self.cli("user", "set", "app", "on ~* &* +@all -@admin", "--password-stdin",
                  "--timeout-ms", 1000 * LIMIT_S, stdin=PASSWORD.encode())
         level = ["--level", "quorum"] if self.engine == "leaderless" else []
         self.cli("keyspace", "create", KEYSPACE, "--number", DATABASE, "--shards", 1,
