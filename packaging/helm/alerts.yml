@@ -104,6 +104,11 @@ groups:
         for: 5m
         annotations:
           summary: "A --cluster list is meant to found a cluster, but the data directory of {{ $labels.instance }} already has one: run quorate doctor."
+      - alert: QuorateRestoreUnfinished
+        expr: min by (job) (quorate_restore_unfinished) == 1
+        for: 15m
+        annotations:
+          summary: "Clients get LOADING, because a restore is unfinished. If it is not running, repeat it: see quorate doctor."
       - alert: QuorateKeysDiffer
         expr: quorate_copy_differing > 0
         for: 5m

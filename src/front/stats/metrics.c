@@ -1,5 +1,6 @@
 #include "front/stats/metrics.h"
 
+#include "core/cluster/restore_mark.h"
 #include "db/reply.h"
 #include "front/http/admin/outdated_backup.h"
 #include "front/memory_limit.h"
@@ -458,6 +459,11 @@ size_t metrics_converting_count(const struct groups *groups)
     return count;
 }
 
+static bool is_restoring(const struct cluster_map *map)
+{
+    return map != NULL && restore_mark_find(map, cluster_map_keyspace_by_number(map, 0)) != NULL;
+}
+
 void metrics_print(struct buf *out, const struct front *front)
 {
     metrics_family(out, "quorate_info", "gauge", "1, and which version this is.");
@@ -467,6 +473,9 @@ void metrics_print(struct buf *out, const struct front *front)
                    node_cluster_version(front->node->ctx));
     metrics_number(out, "quorate_supported_cluster_version", "gauge",
                    "Newest cluster version that this node supports.", CLUSTER_VERSION_MAX);
+    metrics_number(out, "quorate_restore_unfinished", "gauge",
+                   "1 while an unfinished restore closes keyspace 0.",
+                   is_restoring(node_map(front->node->ctx)) ? 1 : 0);
     metrics_number(out, "quorate_converting_shards", "gauge",
                    "Replicas here that still convert keys of an older release after finalizing.",
                    (double)metrics_converting_count(front->node->groups));

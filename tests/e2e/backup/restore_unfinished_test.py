@@ -214,6 +214,7 @@ def whole_cluster():
         equal(cluster.status(1)["findings"][0]["code"], "restoring")
         equal(cluster.quorate("status").count(f"({mark}) is unfinished"), 1)
         equal(cluster.quorate("doctor", code=1).count(f"({mark}) is unfinished"), 1)
+        contains(http_get(cluster.http(1), "/metrics")[2], "\nquorate_restore_unfinished 1\n")
         files = new_directory()
         for words in (["backup", files / "all"], ["backup", files / "one", "--keyspace", "shop"],
                       ["export", "rdb", files / "dump.rdb", "--all"]):

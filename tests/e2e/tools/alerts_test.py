@@ -132,6 +132,13 @@ def rehearsal_jobs():
           hours=51)
 
 
+@case("a restore raises an alert if it stays unfinished, but not if it is short")
+def unfinished_restore():
+    expect_firing({'quorate_restore_unfinished{job="stuck"}': "1x30",
+                   'quorate_restore_unfinished{job="short"}': "0x10 1x20"},
+                  ("RestoreUnfinished", "stuck"))
+
+
 @case("a node that has met another cluster raises an alert")
 def split_brain():
     expect_firing({f'quorate_foreign_clusters{{job="{job}"}}': f"{count}x30"
