@@ -1,6 +1,5 @@
 #include "front/stats/metrics.h"
 
-#include "core/cluster/restore_mark.h"
 #include "db/reply.h"
 #include "front/http/admin/outdated_backup.h"
 #include "front/memory_limit.h"
@@ -18,6 +17,7 @@
 #include "node/leaderless/storage/conflicts.h"
 #include "node/links/upgrade.h"
 #include "node/router/cross_shard/stats.h"
+#include "node/router/request/keyspaces.h"
 
 #include <inttypes.h>
 #include <stdio.h>
