@@ -11,7 +11,7 @@ uint16_t rolling_upgrade_version_max(const struct host *host)
     const struct world *world = host->world;
     const bool is_old =
         world->options.upgrades && !world->admin.rolling_upgrade.is_upgraded[host->id];
-    return is_old ? (uint16_t)world->options.upgrades_from : CLUSTER_VERSION_MAX;
+    return is_old ? CLUSTER_VERSION_MIN : CLUSTER_VERSION_MAX;
 }
 
 static void install(struct world *world, node_id id, bool is_upgraded)

@@ -60,12 +60,10 @@ static void draw_anti_entropy(struct sim_options *out, struct prng *prng)
     out->fault_interval_us[FAULT_SILENT] = SECOND;
 }
 
-/* Multi-key writes that are repeated while shards split and merge. Such writes can take partial
- * effect only before cluster version 3, so some of these runs begin at version 2. */
+/* Multi-key writes that are repeated while shards split and merge. */
 static void make_churning(struct sim_options *out, bool upgrades)
 {
     out->upgrades = upgrades;
-    out->upgrades_from = 2;
     out->node_count = 3;
     out->replication = 3;
     out->shard_count = 4;

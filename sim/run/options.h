@@ -49,8 +49,7 @@
     X(uint64_t, steward_every_us, "steward_every_us", 0, 3600000000, 0,                            \
       "between changes of the cluster that an operator asks for; 0 = none")                        \
     X(uint32_t, user_percent, "user_percent", 0, 100, 0, "of those changes are about users")       \
-    X(bool, upgrades, "upgrades", 0, 1, 0, "it starts at an older cluster version, and upgrades")  \
-    X(uint32_t, upgrades_from, "upgrades_from", 1, 7, 1, "that cluster version")                   \
+    X(bool, upgrades, "upgrades", 0, 1, 0, "it starts as the previous release, and upgrades")      \
     X(uint64_t, copier_every_us, "copier_every_us", 0, 3600000000, 0,                              \
       "between cuts that somebody takes to copy a shard; 0 = none")                                \
     X(uint64_t, archiver_every_us, "archiver_every_us", 0, 3600000000, 0,                          \

@@ -281,10 +281,6 @@ static void draw_admin_client(struct sim_options *out, uint64_t seed)
     }
     out->user_percent = prng_chance(&prng, 1, 5) ? 30 : 0;
     out->upgrades = prng_chance(&prng, 1, 3);
-    out->upgrades_from = (uint32_t)prng_between(&prng, 1, 4);
-    if (hash_bytes_seeded(bytes_of_text("previous release"), seed) % 2 == 0) {
-        out->upgrades_from = CLUSTER_VERSION_MAX - 1;
-    }
     if (out->upgrades && out->steward_every_us > out->duration_us / 50) {
         out->steward_every_us = out->duration_us / 50; /* Enough steps to finalize in most runs. */
     }

@@ -57,7 +57,7 @@ void workload_init(struct workload *workload, uint64_t seed, const struct sim_op
     workload->many_percent = options->many_percent;
     workload->ids_lag = options->ids_lag;
     workload->no_ops = options->no_ops;
-    workload->has_wrappers = options->no_ops && (!options->upgrades || options->upgrades_from > 1);
+    workload->has_wrappers = options->no_ops;
     workload->ttl_max_ms = options->ttl_max_ms;
     workload->class_count = options->ttl_max_ms > 0 ? WORKLOAD_CLASSES : WORKLOAD_CLASSES - 1;
     name_keys(workload, options->shard_count);

@@ -24,6 +24,8 @@
 #define CLUSTER_VERSION_6 ((uint16_t)6) /* Release 0.6.0. */
 #define CLUSTER_VERSION_7 ((uint16_t)7) /* Release 0.7.0. */
 #define CLUSTER_VERSION_8 ((uint16_t)8) /* Release 0.8.0. */
+/* The previous release's version, and the oldest at which this program runs a cluster. */
+#define CLUSTER_VERSION_MIN CLUSTER_VERSION_7
 /* The newest version that this program supports. */
 #define CLUSTER_VERSION_MAX CLUSTER_VERSION_8
 
