@@ -36,8 +36,7 @@ size_t registration_memory(const struct waiter *waiter)
 
 void registration_schedule(struct waiter *waiter)
 {
-    if (!wait_is_for_group(waiter->blocking.condition.a) || waiter->registration != NULL ||
-        !node_has_version(waiter->router->ctx, CLUSTER_VERSION_4)) {
+    if (!wait_is_for_group(waiter->blocking.condition.a) || waiter->registration != NULL) {
         return;
     }
     waiter->registration = heap_alloc(sizeof *waiter->registration);

@@ -151,8 +151,7 @@ static uint64_t duration_ms(const struct node_context *ctx)
 void stream_history_record(struct router *router, group_id group)
 {
     const struct replica *replica = groups_replica(router->groups, group);
-    if (replica == NULL || replica->raft.role != RAFT_LEADER ||
-        !node_has_version(router->ctx, CLUSTER_VERSION_4)) {
+    if (replica == NULL || replica->raft.role != RAFT_LEADER) {
         return;
     }
     struct waits *waits = waits_of(router);

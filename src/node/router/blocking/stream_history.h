@@ -4,7 +4,6 @@
  * A reader registers again after a reshard, an election or a lost session. It must still get an
  * entry that was added and deleted meanwhile. So for a while after such an event the leader records
  * the time at which it appends each log entry, and keeps the stream entries that each one adds.
- * Needs cluster version 4.
  */
 #ifndef Q_NODE_ROUTER_BLOCKING_STREAM_HISTORY_H
 #define Q_NODE_ROUTER_BLOCKING_STREAM_HISTORY_H

@@ -4,7 +4,7 @@
  *   group u32, epoch u64, number u64, kind u8, waiter u64, and then by kind:
  *     REGISTER   waited ms u64, is new u8, the encoded condition
  *     GRANT      key u32, term u64, shard time u64
- *     MISSED     the reply (cluster version 3)
+ *     MISSED     the reply
  *
  * A waiter registers with the leader, which grants it an *attempt* (the command's non-blocking
  * form) when its key has elements. Each side numbers the messages of an epoch from 0. A gap ends

@@ -526,8 +526,7 @@ static void begin_capture(const struct replica *replica,
                           struct wait_entry *entry,
                           uint64_t waited_ms)
 {
-    if (entry->since_index != UINT64_MAX || !reads_streams(entry) ||
-        !node_has_version(replica->ctx, CLUSTER_VERSION_3)) {
+    if (entry->since_index != UINT64_MAX || !reads_streams(entry)) {
         return;
     }
     struct router *router = entry->session->router;

@@ -70,8 +70,7 @@ Q_NOINLINE Q_FLATTEN void router_submit(struct router *router, struct node_reque
         scripting_submit(router, request)) {
         return;
     }
-    if (request->request.request_id.size > 0 && request->request.op != OP_OUTCOME &&
-        node_has_version(router->ctx, CLUSTER_VERSION_2)) {
+    if (request->request.request_id.size > 0 && request->request.op != OP_OUTCOME) {
         request->request.fingerprint = request_fingerprint(&request->request, router->ctx->args);
         request->request.flags |= REQUEST_PACK_ID;
     }

@@ -1,6 +1,5 @@
 /* Checks, at a Raft shard's leader, whether a request's keys are locked or have left in a reshard,
  * and if so answers with a redirect. */
-#include "db/cross_shard/locks.h"
 #include "db/reply.h"
 #include "node/context/context.h"
 #include "node/links/peers.h"
@@ -9,19 +8,12 @@
 #include "node/router/request/moved_keys.h"
 #include "node/router/request/requests.h"
 
-/* With cluster version 3, a write below this size is logged although its key is locked: the lock's
- * release may precede it in the log. */
-#define LARGE_WRITE_SIZE ((size_t)64 * 1024)
-
 bool redirect_if_migrated(struct router *router,
                           struct replica *replica,
                           struct node_request *request)
 {
     struct machine *machine = &replica->machine;
-    const bool checks_locks =
-        machine->has_locks && request_is_write(request) &&
-        (locks_stop_all_writes(machine) || request->body_size >= LARGE_WRITE_SIZE ||
-         node_has_version(router->ctx, CLUSTER_VERSION_4));
+    const bool checks_locks = machine->has_locks && request_is_write(request);
     /* Outside a slot migration, requests for moved keys are too rare to check for. But a write's
      * keys must be known to be here before another write may follow it into the log. */
     if ((machine->ownership.tables == NULL && !checks_locks) ||

@@ -63,7 +63,7 @@ Q_NOINLINE static bool try_command(struct router *router,
                                    struct replica *replica,
                                    struct node_request *request)
 {
-    if (!write_may_skip_log(router, request) || request->body_size > TESTED_SIZE_MAX ||
+    if (!write_may_skip_log(request) || request->body_size > TESTED_SIZE_MAX ||
         !machine_has_trees(&replica->machine) || request_needs_evaluation(&request->request)) {
         return false;
     }

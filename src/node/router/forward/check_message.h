@@ -1,5 +1,5 @@
 /* Encodes PEER_FORWARD_CHECK, by which a node asks a peer about the requests that it has forwarded
- * there, or about a group's leader (docs/formats/peer-messages.md). Needs cluster version 3.
+ * there, or about a group's leader (docs/formats/peer-messages.md).
  *
  *   kind u8, and then by kind:
  *     ASK_PENDING            time u64, last id u64
@@ -7,7 +7,7 @@
  *     ASK_LEADER             group u32
  *     LEADER                 group u32, node u32
  *     STOPPING               nothing
- *     ASK_CONTROL, CONTROL   as ASK_PENDING and PENDING; cluster version 4
+ *     ASK_CONTROL, CONTROL   as ASK_PENDING and PENDING
  */
 #ifndef Q_NODE_ROUTER_FORWARD_CHECK_MESSAGE_H
 #define Q_NODE_ROUTER_FORWARD_CHECK_MESSAGE_H

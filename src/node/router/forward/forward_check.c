@@ -28,11 +28,6 @@ static uint64_t patience_ms(const struct node_context *ctx)
     return ctx->options.election_max_ms;
 }
 
-static bool can_check(const struct router *router)
-{
-    return node_has_version(router->ctx, CLUSTER_VERSION_3) && groups_any_is_active(router->groups);
-}
-
 static void send_check(struct router *router,
                        node_id to,
                        node_id via,
@@ -128,7 +123,8 @@ void forward_check_probe_indirectly(struct router *router, node_id id)
 {
     const struct check_message question = {.kind = CHECK_ASK_PENDING,
                                            .asked_ms = router->ctx->now_ms};
-    for (size_t i = 0; i < links_peer_count(router->links) && can_check(router); i++) {
+    for (size_t i = 0; i < links_peer_count(router->links) && groups_any_is_active(router->groups);
+         i++) {
         const node_id relay = links_peer_at(router->links, i)->id;
         if (relay != id) {
             send_check(router, id, relay, &question);
@@ -252,7 +248,7 @@ static void report_pending(struct router *router,
 void forward_check_reconnected(struct router *router, node_id peer_id)
 {
     const struct peer *peer = links_peer(router->links, peer_id);
-    if (peer->router->forwards.id_max != 0 && can_check(router)) {
+    if (peer->router->forwards.id_max != 0 && groups_any_is_active(router->groups)) {
         report_pending(router, peer, NODE_NONE,
                        (struct check_message){.kind = CHECK_RECONNECTED,
                                               .last_id = peer->router->forwards.id_max});
@@ -261,7 +257,8 @@ void forward_check_reconnected(struct router *router, node_id peer_id)
 
 void router_announce_stop(struct router *router)
 {
-    for (size_t i = 0; i < links_peer_count(router->links) && can_check(router); i++) {
+    for (size_t i = 0; i < links_peer_count(router->links) && groups_any_is_active(router->groups);
+         i++) {
         send_check(router, links_peer_at(router->links, i)->id, NODE_NONE,
                    &(struct check_message){.kind = CHECK_STOPPING});
     }
@@ -274,14 +271,6 @@ static bool is_repeatable(const struct node_request *request)
 {
     return request->only_to == NODE_NONE &&
            (!request_is_write(request) || request_is_retryable(request));
-}
-
-/* Whether questions cover a leaderless forward. A write that was lost could not be repeated, and
- * releases before 0.5.0 do not list a reply that they are sending in pieces. */
-static bool is_checked_leaderless(const struct node_context *ctx,
-                                  const struct node_request *request)
-{
-    return !request_is_write(request) && node_has_version(ctx, CLUSTER_VERSION_5);
 }
 
 struct pending_report {
@@ -304,9 +293,10 @@ static bool is_lost(const struct router *router,
         (report->message->kind == CHECK_CONTROL)) {
         return false;
     }
+    /* Questions do not cover a leaderless write, because a lost one could not be repeated. */
     if (group_is_leaderless(router->groups, request->group) &&
         report->message->kind != CHECK_RECONNECTED &&
-        (report->via != NODE_NONE || !is_checked_leaderless(router->ctx, request))) {
+        (report->via != NODE_NONE || request_is_write(request))) {
         return false;
     }
     return request->attempt.via == report->via ? !check_message_lists(report->message, request->id)
@@ -443,19 +433,19 @@ static void check_route(struct router *router, struct route *route)
             continue;
         }
         if (route->is_leaderless) {
-            peer->router->path.has_late_read |= is_checked_leaderless(router->ctx, request);
+            peer->router->path.has_late_read |= !request_is_write(request);
             continue;
         }
         peer->router->path.is_wanted = true;
         if (peer->id != asked && forward_uses_control(router->ctx, request, request->attempt.via) &&
-            can_check(router)) {
+            groups_any_is_active(router->groups)) {
             asked = peer->id;
             send_check(router, asked, NODE_NONE,
                        &(struct check_message){.kind = CHECK_ASK_CONTROL,
                                                .last_id = router->last_request_id});
         }
     }
-    if (misses_leader(route) && can_check(router)) {
+    if (misses_leader(route) && groups_any_is_active(router->groups)) {
         ask_for_leader(router, route->group);
     }
     if (!list_is_empty(&route->router->forwarded) || !list_is_empty(&route->router->parked)) {
@@ -475,7 +465,7 @@ void forward_check_tick(struct router *router)
     for (size_t i = 0; i < links_peer_count(router->links); i++) {
         struct peer *peer = links_peer_at(router->links, i);
         struct peer_path *path = &peer->router->path;
-        if ((path->is_wanted || path->has_late_read) && can_check(router)) {
+        if ((path->is_wanted || path->has_late_read) && groups_any_is_active(router->groups)) {
             probe_peer(router, peer);
         }
         path->is_wanted = false;

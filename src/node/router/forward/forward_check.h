@@ -10,8 +10,6 @@
  * When the question stays unanswered too, it is also sent through other nodes (node/links/relay.h).
  * The first path that brings an answer carries the requests, until the direct one answers again. A
  * replica that hears no leader first asks the other replicas who leads.
- *
- * Before cluster version 3 only the time limits of this module apply.
  */
 #ifndef Q_NODE_ROUTER_FORWARD_FORWARD_CHECK_H
 #define Q_NODE_ROUTER_FORWARD_FORWARD_CHECK_H
@@ -32,7 +30,7 @@ static inline bool forward_uses_control(const struct node_context *ctx,
 void forward_check_arm(struct router *router);
 /* Schedules a probe of the paths to the peer, because a request needs or uses a relay. */
 void forward_check_path(struct router *router, struct peer *peer);
-/* Probes the peer through every other node. Does nothing before cluster version 3. */
+/* Probes the peer through every other node. */
 void forward_check_probe_indirectly(struct router *router, node_id id);
 /* When the peer last answered a probe, on any path; 0 = never. */
 uint64_t forward_check_answered_at_ms(const struct peer *peer);

@@ -56,11 +56,10 @@
 
 /* A flag in the stream number: reads are attached to this write. */
 #define STREAM_HAS_READS 0x80U
-/* A flag in the stream number, from cluster version 4: request_waited_ms follows, as a u16. */
+/* A flag in the stream number: request_waited_ms follows, as a u16. */
 #define STREAM_HAS_WAITED 0x40U
 
-/* From cluster version 7, a write that may skip the log has these flags in place of a predecessor.
- */
+/* A write that may skip the log has these flags in place of a predecessor. */
 #define SKIP_IS_ALLOWED    (UINT64_C(1) << 63)
 #define SKIP_FOLLOWS_DOUBT (UINT64_C(1) << 62) /* See write_follows_doubt. */
 #define SKIP_CONFIRMS_TERM (UINT64_C(1) << 61) /* The sender's replica follows in that term. */
@@ -121,7 +120,7 @@ static raft_term term_as_follower(const struct groups *groups, group_id group, n
 
 static uint64_t skip_flags(struct router *router, const struct node_request *request, node_id to)
 {
-    if (!request_is_write(request) || !write_may_skip_log(router, request)) {
+    if (!request_is_write(request) || !write_may_skip_log(request)) {
         return 0;
     }
     const bool confirms =
@@ -144,13 +143,10 @@ static void write_order(struct router *router,
     request->order.is_chainable = request->order.term != 0;
     write_u64(w, is_write ? request->order.term
                           : term_as_follower(router->groups, request->group, to));
-    const bool names_previous =
-        previous != NULL && (is_write || node_has_version(router->ctx, CLUSTER_VERSION_7));
-    write_u64(w, names_previous ? previous->id : skip_flags(router, request, to));
+    write_u64(w, previous != NULL ? previous->id : skip_flags(router, request, to));
     const uint64_t stream = (request->pipeline->id * 7 + request->group) % FORWARD_STREAMS;
     const bool has_reads = is_write && attached_reads_add(router, request);
-    const bool has_waited = is_write && request->attempt.sent_ms != 0 &&
-                            node_has_version(router->ctx, CLUSTER_VERSION_4);
+    const bool has_waited = is_write && request->attempt.sent_ms != 0;
     write_u8(w, (uint8_t)(stream | (has_reads ? STREAM_HAS_READS : 0) |
                           (has_waited ? STREAM_HAS_WAITED : 0)));
     if (has_waited) {
@@ -186,8 +182,7 @@ Q_NOINLINE bool forward_send(struct router *router, struct node_request *request
     }
     const bool is_ordered = request->pipeline != NULL && request->only_to == NODE_NONE &&
                             !group_is_leaderless(router->groups, request->group) &&
-                            (request->order.is_queued || request_is_write(request)) &&
-                            node_has_version(router->ctx, CLUSTER_VERSION_2);
+                            (request->order.is_queued || request_is_write(request));
     struct buf *out =
         begin_message(router, request, to, via, is_ordered ? PEER_FORWARD_ORDERED : PEER_FORWARD);
     if (out == NULL) {
@@ -206,8 +201,7 @@ Q_NOINLINE bool forward_send(struct router *router, struct node_request *request
         write_order(router, request, to, &w);
     }
     const bool only_asks_term = body.size > TERM_QUERY_BODY_MAX && is_ordered &&
-                                request_is_write(request) && request->order.term == 0 &&
-                                node_has_version(router->ctx, CLUSTER_VERSION_4);
+                                request_is_write(request) && request->order.term == 0;
     write_bytes(&w, bytes_of(body.data, only_asks_term ? 0 : body.size));
     buf_added(out, writer_size(&w));
     relay_send_end(router->links, to, via);
@@ -415,17 +409,14 @@ void forward_reply_receive(struct router *router, node_id from, struct reader *r
 /* ---- the asked side ---- */
 
 /* Only a request that was slow carries its times back. */
-static void append_times(const struct router *router,
-                         const struct request_times *times,
-                         struct buf *out)
+static void append_times(const struct request_times *times, struct buf *out)
 {
     const uint32_t *ms = times->ms;
-    if ((ms[TIME_EXECUTION] == 0 && times->slowest == 0 &&
-         ms[TIME_DISK] + ms[TIME_LOCK] + ms[TIME_LEADER] < TIMED_WAIT_MS_MIN) ||
-        !node_has_version(router->ctx, CLUSTER_VERSION_4)) {
+    if (ms[TIME_EXECUTION] == 0 && times->slowest == 0 &&
+        ms[TIME_DISK] + ms[TIME_LOCK] + ms[TIME_LEADER] < TIMED_WAIT_MS_MIN) {
         return;
     }
-    if (times->slowest != 0 && node_has_version(router->ctx, CLUSTER_VERSION_5)) {
+    if (times->slowest != 0) {
         buf_append_uint(out, FORWARD_HEAVIEST, 1);
         buf_append_uint(out, times->slowest, 4);
     }
@@ -455,7 +446,7 @@ static void send_reply(struct router *router,
         return;
     }
     buf_append_uint(out, remote->origin_id, 8);
-    append_times(router, &remote->base.times, out);
+    append_times(&remote->base.times, out);
     if (buf_size(&remote->hint) > 0) {
         buf_append_uint(out, FORWARD_HINTED, 1);
         buf_append(out, buf_bytes(&remote->hint));
@@ -499,19 +490,12 @@ static void remote_done(struct node_request *request, struct bytes reply)
     struct remote_request *remote = remote_of(request);
     struct router *router = request->owner;
     struct buf too_big = {0};
-    if (!pieces_fits_frame(router->links, reply.size) &&
-        !large_reply_is_needed(router, remote, reply.size)) {
-        /* Only reads have such replies (WRITE_REPLY_SIZE_MAX). */
-        reply_error(&too_big, "TOOBIG",
-                    "the reply is too large to be passed on by another node; ask for a smaller "
-                    "range, or the leader, or run quorate upgrade finalize");
-        reply = buf_bytes(&too_big);
-    } else if (!large_reply_fits(router, request, remote->origin, reply.size, &too_big)) {
+    if (!large_reply_fits(router, request, remote->origin, reply.size, &too_big)) {
         reply = buf_bytes(&too_big);
     }
     struct replica *replica = groups_replica(router->groups, request->group);
     const uint64_t predecessor = LIST_ITEM(remote, struct received_forward, remote)->predecessor;
-    if (read_order_admit_reply(router, remote, predecessor, reply.size)) {
+    if (read_order_admit_reply(router, remote, predecessor)) {
         send_reply(router, remote, request->refused ? FORWARD_REFUSED : done_status(remote), reply);
     } else if (replica != NULL) {
         send_term(router, remote, replica);

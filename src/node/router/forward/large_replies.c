@@ -76,8 +76,7 @@ static bool needs_reservation(const struct router *router,
         return false;
     }
     const uint64_t limit = memory_limit_of_node(router->groups, remote->origin);
-    return limit != 0 && METER_REPLY_COPIES * size > limit / LEDGER_ROOM_PART &&
-           node_has_version(router->ctx, CLUSTER_VERSION_5);
+    return limit != 0 && METER_REPLY_COPIES * size > limit / LEDGER_ROOM_PART;
 }
 
 bool large_reply_is_needed(const struct router *router,
@@ -92,8 +91,7 @@ bool large_reply_is_needed(const struct router *router,
     }
     /* Each piece costs a round trip, so a Raft reply goes whole while it can. */
     return group_is_leaderless(router->groups, remote->base.group) ||
-           (!pieces_fits_frame(router->links, size) &&
-            node_has_version(router->ctx, CLUSTER_VERSION_5));
+           !pieces_fits_frame(router->links, size);
 }
 
 struct buf *large_reply_begin(struct router *router,
@@ -203,7 +201,7 @@ static bool reserve_memory(struct router *router, node_id from, uint64_t id, siz
     struct memory_ledger *ledger = router->ctx->ledger;
     const ledger_claim_id claim = ledger_claim_of(CLAIM_READ, id);
     const size_t arrived = pieces_incoming(router->links, from).size;
-    if (arrived == size || !node_has_version(router->ctx, CLUSTER_VERSION_5)) {
+    if (arrived == size) {
         ledger_release(ledger, claim);
         return true;
     }

@@ -315,9 +315,7 @@ static void recall_outcomes(struct inquiry *inquiry)
     heap_free(batch);
     inquiry->recall_at_ms = router->ctx->now_ms + RECALL_EVERY_MS;
     /* Ask all peers: the map does not say who had a replica of a shard that is gone. */
-    for (size_t i = 0;
-         i < links_peer_count(router->links) && node_has_version(router->ctx, CLUSTER_VERSION_3);
-         i++) {
+    for (size_t i = 0; i < links_peer_count(router->links); i++) {
         send_rows(router, links_peer_at(router->links, i)->id, &question);
     }
     reply_cache_recall(router->groups, inquiry->group, origin_process(router->ctx), question.rows,

@@ -1,5 +1,5 @@
 /* Encodes PEER_OUTCOMES, by which a node asks its peers for the outcome of writes whose answers
- * were lost (outcome_lookup.h, docs/formats/peer-messages.md). Needs cluster version 3.
+ * were lost (outcome_lookup.h, docs/formats/peer-messages.md).
  *
  *   is answer u8, group u32, and a row (struct reply_lookup) for each write:
  *     question   sequence u64, resolved u64, after u64; in ascending order of sequence

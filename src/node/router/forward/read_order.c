@@ -1,9 +1,7 @@
 #include "node/router/forward/read_order.h"
 
-#include "node/context/context.h"
 #include "node/links/peers.h"
 #include "node/router/forward/forward_window.h"
-#include "node/router/forward/large_replies.h"
 #include "node/router/private.h"
 
 bool read_order_follows_read(const struct router *router, const struct node_request *read)
@@ -19,29 +17,16 @@ bool read_order_follows_read(const struct router *router, const struct node_requ
         if (forward_is_ordered(request) && !request_is_write(request) &&
             request->group == read->group && other->origin == own->origin &&
             other->origin_incarnation == own->origin_incarnation && other->stream == own->stream &&
-            !other->has_early_snapshot && other->origin_id < own->origin_id) {
+            other->origin_id < own->origin_id) {
             return true;
         }
     }
     return false;
 }
 
-bool read_order_claim_early_snapshot(struct router *router, struct node_request *read)
-{
-    if (!forward_is_ordered(read)) {
-        return false;
-    }
-    struct remote_request *remote = (struct remote_request *)read;
-    remote->has_early_snapshot = !node_has_version(router->ctx, CLUSTER_VERSION_7) &&
-                                 !engine_is_full_of_snapshots(router->ctx->engine) &&
-                                 !read_order_follows_read(router, read);
-    return remote->has_early_snapshot;
-}
-
 bool read_order_admit_reply(struct router *router,
                             const struct remote_request *remote,
-                            uint64_t predecessor,
-                            size_t reply_size)
+                            uint64_t predecessor)
 {
     if (!remote->is_ordered || request_is_write(&remote->base)) {
         return true;
@@ -52,15 +37,6 @@ bool read_order_admit_reply(struct router *router,
     }
     struct forwards_taken *taken = &origin->router->forwards;
     if (predecessor != 0 && !forward_is_chainable(taken, predecessor)) {
-        return false;
-    }
-    /* Before cluster version 7 reads name no predecessor. Searching the stream takes linear time,
-     * so it is done only while a forwarded long read lacks its snapshot, and for replies in pieces,
-     * which others overtake even on one connection. */
-    if (!node_has_version(router->ctx, CLUSTER_VERSION_7) &&
-        (router->long_runs.late_forward_count > 0 ||
-         large_reply_is_needed(router, remote, reply_size)) &&
-        read_order_follows_read(router, &remote->base)) {
         return false;
     }
     if (is_in_window(taken, remote->origin_id)) {

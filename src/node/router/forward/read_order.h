@@ -14,19 +14,10 @@
 /* Whether an earlier read of the same connection is unanswered. It may yet see a later state than
  * the present one. For a forwarded read, all connections of its stream count. */
 bool read_order_follows_read(const struct router *router, const struct node_request *read);
-/* Whether a long read is to take its snapshot now instead of when it starts. Before cluster version
- * 7 the reads behind it name no predecessor, so while it had none, all later reads of its stream
- * would be rejected, also those of other connections. */
-bool read_order_claim_early_snapshot(struct router *router, struct node_request *read);
-static inline bool read_order_has_early_snapshot(const struct node_request *read)
-{
-    return forward_is_ordered(read) && ((const struct remote_request *)read)->has_early_snapshot;
-}
 /* Call it once, before a forward is answered. `predecessor` is the id that the forward names, or 0.
  * Returns false if the forward must be rejected as out of order instead. */
 bool read_order_admit_reply(struct router *router,
                             const struct remote_request *remote,
-                            uint64_t predecessor,
-                            size_t reply_size);
+                            uint64_t predecessor);
 
 #endif

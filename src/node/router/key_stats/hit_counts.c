@@ -85,8 +85,7 @@ Q_NOINLINE static void send_report(struct router *router)
         }
     }
     counts->report_at_ms = 0;
-    const bool is_understood = node_has_version(router->ctx, CLUSTER_VERSION_7);
-    for (size_t i = 0; is_understood && i < links_peer_count(router->links); i++) {
+    for (size_t i = 0; i < links_peer_count(router->links); i++) {
         const node_id to = links_peer_at(router->links, i)->id;
         struct buf *out = links_send_begin(router->links, to, PEER_HITS);
         if (out != NULL) {

@@ -1,6 +1,6 @@
 /* Counts the reads of each keyspace that found their key, and those that did not.
  *
- * A node counts for its own clients. From cluster version 7 on, it sends each second's counts to
+ * A node counts for its own clients. It sends each second's counts to
  * its peers (PEER_HITS), so that any node can show a keyspace's hit ratio. Reports are not
  * acknowledged, so the counts of a lost one are missing at that peer.
  */

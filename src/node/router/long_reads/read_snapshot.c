@@ -5,7 +5,6 @@
 #include "db/eviction/accesses.h"
 #include "db/machine/layers/pinned_engine.h"
 #include "node/context/context.h"
-#include "node/router/forward/read_order.h"
 #include "node/router/private.h"
 
 void read_snapshot_init(struct read_snapshot *snapshot, struct long_run *run, bool is_attached)
@@ -14,13 +13,10 @@ void read_snapshot_init(struct read_snapshot *snapshot, struct long_run *run, bo
     *snapshot = (struct read_snapshot){.index = machine->meta.applied_index,
                                        .job = migration_job(&machine->ownership),
                                        .now_ms = long_run_waiter(run)->read_now_ms};
-    run->can_wait =
-        !is_attached && !read_order_claim_early_snapshot(run->router, long_run_waiter(run));
+    run->can_wait = !is_attached;
     if (!run->can_wait) {
         read_snapshot_take(snapshot, run);
     }
-    run->is_late_forward = run->can_wait && forward_is_ordered(long_run_waiter(run));
-    run->router->long_runs.late_forward_count += run->is_late_forward;
 }
 
 void read_snapshot_take(struct read_snapshot *snapshot, struct long_run *run)
@@ -81,9 +77,7 @@ void read_snapshot_answer(const struct read_snapshot *snapshot,
                             time_tick_drop_rewound(request, time_tick_clock_ms(router, replica));
     /* The read saw an expired key, which a later entry may have removed by now. */
     const bool is_outdated = due_ms != 0 && replica->raft.applied_index > snapshot->index;
-    if ((is_rewound || is_outdated) && read_order_has_early_snapshot(request)) {
-        request_retry(router, request); /* Its origin then repeats the reads behind it too. */
-    } else if (is_rewound || is_outdated) {
+    if (is_rewound || is_outdated) {
         request_make_ready(replica, request, snapshot->index);
         replica_touch(replica);
     } else if (!time_tick_wait(replica, request, due_ms)) {

@@ -4,9 +4,8 @@
  * A snapshot can keep a layer of the write-back cache in memory, so a run has none while it waits
  * for its turn or for memory. Any later state of the replica is as good for it, and the read itself
  * finds out whether its keys have moved or are locked by then. An attached read
- * (request/attached_reads.h) must keep the state before its write, and forward/read_order.h has one
- * more exception. A script that has begun keeps its snapshot while it waits for memory, because it
- * then continues instead of starting over. */
+ * (request/attached_reads.h) must keep the state before its write. A script that has begun keeps
+ * its snapshot while it waits for memory, because it then continues instead of starting over. */
 #ifndef Q_NODE_ROUTER_LONG_READS_READ_SNAPSHOT_H
 #define Q_NODE_ROUTER_LONG_READS_READ_SNAPSHOT_H
 
@@ -31,7 +30,7 @@ enum read_ending {
 };
 
 /* Notes the state of the run's replica for which the read was admitted, and sets run->can_wait.
- * Takes the snapshot only if the order of the read's connection needs it now. */
+ * Takes the snapshot now only for an attached read. */
 void read_snapshot_init(struct read_snapshot *snapshot, struct long_run *run, bool is_attached);
 /* Takes a snapshot of the present state of the run's replica, unless there is one. A failure is
  * left in run->err. */

@@ -113,7 +113,6 @@ void long_run_free(struct long_run *run)
         Q_CHECK(run->has_returned);
     }
     list_remove(&run->link);
-    run->router->long_runs.late_forward_count -= run->is_late_forward;
     run->kind->release(run);
     struct node_request *request = long_run_waiter(run);
     if (request != NULL) {

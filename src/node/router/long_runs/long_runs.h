@@ -49,16 +49,14 @@ struct long_run {
     uint64_t slice_number; /* Number of its last time slice. */
     int err;
     ledger_claim_id claim;
-    bool has_script;      /* Runs with and without a script have separate limits on their fibers. */
-    bool can_wait;        /* It takes its snapshot when it starts (long_reads/read_snapshot.h). */
-    bool is_late_forward; /* It can wait, and its read was forwarded by a pipeline. */
-    bool must_stop;       /* `evaluate` must return without yielding again. */
+    bool has_script; /* Runs with and without a script have separate limits on their fibers. */
+    bool can_wait;   /* It takes its snapshot when it starts (long_reads/read_snapshot.h). */
+    bool must_stop;  /* `evaluate` must return without yielding again. */
     bool has_returned;
 };
 
 struct long_runs {
-    struct list all;           /* Oldest first. */
-    size_t late_forward_count; /* Runs with `is_late_forward`. */
+    struct list all; /* Oldest first. */
     uint64_t slice_count;
     uint64_t slice_at_ms;    /* When the next slice is due. */
     uint64_t slice_ended_ms; /* When the last slice ended. */

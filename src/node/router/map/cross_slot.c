@@ -17,8 +17,7 @@ void cross_slot_turn(struct router *router)
         change->router == NULL ? keyspace_take_cross_slot(router) : KEYSPACE_NONE;
     const struct cluster_keyspace *keyspace =
         id != KEYSPACE_NONE ? node_keyspace(router->ctx, id) : NULL;
-    if (keyspace == NULL || keyspace->has_cross_slot ||
-        !node_has_version(router->ctx, CLUSTER_VERSION_2)) {
+    if (keyspace == NULL || keyspace->has_cross_slot || !router->ctx->has_real_map) {
         return;
     }
     const struct cluster_command command = {.kind = CLUSTER_COMMAND_USE,

@@ -22,26 +22,8 @@
  * flight. An argument takes many times its size while it is applied. */
 #define BYTES_PER_ARGUMENT 56
 
-static bool has_few_arguments(const struct node_context *ctx, const struct request *request)
-{
-    return request->arg_count <= REQUEST_ARGS_FEW &&
-           (request->op != OP_EXEC || !transaction_fits(request) ||
-            transaction_is_sound(request, ctx->args, REQUEST_ARGS_FEW - request->arg_count) ||
-            !transaction_is_sound(request, ctx->args, REQUEST_ARGS_MAX - request->arg_count));
-}
-
 Q_NOINLINE static bool takes_many_arguments(struct node_context *ctx, struct node_request *request)
 {
-    const bool is_finalized = node_has_version(ctx, CLUSTER_VERSION_2);
-    if (!is_finalized && !has_few_arguments(ctx, &request->request)) {
-        request_refuse_unsubmitted(request, "TOOBIG",
-                                   "more than 65536 arguments need cluster version 2: run `quorate "
-                                   "upgrade finalize` first");
-        return false;
-    }
-    if (request->request.arg_count <= REQUEST_ARGS_FEW) {
-        return true;
-    }
     const size_t affordable = ctx->options.waiting_bytes_max / BYTES_PER_ARGUMENT;
     if (affordable > 0 && request->request.arg_count > affordable) {
         char text[100];
@@ -62,9 +44,7 @@ Q_NOINLINE static bool takes_many_arguments(struct node_context *ctx, struct nod
 
 bool admission_takes_arguments(struct node_context *ctx, struct node_request *request)
 {
-    const bool may_have_many =
-        request->request.arg_count > REQUEST_ARGS_FEW || request->request.op == OP_EXEC;
-    return !may_have_many || takes_many_arguments(ctx, request);
+    return request->request.arg_count <= REQUEST_ARGS_FEW || takes_many_arguments(ctx, request);
 }
 
 /* Whether the log has no memory left, or logged writes have used a third of their timeout, so that

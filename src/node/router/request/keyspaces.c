@@ -101,9 +101,9 @@ group_id node_group_of_slot(const struct node_context *ctx, keyspace_id keyspace
 bool keyspace_crosses_shards(const struct node_context *ctx,
                              const struct cluster_keyspace *keyspace)
 {
+    (void)ctx;
     return keyspace != NULL && keyspace->engine == CLUSTER_ENGINE_RAFT &&
-           !keyspace->refuses_cross_shard &&
-           (node_has_version(ctx, CLUSTER_VERSION_3) || !ctx->booted);
+           !keyspace->refuses_cross_shard;
 }
 
 bool keyspace_has_slot_rule(const struct node_context *ctx, const struct cluster_keyspace *keyspace)
@@ -186,9 +186,7 @@ static bool writes_empty_key(const struct request *request)
 }
 
 /* Why the keyspace does not support the command; NULL if it does. */
-static const char *why_not(const struct node_context *ctx,
-                           const struct cluster_keyspace *keyspace,
-                           const struct request *request)
+static const char *why_not(const struct cluster_keyspace *keyspace, const struct request *request)
 {
     if (request_is_about_siblings(request->op) && !keyspace->keeps_siblings) {
         return "this keyspace keeps no siblings: make one with quorate keyspace create NAME "
@@ -196,9 +194,6 @@ static const char *why_not(const struct node_context *ctx,
     }
     if (request->op == OP_RESTORE && keyspace->engine != CLUSTER_ENGINE_LEADERLESS) {
         return "Q.RESTORE is for leaderless keyspaces";
-    }
-    if (request->op == OP_RESTORE && !node_has_version(ctx, CLUSTER_VERSION_2)) {
-        return "Q.RESTORE needs cluster version 2: run `quorate upgrade finalize` first";
     }
     if (keyspace->engine == CLUSTER_ENGINE_LEADERLESS) {
         const char *why = request_needs_order(request);
@@ -255,7 +250,7 @@ bool keyspace_admits(struct router *router, struct node_request *request)
     if (restore_guard_is_needed(router) && restore_guard_refuses(router, request)) {
         return false;
     }
-    const char *why = why_not(router->ctx, keyspace, &request->request);
+    const char *why = why_not(keyspace, &request->request);
     if (why != NULL) {
         request_refuse_unsubmitted(request, "ERR", why);
         return false;

@@ -54,7 +54,7 @@ bool keyspace_crosses_shards(const struct node_context *ctx,
 bool keyspace_has_slot_rule(const struct node_context *ctx,
                             const struct cluster_keyspace *keyspace);
 
-/* A value for the field `a` of OP_DBSIZE, in a Raft keyspace at cluster version 2. The reply is
+/* A value for the field `a` of OP_DBSIZE, in a Raft keyspace. The reply is
  * then [keys, keys that will expire], or TRYAGAIN if counting would take a scan. */
 #define DBSIZE_AT_ONCE 1
 

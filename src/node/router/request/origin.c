@@ -21,8 +21,7 @@ struct request_origin origin_of_new_write(const struct router *router,
      * repeated. */
     const bool can_resolve = request->pipeline != NULL && request != request->pipeline->barrier &&
                              request_is_write(request) && request->request.request_id.size == 0 &&
-                             node_has_version(router->ctx, CLUSTER_VERSION_2) &&
-                             router->ctx->view.map->node_count > 1 &&
+                             router->ctx->has_real_map && router->ctx->view.map->node_count > 1 &&
                              !group_is_leaderless(router->groups, request->group);
     return can_resolve ? (struct request_origin){origin_process(router->ctx), request->id}
                        : (struct request_origin){0};

@@ -80,10 +80,8 @@ Q_NOINLINE static bool may_publish(const struct node_request *request,
                                    const struct cluster_keyspace *keyspace)
 {
     const struct request *asked = &request->request;
-    if (!asked->follows_version_4 || keyspace == NULL) {
-        return false;
-    }
-    return (asked->op != OP_EXEC || transaction_fits(asked)) && request_may_publish(asked);
+    return keyspace != NULL && (asked->op != OP_EXEC || transaction_fits(asked)) &&
+           request_may_publish(asked);
 }
 
 /* ---- lanes ---- */

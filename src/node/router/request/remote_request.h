@@ -14,9 +14,8 @@ struct remote_request {
     bool follows_write; /* An earlier write of its connection was unanswered when it was sent. */
     bool has_reads;     /* Its origin has reads that wait for this write to be applied there. */
     bool follows_doubt; /* A write of its connection has ended with an unknown outcome. */
-    bool has_early_snapshot; /* See read_order_claim_early_snapshot. */
-    uint8_t stream;          /* If it is ordered: a hash of its connection and its shard. */
-    uint16_t waited_ms;      /* For an ordered write: request_waited_ms at its origin. */
+    uint8_t stream;     /* If it is ordered: a hash of its connection and its shard. */
+    uint16_t waited_ms; /* For an ordered write: request_waited_ms at its origin. */
     /* The term in which the origin's replica followed this node when it was sent; 0 = none. */
     raft_term origin_term;
     struct token token; /* Storage for base.token, the causal token. */

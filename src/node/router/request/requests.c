@@ -17,15 +17,14 @@ bool request_is_write(const struct node_request *request)
     return op_writes(request->request.op);
 }
 
-bool write_may_skip_log(const struct router *router, const struct node_request *request)
+bool write_may_skip_log(const struct node_request *request)
 {
     if (!request->may_skip_log || request->request.request_id.size > 0) {
         return false;
     }
     const struct pipeline_place *place = &request->order;
     return request_is_remote(request) ||
-           (place->is_queued && place->previous == NULL && place->next == NULL &&
-            node_has_version(router->ctx, CLUSTER_VERSION_7));
+           (place->is_queued && place->previous == NULL && place->next == NULL);
 }
 
 bool write_follows_doubt(const struct node_request *request)

@@ -64,7 +64,7 @@ static inline bool is_long_poll(const struct node_request *request)
 }
 /* Whether this attempt of a write may go without a log entry if it changes nothing: its caller
  * allows that, it has no request id, and it is alone in its lane. */
-bool write_may_skip_log(const struct router *router, const struct node_request *request);
+bool write_may_skip_log(const struct node_request *request);
 /* For such a write: whether one of its connection has ever ended with an unknown outcome. */
 bool write_follows_doubt(const struct node_request *request);
 /* Submits a request to one existing group, without the checks of router_submit. */

@@ -336,8 +336,7 @@ static void submit_parts(struct scatter *scatter, const struct bytes *args)
         const uint64_t left_ms = scatter->deadline_ms > now_ms ? scatter->deadline_ms - now_ms : 1;
         part->scatter = scatter;
         part->base.request = scatter->whole->request;
-        if (changes_hold(scatter->op) &&
-            node_has_version(scatter->router->ctx, CLUSTER_VERSION_5)) {
+        if (changes_hold(scatter->op)) {
             const bool resumes = scatter->op == command_rows[CMD_Q_RESUMEEXPIRY].op;
             part->base.request.a = resumes && part->is_new_shard ? RESUME_AT_NEW_SHARD : 0;
             part->base.request.b = (int64_t)scatter->map_version;

@@ -569,7 +569,7 @@ Q_NOINLINE struct payload *scripting_evaluate(struct router *router,
     err = evaluate_write(&evaluation, decoded, *stamp, &entry);
     note_evaluation(router, request, &evaluation);
     if (err == Q_OK && evaluation.lacks_effect &&
-        buf_size(&evaluation.reply) <= UNLOGGED_REPLY_MAX && write_may_skip_log(router, request)) {
+        buf_size(&evaluation.reply) <= UNLOGGED_REPLY_MAX && write_may_skip_log(request)) {
         note_conclusion(router, &evaluation);
         payload = payload_copy_of(buf_bytes(&evaluation.reply));
         *out_is_reply = true;

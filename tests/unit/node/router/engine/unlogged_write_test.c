@@ -142,21 +142,6 @@ TEST(request_ids_equal_values_messages_and_callers_that_do_not_allow_it_are_logg
     close_world();
 }
 
-TEST(before_cluster_version_7_every_write_is_logged)
-{
-    world_prepare(&world, 3);
-    world.options.version_max = CLUSTER_VERSION_6;
-    start_world();
-    const raft_index before = last_index();
-    for (node_id id = 1; id <= 3; id++) {
-        connect_to(id);
-        EXPECT(answer_says(&world, ask("DEL no"), "0"));
-        EXPECT(answer_says(&world, ask_script(GET_K), "old"));
-    }
-    EXPECT(last_index() == before + 6);
-    close_world();
-}
-
 TEST(a_leader_without_a_majority_does_not_answer_whatever_the_level_or_its_lease)
 {
     world_prepare(&world, 3);

@@ -18,10 +18,9 @@ static enum world_verdict repeat_reports(struct world *unused, const struct worl
 }
 
 /* Returns the id of keyspace 0. */
-static keyspace_id open_cluster(uint16_t cluster_version)
+static keyspace_id open_cluster(void)
 {
     world_prepare(&world, 3);
-    world.options.version_max = cluster_version;
     world.dials = true;
     world.judge = repeat_reports;
     report_count = 0;
@@ -42,7 +41,7 @@ static bool is_count(struct hit_count count, uint64_t hits, uint64_t misses)
 
 TEST(each_read_counts_once_on_every_node_and_an_idle_node_sends_nothing)
 {
-    const keyspace_id id = open_cluster(CLUSTER_VERSION_7);
+    const keyspace_id id = open_cluster();
     for (int i = 0; i < 25; i++) {
         hit_counts_add(router_of(1), KEYSPACE_NONE, (struct hit_count){2, 1});
         hit_counts_add(router_of(2), id, (struct hit_count){0, 4});
@@ -62,18 +61,9 @@ TEST(each_read_counts_once_on_every_node_and_an_idle_node_sends_nothing)
     world_close(&world);
 }
 
-TEST(no_report_is_sent_before_cluster_version_7)
-{
-    const keyspace_id id = open_cluster(CLUSTER_VERSION_6);
-    hit_counts_add(router_of(1), id, (struct hit_count){2, 1});
-    root_run_for(&world, 3000);
-    EXPECT(report_count == 0 && is_count(hit_counts_of(router_of(1), id).own, 2, 1));
-    world_close(&world);
-}
-
 TEST(dropped_keyspaces_leave_room_for_new_ones)
 {
-    const keyspace_id first = open_cluster(CLUSTER_VERSION_7);
+    const keyspace_id first = open_cluster();
     hit_counts_add(router_of(1), first, (struct hit_count){7, 0});
     for (int i = 0; i < CLUSTER_KEYSPACES_MAX + 1; i++) {
         struct cluster_command command = {.kind = CLUSTER_COMMAND_CREATE,
@@ -94,7 +84,7 @@ TEST(dropped_keyspaces_leave_room_for_new_ones)
 
 TEST(a_report_counts_only_if_it_has_whole_rows)
 {
-    const keyspace_id id = open_cluster(CLUSTER_VERSION_7);
+    const keyspace_id id = open_cluster();
     uint64_t hits = 0;
     for (uint64_t seed = 1; seed <= seeds_count(500, 50000); seed++) {
         struct prng prng;

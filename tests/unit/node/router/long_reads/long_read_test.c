@@ -17,10 +17,9 @@
 static struct world world;
 
 /* Starts three nodes whose slices are tiny, and stores the list. Returns the leader. */
-static node_id open_at_version(uint16_t version_max, uint64_t command_memory_max)
+static node_id open_with_memory(uint64_t command_memory_max)
 {
     world_prepare(&world, 3);
-    world.options.version_max = version_max;
     world.options.command_memory_max = command_memory_max;
     world.options.replication = 3;
     world.options.command_slice_steps = SLICE_STEPS;
@@ -47,7 +46,7 @@ static node_id open_at_version(uint16_t version_max, uint64_t command_memory_max
 
 static node_id open_with_list(void)
 {
-    return open_at_version(0, 0);
+    return open_with_memory(0);
 }
 
 static struct request find_last(void)
@@ -197,33 +196,6 @@ static void fill_with_snapshots(node_id id)
     engine->ops = &full;
 }
 
-TEST(before_version_7_a_delayed_reply_shows_no_older_state_than_the_long_read_before_it)
-{
-    for (int is_full = 0; is_full <= 1; is_full++) {
-        struct caller other = {.world = &world, .node = open_at_version(CLUSTER_VERSION_6, 0)};
-        struct caller caller = {.world = &world, .node = node_beside(&world, other.node, true)};
-        if (is_full) {
-            fill_with_snapshots(other.node);
-        }
-        await_running(caller_send(&other, FIND_LAST));
-        world.judge = hold_first_reply;
-        const struct answer *queued = caller_send(&caller, FIND_LAST);
-        const struct answer *behind = caller_send(&caller, "GET short");
-        world_run_for(&world, 10);
-        REQUIRE(held_reply != NULL && node_says(&world, other.node, "SET short 2", "OK"));
-        REQUIRE(node_says(&world, other.node, "LPUSH list e", "6001"));
-        EXPECT(answer_says(&world, queued, is_full ? "6000" : LAST_INDEX));
-        world.judge = NULL;
-        world_post(&world, held_reply, world.now_ms + 1);
-        EXPECT(answer_says(&world, behind, is_full ? "2" : "1"));
-        heap_free(held_reply);
-        held_reply = NULL;
-        caller_close(&other);
-        caller_close(&caller);
-        world_close(&world);
-    }
-}
-
 static enum world_verdict drop_pieces(struct world *judged, const struct world_message *message)
 {
     (void)judged;
@@ -233,60 +205,56 @@ static enum world_verdict drop_pieces(struct world *judged, const struct world_m
 TEST(a_reply_in_pieces_shows_no_older_state_than_the_queued_read_before_it)
 {
     static char value[4096];
-    for (uint16_t version = CLUSTER_VERSION_6; version <= CLUSTER_VERSION_7; version++) {
-        struct caller other = {.world = &world, .node = open_at_version(version, 0)};
-        struct caller caller = {.world = &world, .node = node_beside(&world, other.node, true)};
-        struct answer set = {0};
-        memset(value, 'v', sizeof value - 1);
-        answer_set(&world, other.node, &set, "large", value);
-        answer_wait(&world, &set);
-        pieces_set_limit(world.places[other.node].node->links, 1024);
-        pieces_set_frame_limit(world.places[other.node].node->links, 2048, MEMORY_MAX);
-        fill_with_snapshots(other.node); /* So the queued read takes none yet, at either version. */
-        await_running(caller_send(&other, FIND_LAST));
-        world.judge = drop_pieces;
-        const struct answer *queued = caller_send(&caller, FIND_LAST);
-        const struct answer *behind = caller_send(&caller, "GET large");
-        world_run_for(&world, 10);
-        REQUIRE(node_says(&world, other.node, "SET large new", "OK"));
-        REQUIRE(node_says(&world, other.node, "LPUSH list e", "6001"));
-        EXPECT(answer_says(&world, queued, "6000"));
-        world.judge = NULL;
-        EXPECT(answer_says(&world, behind, "new"));
-        answer_deinit(&set);
-        caller_close(&other);
-        caller_close(&caller);
-        world_close(&world);
-    }
+    struct caller other = {.world = &world, .node = open_with_list()};
+    struct caller caller = {.world = &world, .node = node_beside(&world, other.node, true)};
+    struct answer set = {0};
+    memset(value, 'v', sizeof value - 1);
+    answer_set(&world, other.node, &set, "large", value);
+    answer_wait(&world, &set);
+    pieces_set_limit(world.places[other.node].node->links, 1024);
+    pieces_set_frame_limit(world.places[other.node].node->links, 2048, MEMORY_MAX);
+    fill_with_snapshots(other.node); /* So the queued read takes none yet. */
+    await_running(caller_send(&other, FIND_LAST));
+    world.judge = drop_pieces;
+    const struct answer *queued = caller_send(&caller, FIND_LAST);
+    const struct answer *behind = caller_send(&caller, "GET large");
+    world_run_for(&world, 10);
+    REQUIRE(node_says(&world, other.node, "SET large new", "OK"));
+    REQUIRE(node_says(&world, other.node, "LPUSH list e", "6001"));
+    EXPECT(answer_says(&world, queued, "6000"));
+    world.judge = NULL;
+    EXPECT(answer_says(&world, behind, "new"));
+    answer_deinit(&set);
+    caller_close(&other);
+    caller_close(&caller);
+    world_close(&world);
 }
 
 TEST(a_forwarded_long_read_delays_no_pipeline_of_another_connection)
 {
     static char value[4096];
     memset(value, 'v', sizeof value - 1);
-    for (uint16_t version = CLUSTER_VERSION_6; version <= CLUSTER_VERSION_7; version++) {
-        const node_id leader = open_at_version(version, 0);
-        struct caller slow = {.world = &world, .node = node_beside(&world, leader, true)};
-        struct caller quick = slow;
-        struct node *origin = world.places[slow.node].node;
-        struct answer set = {0};
-        answer_set(&world, leader, &set, "large", value);
-        answer_wait(&world, &set);
-        pieces_set_limit(world.places[leader].node->links, 1024);
-        pieces_set_frame_limit(world.places[leader].node->links, 2048, MEMORY_MAX);
-        const struct answer *read = caller_send(&slow, FIND_LAST);
-        world_run_for(&world, 5);
-        origin->router->lanes.last_pipeline_id += FORWARD_STREAMS - 1; /* They share a stream. */
-        const uint64_t forwarded = origin->ctx->counters.forwarded_total;
-        const struct answer *first = caller_send(&quick, "GET short");
-        const struct answer *second = caller_send(&quick, "GET large");
-        EXPECT(answer_says(&world, first, "1") && answer_says(&world, second, value));
-        EXPECT(read->count == 0 && origin->ctx->counters.forwarded_total == forwarded + 2);
-        answer_deinit(&set);
-        caller_close(&slow);
-        caller_close(&quick);
-        world_close(&world);
-    }
+    const node_id leader = open_with_list();
+    struct caller slow = {.world = &world, .node = node_beside(&world, leader, true)};
+    struct caller quick = slow;
+    struct node *origin = world.places[slow.node].node;
+    struct answer set = {0};
+    answer_set(&world, leader, &set, "large", value);
+    answer_wait(&world, &set);
+    pieces_set_limit(world.places[leader].node->links, 1024);
+    pieces_set_frame_limit(world.places[leader].node->links, 2048, MEMORY_MAX);
+    const struct answer *read = caller_send(&slow, FIND_LAST);
+    world_run_for(&world, 5);
+    origin->router->lanes.last_pipeline_id += FORWARD_STREAMS - 1; /* They share a stream. */
+    const uint64_t forwarded = origin->ctx->counters.forwarded_total;
+    const struct answer *first = caller_send(&quick, "GET short");
+    const struct answer *second = caller_send(&quick, "GET large");
+    EXPECT(answer_says(&world, first, "1") && answer_says(&world, second, value));
+    EXPECT(read->count == 0 && origin->ctx->counters.forwarded_total == forwarded + 2);
+    answer_deinit(&set);
+    caller_close(&slow);
+    caller_close(&quick);
+    world_close(&world);
 }
 
 /* While the node gives no slices, its long reads stay queued. */
@@ -518,7 +486,7 @@ static bool sorts_after_waiting(const char *const *commands,
                                 uint64_t rewind_ms,
                                 const char *expected)
 {
-    struct caller caller = {.world = &world, .node = open_at_version(0, MEMORY_MAX)};
+    struct caller caller = {.world = &world, .node = open_with_memory(MEMORY_MAX)};
     struct memory_ledger *ledger = world.places[caller.node].node->ctx->ledger;
     ledger_open(ledger, 4 * MEMORY_MAX, MEMORY_MAX, (struct ledger_host){.sync = sync_nothing});
     ledger->accounts[LEDGER_OTHER].used = ledger->capacity;

@@ -218,11 +218,18 @@ TEST(a_waiting_read_is_answered_when_an_earlier_entry_removes_the_due_key)
     }
 }
 
-/* Before cluster version 2 each leader goes by its own clock. */
-static void open_unfinalized(struct world *world)
+static enum world_verdict drop_clock_samples(struct world *world,
+                                             const struct world_message *message)
+{
+    (void)world;
+    return world_message_type(message) == PEER_CLOCK ? WORLD_DROP : WORLD_PASS;
+}
+
+/* Without samples of the other clocks, each leader goes by its own. */
+static void open_with_own_clocks(struct world *world)
 {
     world_prepare(world, 3);
-    world->options.version_max = CLUSTER_VERSION_1;
+    world->judge = drop_clock_samples;
     for (node_id id = 1; id <= 3; id++) {
         world_start(world, id);
     }
@@ -232,7 +239,7 @@ TEST(a_read_that_waits_for_a_tick_follows_the_leader)
 {
     struct world world;
     struct answer answer = {0};
-    open_unfinalized(&world);
+    open_with_own_clocks(&world);
     const node_id leader = world_settle(&world);
     set_for(&world, leader, "k", 60000);
     world.places[leader].wall_ahead_ms = 60000;
@@ -263,7 +270,7 @@ TEST(a_read_that_waits_for_a_tick_follows_the_leader)
 TEST(what_one_leader_let_go_does_not_come_back_with_the_next)
 {
     struct world world;
-    open_unfinalized(&world);
+    open_with_own_clocks(&world);
     const node_id leader = world_settle(&world);
     set_for(&world, leader, "k", 60000);
     world.places[leader].wall_ahead_ms = 3600000;

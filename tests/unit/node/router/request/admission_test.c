@@ -95,31 +95,6 @@ TEST(below_the_reserve_only_writes_that_add_data_are_refused_also_in_transaction
     world_close(&world);
 }
 
-static void be_of_version_1(const struct world_place *place, struct node_options *options)
-{
-    (void)place;
-    options->version_max = CLUSTER_VERSION_1;
-}
-
-TEST(more_arguments_than_the_first_release_decodes_wait_for_the_upgrade)
-{
-    world_prepare(&world, 1);
-    world.tweak = be_of_version_1;
-    world_start(&world, 1);
-    (void)world_settle(&world);
-    struct bytes *args = heap_alloc((REQUEST_ARGS_FEW + 1) * sizeof *args);
-    for (size_t i = 0; i <= REQUEST_ARGS_FEW; i++) {
-        args[i] = bytes_of_text("k");
-    }
-    struct request request = {.op = OP_HDEL, .args = args, .arg_count = REQUEST_ARGS_FEW};
-    EXPECT(is_answered(1, request, NULL));
-    EXPECT(transaction_is_answered(&request, "TOOBIG more than 65536 arguments need"));
-    request.arg_count++;
-    EXPECT(is_answered(1, request, "TOOBIG more than 65536 arguments need"));
-    heap_free(args);
-    world_close(&world);
-}
-
 TEST(a_stalled_engine_costs_no_term_and_later_writes_are_told_busy_instead_of_ending_in_doubt)
 {
     enum { COUNT = 17 };

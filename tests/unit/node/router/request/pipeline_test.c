@@ -353,31 +353,6 @@ TEST(order_holds_on_a_network_that_reorders_at_nodes_without_a_replica)
     world_close(&world);
 }
 
-TEST(before_the_upgrade_is_finalized_one_write_is_forwarded_at_a_time)
-{
-    struct world world;
-    struct tap tap;
-    world_prepare(&world, 3);
-    world.options.version_max = CLUSTER_VERSION_1;
-    for (node_id id = 1; id <= 3; id++) {
-        world_start(&world, id);
-    }
-    const node_id leader = world_settle(&world);
-    world_run_for(&world, 100);
-    struct client client = {.world = &world, .node = world_other(&world, leader, leader)};
-    tap_open(&world, &tap, 2);
-    for (int i = 0; i < 4; i++) {
-        append(&client);
-    }
-    world_run_for(&world, 200);
-    tap_deliver(&world, &tap);
-    wait_for_all(&client);
-    EXPECT(tap.ordered_count == 0);
-    EXPECT(log_is(&world, leader, "ABCD"));
-    client_close(&client);
-    world_close(&world);
-}
-
 TEST(a_halted_pipeline_does_nothing_until_it_is_resumed)
 {
     struct world world;

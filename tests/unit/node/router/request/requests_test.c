@@ -357,11 +357,13 @@ TEST(dbsize_counts_in_slices_what_there_was_when_it_began)
     struct answer sizes[2] = {0};
     struct answer cut = {0};
     world_prepare(&world, 1);
-    world.options.version_max = CLUSTER_VERSION_1; /* Later shards keep a count of their keys. */
     world_start(&world, 1);
     world_settle(&world);
     write_many(&world, 1, 0, 30000);
     write_many(&world, 1, 30000, 30001);
+    /* The stored count is incomplete, as it is for a while after old data has been opened. */
+    struct replica *replica = groups_replica(world.places[1].node->groups, GROUP_FIRST);
+    replica->machine.meta.layout.counted_to = 0;
     ask_for(&world, 1, &sizes[0], OP_DBSIZE, 0);
     ask_for(&world, 1, &sizes[1], OP_DBSIZE, 0);
     ask_for(&world, 1, &cut, OP_DBSIZE, 3);

@@ -3,6 +3,7 @@
 #include "base/os/heap.h"
 #include "harness/node_inside.h"
 #include "harness/node_world.h"
+#include "harness/root_world.h"
 #include "harness/test.h"
 
 #define GROUPS 5
@@ -29,12 +30,12 @@ static bool has_leaders(const struct world *world)
     return true;
 }
 
-static void bench_open_at(struct bench *bench, size_t nodes, uint16_t version_max)
+/* Its keyspace has no transactions across shards, so requests on several keys are split. */
+static void bench_open(struct bench *bench, size_t nodes)
 {
     *bench = (struct bench){0};
     world_prepare(&bench->world, nodes);
     bench->world.options.shard_count = GROUPS;
-    bench->world.options.version_max = version_max;
     for (node_id id = 1; id <= nodes; id++) {
         world_start(&bench->world, id);
     }
@@ -42,12 +43,12 @@ static void bench_open_at(struct bench *bench, size_t nodes, uint16_t version_ma
         world_step(&bench->world);
     }
     REQUIRE(has_leaders(&bench->world));
+    const struct cluster_keyspace *keyspace = &root_map(&bench->world)->keyspaces[0];
+    struct cluster_command alter = {
+        .kind = CLUSTER_COMMAND_ALTER, .made_for = keyspace->changed, .keyspace = *keyspace};
+    alter.keyspace.refuses_cross_shard = true;
+    REQUIRE(root_change(&bench->world, 1, &alter) == Q_OK);
     world_run_for(&bench->world, 200); /* All know them. */
-}
-
-static void bench_open(struct bench *bench, size_t nodes)
-{
-    bench_open_at(bench, nodes, CLUSTER_VERSION_2);
 }
 
 static void bench_close(struct bench *bench)
@@ -242,17 +243,15 @@ TEST(a_second_try_with_an_id_does_no_part_twice)
     bench_close(&bench);
 }
 
-/* The wall clock was an hour ahead while one key was written: to its group the id is an old one. */
+/* One group has evicted request ids up to the present, so to it the id is an old one. */
 TEST(a_write_that_is_done_in_part_says_why_the_rest_is_not)
 {
     struct bench bench;
-    bench_open_at(&bench, 1, CLUSTER_VERSION_1); /* A later one would rewind the group. */
-    const struct bytes pair[] = {bytes_of_text("a"), bytes_of_text("1")};
-    bench.world.places[1].wall_ahead_ms += 3600000;
-    const struct request ahead = {.op = OP_SET, .args = pair, .arg_count = 2};
-    answer_ask(&bench.world, 1, &bench.answer, ahead, 0);
-    answer_wait(&bench.world, &bench.answer);
-    bench.world.places[1].wall_ahead_ms -= 3600000;
+    bench_open(&bench, 1);
+    const struct node *node = bench.world.places[1].node;
+    const group_id group = node_group_of_key(node->ctx, KEYSPACE_NONE, bytes_of_text("a"));
+    shard_time_note_evicted(&groups_replica(node->groups, group)->machine,
+                            (struct id_range){0, world_wall(&bench.world.places[1]) + 1000});
     char id[40];
     (void)snprintf(id, sizeof id, "%llu-x", (unsigned long long)world_wall(&bench.world.places[1]));
     const struct bytes keys[] = {bytes_of_text("a"), bytes_of_text("b"), bytes_of_text("c")};
