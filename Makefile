@@ -120,10 +120,6 @@ chaos: ## real processes under kill -9, power cuts and disk errors, at full leng
 bench: ## run a benchmark: NAME=list lists them, and the default is the main report (ARGS=)
 	@scripts/bench.sh "$(NAME)" $(ARGS)
 
-# Earlier releases had a target for each benchmark.
-bench-%:
-	@scripts/bench.sh "$*" $(ARGS)
-
 .PHONY: fuzz
 fuzz: ## one parser under libFuzzer: T=resp SECONDS=60
 	@scripts/install_deps.sh test-all

@@ -44,7 +44,6 @@ test_all_packages=(
     libhiredis-dev ruby-redis libredis-perl php-cli php-redis
     strace e2fsprogs util-linux mount python3-yaml systemd valgrind
     nginx haproxy python3-celery python3-rq ruby-sidekiq prometheus-redis-exporter
-    libinih-dev # Release 0.1.0 needs it; the upgrade tests build that release.
 )
 machine_packages=(
     python3 python3-redis git mmdebstrap debian-archive-keyring e2fsprogs cpio qemu-system-x86

@@ -49,7 +49,7 @@ import threading
 import time
 
 import idle_cpu
-import old_releases
+import previous_release
 import slices
 import unit_programs
 
@@ -363,10 +363,10 @@ def build(preset, *targets, lane=Lane.BACKGROUND, name=None):
                  LONG_LIMIT_S, lane, takes_s=1000)
 
 
-def old_release_build(release: str) -> Suite:
+def previous_release_build() -> Suite:
     """If the release cannot be built, only the cases that use it fail, and they say why."""
-    return Suite("build", f"release {release}",
-                 ["bash", "-c", f"scripts/build_released.sh {release} || true"], judge_exit(),
+    return Suite("build", "previous release",
+                 ["bash", "-c", "scripts/build_released.sh || true"], judge_exit(),
                  LONG_LIMIT_S, takes_s=900)
 
 
@@ -542,7 +542,7 @@ def has_own_networks():
         in_own_network(["true"]), capture_output=True, check=False).returncode == 0
 
 
-def script_suite(group, path, is_long, release_builds):
+def script_suite(group, path, is_long, previous):
     name = path.relative_to(ROOT / "tests" / group).as_posix()
     head = "\n".join(path.read_text(errors="replace").split("\n")[:20])
     limit = re.search(r"time limit: (\d+) s", head)
@@ -557,18 +557,18 @@ def script_suite(group, path, is_long, release_builds):
                   *(command if uses_host_network else in_own_network(command))],
                  judge_tap, 3 * limit_s if is_long else limit_s,
                  Lane.ALONE if alone else Lane.FOREGROUND, int(takes.group(1)) if takes else 10,
-                 [release_builds[release] for release in old_releases.used_by(path, is_long)],
+                 [previous] if previous_release.is_used_by(path) else [],
                  is_long_only="# long only: " in head or group == "machines",
                  is_basic=f"{group}: {name}" in BASIC_SCRIPTS, uses_host_network=uses_host_network)
 
 
-def script_suites(group, is_long, release_builds):
+def script_suites(group, is_long, previous):
     paths = [path for path in sorted((ROOT / "tests" / group).rglob("*_test.*"))
              if path.suffix in (".py", ".sh")]
-    suites = [script_suite(group, path, is_long, release_builds) for path in paths]
+    suites = [script_suite(group, path, is_long, previous) for path in paths]
     for path in paths:
         if is_long and path.name in SHARDED_SCRIPTS:
-            sharded = script_suite(group, path, is_long, release_builds)
+            sharded = script_suite(group, path, is_long, previous)
             sharded.name += " on eight shards"
             sharded.environment["SHARDS"] = "8"
             suites.append(sharded)
@@ -607,15 +607,15 @@ def suites_of(groups, options):
     debug = build("debug")
     release = build("release", lane=Lane.FIRST)
     release_units = build("release", name="release, unit tests")
-    old = {version: old_release_build(version) for version in old_releases.RELEASES}
+    previous = previous_release_build()
     makers = {
         "tidy": lambda: tidy_suites(options.quick, options.long),
         "unit": lambda: unit_suites(debug, release_units, options),
         "sim": lambda: sim_suites(options.quick, options.long, debug),
-        "e2e": lambda: script_suites("e2e", options.long, old),
-        "dialects": lambda: script_suites("dialects", options.long, old),
-        "chaos": lambda: script_suites("chaos", options.long, old),
-        "machines": lambda: script_suites("machines", options.long, old),
+        "e2e": lambda: script_suites("e2e", options.long, previous),
+        "dialects": lambda: script_suites("dialects", options.long, previous),
+        "chaos": lambda: script_suites("chaos", options.long, previous),
+        "machines": lambda: script_suites("machines", options.long, previous),
         "fuzz": lambda: [Suite("fuzz", "every target, 20 s each", ["scripts/fuzz.sh", "--all", 20],
                                judge_tap, LONG_LIMIT_S, Lane.ALONE, is_long_only=options.all)],
         "tsan": lambda: [Suite("tsan", "data races", ["scripts/tsan.sh"], judge_exit(),
@@ -638,7 +638,7 @@ def suites_of(groups, options):
         if options.long and suite.lane is Lane.BACKGROUND:
             suite.limit_s = max(suite.limit_s, LONG_LIMIT_S)  # Other parts run beside it.
     first = [release] if release.command[-1] != release.name else []  # It has targets.
-    needed = [built for built in (release_units, debug, *old.values())
+    needed = [built for built in (release_units, debug, previous)
               if any(built in suite.needs for suite in due)]
     return [*first, *needed, *setup_suites(due, options.long), *suites]
 

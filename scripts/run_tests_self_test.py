@@ -12,7 +12,6 @@ import time
 from unittest import mock
 
 import idle_cpu
-import old_releases
 import run_tests
 import slices
 import unit_programs
@@ -251,14 +250,11 @@ CASES = [
     ("a suite whose build failed has failed", lambda: after_build("false"), ["failed"] * 2),
     ("a suite that waits for a build keeps no other waiting", passes_waiting_suites,
      ["passed"] * 6),
-    ("only scripts that run an old release wait for it",
-     lambda: builds_needed_by("e2e: upgrade/upgrade_from_0_5_test.py",
-                              "e2e: upgrade/upgrade_from_0_3_test.py",
+    ("only scripts that run the previous release wait for it",
+     lambda: builds_needed_by("e2e: upgrade/upgrade_test.py",
+                              "e2e: upgrade/upgrade_replicas_test.py",
                               "e2e: upgrade/fixtures_test.py", "e2e: shell_test.py"),
-     [["release 0.5.0"], ["release 0.3.0"], [], []]),
-    ("the long run also waits for the oldest releases",
-     lambda: old_releases.used_by(old_releases.E2E / "upgrade/upgrade_from_0_2_test.py", True),
-     ["0.1.0", "0.2.0"]),
+     [["previous release"], ["previous release"], [], []]),
     ("more scripts start only while a core is idle, and up to a limit",
      lambda: [most_at_once(idle) for idle in (None, FixedIdle(False), FixedIdle(True))], [3, 3, 5]),
     ("the additional scripts run beside the others", five_run_together, ["passed"] * 5),

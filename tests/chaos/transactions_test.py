@@ -18,7 +18,7 @@ import time
 from chaos import (Error, case, encode, enter_own_network, equal, expect, main, note, rounds,
                    wait_until)
 from harness import QUORATE
-from helpers.released import program
+from helpers import released
 from switched_cluster import SwitchedCluster
 
 ACCOUNTS = [f"account{i}" for i in range(8)]
@@ -93,8 +93,7 @@ def multi(client, commands):
 
 
 class Clients:
-    def __init__(self, cluster, has_one_time):
-        self.has_one_time = has_one_time  # It is promised from cluster version 4 on.
+    def __init__(self, cluster):
         self.draw_numbers = itertools.count(1)
         self.draws, self.told, self.deadlines = [], {}, []
         self.cluster = cluster
@@ -169,7 +168,7 @@ class Clients:
                 one.is_refused = str(reply).startswith(REFUSALS)
 
     def expire(self, client):
-        name, is_judged = random.getrandbits(60), self.has_one_time
+        name = random.getrandbits(60)
         keys = [f"{{{tag}}}{name}" for tag in "abc"]
         at_ms = int(time.time() * 1000) + 300
         if not self.is_answer(multi(client, [("SET", key, 1, "PXAT", at_ms) for key in keys])):
@@ -183,8 +182,7 @@ class Clients:
             reply = look()
             if self.is_answer(reply):
                 seen.append(reply[-1] if isinstance(reply, list) else reply)
-        if is_judged:
-            self.deadlines.append(tuple(count for count, _ in itertools.groupby(seen)))
+        self.deadlines.append(tuple(count for count, _ in itertools.groupby(seen)))
 
     def work(self, node, step):
         while not self.stop.is_set():
@@ -285,7 +283,7 @@ def ticket_checker():
 @case("histories are strictly serializable through kills, pauses and partitions", long_only=True)
 def faults():
     with SwitchedCluster(3, ["--shards", "8"]) as cluster:
-        with Clients(cluster, True) as clients:
+        with Clients(cluster) as clients:
             suffer(clients, rounds(3, 30))
         judge(clients)
 
@@ -293,7 +291,7 @@ def faults():
 @case("so they are while prefix rules come, move and go, on four nodes", long_only=True)
 def prefixes():
     with SwitchedCluster(4, ["--shards", "8", "--replication", "3"]) as cluster:
-        with Clients(cluster, True) as clients:
+        with Clients(cluster) as clients:
             for flags in RESHARDS:
                 cluster.must("reshard", "default", *flags, "--no-wait")
                 strike(cluster, random.choice(("kill", "partition")), random.choice(cluster.nodes))
@@ -303,17 +301,16 @@ def prefixes():
         judge(clients)
 
 
-@case("so they are beside nodes of 0.3.0, and through the finalization", long_only=True)
+@case("so they are beside the previous release, and through the finalization", long_only=True)
 def mixed():
-    with SwitchedCluster(3, ["--shards", "8"], program("0.3.0")) as cluster:
-        with Clients(cluster, False) as clients:
+    with SwitchedCluster(3, ["--shards", "8"], released.program()) as cluster:
+        with Clients(cluster) as clients:
             for node in cluster.nodes:
                 cluster.programs[node] = QUORATE
                 strike(cluster, "kill", node)
                 suffer(clients, rounds(1, 3) if node != cluster.nodes[-1] else 0)
             wait_until(lambda: cluster.command("upgrade", "finalize")[0] == 0, 60, "it finalizes")
             clients.advance()
-            clients.has_one_time = True
             suffer(clients, rounds(1, 3))
         judge(clients)
 

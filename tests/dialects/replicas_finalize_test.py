@@ -13,7 +13,7 @@ from helpers import released
 @case("finalizing neither lists nor raises the dialect's keyspace")
 def keeps_factor():
     manager = Manager()
-    manager.start(program=released.program("0.7.0"))
+    manager.start(program=released.program())
     manager.use("consistent", 2)
     manager.write_all("key", 10)
     manager.end()

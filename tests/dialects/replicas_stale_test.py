@@ -73,7 +73,7 @@ def lost_disk():
 
 @case("release 0.7.0 opens the directory again, and a write that it makes alone is not missed")
 def rollback():
-    old = released.program("0.7.0")
+    old = released.program()
     manager = new_manager(program=old)
     manager.end()
     manager.token = "a token of its own"

@@ -10,7 +10,7 @@ import redis
 from replicas_manager import NODE_PORTS_AWAY, Manager
 from view_cluster import SETTLE_S, Client, Partitioned, Sharded
 
-from harness import QUORATE, case, equal, expect, main, wait_until
+from harness import case, equal, expect, main, wait_until
 from helpers import released
 
 NODES = (1, 2, 3, 4)
@@ -44,11 +44,8 @@ def await_replication(cluster, key, source, target):
     wait_until(lambda: cluster.key(target, "GET", key, None)[1]["value"] == value, SETTLE_S, value)
 
 
-def check_pauses(cluster, replica_program=QUORATE):
+def check_pauses(cluster):
     """Pauses nodes 3 and 4 in turn. Node 1 forwards to them, and prefers one of the two."""
-    for node in NODES:
-        cluster.start(node, program=replica_program if node > 2 else QUORATE)
-    cluster.wait_until_stable(NODES)
     groups = Client(cluster).fill(1, KEYS)
     marker, *keys = [key for key, group in groups.items() if group == cluster.own_group(3)]
     for stalled, running, chosen in ((3, 4, keys[::2]), (4, 3, keys[1::2])):
@@ -66,19 +63,26 @@ def check_pauses(cluster, replica_program=QUORATE):
 @case("sharded: a PUT beside a paused replica succeeds, and a later DELETE holds")
 def sharded():
     with Sharded(NODES, 2) as cluster:
+        cluster.form()
         check_pauses(cluster)
 
 
 @case("partitioned: a PUT beside a paused replica succeeds, and a later DELETE holds")
 def partitioned():
     with Partitioned(NODES, 2) as cluster:
+        cluster.form()
         check_pauses(cluster)
 
 
-@case("sharded: the same holds while the replicas run release 0.4.0")
+@case("sharded: the same holds while the replicas run the previous release")
 def mixed_releases():
     with Sharded(NODES, 2) as cluster:
-        check_pauses(cluster, released.program("0.4.0"))
+        cluster.form(released.program())
+        for node in (1, 2):
+            cluster.processes[node].stop()
+            cluster.start(node)
+            cluster.wait_until_stable(NODES)
+        check_pauses(cluster)
 
 
 @case("replicas: a write beside a paused node succeeds, and a later delete holds", long_only=True)

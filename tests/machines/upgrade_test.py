@@ -10,12 +10,10 @@ from clients import Clients
 from deployment import SPARE_HOST, Deployment, sections
 from harness import case, expect, main, note
 
-RELEASE, COMMIT = "0.7.0", "22a8f1ced"
-
 
 @functools.cache
 def deployment():
-    return Deployment(debs.package(released.program(RELEASE), COMMIT))
+    return Deployment(debs.package(released.program(), released.COMMIT))
 
 
 def runs_installed_program(host):
@@ -24,7 +22,7 @@ def runs_installed_program(host):
     return running == installed
 
 
-@case(f"an upgrade of the package from {RELEASE} loses no write, nor does a power cut after it")
+@case("an upgrade of the previous package loses no write, nor does a power cut after it")
 def upgrade():
     with deployment().logs_on_failure() as cluster, Clients(cluster) as clients:
         cluster.give_package(debs.package())

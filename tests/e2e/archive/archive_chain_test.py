@@ -44,13 +44,12 @@ def with_clock_of(cluster):
     return url_of(cluster) | wall_clock_env(cluster.clock_file(1))
 
 
-def archive_step_back(cluster, program=QUORATE):
+def archive_step_back(cluster):
     """All clocks are an hour ahead for a moment, and a flush follows."""
     def last_ms():
         return archiver.listing()["ranges"][-1]["to_ms"]
 
     archiver = Archiver(with_clock_of(cluster))
-    archiver.program = program
     with archiver:
         write(cluster, "early")
         cluster.shift(cluster.all_nodes(), 3600000)
@@ -88,28 +87,6 @@ def time_goes_back():
     with Skewed([0, 0, 0], shards=1) as cluster:
         cluster.start_all()
         expect_two_spans(archive_step_back(cluster), cluster, 2)
-
-
-@case("time that goes back begins a span in format 1 too, and 0.4.0 reads and continues it",
-      long_only=True)
-def time_goes_back_in_format_1():
-    with Skewed([0, 0, 0], shards=1) as cluster:
-        cluster.program = released.program("0.4.0")
-        cluster.start_all()
-        archiver = archive_step_back(cluster)
-        expect_two_spans(archiver, cluster, 1)
-        events = archiver.listing()["events"]
-        archiver.program = released.program("0.4.0")
-        archiver.backup("--verify")
-        equal([one["time"] for one in archiver.listing()["events"]],
-              [one["time"] for one in events])
-        equal(keys_at(archiver, cluster, events[0]["before"]), {"early", "late"})
-        with archiver:
-            write(cluster, "rolled back")
-            archiver.stop()
-        for archiver.program in (released.program("0.4.0"), QUORATE):
-            archiver.backup("--verify")
-            equal(keys_at(archiver, cluster, "latest"), {"rolled back"})
 
 
 @case("a step back is noticed although the clock has made it up when the archiver returns",
@@ -284,15 +261,13 @@ def late_request():
         equal(keys_at(archiver, cluster, "latest"), {"first", "second"})
 
 
-@case("an archive of 0.4.0 goes on without a gap, and refuses 0.4.0 once it is in format 2",
+@case("the archivers of both releases continue each other's archive, also through an upgrade",
       long_only=True)
 def upgrade():
     with released.Mixed(1, ONE_SHARD) as cluster:
-        cluster.release = "0.4.0"
-        cluster.start_released(1)
-        cluster.wait_ready()
+        cluster.start_all_released()
         old = Archiver(url_of(cluster))
-        old.program = released.program("0.4.0")
+        old.program = released.program()
         new = Archiver(url_of(cluster), destination=old.destination)
         keys, history = set(), []
 
@@ -305,16 +280,12 @@ def upgrade():
             with archiver:
                 follow(archiver, key)
                 archiver.stop()
-            equal(new.listing()["format"], 1)
-        cluster.processes[1].stop()
-        cluster.start_all()
+        cluster.upgrade(1)
         with new:
             follow(new, "before finalizing")
             wait_until(lambda: run([QUORATE, "upgrade", "finalize"], env=new.env)[0] == 0,
                        LIMIT_S, "the upgrade is finalized")
-            new.wait(lambda: new.listing()["format"] == 2, "the archive is in format 2")
             follow(new, "after finalizing")
-        contains(old.backup("--follow", code=1), "format of a later release")
         equal((new.listing()["gaps"], len(new.listing()["bases"])), ([], 1))
         new.backup("--verify")
         for at, expected in history:
@@ -346,26 +317,6 @@ def stored_spans():
         cluster.start_all()
         expect_two_spans(Archiver(url_of(cluster), destination=cluster.directory / "archive"),
                          cluster, 1)
-
-
-@case("a leftover archiver of 0.4.0 does not disturb the live one on S3")
-def leftover():
-    with Serve(1, ONE_SHARD) as cluster, MockS3() as s3:
-        cluster.start_all()
-        with Archiver(url_of(cluster) | s3.env, destination=s3.url("archive")) as archiver:
-            def locks():
-                return {key: one.body for key, one in list(s3.objects.items())
-                        if key.endswith(".lock")}
-            archiver.wait(lambda: [json.loads(body)["on_demand"] for body in locks().values()]
-                          == [True], "the lease is renewed on demand")
-            ((name, held),) = locks().items()
-            s3.store(name, held, age_s=60)
-            old = Archiver(archiver.env, destination=archiver.destination)
-            old.program = released.program("0.4.0")
-            contains(old.backup("--follow", code=1), "format of a later release")
-            equal(locks(), {name: held})
-            write(cluster, "key")
-            contains(archiver.restore(archiver.catch_up(), "--verify-only"), "of 1 key;")
 
 
 @case("a flush is listed under the name that its keyspace had, also around a swap")

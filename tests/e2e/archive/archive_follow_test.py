@@ -15,7 +15,7 @@ import threading
 
 import e2e_path  # noqa: F401
 from harness import (QUORATE, ROOT, Process, Resp, Serve, case, contains, equal, expect, http_get,
-                     main, need, new_directory, note, resp, run, settled, wait_until)
+                     main, need, new_directory, note, resp, run, settled)
 from helpers import released, released_0_2, released_0_3
 from helpers.archiver import LIMIT_S, Archiver, is_empty_segment, now_ms, url_of
 from helpers.s3_mock import error
@@ -316,30 +316,15 @@ def cluster_faults():
             archiver.backup("--verify")
 
 
-@case("an archive begins once an upgrade is finalized, and follows a rolling restart",
-      long_only=True)
+@case("an archive follows a rolling upgrade", long_only=True)
 def upgrade():
     with released.Mixed(3, TWO_SHARDS) as cluster:
-        def restart(node):
-            cluster.processes[node].stop()
-            cluster.start(node)
-            cluster.wait_ready()
-
-        cluster.release = "0.3.0"
-        for node in cluster.all_nodes():
-            cluster.start_released(node)
-        cluster.wait_ready()
+        cluster.start_all_released()
         keys = write(cluster, "old release")
-        archiver = Archiver(url_of(cluster))
-        for node in cluster.all_nodes():
-            contains(archiver.backup("--follow", code=1), "cluster version 4")
-            restart(node)
-        wait_until(lambda: run([QUORATE, "upgrade", "finalize"], env=archiver.env)[0] == 0,
-                   LIMIT_S, "the upgrade is finalized")
-        with archiver:
+        with Archiver(url_of(cluster)) as archiver:
             for node in cluster.all_nodes():
                 keys |= write(cluster, f"before restart {node}")
-                restart(node)
+                cluster.upgrade(node)
             equal(contents_at(archiver, cluster, archiver.catch_up()), keys)
             equal(archiver.listing()["gaps"], [])
 

@@ -1,5 +1,5 @@
 #!/usr/bin/python3
-"""Incremental backups: what they fetch and store, rewrites, older releases, and series on S3."""
+"""Incremental backups: what they fetch and store, rewrites, upgrades, and series on S3."""
 # takes: 25 s
 import json
 import random
@@ -17,10 +17,10 @@ from helpers.s3_servers import Minio, MockS3
 class Scene(released.Mixed):
     """One node, and the commands that back it up."""
 
-    def __init__(self, release=None, env=None):
+    def __init__(self, is_released=False, env=None):
         super().__init__(1, ["--shards", 1])
-        self.release, self.env = release, env
-        self.process = self.start_released(1) if release else self.start(1)
+        self.env = env
+        self.process = self.start_released(1) if is_released else self.start(1)
         self.wait_ready()
         self.client = Resp(self.resp(1), 120)
 
@@ -164,29 +164,20 @@ def reshard():
         equal(scene.after(last)["fetched"], 0)
 
 
-def check_release(release):
-    with Scene(release) as scene:
-        program = released.program(release)
+@case("a backup of the previous release serves as --since, and its tool reads the deltas")
+def previous_release():
+    with Scene(is_released=True) as scene:
         scene.fill(range(1000), 300, "k")
         old = {"directory": new_directory() / "old"}
-        scene.quorate("backup", old["directory"], program=program)
+        scene.quorate("backup", old["directory"], program=released.program())
         scene.fill(range(10), 300, "k")
-        new = scene.after(old)
-        expect(new["fetched"] < new["reused"] / 3, new)
-        scene.quorate("restore", new["directory"], "--verify-only", program=program)
-        scene.process.stop()
-        scene.start_all()
-        equal(manifest(scene.after(old))["format"], 1)
-        scene.quorate("upgrade", "finalize")
-        new = scene.after(old)
-        equal(delta_count(new), 1)
-        scene.quorate("restore", new["directory"], "--verify-only", program=program,
-                      fails="later version")
-
-
-for each_release in ("0.1.0", "0.2.0", "0.3.0"):
-    case(f"a backup of {each_release} serves as --since, with deltas only after finalizing",
-         long_only=each_release != "0.3.0")(lambda release=each_release: check_release(release))
+        for step in (lambda: None, lambda: scene.upgrade(1),
+                     lambda: scene.quorate("upgrade", "finalize")):
+            step()
+            new = scene.after(old)
+            expect(new["fetched"] < new["reused"] / 3, new)
+            equal(delta_count(new), 1)
+            scene.quorate("restore", new["directory"], "--verify-only", program=released.program())
 
 
 def key_flags():

@@ -1,14 +1,13 @@
 #!/usr/bin/python3
 # takes: 5 s
-"""Who may take a backup, and which backups count as complete."""
+"""Who may take a backup, and what it fetches."""
 import base64
 import json
 import re
 
 import e2e_path  # noqa: F401
 from harness import (QUORATE, Resp, Serve, case, contains, equal, expect, http_get, main,
-                     new_directory, resp, run, settled, wait_until)
-from helpers import released
+                     new_directory, resp, run, settled)
 
 LIBRARY = "#!lua name=one\nredis.register_function('one', function() return 1 end)"
 
@@ -18,10 +17,6 @@ def quorate(cluster, *words, code=0, login="", node=1):
                          f"redis://{login}127.0.0.1:{cluster.resp(node)}"])
     equal(got, code, out + err)
     return out + err
-
-
-def has_good_backup(cluster):
-    return b"\nquorate_backup_timestamp_seconds 0\n" not in http_get(cluster.http(1), "/metrics")[2]
 
 
 @case("+@backup alone takes a whole backup, and permits no route or command that changes anything")
@@ -62,31 +57,6 @@ def own_right():
         contains(quorate(new, "restore", backup), "2 users were added")
         equal([resp(new.resp(1), "GET", "key"), resp(new.resp(1), "FCALL", "one", 0)],
               [b"value", 1])
-
-
-@case("an older tool's backup works, but does not count, and doctor says what it lacks",
-      long_only=True)
-def older_tool():
-    def findings(program, node=1):
-        address = ["--http", f"127.0.0.1:{cluster.http(node)}"]
-        code, out, err = run([program, "backup", new_directory() / "backup", *address])
-        equal(code, 0, out + err)
-        report = json.loads(run([QUORATE, "doctor", "-o", "json", *address])[1])
-        return [(each["result"], each["text"].split(",")[0]) for each in report["findings"]
-                if each["check"] == "backup"]
-
-    with Serve(3, ["--shards", 1]) as cluster:
-        cluster.start_all()
-        equal(findings(released.program("0.2.0")), [])
-        settled(cluster.resp(1), "ACL", "SETUSER", "app", "on")
-        settled(cluster.resp(1), "FUNCTION", "LOAD", "REPLACE", LIBRARY)
-        wait_until(lambda: all(resp(cluster.resp(node), "FCALL", "one", 0) == 1
-                               for node in cluster.all_nodes()), 20, "all have the library")
-        for release, lacks in ("0.2.0", "functions"), ("0.1.0", "functions and users"):
-            equal(findings(released.program(release)),
-                  [("wrong", f"the last backup lacks the {lacks}")])
-        expect(not has_good_backup(cluster))
-        equal(findings(QUORATE, cluster.leader() % 3 + 1), [])
 
 
 @case("a backup fetches each byte once, whichever types come last, and keeps an import's state")

@@ -357,17 +357,12 @@ def without_map_leader():
 @case("a backup is one moment through a node of release 0.7.0, and through a new one beside it")
 def rolling_upgrade():
     with released.Mixed(3, ["--shards", 1]) as mixed:
-        mixed.release = "0.7.0"
-        for node in mixed.all_nodes():
-            mixed.start_released(node)
-        mixed.wait_ready()
+        mixed.start_all_released()
         create_databases(mixed)
         with Shop(mixed, node=2):
             old, relay = back_up(mixed)
             expect(relay.count(BEGIN) > DATABASES, relay.requests)
-            mixed.processes[1].stop()
-            mixed.start(1)
-            mixed.wait_ready()
+            mixed.upgrade(1)
             new, _ = back_up(mixed)
     expect_one_moment("restore", old)
     expect_one_moment("restore", new)

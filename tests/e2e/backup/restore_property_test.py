@@ -36,7 +36,7 @@ def draw_words(draw, count, large=0):
     return words
 
 
-def draw_value(draw, engine, may_expire_siblings):
+def draw_value(draw, engine):
     """(type, contents, expiry time or -1)"""
     kind = draw.choice(TYPES[engine])
     count = draw.choice([1, 2, 2, 3, 3, 5, 12])
@@ -44,18 +44,17 @@ def draw_value(draw, engine, may_expire_siblings):
     contents = {"string": words[0], "counter": draw.randint(-2**62, 2**62), "list": words,
                 "set": set(words), "hash": dict(zip(words[::2], words[1::2])),
                 "siblings": words[:count + 1]}[kind]
-    may_expire = engine == "raft" or kind in ("string", "counter") or (
-        kind == "siblings" and may_expire_siblings)
+    may_expire = engine == "raft" or kind in ("string", "counter", "siblings")
     hours = draw.choice([1, 24, 500_000]) if may_expire and draw.random() < 0.3 else 0
     return kind, contents, int(time.time() + 3600 * hours) * 1000 if hours else -1
 
 
-def draw_contents(seed, may_expire_siblings):
+def draw_contents(seed):
     draw = random.Random(f"{SEED} {seed}")
     contents = {}
     for number, engine in KEYSPACES.items():
         keys = [key for key in draw_words(draw, 150, large=16 * 1024) if key or engine == "raft"]
-        contents[number] = {key: draw_value(draw, engine, may_expire_siblings) for key in keys}
+        contents[number] = {key: draw_value(draw, engine) for key in keys}
     # Around the points at which a restore splits a collection into commands.
     for size in 999, 1000, 1001, 2002:
         elements = [b"e"] * (size - 2) + list(draw.choice(OPTIONS))
@@ -152,7 +151,7 @@ def random_contents():
     for seed in range(20 if LONG else 2):
         with Serve(1 + 2 * (seed % 2), options=["--shards", "4"]) as target:
             target.start_all()
-            restore_and_compare(target, draw_contents(seed, True), seed)
+            restore_and_compare(target, draw_contents(seed), seed)
 
 
 @case("a backup does not depend on the type of `k`, the key that it reads to reach the replicas")
@@ -190,18 +189,12 @@ def largest():
         restore_and_compare(target, contents, "none")
 
 
-@case("random contents are restored into servers of release 0.1.0", long_only=True)
+@case("random contents are restored into servers of the previous release", long_only=True)
 def released_target():
     for seed in range(5):
         with released.Mixed(3, options=["--shards", "4"]) as target:
-            for node in target.all_nodes():
-                target.start_released(node)
-            target.wait_ready()
-            contents = draw_contents(seed, False)
-            # A 0.1.0 server cannot verify a leaderless shard whose `k` is a collection: probed_key.
-            for number in 1, 2:
-                contents[number].pop(b"k", None)
-            restore_and_compare(target, contents, seed)
+            target.start_all_released()
+            restore_and_compare(target, draw_contents(seed), seed)
 
 
 if __name__ == "__main__":

@@ -146,39 +146,20 @@ def released_backup():
             equal(connection.ok("PEXPIRETIME", "expiring"), YEAR_2200_MS)
 
 
-@case("before finalizing, a backup keeps counts in format 1, and 0.1.0 restores it", long_only=True)
-def unfinalized():
+@case("the previous release restores this release's backup of siblings", long_only=True)
+def rollback():
     directory = new_directory() / "backup"
+    quorate(source, "backup", directory, "--keyspace", "siblings")
     with released.Mixed(1, options=["--shards", "1"]) as old:
-        old.start_released(1)
-        old.wait_ready()
-        code, _, err = run([QUORATE, "restore", RELEASED_BACKUP, "--port", old.resp(1)])
-        equal(code, 1, err)
-        contains(err, "needs cluster version 2")
-        equal([each["name"] for each in old.status(1)["keyspaces"]], ["default"])
-        quorate(old, "keyspace", "create", "carts", "--conflicts", "siblings", "--number", SIBLINGS,
-                "--shards", 1)
-        with selected(old, SIBLINGS) as connection:
-            for value in 10, 20:
-                add_sibling(connection, "counted", value)
-            connection.ok("INCRBY", "counted", 5)
-        old.processes[1].stop()
-        old.start_all()
-        with selected(old, SIBLINGS) as connection:
-            contains(str(connection.command("Q.RESTORE", "k", "SET", "m")), "cluster version 2")
-        quorate(old, "backup", directory)
-    equal(format_of(directory), 1)
-    with released.Mixed(1, options=["--shards", "1"]) as old:
-        old.start_released(1)
-        old.wait_ready()
-        code, out, err = run([released.program(), "restore", directory, "--port", old.resp(1),
+        old.start_all_released()
+        code, out, err = run([released.program(), "restore", directory,
                               "--http", f"127.0.0.1:{old.http(1)}"])
         equal(code, 0, out + err)
         with selected(old, SIBLINGS) as connection:
             equal(siblings(connection, "counted"), [b"10", b"25"])
 
 
-@case("a backup of raft keyspaces keeps the format that 0.1.0 reads")
+@case("a backup of plain raft keyspaces has format 1")
 def raft_only():
     directory = new_directory() / "backup"
     quorate(source, "backup", directory, "--keyspace", "default")

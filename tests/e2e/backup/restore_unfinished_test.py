@@ -28,8 +28,6 @@ RAFT_ONLY = [("MSET", "k1", 1, "k2", 2, "k3", 3), ("RENAME", "k1", "k2"), ("BLPO
 
 
 class Cluster(released.Mixed):
-    release = "0.7.0"
-
     def command(self, node, **changes):
         words = super().command(node, **changes)
         for mode, port in (("standalone", self.standalone), ("redis-cluster", self.redis_cluster)):
@@ -112,9 +110,7 @@ def started(nodes=1, shards=1):
 
 def started_released(nodes=1):
     cluster = Cluster(nodes, ["--shards", 1])
-    for node in cluster.all_nodes():
-        cluster.start_released(node)
-    cluster.wait_ready()
+    cluster.start_all_released()
     return cluster
 
 
@@ -124,7 +120,7 @@ def backup():
     takes it, so that both releases can restore it."""
     directory = new_directory() / "backup"
     with started_released() as source:
-        old = released.program("0.7.0")
+        old = released.program()
         source.quorate("keyspace", "create", "shop", "--number", 3, "--shards", 2, program=old)
         source.quorate("keyspace", "create", "carts", "--number", 4, "--shards", 2, "--engine",
                        "leaderless", program=old)
@@ -326,7 +322,7 @@ def archive():
 
 @case("what release 0.7.0 left half restored is closed after the upgrade, and its tool finishes it")
 def left_by_release():
-    old = released.program("0.7.0")
+    old = released.program()
     with started_released() as cluster:
         mark = cluster.interrupt_restore(program=old)
         half = new_directory() / "half"
@@ -347,7 +343,7 @@ def left_in_place():
     flags = ("--keyspace", "default", "--in-place")
     with started_released() as cluster:
         cluster.ask(1, "SET", "own", 1)
-        mark = cluster.interrupt_restore(*flags, program=released.program("0.7.0"))
+        mark = cluster.interrupt_restore(*flags, program=released.program())
         cluster.processes[1].stop()
         cluster.start_all()
         cluster.quorate("upgrade", "finalize")

@@ -68,7 +68,7 @@ class Nodes(Orchestrated, Serve):
 
 
 class MixedNodes(Orchestrated, released.Mixed):
-    release = "0.4.0"
+    pass
 
 
 class SecureNodes(Orchestrated, TlsServe):
@@ -207,12 +207,10 @@ def second_recovery():
             contains(err, "may have been recovered already")
 
 
-@case("a member of release 0.4.0 is unharmed by recover's question, and makes it refuse")
+@case("a member of the previous release is unharmed by recover's question, and makes it refuse")
 def released_member():
     with MixedNodes(3, ["--shards", "1"]) as nodes:
-        for node in (1, 2, 3):
-            nodes.start_released(node)
-        nodes.wait_ready()
+        nodes.start_all_released()
         equal(settled(nodes.resp(2), "SET", "key", "before"), "OK")
         nodes.processes[1].stop()
         code, _, err = nodes.plan(1, timeout_ms=1000)

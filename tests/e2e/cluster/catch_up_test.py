@@ -81,12 +81,17 @@ def cut_off_newcomer(engine):
             expect_sent_once(cluster, new, writes)
 
 
-def mixed_cluster(engine, old_nodes):
-    programs = dict.fromkeys(old_nodes, released.program("0.3.0"))
+def mixed_cluster(engine, upgraded):
+    programs = dict.fromkeys((1, 2, 3), released.program())
     with LimitedCluster(engine, options=OPTIONS, programs=programs) as cluster:
+        for node in upgraded:
+            cluster.stop(node)
+            del cluster.programs[node]
+            cluster.start(node)
+            cluster.wait_ready(node)
+            cluster.wait_caught_up(node)
         data = load_without_node_3(cluster)
-        # The old transfers end only if the log in memory holds what is written meanwhile.
-        with refill(cluster, data, LINK_RATE / 20):
+        with refill(cluster, data):
             cluster.start(3)
             cluster.wait_caught_up(3)
 
@@ -137,20 +142,21 @@ def _():
             expect_sent_once(cluster, new, writes)
 
 
-@case("a leaderless replica of 0.3.0 is refilled under writes")
+@case("a leaderless replica of the previous release is refilled under writes")
 def _():
-    mixed_cluster("leaderless", [3])
+    mixed_cluster("leaderless", upgraded=[1, 2])
 
 
-@case("a Raft follower of 0.3.0 is refilled under writes", long_only=True)
+@case("a Raft follower of the previous release is refilled under writes", long_only=True)
 def _():
-    mixed_cluster("raft", [3])
+    mixed_cluster("raft", upgraded=[1, 2])
 
 
-@case("nodes of 0.3.0 refill a current one under writes, in both engines", long_only=True)
+@case("nodes of the previous release refill a current one under writes, in both engines",
+      long_only=True)
 def _():
-    mixed_cluster("raft", [1, 2])
-    mixed_cluster("leaderless", [1, 2])
+    mixed_cluster("raft", upgraded=[3])
+    mixed_cluster("leaderless", upgraded=[3])
 
 
 @case("a long read at the leader causes no election, with TLS and a round trip of 80 ms",

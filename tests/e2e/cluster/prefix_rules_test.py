@@ -213,18 +213,15 @@ def hidden():
         expect("secret" not in text and "open:1" in text and json.loads(text)["hidden"] > 0, text)
 
 
-@case("beside 0.3.0 the forecast leaves that node out, and rules are refused", long_only=True)
+@case("beside the previous release the forecast hears all nodes, and rules work", long_only=True)
 def mixed():
     with released.Mixed(3, ["--shards", 1]) as server:
-        server.release = "0.3.0"
-        for node in server.all_nodes():
-            server.start_released(node)
-        server.wait_ready()
-        server.processes[1].stop()
-        server.start(1)
-        server.wait_ready()
-        contains(reshard("--prefix", "a", code=1, server=server), "need cluster version 4")
-        contains(reshard("--shards", 2, server=server), "a release before 0.4.0")
+        server.start_all_released()
+        server.upgrade(1)
+        wait_until(lambda: json.loads(reshard("--shards", 2, "--dry-run", "-o", "json",
+                                              server=server))["nodes"] == 3, 20, "all nodes answer")
+        reshard("--shards", 4, "--prefix", "jobs:", server=server)
+        equal(len(shards_of("jobs:", server)), 1)
 
 
 main()

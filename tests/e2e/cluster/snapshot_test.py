@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 # takes: 20 s
 # time limit: 1200 s
-"""Snapshots between real nodes: sent once, ingested, and exchanged with earlier releases."""
+"""Snapshots between real nodes: sent once, ingested, and exchanged with the previous release."""
 import contextlib
 import os
 import signal
@@ -13,8 +13,8 @@ from harness import (LONG, QUORATE, Serve, case, contains, equal, expect, http_g
                      main, note, resp, run, settled, wait_until)
 from helpers import released
 from helpers.peer_proxy import Proxy
-from helpers.refills import (LIMIT_S, MEGABYTE, OPTIONS, expect_local, fill, has_installed,
-                             interrupt_refill, refill, wait_installed, wait_log_is_cut)
+from helpers.refills import (LIMIT_S, MEGABYTE, OPTIONS, expect_local, fill, interrupt_refill,
+                             refill, wait_installed, wait_log_is_cut)
 
 
 class Meter(Proxy):
@@ -110,36 +110,19 @@ def damaged_parts():
         expect("level=error" not in process.stderr(), process.stderr())
 
 
-@case("0.3.0 and this release refill each other, and a snapshot that 0.3.0 staged is installed")
+@case("the previous release and this one refill each other")
 def mixed():
     with released.Mixed(3, OPTIONS) as cluster:
-        cluster.release = "0.3.0"
-        cluster.start_released(1)
-        cluster.start_released(2)
-        cluster.start(3)
-        cluster.wait_ready()
+        cluster.start_all_released()
         expect_local(cluster, 3, refill(cluster, 3, cluster.start))
-
-        cluster.processes[2].stop()
-        cluster.start(2)
-        cluster.wait_ready()
-        staged = cluster.data_directory(1) / "snapshots" / "install"
-        values = refill(cluster, 1, cluster.start_released,
-                        lambda process: staged.exists() or has_installed(process))
-        cluster.processes[1].stop(signal.SIGKILL)
-        process = cluster.start(1)
-        expect_local(cluster, 1, values)
-        expect(not staged.exists())
-        note(f"installed at the start: {'snapshot_recovering' in process.stderr()}")
+        cluster.upgrade(2)
+        expect_local(cluster, 1, refill(cluster, 1, cluster.start_released))
 
 
-@case("0.4.0 and this release start on each other's unfinished transfers and installations")
+@case("both releases start on each other's unfinished transfers and installations")
 def upgrade_and_rollback():
     with released.Mixed(3, OPTIONS) as cluster:
-        cluster.release = "0.4.0"
-        for node in (1, 2, 3):
-            cluster.start_released(node)
-        cluster.wait_ready()
+        cluster.start_all_released()
         staged = cluster.data_directory(3) / "snapshots"
         programs = cluster.start_released, cluster.start
         for name in ("progress", "ingest"):

@@ -6,8 +6,8 @@ import signal
 import threading
 
 import e2e_path  # noqa: F401
-from harness import (QUORATE, Error, Resp, Serve, case, contains, encode, equal, expect, main, run,
-                     settled, wait_until)
+from harness import (QUORATE, Error, Resp, Serve, case, encode, equal, expect, main, run, settled,
+                     wait_until)
 from helpers import released
 
 NODES = (1, 2, 3, 4)
@@ -152,57 +152,23 @@ def missed():
             equal(subscriber.file.read(), b"", "it is closed without an error")
 
 
-def replace(nodes, node):
-    nodes.processes[node].stop()
-    nodes.start(node)
-    nodes.wait_ready()
-
-
-@case("beside 0.3.0, and through the finalization, each message arrives once", long_only=True)
+@case("messages keep their order beside the previous release, and through the finalization",
+      long_only=True)
 def upgrade():
     with released.Mixed(3, options=["--shards", "4"]) as mixed:
-        mixed.release = "0.3.0"
-        for node in (1, 2, 3):
-            mixed.start_released(node)
-        mixed.wait_ready()
-        replace(mixed, 1)
-        replace(mixed, 2)
+        mixed.start_all_released()
+        mixed.upgrade(1, 2)
         subscribers = [subscribe(mixed, node, "mixed") for node in (1, 3)]
         with counting(mixed, "mixed", (1, 2, 3)):
             pass
         for subscriber in subscribers:
-            got, wanted = numbers(mixed, subscriber, "mixed")
-            equal(sorted(got), wanted)
+            equal(*numbers(mixed, subscriber, "mixed"))
         subscriber = subscribe(mixed, 1, "n")
-        replace(mixed, 3)
+        mixed.upgrade(3)
         with counting(mixed, "n", (1, 2, 3)):
             wait_until(lambda: quorate(mixed, "upgrade", "finalize")[0] == 0, 30, "it is finalized")
             advance(mixed, "n", 300)
-        got, wanted = numbers(mixed, subscriber, "n")
-        equal(sorted(got), wanted)
-        equal(got[-100:], wanted[-100:])
-
-
-@case("a script that was queued before the finalization cannot notify another keyspace",
-      long_only=True)
-def queued_script():
-    with released.Mixed(1) as mixed:
-        mixed.release = "0.3.0"
-        mixed.start_released(1)
-        mixed.wait_ready()
-        replace(mixed, 1)
-        with Resp(mixed.resp(1)) as client:
-            client.ok("ACL", "SETUSER", "tenant", "on", "nopass", "+@all", "~*", "&*",
-                      "keyspace=0")
-            client.ok("AUTH", "tenant", "any")
-            script = ("EVAL", "return redis.call('PUBLISH', '__keyevent@1__:set', 'k')", 0)
-            client.ok("MULTI")
-            client.ok(*script)
-            wait_until(lambda: quorate(mixed, "upgrade", "finalize")[0] == 0, 30, "it is finalized")
-            contains(str(client.command("EXEC")), "the upgrade was finalized after its script")
-            client.ok("MULTI")
-            client.ok(*script)
-            equal(client.ok("EXEC"), [0])
+        equal(*numbers(mixed, subscriber, "n"))
 
 
 if __name__ == "__main__":

@@ -8,7 +8,6 @@ import random
 import e2e_path  # noqa: F401
 from harness import Error, Resp, Serve, case, contains, encode, equal, expect, main, note, settled
 from helpers import released
-from helpers.upgrade_cluster import quorate, wait_announced, wait_finalized
 
 LIMIT_S = 120
 ITEMS = [random.Random(i).randbytes(1024) * 1024 for i in range(45)]
@@ -68,23 +67,15 @@ def concurrent_reads():
     expect(peak_mib <= 256)
 
 
-@case("a node of 0.4.0 gets an error in place of pieces, and finalizing lifts the limit")
+@case("the previous release and this one send each other such replies")
 def upgrade():
-    with released.Mixed(2, ONE_REPLICA) as mixed:
-        mixed.release = "0.4.0"
-        for node in mixed.all_nodes():
-            mixed.start_released(node)
-        mixed.wait_ready()
+    with released.Mixed(3, ONE_REPLICA) as mixed:
+        mixed.start_all_released()
         fill(mixed)
-        for node in mixed.all_nodes():
-            mixed.processes[node].stop()
-            mixed.start(node)
-            mixed.wait_ready()
-            contains(str(read(mixed, 2))[:300], "quorate upgrade finalize")
-        wait_announced(mixed, 1, [released.NEWEST] * 2)
-        equal(quorate(mixed, 1, "upgrade", "finalize", "--keep-rf", "default")[0], 0)
-        wait_finalized(mixed, mixed.all_nodes())
+        mixed.upgrade(2)
         expect_items(read(mixed, 2))
+        mixed.upgrade(1)
+        expect_items(read(mixed, 3))
 
 
 if __name__ == "__main__":

@@ -1,15 +1,11 @@
 #!/usr/bin/python3
 """Q.WITH and the settings for trailing options, on real nodes and through the tools."""
-import socket
-import socketserver
-import threading
 import time
 
 import e2e_path  # noqa: F401
 import client_library as lib
 import redis.cluster
-from harness import (QUORATE, Error, Resp, Serve, case, contains, encode, equal, expect, main, run,
-                     wait_until)
+from harness import QUORATE, Error, Resp, Serve, case, contains, equal, main, run, wait_until
 
 NODES = 4
 cluster = Serve(NODES, options=["--shards", "4"])
@@ -40,46 +36,6 @@ def tool(*words, stdin=b""):
 
 def new_id(name):
     return f"{int(time.time() * 1000)}-{name}"
-
-
-class OldNode(socketserver.ThreadingTCPServer):
-    """A proxy for a node that refuses Q.WITH and CLIENT TRAILING-OPTIONS, as 0.1.0 does."""
-    daemon_threads = True
-
-    class Handler(socketserver.BaseRequestHandler):
-        def handle(self):
-            client = Resp.__new__(Resp)
-            client.file = self.request.makefile("rb")
-            with socket.create_connection(("127.0.0.1", cluster.resp(1))) as node:
-                threading.Thread(target=self.copy_replies, args=(node,), daemon=True).start()
-                try:
-                    while True:
-                        node.sendall(encode(*self.downgrade(client.read())))
-                except (EOFError, OSError):
-                    node.shutdown(socket.SHUT_RDWR)
-
-        def downgrade(self, words):
-            self.server.seen.append(words)
-            if words[0] == b"Q.WITH":
-                return [b"Q.NONE"]
-            return [b"CLIENT", b"NONE"] if words[1:2] == [b"TRAILING-OPTIONS"] else words
-
-        def copy_replies(self, node):
-            try:
-                while data := node.recv(65536):
-                    self.request.sendall(data.replace(b"'Q.NONE'", b"'Q.WITH'"))
-            except OSError:
-                pass  # The client has hung up.
-
-    def __init__(self):
-        super().__init__(("127.0.0.1", 0), self.Handler)
-        self.port = self.server_address[1]
-        self.seen = []
-        threading.Thread(target=self.serve_forever, args=(0.02,), daemon=True).start()
-
-    def __exit__(self, *ignored):
-        self.shutdown()
-        self.server_close()
 
 
 @case("data that is no valid option is stored, and the prefix stores any data")
@@ -160,21 +116,6 @@ def raw_calls():
         equal(db.set("raw5", "x", condition=lib.IF_EQUAL, expected="WITHMETA"), lib.OK)
     lines = b"RPUSH sh a LEVEL linearizable\nQ.WITH RPUSH sh a LEVEL linearizable\n"
     equal(tool("shell", f"127.0.0.1:{cluster.resp(2)}", stdin=lines), "1\n4\n")
-
-
-@case("tools and libquorate fall back to trailing options for a node without the prefix")
-def fallback():
-    started()
-    with OldNode() as old:
-        tool("put", "old", "1", "--port", old.port, "--level", "linearizable")
-        equal(old.seen[-1][:6], [b"SET", b"old", b"1", b"LEVEL", b"linearizable", b"REQID"])
-        names = ["a", "LEVEL", "linearizable"]  # Of several slots, so they go through the proxy.
-        with lib.Handle(library, f"127.0.0.1:{old.port}") as db:
-            equal(db.set_many([(name, name) for name in names]), lib.OK, db.error())
-            equal(db.get_many(*names), (lib.OK, [name.encode() for name in names]))
-            equal(db.delete(*names), (lib.OK, 3))
-            expect(any(words[0] == b"DEL" and words[-2] == b"REQID" for words in old.seen))
-            equal(db.delete("LEVEL", "WITHMETA")[0], lib.REFUSED)
 
 
 if __name__ == "__main__":

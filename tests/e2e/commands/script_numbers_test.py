@@ -8,7 +8,7 @@ import signal
 import e2e_path  # noqa: F401
 from harness import (QUORATE, Resp, Serve, case, contains, equal, expect, http_get, main, run,
                      wait_until)
-from helpers import old_clusters, released
+from helpers import old_clusters
 from helpers.archiver import Archiver, url_of
 
 LEGACY, SHORTEST = b"19.989999999999998", b"19.99"
@@ -30,9 +30,9 @@ cluster = Serve(3, ["--shards", 2])
 backups = cluster.directory  # The fixture has "old-tool" and "unfinalized".
 
 
-def quorate(server, *words, program=QUORATE, code=0):
-    got, output, errors = run([program, *words, "--http", f"127.0.0.1:{server.http(1)}"], 120)
-    equal(got, code, output + errors)
+def quorate(server, *words):
+    code, output, errors = run([QUORATE, *words, "--http", f"127.0.0.1:{server.http(1)}"], 120)
+    equal(code, 0, output + errors)
     return output + errors
 
 
@@ -125,16 +125,6 @@ def restores():
         expect_setting(server, "db4", "shortest")
         quorate(server, "restore", backups / "finalized", "--keyspace", "db4", "--as", "copy")
         expect_setting(server, "copy", "shortest")
-
-
-@case("a restore warns if the cluster is too old to take the setting")
-def restore_into_version_4():
-    with released.Mixed(1) as server:
-        server.release = "0.4.0"
-        server.start_released(1)
-        server.wait_ready()
-        contains(quorate(server, "restore", backups / "old-tool"),
-                 "quorate keyspace alter default --script-numbers legacy")
 
 
 if __name__ == "__main__":

@@ -7,21 +7,13 @@ from helpers.console_driver import Browser
 from helpers.released import Mixed
 
 
-class HalfUpgraded(Mixed):
-    release = "0.7.0"
-
-
 @case("through a node of either release, the page edits, and claims nothing that it cannot know")
 def half_upgraded():
     browser = Browser()
     browser.faults = True
-    with HalfUpgraded(3, ["--shards", 2]) as cluster:
-        for node in cluster.all_nodes():
-            cluster.start_released(node)
-        cluster.wait_ready()
-        cluster.processes[1].stop()
-        cluster.start(1)
-        cluster.wait_ready()
+    with Mixed(3, ["--shards", 2]) as cluster:
+        cluster.start_all_released()
+        cluster.upgrade(1)
         browser.open(f"http://127.0.0.1:{cluster.http(1)}/")
         for node, headline in ((1, "Healthy"), (2, "Not rated")):
             browser.see_from(node)

@@ -11,8 +11,6 @@ LIMIT_S = 60
 
 
 class Growing(Mixed):
-    release = "0.7.0"
-
     def __init__(self, places, is_released=False):
         super().__init__(places)
         self.is_released = is_released

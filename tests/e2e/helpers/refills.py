@@ -78,10 +78,10 @@ def miss_writes(cluster, node, start):
     return start(node), values
 
 
-def refill(cluster, node, start, has_snapshot=has_installed):
+def refill(cluster, node, start):
     """Has the node miss writes and receive a snapshot. Returns the values."""
     process, values = miss_writes(cluster, node, start)
-    wait_until(lambda: has_snapshot(process), LIMIT_S, f"node {node} receives a snapshot")
+    wait_installed(process)
     return values
 
 

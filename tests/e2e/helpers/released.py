@@ -1,12 +1,17 @@
-"""Earlier releases for tests: their programs, and what all fixtures in tests/fixtures contain."""
+"""The program of the previous release, and what the fixtures of all releases contain."""
 import functools
+import re
+import signal
 import subprocess
 
 from harness import ROOT, Error, Process, Resp, Serve, equal, expect
 
 FIXTURES = ROOT / "tests" / "fixtures"
+BUILD_SCRIPT = ROOT / "scripts" / "build_released.sh"
 BUILD_LIMIT_S = 900
+RELEASE, COMMIT = re.search(r"^release=(\S+) commit=(\S+)", BUILD_SCRIPT.read_text(), re.M).groups()
 NEWEST = 8  # The cluster version of the current program.
+PREVIOUS = NEWEST - 1
 
 EXPIRES_AT_MS = 4102444800000  # The year 2100.
 BINARY = bytes(range(256))
@@ -20,29 +25,38 @@ GENERATIONS = ("flushed", "logged")
 
 
 @functools.cache
-def program(release="0.1.0"):
-    """The path of the released `quorate`, which is built on first use."""
-    done = subprocess.run([ROOT / "scripts" / "build_released.sh", release], capture_output=True,
-                          text=True, timeout=BUILD_LIMIT_S)
-    expect(done.returncode == 0, f"release {release} cannot be built: {done.stderr[-3000:]}")
+def program():
+    """The path of the previous release's `quorate`, which is built on first use."""
+    done = subprocess.run([BUILD_SCRIPT], capture_output=True, text=True, timeout=BUILD_LIMIT_S)
+    expect(done.returncode == 0, f"release {RELEASE} cannot be built: {done.stderr[-3000:]}")
     return done.stdout.strip()
 
 
 class Mixed(Serve):
     """Nodes of which each runs the released program or the current one."""
 
-    release = "0.1.0"
-
     def start_released(self, node, **changes):
-        command = [program(self.release), *self.command(node, **changes)[1:]]
+        command = [program(), *self.command(node, **changes)[1:]]
         self.processes[node] = Process(command, self.directory, f"node{node}")
         return self.processes[node]
+
+    def start_all_released(self):
+        for node in self.all_nodes():
+            self.start_released(node)
+        self.wait_ready()
+
+    def upgrade(self, *nodes, how=signal.SIGTERM):
+        """Restarts these nodes with the current program, one at a time."""
+        for node in nodes:
+            self.processes[node].stop(how)
+            self.start(node)
+            self.wait_ready()
 
     def data_version(self, node):
         return (self.data_directory(node) / "VERSION").read_text().strip()
 
 
-def fill(port, generation, release="0.1.0"):
+def fill(port, generation):
     """Writes keys of every type into every keyspace."""
     with Resp(port) as client:
         for number in (*RAFT, *LEADERLESS):
@@ -63,8 +77,6 @@ def fill(port, generation, release="0.1.0"):
             client.ok("HDEL", f"{generation}:hash", "g")
             if number in RAFT:
                 _fill_raft(client, generation)
-            if number in RAFT and release == "0.1.0":
-                _commit_void_transaction(client, generation)
         client.ok("SELECT", 3)
         for value in ("one", "two"):
             client.ok("Q.REPLACE", f"{generation}:siblings", "", value)
@@ -78,14 +90,6 @@ def _fill_raft(client, generation):
     key = f"{generation}:transaction"
     for words in (["MULTI"], ["SET", key, "a"], ["APPEND", key, "b"], ["EXEC"]):
         client.ok(*words)
-
-
-def _commit_void_transaction(client, generation):
-    """0.1.0 commits this transaction although it cannot decode it, and skips it."""
-    key = f"{generation}:transaction"
-    for words in (["MULTI"], ["APPEND", key, "c"], ["Q.INSPECT", key]):
-        client.ok(*words)
-    expect("could not be understood" in str(client.command("EXEC")), "the entry was not skipped")
 
 
 def check(port):

@@ -8,7 +8,6 @@ SETUP = (("keyspace", "create", "queues", "--shards", 2, "--rf", 1, "--number", 
          ("reshard", "queues", "--prefix", "queue:"))
 ENCRYPTION_KEY = bytes(range(32)).hex()
 HIGH_BIT = 1_000_000  # The bitmap has several chunks.
-TOO_HIGH_BIT = 2**27  # Release 0.4.0 logs this offset, and refuses it when it applies the entry.
 ADD_TO_PRICE = "return redis.call('HINCRBY', KEYS[1], tonumber(ARGV[1]), ARGV[2])"
 PUSH_AND_PUBLISH = ("for _, key in ipairs(KEYS) do redis.call('RPUSH', key, 0.1) end "
                     "return redis.call('PUBLISH', 'jobs', 'pushed')")
@@ -26,16 +25,13 @@ def _lists(generation):
     return [[f"{prefix}{generation}:{i}" for i in range(8)] for prefix in ("queue:", "")]
 
 
-def fill(port, generation, release="0.4.0"):
+def fill(port, generation):
     with Resp(port) as client:
         client.ok("SELECT", DATABASE)
         client.ok("EVAL", ADD_TO_PRICE, 1, f"{generation}:prices", "19.99", 5)
         for keys in _lists(generation):
             client.ok("EVAL", PUSH_AND_PUBLISH, len(keys), *keys)
         client.ok("SETBIT", f"{generation}:bits", HIGH_BIT, 1)
-        if release == "0.4.0":
-            refusal = client.command("SETBIT", f"{generation}:bits", TOO_HIGH_BIT, 1)
-            equal(str(refusal)[:6], "TOOBIG")
         stream = f"{generation}:stream"
         client.ok("XGROUP", "CREATE", stream, "group", "$", "MKSTREAM")
         client.ok("XREADGROUP", "GROUP", "group", "idle", "STREAMS", stream, ">")

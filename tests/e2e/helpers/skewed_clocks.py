@@ -2,7 +2,7 @@
 import os
 import struct
 
-from harness import QUORATE, Serve
+from harness import Serve
 from helpers.preload_library import preload
 
 
@@ -17,7 +17,6 @@ class Skewed(Serve):
 
     def __init__(self, shifts_ms, shards=3):
         super().__init__(len(shifts_ms), options=["--shards", shards])
-        self.program = QUORATE
         for node, shift_ms in zip(self.all_nodes(), shifts_ms):
             self.clock_file(node).write_bytes(struct.pack("q", shift_ms))
 
@@ -28,9 +27,6 @@ class Skewed(Serve):
         for node in nodes:
             with open(self.clock_file(node), "r+b") as file:
                 file.write(struct.pack("q", shift_ms))
-
-    def command(self, node, **changes):
-        return [self.program, *super().command(node, **changes)[1:]]
 
     def start(self, node, env=None, name=None, **changes):
         return super().start(node, wall_clock_env(self.clock_file(node)), name, **changes)

@@ -2,9 +2,8 @@
 import json
 import signal
 
-from harness import (QUORATE, Resp, contains, equal, expect, free_base_port, http_get, resp, run,
-                     wait_until)
-from helpers import released
+from harness import QUORATE, Resp, equal, free_base_port, http_get, resp, run, wait_until
+from helpers import released, released_0_6, released_data
 from helpers.released import NEWEST
 from helpers.upgrade_load import LEADERLESS, TAGS
 
@@ -14,7 +13,13 @@ SPARE = 5
 OPTIONS = ["--shards", "4", "--replication", "3", "--checksum-every-ms", "200",
            "--wal-segment-size", "1M", "--drain-ms", "200"]
 
-cluster = released.Mixed(len(NODES), OPTIONS, free_base_port(SPARE))
+
+class WithRedisCluster(released.Mixed):
+    def command(self, node, **changes):
+        return super().command(node, listener=released_0_6.listener(self, node), **changes)
+
+
+cluster = WithRedisCluster(len(NODES), OPTIONS, free_base_port(SPARE))
 
 
 def quorate(server, node, *words, program=QUORATE):
@@ -27,7 +32,7 @@ def versions(server, node):
 
 
 def wait_announced(server, node, wanted):
-    """`wanted`: the version that each member supports, None for one that announces none."""
+    """`wanted`: the version that each member supports."""
     def announced():
         return sorted((one["address"], one["supported_version"])
                       for one in versions(server, node).get("nodes", []))
@@ -68,12 +73,10 @@ def expect_refusal(node, missing):
 
 
 def start_released_cluster():
-    for node in NODES:
-        cluster.start_released(node)
-    cluster.wait_ready()
+    cluster.start_all_released()
     code, _, errors = quorate(cluster, 1, "keyspace", "create", "carts", "--engine", "leaderless",
                               "--rf", 3, "--shards", 4, "--level", "quorum", "--number", LEADERLESS,
-                              program=released.program(cluster.release))
+                              program=released.program())
     equal(code, 0, errors)
     for node in NODES:
         wait_until(lambda: resp(cluster.resp(node), "SELECT", LEADERLESS) == "OK", 30, "a keyspace")
@@ -97,67 +100,11 @@ def expect_restored(archiver, name, at, rounds):
         equal(set(client.ok("MGET", *(f"once:{i}" for i in rounds))), {b"1"})
 
 
-def wait_for_shards(database):
-    """The keyspace has one replica of each shard, which may have restarted."""
+def wait_for_shards():
+    """Most keyspaces of released_data have one replica of each shard, which may have restarted."""
     def is_served(node):
         with Resp(cluster.resp(node)) as client:
-            return (client.command("SELECT", database) == "OK"
-                    and isinstance(client.command("DBSIZE"), int))
-    wait_until(lambda: all(map(is_served, NODES)), 60, "every node serves the keyspace")
-
-
-def upgrade_half(load, version):
-    """Nodes 1 and 2 get the current program, which does not allow finalizing yet."""
-    load.wait_served()
-    for node in (1, 2):
-        replace(load, node, cluster.start)
-    wait_announced(cluster, 1, [NEWEST, NEWEST, version, version])
-    expect_refusal(1, [3, 4])
-
-
-def roll_back_and_upgrade_all(load, version, data):
-    """`data` is the module that fills and checks a keyspace with the release's features."""
-    wait_for_shards(data.DATABASE)
-    data.fill(cluster.resp(1), released.GENERATIONS[1])
-    # After a kill, the released program replays the log that the current one wrote.
-    replace(load, 1, cluster.start_released, signal.SIGKILL)
-    equal(cluster.data_version(1), f"quorate-data {version}")
-    load.check(1)
-    wait_for_shards(data.DATABASE)
-    data.check(cluster.resp(1))
-    for node in (1, 3, 4):
-        replace(load, node, cluster.start)
-    wait_announced(cluster, 2, [NEWEST] * 4)
-
-
-def upgrade_archiver(archiver):
-    archiver.stop()
-    archiver.program = QUORATE
-    archiver.start()
-
-
-def finalize(load):
-    contains(quorate(cluster, 2, "upgrade", "finalize")[1], f"finalized at version {NEWEST}")
-    wait_finalized(cluster, NODES)
-    load.wait_served()
-    load.check_new_commands(3)
-
-
-def expect_nothing_lost(load, data, archiver, before, after):
-    """`before` and `after` are the restorable points around finalizing."""
-    for node in NODES:
-        load.check(node)
-        expect_same_replicas(node)
-    wait_for_shards(data.DATABASE)
-    data.check(cluster.resp(3))
-    equal(archiver.listing()["gaps"], [])
-    archiver.backup("--verify")
-    expect_restored(archiver, "before", *before)
-    expect_restored(archiver, "after", *after)
-
-
-def expect_directory_refused():
-    cluster.processes[2].stop()
-    process = cluster.start_released(2)
-    expect(process.wait() != 0)
-    contains(process.stderr(), f"has format version 'quorate-data {NEWEST}'")
+            return all(client.command("SELECT", module.DATABASE) == "OK"
+                       and isinstance(client.command("DBSIZE"), int)
+                       for module in released_data.MODULES)
+    wait_until(lambda: all(map(is_served, NODES)), 60, "every node serves the keyspaces")

@@ -3,6 +3,7 @@
 Every write adds something unique, so that a write in doubt may or may not be there and an
 acknowledged one must be. Writes go out in pipelines, through every node in turn.
 """
+import functools
 import itertools
 import threading
 import time
@@ -15,6 +16,18 @@ DUMP_OF_V = bytes.fromhex("000176090041fa9f7e4dbee97f")  # The string "v".
 TAGS = 8  # Hash tags that the collections are spread over.
 # What a client may be told while nodes restart. Any other error is a fault.
 TRANSIENT = ("OUTCOMEUNKNOWN", "CLUSTERDOWN", "TRYAGAIN", "BUSY", "NOREPLICAS", "LOADING")
+
+
+def read_settled(client, commands):
+    """The replies, once none of them is an error."""
+    def attempt():
+        client.send(b"".join(encode(*words) for words in commands))
+        replies = [client.read() for _ in commands]
+        errors = [reply for reply in replies if isinstance(reply, Error)]
+        if errors:
+            raise ValueError(errors[0])
+        return replies
+    return wait_until(attempt, 30, "the node answers reads")
 
 
 class Writer(threading.Thread):
@@ -78,15 +91,7 @@ class Writer(threading.Thread):
         """Reads everything through a node. The writer may still be running."""
         rounds = sorted(self.acknowledged)
         with Resp(self.cluster.resp(node)) as client:
-            def read_all(commands):
-                def attempt():
-                    client.send(b"".join(encode(*words) for words in commands))
-                    replies = [client.read() for _ in commands]
-                    errors = [reply for reply in replies if isinstance(reply, Error)]
-                    if errors:
-                        raise ValueError(errors[0])
-                    return replies
-                return wait_until(attempt, 30, f"node {node} answers reads")
+            read_all = functools.partial(read_settled, client)
 
             def read_each(command, prefix):
                 return read_all([(command, f"{prefix}:{i}") for i in rounds])
@@ -104,10 +109,9 @@ class Writer(threading.Thread):
             count = int(read_all([("GET", "counter")])[0])
             expect(len(rounds) <= count <= self.attempted,
                    f"counted {count}: {len(rounds)} acknowledged, {self.attempted} attempted")
+            equal(set(rounds) & set(read_tags("SMEMBERS", "removed")), set(), "removed members")
+            equal(set(rounds) & set(read_tags("HKEYS", "emptied")), set(), "removed fields")
             if self.keyspace == RAFT:
-                # Not leaderless: at cluster version 1, a lagging replica removes only what it has.
-                equal(set(rounds) & set(read_tags("SMEMBERS", "removed")), set(), "removed members")
-                equal(set(rounds) & set(read_tags("HKEYS", "emptied")), set(), "removed fields")
                 equal(set(read_each("GET", "once")), {b"1"}, "writes with a request id")
                 for name in ("list", "twin"):
                     pushed = read_tags("LRANGE", name, 0, -1)
@@ -116,10 +120,8 @@ class Writer(threading.Thread):
         equal(self.faults, [], "errors")
 
 
-class NewCommandWriter(Writer):
-    """Uses the commands of cluster version 3, which are refused until the upgrade is finalized."""
-
-    REFUSALS = ("unknown command", "cluster version")
+class FieldWriter(Writer):
+    """Writes places, fields that expire, and dumped values."""
 
     def commands(self, i):
         tag = f"{{{i % TAGS}}}"
@@ -131,15 +133,6 @@ class NewCommandWriter(Writer):
     def removals(self, i):
         return [("HSETEX", "taken", "FIELDS", 1, i, i), ("HGETDEL", "taken", "FIELDS", 1, i)]
 
-    def send(self, client, commands):
-        is_done = super().send(client, commands)
-        if not self.acknowledged:
-            self.faults = [fault for fault in self.faults if not self.is_refusal(fault)]
-        return is_done
-
-    def is_refusal(self, fault):
-        return any(words in fault for words in self.REFUSALS)
-
     def check(self, node):
         with Resp(self.cluster.resp(node)) as client:
             for i in sorted(self.acknowledged):
@@ -148,22 +141,20 @@ class NewCommandWriter(Writer):
                          ("HPEXPIRETIME", f"{tag}fields", "FIELDS", 1, i),
                          ("PEXPIRETIME", f"{tag}many:{i}"), ("GET", f"restored:{i}"),
                          ("HEXISTS", "taken", i)]
-                places, *rest = [client.ok(*words) for words in lines]
+                places, *rest = read_settled(client, lines)
                 expect(places != [None], f"place {i} is lost")
                 equal(rest, [[EXPIRES_AT_MS], EXPIRES_AT_MS, b"v", 0], f"round {i}")
-        # A node may learn of the new version a moment after another has served a round.
-        equal([fault for fault in self.faults if not self.is_refusal(fault)], [], "errors")
+        equal(self.faults, [], "errors")
 
 
 class Cache:
-    """A keyspace that an earlier release fills, and that gets an eviction policy (cluster version
-    6) afterwards."""
+    """A keyspace with a quota and an eviction policy."""
 
     NUMBER = 9
     QUOTA = 200_000
     VALUE = "x" * 1000
-    CREATE = ("keyspace", "create", "cache", "--number", NUMBER, "--shards", 2)
-    SET_POLICY = ("keyspace", "alter", "cache", "--quota", QUOTA, "--eviction", "allkeys-lru")
+    CREATE = ("keyspace", "create", "cache", "--number", NUMBER, "--shards", 2, "--quota", QUOTA,
+              "--eviction", "allkeys-lru")
 
     def __init__(self, cluster):
         self.cluster = cluster
@@ -181,36 +172,31 @@ class Cache:
             return not errors and replies
         return wait_until(attempt, 60, f"node {node} serves the cache")
 
-    def fill(self, node):
-        """Writes twice the quota."""
+    def expect_eviction(self, node):
+        """Writes twice the quota, and waits until the cache is within it."""
         first, self.count = self.count, self.count + 2 * self.QUOTA // len(self.VALUE)
         self.ask(node, [("SET", f"page:{i}", self.VALUE) for i in range(first, self.count)])
-
-    def key_count(self, node):
-        return self.ask(node, [("DBSIZE",)])[0]
-
-    def wait_within_quota(self, node):
-        wait_until(lambda: 0.8 < self.key_count(node) * len(self.VALUE) / self.QUOTA <= 1, 60,
-                   "the cache is within its quota")
+        wait_until(lambda: 0.8 < self.ask(node, [("DBSIZE",)])[0] * len(self.VALUE) / self.QUOTA
+                   <= 1, 60, "the cache is within its quota")
 
 
 class Load:
-    """One writer for each engine, and one of the newest commands."""
+    """The writers of both engines."""
 
     def __init__(self, cluster):
         self.cluster = cluster
-        self.writers = [Writer(cluster, RAFT), Writer(cluster, LEADERLESS)]
-        self.newer = NewCommandWriter(cluster, RAFT)
+        self.writers = [Writer(cluster, RAFT), Writer(cluster, LEADERLESS),
+                        FieldWriter(cluster, RAFT)]
 
     def __enter__(self):
-        for writer in [*self.writers, self.newer]:
+        for writer in self.writers:
             writer.start()
         return self
 
     def __exit__(self, *ignored):
-        for writer in [*self.writers, self.newer]:
+        for writer in self.writers:
             writer.is_stopped.set()
-        for writer in [*self.writers, self.newer]:
+        for writer in self.writers:
             writer.join(60)
 
     def wait_served(self):
@@ -223,11 +209,6 @@ class Load:
                        for writer, counts in zip(self.writers, before)
                        for node, count in counts.items())
         wait_until(is_served, 60, "every node takes writes to both engines")
-
-    def check_new_commands(self, node):
-        """After the upgrade is finalized."""
-        wait_until(lambda: all(self.newer.served_by.values()), 60, "every node serves them")
-        self.newer.check(node)
 
     def check(self, node):
         for writer in self.writers:

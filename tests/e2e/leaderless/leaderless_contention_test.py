@@ -18,12 +18,14 @@ KEY = "hot"
 
 
 @contextlib.contextmanager
-def leaderless_cluster(nodes, replicas, old_nodes=()):
+def leaderless_cluster(nodes, replicas, upgraded=()):
+    """If `upgraded` names nodes, the others run the previous release."""
     with released.Mixed(nodes, options=["--shards", "1"]) as cluster:
-        cluster.release = "0.2.0"
-        for node in cluster.all_nodes():
-            (cluster.start_released if node in old_nodes else cluster.start)(node)
-        cluster.wait_ready()
+        if upgraded:
+            cluster.start_all_released()
+            cluster.upgrade(*upgraded)
+        else:
+            cluster.start_all()
         code, out, err = run([QUORATE, "keyspace", "create", "contended", "--engine", "leaderless",
                               "--rf", replicas, "--shards", "1", "--number", "1",
                               "--http", f"127.0.0.1:{cluster.http(1)}"])
@@ -108,9 +110,9 @@ def five_replicas():
         expect_no_old_value(cluster, (1, 2, 3, 4))
 
 
-@case("upgraded nodes keep that promise while other replicas run release 0.2.0", long_only=True)
+@case("upgraded nodes keep that promise while others run the previous release", long_only=True)
 def beside_old_nodes():
-    with leaderless_cluster(5, "5", old_nodes=(3, 4, 5)) as cluster:
+    with leaderless_cluster(5, "5", upgraded=(1, 2)) as cluster:
         expect_no_old_value(cluster, (1, 2))
 
 

@@ -14,7 +14,7 @@ import time
 import e2e_path  # noqa: F401
 from harness import (LONG, QUORATE, Error, Resp, Serve, case, contains, encode, equal, expect,
                      http_get, main, note, run, settled, wait_until)
-from helpers import old_clusters, released
+from helpers import old_clusters
 from helpers.memory_sweep import (BUDGET, CALL, COUNTERS, MIB, OPTIONS, VALUE, Sweep,
                                   commands_without_recipe, expect_within)
 
@@ -193,19 +193,12 @@ def suspended_scripts():
         expect_within(nodes, 1, "the scripts")
 
 
-@case("before an upgrade is finalized, a script is judged by the smallest replica", long_only=True)
-def older_script():
-    with released.Mixed(3, ["--shards", 1, *PATIENT]) as nodes:
-        nodes.release = "0.3.0"
-        for node in nodes.all_nodes():
-            nodes.start_released(node)
+@case("a script is judged by the smallest replica", long_only=True)
+def script_on_unequal():
+    with Serve(3, ["--shards", 1, *PATIENT]) as nodes:
+        for node, memory in enumerate(("0", "0", "80M"), 1):
+            nodes.start(node, memory=memory)
         nodes.wait_ready()
-        for node in nodes.all_nodes():
-            nodes.processes[node].stop()
-        for node in (1, 2):
-            nodes.start(node, memory="0")
-        nodes.wait_ready([1, 2])
-        start(nodes, 3, memory="80M")
         fill(nodes.resp(1), 60)
         with Resp(nodes.resp(1), 100) as client:
             expect_refused(client.command("EVAL", CALL, 1, "{k}queue", "SORT", "{k}queue", "ALPHA",
@@ -238,14 +231,6 @@ def unequal():
         wait_until(lambda: copy_in_multi(nodes.resp(1)) == [1], 100, "the limit is raised")
 
 
-def log_large_copy(nodes, start_first):
-    start_first(1, **ROOMY)
-    nodes.wait_ready()
-    fill(nodes.resp(1), 40)
-    equal(copy_in_multi(nodes.resp(1)), [1])  # A lone COPY that gives way spills, and then fits.
-    nodes.processes[1].kill()
-
-
 def replay(nodes):
     for _ in range(2):
         process = nodes.start(1, memory="80M")
@@ -262,27 +247,21 @@ def replay(nodes):
 @case("a node that cannot afford a committed entry stops, and names a budget that is enough")
 def unaffordable():
     with Serve(1, PATIENT) as nodes:
-        log_large_copy(nodes, nodes.start)
+        start(nodes, 1, **ROOMY)
+        fill(nodes.resp(1), 40)
+        # A lone COPY that gives way spills, and then fits.
+        equal(copy_in_multi(nodes.resp(1)), [1])
+        nodes.processes[1].kill()
         replay(nodes)
 
 
-@case("so it does for an entry of 0.3.0; until the upgrade is finalized, it refuses new ones",
-      long_only=True)
+@case("so it does for an entry of 0.3.0", long_only=True)
 def older():
     with Serve(1, PATIENT) as nodes:
         old_clusters.unpack("0.3.0", "large-copy", nodes.directory)
         replay(nodes)
         start(nodes, 1, memory="80M")
-        with Resp(nodes.resp(1), 100) as client:
-            expect_refused(client.command("COPY", "{k}queue", "{k}other"))
-            expect_refused(copy_in_multi(nodes.resp(1)))
-            client.send(encode("RENAME", "{k}saved", "{k}x") + encode("COPY", "{k}x", "{k}y"))
-            equal(client.read(), "OK")
-            expect_refused(client.read())
-            code, _, errors = run([QUORATE, "upgrade", "finalize",
-                                   "--http", f"127.0.0.1:{nodes.http(1)}"])
-            equal(code, 0, errors)
-            equal(client.ok("COPY", "{k}queue", "{k}other"), 1)
+        equal(settled(nodes.resp(1), "COPY", "{k}queue", "{k}other", limit_s=100), 1)
         expect_within(nodes, 1, "COPY")
 
 

@@ -5,9 +5,8 @@
 import time
 
 import e2e_path  # noqa: F401
-from harness import (DEFAULT_SHARDS, QUORATE, Process, Resp, case, contains, encode, equal, expect,
-                     main, new_directory, resp, wait_until)
-from helpers import released
+from harness import (QUORATE, Process, Resp, case, contains, encode, equal, expect, main,
+                     new_directory, resp, wait_until)
 from helpers.following import LIMIT_S, Importer, Redis, Relay, database
 from helpers.migration_tools import CUT_OVER, FOLLOW, PAUSE, new_cluster, send, takes_writes, tool
 from helpers.redis_sources import REDIS_6, REDIS_8, add_user, redis_cluster, with_sentinel
@@ -49,18 +48,6 @@ def interrupt_without_record(cluster):
 def without_right():
     with new_cluster() as cluster:
         send(cluster.resp(1), "ACL SETUSER default -q.import")
-        interrupt_without_record(cluster)
-
-
-@case("an export notices an interrupted import at cluster version 3", long_only=True)
-def before_finalizing():
-    with released.Mixed(1, [DEFAULT_SHARDS]) as cluster:
-        cluster.release = "0.3.0"
-        cluster.start_released(1)
-        cluster.wait_ready()
-        cluster.processes[1].stop()
-        cluster.start_all()
-        contains(str(resp(cluster.resp(1), "Q.IMPORT")), "needs cluster version 4")
         interrupt_without_record(cluster)
 
 

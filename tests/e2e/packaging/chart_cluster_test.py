@@ -7,6 +7,7 @@
 chart_table_test.py starts from broken clusters.
 """
 import re
+import shutil
 import socket
 import ssl
 
@@ -19,7 +20,7 @@ from helpers.s3_servers import MockS3
 from helpers.tls_harness import context
 
 TRIAL = "quorate packaging/helm -f packaging/helm/trial.yaml --set image=$IMAGE"
-COMMIT_0_4 = "007f911b"
+OLD_IMAGE = f"quorate:{released.RELEASE}"
 REPLACE_VOLUME = "kubectl delete pvc/data-quorate-1 pod/quorate-1 --wait=false"
 REPLACE_PODS = "kubectl delete pod -l app.kubernetes.io/name=quorate --wait=false"
 
@@ -117,12 +118,12 @@ def scaling(cluster):
 
 @cluster_case("wrong images and secrets replace no pod, and pods without addresses are not absent")
 def guards(cluster):
-    cluster.plane.kubelet.images["quorate:0.4.0"] = released.program("0.4.0")
+    cluster.plane.kubelet.images["quorate:other"] = shutil.which("true")
     cluster.install(replicas=4)
     cluster.write_some()
     before = cluster.pod("quorate-3")
     cluster.refused(f"{UPGRADE} --set image=quorate:missing --timeout 10s")
-    for value, message in (("image=quorate:0.4.0", "needs an image of 0.5.0"),
+    for value, message in (("image=quorate:other", "needs an image of"),
                            ("secrets.tls=misspelt", "secret misspelt does not exist")):
         contains(cluster.refused(f"{UPGRADE} --set {value}"), message)
     expect(not before.is_deleted.is_set(), "a pod was replaced")
@@ -292,13 +293,18 @@ def split_brain(cluster):
     cluster.expect_writes()
 
 
-@cluster_case("a release of 0.4.0's chart is upgraded without an outage, and rolled back")
-def from_0_4(cluster):
-    cluster.plane.kubelet.images["quorate:0.4.0"] = released.program("0.4.0")
-    cluster.set_values(image="quorate:0.4.0", secrets={"generate": True}, unreachableSeconds=None,
+def unpack_previous_release(cluster):
+    """Offers its image, and puts its files in old/packaging."""
+    cluster.plane.kubelet.images[OLD_IMAGE] = released.program()
+    cluster.shell("mkdir old", f"git -C {ROOT} archive {released.COMMIT} packaging | tar x -C old")
+
+
+@cluster_case("the previous release's chart is upgraded without an outage, and rolled back")
+def previous_chart(cluster):
+    unpack_previous_release(cluster)
+    cluster.set_values(image=OLD_IMAGE, secrets={"generate": True}, unreachableSeconds=None,
                        users={"shop": {"rules": "on +ping", "secret": "shop"}})
-    cluster.shell("kubectl create secret generic shop --from-literal=password=tea", "mkdir old",
-                  f"git -C {ROOT} archive {COMMIT_0_4} packaging | tar x -C old",
+    cluster.shell("kubectl create secret generic shop --from-literal=password=tea",
                   "helm install quorate old/packaging/helm -f values.yaml", ROLLOUT)
     upgrade = "helm upgrade quorate packaging/helm --reuse-values --set image=$IMAGE --wait"
     for what, command in (("upgrade", upgrade), ("rollback", "helm rollback quorate 1 --wait"),
@@ -310,11 +316,10 @@ def from_0_4(cluster):
     contains(cluster.shell("admin upgrade finalize"), f"finalized at version {released.NEWEST}")
 
 
-@cluster_case("the manifest of 0.3.0 is upgraded in place, and then adopted by Helm")
-def from_0_3(cluster):
-    cluster.plane.kubelet.images["quorate:0.3.0"] = released.program("0.3.0")
-    cluster.shell(GUIDE["Install"][0],
-                  f"kubectl apply -f {ROOT}/tests/fixtures/kubernetes-0.3.0.yaml", ROLLOUT)
+@cluster_case("the previous release's manifest is upgraded in place, and then adopted by Helm")
+def previous_manifest(cluster):
+    unpack_previous_release(cluster)
+    cluster.shell(GUIDE["Install"][0], "kubectl apply -f old/packaging/kubernetes.yaml", ROLLOUT)
     with cluster.writing("upgrade"):
         contains(cluster.shell(GUIDE["Without Helm"][0]), f"finalized at version {released.NEWEST}")
     with cluster.writing("adoption"):

@@ -3,8 +3,8 @@
 # long only: it builds the program against Debian 13's libraries
 # runs alone: it fetches the packages of the sysroot
 """Data that one version of RocksDB wrote opens with the other. The archive of `make dist` has
-Debian 13's RocksDB 9. This system's builds of the same source and of 0.4.0 have Debian 12's
-RocksDB 7.
+Debian 13's RocksDB 9. This system's builds of the same source and of the previous release have
+Debian 12's RocksDB 7.
 
 QUORATE_AMD64_ARCHIVE names an archive to test instead of building one.
 """
@@ -27,8 +27,7 @@ BATCH_COUNT = 200
 HASH_COUNT = 3
 
 
-def with_rocksdb_7(release):
-    program = released.program(release) if release else QUORATE
+def with_rocksdb_7(program):
     if "librocksdb.so.7" not in must("ldd", program):
         raise Skip("needs Debian 12's RocksDB")
     return program
@@ -193,7 +192,7 @@ def exchange_backups(programs):
                 model.check(client)
 
 
-def add_cases(name, release):
+def add_cases(name, find_program):
     for sentence, steps in (
             ("take turns at flushing and compacting one directory, also after kills", take_turns),
             ("send each other snapshots, and finish each other's installations",
@@ -201,9 +200,9 @@ def add_cases(name, release):
             ("restore each other's backups", exchange_backups)):
         @case(f"{name} on RocksDB 7 and the archive {sentence}")
         def run_steps(steps=steps):
-            steps((with_rocksdb_7(release), with_rocksdb_9()))
+            steps((with_rocksdb_7(find_program()), with_rocksdb_9()))
 
 
-add_cases("this source", None)
-add_cases("0.4.0", "0.4.0")
+add_cases("this source", lambda: QUORATE)
+add_cases(released.RELEASE, released.program)
 main()

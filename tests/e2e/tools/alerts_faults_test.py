@@ -335,20 +335,5 @@ def held_expiry():
         expect_alerts(scrapes[1:] + node.record(1), minutes=120)
 
 
-@case("an older tool's backup that lacks functions raises an alert, until there is a whole one")
-def incomplete_backup():
-    with single_node() as node:
-        settled(node.resp(1), "FUNCTION", "LOAD", "REPLACE",
-                "#!lua name=one\nredis.register_function('one', function() return 1 end)")
-        old_tool = {"User-Agent": "quorate/0.2.0", "Content-Type": "application/json"}
-        cut = json.loads(http_get(node.http(1), "/v1/cluster/shards/1/cut", "POST", old_tool)[2])
-        equal(http_get(node.http(1), f"/v1/cluster/cuts/{cut['cut']}", "DELETE", old_tool)[0], 200)
-        node.await_finding("backup", None)
-        scrapes = node.record()
-        expect_alerts(scrapes, "BackupIncomplete", minutes=2)
-        equal(node.admin("backup", new_directory() / "backup")[0], 0)
-        expect_alerts(scrapes + node.record(1), minutes=2)
-
-
 if __name__ == "__main__":
     main()

@@ -2,7 +2,7 @@
 # takes: 45 s
 # time limit: 1200 s
 # long only: expiry_replay_test.c covers the current program in the short run
-"""Replicas of release 0.4.0 and of the current program purge the same keys at the same entries."""
+"""Replicas of the previous release and of this one purge the same keys at the same entries."""
 import signal
 import time
 
@@ -41,13 +41,10 @@ def expire_keys(serve, client):
                "the replicas have compared their states")
 
 
-@case("replicas of 0.4.0 and of this program agree while many keys expire, also after a replay")
+@case("replicas of both releases agree while many keys expire, also after a replay")
 def mixed_replicas():
     with released.Mixed(3, OPTIONS) as serve:
-        serve.release = "0.4.0"
-        for node in serve.all_nodes():
-            serve.start_released(node)
-        serve.wait_ready()
+        serve.start_all_released()
         # After each kill, the other program replays the log.
         for node, start in (2, serve.start), (3, serve.start), (2, serve.start_released):
             serve.processes[node].stop(signal.SIGKILL)

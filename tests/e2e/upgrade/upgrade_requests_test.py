@@ -1,14 +1,13 @@
 #!/usr/bin/python3
-"""Cursors and request ids of release 0.1.0 stay valid during and after a rolling upgrade."""
+"""Cursors, request ids and transactions across shards, between this release and the previous."""
 # time limit: 1200 s
-# takes: 5 s
-# long only: `make test-all` builds no release before 0.3.0
+# takes: 15 s
 import json
 import time
 
 import e2e_path  # noqa: F401
-from harness import (QUORATE, Error, Resp, case, contains, equal, expect, http_get, main, run,
-                     wait_until)
+from harness import (QUORATE, Error, Resp, case, encode, equal, expect, http_get, main, run,
+                     settled, wait_until)
 from helpers import released
 
 OLD, NEW = 1, 2
@@ -34,11 +33,11 @@ def command(node, *words):
     return wait_until(attempt, 60, f"{words[0]} is served")[0]
 
 
-def scan(nodes, cursor=b"0", at_least=None):
+def scan(nodes, cursor=b"0", at_least=None, words=("SCAN",)):
     """(cursor, keys) at the end, or when there are that many keys. The nodes take turns."""
     keys = []
     while True:
-        cursor, page = command(nodes[0], "SCAN", cursor, "COUNT", 10)
+        cursor, page = command(nodes[0], *words, cursor, "COUNT", 10)
         nodes, keys = nodes[1:] + nodes[:1], keys + page
         if cursor == b"0" or (at_least and len(keys) >= at_least):
             return cursor, keys
@@ -53,13 +52,15 @@ def after(node):
 
 @case("nodes of both releases continue each other's scans, and answer each other's ids")
 def mixed():
-    released.program()
-    cluster.start_released(OLD)
-    for node in (NEW, 3):
-        cluster.start(node)
-    cluster.wait_ready()
+    cluster.start_all_released()
+    cluster.upgrade(NEW, 3)
     quorate("keyspace", "create", "ring", "--number", 1, "--placement", "ring", "--shards", 5)
     equal(command(OLD, "MSET", *(word for key in KEYS for word in (key, "0"))), "OK")
+    members = sorted(b"member %d" % i for i in range(1000))
+    equal(command(OLD, "SADD", "set", *members), len(members))
+    for nodes in ([OLD, NEW], [NEW, OLD]):
+        equal(sorted(scan(nodes, words=("SSCAN", "set"))[1]), members)
+    equal(command(OLD, "DEL", "set"), 1)
     for nodes in ([OLD, NEW], [NEW, OLD]):
         equal(sorted(scan(nodes)[1]), sorted(KEYS))
     equal(after(NEW), (200, None))
@@ -69,33 +70,17 @@ def mixed():
             equal(command(node, "INCR", f"k{first}", "REQID", kept[first]), 1)
 
 
-@case("before finalizing a new command is refused, also in a transaction, which then does nothing")
-def gated():
-    refusal = "HRANDFIELD needs cluster version 2: run `quorate upgrade finalize`"
-    equal(command(OLD, "DEL", "hash"), 0)
-    contains(str(command(NEW, "HRANDFIELD", "hash")), refusal)
-    with Resp(cluster.resp(NEW), 30) as connection:
-        for words in (("SELECT", 1), ("MULTI",), ("HSET", "hash", "f", "v"),
-                      ("HRANDFIELD", "hash")):
-            connection.ok(*words)
-        contains(str(connection.command("EXEC")), refusal)
-    equal(command(OLD, "EXISTS", "hash"), 0)
-
-
-@case("after a reshard a cursor of 0.1.0 omits nothing, and what cannot be complete is refused")
+@case("after a reshard a cursor of the previous release omits nothing")
 def resharded():
     cursor, keys = scan([OLD], at_least=60)
     quorate("reshard", "ring", "--shards", 2)
     equal({*keys, *scan([NEW], cursor)[1]}, KEYS)
-    contains(str(command(OLD, "SCAN", scan([NEW], at_least=1)[0])), "invalid cursor")
-    equal(after(NEW), (409, "order_changed"))
+    equal(after(NEW), (200, None))
 
 
 @case("after finalizing, ids from before get their first reply, and new ones are compared")
 def finalized():
-    cluster.processes[OLD].stop()
-    cluster.start(OLD)
-    cluster.wait_ready()
+    cluster.upgrade(OLD)
     wait_until(lambda: run([QUORATE, "upgrade", "finalize", "--http",
                             f"127.0.0.1:{cluster.http(NEW)}"])[0] == 0, 60, "it is finalized")
     wait_until(lambda: cluster.status(NEW)["upgrade"]["finalized"], 30, "the node knows it")
@@ -105,7 +90,31 @@ def finalized():
     request_id = f"{int(time.time() * 1000)}-new"
     equal(command(NEW, "INCR", "k1", "REQID", request_id), 2)
     expect(str(command(NEW, "DEL", "k1", "REQID", request_id)).startswith("REQIDREUSED "))
-    equal(command(NEW, "HRANDFIELD", "hash", 1), [])
+
+
+@case("a leader of the previous release serves the pages that a transaction fetches ahead")
+def pages_fetched_ahead():
+    fields = [word for field in range(400) for word in (field, "x" * 200)]
+    pairs = [(key, field) for field in range(0, 400, 40) for key in range(30)]
+    members = range(0, 60000, 301)
+    with released.Mixed(2, ["--shards", 4, "--replication", 1]) as mixed:
+        mixed.start_all_released()
+        mixed.upgrade(1)
+        for key in range(30):
+            settled(mixed.resp(1), "HSET", key, *fields)
+        for key in "abcd":  # One in each shard, with inner pages.
+            settled(mixed.resp(1), "ZADD", key, *[i // 2 for i in range(120000)])
+        commands = [("HSET", key, field, key + field) for key, field in pairs]
+        commands += [("ZINCRBY", key, 5000, member) for member in members for key in "abcd"]
+        scores = [b"%d" % (member + 5000) for member in members]
+        with Resp(mixed.resp(1)) as client:
+            client.send(b"".join(encode(*words) for words in [("MULTI",), *commands, ("EXEC",)]))
+            equal([client.read() for _ in range(len(commands) + 2)][-1],
+                  [0] * len(pairs) + [score for score in scores for _ in "abcd"])
+        with Resp(mixed.resp(2)) as client:
+            equal([client.ok("HGET", *pair) for pair in pairs],
+                  [b"%d" % sum(pair) for pair in pairs])
+            equal([client.ok("ZMSCORE", key, *members) for key in "abcd"], [scores] * 4)
 
 
 if __name__ == "__main__":
