@@ -60,13 +60,11 @@ static void print_question(const struct leaderless_message *m, const char *what,
 static void print_receipts(struct bytes receipts, struct buf *out)
 {
     struct reader r = reader_of(receipts);
-    struct leaderless_receipt receipt;
+    hlc_time time = 0;
     buf_append_text(out, "I have applied");
-    while (leaderless_receipt_next(&r, &receipt)) {
+    while (leaderless_receipt_next(&r, &time)) {
         buf_append_text(out, " ");
-        print_time(out, receipt.time);
-        buf_append_text(out, receipt.newest.hlc != 0 ? " (the key is newer)" : "");
-        buf_append_text(out, receipt.has_parts ? " (the key has parts)" : "");
+        print_time(out, time);
     }
 }
 

@@ -133,6 +133,13 @@ def saved_files():
     contains(out, "token = mine")
 
 
+@case("the profile refuses to run without rebuild-map, which its writes need")
+def needs_rebuild_map():
+    code, _, err = run([*SERVE, "--rebuild-map=false", "--print-config"])
+    equal(code, 2, err)
+    contains(err, "profile replicas needs it")
+
+
 @case("a config/config.json that cannot be honoured is refused, without showing the token")
 def refused_files():
     for content, reason in ((b"", "not JSON"), (b'{\n"API_TOKEN": s3cret}', "config.json:2"),

@@ -73,7 +73,6 @@ static struct life_view view_of(struct life_model *model, const struct model_nod
         .shard = shard,
         .holders = {.map_version = shard->changed, .stable = node->stable.time},
         .first_stamp = node->first_stamp,
-        .can_force_floor = true,
         .is_vector_pending = is_jump_pending(node),
     };
     const struct cluster_members all = members_of(holders_of(&node->map));

@@ -20,7 +20,6 @@ static void configure(const struct testbed *bed, node_id place, struct node_opti
 {
     options->request_timeout_ms = 1000;
     options->gives_up_lost = false;
-    options->gives_up_unfinalized = true;
     options->starts_over = true;
     if (bed->hosts[place].is_founder) {
         partitioned_describe(&options->own, bed->founder_count, (uint8_t)bed->layout);

@@ -24,7 +24,6 @@ static void configure(const struct testbed *bed, node_id place, struct node_opti
 {
     (void)bed;
     (void)place;
-    options->rebuild_version = CLUSTER_VERSION_3;
     ring_describe(&options->own);
 }
 

@@ -5,7 +5,7 @@
  *   REPORT     asks 1, done 1, written 8, V
  *   STABLE     low 8, stable 8, due 8
  *   CONFIRM    request 8, dot, key size 4, key, record or nothing: the rest
- *   CONFIRMED  request 8, dot, newest dot, and the byte 1 if has_parts
+ *   CONFIRMED  request 8, dot, an unused dot, and optionally the byte 1
  *   ASK        request 8, number 4, asks 1, key size 4, key, record or nothing: the rest
  *   ANSWER     request 8, number 4, V, record or nothing: the rest
  *   GONE
@@ -14,12 +14,15 @@
  *              records: size 4 and record each
  *   COMPARE    number 4, asks 1, place 8, next 8, low 8, hash 8
  *   COMPARED   number 4, done 1, next 8, V, count 4, records: size 4 and record each
- *   APPLIED    receipts: time 8, flags 1 (1: the newest dot follows, 2: has_parts) each
+ *   APPLIED    receipts: time 8, flags 1 (1: an unused dot follows, 2: unused) each
  *
  * A RANGE with `asks` has the kind byte 14.
  *
- * A FETCH or STATE with `since` has the kind byte 15 or 16, and before its other fields: request 8,
- * sequence 4, asks 1, since as a V.
+ * A FETCH or STATE has the kind byte 15 or 16, and before its other fields: request 8, sequence 4,
+ * asks 1, since as a V. The kind bytes 9 and 10 are refused.
+ *
+ * Release 0.7.0 fills the unused fields, but ignores them too. They are written as zero, or left
+ * out.
  *
  * A dot (a write's id) is origin 4, hlc 8. V (a version vector) is floor 8, count 1 and that many
  * dots.
@@ -29,11 +32,11 @@
 #include "base/check.h"
 #include "base/err.h"
 
-#define KIND_RANGE_ASKS  14
-#define KIND_FETCH_SINCE 15
-#define KIND_STATE_SINCE 16
+#define KIND_RANGE_ASKS 14
+#define KIND_FETCH      15
+#define KIND_STATE      16
 
-enum receipt_flag { RECEIPT_NEWEST = 1, RECEIPT_PARTS = 2 };
+enum receipt_flag { RECEIPT_HAS_DOT = 1, RECEIPT_UNUSED = 2 };
 
 static void write_dot(struct writer *w, struct dot dot)
 {
@@ -83,11 +86,9 @@ struct bytes leaderless_since_encode(const struct vector *since,
 struct vector leaderless_since_decode(struct bytes since)
 {
     struct vector vector = {0};
-    if (since.size > 0) {
-        struct reader r = reader_of(since);
-        read_vector(&r, &vector);
-        Q_CHECK(reader_is_done(&r));
-    }
+    struct reader r = reader_of(since);
+    read_vector(&r, &vector);
+    Q_CHECK(reader_is_done(&r));
     return vector;
 }
 
@@ -112,16 +113,21 @@ static void write_comparison(const struct leaderless_message *message, struct wr
     write_u32(w, (uint32_t)message->record_count);
 }
 
+static bool has_since(unsigned kind)
+{
+    return kind == LEADERLESS_MSG_FETCH || kind == LEADERLESS_MSG_STATE;
+}
+
 static void write_head(const struct leaderless_message *message, struct writer *w)
 {
-    if (message->since.size == 0) {
+    if (!has_since(message->kind)) {
         const bool is_asking_range = message->kind == LEADERLESS_MSG_RANGE && message->asks;
         write_u8(w, is_asking_range ? KIND_RANGE_ASKS : (uint8_t)message->kind);
         write_u64(w, message->map_version);
         return;
     }
-    Q_CHECK(message->kind == LEADERLESS_MSG_FETCH || message->kind == LEADERLESS_MSG_STATE);
-    write_u8(w, message->kind == LEADERLESS_MSG_FETCH ? KIND_FETCH_SINCE : KIND_STATE_SINCE);
+    Q_CHECK(message->since.size > 0);
+    write_u8(w, message->kind == LEADERLESS_MSG_FETCH ? KIND_FETCH : KIND_STATE);
     write_u64(w, message->map_version);
     write_u64(w, message->request);
     write_u32(w, message->sequence);
@@ -159,8 +165,7 @@ void leaderless_message_encode(const struct leaderless_message *message, struct 
     case LEADERLESS_MSG_CONFIRMED:
         write_u64(w, message->request);
         write_dot(w, message->dot);
-        write_dot(w, message->newest);
-        write_bytes(w, bytes_of("\1", message->has_parts));
+        write_dot(w, (struct dot){0});
         return;
     case LEADERLESS_MSG_ASK:
         write_u64(w, message->request);
@@ -204,32 +209,27 @@ void leaderless_operation_encode(const struct origin_operation *operation, struc
     write_sized(w, operation->payload);
 }
 
-void leaderless_receipt_encode(const struct leaderless_receipt *receipt, struct writer *w)
+void leaderless_receipt_encode(hlc_time time, struct writer *w)
 {
-    const bool has_newest = receipt->newest.hlc != 0;
-    write_u64(w, receipt->time);
-    write_u8(
-        w, (uint8_t)((has_newest ? RECEIPT_NEWEST : 0) | (receipt->has_parts ? RECEIPT_PARTS : 0)));
-    if (has_newest) {
-        write_dot(w, receipt->newest);
-    }
+    write_u64(w, time);
+    write_u8(w, 0);
 }
 
-bool leaderless_receipt_next(struct reader *r, struct leaderless_receipt *out_receipt)
+bool leaderless_receipt_next(struct reader *r, hlc_time *out_time)
 {
     if (r->failed || reader_left(r) == 0) {
         return false;
     }
     const hlc_time time = read_u64(r);
     const unsigned flags = read_u8(r);
-    const bool has_newest = (flags & RECEIPT_NEWEST) != 0;
-    const struct dot newest = has_newest ? read_dot(r) : (struct dot){0};
-    if (r->failed || time == 0 || flags > (RECEIPT_NEWEST | RECEIPT_PARTS) ||
-        (has_newest && newest.hlc < time)) {
+    if ((flags & RECEIPT_HAS_DOT) != 0) {
+        (void)read_dot(r);
+    }
+    if (r->failed || time == 0 || flags > (RECEIPT_HAS_DOT | RECEIPT_UNUSED)) {
         r->failed = true;
         return false;
     }
-    *out_receipt = (struct leaderless_receipt){time, newest, (flags & RECEIPT_PARTS) != 0};
+    *out_time = time;
     return true;
 }
 
@@ -238,9 +238,9 @@ static struct bytes read_receipts(struct reader *r)
 {
     const struct bytes in = read_bytes(r, reader_left(r));
     struct reader each = reader_of(in);
-    struct leaderless_receipt receipt;
+    hlc_time time = 0;
     size_t count = 0;
-    while (leaderless_receipt_next(&each, &receipt)) {
+    while (leaderless_receipt_next(&each, &time)) {
         count++;
     }
     r->failed = r->failed || each.failed || count == 0;
@@ -365,9 +365,8 @@ static void read_fields(struct reader *r, struct leaderless_message *message)
     case LEADERLESS_MSG_CONFIRMED:
         message->request = read_u64(r);
         message->dot = read_dot(r);
-        message->newest = read_dot(r);
-        message->has_parts = reader_left(r) > 0;
-        r->failed = r->failed || (message->has_parts && read_u8(r) != 1);
+        (void)read_dot(r);
+        r->failed = r->failed || (reader_left(r) > 0 && read_u8(r) != 1);
         return;
     case LEADERLESS_MSG_ASK:
         message->request = read_u64(r);
@@ -427,12 +426,12 @@ static bool read_head(struct reader *r, struct leaderless_message *message)
 {
     const unsigned kind = read_u8(r);
     message->map_version = read_u64(r);
-    if (kind == KIND_FETCH_SINCE || kind == KIND_STATE_SINCE) {
-        message->kind = kind == KIND_FETCH_SINCE ? LEADERLESS_MSG_FETCH : LEADERLESS_MSG_STATE;
+    if (kind == KIND_FETCH || kind == KIND_STATE) {
+        message->kind = kind == KIND_FETCH ? LEADERLESS_MSG_FETCH : LEADERLESS_MSG_STATE;
         read_since(r, message);
         return true;
     }
-    if (kind < LEADERLESS_MSG_RANGE || kind > KIND_RANGE_ASKS) {
+    if (kind < LEADERLESS_MSG_RANGE || kind > KIND_RANGE_ASKS || has_since(kind)) {
         return false;
     }
     message->asks = kind == KIND_RANGE_ASKS;

@@ -21,26 +21,23 @@ enum leaderless_message_kind {
     /* Asks whether the write `dot` to `key` is in the receiver's state. If it is not, and a record
      * is attached, the receiver first logs and applies the record. */
     LEADERLESS_MSG_CONFIRM = 4,
-    /* Confirms the write. `newest` is the key's newest version there. */
-    LEADERLESS_MSG_CONFIRMED = 5,
+    LEADERLESS_MSG_CONFIRMED = 5, /* Confirms the write. */
     LEADERLESS_MSG_ASK = 6, /* Asks for `key`. An attached record is first logged and applied. */
     /* The key's record, whole or only its head; no record = no such key. */
     LEADERLESS_MSG_ANSWER = 7,
     /* State transfer, for a replica that is too far behind for streams.
      * - GONE: the operations that the receiver lacks have been trimmed from the sender's stream.
      * - FETCH: asks for the versions from `place` on that `applied` does not cover.
-     * - STATE: those versions up to `next` (0 = the end); `applied` is V from before they were
-     *   read.
+     * - STATE: those versions up to `next` (0 = the end).
      *
      * With `other`, a shard of the successor keyspace in a reshard asks
      * (docs/internals/leaderless.md), and gets only its own keys.
      *
-     * From cluster version 4, FETCH and STATE have `since`: the fetching replica's vector for the
-     * keys before `place`. STATE then includes newer writes to those keys, and `applied` is that
-     * replica's new vector for the keys before `next`. Without `other`, pages are pipelined: a
-     * FETCH acknowledges the pages before `sequence`, or with `asks` restarts from there, and
-     * `is_done` says that `applied` is the sender's V. `request` is the fetching node's
-     * incarnation.
+     * FETCH and STATE have `since`: the fetching replica's vector for the keys before `place`.
+     * STATE includes newer writes to those keys, and `applied` is that replica's new vector for the
+     * keys before `next`. Without `other`, pages are pipelined: a FETCH acknowledges the pages
+     * before `sequence`, or with `asks` restarts from there, and `is_done` says that `applied` is
+     * the sender's V. `request` is the fetching node's incarnation.
      */
     LEADERLESS_MSG_GONE = 8,
     LEADERLESS_MSG_FETCH = 9,
@@ -51,19 +48,12 @@ enum leaderless_message_kind {
      * sender's versions up to `next`. */
     LEADERLESS_MSG_COMPARE = 11,
     LEADERLESS_MSG_COMPARED = 12,
-    /* From cluster version 2 on. These writes of the receiver are durable in the sender's state. */
+    /* These writes of the receiver are durable in the sender's state. */
     LEADERLESS_MSG_APPLIED = 13
 };
 
-/* The entry for one write in an APPLIED, with the same meaning as a CONFIRMED. `newest` and
- * `has_parts` are sent only for coordinators of releases before 0.3.0, which would lose writes
- * without them. */
-struct leaderless_receipt {
-    hlc_time time;     /* Timestamp of the write. */
-    struct dot newest; /* The key's version at the sender, if later than the write; else zero. */
-    bool has_parts;
-};
-#define LEADERLESS_RECEIPT_SIZE_MAX 21
+/* A receipt is the entry for one write in an APPLIED, and means the same as a CONFIRMED. */
+#define LEADERLESS_RECEIPT_SIZE 9
 
 struct leaderless_message {
     enum leaderless_message_kind kind;
@@ -78,10 +68,9 @@ struct leaderless_message {
     /* REPORT: the sender accepts no more writes, and V covers all of its own. STATE: no replica of
      * the shard accepts writes any more, and `applied` covers all their writes. */
     bool is_done;
-    bool has_parts;    /* CONFIRMED: crdt_has_parts is true of the key. Since cluster version 2. */
     bool are_all_live; /* STATE: the sender hears all replicas of its shard. */
     group_id other;    /* The asking shard in FETCH, the answering one in STATE; 0 = this shard. */
-    uint32_t sequence; /* FETCH, STATE with `since`: the number of the page, from 0. */
+    uint32_t sequence; /* FETCH, STATE: the number of the page, from 0. */
     struct origin_range range;
     struct vector applied; /* REPORT, ANSWER, FETCH, STATE. */
     uint64_t place;        /* FETCH, STATE: a position in the key order; the answer repeats it. */
@@ -92,19 +81,18 @@ struct leaderless_message {
     hlc_time stable;
     hlc_time due; /* STABLE: the sender waits for that time to become stable; 0 = none. */
     struct dot dot;
-    struct dot newest;
     hlc_time written; /* REPORT: the newest operation of the receiver that the sender has seen. */
     struct bytes key;
     struct bytes record;   /* Empty = none. Decoded messages have valid ones only. */
     struct bytes receipts; /* APPLIED: one or more. */
-    struct bytes since;    /* FETCH, STATE: empty, or from leaderless_since_encode. */
+    struct bytes since;    /* FETCH, STATE: from leaderless_since_encode. */
 };
 
 /* The vector `since` is kept encoded, so that other messages need not clear room for it. */
 #define LEADERLESS_SINCE_SIZE_MAX (9 + 12 * VECTOR_MAX)
 struct bytes leaderless_since_encode(const struct vector *since,
                                      uint8_t room[LEADERLESS_SINCE_SIZE_MAX]);
-/* Cannot fail for the field of a decoded message. An empty one gives an empty vector. */
+/* Cannot fail for the field of a decoded FETCH or STATE. */
 struct vector leaderless_since_decode(struct bytes since);
 
 /* Encoded size without key, record, receipts, since and operations. */
@@ -113,9 +101,10 @@ void leaderless_message_encode(const struct leaderless_message *message, struct 
 /* Appends one operation of a RANGE, or one record of a STATE or COMPARED, as size 4 | record. Call
  * it in order after leaderless_message_encode. */
 void leaderless_operation_encode(const struct origin_operation *operation, struct writer *w);
-void leaderless_receipt_encode(const struct leaderless_receipt *receipt, struct writer *w);
+/* `time` is the timestamp of the write. */
+void leaderless_receipt_encode(hlc_time time, struct writer *w);
 /* Reads the next receipt. Returns false at the end, or on malformed input (r->failed). */
-bool leaderless_receipt_next(struct reader *r, struct leaderless_receipt *out_receipt);
+bool leaderless_receipt_next(struct reader *r, hlc_time *out_time);
 
 /* Returns Q_EPROTO if the message is malformed (unknown kind, missing or extra bytes, a range that
  * is invalid or has operations of another origin), and Q_ETOOBIG if it has more than

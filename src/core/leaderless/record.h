@@ -9,8 +9,7 @@
  *   bit 2  the writer's token follows (token.h); dropped once it and the version are stable
  *   bit 3  only the head, which identifies the version: key and value are left out
  *   bit 4  the value is a CRDT (crdt.h), whose head keeps `seen`; a write carries a delta
- *   bit 5  the stamp of a retried write follows (version.h): origin 4, hlc 8, had a value 1.
- * Cluster version 5
+ *   bit 5  the stamp of a retried write follows (version.h): origin 4, hlc 8, had a value 1
  */
 #ifndef Q_CORE_LEADERLESS_RECORD_H
 #define Q_CORE_LEADERLESS_RECORD_H

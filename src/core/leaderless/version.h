@@ -24,7 +24,7 @@
 /* A zeroed version means that there is none. */
 struct version {
     struct dot dot;
-    struct dot stamp; /* Set only in a copy, and earlier than `dot`. Since cluster version 5. */
+    struct dot stamp; /* Set only in a copy, and earlier than `dot`. */
     bool is_tombstone;
     /* In a copy: the write replaced a value. Later copies of it give the client the same reply. */
     bool had_value;

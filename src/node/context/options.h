@@ -148,14 +148,9 @@ struct node_options {
     /* A known cluster is forgotten when all its nodes are empty: core/cluster/boot/empty_check.h.
      */
     bool founds_anew;
-    uint16_t rebuild_version; /* Cluster version that a map rebuild needs, if later than 2. */
     /* If all replicas of a leaderless shard are on dead nodes that are being removed, the shard
      * restarts empty on other nodes; otherwise it waits for one of them. The same on all nodes. */
     bool gives_up_lost;
-    /* Like gives_up_lost, but only while the cluster version is below 5. From version 5 on, the map
-     * records whether a node was alive when its removal began, which allows a more careful
-     * decision. */
-    bool gives_up_unfinalized;
     /* After its removal the node is emptied and restarted (control/map/removal.h). */
     bool starts_over;
     /* A node that refuses connections is replaced at once, whatever replace_after_ms says. */

@@ -65,7 +65,6 @@ struct leaderless_shards {
     uint64_t busy_until_ms;    /* Recent writes, reads or moves keep the shards busy until then. */
     bool is_moving;            /* A replica here moves, joins, resyncs or is resharded. */
     bool has_departed;         /* Some replica remembers an origin that has left. */
-    bool is_wall_off;          /* The wall clock was last logged as far from leaderless time. */
     bool is_urgent;            /* A replica in `news` has an `urgency`. */
     uint64_t push_at_ms;       /* Until then, the replicas in `news` batch their writes. */
     uint64_t spares_at_ms;     /* Until then spare peers are not sent quorum writes. */

@@ -575,7 +575,11 @@ static size_t said(node_id from, node_id to)
 TEST(a_state_is_given_under_the_map_by_which_it_is_asked_for)
 {
     loose_open(3, 3, 1);
-    struct leaderless_message question = {.kind = LEADERLESS_MSG_FETCH};
+    uint8_t since[LEADERLESS_SINCE_SIZE_MAX];
+    struct leaderless_message question = {.kind = LEADERLESS_MSG_FETCH,
+                                          .asks = true,
+                                          .since =
+                                              leaderless_since_encode(&(struct vector){0}, since)};
     question.map_version = loose_node(1)->ctx->view.map->version + 1;
     struct leaderless_replica *replica = groups_leaderless(loose_node(1)->groups, loose_shard());
     transfer_asked(replica, 2, &question);

@@ -342,18 +342,6 @@ static bool is_told(struct manual_placement *seating,
     return true;
 }
 
-/* Before cluster version 5 the map cannot record that a node was alive when its removal was
- * requested, and `gives_up_unfinalized` assumes that it was dead. So a live node hands over its
- * replicas before it is marked as removing. */
-static bool must_hand_over_first(const struct manual_placement *seating, node_id id)
-{
-    const struct node_context *ctx = seating->control->ctx;
-    return id == seating->leaving && ctx->options.gives_up_unfinalized &&
-           !node_has_version(ctx, CLUSTER_VERSION_5) &&
-           cluster_node_has_leaderless_replica(ctx->view.map, id) &&
-           state_of_leaving(seating) != EVICTION_DEAD;
-}
-
 /* Marks the next leaving node as removing. Returns true if all are marked. Call this only when no
  * shard targets them, or the planner would look for replacements. */
 static bool has_let_go(struct manual_placement *seating)
@@ -364,17 +352,13 @@ static bool has_let_go(struct manual_placement *seating)
         if (node == NULL || node->state == CLUSTER_NODE_REMOVING) {
             continue;
         }
-        if (must_hand_over_first(seating, node->id)) {
-            return false;
-        }
         const bool is_empty = node->state == CLUSTER_NODE_JOINING;
         const struct cluster_command command = {
             .kind = CLUSTER_COMMAND_STATE,
             .made_for = node->changed,
             .node = {.id = node->id,
                      .state = is_empty ? CLUSTER_NODE_LEFT : CLUSTER_NODE_REMOVING,
-                     .is_removed_by_client =
-                         node_has_version(seating->control->ctx, CLUSTER_VERSION_6)},
+                     .is_removed_by_client = true},
         };
         propose_change(seating, TELLS_LEAVE, &command);
         return false;
@@ -388,7 +372,7 @@ static bool has_judged_leaving(struct manual_placement *seating)
 {
     const struct node_context *ctx = seating->control->ctx;
     const struct cluster_node *node = cluster_map_node(ctx->view.map, seating->leaving);
-    if (node == NULL || node->is_given_up || !node_has_version(ctx, CLUSTER_VERSION_5) ||
+    if (node == NULL || node->is_given_up ||
         !cluster_node_has_leaderless_replica(ctx->view.map, node->id)) {
         return true;
     }

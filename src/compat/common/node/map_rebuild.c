@@ -171,8 +171,7 @@ void map_rebuild_receive_probe(struct control *control,
 bool map_rebuild_is_enabled(const struct node_context *ctx)
 {
     const struct cluster_map *map = ctx->view.map;
-    bool is_enabled = ctx->options.rebuilds_map && node_has_version(ctx, CLUSTER_VERSION_2) &&
-                      node_has_version(ctx, ctx->options.rebuild_version);
+    bool is_enabled = ctx->options.rebuilds_map && ctx->has_real_map;
     for (size_t i = 0; i < map->node_count && is_enabled; i++) {
         /* Cells (--cells) refer to each other by nonce. */
         is_enabled = map->nodes[i].first_cell == 0;
@@ -344,7 +343,7 @@ static void explain_missing(const struct cluster_map *map,
         text_word(text, i > 0 ? ", " : " ");
         text_bytes(text, cluster_address_bytes(&cluster_map_node(map, missing->ids[i])->peer));
     }
-    /* A removal that was stored before cluster version 5 leaves a node that runs, but is silent. */
+    /* A node whose stored removal names no later members runs, but is silent. */
     text_word(text, ". If one of them runs and was removed, empty its directory");
 }
 

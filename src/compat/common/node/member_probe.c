@@ -153,8 +153,7 @@ static void learn_of_cluster(struct control *control,
 
 /* A removed node is not a lost disk: the cluster may have gone on with members that the sender does
  * not know. Referrals to them precede the answer, and hold back the sender's rebuild. A sender that
- * was removed first gets no answer, which also holds back release 0.5.0. True: it may be answered.
- */
+ * was removed first gets no answer. Returns true if the sender may be answered. */
 static bool refer_sender(struct control *control, const struct probe *probe)
 {
     return joining_refer_to_all(control, &probe->sender) &&

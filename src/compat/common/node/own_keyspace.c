@@ -117,11 +117,6 @@ static void propose_keyspace(struct control *control, struct own_asking *asking)
         .seats = bytes_of(seats, writer_size(&seat_writer)),
     };
     command.keyspace.replication = CLUSTER_RF_GIVEN;
-    if (command.keyspace.placement == CLUSTER_PLACEMENT_RENDEZVOUS &&
-        !node_has_version(control->ctx, CLUSTER_VERSION_2)) {
-        /* What nodes of version 0.1.0 request. */
-        command.keyspace.placement = CLUSTER_PLACEMENT_MOD;
-    }
     change_map(control->router, asking, &command);
 }
 

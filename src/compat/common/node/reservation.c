@@ -41,7 +41,7 @@ node_id node_reserve(struct control *control, struct reservation *reservation, c
         return member->state != CLUSTER_NODE_REMOVING ? member->id : NODE_NONE;
     }
     if (reservation->is_asking || control->ctx->now_ms < reservation->again_ms ||
-        !node_has_version(control->ctx, CLUSTER_VERSION_2)) {
+        !control->ctx->has_real_map) {
         return NODE_NONE;
     }
     if (is_misnumbered) {

@@ -2,8 +2,8 @@
  *
  * The member is in the joining state, has a placeholder ("vacant") nonce (core/cluster/genesis.h),
  * and holds no data. The first node that asks to join from that address becomes this member, as a
- * founding node that starts late does; this needs cluster version 2. If a node at that address
- * waits for an invitation, it is invited.
+ * founding node that starts late does. If a node at that address waits for an invitation, it is
+ * invited.
  */
 #ifndef Q_COMPAT_COMMON_NODE_RESERVATION_H
 #define Q_COMPAT_COMMON_NODE_RESERVATION_H

@@ -111,7 +111,6 @@ static void tune(struct node_options *node)
 {
     node->joins_formed = true;
     node->invited_only = true;
-    node->gives_up_unfinalized = true;
     node->starts_over = true;
     node->goes_on_alone = true;
     node->founds_anew = true;

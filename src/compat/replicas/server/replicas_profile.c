@@ -166,6 +166,12 @@ static bool offer_settings(struct options *options,
     for (size_t i = 0; i < sizeof settings / sizeof settings[0] && is_fine; i++) {
         is_fine = options_offer(options, settings[i].name, settings[i].text, origin, error);
     }
+    if (is_fine && !options_switch(options, "rebuild-map")) {
+        (void)snprintf(error.text, error.size,
+                       "rebuild-map (%s): profile replicas needs it for its writes",
+                       options_origin(options, "rebuild-map"));
+        return false;
+    }
     char count[24];
     (void)snprintf(count, sizeof count, "%zu", config->node_count);
     return is_fine && options_offer(options, "memory-split", count, origin, error) &&

@@ -8,7 +8,6 @@
 #include "compat/common/server/profile.h"
 #include "compat/ring/cli/ring_client.h"
 #include "compat/ring/front/ring.h"
-#include "core/cluster/version.h"
 
 #include <stdio.h>
 #include <string.h>
@@ -92,7 +91,6 @@ static void tune(struct node_options *node)
 {
     node->founds_anew = true;
     node->rebuilds_map = true;
-    node->rebuild_version = CLUSTER_VERSION_3; /* Older ring servers answer no probes. */
 }
 
 const struct profile ring_profile = {

@@ -97,7 +97,7 @@ struct median_effects {
     bool has_new_lead;      /* Log a warning that the lead has changed. */
 };
 
-/* `record` is the last durable one, or NULL. Before cluster version 2, records have no lead. */
+/* `record` is the last durable one, or NULL. A record of the first format has no lead. */
 void median_clock_init(struct median_clock *clock,
                        const struct median_record *record,
                        bool has_lead);
@@ -141,7 +141,7 @@ bool median_clock_stamp(struct median_clock *clock,
 int64_t median_clock_earliest(const struct median_clock *clock, const struct median_view *view);
 
 /* Returns the word that carries `time_ms` and the phase in each message. Pass `tells_volatile` if
- * the node logs its clock and its peers understand `is_step_volatile`. */
+ * the node logs its clock. */
 uint64_t median_clock_announce(const struct median_clock *clock,
                                uint64_t time_ms,
                                bool tells_volatile);

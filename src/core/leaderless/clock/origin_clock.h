@@ -19,7 +19,7 @@
 /* How far ahead the ceiling is set. Much longer than an fdatasync; writes wait this long after a
  * restart. */
 #define ORIGIN_CLOCK_RESERVE_MS 1500
-/* How far ahead the ceiling is while the log is slow, and in releases before 0.3.0. */
+/* How far ahead the ceiling is while the log is slow. */
 #define ORIGIN_CLOCK_RESERVE_MS_MAX 2000
 /* Default limit on drift. NTP keeps clocks within about 10 ms; virtual machines may jump by 100
  * ms. */

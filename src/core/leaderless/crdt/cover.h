@@ -17,7 +17,7 @@
  * also remove concurrent increments.
  *
  * A cover is dropped when its write is stable and the origin's history shows that the origin has
- * applied it. Cover and history entries need cluster version 2.
+ * applied it.
  */
 #ifndef Q_CORE_LEADERLESS_CRDT_COVER_H
 #define Q_CORE_LEADERLESS_CRDT_COVER_H

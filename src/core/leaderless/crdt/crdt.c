@@ -357,7 +357,9 @@ bool crdt_is_element(const struct crdt_entry *entry, hlc_time now)
     return is_sibling(entry, now) || (is_named(entry) && !entry->is_gone);
 }
 
-bool crdt_has_parts(const struct crdt *crdt)
+/* Whether the value has a live count, member or field, which a newer text does not replace by
+ * itself. */
+static bool has_parts(const struct crdt *crdt)
 {
     struct reader r = reader_of(crdt->bytes);
     struct crdt_entry entry;
@@ -382,7 +384,7 @@ bool crdt_show_only(const struct crdt *crdt, struct dot write, hlc_time now)
     size_t siblings = 0;
     const struct crdt_entry sibling = newest_sibling(crdt, now, &siblings);
     const struct dot shown = siblings > 0 ? sibling.dot : crdt_shown_dot(crdt, now);
-    return siblings <= 1 && dot_compare(shown, write) == 0 && !crdt_has_parts(crdt);
+    return siblings <= 1 && dot_compare(shown, write) == 0 && !has_parts(crdt);
 }
 
 struct crdt_size crdt_size_of(const struct crdt *crdt)

@@ -39,7 +39,7 @@
  * BYTES, little endian
  *   floor 8, count 1, and as many dots (origin 4, hlc 8): `seen`
  *   entries, ascending by kind and name: kind 1 (bit 7: gone) | origin 4 | hlc 8 | then
- *     text    expires 8, size 4, value; with bit 5 of the kind (cluster version 5), the stamp of
+ *     text    expires 8, size 4, value; with bit 5 of the kind, the stamp of
  *             a retried write follows: origin 4, hlc 8
  *     count   since 8, sum 8, replaced 8, replaced sum 8; its name is its origin; bit 6 of the
  *             kind: it expires with the sibling that it was added to
@@ -82,7 +82,7 @@ enum crdt_entry_kind {
 struct crdt_entry {
     enum crdt_entry_kind kind;
     bool is_gone;         /* Text, member, sibling, field: the entry is a tombstone. */
-    bool follows_sibling; /* Count: it expires with a sibling. Cluster version 2. */
+    bool follows_sibling; /* Count: it expires with a sibling. */
     bool spares_siblings; /* Cover. */
     struct dot dot;
     struct bytes name; /* Member, field. */
@@ -134,10 +134,6 @@ void crdt_view(const struct crdt *crdt, hlc_time now, struct crdt_view *out_view
 struct bytes crdt_text(const struct crdt_view *view, char number[24]);
 /* Whether the entry is a member, field or sibling that is live at `now`. */
 bool crdt_is_element(const struct crdt_entry *entry, hlc_time now);
-
-/* Whether the value has a live count, member or field, which a newer text does not replace by
- * itself. */
-bool crdt_has_parts(const struct crdt *crdt);
 
 /* Whether the value's only entry is a text or its tombstone. */
 bool crdt_is_text(const struct crdt *crdt);
@@ -218,8 +214,7 @@ void crdt_replace(const struct crdt *held,
                   const struct version *version,
                   struct bytes text,
                   struct writer *w);
-/* Writes the delta of an increment. Returns false if the origin's sum would overflow.
- * `follows_sibling` needs cluster version 2. */
+/* Writes the delta of an increment. Returns false if the origin's sum would overflow. */
 bool crdt_add(
     const struct crdt *held, struct dot dot, int64_t by, bool follows_sibling, struct writer *w);
 

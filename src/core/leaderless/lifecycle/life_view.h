@@ -22,7 +22,6 @@ struct life_view {
     uint64_t wiped_version;
 
     bool gives_up_lost;     /* A shard whose replicas are all lost may restart empty. */
-    bool can_force_floor;   /* The cluster version allows a floor above the stable time. */
     bool is_successor;      /* A reshard fills this replica, not its peers. */
     bool is_proposing;      /* A PLACED map command is in flight, or was just answered. */
     bool is_vector_pending; /* A fetched vector or a floor is logged and not yet applied. */

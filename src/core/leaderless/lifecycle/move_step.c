@@ -172,7 +172,7 @@ bool move_step_have_drained(const struct move_step *step, const struct life_view
 bool move_step_needs_room(const struct move_step *step, const struct life_view *view)
 {
     const struct cluster_shard *shard = view->shard;
-    if (!move_step_is_drain(shard) || !view->can_force_floor) {
+    if (!move_step_is_drain(shard)) {
         return false;
     }
     for (size_t i = 0; i < shard->replicas.count; i++) {

@@ -79,8 +79,3 @@ enum write_outcome write_round_decide(const struct write_round *round,
     }
     return is_map_old ? WRITE_NEEDS_MAP : WRITE_WAITS;
 }
-
-struct dot write_round_newest(const struct version *current, hlc_time stable)
-{
-    return version_exists(current) ? current->dot : (struct dot){stable, UINT32_MAX};
-}

@@ -67,9 +67,4 @@ enum write_outcome write_round_decide(const struct write_round *round,
                                       const struct holders *holders,
                                       uint64_t now_ms);
 
-/* Returns the key's newest version as a confirming replica reports it; only coordinators of
- * releases before 0.3.0 use that. A replica that holds nothing for the key has purged a newer
- * tombstone, so it reports its stable time. */
-struct dot write_round_newest(const struct version *current, hlc_time stable);
-
 #endif

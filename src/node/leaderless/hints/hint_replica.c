@@ -15,7 +15,6 @@ void hints_offer(const struct round *round)
                         .map_version = shards->ctx->view.map->version,
                         .record = payload_bytes(round->record)};
     if (shards->ctx->options.hint_bytes_max == 0 || !request_is_remote(round->request) ||
-        !node_has_version(shards->ctx, CLUSTER_VERSION_2) ||
         leaderless_record_merges(hint.record)) {
         return;
     }

@@ -198,8 +198,7 @@ static void send_batch(struct leaderless_shards *shards, struct hint_queue *queu
         return;
     }
     const struct peer *peer = links_peer(shards->links, queue->target);
-    const bool may_send =
-        peer != NULL && peer->connected && node_has_version(shards->ctx, CLUSTER_VERSION_2);
+    const bool may_send = peer != NULL && peer->connected;
     struct buf *out = may_send ? links_send_begin(shards->links, queue->target, PEER_HINTS) : NULL;
     if (out != NULL) {
         append_batch(shards->ctx, queue, out);

@@ -47,8 +47,7 @@ static void add_losses(const struct leaderless_replica *replica, struct life_vie
 static bool may_start_empty(const struct node_context *ctx, const struct life_view *view)
 {
     const struct node_options *options = &ctx->options;
-    if (options->gives_up_lost ||
-        (options->gives_up_unfinalized && !node_has_version(ctx, CLUSTER_VERSION_5))) {
+    if (options->gives_up_lost) {
         return true;
     }
     return (options->rebuilds_map || view->wiped != 0) &&
@@ -68,7 +67,6 @@ static bool fill_view(const struct leaderless_replica *replica, struct life_view
         .shard = shard,
         .holders = leaderless_holders(replica->shards, replica->group),
         .first_stamp = replica->shards->clock.first_stamp,
-        .can_force_floor = node_has_version(ctx, CLUSTER_VERSION_3),
         .is_successor = successor_is(replica),
         .is_vector_pending = replica->machine.meta.applied_index < replica->jump_index,
     };

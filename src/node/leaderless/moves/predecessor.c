@@ -27,7 +27,6 @@ struct feed {
     struct page_reader reader; /* First, so that a struct page_reader is a struct feed. */
     raft_index applied_index;  /* The replica's applied index at the last page. */
     bool is_busy;              /* At least MANY_WRITES were applied between the last two pages. */
-    bool follows;              /* The page holds only writes since the end of a scan. */
 };
 
 /* ---- the seal ---- */
@@ -78,9 +77,6 @@ static bool begin_page(struct page_reader *reader)
         page_reader_free(reader);
         return false;
     }
-    if (message->since.size == 0 && !feed_of(reader)->follows) {
-        reader->position.upto = replica->core.applied;
-    }
     struct feed *feed = feed_of(reader);
     const raft_index applied = replica->machine.meta.applied_index;
     feed->is_busy = feed->applied_index != 0 && applied >= feed->applied_index + MANY_WRITES;
@@ -96,10 +92,6 @@ static bool begin_page(struct page_reader *reader)
 
 static void send_page(struct page_reader *reader)
 {
-    if (feed_of(reader)->follows && reader->message.since.size == 0) {
-        /* Before cluster version 4, only the first page's vector counts. */
-        reader->position.place = 0;
-    }
     page_reader_send(reader);
     if (reader->position.place == 0) {
         page_reader_free(reader);
@@ -117,16 +109,16 @@ static void take_question(struct page_reader *reader, const struct leaderless_me
     const bool has_scanned = question->place == 0 && (known->count > 0 || known->floor > 0);
     const bool follows = has_scanned && page_streams_reach(&replica->core, known);
     Q_MARK_IF(SUCCESSOR_WALKS_AGAIN, has_scanned && !follows);
-    feed_of(reader)->follows = follows;
     reader->known = *known;
     reader->page.keyspace = replica->successor;
     reader->position = follows ? (struct scan_position){KEY_PLACE_END, *known}
                                : (struct scan_position){question->place, since};
     reader->message = (struct leaderless_message){
-        .number = question->number, .place = question->place, .other = replica->group};
-    if (question->since.size > 0) {
-        reader->message.since = leaderless_since_encode(&since, reader->since);
-    }
+        .number = question->number,
+        .place = question->place,
+        .other = replica->group,
+        .since = leaderless_since_encode(&since, reader->since),
+    };
 }
 
 static bool is_repeat(const struct page_reader *reader, const struct leaderless_message *question)

@@ -23,7 +23,6 @@
 #include "node/links/peers.h"
 #include "node/links/pieces.h"
 #include "node/links/resend.h"
-#include "node/links/upgrade.h"
 #include "node/router/map/map_change.h"
 
 /* An unanswered request is repeated after ASK_AGAIN_MS, and goes to another replica after
@@ -216,12 +215,9 @@ static void ask_source(struct leaderless_replica *replica, struct source *source
         shards->ctx->now_ms >= source->since_ms + GIVE_UP_MS &&
         shards->ctx->now_ms >= pieces_heard_at_ms(shards->links, source->from) + GIVE_UP_MS;
     const bool gives_up = source->is_asked && (has_left || is_silent);
-    const bool is_resumable = node_has_version(replica->ctx, CLUSTER_VERSION_4);
     if (gives_up || has_left) {
-        /* Another replica may be behind `will`. Before cluster version 4 it cannot say so. */
         source->from = choose_replica(replica, source);
-        source->place = is_resumable ? source->place : 0;
-    } else if (is_resumable && !source->is_asked && is_served_here(replica, shard)) {
+    } else if (!source->is_asked && is_served_here(replica, shard)) {
         source->from = shards->ctx->self; /* Even after a timeout: local pages need no network. */
     }
     if (gives_up || !source->is_asked) {
@@ -238,7 +234,7 @@ static void ask_source(struct leaderless_replica *replica, struct source *source
         .other = replica->group,
         .place = source->place,
         .applied = source->has,
-        .since = is_resumable ? leaderless_since_encode(&source->will, since) : (struct bytes){0},
+        .since = leaderless_since_encode(&source->will, since),
     };
     if (source->from == shards->ctx->self) {
         ask_here(replica, source, &message);
@@ -336,16 +332,13 @@ static struct source *find_source(const struct leaderless_replica *replica, grou
     return NULL;
 }
 
-/* Records the progress that a page brings. Before cluster version 4, only the first page carries
- * the version vector that applies at the end of the scan. */
+/* Records the progress that a page brings. */
 static void note_page(struct source *source,
                       const struct leaderless_message *answer,
                       uint64_t sealed)
 {
-    if (answer->place == 0 || answer->since.size > 0) {
-        source->will = answer->applied;
-        source->will_be_last = answer->is_done && answer->map_version >= sealed && sealed != 0;
-    }
+    source->will = answer->applied;
+    source->will_be_last = answer->is_done && answer->map_version >= sealed && sealed != 0;
     source->are_all_live = answer->are_all_live;
     source->record_count = answer->record_count;
     source->place = answer->next;

@@ -6,10 +6,9 @@
  * version vector of that sender (LEADERLESS_ENTRY_JUMP). It adopts the last page's vector if the
  * pages have kept up with new writes, and otherwise the first page's.
  *
- * From cluster version 4, a scan can resume at any replica, also after a restart. If it has missed
- * writes meanwhile, it goes back to the first key, and fetches only the missed writes until it
- * reaches its earlier position. A "place" is a position in key order; 0 is both the start and the
- * end of a scan.
+ * A scan can resume at any replica, also after a restart. If it has missed writes meanwhile, it
+ * goes back to the first key, and fetches only the missed writes until it reaches its earlier
+ * position. A "place" is a position in key order; 0 is both the start and the end of a scan.
  */
 #include "node/leaderless/repair/transfer.h"
 
@@ -34,7 +33,6 @@
 #include "node/links/peer_health.h"
 #include "node/links/pieces.h"
 #include "node/links/resend.h"
-#include "node/links/upgrade.h"
 #include "node/router/request/requests.h"
 
 #define ASK_AGAIN_MS 500
@@ -67,7 +65,6 @@
 struct transfer {
     node_id from;
     uint32_t number; /* Identifies this transfer in requests and answers. */
-    bool is_resumable;
     bool only_frees; /* See transfer_free_space. */
     uint64_t began_at_ms;
     struct scan_position position;
@@ -93,16 +90,14 @@ static void request_pages(struct leaderless_replica *replica)
         .number = transfer->number,
         .place = transfer->position.place,
         .applied = *leaderless_replica_vector(replica),
+        .since = leaderless_since_encode(&transfer->position.upto, since),
+        .request = replica->ctx->identity.incarnation,
+        .sequence = transfer->page_count,
+        .asks = !transfer->owes_acknowledgement,
     };
     if (transfer->position.place < replica->resume.earlier.place) {
         /* If the vector is full it covers less, which is safe. */
         (void)vector_merge(&message.applied, &replica->resume.earlier.upto);
-    }
-    if (transfer->is_resumable) {
-        message.since = leaderless_since_encode(&transfer->position.upto, since);
-        message.request = replica->ctx->identity.incarnation;
-        message.sequence = transfer->page_count;
-        message.asks = !transfer->owes_acknowledgement;
     }
     transfer->owes_acknowledgement = false;
     transfer->asked_at_ms = replica->ctx->now_ms;
@@ -154,10 +149,9 @@ static void begin_transfer(struct leaderless_replica *replica, node_id from, boo
     leaderless_shards_are_busy(shards);
     replica->transfer->from = from;
     replica->transfer->number = ++shards->fetches;
-    replica->transfer->is_resumable = node_has_version(replica->ctx, CLUSTER_VERSION_4);
     replica->transfer->only_frees = only_frees;
     replica->transfer->began_at_ms = shards->ctx->now_ms;
-    if (replica->transfer->is_resumable && !only_frees) {
+    if (!only_frees) {
         replica->transfer->position = replica->resume.current;
     }
     replica->transfer->heard_at_ms = shards->ctx->now_ms;
@@ -385,14 +379,13 @@ static bool is_next_page(const struct leaderless_replica *replica,
 {
     const struct transfer *transfer = replica->transfer;
     if (transfer == NULL || transfer->from != from || transfer->number != page->number ||
-        transfer->position.place != page->place ||
-        transfer->is_resumable != (page->since.size > 0)) {
+        transfer->position.place != page->place) {
         return false;
     }
     const struct vector since = leaderless_since_decode(page->since);
-    return !transfer->is_resumable || (page->request == replica->ctx->identity.incarnation &&
-                                       page->sequence == transfer->page_count &&
-                                       vector_includes(&transfer->position.upto, &since));
+    return page->request == replica->ctx->identity.incarnation &&
+           page->sequence == transfer->page_count &&
+           vector_includes(&transfer->position.upto, &since);
 }
 
 static void note_position(struct leaderless_replica *replica)
@@ -404,10 +397,8 @@ static void note_position(struct leaderless_replica *replica)
         replica->progress.arrived = 0;
         replica->progress.moved_at_ms = now_ms;
     }
-    if (transfer->is_resumable) {
-        replica->resume.current = transfer->position;
-        leaderless_save_state(replica); /* The position is logged after its pages. */
-    }
+    replica->resume.current = transfer->position;
+    leaderless_save_state(replica); /* The position is logged after its pages. */
 }
 
 /* Logs the page's records. Returns false if one was refused; the page must then be sent again. */
@@ -498,8 +489,7 @@ void transfer_answered(struct leaderless_replica *replica,
     transfer->page_count++;
     transfer->count += message->record_count;
     const uint64_t earlier = replica->resume.earlier.place;
-    const bool is_current = transfer->is_resumable && message->is_done;
-    const bool is_behind = transfer->is_resumable && !is_current && message->next != message->place;
+    const bool is_behind = !message->is_done && message->next != message->place;
     if (message->place < earlier && (message->next == 0 || message->next >= earlier)) {
         /* The earlier scan ended within this page. The sender omits writes that it covered, which
          * is valid only up to there, so continue from that place. */
@@ -507,7 +497,7 @@ void transfer_answered(struct leaderless_replica *replica,
     } else if (is_behind && (!transfer->has_first || transfer->rewind_count < REWINDS_MAX)) {
         rewind_scan(replica);
     } else if (message->next == 0) {
-        finish_transfer(replica, is_current ? &message->applied : &transfer->first);
+        finish_transfer(replica, message->is_done ? &message->applied : &transfer->first);
     } else {
         note_position(replica);
         acknowledge_page(replica);

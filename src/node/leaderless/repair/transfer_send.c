@@ -1,7 +1,7 @@
 /* The sender of a state transfer (transfer.h).
  *
- * From cluster version 4 it sends pages ahead of the receiver's acknowledgements. The window grows
- * until pages begin to queue, so a high-latency link stays full and other traffic waits little.
+ * It sends pages ahead of the receiver's acknowledgements. The window grows until pages begin to
+ * queue, so a high-latency link stays full and other traffic waits little.
  */
 #include "node/context/context.h"
 #include "node/leaderless/private.h"
@@ -24,8 +24,7 @@ struct sent_page {
 struct transfer_sender {
     struct page_reader reader; /* Must be first, for sender_of. */
     uint32_t number;
-    uint64_t request;  /* The `request` field of the receiver's last message. */
-    bool is_resumable; /* False before cluster version 4: one page per request, no new writes. */
+    uint64_t request; /* The `request` field of the receiver's last message. */
     uint32_t sent_count;
     uint32_t acknowledged_count;
     uint32_t window;
@@ -113,15 +112,12 @@ static bool begin_page(struct page_reader *reader)
         return false; /* The receiver asks again. */
     }
     *message = (struct leaderless_message){
-        .number = sender->number, .place = reader->position.place, .applied = *applied};
-    if (!sender->is_resumable) {
-        reader->position.upto = *applied;
-        page_reader_begin(reader, PAGE_KEYS_MAX);
-        return true;
-    }
-    message->request = sender->request;
-    message->sequence = sender->sent_count;
-    message->since = leaderless_since_encode(&reader->position.upto, reader->since);
+        .number = sender->number,
+        .place = reader->position.place,
+        .request = sender->request,
+        .sequence = sender->sent_count,
+        .since = leaderless_since_encode(&reader->position.upto, reader->since),
+    };
     page_reader_begin(reader, PAGE_KEYS_MAX);
     message->is_done = vector_includes(&reader->position.upto, applied);
     message->applied = message->is_done ? *applied : reader->position.upto;
@@ -136,7 +132,7 @@ static void send_page(struct page_reader *reader)
     page_reader_send(reader);
     /* Pages that share a frame would be acknowledged together. */
     leaderless_shards_flush(reader->replica->shards);
-    if (reader->position.place == 0 || !sender->is_resumable) {
+    if (reader->position.place == 0) {
         page_reader_free(reader);
     } else {
         request_page(sender);
@@ -149,7 +145,6 @@ static bool is_reading_for(const struct transfer_sender *sender,
 {
     return !bulk_scan_is_idle(sender->reader.scan) && sender->number == question->number &&
            sender->request == question->request && sender->sent_count == question->sequence &&
-           sender->is_resumable == (question->since.size > 0) &&
            sender->reader.position.place == question->place;
 }
 
@@ -167,7 +162,6 @@ static struct transfer_sender *restart_sender(struct leaderless_replica *replica
     sender->reader.position = (struct scan_position){
         .place = question->place, .upto = leaderless_since_decode(question->since)};
     sender->number = question->number;
-    sender->is_resumable = question->since.size > 0;
     sender->sent_count = question->sequence;
     sender->acknowledged_count = question->sequence;
     sender->window = WINDOW_MIN;
@@ -190,9 +184,8 @@ void transfer_asked(struct leaderless_replica *replica,
     if (question->place == 0 && replica->machine.meta.applied_index < replica->departure_index) {
         return;
     }
-    struct transfer_sender *sender = question->asks || question->since.size == 0
-                                         ? restart_sender(replica, from, question)
-                                         : take_acknowledgement(replica, from, question);
+    struct transfer_sender *sender = question->asks ? restart_sender(replica, from, question)
+                                                    : take_acknowledgement(replica, from, question);
     if (sender != NULL) {
         sender->reader.heard_at_ms = replica->ctx->now_ms;
         sender->reader.known = question->applied;

@@ -5,14 +5,12 @@
 #include "base/err.h"
 #include "base/mark.h"
 #include "base/os/heap.h"
-#include "core/leaderless/rounds/write_round.h"
 #include "db/machine/versions.h"
 #include "node/context/context.h"
 #include "node/context/log_memory.h"
 #include "node/leaderless/hints/hints.h"
 #include "node/leaderless/private.h"
 #include "node/leaderless/rounds/rounds.h"
-#include "node/leaderless/storage/crdt_store.h"
 #include "node/leaderless/time/clock_driver.h"
 
 /* Maximum CONFIRM requests held until their writes arrive. A coordinator repeats one that is
@@ -28,8 +26,6 @@ struct held {
     uint64_t request;
     struct dot dot;
     uint64_t until_ms;
-    size_t key_size;
-    uint8_t key[];
 };
 
 /* ---- reading ---- */
@@ -121,66 +117,15 @@ void leaderless_replica_asked(struct leaderless_replica *replica,
 static void confirm_write(struct leaderless_replica *replica,
                           node_id to,
                           uint64_t request,
-                          struct dot dot,
-                          struct dot newest,
-                          bool has_parts)
+                          struct dot dot)
 {
     const struct leaderless_message message = {
         .kind = LEADERLESS_MSG_CONFIRMED,
         .map_version = replica->ctx->view.map->version,
         .request = request,
         .dot = dot,
-        .newest = newest,
-        .has_parts = has_parts && node_has_version(replica->ctx, CLUSTER_VERSION_2),
     };
     (void)leaderless_send(replica->shards, to, replica->group, &message, 0);
-}
-
-/* Confirms a write that is already applied, and reports the key's current version with it. */
-static void confirm_by_state(struct leaderless_replica *replica,
-                             node_id to,
-                             uint64_t request,
-                             struct dot dot,
-                             struct bytes key)
-{
-    struct stored_version stored;
-    const int err = stored_read(&replica->machine, key, &stored);
-    if (err != Q_OK) {
-        node_check_read(replica->ctx, err);
-        return;
-    }
-    confirm_write(replica, to, request, dot, crdt_store_newest(replica, &stored.record),
-                  crdt_store_record_has_parts(&stored.record));
-    stored_release(&replica->machine, &stored);
-}
-
-/* Builds the receipt for an applied entry. For a non-CRDT key it reports the version at the time
- * the write was applied. That is after the write began, so it reflects every write acknowledged
- * earlier. Returns false if the key cannot be read. */
-static bool make_receipt(struct leaderless_replica *replica,
-                         const struct leaderless_entry *entry,
-                         struct leaderless_receipt *out_receipt)
-{
-    struct dot newest = entry->newest;
-    bool has_parts = false;
-    if (entry->was_merged) {
-        struct leaderless_record record;
-        struct stored_version stored;
-        int err = leaderless_record_decode(payload_bytes(entry->payload), &record);
-        Q_CHECK(err == Q_OK);
-        err = stored_read(&replica->machine, record.key, &stored);
-        if (err != Q_OK) {
-            node_check_read(replica->ctx, err);
-            return false;
-        }
-        newest = crdt_store_newest(replica, &stored.record);
-        has_parts = crdt_store_record_has_parts(&stored.record);
-        stored_release(&replica->machine, &stored);
-    }
-    const bool has_lost = dot_compare(newest, entry->dot) > 0;
-    *out_receipt =
-        (struct leaderless_receipt){entry->dot.hlc, has_lost ? newest : (struct dot){0}, has_parts};
-    return true;
 }
 
 void leaderless_send_receipts(struct leaderless_replica *replica,
@@ -194,12 +139,10 @@ void leaderless_send_receipts(struct leaderless_replica *replica,
     raft_index next = first;
     while (next <= last) {
         struct writer w = writer_of(bytes, sizeof bytes);
-        while (next <= last && writer_size(&w) + LEADERLESS_RECEIPT_SIZE_MAX <= sizeof bytes) {
+        while (next <= last && writer_size(&w) + LEADERLESS_RECEIPT_SIZE <= sizeof bytes) {
             const struct leaderless_entry *entry = leaderless_entry_at(replica, next++);
-            struct leaderless_receipt receipt;
-            if (entry->kind == LEADERLESS_ENTRY_WRITE && entry->answer_to.node == origin &&
-                make_receipt(replica, entry, &receipt)) {
-                leaderless_receipt_encode(&receipt, &w);
+            if (entry->kind == LEADERLESS_ENTRY_WRITE && entry->answer_to.node == origin) {
+                leaderless_receipt_encode(entry->dot.hlc, &w);
                 message.dot = entry->dot; /* Identifies the message if it is sent in pieces. */
             }
         }
@@ -218,13 +161,11 @@ static void hold_message(struct leaderless_replica *replica,
     if (replica->held_count == HELD_MAX) {
         return;
     }
-    struct held *held = heap_alloc_raw(sizeof *held + question->key.size);
+    struct held *held = heap_alloc_raw(sizeof *held);
     *held = (struct held){.from = from,
                           .request = question->request,
                           .dot = question->dot,
-                          .until_ms = replica->ctx->now_ms + HELD_MS,
-                          .key_size = question->key.size};
-    memcpy(held->key, question->key.data, question->key.size);
+                          .until_ms = replica->ctx->now_ms + HELD_MS};
     list_append(&replica->held, &held->link);
     replica->held_count++;
 }
@@ -234,7 +175,7 @@ void leaderless_asked_to_confirm(struct leaderless_replica *replica,
                                  const struct leaderless_message *question)
 {
     if (vector_covers(&replica->core.applied, question->dot)) {
-        confirm_by_state(replica, from, question->request, question->dot, question->key);
+        confirm_write(replica, from, question->request, question->dot);
     } else if (question->record.size > 0) {
         const struct leaderless_return answer_to = {from, question->request, 0};
         if (!is_up_to_date(replica, question)) {
@@ -260,8 +201,7 @@ void leaderless_answer_held(struct leaderless_replica *replica)
         struct held *held = LIST_ITEM(link, struct held, link);
         link = link->next;
         if (vector_covers(&replica->core.applied, held->dot)) {
-            confirm_by_state(replica, held->from, held->request, held->dot,
-                             bytes_of(held->key, held->key_size));
+            confirm_write(replica, held->from, held->request, held->dot);
             drop_held(replica, held);
         } else if (replica->ctx->now_ms >= held->until_ms) {
             drop_held(replica, held);
@@ -293,13 +233,10 @@ void leaderless_answer_entry(struct leaderless_replica *replica,
         hints_acknowledge(replica, answer_to->node, answer_to->request);
         return;
     }
-    struct leaderless_record record;
-    const int err = leaderless_record_decode(payload_bytes(entry->payload), &record);
-    Q_CHECK(err == Q_OK);
     if (answer_to->number == 0) {
-        confirm_write(replica, answer_to->node, answer_to->request, entry->dot, entry->newest,
-                      crdt_store_has_parts(replica, record.key));
+        confirm_write(replica, answer_to->node, answer_to->request, entry->dot);
     } else {
-        leaderless_replica_answer(replica, answer_to, record.key, false);
+        leaderless_replica_answer(replica, answer_to,
+                                  leaderless_record_key(payload_bytes(entry->payload)), false);
     }
 }

@@ -1,8 +1,7 @@
 /* The state machine that retries and hedges leaderless requests (retry.h).
  *
  * The attempts of a write are "copies" that share one timestamp, the "stamp", so the write takes
- * effect at most once. A write is "in doubt" if it may or may not have been logged. Before cluster
- * version 5 there are no copies, and a single replica, the "writer", gets the write.
+ * effect at most once. A write is "in doubt" if it may or may not have been logged.
  */
 #include "node/leaderless/rounds/retry.h"
 
@@ -16,23 +15,14 @@
 #include "node/leaderless/private.h"
 #include "node/leaderless/rounds/round_private.h"
 #include "node/leaderless/time/clock_driver.h"
-#include "node/links/peer_health.h"
-#include "node/links/peers.h"
 #include "node/router/request/request_body.h"
 #include "node/router/request/requests.h"
 
-/* Interval between checks on a write in doubt. */
-#define POLL_MS 20
-
 enum phase {
     PHASE_READING,  /* The caller's read. */
-    PHASE_FINDING,  /* A read of the key, before a write. */
+    PHASE_FINDING,  /* A read of the key, before a DEL with `deletes_only_existing`. */
     PHASE_QUERYING, /* A query for the write's stamp. */
     PHASE_WRITING,
-    /* The next three phases resolve a write in doubt without copies. */
-    PHASE_CONFIRMING, /* The writer has logged the write; read repair spreads it. */
-    PHASE_LOST,       /* The writer's reply will not come. */
-    PHASE_SURVEYING,  /* The writer has exited, and the other replicas are asked for the key. */
     PHASE_DONE
 };
 
@@ -56,22 +46,15 @@ struct retry_state {
     enum phase phase;
     enum level level;
     uint64_t deadline_ms;
-    uint64_t due_ms; /* Time of the next step; UINT64_MAX = waiting for a reply. */
+    uint64_t due_ms; /* Time of the next step. */
     struct list open;
     struct list answered;
     bool is_advancing; /* advance_retry is running, and will handle an immediate reply. */
     struct replica_set refusers;
     struct buf reply;  /* The result, or else the last refusal. */
     node_id preferred; /* Replica that just answered and gets the next attempt, or NODE_NONE. */
-    bool uses_copies;
-    bool key_existed; /* As found by the read before the write. */
     enum copy_kind callers_kind;
     struct write_copy copy; /* The stamp, and the kind to use while no other copy may exist. */
-
-    /* Without copies: the replica that answered the read of the key, and so gets the write. */
-    node_id writer;
-    uint64_t writer_incarnation;
-    struct dot found_version;
 };
 
 static uint64_t now_ms(const struct retry_state *retry)
@@ -179,13 +162,10 @@ static struct reply_item item_of(const struct attempt *attempt)
     return item;
 }
 
-/* `token` may be NULL. */
-static void send_attempt(struct retry_state *retry,
-                         node_id replica,
-                         struct request request,
-                         struct token *token)
+static void send_attempt(struct retry_state *retry, node_id replica, struct request request)
 {
     const struct retry_policy *policy = retry->whole->retry;
+    struct token *token = retry->whole->token;
     const bool has_fallback = may_weaken(policy, request.level);
     const uint32_t limit_ms = has_fallback ? level_ms_of(policy) : policy->replica_ms;
     const uint64_t left_ms = max_u64(retry->deadline_ms, now_ms(retry) + 1) - now_ms(retry);
@@ -211,13 +191,6 @@ static void send_attempt(struct retry_state *retry,
     }
 }
 
-static struct request read_of_key(const struct retry_state *retry, enum op op, enum level level)
-{
-    const struct request *write = &retry->whole->request;
-    return (struct request){
-        .op = op, .level = level, .keyspace = write->keyspace, .args = write->args, .arg_count = 1};
-}
-
 static struct write_copy next_copy(const struct retry_state *retry)
 {
     struct write_copy copy = retry->copy;
@@ -233,23 +206,23 @@ static struct write_copy next_copy(const struct retry_state *retry)
 static void send_request(struct retry_state *retry, node_id replica)
 {
     struct request request = retry->whole->request;
-    struct token *token = retry->whole->token;
     const struct bytes without_value[] = {request.args[0], bytes_of_text("")};
     request.level = retry->level;
     if (retry->phase == PHASE_FINDING) {
-        request = read_of_key(retry, OP_EXISTS, needs_value(retry) ? retry->level : LEVEL_ONE);
-        token = needs_value(retry) ? token : NULL;
-    } else if (retry->phase == PHASE_CONFIRMING) {
-        request = read_of_key(retry, OP_GET, retry->level);
+        request = (struct request){.op = OP_EXISTS,
+                                   .level = retry->level,
+                                   .keyspace = request.keyspace,
+                                   .args = request.args,
+                                   .arg_count = 1};
     } else if (retry->phase == PHASE_QUERYING) {
         request.level = retry->level == LEVEL_ALL ? LEVEL_QUORUM : retry->level;
         request.args = without_value;
         write_copy_encode(&(struct write_copy){.kind = COPY_QUERY}, &request);
-    } else if (retry->phase == PHASE_WRITING && retry->uses_copies) {
+    } else if (retry->phase == PHASE_WRITING) {
         const struct write_copy copy = next_copy(retry);
         write_copy_encode(&copy, &request);
     }
-    send_attempt(retry, replica, request, token);
+    send_attempt(retry, replica, request);
 }
 
 /* ---- phases ---- */
@@ -262,11 +235,6 @@ static void enter_phase(struct retry_state *retry, enum phase phase)
     free_attempts(&retry->answered);
     retry->phase = phase;
     retry->due_ms = now_ms(retry);
-}
-
-static void wait_for(struct retry_state *retry, uint32_t delay_ms)
-{
-    retry->due_ms = min_u64(now_ms(retry) + delay_ms, retry->deadline_ms);
 }
 
 static void keep_reply(struct retry_state *retry, struct attempt *attempt)
@@ -312,20 +280,14 @@ static void choose_stamp(struct retry_state *retry)
 
 static void begin_write(struct retry_state *retry)
 {
-    retry->uses_copies = node_has_version(retry->shards->ctx, CLUSTER_VERSION_5) &&
-                         leaderless_copy_window_ms(retry->shards) > 0;
     retry->copy = write_copy_of(&retry->whole->request);
     retry->callers_kind = retry->copy.kind;
-    if (retry->callers_kind != COPY_NONE && retry->uses_copies) {
-        enter_phase(retry, retry->callers_kind == COPY_QUERY ? PHASE_QUERYING : PHASE_WRITING);
-    } else if (retry->callers_kind == COPY_QUERY) {
-        reply_nil(&retry->reply);
-        enter_phase(retry, PHASE_DONE);
-    } else if (retry->callers_kind != COPY_NONE) {
-        reply_error(&retry->reply, "TRYAGAIN",
-                    "a stamp needs --rebuild-map and quorate upgrade finalize; nothing was done");
+    if (leaderless_copy_window_ms(retry->shards) == 0) {
+        reply_error(&retry->reply, "ERR", "a stamp needs --rebuild-map; nothing was done");
         fail_retry(retry);
-    } else if (!retry->uses_copies || needs_value(retry)) {
+    } else if (retry->callers_kind != COPY_NONE) {
+        enter_phase(retry, retry->callers_kind == COPY_QUERY ? PHASE_QUERYING : PHASE_WRITING);
+    } else if (needs_value(retry)) {
         enter_phase(retry, PHASE_FINDING);
     } else {
         choose_stamp(retry);
@@ -348,41 +310,13 @@ static node_id next_replica(const struct retry_state *retry)
     return leaderless_choose_other_replica(retry->shards, group, &excluded, RETRY_HEDGE_MS);
 }
 
-/* Once the writer's process is gone, asks every running replica for its version of the key. */
-static void survey_after_exit(struct retry_state *retry)
-{
-    const struct links *links = retry->shards->links;
-    const struct peer *writer = links_peer(links, retry->writer);
-    const group_id group = group_of(retry);
-    wait_for(retry, POLL_MS);
-    if (writer == NULL || group == CLUSTER_GROUP_ROOT ||
-        (!peer_is_stopped(writer) && writer->incarnation == retry->writer_incarnation)) {
-        return;
-    }
-    const struct holders holders = leaderless_holders(retry->shards, group);
-    for (size_t i = 0; i < holders.count; i++) {
-        const struct peer *peer = links_peer(links, holders.members[i].node);
-        if (holders.members[i].is_now && (peer == NULL || !peer_is_stopped(peer))) {
-            retry->phase = PHASE_SURVEYING;
-            retry->due_ms = UINT64_MAX;
-            send_attempt(retry, holders.members[i].node, read_of_key(retry, OP_GET, LEVEL_ONE),
-                         NULL);
-        }
-    }
-}
-
 /* The deadline needs no timer while attempts are open, because they end by then. */
 static void take_step(struct retry_state *retry)
 {
-    if (retry->phase == PHASE_LOST && now_ms(retry) < retry->deadline_ms) {
-        survey_after_exit(retry);
-        return;
-    }
     const bool is_waiting = !list_is_empty(&retry->open);
-    const bool hedges = retry->uses_copies || retry->phase < PHASE_WRITING;
     const node_id replica = retry->preferred != NODE_NONE ? retry->preferred : next_replica(retry);
     retry->preferred = NODE_NONE;
-    retry->due_ms = hedges ? now_ms(retry) + RETRY_HEDGE_MS : UINT64_MAX;
+    retry->due_ms = now_ms(retry) + RETRY_HEDGE_MS;
     if (now_ms(retry) >= retry->deadline_ms ||
         (replica == NODE_NONE && !is_waiting && retry->refusers.count > 0)) {
         fail_retry(retry);
@@ -422,20 +356,6 @@ static void end_with(struct retry_state *retry, struct attempt *attempt)
     enter_phase(retry, PHASE_DONE);
 }
 
-/* Ends a write that has succeeded, building its reply because the attempt's reply is not the right
- * one. */
-static void end_as_written(struct retry_state *retry, struct attempt *attempt)
-{
-    const struct request *write = &retry->whole->request;
-    end_with(retry, attempt);
-    buf_clear(&retry->reply);
-    if (write->op == OP_DEL || (write->flags & REQUEST_SAY_REPLACED) != 0) {
-        reply_integer(&retry->reply, retry->key_existed);
-    } else {
-        reply_status(&retry->reply, "OK");
-    }
-}
-
 static void take_refusal(struct retry_state *retry, struct attempt *attempt)
 {
     const struct bytes reply = buf_bytes(&attempt->reply);
@@ -454,19 +374,6 @@ static void take_refusal(struct retry_state *retry, struct attempt *attempt)
     } else {
         enter_phase(retry, retry->phase);
     }
-    if (retry->phase == PHASE_WRITING && !retry->uses_copies) {
-        enter_phase(retry, PHASE_FINDING);
-    }
-}
-
-/* Starts confirming a write that the attempt's replica has logged. The attempt has the write's
- * version, or zero if unknown. */
-static void begin_confirming(struct retry_state *retry, const struct attempt *attempt)
-{
-    retry->copy.stamp = attempt->request.version;
-    retry->refusers.count = 0;
-    try_again_there(retry, attempt);
-    enter_phase(retry, PHASE_CONFIRMING);
 }
 
 static void take_doubt(struct retry_state *retry, const struct attempt *attempt)
@@ -476,38 +383,19 @@ static void take_doubt(struct retry_state *retry, const struct attempt *attempt)
     retry->whole->maybe_executed |= retry->phase == PHASE_WRITING;
     if (is_logged) {
         (void)weaken_level(retry, attempt->level); /* At the weakest level, keep trying. */
-    }
-    if (retry->uses_copies && is_logged) {
         try_again_there(retry, attempt);
-    } else if (retry->uses_copies) {
-        try_elsewhere(retry, attempt);
-    } else if (is_logged) {
-        retry->writer = attempt->request.forwarded_to;
-        begin_confirming(retry, attempt);
-    } else if (retry->writer != NODE_NONE && retry->writer == attempt->request.forwarded_to) {
-        enter_phase(retry, PHASE_LOST);
-        /* After this delay, every clock is past any timestamp that the writer has logged. */
-        wait_for(retry, ORIGIN_CLOCK_DRIFT_MS);
     } else {
-        fail_retry(retry);
+        try_elsewhere(retry, attempt);
     }
 }
 
 static void take_key(struct retry_state *retry, struct attempt *read)
 {
-    /* A DEL that a writer may have logged before it exited must not claim that it did nothing. */
-    retry->key_existed = item_of(read).integer > 0 || (needs_value(retry) && may_be_written(retry));
-    try_again_there(retry, read);
-    if (needs_value(retry) && !retry->key_existed) {
-        end_with(retry, read);
-    } else if (retry->uses_copies) {
+    if (item_of(read).integer > 0) {
+        try_again_there(retry, read);
         choose_stamp(retry);
     } else {
-        const struct peer *peer = links_peer(retry->shards->links, read->request.forwarded_to);
-        retry->writer = read->request.forwarded_to;
-        retry->writer_incarnation = peer != NULL ? peer->incarnation : 0;
-        retry->found_version = read->request.version;
-        enter_phase(retry, PHASE_WRITING);
+        end_with(retry, read);
     }
 }
 
@@ -533,7 +421,10 @@ static void take_stamp(struct retry_state *retry, struct attempt *attempt)
 static void take_result(struct retry_state *retry, struct attempt *attempt)
 {
     if (needs_value(retry) && !attempt->copy.needs_value) {
-        end_as_written(retry, attempt);
+        /* The key existed before the first copy, which may be why this one has not found it. */
+        end_with(retry, attempt);
+        buf_clear(&retry->reply);
+        reply_integer(&retry->reply, 1);
     } else if (needs_value(retry) && item_of(attempt).integer == 0 && may_be_written(retry)) {
         try_again_there(retry, attempt);
     } else {
@@ -541,61 +432,11 @@ static void take_result(struct retry_state *retry, struct attempt *attempt)
     }
 }
 
-/* Whether the read has found the write, or a version that is known to replace it. The write's
- * version is unknown if its reply was lost, or came from a release before 0.5.0. */
-static bool shows_write(const struct retry_state *retry, const struct attempt *read)
-{
-    const struct request *write = &retry->whole->request;
-    const struct reply_item item = item_of(read);
-    const struct dot version = read->request.version;
-    if (retry->copy.stamp.hlc != 0) {
-        return item.kind != REPLY_ERROR && dot_compare(version, retry->copy.stamp) >= 0;
-    }
-    if (version.origin != retry->writer || dot_compare(version, retry->found_version) <= 0) {
-        return false;
-    }
-    return write->op == OP_DEL ? item.kind == REPLY_NIL
-                               : item.kind == REPLY_BULK && bytes_equal(item.bytes, write->args[1]);
-}
-
-static void take_confirmation(struct retry_state *retry, struct attempt *read)
-{
-    if (shows_write(retry, read)) {
-        end_as_written(retry, read);
-        if (retry->copy.stamp.hlc != 0) {
-            retry->whole->version = retry->copy.stamp; /* The read may have found a later one. */
-        }
-        return;
-    }
-    try_again_there(retry, read);
-    if (item_of(read).kind != REPLY_ERROR || !weaken_level(retry, read->level)) {
-        wait_for(retry, POLL_MS);
-    }
-}
-
-static void take_survey(struct retry_state *retry, const struct attempt *read)
-{
-    if (item_of(read).kind == REPLY_ERROR || read->request.forwarded_to != read->replica) {
-        enter_phase(retry, PHASE_LOST);
-        wait_for(retry, POLL_MS);
-    } else if (shows_write(retry, read)) {
-        begin_confirming(retry, read);
-    } else if (dot_compare(read->request.version, retry->found_version) > 0) {
-        fail_retry(retry); /* That version may have replaced the write. */
-    } else if (list_is_empty(&retry->open) && list_is_empty(&retry->answered)) {
-        enter_phase(retry, PHASE_FINDING);
-    }
-}
-
 static void take_reply(struct retry_state *retry, struct attempt *attempt)
 {
     const enum reply_outcome outcome = reply_outcome_of(buf_bytes(&attempt->reply));
     request_times_add(&retry->whole->times, &attempt->request.times);
-    if (retry->phase == PHASE_CONFIRMING) {
-        take_confirmation(retry, attempt);
-    } else if (retry->phase == PHASE_SURVEYING) {
-        take_survey(retry, attempt);
-    } else if (outcome == REPLY_OUTCOME_IN_DOUBT) {
+    if (outcome == REPLY_OUTCOME_IN_DOUBT) {
         take_doubt(retry, attempt);
     } else if (outcome != REPLY_OUTCOME_DONE) {
         take_refusal(retry, attempt);

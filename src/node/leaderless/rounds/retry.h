@@ -13,10 +13,7 @@
  * before a DEL. Reading it later would not do: once a copy has been sent, the key may be absent
  * because of that copy.
  *
- * Before cluster version 5 there are no copies. A write goes only to the replica that answers a
- * read of its key, and reaches a weaker level by read repair. It is repeated only if it was
- * refused, or if that replica's process has exited and the key is unchanged at all running
- * replicas.
+ * Writes need a cluster that accepts copies (leaderless_copy_window_ms), and are refused in others.
  */
 #ifndef Q_NODE_LEADERLESS_ROUNDS_RETRY_H
 #define Q_NODE_LEADERLESS_ROUNDS_RETRY_H
@@ -46,7 +43,7 @@ struct retry_policy {
  * its connection's pipeline, so the caller must await the reply before it submits another.
  *
  * A caller that itself repeats a write at other nodes first submits it as COPY_QUERY, and then as
- * COPY_ORDERED with the stamp from that reply. Before cluster version 5 that reply is nil.
+ * COPY_ORDERED with the stamp from that reply.
  */
 void retry_submit(struct leaderless_shards *shards, struct node_request *request);
 void retry_turn(struct leaderless_shards *shards);

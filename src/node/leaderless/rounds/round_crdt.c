@@ -54,8 +54,7 @@ bool crdt_store_is_due(const struct leaderless_replica *replica, const struct ro
 {
     struct cover_gap gap;
     return round->is_addition || crdt_store_is_used(replica) ||
-           (round_find_gap(round, replica, &gap) &&
-            node_has_version(replica->ctx, CLUSTER_VERSION_2));
+           round_find_gap(round, replica, &gap);
 }
 
 static bool is_same_write(const struct round *round, bool is_deletion, struct bytes value)
@@ -153,18 +152,14 @@ static bool add_number(struct round *round,
     if (view->kind == CRDT_STRING && !view->is_number) {
         return refuse_round(round, "ERR", "value is not an integer or out of range");
     }
-    const bool follows_sibling =
-        keeps_siblings(round) && node_has_version(round->shards->ctx, CLUSTER_VERSION_2);
     if (__builtin_add_overflow(view->number, by, &round->answer) ||
-        !crdt_add(held, dot, by, follows_sibling, w)) {
+        !crdt_add(held, dot, by, keeps_siblings(round), w)) {
         return refuse_round(round, "ERR", "increment or decrement would overflow");
     }
-    if (node_has_version(round->shards->ctx, CLUSTER_VERSION_2)) {
-        const struct holders holders = leaderless_holders(round->shards, round->request->group);
-        const bool are_all_live = holders_live(&holders) == (1u << holders.count) - 1;
-        cover_write_history(held, round->shards->stable.time,
-                            are_all_live ? COVER_CHECKPOINTS_FEW : COVER_CHECKPOINTS_MAX, w);
-    }
+    const struct holders holders = leaderless_holders(round->shards, round->request->group);
+    const bool are_all_live = holders_live(&holders) == (1u << holders.count) - 1;
+    cover_write_history(held, round->shards->stable.time,
+                        are_all_live ? COVER_CHECKPOINTS_FEW : COVER_CHECKPOINTS_MAX, w);
     return true;
 }
 
@@ -313,10 +308,8 @@ static bool make_replace_delta(struct round *round,
                 "place with Q.REPLACE");
         }
     }
-    /* Before cluster version 2, values cannot be sent in pieces and must fit a frame. */
-    const bool has_pieces = node_has_version(round->shards->ctx, CLUSTER_VERSION_2);
     return check_size(
-        round, held, w, has_pieces ? CRDT_SIBLINGS_SIZE_MAX : FRAME_SIZE_MAX - (size_t)1024 * 1024,
+        round, held, w, CRDT_SIBLINGS_SIZE_MAX,
         "the siblings of the key would have too many bytes: read them with Q.SIBLINGS, and "
         "put one in their place with Q.REPLACE");
 }
@@ -346,8 +339,7 @@ bool crdt_store_write(struct round *round,
         return false;
     }
     struct cover_gap gap;
-    if (!is_addition && round_find_gap(round, replica, &gap) &&
-        node_has_version(replica->ctx, CLUSTER_VERSION_2)) {
+    if (!is_addition && round_find_gap(round, replica, &gap)) {
         Q_MARK(LEADERLESS_COVERED);
         cover_write(&gap, record->version.dot, round->op->has_context, &w);
     }

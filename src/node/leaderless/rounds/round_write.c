@@ -9,7 +9,6 @@
 #include "node/leaderless/rounds/round_private.h"
 #include "node/leaderless/storage/crdt_store.h"
 #include "node/leaderless/time/clock_driver.h"
-#include "node/links/cluster_clock.h"
 #include "node/links/resend.h"
 #include "node/raft/log/group_commit.h"
 #include "node/router/request/requests.h"
@@ -72,15 +71,6 @@ static hlc_time expiry_of(struct leaderless_shards *shards, const struct request
 
 enum written { WRITTEN, NOT_YET, REFUSED };
 
-/* Whether the SET's deadline, request->b, has passed. A node of the `ring` dialect before release
- * 0.5.0 repeats the write elsewhere after that time. */
-static bool is_too_late(const struct round *round)
-{
-    const struct request *request = &round->request->request;
-    return request->op == OP_SET && request->b > 0 &&
-           cluster_clock_now(round->shards->links) > (uint64_t)request->b;
-}
-
 /* Logs the write with a timestamp above everything that the client has seen and the key has had.
  * Returns NOT_YET if no timestamp is available now, or if a reshard has paused writes. */
 static enum written write_once(struct round *round, struct leaderless_replica *replica)
@@ -101,11 +91,6 @@ static enum written write_once(struct round *round, struct leaderless_replica *r
         Q_MARK(LEADERLESS_NO_STAMP);
         return NOT_YET;
     }
-    /* Checked after the timestamp is taken, because the process may stall at any moment. */
-    if (is_too_late(round)) {
-        round_refuse(round, "TRYAGAIN", "the write reached its replica too late; nothing was done");
-        return REFUSED;
-    }
     if (round->copy.kind != COPY_NONE && !round_admit_copy(round, replica, time)) {
         return REFUSED;
     }
@@ -123,7 +108,7 @@ static enum written write_once(struct round *round, struct leaderless_replica *r
     round->record = payload_ref(payload);
     leaderless_log_own_write(replica, payload, time, &answer_to);
     write_round_stamped(&round->write, (struct dot){time, shards->ctx->self});
-    if (round->level >= LEADERLESS_QUORUM && node_has_version(shards->ctx, CLUSTER_VERSION_2)) {
+    if (round->level >= LEADERLESS_QUORUM) {
         replica->awaited = time;
         round_await_receipts(round);
     }

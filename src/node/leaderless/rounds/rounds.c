@@ -546,15 +546,14 @@ void rounds_applied(struct leaderless_shards *shards,
                     const struct leaderless_message *message)
 {
     struct reader r = reader_of(message->receipts);
-    struct leaderless_receipt receipt;
-    while (leaderless_receipt_next(&r, &receipt)) {
-        struct round *round = find_by_time(shards, receipt.time);
+    hlc_time time = 0;
+    while (leaderless_receipt_next(&r, &time)) {
+        struct round *round = find_by_time(shards, time);
         if (round == NULL) {
             continue;
         }
-        const struct write_confirm confirm = {.node = from,
-                                              .map_version = message->map_version,
-                                              .dot = {receipt.time, shards->ctx->self}};
+        const struct write_confirm confirm = {
+            .node = from, .map_version = message->map_version, .dot = {time, shards->ctx->self}};
         write_round_confirmed(&round->write, &confirm);
         advance_round(round);
     }

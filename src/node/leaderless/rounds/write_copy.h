@@ -1,4 +1,4 @@
-/* Encodes one copy (attempt) of a retried write as a request to a replica. Needs cluster version 5.
+/* Encodes one copy (attempt) of a retried write as a request to a replica.
  * All copies of a write carry the same timestamp, the "stamp", so the write takes effect at most
  * once.
  *

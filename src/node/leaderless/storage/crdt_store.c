@@ -4,7 +4,6 @@
 #include "base/err.h"
 #include "base/mark.h"
 #include "base/os/heap.h"
-#include "core/leaderless/rounds/write_round.h"
 #include "db/machine/versions.h"
 #include "node/leaderless/private.h"
 #include "node/leaderless/storage/crdt_scratch.h"
@@ -115,16 +114,6 @@ bool crdt_store_store(struct leaderless_replica *replica,
     return has_changed || !vector_dominates(&held.seen, &crdt.seen);
 }
 
-struct dot crdt_store_newest(const struct leaderless_replica *replica,
-                             const struct leaderless_record *record)
-{
-    if (!record->is_merged) {
-        return write_round_newest(&record->version, replica->shards->stable.time);
-    }
-    const struct crdt crdt = read_sound(record->value);
-    return crdt_text_dot(&crdt);
-}
-
 bool crdt_store_is_used(const struct leaderless_replica *replica)
 {
     return replica->machine.meta.list_count > 0 ||
@@ -138,31 +127,6 @@ bool crdt_store_newest_is_set_or_del(const struct leaderless_record *record)
     }
     const struct crdt crdt = read_sound(record->value);
     return dot_compare(crdt_text_dot(&crdt), record->version.dot) == 0;
-}
-
-bool crdt_store_record_has_parts(const struct leaderless_record *record)
-{
-    if (!record->is_merged) {
-        return false;
-    }
-    const struct crdt crdt = read_sound(record->value);
-    return crdt_has_parts(&crdt);
-}
-
-bool crdt_store_has_parts(struct leaderless_replica *replica, struct bytes key)
-{
-    struct stored_version stored;
-    if (replica->machine.meta.list_count == 0) {
-        return false;
-    }
-    const int err = stored_read(&replica->machine, key, &stored);
-    if (err != Q_OK) {
-        node_check_read(replica->ctx, err);
-        return true;
-    }
-    const bool has_parts = crdt_store_record_has_parts(&stored.record);
-    stored_release(&replica->machine, &stored);
-    return has_parts;
 }
 
 struct crdt_stored crdt_stored_of(struct leaderless_replica *replica, struct bytes key)

@@ -25,17 +25,11 @@ bool crdt_store_store(struct leaderless_replica *replica,
 /* Returns the largest size, in any one local value, of tombstones that not all replicas have
  * yet. */
 size_t crdt_store_tombstones_size(const struct leaderless_shards *shards);
-/* Returns the id of the key's newest write, as a confirmation reports it (write_round_newest). */
-struct dot crdt_store_newest(const struct leaderless_replica *replica,
-                             const struct leaderless_record *record);
 
 /* Whether the shard has CRDT values, stored or in the log. */
 bool crdt_store_is_used(const struct leaderless_replica *replica);
 /* Whether the record's newest write is a SET or DEL, for which the last writer wins. */
 bool crdt_store_newest_is_set_or_del(const struct leaderless_record *record);
-/* Apply crdt_has_parts to a record, and to the stored value of a key. */
-bool crdt_store_record_has_parts(const struct leaderless_record *record);
-bool crdt_store_has_parts(struct leaderless_replica *replica, struct bytes key);
 /* Timestamp and size of a key's stored version; zero if there is none. */
 struct crdt_stored {
     hlc_time time;

@@ -120,9 +120,8 @@ void expired_values_tick(struct leaderless_replica *replica)
     struct node_context *ctx = replica->ctx;
     const struct shard_meta *meta = &replica->machine.meta;
     if (meta->expiring_count == 0 || !is_space_short(shards->groups) ||
-        !node_has_version(ctx, CLUSTER_VERSION_5) || !leaderless_replica_may_serve(replica) ||
-        replica->life.sealed != 0 || leaderless_clock_awaits_ceiling(shards) ||
-        leaderless_replica_is_backlogged(replica)) {
+        !leaderless_replica_may_serve(replica) || replica->life.sealed != 0 ||
+        leaderless_clock_awaits_ceiling(shards) || leaderless_replica_is_backlogged(replica)) {
         return;
     }
     /* Keys that expired before the stable time are purged anyway. */

@@ -16,7 +16,7 @@
 
 #include "node/leaderless/shards.h"
 
-/* Writes a bounded number of empty copies, if any are due. Needs cluster version 5. */
+/* Writes a bounded number of empty copies, if any are due. */
 void expired_values_tick(struct leaderless_replica *replica);
 /* Returns the expiry time if the record's string is an empty copy, and otherwise 0. Such a string
  * has expired whatever the reader's clock says. */

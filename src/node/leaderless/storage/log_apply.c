@@ -4,7 +4,6 @@
 #include "base/err.h"
 #include "base/mark.h"
 #include "base/min_max.h"
-#include "core/leaderless/rounds/write_round.h"
 #include "db/machine/prefetch.h"
 #include "db/machine/versions.h"
 #include "node/background/pacer.h"
@@ -38,12 +37,6 @@ static void merge_entry(struct leaderless_replica *replica,
     }
     entry->has_replaced =
         !version_is_gone(&before->version, replica->shards->clock.stamps.hlc.last);
-    entry->was_merged = true;
-    entry->newest = crdt_store_newest(replica, news);
-    if (version_exists(&before->version)) {
-        const struct dot newest = crdt_store_newest(replica, before);
-        entry->newest = dot_compare(newest, entry->newest) > 0 ? newest : entry->newest;
-    }
 }
 
 /* Applies the entry's record to its key: merges it, overwrites the stored version, or loses against
@@ -70,13 +63,11 @@ static int store_entry(struct leaderless_replica *replica, struct leaderless_ent
     const bool replaces =
         entry->kind == LEADERLESS_ENTRY_RESTORE ||
         version_replaces(&current, &record.version, leaderless_replica_vector(replica));
-    const struct version *stays = replaces ? &record.version : &current;
     if (replaces) {
         stored_write(&replica->machine, &record, &before.record);
         leaderless_feed_note(replica, &current, &record, &record.version);
     }
     entry->has_replaced = !version_is_gone(&current, replica->shards->clock.stamps.hlc.last);
-    entry->newest = write_round_newest(stays, replica->shards->stable.time);
     entry->has_changed = replaces;
     stored_release(&replica->machine, &before);
     return Q_OK;

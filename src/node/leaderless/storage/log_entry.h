@@ -39,11 +39,8 @@ struct leaderless_entry {
     uint32_t key_tag; /* Hash of the key, cached by the first search; else 0. */
     struct dot dot;   /* The id of the record's write. */
     struct leaderless_return answer_to;
-    /* The following fields are set when the entry is applied. `newest` is the key's newest write
-     * then. */
-    struct dot newest;
+    /* The following fields are set when the entry is applied. */
     bool has_replaced; /* The key had a value. */
-    bool was_merged;   /* The entry was merged into a CRDT value. */
     bool has_changed;  /* The entry changed the key. */
 };
 
@@ -53,13 +50,13 @@ struct leaderless_state {
     struct vector gone;  /* The last write of each replica among the dropped entries. */
     bool is_new;         /* The replica has no complete state, unless a JUMP follows. */
     bool is_retired;     /* The replica was removed; its rows may still exist. */
-    /* A restart needs no scan for stranded writes (repair/stranded.h); from cluster version 4. */
+    /* A restart needs no scan for stranded writes (repair/stranded.h). */
     bool skips_stranded_scan;
     bool needs_resync; /* The replica must resynchronize with its peers (struct replica_life). */
     /* For a new shard of a reshard. The old keyspace is sealed against writes in some map version;
      * this is that version once the replica has copied all writes from before it, and else 0. */
     uint64_t filled;
-    /* Position of an unfinished state transfer; from cluster version 4. */
+    /* Position of an unfinished state transfer. */
     struct scan_position resume;
 };
 #define LEADERLESS_STATE_SIZE_MAX (44 + 24 * VECTOR_MAX)

@@ -69,8 +69,8 @@ struct leaderless_state leaderless_state_of(const struct leaderless_replica *rep
         .is_retired = replica_life_is_retired(&replica->life),
         .needs_resync = replica->life.needs_resync,
         .filled = replica->life.filled,
-        .skips_stranded_scan =
-            node_has_version(replica->ctx, CLUSTER_VERSION_4) && stranded_are_in_log(replica),
+        /* A replica that is replayed before the node has its map cannot tell. */
+        .skips_stranded_scan = replica->ctx->has_real_map && stranded_are_in_log(replica),
         .resume = resume->earlier.place > resume->current.place ? resume->earlier : resume->current,
     };
 }

@@ -16,10 +16,12 @@
 #include "node/links/cluster_clock.h"
 #include "node/links/peers.h"
 
-#define STATE_FORMAT 0x82
-/* The format that includes the lead, from cluster version 2 on. */
-#define STATE_FORMAT_LEAD 0x83
-#define STATE_SIZE_MAX    34
+#include <stdlib.h>
+
+#define STATE_FORMAT 0x83
+/* Only read. It ends before the lead. */
+#define STATE_FORMAT_NO_LEAD 0x82
+#define STATE_SIZE_MAX       34
 /* For this long after the last write, the ceiling is kept ahead so that timestamps are available at
  * once. */
 #define WANTED_MS 5000
@@ -76,21 +78,6 @@ static size_t count_awaited(const struct leaderless_shards *shards)
     return count;
 }
 
-static void log_wall_error(struct leaderless_shards *shards, int64_t off_ms)
-{
-    const bool is_off = off_ms > ORIGIN_CLOCK_DRIFT_MS || off_ms < -ORIGIN_CLOCK_DRIFT_MS;
-    Q_MARK_IF(LEADERLESS_CLOCK_OFF, is_off);
-    if (node_has_version(shards->ctx, CLUSTER_VERSION_2)) {
-        return; /* cluster_clock.c logs this instead. */
-    }
-    if (is_off && !shards->is_wall_off) {
-        log_event(LOG_WARN, "clock_off", "ms_ahead_of_the_cluster=%lld", (long long)off_ms);
-    } else if (!is_off && shards->is_wall_off) {
-        log_event(LOG_INFO, "clock_right", "ms_ahead_of_the_cluster=%lld", (long long)off_ms);
-    }
-    shards->is_wall_off = is_off;
-}
-
 static void carry_out(struct leaderless_shards *shards, struct median_effects effects)
 {
     if (effects.stepped_ms != 0) {
@@ -128,9 +115,8 @@ Q_NOINLINE static void adjust_clock(struct leaderless_shards *shards)
         shards->links, clock->off_since_ms != 0 ? clock->off_since_ms : view.now_ms);
     const bool was_set = median_clock_is_set(clock);
     carry_out(shards, median_clock_adjust(clock, &view));
-    if (was_set) {
-        log_wall_error(shards, view.wall_offset_ms - clock->offset_ms);
-    }
+    Q_MARK_IF(LEADERLESS_CLOCK_OFF,
+              was_set && llabs(view.wall_offset_ms - clock->offset_ms) > ORIGIN_CLOCK_DRIFT_MS);
 }
 
 uint64_t leaderless_clock_now_ms(struct leaderless_shards *shards)
@@ -163,9 +149,7 @@ uint64_t leaderless_time_lead_ms(const struct leaderless_shards *shards)
 uint64_t leaderless_clock_announce(struct leaderless_shards *shards)
 {
     const uint64_t time_ms = leaderless_clock_now_ms(shards);
-    const bool tells_volatile =
-        shards->count > 0 && node_has_version(shards->ctx, CLUSTER_VERSION_3);
-    return median_clock_announce(&shards->clock, time_ms, tells_volatile);
+    return median_clock_announce(&shards->clock, time_ms, shards->count > 0);
 }
 
 void leaderless_clock_heard(struct leaderless_shards *shards, node_id from, uint64_t told)
@@ -263,17 +247,14 @@ static void save_clock(struct leaderless_shards *shards)
 {
     median_clock_save(&shards->clock, shards->ctx->now_ms, wall_offset_ms(shards->ctx));
     const struct median_record *record = &shards->clock.saved;
-    const bool has_lead = node_has_version(shards->ctx, CLUSTER_VERSION_2);
     uint8_t state[STATE_SIZE_MAX];
     struct writer w = writer_of(state, sizeof state);
-    write_u8(&w, has_lead ? STATE_FORMAT_LEAD : STATE_FORMAT);
+    write_u8(&w, STATE_FORMAT);
     write_u64(&w, record->ceiling);
     write_u64(&w, shards->stable.time);
     write_u64(&w, (uint64_t)record->wall_error_ms);
-    if (has_lead) {
-        write_u64(&w, record->lead_ms);
-        write_u8(&w, record->is_stepping ? 1 : 0);
-    }
+    write_u64(&w, record->lead_ms);
+    write_u8(&w, record->is_stepping ? 1 : 0);
     Q_CHECK(!w.failed);
     shards->clock_ticket =
         wal_append_state(shards->ctx->wal, GROUP_CLOCK, bytes_of(state, writer_size(&w)));
@@ -314,13 +295,13 @@ bool leaderless_clock_recover(struct leaderless_shards *shards, struct bytes sta
 {
     struct reader r = reader_of(state);
     const uint8_t format = read_u8(&r);
-    const bool has_lead = format == STATE_FORMAT_LEAD;
+    const bool has_lead = format == STATE_FORMAT;
     struct median_record record = {.ceiling = read_u64(&r)};
     const hlc_time stable = read_u64(&r);
     record.wall_error_ms = (int64_t)read_u64(&r);
     record.lead_ms = has_lead ? read_u64(&r) : 0;
     record.is_stepping = has_lead && read_u8(&r) != 0;
-    if ((format != STATE_FORMAT && !has_lead) || !reader_is_done(&r)) {
+    if ((format != STATE_FORMAT_NO_LEAD && !has_lead) || !reader_is_done(&r)) {
         return false;
     }
     median_clock_init(&shards->clock, &record, has_lead);

@@ -24,7 +24,7 @@ static struct bytes record_at(hlc_time hlc, origin_id origin, uint8_t out[64])
 static struct bytes one_receipt(uint8_t out[64])
 {
     struct writer w = writer_of(out, 64);
-    leaderless_receipt_encode(&(struct leaderless_receipt){11, {12, 3}, true}, &w);
+    leaderless_receipt_encode(11, &w);
     return bytes_of(out, writer_size(&w));
 }
 
@@ -33,6 +33,7 @@ static struct leaderless_message message_of(enum leaderless_message_kind kind, u
 {
     struct leaderless_message message = {.kind = kind, .map_version = 3};
     const struct vector applied = {.count = 2, .entries = {{5, 1}, {0, 9}}};
+    static uint8_t since[LEADERLESS_SINCE_SIZE_MAX];
     switch (kind) {
     case LEADERLESS_MSG_RANGE:
         message.range =
@@ -54,8 +55,6 @@ static struct leaderless_message message_of(enum leaderless_message_kind kind, u
         if (kind == LEADERLESS_MSG_CONFIRM) {
             message.key = bytes_of_text("key");
             message.record = record_at(11, 2, record);
-        } else {
-            message.newest = (struct dot){12, 3};
         }
         break;
     case LEADERLESS_MSG_ASK:
@@ -71,14 +70,12 @@ static struct leaderless_message message_of(enum leaderless_message_kind kind, u
         break;
     case LEADERLESS_MSG_GONE: break;
     case LEADERLESS_MSG_FETCH:
-        message.place = 77;
-        message.applied = applied;
-        break;
     case LEADERLESS_MSG_STATE:
+        message.since = leaderless_since_encode(&applied, since);
         message.place = 77;
         message.next = 99;
         message.applied = applied;
-        message.record_count = OPERATIONS;
+        message.record_count = kind == LEADERLESS_MSG_STATE ? OPERATIONS : 0;
         break;
     case LEADERLESS_MSG_COMPARE:
         message.number = 5;
@@ -237,16 +234,13 @@ TEST(random_receipts_are_read_back_in_order)
     struct prng prng;
     prng_init(&prng, 7);
     for (int round = 0; round < 500; round++) {
-        struct leaderless_receipt receipts[40];
-        uint8_t bytes[40 * LEADERLESS_RECEIPT_SIZE_MAX];
+        hlc_time times[40];
+        uint8_t bytes[40 * LEADERLESS_RECEIPT_SIZE];
         struct writer w = writer_of(bytes, sizeof bytes);
         const size_t count = prng_between(&prng, 1, 40);
         for (size_t i = 0; i < count; i++) {
-            const hlc_time time = prng_between(&prng, 1, UINT64_C(1) << 62);
-            const struct dot newest = {time + prng_below(&prng, 3), (origin_id)prng_next(&prng)};
-            receipts[i] = (struct leaderless_receipt){time, {0}, prng_below(&prng, 2) == 0};
-            receipts[i].newest = prng_below(&prng, 2) == 0 ? newest : receipts[i].newest;
-            leaderless_receipt_encode(&receipts[i], &w);
+            times[i] = prng_between(&prng, 1, UINT64_C(1) << 62);
+            leaderless_receipt_encode(times[i], &w);
         }
         const struct leaderless_message message = {.kind = LEADERLESS_MSG_APPLIED,
                                                    .receipts = bytes_of(bytes, writer_size(&w))};
@@ -255,30 +249,58 @@ TEST(random_receipts_are_read_back_in_order)
         EXPECT(decode(&sample, sample.size - 1, &back) == Q_EPROTO);
         REQUIRE(decode(&sample, sample.size, &back) == Q_OK);
         struct reader r = reader_of(back.receipts);
-        struct leaderless_receipt read;
+        hlc_time read = 0;
         for (size_t i = 0; i < count; i++) {
             REQUIRE(leaderless_receipt_next(&r, &read));
-            EXPECT(read.time == receipts[i].time && read.has_parts == receipts[i].has_parts);
-            EXPECT(dot_compare(read.newest, receipts[i].newest) == 0);
+            EXPECT(read == times[i]);
         }
         EXPECT(!leaderless_receipt_next(&r, &read) && !r.failed);
     }
 }
 
-TEST(a_receipt_has_a_time_known_flags_and_no_older_version)
+TEST(a_receipt_has_a_time_and_known_flags)
 {
     uint8_t record[64];
     const struct leaderless_message message = message_of(LEADERLESS_MSG_APPLIED, record);
     const struct {
         size_t at;
         uint8_t value;
-    } damages[] = {{9, 0}, {17, 7}, {22, 10}};
+    } damages[] = {{9, 0}, {17, 4}, {17, 1}};
     for (size_t i = 0; i < sizeof damages / sizeof damages[0]; i++) {
         struct sample sample = encode(&message, 0);
         struct leaderless_message back;
         sample.bytes[damages[i].at] = damages[i].value;
         EXPECT(decode(&sample, sample.size, &back) == Q_EPROTO);
     }
+}
+
+TEST(the_unused_fields_that_the_previous_release_fills_are_skipped)
+{
+    /* Two receipts: for time 11 with both flags and a dot, and for time 13. */
+    const struct sample applied = {
+        .bytes = {LEADERLESS_MSG_APPLIED, [9] = 11, [17] = 3, [18] = 3, [22] = 12, [30] = 13},
+        .size = 39};
+    struct leaderless_message back;
+    REQUIRE(decode(&applied, applied.size, &back) == Q_OK);
+    struct reader r = reader_of(back.receipts);
+    hlc_time time = 0;
+    EXPECT(leaderless_receipt_next(&r, &time) && time == 11);
+    EXPECT(leaderless_receipt_next(&r, &time) && time == 13 && reader_is_done(&r));
+
+    uint8_t record[64];
+    const struct leaderless_message message = message_of(LEADERLESS_MSG_CONFIRMED, record);
+    struct sample confirmed = encode(&message, 0);
+    REQUIRE(confirmed.size == 41);
+    confirmed.bytes[33] = 12;
+    confirmed.bytes[confirmed.size++] = 1;
+    EXPECT(decode(&confirmed, confirmed.size, &back) == Q_OK && back.dot.hlc == 11);
+}
+
+TEST(a_fetch_without_a_position_is_refused)
+{
+    const struct sample sample = {.bytes = {LEADERLESS_MSG_FETCH}, .size = 34};
+    struct leaderless_message back;
+    EXPECT(decode(&sample, sample.size, &back) == Q_EPROTO);
 }
 
 TEST(what_is_yes_or_no_is_nothing_else)

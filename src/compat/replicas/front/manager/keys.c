@@ -46,8 +46,8 @@ struct command {
 
 /* What the attempts of one write share. */
 struct write_state {
-    char stamp[VERSION_TEXT_SIZE]; /* Empty before cluster version 5. */
-    bool is_in_doubt;              /* Some node may have logged the write. */
+    char stamp[VERSION_TEXT_SIZE];
+    bool is_in_doubt; /* Some node may have logged the write. */
 };
 
 enum found {
@@ -257,35 +257,8 @@ static bool confirm(struct replicas *replicas,
     return up_to_date_shrink(replicas, holding->bucket, agreeing);
 }
 
-/* Identifies the node's process; 0 = none runs. */
-static uint64_t process_of(struct replicas *replicas, size_t place)
-{
-    replicas_lock(replicas, REPLICAS_LOCK_STATE);
-    const uint64_t started_at_ms = replicas->nodes[place].started_at_ms;
-    replicas_unlock(replicas, REPLICAS_LOCK_STATE);
-    return replicas_is_alive(replicas, place) ? started_at_ms : 0;
-}
-
-/* Waits for that process to exit, and returns whether it did. A process closes its connections
- * shortly before its exit is noticed. */
-static bool has_exited(struct replicas *replicas, size_t place, uint64_t process)
-{
-    for (unsigned waited_ms = 0; waited_ms < REPLICAS_ASK_MS; waited_ms += PAUSE_MS) {
-        const bool is_gone = process == 0 || process_of(replicas, place) != process;
-        replicas_sleep(replicas, PAUSE_MS); /* Also makes the retry's timestamp the later one. */
-        if (is_gone) {
-            return true;
-        }
-    }
-    return false;
-}
-
 /* Asks the node for a stamp, and then sends it the write. FOUND_NOBODY means that another node may
- * be tried.
- *
- * A write without a stamp is repeated only after its node has exited. That node may have logged the
- * write, but the key's lock keeps other writes from coming between the two attempts.
- */
+ * be tried. */
 static enum found write_at(struct replicas *replicas,
                            size_t place,
                            const struct command *command,
@@ -306,27 +279,24 @@ static enum found write_at(struct replicas *replicas,
         return FOUND_NOBODY;
     }
     enum found found = classify_reply(connection);
-    if (found != FOUND_DONE && found != FOUND_NOTHING) {
+    if (found != FOUND_DONE) {
         keep_connection(replicas, place, connection);
         return found;
     }
-    if (found == FOUND_DONE && !state->is_in_doubt) {
+    if (!state->is_in_doubt) {
         const struct bytes stamp = connection->items[0].bytes;
         (void)snprintf(state->stamp, sizeof state->stamp, "%.*s", (int)stamp.size,
                        (const char *)stamp.data);
     }
-    const bool has_stamp = state->stamp[0] != '\0';
-    const uint64_t process = process_of(replicas, place);
-    words[4] = bytes_of_text(has_stamp ? state->stamp : "NONE");
+    words[4] = bytes_of_text(state->stamp);
     words[7] = command->value;
     if (!replicas->env.ask(replicas->env.context, connection, words, count)) {
         replicas_disconnect(replicas, connection);
         state->is_in_doubt = true;
-        return has_stamp || has_exited(replicas, place, process) ? FOUND_NOBODY : FOUND_UNCONFIRMED;
+        return FOUND_NOBODY;
     }
-    const bool is_unknown = is_error(connection, "OUTCOMEUNKNOWN");
-    state->is_in_doubt |= is_unknown;
-    found = is_unknown && !has_stamp ? FOUND_UNCONFIRMED : classify_reply(connection);
+    state->is_in_doubt |= is_error(connection, "OUTCOMEUNKNOWN");
+    found = classify_reply(connection);
     keep_connection(replicas, place, connection);
     return found;
 }

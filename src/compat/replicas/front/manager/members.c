@@ -101,8 +101,7 @@ void replicas_find_members(struct replicas *replicas, size_t requested)
         log_event(LOG_WARN, "node_count_kept", "requested=%zu nodes=%zu", requested, count);
     }
     replicas->count = requested > count ? requested : count;
-    /* The file is missing if version 0.1.0 made the directory, or the first start was
-     * interrupted. */
+    /* The file is missing if the first start was interrupted, and in the oldest directories. */
     if (recorded > 0 || 2 * with_data > started) {
         replicas_note_founded(replicas);
     }

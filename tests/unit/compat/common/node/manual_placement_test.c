@@ -27,15 +27,13 @@ static struct cluster_members pair(node_id a, node_id b)
                           : (struct cluster_members){.count = 2, .nodes = {a, b}};
 }
 
-enum loss_rule { WAITS, GIVES_UP_LOST, GIVES_UP_NAMED, GIVES_UP_UNFINALIZED };
+enum loss_rule { WAITS, GIVES_UP_LOST, GIVES_UP_NAMED };
 
 static void open_world_that(enum loss_rule rule)
 {
     world_prepare(&world, NODES);
     world.options.gives_up_lost = rule == GIVES_UP_LOST;
-    world.options.rebuilds_map = rule >= GIVES_UP_NAMED;
-    world.options.gives_up_unfinalized = rule == GIVES_UP_UNFINALIZED;
-    world.options.version_max = rule == GIVES_UP_UNFINALIZED ? CLUSTER_VERSION_4 : 0;
+    world.options.rebuilds_map = rule == GIVES_UP_NAMED;
     world.options.replication = 3;
     world.options.dead_after_ms = DEAD_MS;
     struct own_keyspace *own = &world.options.own;
@@ -180,14 +178,13 @@ TEST(a_shard_that_only_a_dead_node_had_begins_empty_only_where_that_is_wanted)
     EXPECT(leave_lost_shard(WAITS) == Q_EUNAVAILABLE);
     EXPECT(leave_lost_shard(GIVES_UP_LOST) == Q_OK);
     EXPECT(leave_lost_shard(GIVES_UP_NAMED) == Q_OK);
-    EXPECT(leave_lost_shard(GIVES_UP_UNFINALIZED) == Q_OK);
 }
 
 /* Node 1 removes node 4, which has a last replica and then dies. */
-static void expect_wait_for_last_replica(enum loss_rule rule, bool is_link_cut)
+static void expect_wait_for_last_replica(bool is_link_cut)
 {
     struct wish wish = {.seating = {.shards = {pair(1, 2), pair(4, NODE_NONE)}}};
-    open_world_that(rule);
+    open_world_that(GIVES_UP_NAMED);
     wish_begin(&wish, 1, 2, PATIENCE_MS);
     wait_for(&wish);
     world_cut(&world, 1, 4, is_link_cut);
@@ -202,8 +199,7 @@ static void expect_wait_for_last_replica(enum loss_rule rule, bool is_link_cut)
     REQUIRE(wish.seating.result == Q_EUNAVAILABLE && !has_seats(1, pair(5, NODE_NONE)));
     const struct node *node = world.places[1].node;
     REQUIRE(eviction_is_needed(node->control, 4, wish.seating.named_at_ms));
-    REQUIRE(rule == GIVES_UP_UNFINALIZED ||
-            eviction_awaited_at(node->ctx, cluster_map_node(root_map(&world), 4)->peer.text) == 4);
+    REQUIRE(eviction_awaited_at(node->ctx, cluster_map_node(root_map(&world), 4)->peer.text) == 4);
 
     wish_begin(&wish, 1, 2, PATIENCE_MS);
     wait_for(&wish);
@@ -214,7 +210,7 @@ static void expect_wait_for_last_replica(enum loss_rule rule, bool is_link_cut)
 TEST(a_last_replica_that_was_named_alive_is_awaited_until_it_is_named_dead)
 {
     (void)state_;
-    expect_wait_for_last_replica(GIVES_UP_NAMED, false);
+    expect_wait_for_last_replica(false);
 }
 
 /* One that is only away may have writes that nobody else has. */
@@ -300,11 +296,5 @@ TEST(who_lost_interest_is_not_called)
 TEST(a_node_that_only_others_reach_is_named_alive)
 {
     (void)state_;
-    expect_wait_for_last_replica(GIVES_UP_NAMED, true);
-}
-
-TEST(an_unfinalized_cluster_awaits_a_last_replica_too)
-{
-    (void)state_;
-    expect_wait_for_last_replica(GIVES_UP_UNFINALIZED, false);
+    expect_wait_for_last_replica(true);
 }

@@ -73,14 +73,6 @@ TEST(a_confirmation_of_another_write_does_not_count)
     EXPECT(write_round_decide(&round, &holders, 0) == WRITE_WAITS);
 }
 
-TEST(a_replica_that_holds_nothing_has_forgotten_a_newer_deletion)
-{
-    const struct version current = {.dot = {60, 2}};
-    const struct version nothing = {0};
-    EXPECT(write_round_newest(&current, 90).hlc == 60);
-    EXPECT(dot_compare(write_round_newest(&nothing, 90), (struct dot){90, 5}) > 0);
-}
-
 TEST(a_quorum_is_counted_by_the_newest_map)
 {
     const struct holders holders = live_holders(3);

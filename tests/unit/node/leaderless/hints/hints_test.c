@@ -197,21 +197,3 @@ TEST(a_hint_that_waits_does_not_pin_the_log)
     EXPECT(summary().hints == 1 && loose_holds(absent[0], LEVEL_ONE, "k", "waits"));
     loose_close();
 }
-
-static void as_released(const struct world_place *place, struct node_options *options)
-{
-    options->version_max = place->id == 1 ? CLUSTER_VERSION_1 : 0;
-    options->hint_bytes_max = LOG_KEEP_BYTES;
-}
-
-TEST(there_are_no_hints_before_the_cluster_is_finalized)
-{
-    loose_open_tweaked(4, 3, as_released);
-    REQUIRE(!node_has_version(loose_node(2)->ctx, CLUSTER_VERSION_2));
-    world.judge = drop_hints;
-    for (coordinator = 1; coordinator <= 4; coordinator++) {
-        loose_set(coordinator, LEVEL_ONE, "k", "value");
-        EXPECT(summary().hints == 0);
-    }
-    loose_close();
-}

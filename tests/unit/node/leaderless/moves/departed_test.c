@@ -95,7 +95,7 @@ static bool is_whole(void)
     return fleet->map->node_count == MACHINES && runbook_is_whole(session);
 }
 
-static void open_cluster(uint16_t version_max)
+static void open_cluster(void)
 {
     const bool is_traced = getenv("DEPARTED_TRACE") != NULL;
     log_configure(is_traced ? LOG_INFO : LOG_OFF, false);
@@ -112,7 +112,6 @@ static void open_cluster(uint16_t version_max)
     fleet->options.dead_after_ms = 2000;
     fleet->options.log_keep_bytes = UINT64_C(64) * 1024 * 1024;
     fleet->options.wal_segment_size = UINT64_C(4) * 1024 * 1024;
-    fleet->options.version_max = version_max;
     fleet_found(fleet);
     wait_until(is_whole);
     struct cluster_command command;
@@ -262,7 +261,7 @@ static void restart(node_id place)
 
 TEST(moves_end_when_the_departed_origins_have_written)
 {
-    open_cluster(0);
+    open_cluster();
     for (size_t round = 0; round < REPLACEMENTS; round++) {
         const node_id place = (node_id)(1 + round % MACHINES);
         replace(place);
@@ -274,7 +273,7 @@ TEST(moves_end_when_the_departed_origins_have_written)
 
 TEST(moves_end_when_the_departed_origins_have_only_sent_heartbeats)
 {
-    open_cluster(0);
+    open_cluster();
     write_round(1, 0);
     for (size_t round = 0; round < REPLACEMENTS; round++) {
         replace((node_id)(1 + round % MACHINES));
@@ -287,7 +286,7 @@ TEST(moves_end_when_the_departed_origins_have_only_sent_heartbeats)
 /* Such a newcomer has sent no heartbeat, so its time in V stays at the floor. */
 TEST(moves_end_when_a_newcomer_dies_in_each_of_them)
 {
-    open_cluster(0);
+    open_cluster();
     for (size_t round = 0; round < REPLACEMENTS; round++) {
         restart_empty(3);
         wait_until(round % 2 == 0 ? is_newcomer_in_target : is_newcomer_a_replica);
@@ -301,7 +300,7 @@ TEST(moves_end_when_a_newcomer_dies_in_each_of_them)
 /* More than the map can list as abandoned. They die while they are filled, or just after. */
 TEST(moves_end_after_many_newcomers_in_a_row_have_died_in_them)
 {
-    open_cluster(0);
+    open_cluster();
     for (size_t round = 0; round < 2; round++) {
         for (int i = 0; i < 2 * CLUSTER_REPLICAS_MAX; i++) {
             restart_empty(3);
@@ -349,7 +348,7 @@ static void delay_transfers(node_id place, int ms)
 /* Machine 3 has missed the origin altogether, and its state transfer is slow. */
 TEST(the_tombstone_of_a_departed_origin_stays_until_every_replica_has_it)
 {
-    open_cluster(0);
+    open_cluster();
     is_stable_time_held = false;
     ask(1, OP_SET, LEVEL_ALL, "repaired", 0);
     const hlc_time unreported = replica_at(1)->shards->newest + hlc_from_ms(200);
@@ -369,7 +368,7 @@ TEST(the_tombstone_of_a_departed_origin_stays_until_every_replica_has_it)
 /* A move has raised the floor without machine 3, so no vector names the origin any more. */
 TEST(a_tombstone_below_a_raised_floor_stays_until_every_replica_has_it)
 {
-    open_cluster(0);
+    open_cluster();
     ask(1, OP_SET, LEVEL_ALL, "repaired", 0);
     const struct dot deletion = {replica_at(1)->shards->newest + 1, fleet->map->next_node};
     run_for(500);
@@ -389,7 +388,7 @@ TEST(a_tombstone_below_a_raised_floor_stays_until_every_replica_has_it)
 
 TEST(the_floor_does_not_hide_a_write_that_a_lost_origin_left_on_one_replica)
 {
-    open_cluster(0);
+    open_cluster();
     for (size_t round = 0; round < REPLACEMENTS; round++) {
         restart_empty(3);
         wait_until(is_newcomer_a_replica);
@@ -409,7 +408,7 @@ TEST(the_floor_does_not_hide_a_write_that_a_lost_origin_left_on_one_replica)
 
 TEST(a_restart_replays_a_log_with_more_origins_than_a_vector_holds)
 {
-    open_cluster(0);
+    open_cluster();
     write_round(1, 0); /* It never becomes stable, so the log keeps all that follows. */
     for (size_t round = 1; round < REPLACEMENTS; round++) {
         const node_id place = (node_id)(2 + round % 2);
@@ -422,15 +421,5 @@ TEST(a_restart_replays_a_log_with_more_origins_than_a_vector_holds)
     }
     REQUIRE(replica_at(1)->first == 1);
     EXPECT(all_keep_rounds(REPLACEMENTS));
-    close_cluster();
-}
-
-TEST(the_floor_stays_below_the_stable_time_until_the_cluster_is_finalized)
-{
-    open_cluster(CLUSTER_VERSION_2);
-    for (size_t round = 0; round < VECTOR_MAX * 3 / 4; round++) {
-        replace(3);
-        EXPECT(replica_at(1)->core.applied.floor <= replica_at(1)->shards->stable.time);
-    }
     close_cluster();
 }

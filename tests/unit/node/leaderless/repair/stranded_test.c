@@ -10,7 +10,6 @@
 
 #define OLD_KEYS 30
 
-static uint16_t version_max;
 static struct world_message *held;
 
 static struct leaderless_replica *replica_at(node_id at)
@@ -27,7 +26,6 @@ static void tweak(const struct world_place *place, struct node_options *options)
 {
     (void)place;
     options->checksum_every_ms = 0;
-    options->version_max = version_max;
 }
 
 static const char *key_of(const char *prefix, int number)
@@ -37,10 +35,8 @@ static const char *key_of(const char *prefix, int number)
     return key;
 }
 
-/* `version` 0 is the newest cluster version. */
-static void open_with_origin_cut_off(uint8_t nodes, uint16_t version)
+static void open_with_origin_cut_off(uint8_t nodes)
 {
-    version_max = version;
     loose_open_tweaked(nodes, nodes, tweak);
     for (int i = 0; i < OLD_KEYS; i++) {
         loose_set(1, LEVEL_ALL, key_of("old", i), "old");
@@ -88,7 +84,7 @@ static void restart(node_id at)
 
 TEST(each_stranded_write_is_sent_once_and_no_vector_advances)
 {
-    open_with_origin_cut_off(3, 0);
+    open_with_origin_cut_off(3);
     strand(OP_SET, "k", "new");
     strand(OP_DEL, "old:1", NULL);
     strand(OP_SADD, "set", "stranded");
@@ -109,7 +105,7 @@ TEST(each_stranded_write_is_sent_once_and_no_vector_advances)
 
 TEST(nothing_is_sent_when_the_stream_follows)
 {
-    open_with_origin_cut_off(3, 0);
+    open_with_origin_cut_off(3);
     strand(OP_SET, "k", "new");
     loose_cut_off(1, false);
     root_run_for(&world, 3000);
@@ -119,7 +115,7 @@ TEST(nothing_is_sent_when_the_stream_follows)
 
 TEST(several_batches_arrive_despite_losses_and_a_second_absent_replica)
 {
-    open_with_origin_cut_off(4, 0);
+    open_with_origin_cut_off(4);
     loose_cut_off(4, true);
     for (int i = 0; i < 300; i++) {
         strand(OP_SET, key_of("new", i), "new");
@@ -136,31 +132,26 @@ TEST(several_batches_arrive_despite_losses_and_a_second_absent_replica)
 
 TEST(a_restart_scans_only_if_the_log_may_lack_a_stranded_write)
 {
-    static const struct {
-        uint16_t version;
-        bool is_in_log;
-        bool scans;
-    } ROWS[] = {{0, true, false}, {0, false, true}, {3, false, true}};
-    for (size_t i = 0; i < sizeof ROWS / sizeof ROWS[0]; i++) {
-        open_with_origin_cut_off(3, ROWS[i].version);
+    for (int is_in_log = 0; is_in_log < 2; is_in_log++) {
+        open_with_origin_cut_off(3);
         strand(OP_SET, "k", "new");
-        if (!ROWS[i].is_in_log) {
+        if (!is_in_log) {
             empty_log(2);
         }
         restart(2);
         root_run_for(&world, 9000);
         EXPECT(loose_holds(3, LEVEL_ONE, "k", "new") && state_at(2)->sent_count == 1);
-        EXPECT(state_at(2)->scanned_count == (ROWS[i].scans ? OLD_KEYS + 1 : 0));
+        EXPECT(state_at(2)->scanned_count == (is_in_log ? 0 : OLD_KEYS + 1));
         empty_log(2);
         restart(2);
-        EXPECT((state_at(2)->list_count == 0) == (ROWS[i].version == 0));
+        EXPECT(state_at(2)->list_count == 0);
         loose_close();
     }
 }
 
 TEST(a_scan_finds_the_writes_past_the_limit_of_the_lists)
 {
-    open_with_origin_cut_off(3, 0);
+    open_with_origin_cut_off(3);
     state_at(2)->lists_size += STRANDED_LISTS_SIZE_MAX - 1; /* As if of other shards. */
     strand(OP_SET, "listed", "new");
     const size_t full = state_at(2)->lists_size;
@@ -185,7 +176,7 @@ static enum world_verdict hold_first(struct world *of, const struct world_messag
 
 TEST(a_late_message_revives_no_purged_key)
 {
-    open_with_origin_cut_off(3, 0);
+    open_with_origin_cut_off(3);
     strand(OP_SET, "k", "doomed");
     world.judge = hold_first;
     root_run_for(&world, 3500);

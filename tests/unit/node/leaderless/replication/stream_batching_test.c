@@ -17,24 +17,12 @@ struct traffic {
     size_t asking_stretches;
     size_t confirms;
     size_t receipts;
-    size_t newer_receipts; /* They name a newer version, ... */
-    size_t part_receipts;  /* ... or parts of the key. */
     size_t questions[WORLD_NODES_MAX + 1];
     bool loses_receipts;
 };
 
 static struct traffic traffic;
 static node_id replicas[3]; /* The first one takes the writes. */
-
-static void count_receipts(struct bytes receipts)
-{
-    struct reader r = reader_of(receipts);
-    struct leaderless_receipt receipt;
-    while (leaderless_receipt_next(&r, &receipt)) {
-        traffic.newer_receipts += receipt.newest.hlc != 0;
-        traffic.part_receipts += receipt.has_parts;
-    }
-}
 
 static enum world_verdict count_traffic(struct world *of, const struct world_message *sent)
 {
@@ -58,7 +46,6 @@ static enum world_verdict count_traffic(struct world *of, const struct world_mes
         traffic.confirms += message.kind == LEADERLESS_MSG_CONFIRM;
         traffic.receipts += message.kind == LEADERLESS_MSG_APPLIED;
         traffic.questions[sent->to] += message.kind == LEADERLESS_MSG_ASK;
-        count_receipts(message.receipts);
     }
     return traffic.loses_receipts && traffic.receipts > receipts_before ? WORLD_DROP : WORLD_PASS;
 }
@@ -67,12 +54,6 @@ static void lingering(const struct world_place *place, struct node_options *opti
 {
     (void)place;
     options->linger_ms = LINGER_MS;
-}
-
-static void as_released(const struct world_place *place, struct node_options *options)
-{
-    lingering(place, options);
-    options->version_max = place->id == 1 ? CLUSTER_VERSION_1 : 0;
 }
 
 static void open_cluster(size_t nodes,
@@ -220,13 +201,12 @@ TEST(a_quorum_write_is_logged_once_and_above_what_a_faster_clock_wrote)
     (void)set(replicas[1], LEVEL_QUORUM, "first");
     const raft_index before = replica->last;
     (void)set(replicas[0], LEVEL_QUORUM, "second");
-    EXPECT(replica->last == before + 1 && traffic.newer_receipts == 0);
+    EXPECT(replica->last == before + 1);
     EXPECT(loose_holds(replicas[2], LEVEL_QUORUM, "k", "second"));
     loose_close();
 }
 
-/* A coordinator of release 0.2.0 asks nothing before a SET, and relies on them. */
-TEST(receipts_still_name_newer_versions_and_parts)
+TEST(a_write_is_confirmed_although_a_later_one_has_overtaken_it)
 {
     static struct answer slow;
     const struct bytes args[] = {bytes_of_text("k"), bytes_of_text("slow")};
@@ -247,7 +227,6 @@ TEST(receipts_still_name_newer_versions_and_parts)
         world.places[replicas[0]].disk_holds = false;
         answer_wait(&world, &slow);
         EXPECT(slow.item.kind == REPLY_STATUS);
-        EXPECT(adds ? traffic.part_receipts > 0 : traffic.newer_receipts > 0);
         EXPECT(adds || loose_holds(replicas[0], LEVEL_ALL, "k", "fast"));
         answer_deinit(&slow);
         loose_close();
@@ -286,18 +265,6 @@ TEST(weaker_levels_ask_for_no_receipts)
     (void)set(replicas[0], LEVEL_CAUSAL, "causal");
     loose_settle();
     EXPECT(traffic.asking_stretches == 0 && traffic.receipts == 0);
-    loose_close();
-}
-
-TEST(there_are_no_receipts_before_the_cluster_is_finalized)
-{
-    open_cluster(3, as_released);
-    REQUIRE(!node_has_version(loose_node(2)->ctx, CLUSTER_VERSION_2));
-    for (size_t i = 0; i < 3; i++) {
-        keep_busy(replicas[i]);
-        (void)set(replicas[i], LEVEL_ALL, "all");
-    }
-    EXPECT(traffic.asking_stretches == 0 && traffic.receipts == 0 && traffic.confirms > 0);
     loose_close();
 }
 

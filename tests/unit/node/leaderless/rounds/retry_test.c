@@ -1,5 +1,4 @@
 /* Requests with a retry policy, through a node without a replica, while replicas fail. */
-#include "base/os/heap.h"
 #include "harness/loose_world.h"
 #include "harness/node_inside.h"
 #include "harness/plant_env.h"
@@ -18,7 +17,6 @@ static node_id outside;     /* It has no replica. */
 static node_id replicas[3]; /* The first is the one that `outside` prefers. */
 static node_id last_asked;
 static node_id delayed; /* Forwards to it take DELAY_MS. */
-static uint16_t version_max;
 static size_t forwards_sent;
 static size_t writes_sent;
 static struct answer client;
@@ -82,7 +80,6 @@ static void as_profile(const struct world_place *place, struct node_options *opt
 {
     (void)place;
     options->rebuilds_map = true;
-    options->version_max = version_max;
 }
 
 /* Only a node with some leaderless replica proposes stamps. */
@@ -99,9 +96,8 @@ static void give_all_nodes_a_replica(void)
     root_run_for(&world, 500);
 }
 
-static void open_at_version(uint16_t version)
+static void open_cluster(void)
 {
-    version_max = version;
     loose_open_tweaked(4, 3, as_profile);
     give_all_nodes_a_replica();
     const struct cluster_members members =
@@ -122,11 +118,6 @@ static void open_at_version(uint16_t version)
     for (size_t i = 0; i < members.count; i++) {
         replicas[members.nodes[i] == last_asked ? 0 : count++] = members.nodes[i];
     }
-}
-
-static void open_cluster(void)
-{
-    open_at_version(CLUSTER_VERSION_5);
 }
 
 static void close_cluster(void)
@@ -203,19 +194,6 @@ TEST(a_refused_write_has_no_effect_and_a_weaker_level_takes_it)
     close_cluster();
 }
 
-TEST(before_version_5_a_write_that_reaches_no_replica_is_refused)
-{
-    open_at_version(CLUSTER_VERSION_4);
-    kill_replica(replicas[1]);
-    kill_replica(replicas[2]);
-    delayed = replicas[0];
-    begin(OP_SET, LEVEL_CAUSAL, &SAME_LEVEL);
-    EXPECT(ends_with("CLUSTERDOWN") && client.request.refused);
-    world_run_for(&world, DELAY_MS);
-    EXPECT(loose_holds(replicas[0], LEVEL_ONE, "k", "old"));
-    close_cluster();
-}
-
 TEST(a_write_keeps_its_timestamp_at_a_weaker_level)
 {
     open_cluster();
@@ -228,36 +206,6 @@ TEST(a_write_keeps_its_timestamp_at_a_weaker_level)
     EXPECT(ends_with("OK") && dot_compare(client.request.version, stamp) == 0);
     world.places[replicas[2]].disk_holds = false;
     EXPECT(converges_to(NULL));
-    close_cluster();
-}
-
-/* Clears the version in an OUTCOMEUNKNOWN reply, as release 0.4.0 sends it. */
-static enum world_verdict hide_timestamp(struct world *of, const struct world_message *sent)
-{
-    if (world_message_type(sent) != PEER_FORWARD_REPLY ||
-        memmem(sent->body, sent->size, "OUTCOMEUNKNOWN", 14) == NULL) {
-        return watch_forwards(of, sent);
-    }
-    struct world_message *copy = heap_alloc_raw(sizeof *copy + sent->size);
-    memcpy(copy, sent, sizeof *copy + sent->size);
-    uint8_t *status = copy->body + PEER_HEADER_SIZE + 8;
-    status += *status == FORWARD_TIMED ? 1 + 4 * TIME_CAUSE_COUNT : 0;
-    REQUIRE(*status == FORWARD_DONE_TOKEN);
-    memset(status + 1, 0, 12);
-    world_post(of, copy, of->now_ms + 1);
-    heap_free(copy);
-    of->judge = watch_forwards;
-    return WORLD_DROP;
-}
-
-TEST(a_write_at_an_older_replica_is_confirmed_by_its_value)
-{
-    open_at_version(CLUSTER_VERSION_4);
-    world.places[replicas[2]].disk_holds = true;
-    world.judge = hide_timestamp;
-    begin_write(LEVEL_ALL, &DOWN_TO_QUORUM);
-    EXPECT(await_reply() < RETRY_LEVEL_MS + 20 && answer_starts(&client, "OK"));
-    EXPECT(writes_sent == 1 && world.judge != hide_timestamp);
     close_cluster();
 }
 
@@ -289,65 +237,40 @@ static void restart_preferred_replica(void)
     root_start(&world, replicas[0]);
 }
 
-TEST(before_version_5_a_write_in_doubt_is_not_repeated)
-{
-    open_at_version(CLUSTER_VERSION_4);
-    write_without_reply(false);
-    node_peer_changed(loose_node(outside), replicas[0], false);
-    EXPECT(loose_holds(replicas[0], LEVEL_ONE, "k", VALUE));
-    delete_at(replicas[0]);
-    EXPECT(ends_with("OUTCOMEUNKNOWN") && !client.request.refused);
-    loose_cut_off(replicas[0], false);
-    node_peer_changed(loose_node(outside), replicas[0], true);
-    EXPECT(converges_to(NULL));
-    close_cluster();
-}
-
 static bool counts_within(int64_t count, uint64_t time_ms)
 {
     return await_reply() < time_ms && client.item.kind == REPLY_INTEGER &&
            client.item.integer == count;
 }
 
-TEST(before_version_5_a_killed_replicas_write_is_confirmed_or_repeated)
+static void hold_disks(bool holds)
 {
-    for (int reaches_peers = 0; reaches_peers < 2; reaches_peers++) {
-        open_at_version(CLUSTER_VERSION_4);
-        write_without_reply(reaches_peers);
-        kill_replica(replicas[0]);
-        EXPECT(counts_within(1, 1000) && writes_sent == (reaches_peers ? 1 : 2));
-        EXPECT(token_has(&token, loose_shard(), client.request.version));
-        EXPECT(loose_holds(last_asked, LEVEL_ONE, "k", VALUE));
-        delete_at(last_asked);
-        restart_preferred_replica();
-        EXPECT(converges_to(NULL));
-        close_cluster();
+    for (size_t i = 0; i < 3; i++) {
+        world.places[replicas[i]].disk_holds = holds;
     }
 }
 
-TEST(before_version_5_a_replaced_write_is_not_repeated)
-{
-    open_at_version(CLUSTER_VERSION_4);
-    write_without_reply(true);
-    kill_replica(replicas[0]);
-    delete_at(replicas[1]);
-    EXPECT(ends_with("OUTCOMEUNKNOWN") && writes_sent == 1);
-    restart_preferred_replica();
-    EXPECT(converges_to(NULL));
-    close_cluster();
-}
-
-TEST(before_version_5_a_write_outlasts_a_slow_disk)
+TEST(a_write_outlasts_slow_disks)
 {
     static const struct retry_policy IMPATIENT = {.replica_ms = 200};
-    open_at_version(CLUSTER_VERSION_4);
-    world.places[replicas[0]].disk_holds = true;
+    open_cluster();
+    hold_disks(true);
     begin_write(LEVEL_CAUSAL, &IMPATIENT);
     world_run_for(&world, 400);
     EXPECT(client.count == 0);
-    world.places[replicas[0]].disk_holds = false;
-    EXPECT(ends_with("OK") && writes_sent == 1);
+    hold_disks(false);
+    EXPECT(ends_with("OK") && converges_to(VALUE));
     EXPECT(token_has(&token, loose_shard(), client.request.version));
+    close_cluster();
+}
+
+TEST(a_cluster_that_accepts_no_copies_refuses_the_write)
+{
+    open_cluster();
+    loose_node(outside)->ctx->options.rebuilds_map = false;
+    begin(OP_SET, LEVEL_CAUSAL, &SAME_LEVEL);
+    EXPECT(ends_with("ERR a stamp needs --rebuild-map") && client.request.refused);
+    EXPECT(writes_sent == 0 && converges_to("old"));
     close_cluster();
 }
 

@@ -351,20 +351,3 @@ TEST(a_copy_of_a_purged_string_neither_blocks_reads_nor_repeats_the_expiry)
     EXPECT(dot_compare(change.version, written) == 0);
     loose_close();
 }
-
-static void stay_at_version_4(const struct world_place *place, struct node_options *options)
-{
-    (void)place;
-    options->version_max = CLUSTER_VERSION_4;
-}
-
-TEST(no_value_is_freed_before_cluster_version_5)
-{
-    loose_open_tweaked(3, 3, stay_at_version_4);
-    set_with_ttl(1, LEVEL_ALL, "k", TTL_MS);
-    loose_cut_off(3, true);
-    fall_below_reserve(1);
-    root_run_for(&world, FREED_MS);
-    EXPECT(stores_value(1, "k"));
-    loose_close();
-}
