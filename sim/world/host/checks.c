@@ -404,12 +404,12 @@ static void check_node(struct host *host, bool is_healthy)
 {
     struct world *world = host->world;
     /* `own` counts the requests that a node makes itself: for the map, for each group that moves
-     * and for the planner. The byte limit allows each of them RESHARDING_PART_SIZE bytes. A real
-     * slot migration may have more bytes in flight, but the simulator's shards are small. */
+     * and for the planner. The byte limit allows each of them a megabyte. A real slot migration
+     * may have more bytes in flight, but the simulator's shards are small. */
     const size_t own = host_group_count(host) + 4;
     struct load_limits limits = {
         .requests = world->options.parked_max + own + RELEASES_RESERVE + reshard_requests_max(host),
-        .request_bytes = host_waiting_bytes_max(&world->options) + own * RESHARDING_PART_SIZE,
+        .request_bytes = host_waiting_bytes_max(&world->options) + own * 1024 * 1024,
         .groups = host_group_count(host)};
     struct node_load load;
     node_load(host->node, &load);

@@ -27,7 +27,6 @@ struct health_report {
 struct health_peer {
     struct health_report report;
     uint64_t met_incarnation; /* The peer's process at the last survey. */
-    uint64_t met_at_ms;       /* Since when that process has been connected. */
 };
 
 /* What is known of a peer's disk (rebalance/slow_disk.h). */

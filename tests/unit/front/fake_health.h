@@ -23,13 +23,6 @@ struct replica_health node_replica_health(const struct control *control,
                                    .seconds_left = HEALTH_SECONDS_UNKNOWN};
 }
 
-bool node_predates_health_reports(const struct control *control, node_id id)
-{
-    (void)control;
-    (void)id;
-    return false;
-}
-
 const char *replica_health_failure_text(const struct replica_health *health)
 {
     (void)health;

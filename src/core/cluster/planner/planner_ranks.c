@@ -6,7 +6,6 @@
  */
 #include "core/cluster/placement.h"
 #include "core/cluster/planner/planner_private.h"
-#include "core/cluster/version.h"
 
 /* Chosen by search: with 16 shards, any number of replicas and up to 7 nodes, each node holds some
  * shard, and is less than two shards from its share. */
@@ -56,13 +55,12 @@ bool planner_is_ranked(const struct planner *planner, const struct cluster_shard
            cluster_map_keyspace(planner->map, shard->keyspace)->placement == CLUSTER_PLACEMENT_RING;
 }
 
-/* Whether the shard uses BALANCING_OFFSETS. Not before cluster version 4, because an older release
- * may plan too, and would move these shards back. */
+/* Whether the shard uses BALANCING_OFFSETS. */
 static bool is_balancing(const struct cluster_map *map, const struct cluster_shard *shard)
 {
     const size_t count = BALANCING_FIRST + BALANCING_COUNT;
-    return map->cluster_version >= CLUSTER_VERSION_4 && shard->index >= BALANCING_FIRST &&
-           shard->index < count && cluster_map_keyspace(map, shard->keyspace)->shard_count == count;
+    return shard->index >= BALANCING_FIRST && shard->index < count &&
+           cluster_map_keyspace(map, shard->keyspace)->shard_count == count;
 }
 
 uint32_t planner_rank(const struct planner *planner,

@@ -7,17 +7,17 @@
  *      0 ............ passed ............ frozen ............ 16384
  *         migrated             in transit            still here
  *
- * A write or read of a key in transit is refused with a redirect (ELSEWHERE), in the order of the
- * log, so nobody can change the key while it is copied. The copy goes into the taker's log
- * (OP_TAKE). Its last part is the commit point: from there on the taker owns the slots, and serves
- * them. Then the giver advances `passed` (OP_HAND_OVER), and each such entry deletes a few migrated
- * keys. So every key has one owner at any time, whatever crashes, because the two logs record the
- * steps in this order. No step is ever undone, so a part that is sent twice, or late, or by a
- * deposed leader does no harm: keys in transit do not change, and slots that have arrived are not
- * taken again.
+ * The keys are copied into the taker's log (OP_STAGE) while clients still write to them
+ * (slot_copy.h), and are in transit only for their last changes. A write or read of a key in
+ * transit is refused with a redirect (ELSEWHERE), in the order of the log. The copy's last part is
+ * the commit point: from there on the taker owns the slots, and serves them. Then the giver
+ * advances `passed` (OP_HAND_OVER), and each such entry deletes a few migrated keys. So every key
+ * has one owner at any time, whatever crashes, because the two logs record the steps in this order.
+ * No step is ever undone, so a part that is sent twice, or late, or by a deposed leader does no
+ * harm: keys in transit do not change, and slots that have arrived are not taken again.
  *
- * From cluster version 4 on, slots are copied before they are frozen (slot_copy.h), and OP_STAGE
- * takes the place of OP_TAKE.
+ * In logs from before cluster version 4, OP_TAKE entries bring all rows of the slots in transit.
+ * A new OP_TAKE has no rows, and only makes the taker join the reshard.
  *
  * Slots move whole, so that keys with the same {tag} are never apart. All placements migrate in the
  * order of slots, even those that do not place by slot, because keys are stored in that order.
@@ -114,33 +114,6 @@ void migration_takers(const struct slot_ownership *ownership,
                       uint16_t from,
                       uint16_t to,
                       bool *out_takes);
-
-struct machine;
-
-/* Where to continue copying; zeroed = at the beginning. */
-struct migration_cursor {
-    enum space space;
-    struct storage_key next;
-    /* Within the collection at `next`: the tree, and the rank whose pages come next. */
-    uint64_t rank;
-    size_t tree;
-    bool is_in_key;
-    bool is_at_end;
-};
-/* Appends the rows of the slots in transit that go to shard `taker`, until `out` has about
- * `size_max` bytes or `visits_max` rows were looked at. Returns Q_OK or the engine's error. */
-int migration_copy_rows(struct machine *machine,
-                        uint16_t taker,
-                        size_t size_max,
-                        size_t visits_max,
-                        struct migration_cursor *cursor,
-                        struct buf *out);
-/* Chooses the next batch to freeze: outputs the end of the slots from `frozen` on that hold about
- * `size_max` bytes of keys to migrate, at least one slot. Returns Q_OK or the engine's error. */
-int migration_next_batch_end(struct machine *machine,
-                             size_t size_max,
-                             size_t visits_max,
-                             uint16_t *out_end);
 
 /* OP_HAND_OVER: its argument is the plan; a = the shard's index, b = passed | frozen << 16. With
  * MIGRATION_SETTLE in `b` the reshard is over, and slots that have not arrived by now never will:

@@ -3,23 +3,13 @@
 #include "front/http/admin/cluster.h"
 #include "front/http/answer.h"
 #include "front/stop_check.h"
-#include "node/control/health/tolerance.h"
 
+/* The API requires `unverified`. It is empty, because every node reports its replicas' health. */
 static void answer_yes(struct http_session *http, node_id id)
 {
-    const struct node *node = http->session->front->node;
-    const struct cluster_map *map = node_map(node->ctx);
-    json_t *unverified = json_array();
-    for (size_t i = 0; i < map->node_count; i++) {
-        const node_id other = map->nodes[i].id;
-        if (!nodes_stop_together(node->control, other, id) &&
-            node_predates_health_reports(node->control, other)) {
-            (void)json_array_append_new(unverified, http_json_of_count(other));
-        }
-    }
-    http_answer_json(http, 200,
-                     json_pack("{s:I,s:b,s:o}", "node", (json_int_t)id, "may_stop", true,
-                               "unverified", unverified));
+    http_answer_json(
+        http, 200,
+        json_pack("{s:I,s:b,s:[]}", "node", (json_int_t)id, "may_stop", true, "unverified"));
 }
 
 void http_may_stop(struct http_session *http, const struct http_words *words)

@@ -21,7 +21,7 @@ struct log_read {
     void *owner;
 };
 
-/* Starts a read. `request` is copied (db/archive/log_page.h). Needs cluster version 4. Returns
+/* Starts a read. `request` is copied (db/archive/log_page.h). Returns
  * Q_OK, or without calling `done` Q_EPROTO, or Q_EBUSY if too many reads are running. */
 int node_log_read(struct control *control, struct log_read *read, struct bytes request);
 void node_log_read_cancel(struct control *control, const struct log_read *read);

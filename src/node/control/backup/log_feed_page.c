@@ -6,7 +6,6 @@
 #include "node/context/context.h"
 #include "node/control/state.h"
 #include "node/groups/groups.h"
-#include "node/links/upgrade.h"
 #include "node/raft/log/kept_log.h"
 #include "node/raft/retention/log_tails.h"
 
@@ -279,7 +278,7 @@ void feed_page_write(const struct control *control, struct feed_page *page, stru
         write_section(control, page, i, &data, out);
     }
     buf_deinit(&data);
-    for (size_t i = 0; i < page->count && node_has_version(ctx, CLUSTER_VERSION_5); i++) {
+    for (size_t i = 0; i < page->count; i++) {
         write_checksum(control, page->items[i].position.group, out);
     }
 }

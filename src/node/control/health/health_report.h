@@ -4,7 +4,7 @@
  *   group u32, node u32, state u8, failure u8, attempts u32, seconds u32, seconds left u32,
  *   done u64, total u64
  *
- * From cluster version 7, the state's highest bit is `lacks_only_leader`.
+ * The state's highest bit is `lacks_only_leader`.
  */
 #ifndef Q_NODE_CONTROL_HEALTH_HEALTH_REPORT_H
 #define Q_NODE_CONTROL_HEALTH_HEALTH_REPORT_H

@@ -11,7 +11,7 @@
 
 #define LINK_NO_CONNECTION 1U /* The sender cannot connect to the member. */
 #define LINK_SILENT        2U /* The member does not answer the sender's pings. */
-/* Since cluster version 3. The member has reported the sender as silent. The sender repeats that,
+/* The member has reported the sender as silent. The sender repeats that,
  * because others may not hear the member. */
 #define LINK_UNHEARD 4U
 

@@ -177,9 +177,7 @@ static uint8_t check_link(struct control *control, struct member *member, struct
         liveness_probe(control->groups, peer->id);
     }
     redial_if_stuck(control, member, peer);
-    const bool is_unheard =
-        (said_of(control->ctx, member, control->ctx->self) & LINK_SILENT) != 0 &&
-        node_has_version(control->ctx, CLUSTER_VERSION_3);
+    const bool is_unheard = (said_of(control->ctx, member, control->ctx->self) & LINK_SILENT) != 0;
     return (uint8_t)((is_unheard ? LINK_UNHEARD : 0) |
                      (member->unconnected_ticks == CONNECT_TICKS ? LINK_NO_CONNECTION : 0) |
                      (member->unanswered == UNANSWERED_MAX ? LINK_SILENT : 0));
@@ -233,7 +231,7 @@ static void send_reports(struct control *control, const struct member *self, boo
 {
     struct reachability *watch = control->health->reachability;
     if ((!has_changed && control->ctx->now_ms < watch->report_at_ms) ||
-        !node_has_version(control->ctx, CLUSTER_VERSION_2) || !node_is_active(control->groups)) {
+        !node_is_active(control->groups)) {
         return;
     }
     watch->report_at_ms = control->ctx->now_ms + REPEAT_MS;
@@ -313,15 +311,14 @@ static bool has_witness(const struct control *control,
     return false;
 }
 
-/* Counts the ticks in which each member is reached only by other nodes. Before cluster version 2 no
- * node reports, so the lack of a report proves nothing. */
+/* Counts the ticks in which each member is reached only by other nodes. A node without a map
+ * gets no reports, so there the lack of one proves nothing. */
 static void count_witnesses(struct control *control, const struct member *self)
 {
     struct reachability *watch = control->health->reachability;
     for (size_t i = 0; i < watch->member_count; i++) {
         struct member *member = &watch->members[i];
-        if (are_linked(control->ctx, self, member) ||
-            !node_has_version(control->ctx, CLUSTER_VERSION_2) ||
+        if (are_linked(control->ctx, self, member) || !control->ctx->has_real_map ||
             !has_witness(control, self, member)) {
             member->witnessed_ticks = 0;
         } else if (member->witnessed_ticks < WITNESS_TICKS) {

@@ -3,7 +3,7 @@
  * Each node dials its own connection to each other one, so a member can be heard although nobody
  * can connect to it. A node therefore watches both directions of its links: it asks a silent peer
  * for a sign of life every second, and notes a connection that stays down. While it finds a fault
- * it tells all members (PEER_LINKS, cluster version 2), if need be over the connection that they
+ * it tells all members (PEER_LINKS), if need be over the connection that they
  * have dialled. Each node then decides from the same reports which members do not count as up
  * (node/control/health/link_graph.h).
  *

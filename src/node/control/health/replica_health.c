@@ -6,7 +6,6 @@
 #include "node/control/health/reachability.h"
 #include "node/control/state.h"
 #include "node/links/peers.h"
-#include "node/links/upgrade.h"
 #include "node/raft/inspect/group_status.h"
 #include "node/raft/snapshot/status.h"
 
@@ -40,18 +39,11 @@ static bool make_report(struct health_report *report, const struct survey *surve
     return has_changed;
 }
 
-static bool supports_reports(const struct control *control, node_id id)
-{
-    return node_has_version(control->ctx, CLUSTER_VERSION_4) ||
-           node_supported_version(control->links, id) >= CLUSTER_VERSION_4;
-}
-
 static void send_report(struct control *control, node_id to)
 {
     const struct health_report *report = &control->health->report;
-    const bool may_send = supports_reports(control, control->ctx->self) &&
-                          supports_reports(control, to) && node_is_active(control->groups);
-    struct buf *out = may_send ? links_send_begin(control->links, to, PEER_HEALTH) : NULL;
+    struct buf *out =
+        node_is_active(control->groups) ? links_send_begin(control->links, to, PEER_HEALTH) : NULL;
     if (out == NULL) {
         return;
     }
@@ -79,10 +71,7 @@ static void survey_and_report(struct control *control)
         const struct peer *peer = links_peer_at(control->links, i);
         struct health_peer *known = &peer->control->health;
         const bool is_new = known->met_incarnation != peer->incarnation || !peer->connected;
-        if (is_new) {
-            known->met_incarnation = peer->incarnation;
-            known->met_at_ms = ctx->now_ms;
-        }
+        known->met_incarnation = peer->incarnation;
         if (is_due || is_new) {
             send_report(control, peer->id);
         }
@@ -172,8 +161,7 @@ struct replica_health node_replica_health(const struct control *control,
             merge_report(&health, report_of(control, shard->target.nodes[i]));
         }
     }
-    if (health.state == REPLICA_CURRENT && !has_reported(control, shard, id) &&
-        !node_predates_health_reports(control, id)) {
+    if (health.state == REPLICA_CURRENT && !has_reported(control, shard, id)) {
         health.state = REPLICA_UNREPORTED;
     }
     return health;
@@ -192,39 +180,13 @@ bool replica_health_may_be_filling(const struct control *control,
                                    const struct cluster_shard *shard,
                                    node_id id)
 {
-    if (control->health->reachability == NULL || node_predates_health_reports(control, id)) {
+    if (control->health->reachability == NULL) {
         return false;
     }
     struct replica_health own = {.group = shard->group, .node = id};
     merge_report(&own, report_of(control, id));
     return !has_reported(control, shard, id) || own.state == REPLICA_WAITING ||
            own.state == REPLICA_TRANSFER;
-}
-
-bool replica_health_may_be_applying(const struct control *control, group_id group, node_id id)
-{
-    if (node_has_version(control->ctx, CLUSTER_VERSION_5) ||
-        control->health->reachability == NULL || !supports_reports(control, control->ctx->self) ||
-        node_predates_health_reports(control, id)) {
-        return false;
-    }
-    struct replica_health own = {.group = group, .node = id};
-    merge_report(&own, report_of(control, id));
-    return report_of(control, id) == NULL || own.state == REPLICA_LOG ||
-           own.state == REPLICA_WAITING;
-}
-
-/* An older release announces nothing, so a process first gets the time to announce its version. */
-bool node_predates_health_reports(const struct control *control, node_id id)
-{
-    const struct peer *peer = links_peer(control->links, id);
-    if (peer == NULL || supports_reports(control, id) || peer->incarnation == 0) {
-        return false;
-    }
-    const struct health_peer *known = &peer->control->health;
-    return known->report.incarnation < peer->incarnation &&
-           known->met_incarnation == peer->incarnation &&
-           control->ctx->now_ms >= known->met_at_ms + HEALTH_REPORT_VALID_MS;
 }
 
 const char *replica_health_failure_text(const struct replica_health *health)

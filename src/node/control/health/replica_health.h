@@ -6,11 +6,8 @@
  * replica is current if its own node has a recent report, and no report of the shard's nodes lists
  * it. So a missing report never raises the fault tolerance that is shown.
  *
- * Reports go to every peer that supports cluster version 4, finalized or not, because a rolling
- * upgrade needs them. A node of an older release sends none, so its replicas are judged by the
- * other nodes' reports alone. Leaderless requests avoid replicas that are catching up, and the
- * planner waits longer for a refill that has made progress (rebalance/refill_grace.h). No guarantee
- * depends on any of this.
+ * Leaderless requests avoid replicas that are catching up, and the planner waits longer for a
+ * refill that has made progress (rebalance/refill_grace.h). No guarantee depends on any of this.
  */
 #ifndef Q_NODE_CONTROL_HEALTH_REPLICA_HEALTH_H
 #define Q_NODE_CONTROL_HEALTH_REPLICA_HEALTH_H
@@ -35,11 +32,6 @@ bool replica_health_is_behind(const void *context, group_id group, node_id id);
 bool replica_health_may_be_filling(const struct control *control,
                                    const struct cluster_shard *shard,
                                    node_id id);
-/* Whether the follower reports that its state is old, or has not reported. This stands in for its
- * applied index, which a Raft follower does not send before cluster version 5. */
-bool replica_health_may_be_applying(const struct control *control, group_id group, node_id id);
-/* Whether the node runs a release that sends no health reports. */
-bool node_predates_health_reports(const struct control *control, node_id id);
 /* A static phrase for health->failure; NULL = there is none. */
 const char *replica_health_failure_text(const struct replica_health *health);
 

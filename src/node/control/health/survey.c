@@ -138,7 +138,7 @@ static enum replica_state own_state(const struct update *update, const struct re
 /* Of a replica whose own state is REPLICA_WAITING. */
 static bool lacks_only_leader(const struct replica *replica)
 {
-    if (replica == NULL || !node_has_version(replica->ctx, CLUSTER_VERSION_7)) {
+    if (replica == NULL) {
         return false;
     }
     const struct raft *raft = &replica->raft;

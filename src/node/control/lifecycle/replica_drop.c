@@ -87,7 +87,7 @@ void replica_drop_tick(struct control *control)
         return;
     }
     drop->tick_at_ms = ctx->now_ms + TICK_MS;
-    drop->has_work = has_work(control) && node_has_version(ctx, CLUSTER_VERSION_5);
+    drop->has_work = has_work(control) && ctx->has_real_map;
     if (!drop->has_work) {
         return;
     }

@@ -34,7 +34,7 @@ static int store_removal(struct node_context *ctx, const struct cluster_map *map
         /* A node that took part in its removal must not undo it by joining again. */
         .awaits_invite = ctx->options.invited_only || ctx->has_seen_removal,
     };
-    for (size_t i = 0; i < map->node_count && map->cluster_version >= CLUSTER_VERSION_5; i++) {
+    for (size_t i = 0; i < map->node_count; i++) {
         const struct cluster_node *member = &map->nodes[i];
         if (member->state == CLUSTER_NODE_NORMAL && removal.member_count < REMOVAL_MEMBERS_MAX &&
             strcmp(member->peer.text, ctx->options.self) != 0) {
@@ -220,7 +220,7 @@ void removal_receive_map(struct node_context *ctx, struct bytes encoded)
         return;
     }
     struct cluster_map *map = map_new();
-    if (map_merge(map, encoded) == Q_OK && map->cluster_version >= CLUSTER_VERSION_5 &&
+    if (map_merge(map, encoded) == Q_OK &&
         cluster_node_left_with(map, ctx->identity.nonce) != NODE_NONE) {
         const int err = store_removal(ctx, map, false);
         node_fail(ctx, err == Q_OK ? Q_EGONE : err, "%s",

@@ -32,11 +32,10 @@ struct removal {
     bool keeps_data;    /* The directory may hold writes that no other node has. */
     bool awaits_invite; /* Otherwise the emptied node asks to join again. */
     /* Its cluster was recovered without it (disaster/rejoin_notice.h). The node starts over
-     * whatever its options say, and joins through `members`. Since cluster version 7. */
+     * whatever its options say, and joins through `members`. */
     bool rejoins;
     bool is_redundant; /* That cluster has every acknowledged write in the data that is kept. */
-    /* Members to tell of data set aside, and to ask for readmission. Empty before cluster version
-     * 5. */
+    /* Members to tell of data set aside, and to ask for readmission. */
     uint8_t member_count;
     struct cluster_address members[REMOVAL_MEMBERS_MAX];
 };

@@ -5,7 +5,6 @@
 #include "node/context/context.h"
 #include "node/control/rebalance/private.h"
 #include "node/control/state.h"
-#include "node/links/upgrade.h"
 #include "node/raft/replica.h"
 #include "node/router/request/requests.h"
 
@@ -58,7 +57,7 @@ bool cleaners_submit(struct cleaners *cleaners,
         cleaner->request =
             (struct node_request){.request = {.op = OP_CLEAN,
                                               .keyspace = keyspace,
-                                              .b = cleaners_flags(replica, halvings)},
+                                              .b = (int64_t)halvings << CLEAN_HALVINGS_SHIFT},
                                   .timeout_ms = TIMEOUT_MS,
                                   .done = on_cleaned,
                                   .owner = cleaners,
@@ -75,11 +74,4 @@ void cleaners_cancel(struct cleaners *cleaners)
             router_cancel(cleaners->control->router, &cleaners->all[i].request);
         }
     }
-}
-
-int64_t cleaners_flags(const struct replica *replica, unsigned halvings)
-{
-    return node_has_version(replica->ctx, CLUSTER_VERSION_5)
-               ? (int64_t)halvings << CLEAN_HALVINGS_SHIFT
-               : 0;
 }

@@ -28,7 +28,5 @@ bool cleaners_submit(struct cleaners *cleaners,
                      keyspace_id keyspace,
                      unsigned halvings);
 void cleaners_cancel(struct cleaners *cleaners);
-/* The bits of a CLEAN or HAND_OVER entry that halve its limits, if the cluster version has them. */
-int64_t cleaners_flags(const struct replica *replica, unsigned halvings);
 
 #endif

@@ -216,9 +216,7 @@ static void free_parts(struct copy_sender *sender, struct copy_stream *stream, u
 /* The time of the source's Q.HOLDEXPIRY, which is sent with the keys; 0 = none. */
 static uint64_t hold_of(const struct copy_sender *sender)
 {
-    return node_has_version(sender->control->ctx, CLUSTER_VERSION_5)
-               ? sender->replica->machine.meta.layout.expiry_held_ms
-               : 0;
+    return sender->replica->machine.meta.layout.expiry_held_ms;
 }
 
 static void send_part(struct copy_sender *sender, uint16_t target, struct part *part)
@@ -388,15 +386,14 @@ static void begin_copy(struct copy_sender *sender, uint16_t end)
     sender->head = (struct copy_head){.copy_id = hash_bytes(bytes_of(unique, sizeof unique)) | 1,
                                       .from = machine->ownership.passed,
                                       .frozen = machine->ownership.frozen,
-                                      .defers_expiry = node_has_version(ctx, CLUSTER_VERSION_5)};
+                                      .defers_expiry = true};
     sender->progress_ms = now_of(sender);
     sender->delay_ms = DELAY_MS_MIN;
 }
 
 /* Starts a new copy if there is none, or if the current one no longer matches the logs of the
- * source and the targets: an earlier leader's entries may have frozen or delivered another range. A
- * copy begun before cluster version 5 restarts too, because its target purges keys without
- * reporting them. */
+ * source and the targets: an earlier leader's entries may have frozen or delivered another range.
+ */
 static void follow_logs(struct copy_sender *sender)
 {
     const struct machine *machine = &sender->replica->machine;
@@ -406,7 +403,6 @@ static void follow_logs(struct copy_sender *sender)
     const struct slot_copy_status *status = copy_sender_status(sender);
     if (status == NULL || machine->slot_copy != sender->copy || status->is_broken ||
         sender->is_lost || status->from != ownership->passed ||
-        sender->head.defers_expiry != node_has_version(sender->control->ctx, CLUSTER_VERSION_5) ||
         (end != 0 && (!status->is_end_final || status->end > end)) ||
         (frozen_end == 0 && now_of(sender) > sender->progress_ms + GIVE_UP_MS +
                                                  undelivered_size(sender) / BYTES_PER_MS_MIN)) {

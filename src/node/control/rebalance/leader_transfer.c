@@ -5,7 +5,6 @@
 #include "core/cluster/leadership.h"
 #include "core/cluster/masters.h"
 #include "node/context/context.h"
-#include "node/control/health/replica_health.h"
 #include "node/control/rebalance/slow_disk.h"
 #include "node/control/state.h"
 #include "node/groups/disk_space.h"
@@ -67,7 +66,6 @@ static bool can_lead(const struct control *control, const struct replica *replic
     return member != NULL && member->state == CLUSTER_NODE_NORMAL && !member->evicts_leaders &&
            raft_configuration_keeps_voter(&raft->configuration, id) &&
            node_disk_level(control->groups, id) == DISK_OK && follower_is_ready(replica, id) &&
-           !replica_health_may_be_applying(control, replica->group, id) &&
            links_silent_ms(control->links, id) < control->ctx->options.election_min_ms;
 }
 

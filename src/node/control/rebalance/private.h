@@ -29,9 +29,9 @@ struct node_request;
 
 /* Makes resharding_turn step its jobs by that time. */
 void resharding_wake_at(struct control *control, uint64_t at_ms);
-/* Sends rows of the replica's shard to the log of shard `head.index`: as OP_STAGE, or as OP_TAKE if
- * `copy_head` is empty. The caller sets the request's timeout, callback and owner, and the head's
- * `index`, `end` and `is_last`. */
+/* Sends rows of the replica's shard to the log of shard `head.index`, as OP_STAGE. If `copy_head`
+ * is empty, it sends an OP_TAKE without rows, which makes that shard join the reshard. The caller
+ * sets the request's timeout, callback and owner, and the head's `index`, `end` and `is_last`. */
 void resharding_submit_part(struct control *control,
                             const struct replica *replica,
                             struct node_request *request,

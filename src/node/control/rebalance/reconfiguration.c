@@ -353,13 +353,11 @@ static bool could_commit(const struct reconfig_job *job, const struct raft_confi
     return 2 * heard > next->voter_count;
 }
 
-/* A refill can take hours, so pins and evictions do not wait for it. Before cluster version 4 a
- * change of leader would restart its snapshot. */
+/* A refill can take hours, so pins and evictions do not wait for it. */
 static void hand_over_during_refill(struct control *control, struct replica *replica)
 {
     const struct cluster_shard *shard = shard_of(replica);
-    if (node_has_version(control->ctx, CLUSTER_VERSION_4) &&
-        leader_is_ordered_away(control, shard)) {
+    if (leader_is_ordered_away(control, shard)) {
         /* If no transfer begins, the next step tries again. */
         (void)leader_transfer_try(control, &replica->placing->transfer, replica, shard);
     }

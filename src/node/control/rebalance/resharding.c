@@ -7,7 +7,6 @@
 #include "base/err.h"
 #include "base/mark.h"
 #include "base/os/heap.h"
-#include "base/os/log.h"
 #include "core/cluster/slot.h"
 #include "db/cross_shard/locks.h"
 #include "db/machine/migration/copy_format.h"
@@ -22,27 +21,29 @@
 #include "node/control/state.h"
 #include "node/groups/disk_space.h"
 #include "node/groups/groups.h"
-#include "node/links/upgrade.h"
 #include "node/raft/replica.h"
 #include "node/raft/shard_clock.h"
 #include "node/router/map/map_change.h"
 #include "node/router/request/requests.h"
 
-/* Bytes of keys in one piece. The time for which they cannot be written grows with it. */
-#define PIECE_SIZE ((size_t)256 * 1024)
-/* Rows visited in one turn, which takes a few milliseconds. */
-#define VISITS_MAX 4000
+/* A copy with this many bytes of changed rows does not wait for compactions. */
+#define DIRTY_SIZE_MAX ((size_t)256 * 1024)
 /* Timeout of an entry in this or another shard's log. */
 #define ENTRY_MS 2000
 /* Pause after a failure. */
 #define PAUSE_MS 50
-/* Keys are frozen only if their target shard has answered within this time, plus the time that
- * asking the other targets takes. */
+/* A migration begins only if each taker has answered within this time, plus the time that asking
+ * the other takers takes. */
 #define HEARD_MS 1000
 /* Interval at which a leader that may not act yet is checked again. */
 #define SOON_MS 10
 /* Slots between two reports to group 0. */
 #define REPORT_SLOTS (SLOT_COUNT / 8)
+/* The flags of every OP_HAND_OVER. Frozen keys wait for these entries, so they delete as few keys
+ * as possible. */
+#define HAND_OVER_FLAGS                                                                            \
+    (MIGRATION_BOUNDED | MIGRATION_KEEPS_FROZEN |                                                  \
+     (int64_t)RESHARD_STEP_HALVINGS_MAX << CLEAN_HALVINGS_SHIFT)
 
 struct resharding_job {
     struct control *control;
@@ -53,24 +54,18 @@ struct resharding_job {
     bool is_reporting;
     struct map_change report;
     bool has_begun; /* Group 0 knows that the migration has begun. */
-    bool has_logged_hold;
     uint16_t reported;
     struct buf plan;  /* Owned. */
     uint64_t reshard; /* The reshard that `plan` is for; 0 without a plan. */
-    /* The piece that is being migrated. */
-    uint16_t end;                   /* The piece's end slot; 0 = there is no piece. */
-    bool *takes;                    /* Owned, by shard index: the shard takes keys of the piece. */
-    uint64_t *heard_ms;             /* Owned, by shard index: when the shard last answered. */
-    uint64_t asked_ms;              /* When the newest request was sent to a taker. */
-    uint64_t answer_ms;             /* The longest recent response time of a taker. */
-    uint16_t taker;                 /* The taker that is being served. */
-    struct migration_cursor cursor; /* The next row for that taker. */
-    struct buf part;                /* The rows that are being sent to it. */
-    uint64_t size;                  /* Bytes of all parts of the piece. */
-    uint64_t began_ms;              /* 0 = no piece is under way. */
+    /* Probing the takers before the migration begins. */
+    bool *takes;        /* Owned, by shard index: the shard takes keys from this one. */
+    uint64_t *heard_ms; /* Owned, by shard index: when the shard last answered. */
+    uint64_t asked_ms;  /* When the newest probe was sent. */
+    uint64_t answer_ms; /* The longest recent response time of a taker. */
+    uint16_t taker;     /* The taker that got the newest probe. */
+    uint64_t began_ms;  /* When the current piece was frozen; 0 = none is. */
     uint64_t wait_until_ms;
     struct lock_drain drain;
-    /* From cluster version 4 on. */
     struct copy_sender *sender; /* Owned; NULL until the first copy. */
     struct cleaners cleaners;
 };
@@ -143,7 +138,6 @@ void resharding_leave(struct control *control, struct replica *replica)
     lock_drain_reset(&job->drain);
     copy_sender_free(job->sender);
     buf_deinit(&job->plan);
-    buf_deinit(&job->part);
     heap_free(job->takes);
     heap_free(job->heard_ms);
     heap_free(job);
@@ -251,14 +245,6 @@ static void entry_applied(struct node_request *request, struct bytes reply)
     on_reply(job, is_ok(reply));
 }
 
-/* Frozen keys wait for these entries, so they delete as few keys as possible. */
-static int64_t entry_flags(const struct replica *replica)
-{
-    return (node_has_version(replica->ctx, CLUSTER_VERSION_4) ? MIGRATION_BOUNDED : 0) |
-           (node_has_version(replica->ctx, CLUSTER_VERSION_5) ? MIGRATION_KEEPS_FROZEN : 0) |
-           cleaners_flags(replica, RESHARD_STEP_HALVINGS_MAX);
-}
-
 /* Proposes an entry that says: slots below `passed` have moved, and those below `frozen` are
  * moving. */
 static void write_entry(struct resharding_job *job, uint16_t passed, uint16_t frozen)
@@ -270,7 +256,7 @@ static void write_entry(struct resharding_job *job, uint16_t passed, uint16_t fr
         .op = OP_HAND_OVER,
         .keyspace = shard->keyspace,
         .a = shard->index,
-        .b = passed | (int64_t)frozen << 16 | entry_flags(replica),
+        .b = passed | (int64_t)frozen << 16 | HAND_OVER_FLAGS,
         .args = args,
         .arg_count = 1,
     };
@@ -282,43 +268,20 @@ static void pass_ownership(struct resharding_job *job)
 {
     struct control *control = job->control;
     const uint64_t took_ms = control->ctx->now_ms - job->began_ms;
-    if (job->size > 0) {
+    const uint16_t end = copy_sender_status(job->sender)->end;
+    const uint64_t size = copy_sender_status(job->sender)->produced;
+    copy_sender_reset(job->sender);
+    if (size > 0) {
         note_pause(&control->rebalance->resharding.stats, took_ms);
     }
     control->rebalance->resharding.stats.pieces++;
-    control->rebalance->resharding.stats.bytes += job->size;
-    const uint16_t end = job->end;
-    job->end = 0;
+    control->rebalance->resharding.stats.bytes += size;
     job->began_ms = 0;
     pacer_note_freeze(control->ctx->pacer, took_ms);
     write_entry(job, end, end);
 }
 
 /* ---- the takers' logs ---- */
-
-static void note_heard(struct resharding_job *job)
-{
-    const uint64_t now_ms = job->control->ctx->now_ms;
-    const uint64_t took_ms = now_ms - job->asked_ms;
-    job->heard_ms[job->taker] = now_ms;
-    job->answer_ms = took_ms > job->answer_ms / 2 ? took_ms : job->answer_ms / 2;
-}
-
-static void part_taken(struct node_request *request, struct bytes reply)
-{
-    struct resharding_job *job = request->owner;
-    const bool is_good = is_ok(reply);
-    if (is_good) {
-        note_heard(job);
-        job->size += buf_size(&job->part);
-        buf_clear(&job->part);
-        if (job->cursor.is_at_end) {
-            job->cursor = (struct migration_cursor){0};
-            job->taker++;
-        }
-    }
-    on_reply(job, is_good);
-}
 
 static group_id group_at(const struct cluster_map *map, keyspace_id keyspace, uint16_t index)
 {
@@ -353,8 +316,8 @@ void resharding_submit_part(struct control *control,
     const hlc_time last_message = message_stamp_bound(machine);
     log_position_write(&position, (struct log_position){machine->group, last_message});
     const struct bytes args[] = {buf_bytes(&machine->ownership.tables->plan),
-                                 bytes_of(encoded, writer_size(&w)), is_staged ? copy_head : rows,
-                                 rows, buf_bytes(&position)};
+                                 bytes_of(encoded, writer_size(&w)), copy_head, rows,
+                                 buf_bytes(&position)};
     uint8_t dependencies[TOKEN_SIZE_MAX];
     struct writer p = writer_of(dependencies, sizeof dependencies);
     if (machine->dependencies != NULL) {
@@ -375,50 +338,46 @@ void resharding_submit_part(struct control *control,
     buf_deinit(&position);
 }
 
-/* Sends job->part to the current taker. `is_last` and `end` are as in struct migration_head. */
-static void send_part(struct resharding_job *job,
-                      uint16_t end,
-                      bool is_last,
-                      void (*done)(struct node_request *request, struct bytes reply))
-{
-    const struct migration_head head = {.index = job->taker, .end = end, .is_last = is_last};
-    job->is_busy = true;
-    job->asked_ms = job->control->ctx->now_ms;
-    job->question = (struct node_request){.timeout_ms = ENTRY_MS, .done = done, .owner = job};
-    resharding_submit_part(job->control, job->replica, &job->question, head, bytes_of(NULL, 0),
-                           buf_bytes(&job->part));
-}
-
-static void on_greeting_reply(struct node_request *request, struct bytes reply)
+static void on_probe_reply(struct node_request *request, struct bytes reply)
 {
     struct resharding_job *job = request->owner;
     const bool is_good = is_ok(reply);
     if (is_good) {
-        note_heard(job);
+        const uint64_t now_ms = job->control->ctx->now_ms;
+        const uint64_t took_ms = now_ms - job->asked_ms;
+        job->heard_ms[job->taker] = now_ms;
+        job->answer_ms = took_ms > job->answer_ms / 2 ? took_ms : job->answer_ms / 2;
     }
     on_reply(job, is_good);
 }
 
-/* Whether all takers of the slots up to `end` have answered recently. If not, sends one of them an
- * empty part as a probe: a new shard may have no leader yet, and frozen keys should not wait for
- * that. Takers are probed one at a time, so over slow links the first answer may be old when the
- * last one arrives. */
-static bool takers_are_there(struct resharding_job *job,
-                             const struct cluster_keyspace *keyspace,
-                             uint16_t end)
+static void send_probe(struct resharding_job *job, uint16_t taker)
+{
+    const struct bytes none = bytes_of(NULL, 0);
+    job->is_busy = true;
+    job->taker = taker;
+    job->asked_ms = job->control->ctx->now_ms;
+    job->question =
+        (struct node_request){.timeout_ms = ENTRY_MS, .done = on_probe_reply, .owner = job};
+    resharding_submit_part(job->control, job->replica, &job->question,
+                           (struct migration_head){.index = taker}, none, none);
+}
+
+/* Whether all takers have answered recently. If not, probes one of them: a new shard may have no
+ * leader yet, and until it has one the reshard can be cancelled. Takers are probed one at a time,
+ * so over slow links the first answer may be old when the last one arrives. */
+static bool takers_are_there(struct resharding_job *job, const struct cluster_keyspace *keyspace)
 {
     const struct slot_ownership *ownership = &job->replica->machine.ownership;
     const uint64_t now_ms = job->control->ctx->now_ms;
-    migration_takers(ownership, ownership->passed, end, job->takes);
+    migration_takers(ownership, ownership->passed, SLOT_COUNT, job->takes);
     uint64_t lately_ms = HEARD_MS;
     for (uint16_t i = 0; i < keyspace->next_count; i++) {
         lately_ms += job->takes[i] ? 2 * job->answer_ms : 0; /* Allow for varying response times. */
     }
     for (uint16_t i = 0; i < keyspace->next_count; i++) {
         if (job->takes[i] && (job->heard_ms[i] == 0 || now_ms > job->heard_ms[i] + lately_ms)) {
-            job->taker = i;
-            buf_clear(&job->part);
-            send_part(job, 0, false, on_greeting_reply);
+            send_probe(job, i);
             return false;
         }
     }
@@ -436,7 +395,7 @@ static void settle_migration(struct resharding_job *job)
         .op = OP_HAND_OVER,
         .keyspace = cluster_map_shard(replica->ctx->view.map, replica->group)->keyspace,
         .a = ownership->index,
-        .b = SLOT_COUNT | (int64_t)SLOT_COUNT << 16 | MIGRATION_SETTLE | entry_flags(replica),
+        .b = SLOT_COUNT | (int64_t)SLOT_COUNT << 16 | MIGRATION_SETTLE | HAND_OVER_FLAGS,
         .args = args,
         .arg_count = 1,
     };
@@ -462,67 +421,6 @@ static bool is_giving(const struct control *control)
     return false;
 }
 
-static void freeze_slots(struct resharding_job *job, const struct cluster_keyspace *keyspace)
-{
-    struct control *control = job->control;
-    const bool is_draining = job->drain.phase != DRAIN_IDLE;
-    if (!is_draining && (pacer_reshard_rests(control->ctx->pacer) || is_giving(control))) {
-        job->wait_until_ms = control->ctx->now_ms + SOON_MS;
-        return;
-    }
-    struct machine *machine = &job->replica->machine;
-    uint16_t end = is_draining ? job->drain.end : lock_drain_cut(&job->drain);
-    const int err =
-        end == 0 ? migration_next_batch_end(machine, PIECE_SIZE, VISITS_MAX, &end) : Q_OK;
-    node_check_read(control->ctx, err);
-    if (err == Q_OK && lock_drain_step(&job->drain, end, takers_are_there(job, keyspace, end))) {
-        job->began_ms = control->ctx->now_ms;
-        pacer_note_reshard_step(control->ctx->pacer);
-        write_entry(job, machine->ownership.passed, end);
-    }
-}
-
-static void begin_piece(struct resharding_job *job)
-{
-    const struct slot_ownership *ownership = &job->replica->machine.ownership;
-    migration_takers(ownership, ownership->passed, ownership->frozen, job->takes);
-    job->end = ownership->frozen;
-    job->taker = 0;
-    job->cursor = (struct migration_cursor){0};
-    buf_clear(&job->part);
-    job->size = 0;
-    job->began_ms = job->control->ctx->now_ms;
-}
-
-static void migrate_slots(struct resharding_job *job, const struct cluster_keyspace *keyspace)
-{
-    struct replica *replica = job->replica;
-    if (job->end != replica->machine.ownership.frozen) {
-        begin_piece(job);
-    }
-    while (job->taker < keyspace->next_count && !job->takes[job->taker]) {
-        job->taker++;
-    }
-    if (job->taker == keyspace->next_count) {
-        pass_ownership(job);
-        return;
-    }
-    /* A part that the taker has not accepted is still in job->part. */
-    if (!job->cursor.is_at_end && buf_size(&job->part) < RESHARDING_PART_SIZE) {
-        const int err = migration_copy_rows(&replica->machine, job->taker, RESHARDING_PART_SIZE,
-                                            VISITS_MAX, &job->cursor, &job->part);
-        node_check_read(replica->ctx, err);
-        if (err != Q_OK) {
-            return;
-        }
-    }
-    if (job->cursor.is_at_end || buf_size(&job->part) >= RESHARDING_PART_SIZE) {
-        send_part(job, job->end, job->cursor.is_at_end, part_taken);
-    } else {
-        resharding_wake_at(job->control, replica->ctx->now_ms);
-    }
-}
-
 /* ---- copying before the freeze ---- */
 
 /* Whether work should wait for the engine's compactions: the running `copy` or, if that is NULL,
@@ -530,7 +428,7 @@ static void migrate_slots(struct resharding_job *job, const struct cluster_keysp
 static bool awaits_compactions(const struct control *control, const struct slot_copy_status *copy)
 {
     /* A copy with many changed rows must not wait, or it would have ever more to send. */
-    const bool can_wait = copy == NULL || (!copy->is_scanned && copy->dirty_size < PIECE_SIZE);
+    const bool can_wait = copy == NULL || (!copy->is_scanned && copy->dirty_size < DIRTY_SIZE_MAX);
     const bool are_behind = can_wait && disk_compactions_are_behind(control->groups);
     return pacer_awaits_compactions(control->ctx->pacer, are_behind);
 }
@@ -578,9 +476,6 @@ static void copy_slots(struct resharding_job *job, struct reshard_step *paced)
     if (state == COPY_WORKING) {
         resharding_wake_at(control, control->ctx->now_ms);
     } else if (state == COPY_DELIVERED) {
-        job->end = copy_sender_status(job->sender)->end;
-        job->size = copy_sender_status(job->sender)->produced;
-        copy_sender_reset(job->sender);
         pass_ownership(job);
     }
 }
@@ -645,38 +540,6 @@ static bool may_act(const struct replica *replica)
            !snapshot_is_installing(replica) && !replica->fence.is_up;
 }
 
-/* Whether the step must wait for transactions. Frozen keys are copied once they are unlocked, and a
- * shard is removed only after its transactions have ended. No new lock can be taken in either
- * case. */
-static bool awaits_transactions(const struct replica *replica,
-                                const struct cluster_keyspace *keyspace)
-{
-    const struct machine *machine = &replica->machine;
-    const struct slot_ownership *ownership = &machine->ownership;
-    if (ownership->passed < ownership->frozen) {
-        return locks_hold_frozen_keys(machine);
-    }
-    return ownership->passed == SLOT_COUNT && ownership->index >= keyspace->next_count &&
-           machine->meta.layout.lock_rows > 0;
-}
-
-/* Before cluster version 5, a Q.HOLDEXPIRY does not move with the keys. So no shard that has one
- * begins a reshard, which can still be cancelled meanwhile. */
-static bool awaits_end_of_hold(struct resharding_job *job, const struct cluster_keyspace *keyspace)
-{
-    const struct node_context *ctx = job->control->ctx;
-    if (node_has_version(ctx, CLUSTER_VERSION_5) ||
-        job->replica->machine.meta.layout.expiry_held_ms == 0 ||
-        cluster_reshard_has_begun(ctx->view.map, keyspace)) {
-        return false;
-    }
-    if (!job->has_logged_hold) {
-        log_event(LOG_WARN, "reshard_awaits_expiry_hold", "group=%u", job->replica->group);
-    }
-    job->has_logged_hold = true;
-    return true;
-}
-
 static void run_migration_step(struct resharding_job *job, const struct cluster_keyspace *keyspace)
 {
     const struct slot_ownership *ownership = &job->replica->machine.ownership;
@@ -695,24 +558,17 @@ static void run_migration_step(struct resharding_job *job, const struct cluster_
         job->wait_until_ms = job->control->ctx->now_ms + PAUSE_MS;
     } else if (!job->has_begun && ownership->frozen > 0) {
         job->has_begun = true; /* An earlier leader has reported it, or nothing would be frozen. */
-    } else if (!job->has_begun && awaits_end_of_hold(job, keyspace)) {
-        job->wait_until_ms = job->control->ctx->now_ms + PAUSE_MS;
     } else if (!job->has_begun) {
         /* After this report, the reshard cannot be cancelled. */
-        if (takers_are_there(job, keyspace, SLOT_COUNT)) {
+        if (takers_are_there(job, keyspace)) {
             report(job, keyspace, ownership->passed);
         }
-    } else if (node_has_version(job->control->ctx, CLUSTER_VERSION_4) &&
-               !migration_is_done(ownership)) {
-        move_keys(job, keyspace);
-    } else if (awaits_transactions(job->replica, keyspace)) {
-        job->wait_until_ms = job->control->ctx->now_ms + 1;
-    } else if (ownership->passed < ownership->frozen) {
-        migrate_slots(job, keyspace);
-    } else if (ownership->passed < SLOT_COUNT) {
-        freeze_slots(job, keyspace);
     } else if (!migration_is_done(ownership)) {
-        write_entry(job, SLOT_COUNT, SLOT_COUNT); /* More moved keys must be deleted. */
+        move_keys(job, keyspace);
+    } else if (ownership->index >= keyspace->next_count &&
+               job->replica->machine.meta.layout.lock_rows > 0) {
+        /* A shard is removed only after its transactions have ended. It takes no new lock. */
+        job->wait_until_ms = job->control->ctx->now_ms + 1;
     } else {
         report(job, keyspace, SLOT_COUNT);
     }
@@ -746,11 +602,7 @@ static void advance_reshard(struct control *control, struct replica *replica)
         report(job, keyspace, passed);
     }
     run_migration_step(job, keyspace);
-    if (node_has_version(control->ctx, CLUSTER_VERSION_4)) {
-        resharding_wake_at(control, control->ctx->now_ms + SOON_MS);
-    } else if (!job->is_busy && !job->is_reporting) {
-        resharding_wake_at(control, control->ctx->now_ms + 1);
-    }
+    resharding_wake_at(control, control->ctx->now_ms + SOON_MS);
 }
 
 void resharding_init(struct control *control)

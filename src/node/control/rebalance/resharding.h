@@ -7,7 +7,7 @@
  * 1. Copy: the rows go to the target shards while writes continue (copy_sender.h).
  * 2. Freeze: once the slots are unlocked (lock_drain.h), an entry in the source's log stops
  *   writes to them.
- * 3. Give: the last changes go to the targets. Before cluster version 4, all rows go now.
+ * 3. Give: the last changes go to the targets.
  * 4. Pass: an entry in the source's log gives the slots up, and their rows are deleted.
  *
  * A node moves one batch at a time, with pauses for its clients (pacer.h). Progress is in the logs,
@@ -28,8 +28,6 @@
 
 struct replica;
 
-/* Bytes of rows in one entry of a target shard, unless a single row is larger. */
-#define RESHARDING_PART_SIZE ((size_t)1024 * 1024)
 /* The most entries that a source shard has in flight: parts (entries of copied rows for a target),
  * and entries that delete migrated rows. */
 #define RESHARDING_WINDOW_PARTS_MAX 128

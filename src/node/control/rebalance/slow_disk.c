@@ -6,7 +6,6 @@
 #include "node/control/state.h"
 #include "node/links/links.h"
 #include "node/links/peers.h"
-#include "node/links/upgrade.h"
 
 #define SAMPLE_MS 1000
 /* A disk is much slower if it takes SLOW_FACTOR times as long plus SLOW_MARGIN_US, in SLOW_SAMPLES
@@ -68,8 +67,7 @@ static void take_sample(struct control *control)
     disk->write_count = 0;
     disk->write_us = 0;
     disk->write_size = 0;
-    if ((disk->is_marked || disk->sample.write_us > SLOW_MARGIN_US) &&
-        node_has_version(control->ctx, CLUSTER_VERSION_4)) {
+    if (disk->is_marked || disk->sample.write_us > SLOW_MARGIN_US) {
         disk->report_at_ms = control->ctx->now_ms;
     }
 }

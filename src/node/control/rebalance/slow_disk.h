@@ -1,5 +1,5 @@
 /* Finds out whether this node's log disk is much slower than those of its peers, so that it
- * transfers its leaderships (leader_transfer.h). Needs cluster version 4.
+ * transfers its leaderships (leader_transfer.h).
  *
  * DESIGN
  *

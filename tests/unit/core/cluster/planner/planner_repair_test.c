@@ -80,7 +80,7 @@ static void remove_third(bool is_by_client)
 static bool failed_move_goes_to(size_t node_count, bool is_by_client, struct cluster_members wanted)
 {
     maps_init(&map, node_count, 0, 1, 1);
-    map.cluster_version = CLUSTER_VERSION_6;
+    map.cluster_version = CLUSTER_VERSION_MIN;
     map.keyspaces[0].engine = CLUSTER_ENGINE_LEADERLESS;
     map.keyspaces[0].level = map.keyspaces[0].floor = CLUSTER_LEVEL_ONE;
     map.keyspaces[0].replication = CLUSTER_RF_GIVEN;
@@ -112,7 +112,7 @@ TEST(a_cancelled_move_keeps_the_shard_s_size_if_an_operator_has_removed_the_node
 TEST(a_client_s_removal_is_remembered_until_it_is_undone)
 {
     maps_init(&map, 4, 0, 1, 1);
-    map.cluster_version = CLUSTER_VERSION_6;
+    map.cluster_version = CLUSTER_VERSION_MIN;
     remove_third(true);
     struct cluster_node asked = {.id = 3, .state = CLUSTER_NODE_REMOVING, .is_given_up = true};
     REQUIRE(maps_set_state(&map, &asked) == Q_OK);

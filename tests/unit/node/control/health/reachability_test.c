@@ -57,13 +57,12 @@ static struct node *node_of(struct scene *scene, node_id id)
     return scene->world.places[id].node;
 }
 
-static void open_scene(struct scene *scene, size_t count, uint16_t version_max)
+static void open_scene(struct scene *scene, size_t count)
 {
     struct world *world = &scene->world;
     *scene = (struct scene){0};
     world_prepare(world, count);
     world->options.replication = 3;
-    world->options.version_max = version_max;
     world->judge = judge;
     world->judge_context = scene;
     root_open(world);
@@ -109,7 +108,7 @@ TEST(a_member_that_nobody_can_connect_to_is_down_at_every_node_until_it_is_reach
 {
     for (enum fault fault = REFUSED; fault <= LEADS_NOWHERE; fault++) {
         struct scene scene;
-        open_scene(&scene, 3, 0);
+        open_scene(&scene, 3);
         EXPECT(all_count(&scene, "111") && scene.reports == 0);
         set_link(&scene, 1, 2, fault);
         set_link(&scene, 3, 2, fault);
@@ -131,7 +130,7 @@ TEST(a_member_that_nobody_can_connect_to_is_down_at_every_node_until_it_is_reach
 TEST(one_broken_link_costs_one_member_also_at_the_nodes_that_reach_both)
 {
     struct scene scene;
-    open_scene(&scene, 5, 0);
+    open_scene(&scene, 5);
     set_link(&scene, 5, 1, REFUSED);
     root_run_for(&scene.world, KNOWN_MS);
     EXPECT(all_count(&scene, "01111"));
@@ -141,7 +140,7 @@ TEST(one_broken_link_costs_one_member_also_at_the_nodes_that_reach_both)
 TEST(a_member_that_can_connect_to_nobody_blames_itself)
 {
     struct scene scene;
-    open_scene(&scene, 3, 0);
+    open_scene(&scene, 3);
     set_link(&scene, 1, 2, REFUSED);
     set_link(&scene, 1, 3, REFUSED);
     root_run_for(&scene.world, KNOWN_MS);
@@ -153,7 +152,7 @@ TEST(a_member_that_ends_or_hangs_takes_no_other_with_it)
 {
     for (enum fault fault = REFUSED; fault <= LEADS_NOWHERE; fault++) {
         struct scene scene;
-        open_scene(&scene, 3, 0);
+        open_scene(&scene, 3);
         for (node_id other = 2; other <= 3; other++) {
             set_link(&scene, 1, other, LEADS_NOWHERE);
             set_link(&scene, other, 1, fault);
@@ -170,18 +169,6 @@ TEST(a_member_that_ends_or_hangs_takes_no_other_with_it)
         EXPECT(node_broken_links(node_of(&scene, 2)->control, &links) == 0);
         world_close(&scene.world);
     }
-}
-
-TEST(before_version_2_nothing_is_reported_and_each_node_judges_its_own_links)
-{
-    struct scene scene;
-    open_scene(&scene, 3, CLUSTER_VERSION_1);
-    set_link(&scene, 1, 2, REFUSED);
-    set_link(&scene, 3, 2, REFUSED);
-    root_run_for(&scene.world, KNOWN_MS);
-    EXPECT(counts(&scene, 1, "101") && counts(&scene, 3, "101") && counts(&scene, 2, "010"));
-    EXPECT(scene.reports == 0);
-    world_close(&scene.world);
 }
 
 TEST(those_that_remain_of_any_graph_are_linked_and_nobody_is_left_out_without_a_reason)

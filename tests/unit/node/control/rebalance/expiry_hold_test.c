@@ -1,7 +1,6 @@
 /* Q.HOLDEXPIRY and Q.RESUMEEXPIRY cover the whole keyspace, whenever it is resharded. */
 #include "db/machine/migration/staging.h"
 #include "harness/root_world.h"
-#include "node/links/upgrade.h"
 #include "unit/node/router/caller.h"
 
 #include <stdio.h>
@@ -191,30 +190,12 @@ static bool is_target_deferring(void)
 }
 
 /* The source will not purge the frozen keys, so the target has to report their expiry. */
-TEST(a_copy_defers_expiry_if_the_upgrade_is_finalized_while_it_runs)
+TEST(a_copy_defers_expiry)
 {
-    world_prepare(&world, 3);
-    world.options.purge_max = 1;
-    world.options.version_max = CLUSTER_VERSION_4;
-    root_open(&world);
-    world_run_for(&world, 2000);
-    world.options.version_max = CLUSTER_VERSION_5;
-    for (node_id id = 1; id <= world.count; id++) {
-        world_crash(&world, id, 0);
-        root_start(&world, id);
-        world_run_for(&world, 3000);
-    }
+    open_world(1);
     set_keys("a", 1000, "PX", 1000000);
     const struct machine *source = &shard_at(&world, world_leader(&world))->machine;
     begin_reshard(2);
-    for (int i = 0; source->slot_copy == NULL; i++) {
-        REQUIRE(i < PATIENCE_MS);
-        world_step(&world);
-    }
-    struct cluster_command finalize;
-    struct buf why = {0};
-    REQUIRE(node_finalize_command(world.places[1].node->links, &finalize, &why));
-    REQUIRE(root_change(&world, root_leader(&world), &finalize) == Q_OK);
     for (int i = 0; source->ownership.frozen == 0; i++) {
         REQUIRE(i < PATIENCE_MS);
         world_step(&world);
@@ -222,37 +203,5 @@ TEST(a_copy_defers_expiry_if_the_upgrade_is_finalized_while_it_runs)
     EXPECT(is_target_deferring());
     finish_reshard();
     EXPECT(node_says(&world, 1, "DBSIZE", "1000"));
-    world_close(&world);
-}
-
-static void reshard_held_keys_at_version_4(void)
-{
-    world_prepare(&world, 3);
-    world.options.version_max = CLUSTER_VERSION_4;
-    root_open(&world);
-    world_run_for(&world, 2000);
-    hold_overdue_keys();
-    begin_reshard(2);
-    world_run_for(&world, 10000);
-}
-
-TEST(a_reshard_that_waits_for_a_hold_can_be_cancelled)
-{
-    reshard_held_keys_at_version_4();
-    begin_reshard(1);
-    finish_reshard();
-    EXPECT(root_map(&world)->keyspaces[0].shard_count == 1);
-    EXPECT(node_says(&world, 1, COUNT_KEYS, "2"));
-    world_close(&world);
-}
-
-TEST(before_version_5_a_reshard_waits_until_the_hold_ends)
-{
-    reshard_held_keys_at_version_4();
-    EXPECT(node_says(&world, 1, COUNT_KEYS, "2"));
-    EXPECT(node_says(&world, 1, "Q.RESUMEEXPIRY", "1"));
-    finish_reshard();
-    EXPECT(root_map(&world)->keyspaces[0].shard_count == 2);
-    EXPECT(node_says(&world, 1, COUNT_KEYS, "0"));
     world_close(&world);
 }

@@ -46,9 +46,9 @@ static uint64_t use_other_keys(bool crosses_shards)
     return longest_ms;
 }
 
-static void reshard_behind_script(void **state_, uint16_t version, uint16_t shard_count)
+static void reshard_behind_script(void **state_, uint16_t shard_count)
 {
-    open_for_long_scripts(&world, 3, version);
+    open_for_long_scripts(&world, 3, 0);
     struct caller holder = {.world = &world, .node = 1};
     const struct answer *script = caller_eval(&holder, WRITE_BOTH LONG_LOOP "return 7", "a", "b");
     world_run_for(&world, 100);
@@ -68,9 +68,8 @@ static void reshard_behind_script(void **state_, uint16_t version, uint16_t shar
 
 TEST(keys_that_nobody_has_locked_stay_available)
 {
-    reshard_behind_script(state_, 0, 1);
-    reshard_behind_script(state_, 0, 5);
-    reshard_behind_script(state_, CLUSTER_VERSION_3, 1);
+    reshard_behind_script(state_, 1);
+    reshard_behind_script(state_, 5);
 }
 
 TEST(the_locks_of_a_dead_coordinator_delay_no_other_key)

@@ -13,11 +13,10 @@ static raft_term term(void)
 }
 
 /* Node 1 is the preferred leader. */
-static void open_world(uint16_t version)
+static void open_world(void)
 {
     world_prepare(&world, 3);
     world.options.prefer_after_ms = 500;
-    world.options.version_max = version;
     root_open(&world);
     world_run_for(&world, 3000);
     REQUIRE(world_settle(&world) == 1);
@@ -42,7 +41,7 @@ static void write_for(int seconds, uint64_t first_ms, uint64_t second_ms, uint64
 
 TEST(a_slow_leader_hands_over_once_and_returns_later_after_each_relapse)
 {
-    open_world(CLUSTER_VERSION_4);
+    open_world();
     const raft_term before = term();
     write_for(7, 300, 2, 2);
     EXPECT(world_leader(&world) != 1 && root_leader(&world) != 1);
@@ -60,7 +59,7 @@ TEST(a_slow_leader_hands_over_once_and_returns_later_after_each_relapse)
 
 TEST(a_node_recovers_although_one_peer_is_still_much_faster)
 {
-    open_world(CLUSTER_VERSION_4);
+    open_world();
     write_for(7, 300, 15, 1);
     EXPECT(world_leader(&world) != 1);
     write_for(36, 15, 15, 1);
@@ -70,7 +69,7 @@ TEST(a_node_recovers_although_one_peer_is_still_much_faster)
 
 TEST(shared_load_small_differences_and_short_stalls_move_no_leader)
 {
-    open_world(CLUSTER_VERSION_4);
+    open_world();
     const raft_term before = term();
     write_for(8, 900, 300, 400);
     write_for(8, 15, 0, 0);
@@ -83,17 +82,15 @@ TEST(shared_load_small_differences_and_short_stalls_move_no_leader)
     world_close(&world);
 }
 
-TEST(a_slow_leader_stays_if_it_is_pinned_or_the_cluster_is_not_finalized)
+TEST(a_slow_leader_stays_if_it_is_pinned)
 {
-    for (uint16_t version = CLUSTER_VERSION_3; version <= CLUSTER_VERSION_4; version++) {
-        open_world(version);
-        const struct cluster_command pin = {.kind = CLUSTER_COMMAND_PIN_LEADER,
-                                            .made_for = root_map(&world)->shards[0].changed,
-                                            .group = CLUSTER_GROUP_FIRST,
-                                            .node.id = 1};
-        REQUIRE(version == CLUSTER_VERSION_3 || root_change(&world, 1, &pin) == Q_OK);
-        write_for(8, 300, 2, 2);
-        EXPECT(world_leader(&world) == 1);
-        world_close(&world);
-    }
+    open_world();
+    const struct cluster_command pin = {.kind = CLUSTER_COMMAND_PIN_LEADER,
+                                        .made_for = root_map(&world)->shards[0].changed,
+                                        .group = CLUSTER_GROUP_FIRST,
+                                        .node.id = 1};
+    REQUIRE(root_change(&world, 1, &pin) == Q_OK);
+    write_for(8, 300, 2, 2);
+    EXPECT(world_leader(&world) == 1);
+    world_close(&world);
 }
