@@ -151,7 +151,7 @@ export function prefixesAreGrouped(): void {
 export function unknownFieldTtlsStopAnEdit(): void {
   assert.equal(hasFieldTtl([5000]), true);
   assert.equal(hasFieldTtl([-1]), false);
-  assert.equal(hasFieldTtl({ error: "ERR HPTTL needs cluster version 3" }), false);
+  assert.equal(hasFieldTtl({ error: "ERR HPTTL needs a raft keyspace" }), false);
   assert.equal(hasFieldTtl({ error: "NOPERM User ann has no permissions" }), false);
   assert.throws(() => hasFieldTtl({ error: "ERR storage: I/O error" }), /storage/);
   assert.throws(() => hasFieldTtl({ error: "CLUSTERDOWN no leader" }), /CLUSTERDOWN/);

@@ -5,6 +5,9 @@
 
 #include <stdbool.h>
 
+#define REDIS_VERSION_TEXT   "7.4.0"
+#define REDIS_VERSION_NUMBER 0x070400
+
 static inline const char *redis_version_text(bool has_version_4)
 {
     return has_version_4 ? "7.4.0" : "7.2.0";

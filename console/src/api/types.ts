@@ -6,7 +6,7 @@ export type Engine = "raft" | "leaderless";
 
 export interface SessionKeyspace {
   name: string;
-  number?: number | null; // Nodes before 0.4.0 do not tell it.
+  number: number | null;
   engine: Engine;
   floor?: string;
   siblings: boolean;
@@ -117,10 +117,10 @@ export interface Status {
   former_clusters?: string[]; // Nodes before 0.8.0 do not tell them.
   map_version: number;
   map_group: Shard | null;
-  may_fail?: number; // Nodes before 0.4.0 lack this and `refills`.
-  refills?: Refill[];
-  zones?: Zone[]; // Nodes before 0.7.0 lack this and `span_zones`.
-  span_zones?: { keyspace: string; in_force: boolean; text: string }[];
+  may_fail: number;
+  refills: Refill[];
+  zones: Zone[];
+  span_zones: { keyspace: string; in_force: boolean; text: string }[];
   moves: { done: number; left: number; seconds_left: number | null } | null;
   upgrade: {
     cluster_version: number;
@@ -159,15 +159,14 @@ export interface SlowLog {
     key: string;
     key_size: number;
     client: string;
-    // Nodes before 0.4.0 lack the optional fields.
-    keys?: string[];
-    argument?: string | null;
-    keyspace?: string | null;
-    user?: string;
-    execution_ms?: number;
-    disk_ms?: number;
-    lock_ms?: number;
-    leader_ms?: number;
+    keys: string[];
+    argument: string | null;
+    keyspace: string | null;
+    user: string;
+    execution_ms: number;
+    disk_ms: number;
+    lock_ms: number;
+    leader_ms: number;
   }[];
   running?: { script: string; keyspace: string | null; key: string; execution_ms: number }[];
 }

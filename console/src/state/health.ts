@@ -26,7 +26,7 @@ export function downNodes(status: Status): Set<number> {
 }
 
 /** Under a profile only its own shards count. */
-function mayFailOf({ profile, shards, map_group, may_fail = 0 }: Status): number {
+function mayFailOf({ profile, shards, map_group, may_fail }: Status): number {
   if (profile?.shards.length) return Math.min(...profile.shards.map((one) => one.may_fail));
   return [map_group, ...shards].some((one) => one?.available === false) ? -1 : may_fail;
 }

@@ -276,7 +276,7 @@ const struct user *session_user(const struct session *session)
     return user != NULL ? user : session->front->directory->anonymous;
 }
 
-bool session_script_rights(const struct session *session,
+void session_script_rights(const struct session *session,
                            struct bytes out_parts[SCRIPT_RIGHTS_PARTS])
 {
     const struct directory *directory = session->front->directory;
@@ -285,14 +285,13 @@ bool session_script_rights(const struct session *session,
         for (size_t i = 0; i < SCRIPT_RIGHTS_PARTS; i++) {
             out_parts[i] = bytes_of_text("");
         }
-        return true;
+        return;
     }
     const size_t index = (size_t)(user - directory->users);
     Q_CHECK(index < directory->user_count);
     struct script_rights *rights = &directory->script_rights[index];
     script_rights_update(rights, user, node_map(session->front->node->ctx));
     memcpy(out_parts, rights->parts, sizeof rights->parts);
-    return !rights->lacks_databases;
 }
 
 enum cluster_level session_user_level(const struct session *session)

@@ -98,9 +98,8 @@ bool front_guards_dialects(const struct front *front);
 /* Returns the user whose permissions the session has, or NULL if it must log in. The result is
  * valid until the next turn. The front end must have a directory. */
 const struct user *session_user(const struct session *session);
-/* Gets the permissions that are sent with the session's scripts, valid until the next turn. Returns
- * false if they cannot express the databases that the user is limited to. */
-bool session_script_rights(const struct session *session,
+/* Gets the permissions that are sent with the session's scripts, valid until the next turn. */
+void session_script_rights(const struct session *session,
                            struct bytes out_parts[SCRIPT_RIGHTS_PARTS]);
 /* Returns the consistency level set for the session's user; 0 = none. */
 enum cluster_level session_user_level(const struct session *session);

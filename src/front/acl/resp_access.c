@@ -193,11 +193,6 @@ void resp_access_dry_run(struct call *call, const struct user *user)
     permission_print_verdict(call, user, &denial);
 }
 
-bool resp_access_has_channel(const struct resp_session *resp, struct bytes channel)
-{
-    return !resp->session->front->checks_access || permission_has_channel(resp->session, channel);
-}
-
 void resp_access_limit_input(struct resp_session *resp)
 {
     struct session *session = resp->session;

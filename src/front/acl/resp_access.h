@@ -21,9 +21,6 @@ enum access_verdict resp_access_check(struct call *call);
 bool resp_access_has_keys(struct call *call);
 /* Prints OK if that user could run the command in this session, else why not. */
 void resp_access_dry_run(struct call *call, const struct user *user);
-/* Returns whether the session may publish to the channel. Safe to call whether or not access is
- * checked. */
-bool resp_access_has_channel(const struct resp_session *resp, struct bytes channel);
 /* Closes a connection that sends too much input before it has logged in. */
 void resp_access_limit_input(struct resp_session *resp);
 /* Call when the session's user has lost permissions or its login has become invalid. Ends the

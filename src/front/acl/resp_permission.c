@@ -221,15 +221,6 @@ struct denial permission_check(const struct call *call, const struct user *user,
                                            : check_selectors(call, user, checks_keys, denial);
 }
 
-bool permission_has_channel(const struct session *session, struct bytes channel)
-{
-    const struct user *set = session_user(session);
-    while (set != NULL && !has_channel(session, set, channel, false)) {
-        set = set->selector;
-    }
-    return set != NULL;
-}
-
 /* ---- messages ---- */
 
 /* "get" or "config|set". */

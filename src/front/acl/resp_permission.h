@@ -30,8 +30,6 @@ bool permission_defers_keys(const struct call *call);
 /* `checks_keys` means that the command is a request whose options have been removed, so its keys
  * are checked too. */
 struct denial permission_check(const struct call *call, const struct user *user, bool checks_keys);
-/* Returns whether the session's user may publish to the channel. */
-bool permission_has_channel(const struct session *session, struct bytes channel);
 
 /* Prints the NOPERM error, and adds it to the ACL log. */
 void permission_refuse(const struct call *call,

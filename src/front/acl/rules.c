@@ -418,24 +418,9 @@ bool rules_limit_keyspaces(const struct cluster_user *user)
     return rules_take_pattern(&rest, '=', &unused);
 }
 
-bool rules_need_version_3(const struct cluster_user *user)
-{
-    const char *patterns = user->keys;
-    const char *selectors = user->keys;
-    struct bytes unused;
-    return rules_take_pattern(&patterns, '%', &unused) ||
-           rules_take_pattern(&selectors, '(', &unused);
-}
-
 bool rules_keep_cluster_commands(const struct cluster_user *user)
 {
     return rules_have(user->keys, bytes_of_text("!"));
-}
-
-bool rules_need_version_4(const struct cluster_user *user)
-{
-    return rules_keep_cluster_commands(user) || strlen(user->keys) >= USER_RULES_SIZE_3 ||
-           strlen(user->commands) >= USER_RULES_SIZE_3;
 }
 
 bool rules_take_selector(const struct cluster_user *user,

@@ -27,19 +27,12 @@ bool rules_have(const char *text, struct bytes rule);
 
 /* Takes the next word with that sign from `text`, and returns it without the sign. */
 bool rules_take_pattern(const char **text, char sign, struct bytes *out_pattern);
-/* Returns false if the user may use all channels. A record that limits them needs cluster version
- * 2. */
+/* Returns false if the user may use all channels. */
 bool rules_limit_channels(const struct cluster_user *user);
-/* Returns false if the user may use all keyspaces. A record that limits them needs cluster version
- * 2. */
+/* Returns false if the user may use all keyspaces. */
 bool rules_limit_keyspaces(const struct cluster_user *user);
-/* Returns whether the user has a selector, or a read-only or write-only pattern. */
-bool rules_need_version_3(const struct cluster_user *user);
 /* The user has the rule `clustercommands`, which is stored as "!". */
 bool rules_keep_cluster_commands(const struct cluster_user *user);
-/* Returns whether the user has the rule `clustercommands`, or longer rules than cluster version 3
- * stores. */
-bool rules_need_version_4(const struct cluster_user *user);
 /* Takes the next selector off `text`, which begins as user->keys. The result is the user with the
  * selector's commands, keys and channels in place of its own. */
 bool rules_take_selector(const struct cluster_user *user,

@@ -56,8 +56,7 @@ static bool find_database(const struct cluster_map *map, struct bytes rule, uint
     return is_found && number >= 0 && number <= CLUSTER_NUMBER_MAX;
 }
 
-/* Needs cluster version 4. These words are part of the command list, and sort before all
- * commands. */
+/* These words are part of the command list, and sort before all commands. */
 static void write_databases(const struct user *user, const struct cluster_map *map, struct buf *out)
 {
     buf_append_text(out, "= ");
@@ -79,10 +78,9 @@ static void write_commands(const struct user *user, const struct cluster_map *ma
     for (size_t i = 0; i < count; i++) {
         allowed_count += commands[i].is_allowed ? 1 : 0;
     }
-    const bool has_version_4 = map->cluster_version >= CLUSTER_VERSION_4;
-    const bool lists_databases = has_version_4 && !user->has_all_keyspaces;
+    const bool lists_databases = !user->has_all_keyspaces;
     if (allowed_count < count || lists_databases) {
-        const bool lists_denied = has_version_4 && allowed_count > count / 2;
+        const bool lists_denied = allowed_count > count / 2;
         /* An empty line would allow all commands. */
         buf_append_text(out, lists_denied ? "- " : allowed_count == 0 ? " " : "");
         if (lists_databases) {
@@ -117,7 +115,6 @@ void script_rights_update(struct script_rights *rights,
     }
     rights->is_written = true;
     rights->map_version = map->version;
-    rights->lacks_databases = !user->has_all_keyspaces && map->cluster_version < CLUSTER_VERSION_4;
     buf_clear(&rights->text);
     size_t ends[SCRIPT_RIGHTS_PARTS] = {0};
     for (size_t i = 0; i < SCRIPT_RIGHTS_PARTS; i++) {

@@ -13,8 +13,6 @@ struct script_rights {
     struct buf text;
     struct bytes parts[SCRIPT_RIGHTS_PARTS]; /* Commands, key patterns and channel patterns. */
     bool is_written;
-    /* The user is limited to some databases, which `parts` cannot say before cluster version 4. */
-    bool lacks_databases;
     uint64_t map_version;
 };
 

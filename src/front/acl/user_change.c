@@ -147,36 +147,6 @@ static bool locks_out(const struct directory *directory, const struct cluster_us
 static void propose(struct user_change *change, const struct cluster_user *record)
 {
     struct node *node = change->directory->front->node;
-    if ((rules_limit_channels(record) || rules_limit_keyspaces(record)) &&
-        !node_has_version(node->ctx, CLUSTER_VERSION_2)) {
-        end_change(
-            change, Q_EINVAL,
-            rules_limit_channels(record)
-                ? "channel rules need cluster version 2: run `quorate upgrade finalize` first"
-                : "keyspace rules need cluster version 2: run `quorate upgrade finalize` first");
-        return;
-    }
-    if (rules_need_version_3(record) && !node_has_version(node->ctx, CLUSTER_VERSION_3)) {
-        end_change(
-            change, Q_EINVAL,
-            "selectors, %R~ and %W~ need cluster version 3: run `quorate upgrade finalize` first");
-        return;
-    }
-    if ((record->salt.is_prehashed != 0 || cluster_user_has_extended_name(record)) &&
-        !node_has_version(node->ctx, CLUSTER_VERSION_3)) {
-        end_change(
-            change, Q_EINVAL,
-            "#hash and names with @ + : need cluster version 3: run `quorate upgrade finalize` "
-            "first");
-        return;
-    }
-    if (rules_need_version_4(record) && !node_has_version(node->ctx, CLUSTER_VERSION_4)) {
-        end_change(
-            change, Q_EINVAL,
-            "clustercommands and rules of over 511 bytes need cluster version 4: run `quorate "
-            "upgrade finalize` first");
-        return;
-    }
     if (locks_out(change->directory, record)) {
         end_change(
             change, Q_EINVAL,

@@ -5,8 +5,8 @@
  *
  * Each route declares a set of inputs (routes.h). A name that is known here, in any letter case, is
  * refused unless the route declares it and it is spelled exactly as the handler looks it up. So no
- * handler can silently ignore a TTL or a condition. An unknown name is accepted, as in release
- * 0.1.0, and reported in the response header Quorate-Ignored.
+ * handler can silently ignore a TTL or a condition. An unknown name is accepted, and reported in
+ * the response header Quorate-Ignored.
  */
 #ifndef Q_FRONT_HTTP_INPUTS_H
 #define Q_FRONT_HTTP_INPUTS_H

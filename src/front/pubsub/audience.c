@@ -216,7 +216,7 @@ bool audience_has_work(const struct front *front)
 
 void audience_turn(struct front *front, uint64_t now_ms)
 {
-    if (front->audience == NULL && node_has_version(front->node->ctx, CLUSTER_VERSION_3)) {
+    if (front->audience == NULL && node_map(front->node->ctx) != NULL) {
         front->audience = audience_new(front);
     }
     struct audience *audience = front->audience;

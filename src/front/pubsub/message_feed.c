@@ -336,7 +336,7 @@ void message_feed_turn(struct message_feed *feed, uint64_t now_ms)
     if (map == NULL || (!is_due && map->version == feed->map_version)) {
         return;
     }
-    if (map->version != feed->map_version && map->cluster_version >= CLUSTER_VERSION_4) {
+    if (map->version != feed->map_version) {
         follow_map(feed, map, now_ms);
     }
     feed->map_version = map->version;

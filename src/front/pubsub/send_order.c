@@ -60,9 +60,6 @@ void send_order_deinit(struct send_order *order)
 
 bool send_order_is_overtaken(const struct send_order *order, const struct message_sender *sender)
 {
-    if (sender->process == 0) {
-        return order->has_passed_unnumbered;
-    }
     const struct last_delivery *last = find(&order->by_connection, connection_key(sender));
     last = last != NULL ? last : find(&order->by_process, sender->process);
     return last != NULL && sender->sequence < last->sequence;
@@ -70,10 +67,6 @@ bool send_order_is_overtaken(const struct send_order *order, const struct messag
 
 void send_order_note(struct send_order *order, const struct message_sender *sender)
 {
-    if (sender->process == 0) {
-        return;
-    }
-    order->has_passed_unnumbered |= sender->follows_unconfirmed != 0;
     raise_to(&order->by_connection, &order->connections, connection_key(sender), sender->sequence);
     if (order->by_connection.count > SEND_ORDER_CONNECTIONS_MAX) {
         struct last_delivery *oldest =

@@ -21,13 +21,11 @@ struct send_order {
     struct hash_table by_process;
     struct list connections; /* The least recently used first. */
     struct list processes;
-    /* A delivered message may have overtaken one without a sequence number, from before cluster
-     * version 4. */
-    bool has_passed_unnumbered;
 };
 
 void send_order_init(struct send_order *order);
 void send_order_deinit(struct send_order *order);
+/* False for a message without a sender, whose sequence number is 0. */
 bool send_order_is_overtaken(const struct send_order *order, const struct message_sender *sender);
 /* Records the delivery of a message that was not overtaken. */
 void send_order_note(struct send_order *order, const struct message_sender *sender);

@@ -35,9 +35,8 @@ bool resp_blocking_time_out(struct resp_session *resp);
  * The commands behind it are not run, since it has no result. */
 void resp_blocking_stop_waiting(struct resp_session *resp);
 /* Returns whether `reply` should be omitted, as Redis does, because it is the timeout of a command
- * whose client has closed its side. Listeners in cluster mode still send that reply, for
- * compatibility with earlier releases. The cancelled command of a dropped connection gets no reply
- * on any listener. */
+ * whose client has closed its side. Listeners in cluster mode send that reply. The cancelled
+ * command of a dropped connection gets no reply on any listener. */
 bool resp_blocking_is_abandoned(const struct slot *slot, struct bytes reply);
 
 #endif

@@ -574,8 +574,6 @@ static bool has_to_wait(struct call *call, enum way way)
             ((call->resp->tracker != NULL || call->command->id == CMD_CLIENT) &&
              tracking_holds_command(call)) ||
             ((call->command->flags & COMMAND_SUBSCRIBED) != 0 && inbox_holds_command(call)) ||
-            (resp_publish_holds(call->resp) &&
-             op_has(call->command->op, COMMAND_MAY_HAVE_SCRIPT)) ||
             (way != WAY_ERROR && resp_scripts_hold(call)));
 }
 

@@ -28,6 +28,8 @@ bool call_syntax_error(struct call *call);
 bool call_arity_fits(struct call *call);
 /* Makes the subcommand, if the line has one, the call's command. */
 bool call_enter_subcommand(struct call *call);
+/* Checks that the node has its cluster map. */
+bool call_has_map(struct call *call);
 /* Sets call->keyspace. */
 bool call_find_keyspace(struct call *call);
 /* Checks that `keyspace` has no unfinished restore, for a command that the router does not see. */

@@ -181,7 +181,7 @@ static bool is_valid_max_stale(const struct call *call, struct bytes value)
 }
 
 /* A request id counts as valid even in leaderless keyspaces, which refuse it later: `quorate del`
- * of 0.1.0 relies on that error. */
+ * relies on that error. */
 static bool is_valid_request_id(const struct call *call, struct bytes value)
 {
     return op_writes(call->command->op) && request_id_is_sound(value);

@@ -76,6 +76,16 @@ static bool sizes_fit(struct call *call, uint64_t value_size_max)
            large_words_fit(call, value_size_max);
 }
 
+bool call_has_map(struct call *call)
+{
+    const bool has_map = node_map(call->resp->session->front->node->ctx) != NULL;
+    if (!has_map) {
+        resp_print_error_format(call->out, "CLUSTERDOWN",
+                                "the cluster has not formed yet; see /status");
+    }
+    return has_map;
+}
+
 /* The keyspace that the connection selected may have been dropped since. */
 bool call_find_keyspace(struct call *call)
 {
@@ -106,11 +116,9 @@ static bool find_scope(struct call *call, struct call_scope *out_scope)
         .value_size_max =
             call->keyspace->value_size_max < here ? call->keyspace->value_size_max : here,
         .may_redirect = call_may_redirect(call),
-        .has_newer_replies =
-            session->listener->mode != LISTENER_CLUSTER && node_has_version(ctx, CLUSTER_VERSION_3),
-        .lacks_version_4 = !node_has_version(ctx, CLUSTER_VERSION_4),
+        .has_newer_replies = session->listener->mode != LISTENER_CLUSTER,
         /* A node without a map has the version 0, which would allow every option. */
-        .cluster_version = (uint16_t)max_u64(node_cluster_version(ctx), CLUSTER_VERSION_1),
+        .cluster_version = (uint16_t)max_u64(node_cluster_version(ctx), CLUSTER_VERSION_MIN),
         .crosses_shards = keyspace_crosses_shards(ctx, call->keyspace)};
     return true;
 }
@@ -160,7 +168,6 @@ static bool parse_arguments(struct call *call, const struct call_scope *scope)
         .keyspace = call->keyspace,
         .value_size_max = scope->value_size_max,
         .has_newer_replies = scope->has_newer_replies,
-        .lacks_version_4 = scope->lacks_version_4,
         .cluster_version = scope->cluster_version,
         .bitmap_size_max = session->front->bitmap_size_max,
         .may_cross_shards = scope->crosses_shards && (command->flags & COMMAND_FAST) == 0,
@@ -182,20 +189,6 @@ static bool parse_arguments(struct call *call, const struct call_scope *scope)
     return !is_whole || call_one_slot(call);
 }
 
-/* A leader of release 0.2.0 would ignore WITHSCORE. False after printing an error. */
-static bool is_supported(struct call *call)
-{
-    const enum command_id id = call->command->id;
-    if ((id != CMD_ZRANK && id != CMD_ZREVRANK) || call->arg_count == 3 ||
-        node_has_version(call->resp->session->front->node->ctx, CLUSTER_VERSION_3)) {
-        return true;
-    }
-    resp_print_error_format(
-        call->out, "ERR",
-        "WITHSCORE needs cluster version 3: run `quorate upgrade finalize` first");
-    return false;
-}
-
 static bool is_admissible(struct call *call, struct call_scope *scope)
 {
     if (scope->keyspace == NULL && !find_scope(call, scope)) {
@@ -205,7 +198,7 @@ static bool is_admissible(struct call *call, struct call_scope *scope)
     call->request.keyspace = scope->keyspace->id;
     return resp_options_take(call, scope->level) && call_arity_fits(call) &&
            (!call->resp->session->front->checks_access || resp_access_has_keys(call)) &&
-           is_supported(call) && sizes_fit(call, scope->value_size_max) && memory_admits(call) &&
+           sizes_fit(call, scope->value_size_max) && memory_admits(call) &&
            !(scope->may_redirect && call_redirects(call));
 }
 

@@ -90,7 +90,6 @@ struct resp_session {
     bool is_publishing;    /* resp_publish_committed is on the stack. */
     /* Some node did not acknowledge this connection's last message in time. */
     bool has_unconfirmed;
-    bool has_unnumbered;  /* The last script or transaction began before cluster version 4. */
     bool knows_cluster;   /* Sent a command that only cluster-aware clients send. */
     bool is_tool;         /* Sent Q.IDENTITY, and expects any node to answer for all keys. */
     bool is_restore;      /* Sent Q.IDENTITY RESTORE. */
@@ -175,8 +174,7 @@ struct call_scope {
     enum level level; /* The level of a request that names none. */
     uint64_t value_size_max;
     bool may_redirect;
-    bool has_newer_replies; /* This and the next two are copied to struct parse. */
-    bool lacks_version_4;
+    bool has_newer_replies; /* This and the next are copied to struct parse. */
     uint16_t cluster_version;
     bool crosses_shards;
 };

@@ -12,7 +12,6 @@
 #include "front/resp/scripts/scripts.h"
 #include "front/resp/session.h"
 #include "node/context/facts.h"
-#include "node/links/upgrade.h"
 
 #define WATCHES_FIRST 4
 #define QUEUED_FIRST  16
@@ -479,14 +478,6 @@ static bool queue_flushall(struct transaction *transaction, struct call *call)
 static bool queue_key_walk(struct transaction *transaction, struct call *call)
 {
     const enum command_id id = call->command->id;
-    const struct node_context *ctx = call->resp->session->front->node->ctx;
-    if (!node_has_version(ctx, CLUSTER_VERSION_4)) {
-        resp_print_error_format(call->out, "ERR",
-                                "'%s' is not possible inside MULTI before cluster version 4: run "
-                                "`quorate upgrade finalize` first",
-                                call->command->name);
-        return false;
-    }
     if (!has_raft_keyspace(call) ||
         (command_takes_options(call->command) && !resp_session_prepare(call)) ||
         !joins_slot(transaction, call)) {
@@ -628,9 +619,6 @@ static const char *find_obstacle(const struct call *call)
     }
     if (transaction->flushes_all && call->request.request_id.size > 0) {
         return "REQID does not cover the other databases of FLUSHALL";
-    }
-    if (transaction->lacks_keyspace_rights && node_has_version(ctx, CLUSTER_VERSION_4)) {
-        return "the upgrade was finalized after its script was queued; send it again";
     }
     return NULL;
 }

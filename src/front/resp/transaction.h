@@ -44,9 +44,6 @@ struct transaction {
     bool writes_all_keys; /* FLUSHDB is queued. */
     bool adds_data;       /* For `maxmemory`. */
     bool flushes_all;     /* FLUSHALL is queued. */
-    /* A script was queued before cluster version 4, so it lacks the list of keyspaces that its user
-     * is limited to. */
-    bool lacks_keyspace_rights;
     keyspace_id keyspace; /* The keyspace of all its keys, once it has a key. */
     /* The buffers and arrays below are owned. */
     struct buf key; /* The first key, which the others are checked against. */

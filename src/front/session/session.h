@@ -242,8 +242,8 @@ void session_finish(struct session *session);
 /* Marks an HTTP session that was accepted above the connection limit (front/http/overflow.h). */
 void session_set_overflow(struct session *session);
 /* Whether the session must log in and has not done so, on a node with an initial administrator.
- * Such sessions get stricter limits. On other nodes this is always false, because release 0.1.0 had
- * no such limits, and its clients may connect long before they log in. */
+ * Such sessions get stricter limits. On other nodes this is always false, so that their
+ * clients may connect long before they log in. */
 bool session_is_anonymous(const struct session *session);
 /* Whether the session waits in a long poll. */
 bool session_is_polling(const struct session *session);

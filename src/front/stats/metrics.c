@@ -1,7 +1,6 @@
 #include "front/stats/metrics.h"
 
 #include "db/reply.h"
-#include "front/http/admin/outdated_backup.h"
 #include "front/memory_limit.h"
 #include "front/session/session.h"
 #include "front/stats/eviction_report.h"
@@ -498,7 +497,6 @@ void metrics_print(struct buf *out, const struct front *front)
     if (front->metrics != NULL) {
         print_requests(out, front->metrics);
         print_recent(out, front->metrics);
-        outdated_backup_print_metrics(out, front->metrics);
         front->metrics->print_process(front->metrics->context, out);
     }
 }

@@ -38,8 +38,6 @@ struct metrics {
     struct histogram applies;        /* Updated by the node (node/context/apply_timer.h). */
     struct command_stats commands;
     struct latency_spikes spikes;
-    uint64_t backup_lacked_functions_ms; /* Unix time; see http/admin/outdated_backup.h. */
-    uint64_t backup_lacked_users_ms;
     struct front_history *history;               /* Owned by the server; NULL = none is kept. */
     struct process_usage (*process_usage)(void); /* NULL = not known. */
     struct client_traffic (*client_traffic)(void *context); /* NULL = not known. */

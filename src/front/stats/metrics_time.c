@@ -72,7 +72,7 @@ void metrics_print_time(struct buf *out, const struct node *node)
     metrics_number(out, "quorate_cluster_time_seconds", "gauge",
                    "Since 1970, by the clocks of most nodes.", (double)clock->now_ms / 1000);
     metrics_number(out, "quorate_cluster_time_clocks", "gauge",
-                   "Clocks that it rests on; 0 until the upgrade is finalized.",
+                   "Clocks that it rests on; 0 until the node has its cluster map.",
                    clock->sample_count);
     metrics_number(out, "quorate_cluster_time_confirmed", "gauge",
                    "1: the clocks of a majority agree with it.", clock->is_confirmed ? 1 : 0);

@@ -40,9 +40,7 @@ static bool take_redirect(struct call *call, struct bytes word, struct tracking_
                  : id <= 0 || node_address(front->node->links, (node_id)owner) == NULL) {
         return refuse(call, "The client ID you want redirect to does not exist");
     }
-    return is_local || node_has_version(front->node->ctx, CLUSTER_VERSION_3) ||
-           refuse(call, "a redirection to another node needs cluster version 3: run `quorate "
-                        "upgrade finalize` first");
+    return true;
 }
 
 static bool take_options(struct call *call, struct tracking_options *options)

@@ -161,7 +161,7 @@ bool feed_init(struct feed *feed, struct bytes prefix, struct bytes position)
 void feed_print_position(const struct feed *feed, struct buf *out)
 {
     buf_append_format(out, "%08x", cluster_digits(feed));
-    if (feed->keyspace_version > 0 && node_has_version(feed->front->node->ctx, CLUSTER_VERSION_3)) {
+    if (feed->keyspace_version > 0) {
         buf_append_format(out, ".%llu.%u", (unsigned long long)feed->keyspace_version,
                           feed->next_group);
     }

@@ -6,9 +6,9 @@
  *     <cluster, 8 hex digits>/<group>:<entry>,<group>:<entry>...
  *
  * In a leaderless keyspace the entry numbers belong to one replica of the shard, which is named
- * after each number as @<node>.<epoch>. From cluster version 3 on, the keyspace's version and the
- * map's next group id follow the cluster, each after a dot. From these two, the feed can tell
- * whether a shard was both created and removed since the position was made.
+ * after each number as @<node>.<epoch>. The keyspace's version and the map's next group id follow
+ * the cluster, each after a dot. From these two, the feed can tell whether a shard was both created
+ * and removed since the position was made.
  *
  * Changes are read from the nearest replica. "No changes" is reported only for shards whose leader
  * this node follows or has asked; otherwise the feed ends with the error of that read.

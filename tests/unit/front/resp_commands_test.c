@@ -359,7 +359,7 @@ static bool output_has(struct bench *bench, const char *command, const char *par
 TEST(the_server_commands_answer)
 {
     struct bench *bench = bench_new(SESSION_RESP);
-    EXPECT(output_has(bench, "info\r\n", "\r\nredis_version:7.2.0\r\n"));
+    EXPECT(output_has(bench, "info\r\n", "\r\nredis_version:7.4.0\r\n"));
     EXPECT(output_has(bench, "info\r\n", "\r\nloading:0\r\n"));
     EXPECT(output_has(bench, "info\r\n", "\r\ncluster_enabled:1\r\n"));
     EXPECT(output_has(bench, "info server\r\n", "quorate_version:"));

@@ -330,6 +330,8 @@ TEST(info_and_config_tell_of_the_keyspaces)
                            "level=linearizable,floor=local,value_size_max=16777216\r\n"
                            "db7:name=sorted,engine=raft,placement=ranges,shards=16,replication=3,"
                            "level=linearizable,floor=local,value_size_max=16777216\r\n\r\n"));
-    EXPECT(bench_says(bench, "config get databases\r\n", "*2\r\n$9\r\ndatabases\r\n$1\r\n8\r\n"));
+    EXPECT(bench_says(bench, "config get databases\r\n", "*2\r\n$9\r\ndatabases\r\n$2\r\n16\r\n"));
+    fake_keyspace(&bench->node, 20, "high");
+    EXPECT(bench_says(bench, "config get databases\r\n", "*2\r\n$9\r\ndatabases\r\n$2\r\n21\r\n"));
     bench_free(bench);
 }

@@ -73,7 +73,7 @@ async function writeAtomically(
   const command = atomicCommand(name, conditions, writes);
   const reply = await tryWrite(scope.writes, command, requestId);
   if (!isError(reply)) return reply === 1 || reply === "OK";
-  const needsOtherWay = /^(NOPERM|NOSPACE|OOM)|switched off|finalize/.test(reply.error);
+  const needsOtherWay = /^(NOPERM|NOSPACE|OOM)|switched off/.test(reply.error);
   if (command[0] === "EVAL" && needsOtherWay) return undefined;
   throw new Error(reply.error.replace(/ script: \w+, on @.*/, ""));
 }

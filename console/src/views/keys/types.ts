@@ -48,14 +48,14 @@ function shortestScore(score: Bytes): Bytes {
   return Number.isFinite(Number(score)) ? String(Number(score)) : score;
 }
 
-/** Reads the reply to HPTTL. Throws its error, unless the keyspace, cluster or user lacks it. */
+/** Reads the reply to HPTTL. Throws its error, unless the keyspace or user lacks it. */
 export function hasFieldTtl(reply: Reply | undefined): boolean {
   const unsupported = /^(ERR (?!storage:)|NOPERM )/;
   if (isError(reply) && !unsupported.test(reply.error)) throw new Error(reply.error);
   return Array.isArray(reply) && Number(reply[0]) >= 0;
 }
 
-/** HSET removes a field's TTL. HSETEX can keep it, but not every cluster or user may run that. */
+/** HSET removes a field's TTL. HSETEX can keep it, but not every keyspace or user may run that. */
 async function setField(key: Bytes, [field]: Row, value: Bytes, target: Target): Promise<Command> {
   const [ttls] = await tryCommands(target, [["HPTTL", key, "FIELDS", 1, field]]);
   return hasFieldTtl(ttls)

@@ -23,7 +23,7 @@ function remaining(seconds: number | null): string {
   return seconds ? `, about ${duration(seconds * 1000)} left` : "";
 }
 
-function tasksOf({ moves, keyspaces, upgrade, refills = [] }: Status): Task[] {
+function tasksOf({ moves, keyspaces, upgrade, refills }: Status): Task[] {
   const tasks: Task[] = refills
     .slice(0, REFILLS_SHOWN)
     .map(({ shard, node, done, total, text }) => ({

@@ -5,7 +5,7 @@ import type { SlowLog as Log } from "../../api/types";
 import type { Member } from "../../state/cluster";
 import { fresh, useEach } from "../../state/poll";
 import { keyName, nodeLabel, nodeName } from "../../state/terms";
-import { duration, NONE, optional, time } from "../../ui/format";
+import { duration, NONE, time } from "../../ui/format";
 import { Card, Data, Empty, Notice, Table, usePages } from "../../ui/widgets";
 
 const HEAD = [
@@ -33,7 +33,7 @@ function waitsOf(entry: Entry): string {
 
 /** Commands that were slow to execute come first, and within each kind the newest. */
 function compare(a: Entry, b: Entry, thresholdUs: number): number {
-  const isCause = (entry: Entry) => (entry.execution_ms ?? 0) >= Math.max(2, thresholdUs / 1000);
+  const isCause = (entry: Entry) => entry.execution_ms >= Math.max(2, thresholdUs / 1000);
   return Number(isCause(b)) - Number(isCause(a)) || b.unix_ms - a.unix_ms;
 }
 
@@ -67,14 +67,14 @@ export function SlowLog({ members, isAllowed }: { members: Member[]; isAllowed: 
             <tr key={`${entry.number} ${entry.id}`}>
               <td>{time(entry.unix_ms)}</td>
               <td>{duration(entry.took_us / 1000)}</td>
-              <td>{optional(entry.execution_ms, duration)}</td>
+              <td>{duration(entry.execution_ms)}</td>
               <td>{waitsOf(entry)}</td>
               <td>
                 <span class="mono">{entry.command.toUpperCase()} </span>
                 {entry.argument && <Data of={fromPercent(entry.argument)} />}
               </td>
               <td>
-                {[...new Set(entry.keys ?? [entry.key])].map((key) => (
+                {[...new Set(entry.keys)].map((key) => (
                   <div key={key}>
                     <Data of={keyName(entry.keyspace, fromPercent(key))} />
                     {key === entry.key && entry.key_size > sizeOf(fromPercent(key)) && "…"}

@@ -24,7 +24,7 @@ function textOf({ name, text }: Zone, members: Member[], self: number): string {
 
 export function Zones({ status, members }: { status: Status; members: Member[] }) {
   useStore(lookout);
-  const { zones = [], span_zones: rules = [] } = status;
+  const { zones, span_zones: rules } = status;
   if (zones.length + rules.length === 0) return null;
   return (
     <Card title="Zones">

@@ -6,7 +6,6 @@
 #include "front/stats/metrics.h"
 #include "node/control/backup/log_feed.h"
 #include "node/control/backup/unarchived.h"
-#include "node/links/upgrade.h"
 #include "node/raft/log/archive_holds.h"
 #include "node/router/request/keyspaces.h"
 
@@ -24,14 +23,8 @@ static void refuse(struct http_session *http, int status, const char *error, con
 /* Returns false after answering with an error. */
 static bool is_available(struct http_session *http)
 {
-    const struct node_context *ctx = http->session->front->node->ctx;
-    if (node_map(ctx) == NULL) {
+    if (node_map(http->session->front->node->ctx) == NULL) {
         refuse(http, 503, "not_ready", "this node does not know its cluster yet");
-        return false;
-    }
-    if (!node_has_version(ctx, CLUSTER_VERSION_4)) {
-        refuse(http, 409, "refused",
-               "an archive needs cluster version 4: run `quorate upgrade finalize` first");
         return false;
     }
     return true;

@@ -8,7 +8,6 @@
 #include "base/text/text.h"
 #include "front/acl/http_access.h"
 #include "front/http/admin/cluster.h"
-#include "front/http/admin/outdated_backup.h"
 #include "front/http/answer.h"
 #include "front/http/json_text.h"
 #include "front/http/keys/options.h"
@@ -327,7 +326,7 @@ void http_snapshot_close(struct http_session *http, struct bytes id)
         return;
     }
     if (node_backup_close(http->session->front->node->control, number)) {
-        outdated_backup_answer_close(http);
+        http_answer(http, 200, bytes_of_text("{\"closed\":true}\n"));
     } else {
         answer_gone(http);
     }
@@ -521,12 +520,6 @@ static struct http_snapshot *begin_pause_task(struct http_session *http, uint64_
     const struct node_context *ctx = http->session->front->node->ctx;
     if (node_map(ctx) == NULL) {
         http_answer_error(http, 503, "not_ready", "this node is starting", bytes_of(NULL, 0));
-        return NULL;
-    }
-    if (!node_has_version(ctx, CLUSTER_VERSION_3)) {
-        http_answer_error(http, 409, "refused",
-                          "a pause needs cluster version 3: run `quorate upgrade finalize` first",
-                          bytes_of(NULL, 0));
         return NULL;
     }
     struct http_snapshot *cut = begin_task(http, 0);

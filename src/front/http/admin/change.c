@@ -213,21 +213,6 @@ static bool decide_finalize(struct http_change *change, struct cluster_command *
     return is_ready;
 }
 
-/* Whether a replica of the keyspace on this node has a Q.HOLDEXPIRY. */
-static bool holds_expiry(const struct groups *groups, const struct cluster_map *map, keyspace_id id)
-{
-    for (size_t place = 0; place < node_group_count(groups); place++) {
-        struct node_group_status group;
-        node_group_status(groups, place, &group);
-        const struct cluster_shard *shard =
-            group.holds_expiry ? cluster_map_shard(map, group.group) : NULL;
-        if (shard != NULL && shard->keyspace == id) {
-            return true;
-        }
-    }
-    return false;
-}
-
 static bool decide_reshard(struct http_change *change,
                            const struct cluster_map *map,
                            const struct cluster_keyspace *keyspace,
@@ -235,16 +220,6 @@ static bool decide_reshard(struct http_change *change,
 {
     http_keyspace_reshard(&change->keyspace, change->http->session->front, map, keyspace,
                           out_command);
-    const bool may_move_keys =
-        out_command->keyspace.shard_count != keyspace->shard_count || change->keyspace.has_prefixes;
-    if (map->cluster_version < CLUSTER_VERSION_5 && keyspace->next_count == 0 && may_move_keys &&
-        holds_expiry(change->http->session->front->node->groups, map, keyspace->id)) {
-        refuse_change(change, 409, "refused",
-                      "expiry is held in this keyspace (Q.HOLDEXPIRY), and before cluster version "
-                      "5 a reshard would let its keys expire: run `quorate upgrade finalize` "
-                      "first, or finish the import that holds it; nothing was done");
-        return false;
-    }
     if (keyspace->has_cross_slot && !keyspace_has_several_shards(keyspace) &&
         !keyspace_crosses_shards(change->http->session->front->node->ctx, keyspace) &&
         out_command->keyspace.shard_count > 1 && !change->keyspace.is_forced) {
@@ -260,22 +235,6 @@ static bool decide_reshard(struct http_change *change,
 }
 
 /* Returns false after answering with an error. */
-static bool decide_cross_slot(struct http_change *change,
-                              const struct cluster_map *map,
-                              const struct cluster_keyspace *keyspace,
-                              struct cluster_command *out_command)
-{
-    if (map->cluster_version < CLUSTER_VERSION_2) {
-        refuse_change(change, 409, "refused",
-                      "cross_slot needs cluster version 2: run `quorate upgrade finalize` first");
-        return false;
-    }
-    *out_command = (struct cluster_command){
-        .kind = CLUSTER_COMMAND_USE, .keyspace = {.id = keyspace->id, .has_cross_slot = true}};
-    return true;
-}
-
-/* Returns false after answering with an error. */
 static bool decide_leader(struct http_change *change,
                           const struct cluster_map *map,
                           struct cluster_command *out_command)
@@ -283,12 +242,6 @@ static bool decide_leader(struct http_change *change,
     const struct cluster_node *node = cluster_map_node(map, change->node);
     const struct cluster_shard *shard = cluster_map_shard(map, change->shard);
     const bool is_pin = change->kind == HTTP_CHANGE_PIN;
-    if (map->cluster_version < CLUSTER_VERSION_3) {
-        refuse_change(
-            change, 409, "refused",
-            "moving leaders needs cluster version 3: run `quorate upgrade finalize` first");
-        return false;
-    }
     if (is_pin ? shard == NULL : node == NULL) {
         refuse_change(change, 404, "not_found",
                       is_pin ? "there is no such shard: see quorate status"
@@ -347,7 +300,9 @@ static bool build_command(struct http_change *change,
         return decide_reshard(change, map, keyspace, out_command);
     }
     if (change->kind == HTTP_CHANGE_ALTER && change->keyspace.said.has_cross_slot) {
-        return decide_cross_slot(change, map, keyspace, out_command);
+        *out_command = (struct cluster_command){
+            .kind = CLUSTER_COMMAND_USE, .keyspace = {.id = keyspace->id, .has_cross_slot = true}};
+        return true;
     }
     if (change->kind == HTTP_CHANGE_ALTER) {
         http_keyspace_alter(&change->keyspace, map, keyspace, out_command);

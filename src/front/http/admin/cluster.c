@@ -223,46 +223,6 @@ static bool read_name(struct http_session *http, struct bytes word, struct clust
     return false;
 }
 
-/* Nodes of an earlier release could not decode a command with a later setting. Returns false, after
- * answering 409, if the request has a setting that the cluster's version lacks. */
-static bool cluster_supports(struct http_session *http, const struct http_keyspace *wanted)
-{
-    const struct cluster_keyspace *said = &wanted->said;
-    const struct {
-        bool is_used;
-        uint16_t version;
-        const char *field;
-        const char *subject;
-    } gates[] = {
-        {said->is_fully_ordered, CLUSTER_VERSION_2, "order", "full order needs"},
-        {said->refuses_cross_shard, CLUSTER_VERSION_3, "cross_shard", "cross_shard needs"},
-        {said->leader_zone.text[0] != '\0', CLUSTER_VERSION_4, "leader_zone",
-         "a leader zone needs"},
-        {said->prefixes.size > 0, CLUSTER_VERSION_4, "prefixes", "prefix rules need"},
-        {said->restore_id != 0, CLUSTER_VERSION_5, "restore_id", "restore_id needs"},
-        {wanted->has_script_numbers, CLUSTER_VERSION_5, "script_numbers", "script_numbers needs"},
-        {said->eviction != EVICTION_NONE, CLUSTER_VERSION_6, "eviction",
-         "an eviction policy needs"},
-        {said->must_span_zones, CLUSTER_VERSION_7, "span_zones", "span_zones needs"},
-        {said->quota > 0, CLUSTER_VERSION_2, "quota", "a quota needs"},
-        {said->placement == CLUSTER_PLACEMENT_RENDEZVOUS, CLUSTER_VERSION_2, "placement",
-         "placement rendezvous needs"},
-    };
-    const struct cluster_map *map = node_map(http->session->front->node->ctx);
-    for (size_t i = 0; i < sizeof gates / sizeof gates[0]; i++) {
-        if (gates[i].is_used && map->cluster_version < gates[i].version) {
-            char message[128];
-            (void)snprintf(message, sizeof message,
-                           "%s cluster version %u: upgrade every node, then run quorate upgrade "
-                           "finalize",
-                           gates[i].subject, (unsigned)gates[i].version);
-            http_answer_error(http, 409, "refused", message, bytes_of_text(gates[i].field));
-            return false;
-        }
-    }
-    return true;
-}
-
 bool http_cluster_read_keyspace(struct http_session *http,
                                 bool is_new,
                                 struct http_keyspace *out_keyspace)
@@ -272,7 +232,7 @@ bool http_cluster_read_keyspace(struct http_session *http,
         answer_bad_field(http, &error);
         return false;
     }
-    return cluster_supports(http, out_keyspace);
+    return true;
 }
 
 void http_cluster_create_keyspace(struct http_session *http, const struct http_words *words)

@@ -213,11 +213,8 @@ json_t *http_keyspace_json(const struct control *control,
     if (keyspace->must_span_zones) {
         (void)json_object_set_new(json, "span_zones", json_true());
     }
-    if (map->cluster_version >= CLUSTER_VERSION_5) {
-        (void)json_object_set_new(
-            json, "script_numbers",
-            json_string(keyspace->has_legacy_numbers ? "legacy" : "shortest"));
-    }
+    (void)json_object_set_new(json, "script_numbers",
+                              json_string(keyspace->has_legacy_numbers ? "legacy" : "shortest"));
     if (keyspace->restore_id != 0) {
         (void)json_object_set_new(json, "restore_id", http_json_of_count(keyspace->restore_id));
     }
@@ -306,7 +303,7 @@ void http_cluster_print(struct buf *out, const struct front *front)
         (void)json_array_append_new(nodes, make_node(front->node, map, i, &tally));
     }
     json_t *keyspaces = json_array();
-    /* The backup tools of all releases start over when `keyspaces` changes, so sizes and statistics
+    /* The backup tool starts over when `keyspaces` changes, so sizes and statistics
      * are kept outside it. */
     json_t *sizes = json_object();
     node_measure_keyspaces(front->node->groups);

@@ -8,7 +8,6 @@
 #include "db/script/registry.h"
 #include "front/http/answer.h"
 #include "front/http/refusal.h"
-#include "node/links/upgrade.h"
 
 /* A cursor is one of these, plus PART_COUNT times a position in that queue of the registry. */
 enum part { PART_FUNCTIONS, PART_LOADED, PART_EVALUATED, PART_COUNT };
@@ -106,10 +105,6 @@ void http_scripts_export(struct http_session *http, const struct http_words *wor
     if (http_query_find(http->request.query, "cursor", &text) &&
         (!bytes_to_int64(text, &cursor) || cursor < 0)) {
         http_answer_error(http, 400, "bad_request", "the cursor is not one of this listing", text);
-        return;
-    }
-    if (!node_has_version(http->session->front->node->ctx, CLUSTER_VERSION_3)) {
-        http_answer_json(http, 200, make_page(json_null(), json_array(), 0));
         return;
     }
     const struct request request = http_scripts_request((uint64_t)cursor);

@@ -101,13 +101,7 @@ static void print_item(struct buf *out,
 /* Returns the cursor at which a scan resumes with this key. */
 static uint64_t cursor_of_key(const struct scan *scan, struct bytes key)
 {
-    const struct node_context *ctx = scan->http->session->front->node->ctx;
-    const struct cluster_shard *shard = NULL;
-    if (scan->order == SCAN_BY_SHARD && node_keyspace(ctx, scan->request.keyspace) != NULL) {
-        shard =
-            cluster_map_shard(node_map(ctx), node_group_of_key(ctx, scan->request.keyspace, key));
-    }
-    return scan_cursor_at(scan->order, shard != NULL ? shard->index : 0, key_place(key));
+    return scan_cursor_at(scan->order, 0, key_place(key));
 }
 
 /* Returns whether the client already has the key. The scan resumes at the hash position of `after`,
@@ -388,24 +382,6 @@ static bool take_after(struct scan *scan)
     return is_sound;
 }
 
-/* Sets the cursor from ?after, the client's last key. Returns false after answering with an
- * error. */
-static bool begin_after(struct scan *scan, const struct cluster_keyspace *keyspace)
-{
-    if (!scan_order_is_stable(keyspace,
-                              node_cluster_version(scan->http->session->front->node->ctx))) {
-        http_answer_error(
-            scan->http, 409, "order_changed",
-            "the keyspace has changed and the upgrade of the cluster is not "
-            "finalized, so `after` could skip keys: start again, and page by `cursor`",
-            bytes_of_text(keyspace->name.text));
-        return false;
-    }
-    note_order(scan);
-    scan->cursor = cursor_of_key(scan, buf_bytes(&scan->after));
-    return true;
-}
-
 static bool take_query(struct scan *scan)
 {
     const struct http_session *http = scan->http;
@@ -480,10 +456,13 @@ void http_scan_read(struct http_session *http, const struct http_words *words)
     }
     if ((scan->has_values && !http_access_has_prefix(http, "get")) ||
         (scan->wants_snapshot && !may_have_snapshot(scan, keyspace)) ||
-        (scan->has_after && !begin_after(scan, keyspace)) ||
         !http_options_take(http, keyspace, &scan->ask)) {
         scan_free(scan);
         return;
+    }
+    if (scan->has_after) {
+        note_order(scan);
+        scan->cursor = cursor_of_key(scan, buf_bytes(&scan->after));
     }
     scan->request.op = OP_SCAN;
     scan->request.level = scan->ask.request.level;

@@ -7,25 +7,12 @@
 #include "node/control/health/local_status.h"
 #include "node/control/membership/master_driver.h"
 #include "node/control/membership/sentinel_master.h"
-#include "node/links/upgrade.h"
 
 #include <stdio.h>
 
 #define SWITCH_CHANNEL "+switch-master"
 /* node-redis listens only to this channel. */
 #define DOWN_CHANNEL "+odown"
-
-/* Below cluster version 6 no master can be recorded, so the leader stands in for it. */
-static node_id guess_leader(const struct front *front, group_id group)
-{
-    struct node_shard_view view;
-    const node_id known = node_group_leader(front->node->control, group);
-    const node_id leader =
-        known == NODE_NONE && node_shard_view_of(front->node->control, KEYSPACE_NONE, 0, &view)
-            ? view.leader
-            : known;
-    return leader != NODE_NONE && node_is_alive(front->node->control, leader) ? leader : NODE_NONE;
-}
 
 /* NODE_NONE when no live master is known: the client then asks the next node. */
 static node_id current_master(const struct front *front, const struct sentinel_view *view)
@@ -37,9 +24,6 @@ static node_id current_master(const struct front *front, const struct sentinel_v
     if (keyspace->engine == CLUSTER_ENGINE_RAFT && failover_is_isolated(front) &&
         !failover_hears(front->node, node_group_leader(front->node->control, view->group))) {
         return NODE_NONE;
-    }
-    if (!node_has_version(front->node->ctx, CLUSTER_VERSION_6)) {
-        return guess_leader(front, view->group);
     }
     return view->prefers_leader ? view->leader : view->master;
 }

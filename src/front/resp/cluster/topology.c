@@ -9,7 +9,6 @@
 #include "node/control/health/routing_hints.h"
 #include "node/control/membership/master_driver.h"
 #include "node/control/membership/sentinel_master.h"
-#include "node/links/upgrade.h"
 
 /* How often a topology checks which nodes are up. */
 #define REFRESH_MS 250
@@ -116,8 +115,8 @@ static node_id choose_master(const struct topology *topology, group_id group)
 
 /* Gives the Sentinel shard the master that Sentinel names, or the failed master until its successor
  * is elected. Requests are forwarded, not redirected, while the failed master is shown. The node
- * that choose_master finds also forwards them, because a node of release 0.6.0 would redirect the
- * clients back to it. */
+ * that choose_master finds also forwards them, because nodes with a newer map may already redirect
+ * the clients back to it. */
 static void follow_sentinel(const struct topology *topology,
                             const struct sentinel_view *sentinel,
                             struct slot_run *run)
@@ -324,8 +323,7 @@ static const struct slot_set *scan_slots(struct topology *topology,
     struct slot_set slots = {0};
     uint64_t cursor = (uint64_t)scan->a;
     uint8_t tag = 0;
-    if (node_has_version(topology->front->node->ctx, CLUSTER_VERSION_4) &&
-        key_cursor_take_tag(&cursor, &tag)) {
+    if (key_cursor_take_tag(&cursor, &tag)) {
         scan->a = (int64_t)cursor;
         if (!recall_scan_set(topology, tag, &slots)) {
             return NULL;

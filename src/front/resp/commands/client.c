@@ -217,9 +217,7 @@ static void print_redis_line(struct buf *out, const struct resp_session *resp, u
                       (now_ms - session->started_at_ms) / 1000,
                       (now_ms - session->heard_at_ms) / 1000);
     print_modes(out, resp, true);
-    if (node_has_version(session->front->node->ctx, CLUSTER_VERSION_4)) {
-        buf_append_format(out, " watch=%zu", resp->transaction.watch_count);
-    }
+    buf_append_format(out, " watch=%zu", resp->transaction.watch_count);
     buf_append_format(out, " qbuf=%zu qbuf-free=%zu argv-mem=%zu multi-mem=%zu", input,
                       session->input.capacity - input, resp->args_capacity * sizeof *resp->args,
                       resp->transaction.bytes);
@@ -236,7 +234,9 @@ static void print_redis_line(struct buf *out, const struct resp_session *resp, u
     print_library(out, resp);
 }
 
-static void print_released_line(struct buf *out, const struct resp_session *resp, uint64_t now_ms)
+static void print_cluster_mode_line(struct buf *out,
+                                    const struct resp_session *resp,
+                                    uint64_t now_ms)
 {
     const struct session *session = resp->session;
     const struct command *last = resp->last_parent != NULL ? resp->last_parent : resp->last_command;
@@ -260,7 +260,7 @@ void client_print_line(struct buf *out, const struct resp_session *resp, bool is
     if (is_redis_format) {
         print_redis_line(out, resp, now_ms);
     } else {
-        print_released_line(out, resp, now_ms);
+        print_cluster_mode_line(out, resp, now_ms);
     }
     buf_append_text(out, "\n");
 }

@@ -18,7 +18,7 @@ enum client_type { CLIENT_ANY, CLIENT_NORMAL, CLIENT_PUBSUB, CLIENT_REPLICATION 
 struct order {
     enum command_id command;
     uint64_t caller;  /* The client id of the caller. */
-    bool is_as_redis; /* False = use the format and defaults of release 0.1.0. */
+    bool is_as_redis; /* False = use the format and defaults of cluster mode. */
     const struct bytes *ids;
     size_t id_count;
     const struct bytes *address;
@@ -131,7 +131,7 @@ static bool parse_kill(struct call *call, struct order *order)
         }
         skipme = bytes_equal_word(call->args[i], "SKIPME") ? &call->args[i + 1] : skipme;
     }
-    /* In release 0.1.0, a caller that names itself by id or address is closed. */
+    /* In cluster mode, a caller that names itself by id or address is closed. */
     const bool names_one = order->id_count > 0 || order->address != NULL;
     order->skips_caller =
         skipme != NULL ? bytes_equal_word(*skipme, "YES") : order->is_as_redis || !names_one;
@@ -443,7 +443,7 @@ bool client_admin_covers_cluster(const struct call *call)
     }
     return (session->listener->mode == LISTENER_STANDALONE || sub->id == CMD_CLIENT_PAUSE ||
             sub->id == CMD_CLIENT_UNPAUSE) &&
-           node_has_version(session->front->node->ctx, CLUSTER_VERSION_3);
+           node_map(session->front->node->ctx) != NULL;
 }
 
 struct resp_task *start_client_admin(struct call *call)

@@ -2,8 +2,8 @@
  *
  * A stand-alone listener presents the cluster as one server, so there these commands cover all
  * nodes. PAUSE and UNPAUSE do so on any listener. The command line is broadcast, each node applies
- * it to its own connections, and the answers are added up (docs/formats/peer-messages.md). Before
- * cluster version 3 they cover only one node.
+ * it to its own connections, and the answers are added up (docs/formats/peer-messages.md). On a
+ * node that has no cluster map yet they cover only that node.
  */
 #ifndef Q_FRONT_RESP_COMMANDS_CLIENT_ADMIN_H
 #define Q_FRONT_RESP_COMMANDS_CLIENT_ADMIN_H

@@ -264,7 +264,7 @@ static const char *release_of(const struct command *command)
     static const char *const RELEASES[] = {"0.1.0", "0.2.0", "0.3.0", "0.4.0",
                                            "0.5.0", "0.6.0", "0.7.0", "0.8.0"};
     _Static_assert(sizeof RELEASES / sizeof *RELEASES == CLUSTER_VERSION_MAX, "one per version");
-    return RELEASES[command_flags_version(command->flags) - CLUSTER_VERSION_1];
+    return RELEASES[command_flags_version(command->flags) - 1];
 }
 
 static void print_docs(struct call *call, const struct command *parent, const struct command *c)

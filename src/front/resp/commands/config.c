@@ -140,7 +140,7 @@ static const char *set_acl_log_max(struct draft *draft, struct bytes text)
 /* Prints one more than the highest number that SELECT accepts. Not all lower numbers need exist. */
 static void get_databases(const struct front *front, struct buf *out)
 {
-    unsigned count = node_has_version(front->node->ctx, CLUSTER_VERSION_2) ? DATABASE_COUNT : 0;
+    unsigned count = DATABASE_COUNT;
     for (size_t i = 0; i < node_keyspace_count(front->node->ctx); i++) {
         const uint16_t number = node_keyspace_at(front->node->ctx, i)->number;
         count = number != CLUSTER_NUMBER_NONE && number >= count ? number + 1U : count;

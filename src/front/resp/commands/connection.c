@@ -62,8 +62,7 @@ static void print_greeting(struct call *call)
     resp_print_text(out, "server");
     resp_print_text(out, call->resp->session->listener->names_redis ? "redis" : "quorate");
     resp_print_text(out, "version");
-    resp_print_text(
-        out, redis_version_text(node_has_version(session->front->node->ctx, CLUSTER_VERSION_4)));
+    resp_print_text(out, REDIS_VERSION_TEXT);
     resp_print_text(out, "proto");
     resp_print_integer(out, call->protocol);
     resp_print_text(out, "id");

@@ -75,15 +75,11 @@ struct resp_task *start_import(struct call *call)
     const struct node *node = call->resp->session->front->node;
     const struct cluster_keyspace *keyspace = node_keyspace(node->ctx, call->resp->keyspace);
     struct import_record record;
-    if (!call_has_no_options(call) || !call_may_use(call, keyspace)) {
+    if (!call_has_no_options(call) || !call_may_use(call, keyspace) || !call_has_map(call)) {
         return NULL;
     }
-    if (!node_has_version(node->ctx, CLUSTER_VERSION_4) || keyspace == NULL) {
-        resp_print_error_format(
-            call->out, "ERR",
-            keyspace == NULL
-                ? "the selected keyspace does not exist"
-                : "Q.IMPORT needs cluster version 4: run `quorate upgrade finalize` first");
+    if (keyspace == NULL) {
+        resp_print_error_format(call->out, "ERR", "the selected keyspace does not exist");
         return NULL;
     }
     if (call->arg_count == 1) {

@@ -68,7 +68,7 @@ static uint64_t wall_ms_of(const struct front *front)
     return front->env->wall_ms(front->env->context);
 }
 
-/* Listeners in cluster mode keep the output of release 0.1.0 where it differs from Redis's. */
+/* Listeners in cluster mode have their own output, which differs from Redis's in places. */
 static bool is_as_redis(const struct report *report)
 {
     return report->listener->mode != LISTENER_CLUSTER;
@@ -79,10 +79,8 @@ static void info_server(struct buf *out, const struct report *report)
     const struct front_listener *listener =
         is_as_redis(report) ? report->listener : &report->front->listeners[0];
     const uint64_t up = (now_of(report->front) - report->front->started_at_ms) / 1000;
-    buf_append_format(
-        out, "# Server\r\nredis_version:%s\r\nredis_mode:%s\r\n",
-        redis_version_text(node_has_version(report->front->node->ctx, CLUSTER_VERSION_4)),
-        listener_mode_text(listener_mode_reported(report->listener->mode)));
+    buf_append_format(out, "# Server\r\nredis_version:%s\r\nredis_mode:%s\r\n", REDIS_VERSION_TEXT,
+                      listener_mode_text(listener_mode_reported(report->listener->mode)));
     buf_append_format(out, "quorate_version:%s\r\nrun_id:%s\r\ntcp_port:%u\r\n", QUORATE_VERSION,
                       report->front->run_id, (unsigned)listener->port);
     buf_append_format(out, "process_id:%ld\r\nuptime_in_seconds:%llu\r\nuptime_in_days:%llu\r\n",
@@ -372,8 +370,8 @@ static const struct key_count *count_of(const struct report *report, keyspace_id
 }
 
 /* Lists the keyspaces that SELECT can reach. redis-cli and the Prometheus exporter only parse a
- * line with nothing but the counts, and they request several sections. Clients of release 0.1.0
- * request this section alone, and take a keyspace's first line as its description. */
+ * line with nothing but the counts, and they request several sections. When this section is
+ * requested alone, a keyspace's first line is its description. */
 static void info_keyspace(struct buf *out, const struct report *report)
 {
     const uint32_t sections = report->sections & ~WITH_SETTINGS;
@@ -630,7 +628,7 @@ static void abandon(struct resp_task *base)
 bool info_counts_keys(const struct call *call)
 {
     return (sections_of(call) & sections_named(bytes_of_text("KEYSPACE"))) != 0 &&
-           node_has_version(call->resp->session->front->node->ctx, CLUSTER_VERSION_2);
+           node_map(call->resp->session->front->node->ctx) != NULL;
 }
 
 struct resp_task *start_info(struct call *call)

@@ -4,7 +4,6 @@
 #include "base/inline.h"
 #include "base/os/heap.h"
 #include "db/pubsub/logged_messages.h"
-#include "front/acl/resp_access.h"
 #include "front/pubsub/inbox.h"
 #include "front/resp/cluster/sentinel.h"
 #include "front/resp/handlers.h"
@@ -96,20 +95,11 @@ static struct publishing *publishing_new(const struct resp_session *resp, size_t
 static struct message_sender next_sender(const struct resp_session *resp)
 {
     struct front *front = resp->session->front;
-    if (!node_has_version(front->node->ctx, CLUSTER_VERSION_4)) {
-        return (struct message_sender){0};
-    }
     const uint64_t process = hash_bytes_seeded(
         bytes_of_text(front->run_id), front->started_at_ms << 16 ^ node_self(front->node->ctx));
     return (struct message_sender){.process = (uint32_t)process | 1,
                                    .connection = (uint32_t)resp->session->id,
                                    .sequence = ++front->message_sequence & INT64_MAX};
-}
-
-bool resp_publish_holds(const struct resp_session *resp)
-{
-    return resp->has_unnumbered && resp->in_flight > 0 &&
-           node_has_version(resp->session->front->node->ctx, CLUSTER_VERSION_4);
 }
 
 Q_NOINLINE void resp_publish_number(struct slot *slot)
@@ -119,25 +109,18 @@ Q_NOINLINE void resp_publish_number(struct slot *slot)
         request->sender = next_sender(slot->resp);
         request->sender.follows_unconfirmed = slot->resp->has_unconfirmed;
     }
-    slot->resp->has_unnumbered =
-        !node_has_version(slot->resp->session->front->node->ctx, CLUSTER_VERSION_4);
 }
 
 /* ---- outside a transaction ---- */
 
 bool call_can_broadcast(struct call *call, size_t size)
 {
-    struct node *node = call->resp->session->front->node;
-    if (node_map(node->ctx) == NULL) {
-        resp_print_error_format(call->out, "CLUSTERDOWN",
-                                "the cluster has not formed yet; see /status");
-    } else if (!node_has_version(node->ctx, CLUSTER_VERSION_2)) {
-        resp_print_error_format(call->out, "ERR",
-                                "pub/sub needs cluster version 2: run `quorate upgrade finalize` "
-                                "first");
-    } else if (size > BROADCAST_SIZE_MAX) {
+    if (!call_has_map(call)) {
+        return false;
+    }
+    if (size > BROADCAST_SIZE_MAX) {
         resp_print_error_format(call->out, "TOOBIG", "the arguments may have at most 17 MiB");
-    } else if (!links_broadcast_has_room(node->links, size)) {
+    } else if (!links_broadcast_has_room(call->resp->session->front->node->links, size)) {
         resp_print_error_format(call->out, "BUSY",
                                 "too many messages are on their way to other nodes; nothing was "
                                 "done");
@@ -268,9 +251,7 @@ static void abandon_committed(struct resp_task *base)
 }
 
 /* Publishes one message of a committed reply. If the request was a retry, its first attempt has
- * already published the message, unless that attempt was this node's own and its reply was lost.
- * Before cluster version 4 the channel's permission is checked here, because the leader may not
- * have checked notification channels. */
+ * already published the message, unless that attempt was this node's own and its reply was lost. */
 static void send_committed(struct publishing *publishing, size_t place, struct bytes encoded)
 {
     struct slot *slot = publishing->base.slot;
@@ -280,13 +261,8 @@ static void send_committed(struct publishing *publishing, size_t place, struct b
     }
     if (publication.is_trace) {
         monitors_show_trace(slot, publication.message);
-    } else if (publication.is_repeat && !slot->node_request.maybe_executed) {
-        return;
-    } else if (slot->node_request.request.follows_version_4) {
+    } else if (!publication.is_repeat || slot->node_request.maybe_executed) {
         announce(publishing, place, publication);
-    } else if (encoded.size <= BROADCAST_SIZE_MAX &&
-               resp_access_has_channel(slot->resp, publication.channel)) {
-        send(publishing, place, encoded);
     }
 }
 

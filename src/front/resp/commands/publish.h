@@ -10,16 +10,12 @@ struct slot;
 /* Starts PUBLISH or SPUBLISH outside a transaction. */
 struct resp_task *start_publish(struct call *call);
 
-/* Returns whether a script or transaction must wait for earlier ones that began before cluster
- * version 4, whose messages have no sequence numbers. */
-bool resp_publish_holds(const struct resp_session *resp);
 /* Gives a script or transaction its sender and sequence number, just before it is submitted. */
 void resp_publish_number(struct slot *slot);
 
 /* Call with every reply of the node. Returns true if the reply contains publications. These are
- * announced (pubsub/inbox.h) or broadcast once the connection's earlier requests have their
- * replies. The request's `done` is then called again, with receiver counts in place of the
- * publications. */
+ * announced (pubsub/inbox.h) once the connection's earlier requests have their replies. The
+ * request's `done` is then called again, with receiver counts in place of the publications. */
 bool resp_publish_committed(struct slot *slot, struct bytes reply);
 
 /* Whether a message of this size can be broadcast now. False after printing why not. */

@@ -118,7 +118,6 @@ static bool find_change(struct call *call, struct cluster_command *out_command)
         const struct cluster_map *map = node_map(node->ctx);
         const bool is_missing = call->arg_count == 2 && bytes_to_int64(call->args[1], &number) &&
                                 number > 0 && number < DATABASE_COUNT && map != NULL &&
-                                map->cluster_version >= CLUSTER_VERSION_2 &&
                                 keyspace_numbered(node->ctx, number) == NULL;
         if (is_missing) {
             fill_create(node, (uint16_t)number, out_command);
@@ -150,8 +149,7 @@ static bool find_target_change(const struct node *node,
             (struct cluster_command){.kind = CLUSTER_COMMAND_USE, .keyspace = {.id = keyspace->id}};
         return needs_claim(node, keyspace);
     }
-    const bool may_create = number > 0 && number < DATABASE_COUNT && node_map(node->ctx) != NULL &&
-                            node_map(node->ctx)->cluster_version >= CLUSTER_VERSION_3;
+    const bool may_create = number > 0 && number < DATABASE_COUNT && node_map(node->ctx) != NULL;
     if (may_create) {
         fill_create(node, (uint16_t)number, out_command);
     }

@@ -76,9 +76,8 @@ void answer_lolwut(struct call *call)
         return;
     }
     struct buf text = {0};
-    buf_append_format(&text, "Quorate " QUORATE_VERSION ", speaking Redis ver. %s\n",
-                      redis_version_text(node_has_version(call->resp->session->front->node->ctx,
-                                                          CLUSTER_VERSION_4)));
+    buf_append_text(&text,
+                    "Quorate " QUORATE_VERSION ", speaking Redis ver. " REDIS_VERSION_TEXT "\n");
     client_print_page(call->resp, call->protocol, call->out, buf_bytes(&text));
     buf_deinit(&text);
 }

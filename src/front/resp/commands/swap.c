@@ -234,12 +234,6 @@ static const struct cluster_keyspace *find_database(struct call *call, size_t pl
 static bool all_nodes_can_take_part(struct call *call)
 {
     const struct node *node = call->resp->session->front->node;
-    if (!node_has_version(node->ctx, CLUSTER_VERSION_3)) {
-        resp_print_error_format(
-            call->out, "ERR",
-            "SWAPDB needs cluster version 3: run `quorate upgrade finalize` first");
-        return false;
-    }
     for (size_t i = 0; i < links_peer_count(node->links); i++) {
         if (!links_peer_at(node->links, i)->connected) {
             resp_print_error_format(

@@ -8,7 +8,6 @@
 #include "front/resp/causal.h"
 #include "front/resp/handlers.h"
 #include "front/resp/session.h"
-#include "node/links/upgrade.h"
 
 #include <stdio.h>
 
@@ -412,11 +411,10 @@ static const struct cluster_keyspace *find_target(struct call *call,
     const struct cluster_keyspace *target = number >= 0 && number <= CLUSTER_NUMBER_MAX
                                                 ? node_keyspace_by_number(ctx, (uint16_t)number)
                                                 : NULL;
-    if (!node_has_version(ctx, CLUSTER_VERSION_3)) {
-        resp_print_error_format(call->out, "ERR",
-                                "a key can change its database from cluster version 3 on: run "
-                                "`quorate upgrade finalize` first");
-    } else if (target == NULL) {
+    if (!call_has_map(call)) {
+        return NULL;
+    }
+    if (target == NULL) {
         resp_print_error_format(call->out, "ERR", "DB index is out of range");
     } else if (target->id == call->keyspace->id) {
         resp_print_error_format(call->out, "ERR", "source and destination objects are the same");

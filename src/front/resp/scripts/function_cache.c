@@ -16,16 +16,10 @@ bool function_cache_is_fresh(const struct function_cache *cache, bool is_local, 
     return now_ms < cache->leased_until_ms;
 }
 
-struct request function_cache_ask(struct function_cache *cache,
-                                  bool is_local,
-                                  uint64_t now_ms,
-                                  uint32_t lease_ms)
+struct request function_cache_ask(struct function_cache *cache, bool is_local, uint64_t now_ms)
 {
     if (is_local) {
-        cache->local_check_at_ms = now_ms + FUNCTION_LEASE_MS / 2;
-    } else if (lease_ms != cache->lease_ms) {
-        cache->lease_ms = lease_ms;
-        cache->leases_from_ms = now_ms > cache->leases_from_ms ? now_ms : cache->leases_from_ms;
+        cache->local_check_at_ms = now_ms + FUNCTION_LOCAL_CHECK_MS;
     }
     return (struct request){.op = OP_FUNCTION_FETCH,
                             .level = is_local ? LEVEL_LOCAL : LEVEL_LINEARIZABLE,
@@ -61,7 +55,7 @@ void function_cache_answer(struct function_cache *cache,
         cache->generation = generation;
     }
     if (is_leased && asked_ms >= cache->leases_from_ms &&
-        asked_ms + cache->lease_ms > cache->leased_until_ms) {
-        cache->leased_until_ms = asked_ms + cache->lease_ms;
+        asked_ms + FUNCTION_LEASE_MS > cache->leased_until_ms) {
+        cache->leased_until_ms = asked_ms + FUNCTION_LEASE_MS;
     }
 }

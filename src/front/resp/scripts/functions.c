@@ -11,7 +11,6 @@
 #include "front/resp/scripts/script_caches.h"
 #include "front/resp/session.h"
 #include "node/links/broadcast.h"
-#include "node/links/upgrade.h"
 #include "node/router/diagnosis.h"
 
 #define QUOTED_MAX 128
@@ -236,18 +235,10 @@ static void on_answer(struct node_request *request, struct bytes reply)
     }
 }
 
-/* Before cluster version 3 there are no functions, but FLUSH and all reads still succeed, as FLUSH
- * and LIST do in release 0.2.0. */
 static void run(struct resp_task *base)
 {
     struct function_task *task = LIST_ITEM(base, struct function_task, base);
-    struct node *node = task->front->node;
-    if (!node_has_version(node->ctx, CLUSTER_VERSION_3) &&
-        (!base->runs_alone || task->id == CMD_FUNCTION_FLUSH)) {
-        succeed(task, bytes_of_text(""));
-    } else {
-        router_submit(node->router, &task->request);
-    }
+    router_submit(task->front->node->router, &task->request);
 }
 
 void resp_functions_report_running(const struct front *front, struct buf *answer)
@@ -283,25 +274,15 @@ static void on_surveyed(struct broadcast *survey)
     run(&task->base);
 }
 
-/* STATS first finds the longest-running function: on all nodes from cluster version 5 on, else on
- * this node. */
+/* STATS first finds the longest-running function of all nodes. */
 static void run_stats(struct resp_task *base)
 {
     struct function_task *task = LIST_ITEM(base, struct function_task, base);
-    struct node *node = task->front->node;
-    if (node_has_version(node->ctx, CLUSTER_VERSION_5)) {
-        const uint8_t question = RUNNING_FUNCTION_TAG;
-        task->is_surveying = true;
-        task->survey =
-            (struct broadcast){.answered = on_running, .done = on_surveyed, .is_advisory = true};
-        links_broadcast(node->links, &task->survey, bytes_of(&question, 1));
-        return;
-    }
-    struct buf own = {0};
-    resp_functions_report_running(task->front, &own);
-    on_running(&task->survey, buf_bytes(&own));
-    buf_deinit(&own);
-    run(base);
+    const uint8_t question = RUNNING_FUNCTION_TAG;
+    task->is_surveying = true;
+    task->survey =
+        (struct broadcast){.answered = on_running, .done = on_surveyed, .is_advisory = true};
+    links_broadcast(task->front->node->links, &task->survey, bytes_of(&question, 1));
 }
 
 static void abandon(struct resp_task *base)
@@ -339,7 +320,7 @@ void resp_functions_turn(struct front *front, uint64_t now_ms)
 uint64_t resp_functions_deadline(const struct front *front)
 {
     const struct function_task *task = first_waiting(front);
-    return task != NULL ? revocation_deadline(&task->revocation, front) : UINT64_MAX;
+    return task != NULL ? revocation_deadline(&task->revocation) : UINT64_MAX;
 }
 
 /* ---- arguments; each function returns false after appending an error ---- */

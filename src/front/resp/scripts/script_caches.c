@@ -3,9 +3,11 @@
 #include "base/os/heap.h"
 #include "db/reply.h"
 #include "node/links/peers.h"
-#include "node/links/upgrade.h"
 
 #define RENEWALS_PER_LEASE 3
+/* The wait even if all nodes confirm. It outlasts the lease of 200 ms that a node of release 0.7.0
+ * takes before it has a cluster map. */
+#define REVOCATION_WAIT_MS_MIN 250
 
 struct front_scripts *script_caches_of(struct front *front)
 {
@@ -19,12 +21,6 @@ struct front_scripts *script_caches_of(struct front *front)
 struct function_cache *front_function_cache(struct front *front)
 {
     return &script_caches_of(front)->functions;
-}
-
-uint32_t script_caches_lease_ms(const struct front *front)
-{
-    return node_has_version(front->node->ctx, CLUSTER_VERSION_4) ? FUNCTION_LONG_LEASE_MS
-                                                                 : FUNCTION_LEASE_MS;
 }
 
 /* ---- renewals ---- */
@@ -60,8 +56,8 @@ static void renew(struct front *front, struct renewal *renewal, uint64_t now_ms)
 {
     renewal->is_pending = true;
     renewal->asked_ms = now_ms;
-    renewal->due_ms = now_ms + script_caches_lease_ms(front) / RENEWALS_PER_LEASE;
-    renewal->request.timeout_ms = FUNCTION_LONG_LEASE_MS;
+    renewal->due_ms = now_ms + FUNCTION_LEASE_MS / RENEWALS_PER_LEASE;
+    renewal->request.timeout_ms = FUNCTION_LEASE_MS;
     renewal->request.owner = front->scripts;
     router_submit(front->node->router, &renewal->request);
 }
@@ -75,17 +71,15 @@ void script_caches_turn(struct front *front, uint64_t now_ms)
     scripts->is_renewed = true;
     if (now_ms >= renewal_deadline(&scripts->script_renewal, scripts->bodies.count)) {
         /* A cached script runs even if group 0 does not answer. */
-        scripts->trusted_until_ms = now_ms + FUNCTION_LONG_LEASE_WAIT_MS;
+        scripts->trusted_until_ms = now_ms + FUNCTION_LEASE_WAIT_MS;
         scripts->script_renewal.generation = scripts->generation;
         scripts->script_renewal.request =
             (struct node_request){.request = {.op = OP_SCRIPT_FETCH}, .done = on_generation};
         renew(front, &scripts->script_renewal, now_ms);
     }
     if (now_ms >= renewal_deadline(&scripts->function_renewal, scripts->functions.index.count)) {
-        scripts->function_renewal.request =
-            (struct node_request){.request = function_cache_ask(&scripts->functions, false, now_ms,
-                                                                script_caches_lease_ms(front)),
-                                  .done = on_catalog};
+        scripts->function_renewal.request = (struct node_request){
+            .request = function_cache_ask(&scripts->functions, false, now_ms), .done = on_catalog};
         renew(front, &scripts->function_renewal, now_ms);
     }
 }
@@ -158,26 +152,18 @@ void revocation_begin(struct revocation *revocation, struct front *front)
 {
     static const uint8_t message[] = {REVOCATION_TAG};
     revocation->began_ms = front->env->monotonic_ms(front->env->context);
-    if (!node_has_version(front->node->ctx, CLUSTER_VERSION_4)) {
-        return;
-    }
     revocation->map_version = map_version(front);
     revocation->awaited_count = links_peer_count(front->node->links) + 1;
-    revocation->is_sent = true;
     revocation->is_pending = true;
     revocation->broadcast = (struct broadcast){
         .answered = on_confirmed, .done = on_broadcast_done, .is_advisory = true};
     links_broadcast(front->node->links, &revocation->broadcast, bytes_of(message, sizeof message));
 }
 
-uint64_t revocation_deadline(const struct revocation *revocation, const struct front *front)
+uint64_t revocation_deadline(const struct revocation *revocation)
 {
-    /* Peer message headers reveal that an upgrade was finalized before the cluster map does. */
-    const bool may_have_long_lease =
-        revocation->is_sent ? revocation->awaited_count > 0
-                            : upgrade_required_version(front->node->links) >= CLUSTER_VERSION_4;
     return revocation->began_ms +
-           (may_have_long_lease ? FUNCTION_LONG_LEASE_WAIT_MS : FUNCTION_LEASE_WAIT_MS);
+           (revocation->awaited_count > 0 ? FUNCTION_LEASE_WAIT_MS : REVOCATION_WAIT_MS_MIN);
 }
 
 void revocation_end(struct revocation *revocation, struct front *front)

@@ -1,8 +1,8 @@
 /* The front end's caches of scripts and functions. Both are stored in group 0, and the caches are
  * valid for a lease that is renewed in the background, so that a call need not wait for group 0.
  *
- * From cluster version 4 on the leases are long enough for distant nodes, and the node that changes
- * scripts or functions broadcasts a revocation:
+ * The leases are long enough for distant nodes, so the node that changes scripts or functions
+ * broadcasts a revocation:
  *
  *   message   answer
  *   'F'       the version of the receiver's cluster map, u64
@@ -43,8 +43,6 @@ struct front_scripts {
 /* Returns the caches, creating them on first use. They are valid while the front end has a
  * session. */
 struct front_scripts *script_caches_of(struct front *front);
-/* How long a read of group 0 that is sent now keeps a cache valid. */
-uint32_t script_caches_lease_ms(const struct front *front);
 void script_caches_turn(struct front *front, uint64_t now_ms);
 uint64_t script_caches_deadline(const struct front *front);
 /* Ends the renewals, before the node is freed. */
@@ -59,14 +57,13 @@ struct revocation {
     uint64_t began_ms;
     uint64_t map_version;
     size_t awaited_count; /* Nodes that have not confirmed it. */
-    bool is_sent;
     bool is_pending;
 };
 
 /* Call it after the change is committed. */
 void revocation_begin(struct revocation *revocation, struct front *front);
 /* Returns the time at which no lease from before the change is left. */
-uint64_t revocation_deadline(const struct revocation *revocation, const struct front *front);
+uint64_t revocation_deadline(const struct revocation *revocation);
 /* Stops waiting for confirmations; the message is still delivered. */
 void revocation_end(struct revocation *revocation, struct front *front);
 void revocation_receive(struct front *front, struct buf *answer);

@@ -8,7 +8,6 @@
 #include "front/resp/session.h"
 #include "front/resp/task.h"
 #include "node/control/health/local_status.h"
-#include "node/links/upgrade.h"
 
 #define KILL_TIMEOUT_MS 2000
 
@@ -107,8 +106,7 @@ struct resp_task *start_script_kill(struct call *call)
     const struct session *session = call->resp->session;
     struct node *node = session->front->node;
     const struct cluster_map *map = node_map(node->ctx);
-    const size_t node_count =
-        map != NULL && node_has_version(node->ctx, CLUSTER_VERSION_4) ? map->node_count : 0;
+    const size_t node_count = map != NULL ? map->node_count : 0;
     struct kill *kill = heap_alloc(sizeof *kill + (node_count + 1) * sizeof kill->requests[0]);
     kill->base = (struct resp_task){.run = run, .abandon = free_kill};
     kill->node = node;

@@ -14,7 +14,6 @@
 #include "front/resp/options.h"
 #include "front/resp/scripts/script_caches.h"
 #include "front/resp/session.h"
-#include "node/links/upgrade.h"
 
 /* After a call has asked the registry, later calls trust the cache for this long. */
 #define TRUST_MS 250
@@ -230,8 +229,7 @@ static bool find_function(struct script_call *script, const struct call *call)
         if (!is_leased && !function_cache_is_fresh(cache, is_local, script->asked_ms)) {
             script->is_waiting = true;
             script->question = (struct node_request){
-                .request = function_cache_ask(cache, is_local, script->asked_ms,
-                                              script_caches_lease_ms(front)),
+                .request = function_cache_ask(cache, is_local, script->asked_ms),
                 .timeout_ms = is_local && cache->generation != 0 ? TRUST_MS : 0,
                 .done = on_catalog,
                 .owner = script};
@@ -462,9 +460,6 @@ void answer_script(struct call *call)
 static int64_t options_of(const struct call *call)
 {
     struct front *front = call->resp->session->front;
-    if (!node_has_version(front->node->ctx, CLUSTER_VERSION_3)) {
-        return 0;
-    }
     const int64_t common = (monitors_are_there(front) ? SCRIPT_TRACES_CALLS : 0) |
                            (memory_limit_is_reached(front) ? SCRIPT_OUT_OF_MEMORY : 0);
     if (names_function(call->command)) {
@@ -502,9 +497,7 @@ Q_NOINLINE bool resp_scripts_prepare(struct call *call)
     call->request.a = options_of(call);
     args[SCRIPT_ARG_BODY] =
         (call->request.a & SCRIPT_BY_HASH) != 0 ? bytes_of_text("") : script->body;
-    if (!session_script_rights(call->resp->session, args + SCRIPT_ARG_COMMANDS)) {
-        call->resp->transaction.lacks_keyspace_rights |= call->resp->transaction.is_open;
-    }
+    session_script_rights(call->resp->session, args + SCRIPT_ARG_COMMANDS);
     memcpy(args + SCRIPT_ARG_KEY_COUNT, call->args + 2, rest * sizeof *args);
     call->request.args = args;
     call->request.arg_count = count;

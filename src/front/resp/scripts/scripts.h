@@ -2,10 +2,9 @@
  *
  * The cluster's scripts are stored in a replicated registry (db/script/registry.h), and each front
  * end caches the scripts that it has seen there. A command that needs the registry is held, with
- * all input behind it, until the registry has answered. From cluster version 3 on, an EVALSHA
- * request carries only the hash, and the leader looks up the text
- * (node/router/scripts/script_texts.h). An FCALL is run as an EVALSHA of the library that contains
- * the function (function_cache.h).
+ * all input behind it, until the registry has answered. An EVALSHA request carries only the hash,
+ * and the leader looks up the text (node/router/scripts/script_texts.h). An FCALL is run as an
+ * EVALSHA of the library that contains the function (function_cache.h).
  */
 #ifndef Q_FRONT_RESP_SCRIPTS_SCRIPTS_H
 #define Q_FRONT_RESP_SCRIPTS_SCRIPTS_H

@@ -108,7 +108,7 @@ static void begin(enum session_kind kind)
     bench->node.status.peer_count = 1;
     bench->node.status.peers[0].heard = true;
     maps_init(bench->node.map, 1, 0, 1, 1);
-    bench->node.map->cluster_version = CLUSTER_VERSION_2;
+    bench->node.map->cluster_version = CLUSTER_VERSION_MIN;
     open_directory();
     REQUIRE(!bench->front.checks_access);
     REQUIRE(says("ACL SETUSER root on nopass ~* &* +@all\r\nAUTH root any", "+OK\r\n+OK"));
@@ -350,25 +350,19 @@ TEST(what_is_unsupported_or_too_much_is_refused_and_changes_nothing)
     begin(SESSION_RESP);
     EXPECT(says("AUTH root any", "+OK"));
     const uint64_t version = bench->node.map->version;
-    EXPECT(says("ACL SETUSER u on %R~a", "need cluster version 3") &&
-           says("ACL SETUSER u #00", "exactly 64 characters"));
-    EXPECT(says("ACL SETUSER u #0123456789abcdef0123456789abcdef0123456789abcdef0123456789abcdef",
-                "need cluster version 3") &&
-           says("ACL SETUSER u@example.com on", "need cluster version 3"));
-    EXPECT(says("ACL SETUSER u (+get)", "need cluster version 3"));
+    EXPECT(says("ACL SETUSER u #00", "exactly 64 characters"));
     EXPECT(says("ACL SETUSER u <secret", "'<...'") && says("ACL SETUSER u \"\"", "Syntax"));
     EXPECT(says("ACL SETUSER u \"~a ~*\"", "Syntax") && says("ACL SETUSER u level=x", "level"));
-    EXPECT(says("ACL SETUSER u clustercommands", "need cluster version 4"));
     EXPECT(says("ACL SETUSER u >1 >2 >3 >4 >5", "4 passwords"));
     EXPECT(says("ACL SETUSER u >1 >1 >1 >1 >1 >1 >1 >1 >1", "8 passwords"));
     EXPECT(says_long("ACL SETUSER u >", PASSWORD_SIZE_MAX + 1, "512 bytes"));
-    EXPECT(says_long("ACL SETUSER u &* ~", USER_RULES_SIZE_3 - 1, "511 bytes"));
+    EXPECT(says_long("ACL SETUSER u &* ~", USER_RULES_SIZE - 1, "8191 bytes"));
     EXPECT(says_long("ACL SETUSER ", USER_NAME_SIZE, "1 to 63"));
     EXPECT(says("ACL DELUSER root", "nobody would") &&
            says("ACL SETUSER root -acl", "nobody would"));
     EXPECT(bench->node.map->version == version);
     EXPECT(says_long("ACL SETUSER ", USER_NAME_SIZE - 1, "+OK"));
-    EXPECT(says_long("ACL SETUSER u &* ~", USER_RULES_SIZE_3 - 2, "+OK"));
+    EXPECT(says_long("ACL SETUSER u &* ~", USER_RULES_SIZE - 2, "+OK"));
     EXPECT(says_long("ACL SETUSER u on >1 >2 >3 >", PASSWORD_SIZE_MAX, "+OK"));
     EXPECT(says_long("AUTH u ", PASSWORD_SIZE_MAX + 1, "-WRONGPASS"));
     EXPECT(says_long("AUTH u ", PASSWORD_SIZE_MAX, "+OK"));
@@ -431,12 +425,10 @@ TEST(an_http_request_outlives_its_login_and_the_next_one_has_its_own)
     end();
 }
 
-TEST(keyspace_rules_need_version_2_and_never_take_the_last_administrator)
+TEST(keyspace_rules_never_take_the_last_administrator)
 {
     begin(SESSION_RESP);
-    bench->node.map->cluster_version = CLUSTER_VERSION_1;
-    EXPECT(says("AUTH root any\r\nACL SETUSER app keyspace=a", "need cluster version 2"));
-    bench->node.map->cluster_version = CLUSTER_VERSION_2;
+    EXPECT(says("AUTH root any", "+OK"));
     EXPECT(says("ACL SETUSER root keyspace=default", "nobody would be left"));
     EXPECT(says("ACL SETUSER app resetkeyspaces\r\nACL LIST", "-@admin resetkeyspaces\r\n"));
     EXPECT(says("ACL SETUSER app KEYSPACE=a resetkeys allkeys resetchannels\r\nACL LIST",
@@ -578,9 +570,6 @@ TEST(a_new_user_has_no_channels_and_a_stored_one_keeps_them)
 TEST(channel_rules_limit_publishing_and_subscribing)
 {
     begin(SESSION_RESP);
-    bench->node.map->cluster_version = CLUSTER_VERSION_1;
-    EXPECT(says("AUTH root any\r\nACL SETUSER app resetchannels", "need cluster version 2"));
-    bench->node.map->cluster_version = CLUSTER_VERSION_2;
     EXPECT(says("AUTH app pw\r\nPUBLISH news x", "+OK\r\n:0"));
     EXPECT(says("PUBLISH __keyspace@0__:b del", "-NOPERM"));
     EXPECT(says("FLUSHDB", "-NOPERM") && says("FLUSHALL", "-NOPERM"));
@@ -589,7 +578,9 @@ TEST(channel_rules_limit_publishing_and_subscribing)
     EXPECT(says("PUBLISH news x", "-NOPERM") && says("SSUBSCRIBE log news", "-NOPERM"));
     EXPECT(says("PSUBSCRIBE chat:a*", "-NOPERM") && says("GET log", "-NOPERM"));
     EXPECT(says("SUBSCRIBE __keyspace@0__:a:1", "-NOPERM"));
+    bench->node.map->shard_count = 0; /* A first subscription would wait for each shard's log. */
     EXPECT(says("PSUBSCRIBE chat:*", "psubscribe"));
+    bench->node.map->shard_count = 1;
     as_root("ACL SETUSER app &more");
     EXPECT(!session_wants_close(bench->session));
     as_root("ACL SETUSER app resetchannels &log");

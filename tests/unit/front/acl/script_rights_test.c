@@ -42,23 +42,17 @@ TEST(both_kinds_of_list_allow_exactly_the_commands_of_the_user)
                                             << bit % 32;
         }
         struct script_rights rights = {0};
-        map->version = map->cluster_version = CLUSTER_VERSION_3;
         script_rights_update(&rights, &user, map);
         expect_rights_of(&user, rights.parts[0]);
-        const size_t old_size = rights.parts[0].size;
-        EXPECT(old_size == 0 || rights.parts[0].data[0] != '-');
-        EXPECT(old_size == 0 || memchr(rights.parts[0].data, '=', old_size) == NULL);
-        map->version = map->cluster_version = CLUSTER_VERSION_4;
-        script_rights_update(&rights, &user, map);
-        expect_rights_of(&user, rights.parts[0]);
-        const size_t databases_size = user.has_all_keyspaces ? 0 : strlen("- = =7 =12 ");
-        EXPECT(percent < 80 || rights.parts[0].size <= old_size / 2 + databases_size);
+        const bool lists_denied = rights.parts[0].size > 0 && rights.parts[0].data[0] == '-';
+        EXPECT(percent > 20 || !lists_denied);
+        EXPECT(percent < 80 || percent == 100 || lists_denied);
         script_rights_deinit(&rights);
     }
     heap_free(map);
 }
 
-TEST(the_unsorted_list_of_an_older_node_is_understood)
+TEST(the_unsorted_list_of_an_old_log_entry_is_understood)
 {
     const struct bytes commands = bytes_of_text("zadd setex xgroup|create get ");
     EXPECT(allows(commands, NULL, &command_rows[CMD_ZADD]));

@@ -30,13 +30,13 @@ TEST(only_its_own_connection_overtakes_a_message_even_after_it_is_forgotten)
     send_order_deinit(&order);
 }
 
-TEST(an_unnumbered_message_is_overtaken_only_by_one_that_followed_an_unconfirmed_one)
+TEST(a_message_without_a_sender_is_never_overtaken)
 {
     struct send_order order;
     send_order_init(&order);
     EXPECT(delivers(&order, 1, 1, 1) && delivers(&order, 0, 0, 0));
     send_order_note(
         &order, &(struct message_sender){.process = 1, .sequence = 2, .follows_unconfirmed = 1});
-    EXPECT(!delivers(&order, 0, 0, 0));
+    EXPECT(delivers(&order, 0, 0, 0));
     send_order_deinit(&order);
 }

@@ -10,7 +10,7 @@ static struct bench *subscribed_bench(void)
 {
     struct bench *bench = bench_new(SESSION_RESP);
     bench->node.map = heap_alloc(sizeof *bench->node.map);
-    bench->node.map->cluster_version = CLUSTER_VERSION_3;
+    bench->node.map->cluster_version = CLUSTER_VERSION_MIN;
     bench_send(bench, "hello 3\r\nsubscribe news\r\n");
     buf_clear(session_output(bench->session));
     return bench;

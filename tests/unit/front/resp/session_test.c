@@ -426,7 +426,7 @@ TEST(hello_changes_the_protocol_from_its_place_on)
     fake_answer(&bench->node, 1, &nil);
     fake_answer(&bench->node, 0, &nil);
     EXPECT(bench_got(bench, "$-1\r\n%7\r\n$6\r\nserver\r\n$7\r\nquorate\r\n$7\r\nversion\r\n"
-                            "$5\r\n7.2.0\r\n$5\r\nproto\r\n:3\r\n$2\r\nid\r\n:1\r\n$4\r\nmode\r\n"
+                            "$5\r\n7.4.0\r\n$5\r\nproto\r\n:3\r\n$2\r\nid\r\n:1\r\n$4\r\nmode\r\n"
                             "$7\r\ncluster\r\n$4\r\nrole\r\n$6\r\nmaster\r\n$7\r\nmodules\r\n"
                             "*0\r\n_\r\n"));
     buf_deinit(&nil);

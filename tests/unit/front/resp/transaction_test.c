@@ -144,10 +144,6 @@ TEST(a_command_refused_while_queueing_aborts_the_transaction)
          "-ERR unknown subcommand 'what' of 'slowlog'; its subcommand HELP lists them\r\n"},
         {"subscribe c\r\n",
          "-ERR 'subscribe' is not possible inside MULTI: send it outside the transaction\r\n"},
-        {"dbsize\r\n", "-ERR 'dbsize' is not possible inside MULTI before cluster version 4: run "
-                       "`quorate upgrade finalize` first\r\n"},
-        {"scan 0\r\n", "-ERR 'scan' is not possible inside MULTI before cluster version 4: run "
-                       "`quorate upgrade finalize` first\r\n"},
         {"client reply off\r\n",
          "-ERR 'client|reply' is not possible inside MULTI: send it outside the transaction\r\n"},
         {"function list\r\n",

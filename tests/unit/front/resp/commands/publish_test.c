@@ -1,6 +1,7 @@
 /* Pub/sub, MONITOR and the figures of INFO through sessions, on a fake node. */
-#include "db/pubsub/publication.h"
+#include "db/pubsub/logged_messages.h"
 #include "front/pubsub/channels.h"
+#include "front/pubsub/inbox.h"
 #include "front/resp/reply_queue.h"
 #include "front/stats/metrics.h"
 #include "unit/front/fake_node.h"
@@ -11,7 +12,7 @@ static struct bench *open_bench(void)
 {
     struct bench *bench = bench_new(SESSION_RESP);
     bench->node.map = heap_alloc(sizeof *bench->node.map);
-    bench->node.map->cluster_version = CLUSTER_VERSION_2;
+    bench->node.map->cluster_version = CLUSTER_VERSION_MIN;
     return bench;
 }
 
@@ -95,6 +96,16 @@ TEST(answers_of_other_nodes_are_added_and_names_are_listed_once)
     bench_free(bench); /* With a broadcast under way. */
 }
 
+TEST(a_node_without_a_map_refuses_what_needs_the_other_nodes)
+{
+    struct bench *bench = bench_new(SESSION_RESP);
+    EXPECT(mentions(bench->session, "publish a x", "-CLUSTERDOWN the cluster has not formed"));
+    EXPECT(mentions(bench->session, "move k 1", "-CLUSTERDOWN the cluster has not formed"));
+    EXPECT(mentions(bench->session, "q.import", "-CLUSTERDOWN the cluster has not formed"));
+    EXPECT(bench->node.submitted == 0 && bench->node.changes_asked == 0);
+    bench_free(bench);
+}
+
 TEST(a_publish_waits_for_the_earlier_writes_of_its_connection)
 {
     struct bench *bench = open_bench();
@@ -104,28 +115,55 @@ TEST(a_publish_waits_for_the_earlier_writes_of_its_connection)
     fake_answer_status(&bench->node, 0, "OK");
     session_resume(bench->session);
     EXPECT(has_got(bench->session, "+OK :1") && has_got(other, "*3 $7 message $1 a $1 x"));
-    bench->node.map->cluster_version = CLUSTER_VERSION_1;
-    EXPECT(mentions(bench->session, "publish a x", "needs cluster version 2"));
     session_free(other);
     bench_free(bench);
 }
 
-static void reply_publication(struct buf *reply, const char *message)
+/* Records the channels of the announcements that pass it on their way to the front end. */
+struct tap {
+    broadcast_receiver_fn receive;
+    void *receiver;
+    char channels[8];
+};
+
+static void tap_receive(void *context, struct bytes message, size_t room, struct buf *answer)
+{
+    struct tap *tap = context;
+    struct reader r = reader_of(message);
+    struct publication publication;
+    REQUIRE(read_u8(&r) == ANNOUNCEMENT_TAG);
+    (void)log_position_read(&r);
+    REQUIRE(publication_decode(read_bytes(&r, reader_left(&r)), &publication));
+    REQUIRE(publication.message.size == 0); /* Subscribers get it from the log. */
+    tap->channels[strlen(tap->channels)] = (char)publication.channel.data[0];
+    tap->receive(tap->receiver, message, room, answer);
+}
+
+static void tap_install(struct tap *tap, struct fake_node *node)
+{
+    *tap = (struct tap){.receive = node->receive, .receiver = node->receiver};
+    node->receive = tap_receive;
+    node->receiver = tap;
+}
+
+static void reply_publication(struct buf *reply, const char *channel)
 {
     struct buf encoded = {0};
     publication_encode(
-        &(struct publication){.channel = bytes_of_text("a"), .message = bytes_of_text(message)},
+        &(struct publication){.channel = bytes_of_text(channel), .message = bytes_of_text("m")},
         &encoded);
     reply_write(reply,
                 (struct reply_item){.kind = REPLY_PUBLICATION, .bytes = buf_bytes(&encoded)});
     buf_deinit(&encoded);
 }
 
-TEST(publications_in_a_committed_reply_are_sent_and_replaced_by_their_counts)
+TEST(publications_in_a_committed_reply_are_announced_and_replaced_by_their_counts)
 {
     struct bench *bench = open_bench();
     struct session *other = bench_session(bench, SESSION_RESP);
-    EXPECT(mentions(other, "subscribe a", ":1"));
+    EXPECT(mentions(other, "subscribe x y", ":2"));
+    struct tap tap;
+    tap_install(&tap, &bench->node);
     EXPECT(says(bench->session, "multi\nget k\nget k\nexec", "+OK +QUEUED +QUEUED"));
     struct buf reply = {0};
     reply_array(&reply, 2);
@@ -135,17 +173,17 @@ TEST(publications_in_a_committed_reply_are_sent_and_replaced_by_their_counts)
     reply_publication(&reply, "y");
     fake_answer(&bench->node, 0, &reply);
     EXPECT(has_got(bench->session, "*2 $6 result :1"));
-    EXPECT(has_got(other, "*3 $7 message $1 a $1 x *3 $7 message $1 a $1 y"));
+    EXPECT(strcmp(tap.channels, "xy") == 0);
     buf_deinit(&reply);
     session_free(other);
     bench_free(bench);
 }
 
-static void answer_exec(struct bench *bench, size_t index, const char *message)
+static void answer_exec(struct bench *bench, size_t index, const char *channel)
 {
     struct buf reply = {0};
     reply_array(&reply, 1);
-    reply_publication(&reply, message);
+    reply_publication(&reply, channel);
     fake_answer(&bench->node, index, &reply);
     buf_deinit(&reply);
 }
@@ -154,7 +192,9 @@ TEST(pipelined_transactions_publish_in_the_order_sent_whatever_the_order_of_thei
 {
     struct bench *bench = open_bench();
     struct session *other = bench_session(bench, SESSION_RESP);
-    EXPECT(mentions(other, "subscribe a", ":1"));
+    EXPECT(mentions(other, "subscribe x y", ":2"));
+    struct tap tap;
+    tap_install(&tap, &bench->node);
     send_line(bench->session, "set k v");
     for (size_t i = 0; i < 4; i++) {
         send_line(bench->session, "multi\nget k\nexec");
@@ -162,9 +202,9 @@ TEST(pipelined_transactions_publish_in_the_order_sent_whatever_the_order_of_thei
     answer_exec(bench, 4, "z");
     answer_exec(bench, 2, "y");
     answer_exec(bench, 1, "x");
-    EXPECT(has_got(other, ""));
+    EXPECT(strcmp(tap.channels, "") == 0);
     fake_answer_status(&bench->node, 0, "OK");
-    EXPECT(has_got(other, "*3 $7 message $1 a $1 x *3 $7 message $1 a $1 y"));
+    EXPECT(strcmp(tap.channels, "xy") == 0);
     EXPECT(has_got(bench->session, "+OK +OK +QUEUED *1 :1 +OK +QUEUED *1 :1 +OK +QUEUED"));
     session_free(other);
     bench_free(bench); /* With a message that still waits. */

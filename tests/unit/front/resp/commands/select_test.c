@@ -8,7 +8,7 @@ static struct bench *begin_select(void)
     struct bench *bench = bench_new(SESSION_RESP);
     bench->node.map = heap_alloc(sizeof *bench->node.map);
     maps_init(bench->node.map, 4, 0, 1, 3);
-    bench->node.map->cluster_version = CLUSTER_VERSION_3;
+    bench->node.map->cluster_version = CLUSTER_VERSION_MIN;
     bench->node.status.peer_count = 3;
     for (node_id id = 1; id <= 3; id++) {
         bench->node.status.peers[id - 1] = (struct node_peer_status){.id = id, .heard = true};

@@ -18,7 +18,7 @@ static struct bench *open_bench(void)
     (void)fake_keyspace(&bench->node, 1, "db1");
     (void)fake_keyspace(&bench->node, 2, "db2");
     bench->node.map = heap_alloc(sizeof *bench->node.map);
-    bench->node.map->cluster_version = CLUSTER_VERSION_3;
+    bench->node.map->cluster_version = CLUSTER_VERSION_MIN;
     publish_map(&bench->node);
     return bench;
 }
