@@ -167,11 +167,6 @@ groups:
         for: 5m
         annotations:
           summary: "Archive {{ $labels.archive }} of {{ $labels.job }} cannot restore the last {{ $value | humanizeDuration }}: see the log of quorate backup --follow."
-      - alert: QuorateBackupIncomplete
-        expr: max by (job) (quorate_backup_incomplete_timestamp_seconds) > max by (job) (max_over_time(quorate_backup_timestamp_seconds[26h]))
-        for: 15m
-        annotations:
-          summary: "The last backup of {{ $labels.job }} lacks functions or users: upgrade the program that takes it."
       - alert: QuorateBackupTooOld
         # A node forgets the time when it restarts, so Prometheus' history counts too.
         expr: time() - max by (job) (max_over_time(quorate_backup_timestamp_seconds[26h])) > 26 * 3600

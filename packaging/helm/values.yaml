@@ -4,7 +4,6 @@
 # For a parent chart's `condition`. This chart does not read it.
 enabled: true
 
-# Of release 0.5.0 or later.
 image: quorate:0.7.0
 imagePullSecrets: []
 
@@ -97,7 +96,7 @@ users: {}
 
 # Raft keyspaces to create or alter. Each needs its `number`. `shards` (default 16) applies only to
 # a new one. A number that is in use needs its keyspace's name. An omitted quota or policy is
-# removed, but removing an entry drops nothing. A policy needs a finalized upgrade to 0.6.0:
+# removed, but removing an entry drops nothing. For example:
 #   cache: {number: 1, quota: 2G, eviction: allkeys-lru}
 # `rf` and `spanZones` stay as they are if omitted. Two zones of two pods each need both:
 #   default: {number: 0, rf: 4, spanZones: true}

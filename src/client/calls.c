@@ -83,10 +83,7 @@ int calls_ask(struct quorate *db,
               struct quorate_reply **out_reply)
 {
     struct quorate_reply *reply = NULL;
-    const struct command_line line = {.words = words->list,
-                                      .count = words->count,
-                                      .padding_count = words->padding_count,
-                                      .needs_prefix = words->needs_prefix};
+    const struct command_line line = {.words = words->list, .count = words->count};
     int result = words->has_failed
                      ? handle_fail(db, QUORATE_NO_MEMORY, "out of memory; nothing was sent")
                      : run_line(db, &line, options, &reply);

@@ -10,9 +10,6 @@ struct words {
     struct quorate_bytes *list; /* Owned once `room` > 0. */
     size_t count;
     size_t room;
-    /* This field and the next are passed on in struct command_line (encode.h). */
-    size_t padding_count;
-    bool needs_prefix;
     bool has_failed; /* Out of memory; reported by calls_ask. */
 };
 

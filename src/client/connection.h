@@ -25,7 +25,7 @@
 enum ticket_kind {
     TICKET_REQUEST,
     TICKET_NOTE,      /* The reply is ignored. */
-    TICKET_OPTIONS,   /* CLIENT TRAILING-OPTIONS; nodes of 0.1.0 refuse it. */
+    TICKET_OPTIONS,   /* CLIENT TRAILING-OPTIONS. */
     TICKET_SETUP,     /* Must succeed before anything else is sent. */
     TICKET_LOGIN,     /* Like SETUP, but slow: the node hashes the password. */
     TICKET_QUEUED,    /* Part of a transaction; the next TICKET_REQUEST is its EXEC. */
@@ -56,11 +56,11 @@ struct node_connection {
     enum route route;
     bool is_discovery;
     struct transport transport;
-    bool is_ready;    /* All setup commands were answered. */
-    bool is_silent;   /* The node is unresponsive; cleared when data arrives. */
-    bool is_outdated; /* The selected keyspace was dropped. */
-    bool is_dead;     /* Closed; freed once no pointers to it are in use. */
-    enum option_support option_support;
+    bool is_ready;       /* All setup commands were answered. */
+    bool is_silent;      /* The node is unresponsive; cleared when data arrives. */
+    bool is_outdated;    /* The selected keyspace was dropped. */
+    bool is_dead;        /* Closed; freed once no pointers to it are in use. */
+    bool reads_trailing; /* The node looks for options at the end of a command. */
     bool is_halted;      /* After an error, the node refuses commands until CLIENT ON-ERROR. */
     uint64_t resumed_at; /* Ticket number of the CLIENT ON-ERROR that last resumed it. */
     uint32_t watched;

@@ -14,27 +14,18 @@ static const char *level_text(int level)
 
 /* ---- connections ---- */
 
-static void set_on_error(struct node_connection *connection, const char *mode)
-{
-    byte_queue_command(&connection->out, 3);
-    byte_queue_word_text(&connection->out, "CLIENT");
-    byte_queue_word_text(&connection->out, "ON-ERROR");
-    byte_queue_word_text(&connection->out, mode);
-    connection_expect(connection, TICKET_NOTE, NULL);
-}
-
-/* Sends CLIENT ON-ERROR with the modes HALT and STRICT. After an error the node then refuses the
- * following commands until this is sent again, so that they cannot overtake a retried request.
- * Nodes before release 0.4.0 refuse STRICT, and those of 0.1.0 also HALT. STRICT is left out in
+/* Sends CLIENT ON-ERROR. After an error the node then refuses the following commands until this is
+ * sent again, so that they cannot overtake a retried request. The mode is STRICT, but HALT in
  * leaderless keyspaces, whose writes are never repeated after a lost reply. */
 static void resume(const struct quorate *db, struct node_connection *connection)
 {
     connection->resumed_at = connection->next_ticket;
     connection->is_halted = false;
-    set_on_error(connection, "HALT");
-    if (!db->keyspace.is_leaderless) {
-        set_on_error(connection, "STRICT");
-    }
+    byte_queue_command(&connection->out, 3);
+    byte_queue_word_text(&connection->out, "CLIENT");
+    byte_queue_word_text(&connection->out, "ON-ERROR");
+    byte_queue_word_text(&connection->out, db->keyspace.is_leaderless ? "HALT" : "STRICT");
+    connection_expect(connection, TICKET_NOTE, NULL);
 }
 
 /* Queues the setup commands of a new connection. No request is sent until they are answered, so
@@ -235,7 +226,7 @@ static void write_request(struct quorate *db,
     for (size_t i = 0; i < request->before_count; i++) {
         connection_expect(connection, TICKET_QUEUED, NULL);
     }
-    encode_append(command, &added, connection->option_support, out);
+    encode_append(command, &added, connection->reads_trailing, out);
     request->tries.is_repeatable = !request->tries.writes || added.id != NULL || command->has_id;
 }
 
@@ -379,7 +370,7 @@ static void resume_halted(struct quorate *db)
     for (struct list *link = db->connections.next; link != &db->connections; link = link->next) {
         struct node_connection *connection = LIST_ITEM(link, struct node_connection, link);
         if (connection->is_halted && connection->is_ready && !connection->is_dead &&
-            connection_has_room(connection, 2)) {
+            connection_has_room(connection, 1)) {
             resume(db, connection);
         }
     }

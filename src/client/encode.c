@@ -9,7 +9,9 @@ static struct bytes word_at(const struct quorate_bytes *words, size_t position)
     return bytes_of(words[position].data, words[position].size);
 }
 
-size_t encode_option_width(struct bytes word)
+/* Returns how many words the option with this name takes, including the name, or 0 if it is no
+ * option. Ignores case. */
+static size_t option_width(struct bytes word)
 {
     if (bytes_equal_word(word, "LEVEL") || bytes_equal_word(word, "MAXSTALE") ||
         bytes_equal_word(word, "REQID") || bytes_equal_word(word, "AFTER")) {
@@ -21,7 +23,7 @@ size_t encode_option_width(struct bytes word)
 /* STAMP is an option only after Q.WITH. */
 static size_t prefix_option_width(struct bytes word)
 {
-    return bytes_equal_word(word, "STAMP") ? 2 : encode_option_width(word);
+    return bytes_equal_word(word, "STAMP") ? 2 : option_width(word);
 }
 
 size_t encode_name_position(const struct quorate_bytes *words, size_t count)
@@ -46,14 +48,13 @@ static bool ends_like_option(const struct quorate_bytes *words, size_t count)
     }
     const int arity = name != NULL ? name->arity : 1;
     const size_t needed = (size_t)(arity < 0 ? -arity : arity);
-    return (count >= needed + 1 && encode_option_width(word_at(words, count - 1)) == 1) ||
-           (count >= needed + 2 && encode_option_width(word_at(words, count - 2)) == 2);
+    return (count >= needed + 1 && option_width(word_at(words, count - 1)) == 1) ||
+           (count >= needed + 2 && option_width(word_at(words, count - 2)) == 2);
 }
 
 void encode_prepare(struct encoded_command *command, const struct command_line *line)
 {
     const size_t first = encode_name_position(line->words, line->count);
-    const size_t own_end = line->count - line->padding_count;
     for (size_t i = 1; i < first; i += prefix_option_width(word_at(line->words, i))) {
         command->has_level |= bytes_equal_word(word_at(line->words, i), "LEVEL");
         command->has_id |= bytes_equal_word(word_at(line->words, i), "REQID");
@@ -62,20 +63,12 @@ void encode_prepare(struct encoded_command *command, const struct command_line *
         byte_queue_word(&command->options, word_at(line->words, i));
         command->option_count++;
     }
-    size_t own_size = 0;
     for (size_t i = first; i < line->count; i++) {
         byte_queue_word(&command->words, word_at(line->words, i));
-        own_size = i < own_end ? byte_queue_bytes(&command->words).size : own_size;
     }
     command->word_count = line->count - first;
-    command->padding_count = line->padding_count;
-    command->padding_size = byte_queue_bytes(&command->words).size - own_size;
-    command->ends_like_option = ends_like_option(line->words + first, own_end - first);
+    command->ends_like_option = ends_like_option(line->words + first, command->word_count);
     command->may_have_trailing = line->is_raw && first == 0 && command->ends_like_option;
-    /* Options from the program's own Q.WITH must stay in the prefix. After the arguments, a node
-     * would not validate them, and might store them as data. */
-    command->needs_prefix =
-        line->needs_prefix || command->option_count > 0 || (first > 0 && command->ends_like_option);
 }
 
 void encode_deinit(struct encoded_command *command)
@@ -108,40 +101,30 @@ static void append_added(const struct added_options *added, struct byte_queue *o
     }
 }
 
-static bool uses_trailing_form(const struct encoded_command *command,
-                               const struct added_options *added,
-                               enum option_support support)
-{
-    /* A node takes a trailing LEVEL that the keyspace's engine does not support for ordinary
-     * arguments. After Q.WITH, it refuses such a level. */
-    const bool is_level_safe = added->level == NULL || added->is_level_served;
-    return !command->needs_prefix &&
-           (support == SUPPORT_TRAILING_ONLY ||
-            (support == SUPPORT_BOTH && command->may_have_trailing && is_level_safe));
-}
-
 void encode_append(const struct encoded_command *command,
                    const struct added_options *added,
-                   enum option_support support,
+                   bool reads_trailing,
                    struct byte_queue *out)
 {
     const struct bytes words = byte_queue_bytes(&command->words);
-    if (uses_trailing_form(command, added, support)) {
+    /* A node takes a trailing LEVEL that the keyspace's engine does not support for ordinary
+     * arguments. After Q.WITH, it refuses such a level. */
+    const bool is_level_safe = added->level == NULL || added->is_level_served;
+    if (reads_trailing && command->may_have_trailing && is_level_safe) {
         byte_queue_command(out, command->word_count + count_added(added));
         byte_queue_append(out, words);
         append_added(added, out);
         return;
     }
     const size_t option_count = command->option_count + count_added(added);
-    const size_t own_count = command->word_count - command->padding_count;
-    const bool is_data_at_risk = command->ends_like_option && support != SUPPORT_PREFIX_ONLY;
+    const bool is_data_at_risk = command->ends_like_option && reads_trailing;
     if (option_count > 0 || is_data_at_risk) {
-        byte_queue_command(out, 1 + option_count + own_count);
+        byte_queue_command(out, 1 + option_count + command->word_count);
         byte_queue_word_text(out, "Q.WITH");
         byte_queue_append(out, byte_queue_bytes(&command->options));
         append_added(added, out);
     } else {
-        byte_queue_command(out, own_count);
+        byte_queue_command(out, command->word_count);
     }
-    byte_queue_append(out, bytes_of(words.data, words.size - command->padding_size));
+    byte_queue_append(out, words);
 }

@@ -1,9 +1,4 @@
-/* The blocking calls of libquorate for multiple keys, and key scans.
- *
- * A node of 0.1.0 looks for options (LEVEL, AFTER ...) at the end of a command, even in key
- * positions. For such a node a command is padded with words that change nothing and are not option
- * names.
- */
+/* The blocking calls of libquorate for multiple keys, and key scans. */
 #include "base/os/heap_try.h"
 #include "base/text/glob.h"
 #include "client/calls.h"
@@ -11,38 +6,9 @@
 
 #include <stdio.h>
 
-static bool is_option(struct quorate_bytes key)
-{
-    return encode_option_width(bytes_of(key.data, key.size)) > 0;
-}
-
-/* Returns the index of the last of `count` keys, `step` entries apart, that is not an option name;
- * `count` if there is none. */
-static size_t last_plain(const struct quorate_bytes *keys, size_t count, size_t step)
-{
-    for (size_t i = count; i > 0; i--) {
-        if (!is_option(keys[(i - 1) * step])) {
-            return i - 1;
-        }
-    }
-    return count;
-}
-
-static bool ends_as_option(const struct quorate_bytes *keys, size_t count)
-{
-    return count > 1 && (is_option(keys[count - 2]) || is_option(keys[count - 1]));
-}
-
 static int fail_empty(struct quorate *db)
 {
     return handle_fail(db, QUORATE_MISUSE, "there are no keys");
-}
-
-static void pad(struct words *words, struct quorate_bytes first, struct quorate_bytes second)
-{
-    words_add(words, first);
-    words_add(words, second);
-    words->padding_count = 2;
 }
 
 int quorate_delete(struct quorate *db,
@@ -53,17 +19,12 @@ int quorate_delete(struct quorate *db,
 {
     struct words words = {0};
     struct quorate_reply *reply = NULL;
-    const size_t plain = last_plain(keys, count, 1);
     if (count == 0) {
         return fail_empty(db);
     }
     words_add_text(&words, "DEL");
     for (size_t i = 0; i < count; i++) {
         words_add(&words, keys[i]);
-    }
-    words.needs_prefix = count > 1 && plain == count;
-    if (plain < count && ends_as_option(keys, count)) {
-        pad(&words, keys[plain], keys[plain]); /* Deleting a key again changes nothing. */
     }
     const int result = calls_ask(db, &words, options, QUORATE_INTEGER, &reply);
     if (result == QUORATE_OK && out_deleted != NULL) {
@@ -88,20 +49,15 @@ int quorate_get_many(struct quorate *db,
     for (size_t i = 0; i < count; i++) {
         words_add(&words, keys[i]);
     }
-    const bool is_padded = ends_as_option(keys, count);
-    if (is_padded) {
-        pad(&words, quorate_text("-"), quorate_text("-"));
-    }
     const int result = calls_ask(db, &words, options, QUORATE_ARRAY, &reply);
     if (result != QUORATE_OK) {
         return result;
     }
-    if (reply->count != count && !(is_padded && reply->count == count + 2)) {
+    if (reply->count != count) {
         quorate_reply_free(reply);
         return handle_fail(db, QUORATE_REFUSED,
                            "the answer has another number of values than keys");
     }
-    reply->count = count;
     *out_reply = reply;
     return QUORATE_OK;
 }
@@ -113,17 +69,12 @@ int quorate_set_many(struct quorate *db,
 {
     struct words words = {0};
     struct quorate_reply *reply = NULL;
-    const size_t plain = last_plain(pairs, count, 2);
     if (count == 0) {
         return fail_empty(db);
     }
     words_add_text(&words, "MSET");
     for (size_t i = 0; i < 2 * count; i++) {
         words_add(&words, pairs[i]);
-    }
-    words.needs_prefix = count > 1 && plain == count;
-    if (plain + 1 < count) { /* Repeat that key's last value, which changes nothing. */
-        pad(&words, pairs[2 * plain], pairs[2 * plain + 1]);
     }
     const int result = calls_ask(db, &words, options, QUORATE_STATUS, &reply);
     quorate_reply_free(reply);

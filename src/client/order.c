@@ -128,9 +128,8 @@ void order_note_doubt(struct quorate *db, const struct client_request *request)
         add_doubt(db, request, next_word(&rest));
         return;
     }
-    const size_t count = request->command.word_count - request->command.padding_count;
     struct bytes words = byte_queue_bytes(&request->command.words);
-    for (size_t i = 0; i < count; i++) {
+    for (size_t i = 0; i < request->command.word_count; i++) {
         const struct bytes word = next_word(&words);
         if (i > 0 && is_key_at(&request->keys, i - 1)) {
             add_doubt(db, request, word);

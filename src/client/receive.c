@@ -139,14 +139,6 @@ static bool is_turned_away(struct quorate *db,
     return true;
 }
 
-static enum option_support option_support_of(const struct quorate_reply *reply)
-{
-    if (quorate_reply_type(reply) != QUORATE_BYTES) {
-        return SUPPORT_TRAILING_ONLY;
-    }
-    return bytes_equal_word(reply_text(reply), "ON") ? SUPPORT_BOTH : SUPPORT_PREFIX_ONLY;
-}
-
 /* Handles one reply according to its ticket, and takes ownership of it. Returns false and sets
  * *out_why if the connection must be closed. */
 static bool dispatch_reply(struct quorate *db,
@@ -181,7 +173,9 @@ static bool dispatch_reply(struct quorate *db,
         }
         break;
     case TICKET_NOTE: break;
-    case TICKET_OPTIONS: connection->option_support = option_support_of(reply); break;
+    case TICKET_OPTIONS:
+        connection->reads_trailing = !bytes_equal_word(reply_text(reply), "OFF");
+        break;
     case TICKET_LOGIN:
     case TICKET_SETUP:
         if (quorate_reply_type(reply) == QUORATE_ERROR) {

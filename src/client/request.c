@@ -30,7 +30,7 @@ static struct bytes word_at(const void *list, size_t index)
 }
 
 /* Looks up the command, skipping a Q.WITH prefix. For a subcommand, returns the parent command,
- * unless the subcommand writes or is a data command added after release 0.1.0. */
+ * unless the subcommand writes or is a data command with an operation of its own. */
 static const struct command *name_of(const struct quorate_bytes *words, size_t count)
 {
     const size_t at = encode_name_position(words, count);

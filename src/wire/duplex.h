@@ -54,7 +54,7 @@ struct duplex {
     uint64_t waits_since_ms; /* Start of the wait for the next acknowledgement. */
 };
 
-/* Sets the flag and the number of an outgoing frame between two members. Needs cluster version 5.
+/* Sets the flag and the number of an outgoing frame between two members.
  */
 void duplex_stamp(struct duplex *duplex, struct frame *frame);
 /* Records a frame that has arrived from the peer, on either connection. */

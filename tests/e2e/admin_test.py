@@ -103,8 +103,7 @@ def unlisted_flags():
         contains(text, "--rename")
         expect("--placement" not in text and "--virtual-nodes" not in text, text)
     expect("did you mean" not in refused("keyspace", "alter", "carts", "--placemen", code=2))
-    fine("keyspace", "alter", "carts", "--placement", "slots")
-    contains(refused("keyspace", "alter", "carts", "--virtual-nodes", "8"), "create another one")
+    contains(refused("keyspace", "alter", "carts", "--placement", "slots", code=2), "--placement")
 
 
 @case("a mistyped command or flag, or another word for it, gets a suggestion")
@@ -165,7 +164,6 @@ def refusals():
     contains(refused("keyspace", "create", "x", "--level", "local", "--floor", "linearizable"),
              "is below the floor")
     contains(refused("keyspace", "create", "x", "--split", "b", "--split", "a"), "must ascend")
-    contains(refused("keyspace", "alter", "carts", "--placement", "mod"), "create another one")
     contains(refused("keyspace", "alter", "nosuch", "--rf", "1"), "there is no keyspace")
     contains(refused("keyspace", "drop", "nosuch"), "there is no keyspace")
     contains(refused("keyspace", "drop", "default", "--force"), "connections begin in it")

@@ -41,6 +41,25 @@ void fake_server_deinit(struct fake_server *node)
     (void)close(node->listener);
 }
 
+/* Turns `Q.WITH OPTIONS COMMAND` into `COMMAND OPTIONS`, and returns the new count. */
+static size_t move_options_back(struct bytes words[FAKE_WORDS_MAX], size_t count)
+{
+    if (count == 0 || !bytes_equal_word(words[0], "Q.WITH")) {
+        return count;
+    }
+    size_t name = 1;
+    while (name + 2 < count &&
+           (bytes_equal_word(words[name], "LEVEL") || bytes_equal_word(words[name], "MAXSTALE") ||
+            bytes_equal_word(words[name], "REQID"))) {
+        name += 2;
+    }
+    struct bytes options[FAKE_WORDS_MAX];
+    memcpy(options, words + 1, (name - 1) * sizeof *words);
+    memmove(words, words + name, (count - name) * sizeof *words);
+    memcpy(words + count - name, options, (name - 1) * sizeof *words);
+    return count - 1;
+}
+
 /* One command of the input. False: there is none, or no client any more. */
 static bool answer_one(struct fake_server *node, struct fake_client *client)
 {
@@ -51,7 +70,8 @@ static bool answer_one(struct fake_server *node, struct fake_client *client)
             Q_OK) {
         return false;
     }
-    const size_t size = node->answer(node, words, client->parser.arg_count, out);
+    const size_t count = move_options_back(words, client->parser.arg_count);
+    const size_t size = node->answer(node, words, count, out);
     if (size == FAKE_CLOSE) {
         hang_up(client);
         return false;

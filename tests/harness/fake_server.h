@@ -17,7 +17,8 @@
 
 struct fake_server;
 
-/* Writes the answer to a command; returns its size, 0 for none. */
+/* Writes the answer to a command; returns its size, 0 for none. The options of a Q.WITH prefix
+ * are at the end of `words`. */
 typedef size_t (*fake_answer_fn)(struct fake_server *node,
                                  const struct bytes *words,
                                  size_t count,

@@ -1,13 +1,10 @@
 # shellcheck shell=bash disable=SC2154
-# Checks the image, the secrets and the settings in "$@" before any pod is created or replaced.
+# Checks the secrets and the settings in "$@" before any pod is created or replaced.
 
 refuse() {
     echo "$* Nothing was changed." >&2
     exit 1
 }
-
-[[ $(quorate probe --help) == *--may-stop* ]] ||
-    refuse "This chart needs an image of 0.5.0 or later, not $(quorate version | head -n 1)."
 
 if [[ $GENERATES == blindly && (-e $QUORATE_TLS_KEY || -e $QUORATE_ADMIN_PASSWORD_FILE) ]]; then
     refuse "The secrets exist, and a rendering without access to the cluster would replace them." \

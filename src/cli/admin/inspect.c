@@ -88,15 +88,13 @@ static struct bytes bytes_of_member(const json_t *object, const char *name)
                                 : bytes_of_text("-");
 }
 
-/* Nodes of 0.1.0 do not encode the key, and send no key_size. */
 static void append_key(struct buf *out, const json_t *conflict)
 {
     const struct bytes sent = bytes_of_member(conflict, "key");
     struct buf decoded = {0};
     uint8_t *key = buf_reserve(&decoded, sent.size + 1);
     size_t size = 0;
-    const bool is_decoded =
-        json_object_get(conflict, "key_size") != NULL && http_path_decode(sent, key, &size);
+    const bool is_decoded = http_path_decode(sent, key, &size);
     terminal_append(out, is_decoded ? bytes_of(key, size) : sent, TERMINAL_ITEM);
     buf_deinit(&decoded);
 }

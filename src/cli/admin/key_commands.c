@@ -74,10 +74,10 @@ static enum cli_exit check_answer(const struct key_request *request)
 }
 
 /* Sends the command with its LEVEL and REQID options, and reads the reply. */
-static int send_request(struct key_request *request, bool has_option_prefix)
+static int send_request(struct key_request *request)
 {
-    struct bytes options[4];
-    size_t count = 0;
+    struct bytes options[5] = {bytes_of_text("Q.WITH")};
+    size_t count = 1;
     if (request->verb->level[0] != '\0') {
         options[count++] = bytes_of_text("LEVEL");
         options[count++] = bytes_of_text(request->verb->level);
@@ -87,8 +87,10 @@ static int send_request(struct key_request *request, bool has_option_prefix)
         options[count++] = bytes_of_text(request->id);
     }
     struct buf command = {0};
-    resp_command_with_options(&command, has_option_prefix, options, count, request->words,
-                              request->count);
+    buf_append_format(&command, "*%zu\r\n", count + request->count);
+    for (size_t i = 0; i < count + request->count; i++) {
+        resp_word(&command, i < count ? options[i] : request->words[i - count]);
+    }
     const int result = cluster_session_send(&request->session, buf_bytes(&command));
     buf_deinit(&command);
     return result == Q_OK ? cluster_session_next(&request->session) : result;
@@ -109,16 +111,10 @@ static enum outcome try_once(struct key_request *request, uint64_t until_ms)
     if (cluster_session_open(session) != Q_OK) {
         return OUTCOME_UNREACHABLE;
     }
-    bool has_option_prefix = true;
-    int result = send_request(request, has_option_prefix);
-    if (result == Q_OK &&
-        resp_connection_failed(session->connection, "ERR unknown command 'Q.WITH'")) {
-        has_option_prefix = false; /* Nodes of 0.1.0 lack Q.WITH. */
-        result = send_request(request, has_option_prefix);
-    }
+    int result = send_request(request);
     if (result == Q_OK && resp_connection_failed(session->connection, "ERR REQID needs")) {
         request->has_id = false; /* A leaderless keyspace; nothing was done. */
-        result = send_request(request, has_option_prefix);
+        result = send_request(request);
     }
     if (result != Q_OK) {
         (void)snprintf(session->error, sizeof session->error, "%s has not answered",

@@ -29,13 +29,6 @@ static void print_yes(const struct cluster_client *client, int64_t node, const j
     }
     (void)fprintf(client->out, client->output == CLI_PLAIN ? "%lld\tyes\n" : "node %lld may stop\n",
                   (long long)node);
-    const json_t *unverified = json_object_get(answer, "unverified");
-    for (size_t i = 0; i < json_array_size(unverified); i++) {
-        cluster_error(client,
-                      "node %lld runs an older release, which does not report whether its "
-                      "replicas are current",
-                      (long long)json_integer_value(json_array_get(unverified, i)));
-    }
 }
 
 static void print_no(const struct cluster_client *client, int64_t node, const json_t *answer)
@@ -65,9 +58,6 @@ static enum cli_exit report(const struct cluster_client *client,
     }
     if (has_code(answer, "node_needed") || has_code(answer, "no_spare_replica")) {
         print_no(client, node, answer);
-    } else if (has_code(answer, "not_found")) {
-        cluster_error(client, "the node at %s runs a release before 0.4.0: ask an upgraded one",
-                      client->http);
     } else if (status < 0) {
         char scratch[24];
         cluster_error(client, "%s", cluster_field(answer, "message", scratch));
@@ -92,11 +82,13 @@ enum cli_exit may_stop_run(const struct cluster_client *client, int64_t node, ui
     (void)snprintf(path, sizeof path, "/v1/cluster/nodes/%lld/may-stop", (long long)node);
     const uint64_t end_ms = clock_monotonic_ms() + wait_ms;
     uint64_t progress_at_ms = 0;
-    if (wait_ms > 0) {
-        json_decref(cluster_fetch(client, NULL)); /* Learns the cluster id. */
-    }
     json_t *answer = NULL;
-    int status = cluster_ask(client, "GET", path, NULL, &answer);
+    /* Learns the cluster's id and version. */
+    int status = cluster_ask(client, "GET", "/v1/cluster", NULL, &answer);
+    if (status != STATUS_OLD_CLUSTER) {
+        json_decref(answer);
+        status = cluster_ask(client, "GET", path, NULL, &answer);
+    }
     while (is_temporary(status) && clock_monotonic_ms() < end_ms) {
         if (clock_monotonic_ms() >= progress_at_ms) {
             char scratch[24];

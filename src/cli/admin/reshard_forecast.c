@@ -194,8 +194,8 @@ static const char *problem_of(const json_t *node, int status, const json_t *answ
     if (member_address_problem(node) != NULL) {
         return member_address_problem(node);
     }
-    if (status == 404 || status == 405) {
-        return "it runs a release before 0.4.0, or does not know the keyspace yet";
+    if (status == 404) {
+        return "it does not know the keyspace yet";
     }
     return message != NULL ? message : "it does not answer";
 }

@@ -36,7 +36,7 @@ void split_brain_explain(const json_t *status,
                    cluster_field(foreign, "cluster_id", scratch[1]),
                    json_is_string(json_object_get(foreign, "member"))
                        ? cluster_field(foreign, "member", scratch[2])
-                       : "of an earlier release",
+                       : "no member is known",
                    meaning, cluster_field(status, "cluster_id", scratch[3]), advice);
 }
 
@@ -74,8 +74,7 @@ enum cli_exit split_brain_status(const struct cluster_client *client)
     }
     json_t *id = json_object_get(status, "cluster_id");
     if (!json_is_string(id)) {
-        cluster_error(client, "the node at %s %s", client->http,
-                      id == NULL ? "runs a release before 0.3.0" : "has no cluster yet");
+        cluster_error(client, "the node at %s has no cluster yet", client->http);
         json_decref(status);
         return CLI_ERROR;
     }

@@ -296,7 +296,7 @@ static void print_hit_ratios(const json_t *status, FILE *out)
     }
 }
 
-/* Of the node that has answered. Earlier releases do not tell. */
+/* Of the node that has answered. */
 static void print_memory(const json_t *status, FILE *out)
 {
     const json_t *memory = json_object_get(status, "memory");

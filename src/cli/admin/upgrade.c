@@ -74,23 +74,6 @@ static void print_raised(const struct cluster_client *client, const json_t *upgr
     table_print(&(struct table){columns, NULL, "raises-rf"}, raised, client->output, client->out);
 }
 
-/* Fetches the upgrade status, or prints an error and returns NULL. */
-static json_t *fetch(const struct cluster_client *client)
-{
-    json_t *cluster = cluster_fetch(client, client->errors);
-    if (cluster == NULL) {
-        return NULL;
-    }
-    const bool has_versions = json_object_get(cluster, "cluster_version") != NULL;
-    json_decref(cluster);
-    if (!has_versions) {
-        cluster_error(client, "the node at %s still runs release 0.1.0: ask an upgraded one",
-                      client->http);
-        return NULL;
-    }
-    return cluster_get(client, UPGRADE_PATH, "nodes");
-}
-
 /* Adds each node's `converting` count to `upgrade`. Each node is queried separately, because it
  * knows only its own replicas. A node that does not answer gets no count. */
 static void ask_converting(const struct cluster_client *client, json_t *upgrade)
@@ -115,7 +98,7 @@ static void ask_converting(const struct cluster_client *client, json_t *upgrade)
 
 enum cli_exit upgrade_status(const struct cluster_client *client)
 {
-    json_t *upgrade = fetch(client);
+    json_t *upgrade = cluster_get(client, UPGRADE_PATH, "nodes");
     if (upgrade == NULL) {
         return CLI_ERROR;
     }
@@ -132,13 +115,13 @@ enum cli_exit upgrade_status(const struct cluster_client *client)
 
 enum cli_exit upgrade_finalize(const struct cluster_client *client, json_t *kept)
 {
-    json_t *upgrade = fetch(client);
-    if (upgrade == NULL) {
+    json_t *before = cluster_fetch(client, client->errors); /* Finds a live node. */
+    if (before == NULL) {
         return CLI_ERROR;
     }
+    json_decref(before);
     /* Nodes before 0.8.0 refuse the field. */
     json_t *body = json_array_size(kept) > 0 ? json_pack("{sO}", "keep_rf", kept) : json_object();
-    json_decref(upgrade);
     uint64_t cluster_version = 0;
     uint64_t map_version = 0;
     const enum cli_exit code = cluster_change(client, "POST", UPGRADE_PATH "/finalize", body,

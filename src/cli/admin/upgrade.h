@@ -11,7 +11,8 @@ enum cli_exit upgrade_status(const struct cluster_client *client);
 enum cli_exit upgrade_finalize(const struct cluster_client *client, json_t *kept);
 
 /* Writes one sentence on `upgrade`, the JSON of GET /v1/cluster/upgrade, and returns whether an
- * upgrade is pending. Anything but an object (0.1.0 sends none) gives false and an empty text. */
+ * upgrade is pending. Anything but an object (from a node without a map) gives false and an empty
+ * text. */
 bool upgrade_summarize(const json_t *upgrade, char out_text[UPGRADE_SUMMARY_SIZE]);
 
 #endif

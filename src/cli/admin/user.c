@@ -172,7 +172,7 @@ static enum cli_exit change(const struct cluster_client *client, const char *nam
     const int status = cluster_ask(client, deletes ? "DELETE" : "PATCH", path, body, &answer);
     const enum cli_exit code = status == 200 ? CLI_OK : cluster_error_of(client, status, answer);
     const int64_t version = cluster_number(answer, "version");
-    const json_t *user = json_object_get(answer, "user"); /* Release 0.1.0 omits it. */
+    const json_t *user = json_object_get(answer, "user"); /* Absent after a deletion. */
     if (code == CLI_OK && client->output == CLI_JSON) {
         (void)fprintf(client->out, "{\"name\": \"%s\", \"version\": %llu}\n", name,
                       (unsigned long long)version);

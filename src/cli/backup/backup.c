@@ -8,7 +8,6 @@
 #include "cli/backup/target.h"
 #include "cli/backup/users.h"
 #include "cli/connect/locator.h"
-#include "cli/script_numbers.h"
 #include "cli/text/plural.h"
 
 #include <poll.h>
@@ -54,7 +53,7 @@ static json_t *make_keyspace(const struct backup *backup, const json_t *keyspace
     }
     (void)json_object_set_new(json, "splits", make_splits(backup->map, keyspace));
     (void)json_object_set_new(json, "reshard", json_null());
-    const bool is_legacy = script_numbers_are_legacy(backup->map, keyspace);
+    const bool is_legacy = cluster_field_is(keyspace, "script_numbers", "legacy");
     (void)json_object_set_new(json, "script_numbers",
                               json_string(is_legacy ? "legacy" : "shortest"));
     (void)json_object_set_new(json, "data", data);
@@ -339,7 +338,7 @@ void backup_report(const struct backup_request *request)
     const int status = request->keyspace == NULL ? cluster_ask(&request->client, "POST",
                                                                "/v1/cluster/backups", NULL, &answer)
                                                  : 200;
-    if (status != 200 && status != 404) { /* Releases before 0.3.0 lack the route. */
+    if (status != 200) {
         cluster_error(&request->client, "warning: no node has noted this backup for its metrics");
     }
     json_decref(answer);

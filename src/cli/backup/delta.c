@@ -73,11 +73,8 @@ static int store_result(struct backup *backup,
     struct shard_chain chain;
     manifest_get_chain(old, &chain);
     const size_t shared_count = chain.count;
-    if (cluster_number(backup->map, "cluster_version") >= 5) {
-        /* A delta may hold records of a newer format than the shard file before it. */
-        backup_need_format(backup,
-                           remote_snapshot_seen_format(&backup->snapshots, &shard->snapshot));
-    }
+    /* A delta may hold records of a newer format than the shard file before it. */
+    backup_need_format(backup, remote_snapshot_seen_format(&backup->snapshots, &shard->snapshot));
     if (diff->keys == chain.keys && diff->digest == chain.digest) {
         backup_need_format(backup, previous_backup_format(&backup->old, old));
         backup_set_data(shard, &chain, shared_count);
@@ -101,10 +98,7 @@ static int store_result(struct backup *backup,
 int backup_copy_changes(struct backup *backup, struct backup_shard *shard)
 {
     const json_t *old = previous_backup_find_shard(&backup->old, shard->keyspace, shard->index);
-    /* Before cluster version 4, a node may lack the routes for deltas, and the previous release
-     * must be able to read the backup. */
-    if (old == NULL || remote_snapshot_needs_share(shard->keyspace) ||
-        cluster_number(backup->map, "cluster_version") < 4) {
+    if (old == NULL || remote_snapshot_needs_share(shard->keyspace)) {
         return Q_ESTALE;
     }
     struct shard_chain chain;

@@ -48,7 +48,7 @@ bool backup_scripts_fetch(const struct cluster_client *client, json_t *manifest)
         status = cluster_ask(client, "GET", path, NULL, &page);
         const char *cursor = json_string_value(json_object_get(page, "cursor"));
         has_more = status == 200 && cursor != NULL;
-        if (status != 200 && status != 404) { /* Releases before 0.3.0 lack the route. */
+        if (status != 200) {
             (void)cluster_error_of(client, status, page);
             cluster_error(client, "the functions and scripts could not be read");
         } else if (!backup_scripts_add_page(client, page, manifest, &size)) {
@@ -58,7 +58,7 @@ bool backup_scripts_fetch(const struct cluster_client *client, json_t *manifest)
                        has_more ? cursor : "");
         json_decref(page);
     }
-    return status == 200 || status == 404;
+    return status == 200;
 }
 
 /* Decodes a base64 JSON string, replacing the contents of `out`. */

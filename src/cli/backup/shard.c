@@ -53,7 +53,7 @@ static void renew_snapshots(struct backup *backup)
     }
 }
 
-/* Shards count by their size. Nodes before 0.6.0 tell none, and all count alike. */
+/* Shards count by their size. */
 static double part_done(const struct backup *backup)
 {
     const double part = backup->shard_progress < 1 ? backup->shard_progress : 1;
@@ -182,14 +182,6 @@ uint32_t backup_file_number(const struct backup *backup, const struct backup_sha
     return (uint32_t)(shard - backup->shards);
 }
 
-/* Returns the newest record format that every release at the cluster's version can read. Format
- * numbers equal cluster versions. */
-static unsigned format_limit(const struct backup *backup)
-{
-    const int64_t version = cluster_number(backup->snapshots.cluster, "cluster_version");
-    return version > 1 ? (unsigned)version : RECORD_FORMAT_1;
-}
-
 /* Sets the table's record format. Call it only after the node has read all keys of the snapshot. */
 static void choose_format(struct backup *backup,
                           const struct remote_snapshot *snapshot,
@@ -199,9 +191,8 @@ static void choose_format(struct backup *backup,
         return;
     }
     const unsigned seen = remote_snapshot_seen_format(&backup->snapshots, snapshot);
-    const unsigned format = seen > 0 ? seen : format_limit(backup);
-    table->format =
-        format >= RECORD_FORMAT_5 ? RECORD_FORMAT_5 : (unsigned)min_u64(format, RECORD_FORMAT_3);
+    const bool may_have_bitmaps = seen == 0 || seen >= RECORD_FORMAT_5;
+    table->format = may_have_bitmaps ? RECORD_FORMAT_5 : (unsigned)min_u64(seen, RECORD_FORMAT_3);
 }
 
 int backup_read_table(struct backup *backup,
@@ -238,15 +229,13 @@ static bool share_old(struct backup *backup,
                       const struct shard_table *table)
 {
     const json_t *old = previous_backup_find_same(&backup->old, table);
-    const unsigned format = old != NULL ? previous_backup_format(&backup->old, old) : 0;
-    if (old == NULL || format > format_limit(backup) ||
-        previous_backup_read(&backup->old, old, NULL, NULL) != Q_OK) {
+    if (old == NULL || previous_backup_read(&backup->old, old, NULL, NULL) != Q_OK) {
         return false;
     }
     struct shard_chain chain;
     manifest_get_chain(old, &chain);
     backup_set_data(shard, &chain, chain.count);
-    backup_need_format(backup, format);
+    backup_need_format(backup, previous_backup_format(&backup->old, old));
     backup->reused += table->size;
     return true;
 }
@@ -381,7 +370,7 @@ static int try_copy(struct backup *backup, struct backup_shard *shard)
     if (shard->has_rows) {
         return copy_rows(backup, shard);
     }
-    shard->snapshot.format = remote_snapshot_record_format(backup->map, shard->keyspace);
+    shard->snapshot.format = remote_snapshot_record_format(shard->keyspace);
     const int result = backup->old.manifest != NULL ? backup_copy_changes(backup, shard)
                                                     : copy_through_spool(backup, shard);
     return result == Q_ESTALE ? copy_slots(backup, shard) : result;

@@ -145,13 +145,9 @@ static json_t *parse(const struct buf *body)
 
 /* ---- opening ---- */
 
-unsigned remote_snapshot_record_format(const json_t *cluster, const json_t *keyspace)
+unsigned remote_snapshot_record_format(const json_t *keyspace)
 {
-    char scratch[24];
-    const bool is_leaderless =
-        strcmp(cluster_field(keyspace, "engine", scratch), "leaderless") == 0;
-    return is_leaderless && cluster_number(cluster, "cluster_version") >= 2 ? RECORD_FORMAT_2
-                                                                            : RECORD_FORMAT_1;
+    return cluster_field_is(keyspace, "engine", "leaderless") ? RECORD_FORMAT_2 : RECORD_FORMAT_1;
 }
 
 /* NULL if the last map has no such shard. */

@@ -57,9 +57,8 @@ struct remote_snapshot {
     unsigned format; /* The record format to request; 1 unless the caller sets another. */
 };
 
-/* Returns the record format for a keyspace: 2 for a leaderless one from cluster version 2 on.
- * Before that, a backup must stay readable by 0.1.0. */
-unsigned remote_snapshot_record_format(const json_t *cluster, const json_t *keyspace);
+/* Returns the record format for a keyspace: 2 for a leaderless one, and otherwise 1. */
+unsigned remote_snapshot_record_format(const json_t *keyspace);
 
 /* Returns whether this is a Raft keyspace that is being resharded, so that a snapshot request must
  * say which share of the keys it covers. A leaderless keyspace keeps all keys in its old shards
@@ -94,8 +93,8 @@ void remote_snapshot_close(struct snapshot_client *snapshots, struct remote_snap
  * answer. */
 bool remote_snapshot_renew(const struct snapshot_client *snapshots,
                            const struct remote_snapshot *snapshot);
-/* Returns the newest format among the records that the node has read so far, or 0 if the node does
- * not report it. */
+/* Returns the newest format among the records that the node has read so far, or 0 if the snapshot
+ * is lost. */
 unsigned remote_snapshot_seen_format(const struct snapshot_client *snapshots,
                                      const struct remote_snapshot *snapshot);
 

@@ -99,13 +99,13 @@ static bool list_shards(struct backup *backup)
     }
     const size_t count = json_array_size(json_object_get(backup->map, "shards"));
     backup->shards = heap_alloc((2 * count + 1) * sizeof *backup->shards);
-    backup->format = RECORD_FORMAT_1; /* Release 0.1.0 can read this format. */
+    backup->format = RECORD_FORMAT_1;
     for (size_t i = 0; i < json_array_size(keyspaces); i++) {
         const json_t *keyspace = json_array_get(keyspaces, i);
         if (!backup_has_keyspace(backup, keyspace)) {
             continue;
         }
-        if (remote_snapshot_record_format(backup->map, keyspace) == RECORD_FORMAT_2) {
+        if (remote_snapshot_record_format(keyspace) == RECORD_FORMAT_2) {
             backup->format = RECORD_FORMAT_2;
         }
         add_shards(backup, keyspace, false);
@@ -395,8 +395,7 @@ static bool layout_has_held(const struct backup *backup, const struct remote_sna
 
 static int snapshot_one_moment(struct backup *backup)
 {
-    const int64_t version = cluster_number(backup->map, "cluster_version");
-    const bool needs_pause = count_raft_shards(backup) > 1 && version >= CLUSTER_VERSION_3;
+    const bool needs_pause = count_raft_shards(backup) > 1;
     (void)snapshot_client_refresh(&backup->snapshots); /* On failure, the older leaders serve. */
     int result = needs_pause ? await_leaders(backup) : Q_OK;
     if (result != Q_OK) {
@@ -404,7 +403,7 @@ static int snapshot_one_moment(struct backup *backup)
     }
     const struct backup_shard *last = &backup->shards[backup->shard_count - 1];
     const bool takes_proof = last->keyspace != NULL && backup->request->keyspace == NULL &&
-                             count_raft_shards(backup) > 0 && version >= CLUSTER_VERSION_4 &&
+                             count_raft_shards(backup) > 0 &&
                              snapshot_client_reaches(&backup->snapshots, 0);
     struct pauses pauses = {0};
     const int paused = needs_pause ? begin_pauses(backup, &pauses) : Q_OK;

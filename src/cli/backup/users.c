@@ -15,17 +15,12 @@ bool backup_users_fetch(const struct cluster_client *client, json_t **out_users)
     json_t *answer = NULL;
     const int status = cluster_ask(client, "GET", RECORDS_PATH, NULL, &answer);
     *out_users = json_incref(json_object_get(answer, "users"));
-    if (status == 404) {
-        cluster_error(client,
-                      "the backup will have no users: %s runs a release that cannot "
-                      "export them",
-                      client->http);
-    } else if (!json_is_array(*out_users)) {
+    if (!json_is_array(*out_users)) {
         (void)cluster_error_of(client, status, answer);
         cluster_error(client, "the users could not be read; --no-users leaves them out");
     }
     json_decref(answer);
-    return status == 404 || json_is_array(*out_users);
+    return json_is_array(*out_users);
 }
 
 static bool add(const struct cluster_client *client,

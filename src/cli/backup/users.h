@@ -9,8 +9,7 @@
 
 #include "cli/connect/cluster_client.h"
 
-/* The caller owns *out_users, an array, which is NULL if the node's release cannot list users.
- * Prints an error and returns false on failure. */
+/* The caller owns *out_users, an array. Prints an error and returns false on failure. */
 bool backup_users_fetch(const struct cluster_client *client, json_t **out_users);
 
 struct restored_users {

@@ -7,6 +7,7 @@
 #include "cli/connect/http_client.h"
 #include "cli/connect/member_addresses.h"
 #include "cli/connect/retry.h"
+#include "core/cluster/map.h"
 
 #include <stdarg.h>
 
@@ -40,6 +41,12 @@ const char *cluster_field(const json_t *object, const char *name, char scratch[2
         return scratch;
     }
     return "-";
+}
+
+bool cluster_field_is(const json_t *object, const char *name, const char *text)
+{
+    const char *value = json_string_value(json_object_get(object, name));
+    return value != NULL && strcmp(value, text) == 0;
 }
 
 const char *cluster_node_address(const json_t *node)
@@ -141,11 +148,9 @@ static void complain_of_answer(const struct cluster_client *client, int status, 
     const char *message = json_string_value(json_object_get(json, "message"));
     const char *detail = json_string_value(json_object_get(json, "detail"));
     if (message == NULL) {
-        cluster_error(
-            client, "%s answered %d%s", client->http, status,
-            status == 404
-                ? "; is it an older version, or the port of a --profile instead of that of --http?"
-                : "");
+        cluster_error(client, "%s answered %d%s", client->http, status,
+                      status == 404 ? "; is it the port of a --profile instead of that of --http?"
+                                    : "");
         return;
     }
     const bool has_detail = detail != NULL && detail[0] != '\0';
@@ -167,8 +172,8 @@ struct cluster_client cluster_client_at(const struct cluster_client *client, con
     return bound;
 }
 
-/* Releases before 0.4.0 ignore the header Quorate-Cluster, so this checks the cluster id in the
- * answers of /status and /v1/cluster. */
+/* Checks the cluster id in the answers of /status and /v1/cluster. The locator learns it from the
+ * first of them, and later requests carry it in the header Quorate-Cluster. */
 static bool is_of_other_cluster(
     struct locator *locator, const char *path, const json_t *page, char *error, size_t error_size)
 {
@@ -180,6 +185,31 @@ static bool is_of_other_cluster(
         (void)snprintf(id, sizeof id, "%s", named);
     }
     return locator != NULL && locator_check_cluster(locator, id, error, error_size) == Q_EINVAL;
+}
+
+/* Checks the cluster version in the answers of /status and /v1/cluster. The tools assume at least
+ * CLUSTER_VERSION_MIN, and each one that depends on it reads one of these pages first. */
+static bool is_of_old_cluster(const char *path, const json_t *page, char *error, size_t error_size)
+{
+    const json_t *upgrade = json_object_get(page, "upgrade");
+    /* A node of this release finalizes such a cluster itself, and its status shows what delays
+     * that. */
+    const bool is_status = strcmp(path, "/status") == 0 &&
+                           cluster_number(upgrade, "supported_version") < CLUSTER_VERSION_MAX;
+    if (!is_status && strcmp(path, CLUSTER_PATH) != 0) {
+        return false;
+    }
+    const long long version = cluster_number(is_status ? upgrade : page, "cluster_version");
+    if (version == 0 || version >= CLUSTER_VERSION_MIN) {
+        return false;
+    }
+    (void)snprintf(error, error_size,
+                   "the cluster runs at version %lld, and this program needs version %d. Take a "
+                   "backup with the cluster's own release first. Then run release 0.%d.0 on all "
+                   "nodes and `quorate upgrade finalize`, or stop all nodes and start them with "
+                   "this release, which finalizes the cluster itself",
+                   version, CLUSTER_VERSION_MIN, CLUSTER_VERSION_MIN);
+    return true;
 }
 
 /* Sends one request to one node. Returns the same as cluster_ask, and frees and replaces
@@ -195,11 +225,15 @@ static int call_node(const struct cluster_client *client, struct http_call call,
     int status = http_call(&call, &raw, error, sizeof error);
     if (status == Q_OK) {
         *answer = take_object(&raw);
-        if (!is_of_other_cluster(client->locator, call.path, *answer, error, sizeof error)) {
+        if (is_of_other_cluster(client->locator, call.path, *answer, error, sizeof error)) {
+            status = STATUS_OTHER_CLUSTER;
+        } else if (!client->accepts_old_cluster &&
+                   is_of_old_cluster(call.path, *answer, error, sizeof error)) {
+            status = STATUS_OLD_CLUSTER;
+        } else {
             return raw.status;
         }
         json_decref(*answer);
-        status = STATUS_OTHER_CLUSTER;
     }
     *answer = json_pack("{s:o}", "message", json_string_nocheck(error));
     return status;
@@ -342,8 +376,7 @@ int cluster_ask(const struct cluster_client *client,
     const bool is_read = strcmp(method, "GET") == 0;
     int status = 200;
     *out_answer = NULL;
-    /* A change is sent only once. A read before it finds a live node, and also recognises another
-     * cluster of a release that ignores the header Quorate-Cluster. */
+    /* A change is sent only once. A read before it finds a live node. */
     if (is_read || (locator != NULL && locator->cluster_id[0] != '\0')) {
         status = read_any_node(client, is_read ? path : CLUSTER_PATH, out_answer);
         status = status < 0 && !is_read ? Q_EUNAVAILABLE : status;

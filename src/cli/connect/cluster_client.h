@@ -11,6 +11,8 @@
 #include <stdint.h>
 
 #define STATUS_OTHER_CLUSTER 421
+/* Replaces the status of an answer which shows that the cluster runs below CLUSTER_VERSION_MIN. */
+#define STATUS_OLD_CLUSTER 505
 
 struct locator;
 
@@ -20,7 +22,8 @@ struct cluster_client {
     /* The nodes that the user has named; may be NULL. While `http` points to locator->address,
      * requests fail over to another node, but never to another cluster. */
     struct locator *locator;
-    int timeout_ms; /* The timeout of one request. */
+    int timeout_ms;           /* The timeout of one request. */
+    bool accepts_old_cluster; /* Never fail with STATUS_OLD_CLUSTER. */
     enum cli_output output;
     FILE *out;
     FILE *errors; /* Also for progress, so that `out` can be piped. */
@@ -93,6 +96,8 @@ void cluster_error(const struct cluster_client *client, const char *format, ...)
 /* Formats a member of an object as text: "-" if it is missing, "yes" or "no" for a boolean. A
  * number is formatted into `scratch`. */
 const char *cluster_field(const json_t *object, const char *name, char scratch[24]);
+/* Whether a member of an object is the string `text`. */
+bool cluster_field_is(const json_t *object, const char *name, const char *text);
 /* Returns the address that identifies a node in an answer: its peer address if it has one, and "-"
  * if it has no address. */
 const char *cluster_node_address(const json_t *node);

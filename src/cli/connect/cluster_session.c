@@ -12,7 +12,7 @@ struct cluster_session cluster_session_for(struct locator *locator, const char *
                                       .timeout_ms = locator->timeout_ms,
                                       .max_idle_ms = locator->timeout_ms * 3 / 4,
                                       .learns_members = true,
-                                      .negotiates_options = true};
+                                      .stops_trailing_options = true};
     cluster_session_select(&session, keyspace);
     return session;
 }
@@ -82,9 +82,6 @@ static int identify(struct cluster_session *session)
     int result = prepare(session, "Q.IDENTITY", NULL, NULL);
     if (result == Q_OK && reply->item_count > 1) {
         bytes_to_text(reply->items[1].bytes, id, sizeof id);
-    } else if (result == Q_EINVAL) { /* Before 0.4.0, use INFO, which needs +info. */
-        result = prepare(session, "INFO", "quorate", NULL);
-        (void)resp_info_cluster_id(result == Q_OK ? reply->items[0].bytes : bytes_of_text(""), id);
     }
     if (result == Q_EUNAVAILABLE) {
         return result;
@@ -99,19 +96,6 @@ static int identify(struct cluster_session *session)
         learn_members(session);
     }
     return result == Q_OK ? Q_OK : Q_EUNAVAILABLE;
-}
-
-/* Turns trailing options off if possible. Once the first node has decided between Q.WITH and
- * trailing options, commands are encoded that way, so all later nodes must accept that form. */
-static int negotiate_options(struct cluster_session *session)
-{
-    const int result = prepare(session, "CLIENT", "TRAILING-OPTIONS", "OFF");
-    if (result == Q_EUNAVAILABLE || session->has_option_prefix) {
-        return result;
-    }
-    session->has_option_prefix = result == Q_OK;
-    session->negotiates_options = result == Q_OK;
-    return Q_OK;
 }
 
 static int connect_to_node(struct cluster_session *session)
@@ -139,13 +123,14 @@ static int connect_to_node(struct cluster_session *session)
             (void)snprintf(session->error, sizeof session->error, "this is no node of Quorate");
         }
     }
-    if (result == Q_OK && session->max_idle_ms > 0) { /* Releases before 0.4.0 refuse it. */
+    if (result == Q_OK && session->max_idle_ms > 0) {
         char ms[12];
         (void)snprintf(ms, sizeof ms, "%d", session->max_idle_ms);
-        result =
-            prepare(session, "CLIENT", "MAX-IDLE", ms) == Q_EUNAVAILABLE ? Q_EUNAVAILABLE : Q_OK;
+        result = prepare(session, "CLIENT", "MAX-IDLE", ms);
     }
-    result = result == Q_OK && session->negotiates_options ? negotiate_options(session) : result;
+    if (result == Q_OK && session->stops_trailing_options) {
+        result = prepare(session, "CLIENT", "TRAILING-OPTIONS", "OFF");
+    }
     if (result != Q_OK) {
         session->is_refused |= strstr(session->error, CREDENTIALS_HINT) != NULL;
         cluster_session_close(session);
@@ -295,10 +280,4 @@ int cluster_session_write(struct cluster_session *session,
         }
     }
     return Q_OK;
-}
-
-const char *cluster_session_exact_dbsize(const struct cluster_session *session)
-{
-    return session->has_option_prefix ? "Q.WITH LEVEL linearizable DBSIZE"
-                                      : "DBSIZE LEVEL linearizable";
 }

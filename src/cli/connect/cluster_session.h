@@ -12,20 +12,20 @@
 #include "cli/connect/resp_connection.h"
 
 #define SESSION_ERROR_SIZE 600
+#define EXACT_DBSIZE       "Q.WITH LEVEL linearizable DBSIZE"
 
 struct cluster_session {
-    struct locator *locator; /* Borrowed. */
-    char label[128];         /* The keyspace's number or name, for SELECT and messages. */
-    char level[24];          /* Empty: the keyspace's own. */
-    int timeout_ms;          /* How long to wait without any progress. */
-    uint64_t deadline_ms;    /* Ends cluster_session_ask, on the monotonic clock; 0 = none. */
-    bool learns_members;     /* The session may move to nodes that the user did not list. */
-    bool negotiates_options; /* Turn trailing options (LEVEL, REQID) off, if the first node can. */
-    int max_idle_ms;         /* For CLIENT MAX-IDLE: below timeout_ms; 0 = none. */
-    bool is_restore;         /* The session may use keyspaces whose restore is unfinished. */
+    struct locator *locator;     /* Borrowed. */
+    char label[128];             /* The keyspace's number or name, for SELECT and messages. */
+    char level[24];              /* Empty: the keyspace's own. */
+    int timeout_ms;              /* How long to wait without any progress. */
+    uint64_t deadline_ms;        /* Ends cluster_session_ask, on the monotonic clock; 0 = none. */
+    bool learns_members;         /* The session may move to nodes that the user did not list. */
+    bool stops_trailing_options; /* The last words of a command are never options. */
+    int max_idle_ms;             /* For CLIENT MAX-IDLE: below timeout_ms; 0 = none. */
+    bool is_restore;             /* The session may use keyspaces whose restore is unfinished. */
     /* Output. */
     struct resp_connection *connection; /* Owned; NULL if closed. Holds the last reply. */
-    bool has_option_prefix;             /* Trailing options are off: use Q.WITH. */
     bool is_refused; /* The login or the cluster is wrong, so retrying is pointless. */
     char error[SESSION_ERROR_SIZE];
     uint64_t doubt_count; /* Counts the attempts of cluster_session_ask whose outcome is unknown. */
@@ -76,7 +76,5 @@ int cluster_session_write(struct cluster_session *session,
                           struct resp_batch *batch,
                           session_refusal_fn refused,
                           void *context);
-/* Returns the command for a linearizable DBSIZE. The session must have been opened before. */
-const char *cluster_session_exact_dbsize(const struct cluster_session *session);
 
 #endif

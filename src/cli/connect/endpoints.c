@@ -197,7 +197,7 @@ static void list_resp_candidates(const json_t *status,
                           ? SOURCE_GUESSED
                           : source_of_advertised(&advertised, &given, own.port == given.port));
     }
-    if (flags->tries_local) { /* The default of 0.1.0, which is correct behind a tunnel. */
+    if (flags->tries_local) { /* The default, which is correct behind a tunnel. */
         add_candidate(out, flags->host != NULL ? host : LOCAL_HOST,
                       flags->port != 0 ? flags->port : PORT_RESP, SOURCE_KNOWN);
     }
@@ -280,7 +280,7 @@ static void list_http_candidates(const struct endpoints *endpoints,
     add_candidate(out, given.host, advertised.port, SOURCE_GUESSED);
     add_candidate(out, advertised.host, advertised.port,
                   source_of_advertised(&advertised, &given, is_own_port));
-    /* For port mappings, and for 0.1.0: by default the HTTP port is the RESP port plus one. */
+    /* For port mappings: by default the HTTP port is the RESP port plus one. */
     add_candidate(out, given.host, given.port + 1, SOURCE_GUESSED);
     add_candidate(out, given.host, PORT_HTTP, SOURCE_GUESSED);
     add_candidate(out, LOCAL_HOST, tries_local ? PORT_HTTP : 0, SOURCE_KNOWN);

@@ -6,7 +6,7 @@
  *
  * Without TLS, anyone may be listening at an address that is only guessed, so such an address is
  * queried without the login. These do not count as guesses: what the user gave, what the node
- * advertises, and the default addresses that release 0.1.0 used.
+ * advertises, and this machine's default addresses.
  */
 #ifndef Q_CLI_CONNECT_ENDPOINTS_H
 #define Q_CLI_CONNECT_ENDPOINTS_H

@@ -38,13 +38,6 @@ void resp_command(struct buf *out, const struct bytes *words, size_t count)
     }
 }
 
-bool resp_is_like_option(struct bytes word)
-{
-    return bytes_equal_word(word, "LEVEL") || bytes_equal_word(word, "REQID") ||
-           bytes_equal_word(word, "AFTER") || bytes_equal_word(word, "MAXSTALE") ||
-           bytes_equal_word(word, "WITHMETA");
-}
-
 struct bytes resp_word_of(struct bytes command, size_t place)
 {
     size_t at = 0;
@@ -68,15 +61,11 @@ void resp_batch_add(struct resp_batch *batch, const struct bytes *words, size_t 
 
 void resp_batch_add_pieces(struct resp_batch *batch, const struct resp_pieces *pieces)
 {
-    buf_append_format(&batch->bytes, "*%zu\r\n",
-                      pieces->first_count + pieces->middle_count + pieces->last_count);
+    buf_append_format(&batch->bytes, "*%zu\r\n", pieces->first_count + pieces->rest_count);
     for (size_t i = 0; i < pieces->first_count; i++) {
         resp_word(&batch->bytes, pieces->first[i]);
     }
-    buf_append(&batch->bytes, pieces->middle);
-    for (size_t i = 0; i < pieces->last_count; i++) {
-        resp_word(&batch->bytes, pieces->last[i]);
-    }
+    buf_append(&batch->bytes, pieces->rest);
     end_command(batch);
 }
 

@@ -19,20 +19,16 @@ void resp_batch_add(struct resp_batch *batch, const struct bytes *words, size_t 
 void resp_batch_add_written(struct resp_batch *batch, struct bytes command);
 /* Returns the encoded command with index `place`, valid until the batch changes. */
 struct bytes resp_batch_at(const struct resp_batch *batch, size_t place);
-/* A command in three pieces. The words in `middle` are already encoded by resp_word. */
+/* A command in two pieces. The words in `rest` are already encoded by resp_word. */
 struct resp_pieces {
     const struct bytes *first;
     size_t first_count;
-    struct bytes middle;
-    size_t middle_count;
-    const struct bytes *last;
-    size_t last_count;
+    struct bytes rest;
+    size_t rest_count;
 };
 void resp_batch_add_pieces(struct resp_batch *batch, const struct resp_pieces *pieces);
 void resp_word(struct buf *out, struct bytes word);
 void resp_command(struct buf *out, const struct bytes *words, size_t count);
-/* Returns whether a node of 0.1.0 may mistake `word` for a trailing option or the name of one. */
-bool resp_is_like_option(struct bytes word);
 /* Returns the word with index `place` of an encoded command, which must have that many words. */
 struct bytes resp_word_of(struct bytes command, size_t place);
 

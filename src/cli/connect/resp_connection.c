@@ -106,40 +106,6 @@ int resp_connection_ask(struct resp_connection *connection,
     return result == Q_OK ? take_only_reply(connection, timeout_ms) : result;
 }
 
-int resp_connection_negotiate_options(struct resp_connection *connection, int timeout_ms)
-{
-    const struct bytes words[] = {bytes_of_text("CLIENT"), bytes_of_text("TRAILING-OPTIONS"),
-                                  bytes_of_text("OFF")};
-    const int result = resp_connection_ask(connection, words, 3, timeout_ms);
-    connection->has_option_prefix = result == Q_OK && connection->items[0].type == RESP_TYPE_STATUS;
-    return result;
-}
-
-static void append_words(struct buf *out, const struct bytes *words, size_t count)
-{
-    for (size_t i = 0; i < count; i++) {
-        resp_word(out, words[i]);
-    }
-}
-
-void resp_command_with_options(struct buf *out,
-                               bool has_option_prefix,
-                               const struct bytes *options,
-                               size_t option_count,
-                               const struct bytes *words,
-                               size_t count)
-{
-    buf_append_format(out, "*%zu\r\n", (has_option_prefix ? 1 : 0) + option_count + count);
-    if (has_option_prefix) {
-        resp_word(out, bytes_of_text("Q.WITH"));
-        append_words(out, options, option_count);
-    }
-    append_words(out, words, count);
-    if (!has_option_prefix) {
-        append_words(out, options, option_count);
-    }
-}
-
 bool resp_connection_failed(const struct resp_connection *connection, const char *prefix)
 {
     const struct resp_reply_item *first = &connection->items[0];

@@ -25,7 +25,6 @@ struct resp_connection {
     struct resp_reply_item *items; /* Owned; their bytes are borrowed until the next reply. */
     size_t item_count;
     size_t item_room;
-    bool has_option_prefix; /* Set by resp_connection_negotiate_options. */
 };
 
 /* Connects to `address` (host:port), logs in (cli/connect/credentials.h), and selects `keyspace`, a
@@ -90,19 +89,6 @@ int resp_connection_next(struct resp_connection *connection, int timeout_ms);
 /* Waits for the start of an unrequested reply, such as a published message. Returns Q_OK if
  * resp_connection_next can read it, Q_EAGAIN if none came in time, or Q_EUNAVAILABLE. */
 int resp_connection_wait(struct resp_connection *connection, int timeout_ms);
-
-/* Turns trailing options (such as LEVEL at the end of a command) off if the node can, and sets
- * connection->has_option_prefix accordingly. From then on options must be written by
- * resp_command_with_options. Results as for resp_connection_ask. */
-int resp_connection_negotiate_options(struct resp_connection *connection, int timeout_ms);
-/* Appends a command with its options: as a Q.WITH prefix, or trailing for nodes of 0.1.0, which may
- * also mistake the end of `words` for options. */
-void resp_command_with_options(struct buf *out,
-                               bool has_option_prefix,
-                               const struct bytes *options,
-                               size_t option_count,
-                               const struct bytes *words,
-                               size_t count);
 
 /* Whether the last reply is an error that begins with `prefix`. */
 bool resp_connection_failed(const struct resp_connection *connection, const char *prefix);

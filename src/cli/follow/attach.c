@@ -74,8 +74,7 @@ static int check_keyspace(struct follower *follower, unsigned database)
     return result != Q_EINVAL
                ? result
                : target_fail(target, result,
-                             "--follow needs a Raft keyspace in a finalized cluster of release 0.3 "
-                             "or later, and a user with +@all; %s",
+                             "--follow needs a Raft keyspace, and a user with +@all; %s",
                              target->error);
 }
 

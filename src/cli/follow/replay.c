@@ -121,9 +121,6 @@ static void warn_once(const struct replay *replay, enum newer_form form)
  * approximate trim exact but leaves its LIMIT. */
 static size_t needless_stream_words(const struct replay *replay, size_t at)
 {
-    if (word_is(replay, at, "KEEPREF")) {
-        return 1; /* The default, which a cluster before version 5 refuses. */
-    }
     if (word_is(replay, at, "IDMP") || word_is(replay, at, "IDMPAUTO")) {
         warn_once(replay, FORM_IDEMPOTENCE);
         return word_is(replay, at, "IDMP") ? 3 : 2;
@@ -141,7 +138,7 @@ static int repeat_stream_write(struct replay *replay)
         } else if (word_is(replay, at, "MAXLEN") || word_is(replay, at, "MINID")) {
             at += word_is(replay, at + 1, "=") || word_is(replay, at + 1, "~") ? 3 : 2;
         } else if (word_is(replay, at, "NOMKSTREAM") || word_is(replay, at, "DELREF") ||
-                   word_is(replay, at, "ACKED")) {
+                   word_is(replay, at, "KEEPREF") || word_is(replay, at, "ACKED")) {
             at++;
         } else {
             break;
@@ -160,8 +157,7 @@ static int skip_idempotence(struct replay *replay)
     return Q_OK;
 }
 
-/* A master sends SET only if its condition has held, so the copy needs no comparison. A cluster
- * before version 7 would refuse those of digests. */
+/* A master sends SET only if its condition has held, so the copy needs no comparison. */
 static int repeat_set(struct replay *replay)
 {
     for (size_t at = 3; at + 1 < replay->count;) {

@@ -112,7 +112,7 @@ int target_hold_expiry(struct target *target, struct cluster_session *reader)
     /* First a read of all shards waits out any outage, which would otherwise leave the outcome of
      * Q.HOLDEXPIRY unknown. */
     int64_t keys = 0;
-    int result = target_ask_number(target, reader, cluster_session_exact_dbsize(reader), &keys);
+    int result = target_ask_number(target, reader, EXACT_DBSIZE, &keys);
     if (result != Q_OK) {
         return result;
     }

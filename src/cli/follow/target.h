@@ -43,8 +43,8 @@ int target_compare_and_set(struct target *target,
                            struct bytes old,
                            struct bytes value);
 /* Suspends key expiry in a keyspace (a "hold"). Returns Q_OK if every shard had the hold already.
- * Returns Q_ESTALE if a shard lacked it, because the shard was flushed or was added before cluster
- * version 5. Also returns Q_ESTALE after an attempt with an unknown outcome, which may itself have
+ * Returns Q_ESTALE if a shard lacked it, because the shard was flushed.
+ * Also returns Q_ESTALE after an attempt with an unknown outcome, which may itself have
  * set a missing hold. Other results are as for target_ask. */
 int target_hold_expiry(struct target *target, struct cluster_session *reader);
 /* Sets `error`, and returns `result`. */

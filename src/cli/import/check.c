@@ -367,16 +367,6 @@ static int take_whole_set(struct import_check *check, const struct record *recor
     return ask_if_full(check);
 }
 
-/* Takes a member, or a field whose value is the next element. */
-static void take_name(struct import_check *check, struct bytes name)
-{
-    check->is_alone = !check->reader->has_option_prefix && resp_is_like_option(name);
-    if (check->is_alone) {
-        ask_part(check);
-    }
-    resp_word(&check->part_names, name);
-}
-
 static void take_score(struct import_check *check, struct bytes text)
 {
     normalize_score(text, check->score, sizeof check->score);
@@ -410,14 +400,18 @@ static int take_element(struct import_check *check, const struct record *record)
     const bool is_zset = check->kind == RECORD_ZSET;
     check->has_field = (check->kind == RECORD_HASH || is_zset) && !check->has_field;
     if (check->has_field) {
-        (is_zset ? take_score : take_name)(check, record->value);
+        if (is_zset) {
+            take_score(check, record->value);
+        } else {
+            resp_word(&check->part_names, record->value);
+        }
         return Q_OK;
     }
     if (is_zset) {
-        take_name(check, record->value);
+        resp_word(&check->part_names, record->value);
         resp_word(&check->part, bytes_of_text(check->score));
     } else if (check->kind == RECORD_SET) {
-        take_name(check, record->value);
+        resp_word(&check->part_names, record->value);
         buf_append_text(&check->part, ":1\r\n");
     } else {
         resp_word(&check->part, record->value);
@@ -425,10 +419,8 @@ static int take_element(struct import_check *check, const struct record *record)
     check->asked++;
     check->part_count++;
     const size_t size = buf_size(&check->part) + buf_size(&check->part_names);
-    if (check->part_count >= PART_COUNT_MAX || size >= PART_SIZE || check->is_alone ||
-        record->is_last) {
+    if (check->part_count >= PART_COUNT_MAX || size >= PART_SIZE || record->is_last) {
         ask_part(check);
-        check->is_alone = false;
     }
     if (record->is_last) {
         const bool is_list = check->kind == RECORD_LIST;
@@ -566,7 +558,6 @@ int import_check_take(void *context, const struct record *record)
     check->stream_size = 0;
     check->digest = 0;
     check->has_field = false;
-    check->is_alone = false;
     return Q_OK;
 }
 

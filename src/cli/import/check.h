@@ -62,8 +62,6 @@ struct import_check {
     int64_t field_ms;     /* That time for the next field; -1 = the next element is the time. */
     bool has_field; /* The next element is a field's value or, in a sorted set, a score's member. */
     char score[32]; /* The last score, with 17 digits. */
-    /* The last name could be mistaken for a trailing option, so it is queried alone. */
-    bool is_alone;
 };
 
 void import_check_deinit(struct import_check *check);

@@ -2,19 +2,14 @@
 
 #include "base/err.h"
 
-/* A session_reply_fn. Sets the bool at `context` if the user may not run the command, or the
- * cluster lacks it. */
+/* A session_reply_fn. Sets the bool at `context` if the user may not run the command. */
 static bool take_denial(void *context, size_t place, const struct resp_connection *connection)
 {
     (void)place;
-    static const char OLD_CLUSTER[] = "cluster version";
     const struct resp_reply_item *reply = &connection->items[0];
     bool *is_denied = context;
     *is_denied = reply->type == RESP_TYPE_ERROR;
-    return !*is_denied || resp_connection_failed(connection, "NOPERM") ||
-           resp_connection_failed(connection, "ERR unknown command") ||
-           memmem(reply->bytes.data, reply->bytes.size, OLD_CLUSTER, sizeof OLD_CLUSTER - 1) !=
-               NULL;
+    return !*is_denied || resp_connection_failed(connection, "NOPERM");
 }
 
 static int try_command(struct cluster_session *reader, const char *line, bool *out_is_denied)

@@ -7,8 +7,8 @@
 #include "cli/connect/cluster_session.h"
 #include "core/cluster/import_record.h"
 
-/* This key marks an unfinished import where no record can be set: before cluster version 4, or for
- * a user without Q.IMPORT. It begins with CHECKPOINT_PREFIX, so exports recognize it. */
+/* This key marks an unfinished import by a user who may not run Q.IMPORT.
+ * It begins with CHECKPOINT_PREFIX, so exports recognize it. */
 #define IMPORT_MARKER "__quorate_import__:unfinished"
 /* The lock of a cut-over or a comparison (cli/follow/lock.h). */
 #define IMPORT_LOCK_KEY "__quorate_import__:lock"

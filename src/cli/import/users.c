@@ -256,17 +256,13 @@ static bool names_channels(const json_t *rules)
     return false;
 }
 
-/* Sends the user's rules, with the results of cluster_ask. A cluster before version 4 gets the user
- * without CLUSTER_COMMANDS. */
+/* Sends the user's rules, with the results of cluster_ask. */
 static int send_rules(const struct cluster_client *client,
                       const char *path,
                       const char *name,
                       json_t *body,
                       json_t **out_answer)
 {
-    json_t *rules = json_object_get(body, "rules");
-    const size_t last = json_array_size(rules) - 1;
-    char unused[24];
     if (cluster_truth(body, "gains")) {
         *out_answer = json_pack(
             "{ss}", "message",
@@ -279,22 +275,7 @@ static int send_rules(const struct cluster_client *client,
             "warning: the selectors of user %s had all databases, and now have only the user's",
             name);
     }
-    int status = cluster_ask(client, "PATCH", path, json_incref(body), out_answer);
-    if (status != 409 || !is_rule_at(rules, last, CLUSTER_COMMANDS) ||
-        strstr(cluster_field(*out_answer, "detail", unused), CLUSTER_COMMANDS) == NULL) {
-        return status;
-    }
-    json_decref(*out_answer);
-    (void)json_array_remove(rules, last);
-    status = cluster_ask(client, "PATCH", path, json_incref(body), out_answer);
-    if (status == 200) {
-        cluster_error(
-            client,
-            "warning: before cluster version 4, user %s cannot run @admin commands, FLUSHALL, "
-            "SWAPDB or changes of functions. Import it again after `quorate upgrade finalize`",
-            name);
-    }
-    return status;
+    return cluster_ask(client, "PATCH", path, json_incref(body), out_answer);
 }
 
 static bool set_user(const struct cluster_client *client, const char *name, json_t *body)

@@ -13,22 +13,18 @@ struct state {
     struct buf before_get_key;
     struct buf before_set_key;
     struct buf before_value;
-    struct buf end;
     struct buf due; /* A queue of the requests' due times; replies arrive in the same order. */
 };
 
-static struct state *new_state(const struct load_plan *plan, bool has_option_prefix)
+static struct state *new_state(const struct load_plan *plan)
 {
     struct state *state = heap_alloc(sizeof *state);
     struct buf prefix = {0};
     int more = 0;
-    buf_append_text(&state->end, "\r\n");
     if (plan->level[0] != '\0') {
-        struct buf *options = has_option_prefix ? &prefix : &state->end;
-        more = has_option_prefix ? 3 : 2;
-        buf_append_format(options, "%s$5\r\nLEVEL\r\n$%zu\r\n%s\r\n",
-                          has_option_prefix ? "$6\r\nQ.WITH\r\n" : "", strlen(plan->level),
-                          plan->level);
+        more = 3;
+        buf_append_format(&prefix, "$6\r\nQ.WITH\r\n$5\r\nLEVEL\r\n$%zu\r\n%s\r\n",
+                          strlen(plan->level), plan->level);
     }
     buf_append_format(&state->before_get_key, "*%d\r\n", 2 + more);
     buf_append(&state->before_get_key, buf_bytes(&prefix));
@@ -47,7 +43,6 @@ static void free_state(void *memory)
     buf_deinit(&state->before_get_key);
     buf_deinit(&state->before_set_key);
     buf_deinit(&state->before_value);
-    buf_deinit(&state->end);
     buf_deinit(&state->due);
     heap_free(state);
 }
@@ -66,14 +61,8 @@ static bool open_link(struct load_link *link,
     if (err != Q_OK) {
         return false;
     }
-    if (plan->level[0] != '\0' &&
-        resp_connection_negotiate_options(connection, plan->timeout_ms) != Q_OK) {
-        (void)snprintf(error, LOAD_ERROR_SIZE, "%s does not answer", link->address);
-        resp_connection_free(connection);
-        return false;
-    }
     link->transport = connection->transport;
-    link->state = new_state(plan, connection->has_option_prefix);
+    link->state = new_state(plan);
     connection->transport = (struct transport){.fd = -1};
     resp_connection_free(connection);
     return true;
@@ -89,7 +78,7 @@ static void append(struct load_link *link, const struct load_request *request)
         buf_append(&link->out, buf_bytes(&state->before_value));
         buf_append(&link->out, request->value);
     }
-    buf_append(&link->out, buf_bytes(&state->end));
+    buf_append_text(&link->out, "\r\n");
     buf_append(&state->due, bytes_of(&request->due_us, sizeof request->due_us));
 }
 

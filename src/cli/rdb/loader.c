@@ -241,7 +241,6 @@ int rdb_loader_run(struct rdb_loader *loader)
                    .id = clock_monotonic_us() ^ (uint64_t)getpid() << 44}};
     if (!loader->is_dry) {
         loading.session = cluster_session_for(loader->locator, "0");
-        loading.session.has_option_prefix = true;
     }
     loader->error[0] = '\0';
     struct rdb_record record = {0};

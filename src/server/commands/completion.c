@@ -57,9 +57,7 @@ static void print_flags(void *context, const struct option_table *table)
 {
     (void)fprintf(context, "        '%s') words=\"$words", table->command);
     for (size_t i = 0; i < table->count; i++) {
-        if (option_is_listed(&table->specs[i])) {
-            (void)fprintf(context, " --%s", table->specs[i].name);
-        }
+        (void)fprintf(context, " --%s", table->specs[i].name);
     }
     (void)fputs(" --help\";;\n", context);
 }
@@ -137,9 +135,6 @@ static void print_fish_flags(void *context, const struct option_table *table)
 {
     for (size_t i = 0; i < table->count; i++) {
         const struct option_spec *spec = &table->specs[i];
-        if (!option_is_listed(spec)) {
-            continue;
-        }
         (void)fputs("complete -c quorate -n '", context);
         const char *space = strchr(table->command, ' ');
         const int first =

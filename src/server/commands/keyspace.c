@@ -82,15 +82,11 @@ static const struct option_spec create_specs[] = {
      "with --placement ranges, a key at which a new shard begins; repeat in ascending order", 0, 0,
      NULL},
 };
-/* The flags of `keyspace create` that can be changed later. Scripts for earlier releases may also
- * pass --placement and --virtual-nodes. These two are accepted but left out of the help, and the
- * cluster refuses any value but the present one. */
+/* The flags of `keyspace create` that can be changed later. */
 static const struct option_spec alter_specs[] = {
     SUBCOMMAND_OPTIONS,
     {"rf", OPTION_TEXT, false, "", "replicas of each shard, 1 to 7, or all", 0, 0, NULL},
     {"shards", OPTION_NUMBER, false, "", "number of shards", 1, 4096, NULL},
-    {"placement", OPTION_CHOICE, false, "", "", 0, 0, "slots|ring|mod|ranges|full|rendezvous"},
-    {"virtual-nodes", OPTION_NUMBER, false, "", "", 1, 1024, NULL},
     {"number", OPTION_TEXT, false, "", "database number for SELECT: 0 to 9999, or none", 0, 0,
      NULL},
     {"level", OPTION_CHOICE, false, "", "consistency level of requests that do not choose one", 0,
@@ -222,9 +218,7 @@ static json_t *make_body(const struct options *options)
         json_decref(body);
         return NULL;
     }
-    set_text(body, "placement", options, "placement");
     set_number(body, "shards", options, "shards");
-    set_number(body, "virtual_nodes", options, "virtual-nodes");
     set_text(body, "level", options, "level");
     set_text(body, "floor", options, "floor");
     set_text(body, "order", options, "order");
@@ -278,6 +272,8 @@ static enum cli_exit run_create(const struct options *options, const struct clus
     if (request.body == NULL) {
         return CLI_USAGE;
     }
+    set_text(request.body, "placement", options, "placement");
+    set_number(request.body, "virtual_nodes", options, "virtual-nodes");
     set_text(request.body, "engine", options, "engine");
     set_text(request.body, "conflicts", options, "conflicts");
     set_splits(request.body, options);

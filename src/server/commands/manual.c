@@ -49,9 +49,6 @@ static void print_table(void *context, const struct option_table *table)
     (void)fputc('\n', out);
     for (size_t i = 0; i < table->count; i++) {
         const struct option_spec *spec = &table->specs[i];
-        if (!option_is_listed(spec)) {
-            continue;
-        }
         const char *heading = options_heading(table, spec);
         if (heading != NULL) {
             (void)fprintf(out, ".PP\n.I %s\n", heading);

@@ -30,10 +30,19 @@ static const struct option_table finalize_options = {
     .flags_only = true,
 };
 
+/* These commands are the way out for a cluster that the other tools refuse. */
+static struct cluster_client accept_old_cluster(const struct cluster_client *client)
+{
+    struct cluster_client lenient = *client;
+    lenient.accepts_old_cluster = true;
+    return lenient;
+}
+
 static enum cli_exit run_status(const struct options *options, const struct cluster_client *client)
 {
     (void)options;
-    return upgrade_status(client);
+    const struct cluster_client lenient = accept_old_cluster(client);
+    return upgrade_status(&lenient);
 }
 
 static enum cli_exit run_finalize(const struct options *options,
@@ -47,7 +56,8 @@ static enum cli_exit run_finalize(const struct options *options,
         /* The node refuses a null, which stands for a name that is not UTF-8. */
         (void)json_array_append_new(kept, name != NULL ? name : json_null());
     }
-    const enum cli_exit code = upgrade_finalize(client, kept);
+    const struct cluster_client lenient = accept_old_cluster(client);
+    const enum cli_exit code = upgrade_finalize(&lenient, kept);
     json_decref(kept);
     return code;
 }

@@ -208,9 +208,7 @@ static void explain_unknown_flag(const struct option_table *table,
     }
     struct suggestion suggestion = {.typed = name, .prefix = "--"};
     for (size_t i = 0; i < table->count; i++) {
-        if (option_is_listed(&table->specs[i])) {
-            suggestion_offer(&suggestion, table->specs[i].name);
-        }
+        suggestion_offer(&suggestion, table->specs[i].name);
     }
     suggestion_offer(&suggestion, "help");
     (void)snprintf(error.text, error.size, "unknown flag --%.*s%s; see quorate %s --help",

@@ -42,7 +42,7 @@ struct option_spec {
     enum option_kind kind;
     bool not_in_file;     /* Allowed only as a flag or in the environment. */
     const char *fallback; /* The default, in the form a user would write it; empty = not set. */
-    const char *help;     /* Without a final period; empty = accepted, but not listed. */
+    const char *help;     /* Without a final period. */
     uint64_t min;         /* NUMBER and SIZE. */
     uint64_t max;
     const char *choices; /* CHOICE: "a|b|c". */

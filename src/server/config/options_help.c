@@ -157,9 +157,7 @@ void options_print_help(const struct option_table *table, FILE *out)
         if (heading != NULL) {
             (void)fprintf(out, "\n%s:\n", heading);
         }
-        if (option_is_listed(spec)) {
-            print_flag(table, spec, out);
-        }
+        print_flag(table, spec, out);
     }
     if (table->group_count > 0) {
         (void)fputc('\n', out);

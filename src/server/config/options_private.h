@@ -10,12 +10,6 @@ struct option_error {
     size_t size;
 };
 
-/* Whether the setting appears in the help, the reference, completions and suggestions. */
-static inline bool option_is_listed(const struct option_spec *spec)
-{
-    return spec->help[0] != '\0';
-}
-
 /* The title of the group that begins at `spec`, or NULL. */
 const char *options_heading(const struct option_table *table, const struct option_spec *spec);
 

@@ -106,9 +106,6 @@ static void write_kind(const struct option_spec *spec, FILE *out)
 
 static void write_row(const struct option_spec *spec, bool is_setting, FILE *out)
 {
-    if (!option_is_listed(spec)) {
-        return;
-    }
     (void)fprintf(out, "- `--%s`", spec->name);
     if (spec->kind != OPTION_SWITCH) {
         (void)fputs(" (", out);
@@ -226,7 +223,7 @@ static bool is_repeated(const struct page *page, const struct option_spec *spec)
     }
     for (size_t i = 0; i < page->previous->count; i++) {
         if (is_same(spec, &page->previous->specs[i])) {
-            return option_is_listed(spec);
+            return true;
         }
     }
     return false;
@@ -274,7 +271,7 @@ static void write_table(void *context, const struct option_table *table)
             (void)fprintf(out, "\n### %c%s\n", heading[0] - 'a' + 'A', heading + 1);
             row_count = 0;
         }
-        if (option_is_listed(spec) && !is_shared(spec) && !is_repeated(page, spec)) {
+        if (!is_shared(spec) && !is_repeated(page, spec)) {
             (void)fputs(row_count++ == 0 ? "\n" : "", out);
             write_row(spec, !table->flags_only, out);
         }

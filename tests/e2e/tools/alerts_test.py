@@ -217,12 +217,10 @@ def findings():
             ("TimeWrong", "cluster_time_confirmed", 1, 0),
             ("TimeWrong", "leaderless_time_ahead_seconds", 1, -3),
             ("TimeWrong", "shard_time_ahead_seconds", "_", 5),
-            ("TimeWrong", "shard_ids_refused_from_seconds", 9000, 60),
-            ("BackupIncomplete", "backup_incomplete_timestamp_seconds", 2, 4)):
+            ("TimeWrong", "shard_ids_refused_from_seconds", 9000, 60)):
         for job, value in ((f"good-{name}", good), (name, bad)):
             series |= {f'quorate_{name}{{job="{job}"}}': f"{value}x30",
-                       f'quorate_cluster_time_clocks{{job="{job}"}}': "3x30",
-                       f'quorate_backup_timestamp_seconds{{job="{job}"}}': "3x30"}
+                       f'quorate_cluster_time_clocks{{job="{job}"}}': "3x30"}
         firing.append((alert, name))
     expect_firing(series, *firing)
     check({'quorate_keyspace_expiry_held{job="long"}': "1x1600",

@@ -11,6 +11,6 @@ TEST(stamp_is_an_option_only_in_the_prefix)
     struct encoded_command command = {0};
     encode_prepare(&command, &line);
     EXPECT(command.option_count == 4 && command.word_count == 4 && command.has_level);
-    EXPECT(command.needs_prefix && !command.ends_like_option);
+    EXPECT(!command.may_have_trailing && !command.ends_like_option);
     encode_deinit(&command);
 }

@@ -201,9 +201,7 @@ static void check_sharding(struct doctor *doctor, const json_t *status)
     const json_t *first = json_array_get(keyspaces, 0);
     const int64_t replicas = cluster_number(first, "rf");
     char scratch[24];
-    const bool keeps_slot_rule =
-        json_object_get(first, "cross_shard") != NULL ||
-        cluster_number(json_object_get(status, "upgrade"), "cluster_version") < 3;
+    const bool keeps_slot_rule = json_object_get(first, "cross_shard") != NULL;
     long long shards = 2;
     while (shards < nodes) {
         shards *= 2;

@@ -21,6 +21,8 @@ struct shards {
     char names[120]; /* The shards' numbers, as in "1, 2 and 9 more". */
 };
 
+#define REMEDY "this is corrected within seconds once a majority of clocks agree"
+
 /* Returns the value of a metric, or NAN if the page lacks it. */
 static double number_of(const char *page, const char *name)
 {
@@ -68,17 +70,14 @@ __attribute__((format(printf, 3, 4))) static void add(struct doctor_time *time,
     va_end(arguments);
 }
 
-static void check_shards(const char *page,
-                         double now_s,
-                         const char *remedy,
-                         struct doctor_time *out)
+static void check_shards(const char *page, double now_s, struct doctor_time *out)
 {
     const struct shards ahead = shards_of(page, "quorate_shard_time_ahead_seconds");
     if (ahead.count > 0) {
         add(out, true,
             "shards %s are up to %.0f s ahead of cluster time, so TTL, EXAT and REQID do not work "
             "there: %s",
-            ahead.names, ahead.most, remedy);
+            ahead.names, ahead.most, REMEDY);
     }
     const struct shards rewound = shards_of(page, "quorate_shard_time_rewound_seconds");
     if (rewound.count > 0) {
@@ -98,7 +97,7 @@ static void check_shards(const char *page,
     }
 }
 
-static void check_leaderless(const char *page, const char *remedy, struct doctor_time *out)
+static void check_leaderless(const char *page, struct doctor_time *out)
 {
     const double ahead_s = number_of(page, "quorate_leaderless_time_ahead_seconds");
     const double lead_s = number_of(page, "quorate_leaderless_time_lead_seconds");
@@ -106,7 +105,7 @@ static void check_leaderless(const char *page, const char *remedy, struct doctor
         add(out, true,
             "leaderless shards are %.0f s %s cluster time, so EXAT and backups are off by as "
             "much: %s",
-            fabs(ahead_s), ahead_s > 0 ? "ahead of" : "behind", remedy);
+            fabs(ahead_s), ahead_s > 0 ? "ahead of" : "behind", REMEDY);
     }
     if (lead_s > LEADERLESS_OFF_S) {
         add(out, false,
@@ -116,23 +115,16 @@ static void check_leaderless(const char *page, const char *remedy, struct doctor
     }
 }
 
-bool doctor_time_check(const char *page, struct doctor_time *out_time)
+void doctor_time_check(const char *page, struct doctor_time *out_time)
 {
     const double now_s = number_of(page, "quorate_cluster_time_seconds");
-    if (isnan(now_s)) {
-        return false;
-    }
     out_time->count = 0;
-    const bool is_finalized = number_of(page, "quorate_cluster_time_clocks") > 0;
-    if (is_finalized && number_of(page, "quorate_cluster_time_confirmed") < 1) {
+    if (number_of(page, "quorate_cluster_time_clocks") > 0 &&
+        number_of(page, "quorate_cluster_time_confirmed") < 1) {
         add(out_time, true,
             "no majority of the nodes' clocks is known to agree within 250 ms: start the nodes "
             "that are down, and have all follow NTP");
     }
-    const char *remedy = is_finalized
-                             ? "this is corrected within seconds once a majority of clocks agree"
-                             : "correct the clocks and finalize the upgrade";
-    check_shards(page, now_s, remedy, out_time);
-    check_leaderless(page, remedy, out_time);
-    return true;
+    check_shards(page, now_s, out_time);
+    check_leaderless(page, out_time);
 }

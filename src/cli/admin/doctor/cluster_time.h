@@ -17,8 +17,7 @@ struct doctor_time {
     struct doctor_time_finding findings[DOCTOR_TIME_FINDINGS_MAX];
 };
 
-/* Derives findings from `page`, the text of /metrics. Returns false if the node's release does not
- * report its time. */
-bool doctor_time_check(const char *page, struct doctor_time *out_time);
+/* Derives findings from `page`, the text of /metrics. */
+void doctor_time_check(const char *page, struct doctor_time *out_time);
 
 #endif

@@ -67,10 +67,6 @@ enum cli_exit doctor_run(const struct cluster_client *client)
     for (size_t i = 0; i < json_array_size(nodes); i++) {
         doctor_check_node(&doctor, nodes, json_array_get(nodes, i));
     }
-    if (doctor_backup_problem(&doctor.backups) != NULL) {
-        doctor_find(&doctor, 0, "backup", DOCTOR_WRONG, "%s",
-                    doctor_backup_problem(&doctor.backups));
-    }
     char archive[320];
     if (doctor_archive_problem(&doctor.backups, archive, sizeof archive)) {
         doctor_find(&doctor, 0, "archive", DOCTOR_WRONG, "%s", archive);

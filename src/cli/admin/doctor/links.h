@@ -7,7 +7,7 @@
 #include <stdint.h>
 
 struct doctor_links {
-    size_t count; /* Connected links; 0 for releases before 0.6.0. */
+    size_t count; /* Connected links. */
     size_t lossy_count;
     int64_t worst_peer;
     double worst_ratio; /* Of the segments to that peer, the share that was sent again. */

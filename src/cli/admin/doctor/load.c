@@ -40,39 +40,21 @@ static const char *setting_of(const struct metrics_line *allowed)
     return bytes_equal(limit, bytes_of_text("data_size")) ? "ulimit -d" : "the host's commit limit";
 }
 
-/* The upper bound of the histogram's bucket that holds the 99th percentile. */
-static double total_p99_s(struct bytes page)
-{
-    const double count = value_of(page, "quorate_log_write_seconds_count");
-    struct metrics_line line;
-    while (count > 0 && metrics_next(&page, &line)) {
-        if (bytes_equal(line.name, bytes_of_text("quorate_log_write_seconds_bucket")) &&
-            line.value >= count * 0.99) {
-            return metrics_label_number(&line, "le");
-        }
-    }
-    return 0;
-}
-
 static double advised_mib(double size)
 {
     return ceil(size / MIB / ADVICE_STEP_MIB) * ADVICE_STEP_MIB;
 }
 
-bool doctor_load_check_cache(const char *metrics, struct doctor_cache *out_cache)
+void doctor_load_check_cache(const char *metrics, struct doctor_cache *out_cache)
 {
     const struct bytes page = bytes_of_text(metrics);
     const double ratio = value_of(page, "quorate_data_in_memory_ratio");
-    if (ratio < 0) {
-        return false;
-    }
     const double max = value_of(page, "quorate_table_max_bytes");
     const double needed = value_of(page, "quorate_table_needed_bytes");
     const bool is_loading = value_of(page, "quorate_preload_active") > 0;
     out_cache->is_too_small = ratio < 1 && needed > max && !is_loading;
     const double budget = value_of(page, "quorate_table_budget_bytes");
     const struct metrics_line allowed = line_of(page, "quorate_table_allowed_bytes");
-    /* Releases before 0.7.0 lack this metric. */
     const double by_maxmemory = value_of(page, "quorate_table_maxmemory_bytes");
     const double by_kernel = allowed.value >= 0 ? allowed.value : INFINITY;
     if (out_cache->is_too_small && by_maxmemory > 0 && by_maxmemory < fmin(budget, by_kernel) &&
@@ -94,8 +76,8 @@ bool doctor_load_check_cache(const char *metrics, struct doctor_cache *out_cache
         (void)snprintf(
             out_cache->text, sizeof out_cache->text,
             "%.0f %% of its data is in memory, and the rest is read from disk: its budget "
-            "would hold it all, but %sthe host's free memory keeps its cache at %.0f MiB",
-            floor(ratio * 100), by_maxmemory < 0 ? "maxmemory or " : "", max / MIB);
+            "would hold it all, but the host's free memory keeps its cache at %.0f MiB",
+            floor(ratio * 100), max / MIB);
     } else if (out_cache->is_too_small) {
         (void)snprintf(out_cache->text, sizeof out_cache->text,
                        "%.0f %% of its data fits into its cache of %.0f MiB, and the rest is read "
@@ -110,7 +92,6 @@ bool doctor_load_check_cache(const char *metrics, struct doctor_cache *out_cache
                        : ratio < 1 ? ", and the rest would fit"
                                    : "");
     }
-    return true;
 }
 
 bool doctor_load_check_limits(const char *metrics, char *out_text, size_t text_size)
@@ -145,12 +126,6 @@ struct doctor_load doctor_load_of(const char *metrics)
     const struct bytes page = bytes_of_text(metrics);
     const double up_s = value_of(page, "quorate_uptime_seconds");
     const double recent_s = value_of(page, "quorate_recent_log_write_tail_seconds");
-    if (recent_s < 0) {
-        const double busy_s = value_of(page, "quorate_turn_seconds_sum");
-        return (struct doctor_load){"since the start", total_p99_s(page),
-                                    up_s >= UPTIME_S_MIN ? busy_s / up_s : 0};
-    }
-    return (struct doctor_load){"in the last five minutes", recent_s,
-                                up_s >= UPTIME_S_MIN ? value_of(page, "quorate_recent_busy_ratio")
-                                                     : 0};
+    return (struct doctor_load){
+        recent_s, up_s >= UPTIME_S_MIN ? value_of(page, "quorate_recent_busy_ratio") : 0};
 }

@@ -6,14 +6,16 @@
 #include <stdbool.h>
 #include <stddef.h>
 
+/* The time that the figures of struct doctor_load cover. */
+#define DOCTOR_LOAD_PERIOD "in the last five minutes"
+
 struct doctor_load {
-    const char *period;     /* A static phrase for the time that the figures cover. */
     double log_write_p99_s; /* 0 = there was no write. */
     /* Share of time that the event loop was busy; 0 in the node's first minute. */
     double busy_share;
 };
 
-/* `metrics` is the text of /metrics. Releases before 0.5.0 report only totals since their start. */
+/* `metrics` is the text of /metrics. */
 struct doctor_load doctor_load_of(const char *metrics);
 
 struct doctor_cache {
@@ -21,8 +23,7 @@ struct doctor_cache {
     char text[320];
 };
 
-/* False for releases before 0.6.0, which do not tell how much data is in memory. */
-bool doctor_load_check_cache(const char *metrics, struct doctor_cache *out_cache);
+void doctor_load_check_cache(const char *metrics, struct doctor_cache *out_cache);
 
 /* Returns true, with a text, if the node cannot read a limit on its memory. */
 bool doctor_load_check_limits(const char *metrics, char *out_text, size_t text_size);

@@ -61,14 +61,14 @@ static void check_disk(struct doctor *doctor, int64_t node, const struct doctor_
             doctor, node, "disk", DOCTOR_WRONG,
             "%s one write to the log in a hundred took more than %g ms, and clients wait for it: "
             "use a local SSD, and nothing else on it",
-            load.period, SLOW_DISK_S * 1000);
+            DOCTOR_LOAD_PERIOD, SLOW_DISK_S * 1000);
     } else if (load.log_write_p99_s > 0) {
         doctor_find(doctor, node, "disk", DOCTOR_FINE,
-                    "99 of 100 writes to the log %s took at most %.2g ms", load.period,
+                    "99 of 100 writes to the log %s took at most %.2g ms", DOCTOR_LOAD_PERIOD,
                     load.log_write_p99_s * 1000);
     } else {
         doctor_find(doctor, node, "disk", DOCTOR_FINE, "no write to the log has ended %s",
-                    load.period);
+                    DOCTOR_LOAD_PERIOD);
     }
 }
 
@@ -77,9 +77,6 @@ static void check_space(struct doctor *doctor, int64_t node, const struct doctor
     const double mib = 1024 * 1024;
     const double free = metric(page, "quorate_disk_free_bytes") / mib;
     const double reserve = metric(page, "quorate_disk_reserve_bytes") / mib;
-    if (free < 0) {
-        return; /* An earlier release lacks this metric. */
-    }
     const double needed = metric(page, "quorate_disk_needed_bytes") / mib;
     if (needed > 0 || metric(page, "quorate_disk_low") > 0) {
         doctor_find(
@@ -112,9 +109,7 @@ static void check_clock(struct doctor *doctor, int64_t node, const struct doctor
 static void check_time(struct doctor *doctor, int64_t node, const struct doctor_page *page)
 {
     struct doctor_time time;
-    if (!doctor_time_check(text_on(page), &time)) {
-        return;
-    }
+    doctor_time_check(text_on(page), &time);
     for (size_t i = 0; i < time.count; i++) {
         const struct doctor_time_finding *finding = &time.findings[i];
         doctor_find(doctor, node, "time", finding->is_wrong ? DOCTOR_WRONG : DOCTOR_WORTH_KNOWING,
@@ -140,17 +135,16 @@ static void check_load(struct doctor *doctor, int64_t node, const struct doctor_
         doctor_find(doctor, node, "sharding", DOCTOR_WORTH_KNOWING,
                     "its thread has been busy %.0f %% of the time %s: more shards (quorate "
                     "reshard) would spread the load over the nodes",
-                    load.busy_share * 100, load.period);
+                    load.busy_share * 100, DOCTOR_LOAD_PERIOD);
     }
 }
 
 static void check_memory(struct doctor *doctor, int64_t node, const struct doctor_page *page)
 {
     struct doctor_cache cache;
-    if (doctor_load_check_cache(text_on(page), &cache)) {
-        doctor_find(doctor, node, "cache", cache.is_too_small ? DOCTOR_WORTH_KNOWING : DOCTOR_FINE,
-                    "%s", cache.text);
-    }
+    doctor_load_check_cache(text_on(page), &cache);
+    doctor_find(doctor, node, "cache", cache.is_too_small ? DOCTOR_WORTH_KNOWING : DOCTOR_FINE,
+                "%s", cache.text);
     if (metric(page, "quorate_maxmemory_refusing") > 0) {
         doctor_find(doctor, node, "maxmemory", DOCTOR_WRONG,
                     "its maxmemory is less than a node needs, so it refuses writes to all "

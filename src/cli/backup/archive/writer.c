@@ -29,49 +29,28 @@ static int create_object(struct object_store *store, const char *name, struct by
     return result == Q_OK ? object_store_put(store, name, OBJECT_CREATE, contents) : result;
 }
 
-/* Stores `body` as object *number of its kind, empties it, and advances the number. */
-static int store_next(struct archive *archive,
-                      enum envelope_kind kind,
-                      uint64_t *number,
-                      struct buf *body)
+static int store_events(struct archive *archive)
 {
+    struct catalog *catalog = &archive->catalog;
+    if (buf_size(&catalog->events) < EVENT_PAGE_SIZE) {
+        return Q_OK;
+    }
     char name[ARCHIVE_NAME_SIZE];
     struct buf stored = {0};
-    envelope_write(&stored, archive_place(archive, kind, *number), buf_bytes(body));
-    const int result =
-        create_object(archive->store, archive_object_name(kind, *number, name), buf_bytes(&stored));
+    const uint64_t number = catalog->end.event_page;
+    envelope_write(&stored, archive_place(archive, ENVELOPE_EVENTS, number),
+                   buf_bytes(&catalog->events));
+    const int result = create_object(
+        archive->store, archive_object_name(ENVELOPE_EVENTS, number, name), buf_bytes(&stored));
     if (result == Q_OK) {
-        ++*number;
-        archive->catalog.end.log_size += kind == ENVELOPE_SEGMENT ? buf_size(&stored) : 0;
-        buf_recycle(body, 2 * SEGMENT_SIZE);
+        catalog->end.event_page++;
+        buf_clear(&catalog->events);
     }
     buf_deinit(&stored);
     return archive_store_result(archive, result);
 }
 
-static int store_events(struct archive *archive)
-{
-    struct catalog *catalog = &archive->catalog;
-    return buf_size(&catalog->events) >= EVENT_PAGE_SIZE
-               ? store_next(archive, ENVELOPE_EVENTS, &catalog->end.event_page, &catalog->events)
-               : Q_OK;
-}
-
-/* In format 1, the commit replaces the catalog. */
-static int store_format_1(struct archive_writer *writer, bool commits)
-{
-    struct catalog *catalog = &writer->archive->catalog;
-    int result = Q_OK;
-    if (buf_size(&writer->segment.body) >= (commits ? 1 : SEGMENT_SIZE)) {
-        result = store_next(writer->archive, ENVELOPE_SEGMENT, &catalog->end.segment,
-                            &writer->segment.body);
-        catalog_last_span(catalog)->end_segment = catalog->end.segment;
-    }
-    result = result == Q_OK ? store_events(writer->archive) : result;
-    return result == Q_OK && commits ? archive_put_catalog(writer->archive, 0) : result;
-}
-
-static int store_format_2(struct archive_writer *writer, bool commits)
+static int store_buffers(struct archive_writer *writer, bool commits)
 {
     struct archive *archive = writer->archive;
     int result = chain_writer_flush(&writer->chain, archive);
@@ -106,6 +85,28 @@ static int take_over(struct archive_writer *writer)
     }
 }
 
+/* Begins the chain of segments in a new archive, or after the last commit of one in format 1. */
+static bool begin_chain(struct archive_writer *writer, char error[ARCHIVE_ERROR_SIZE])
+{
+    struct archive *archive = writer->archive;
+    struct catalog *catalog = &archive->catalog;
+    Q_CHECK(catalog->head_hash == 0);
+    catalog->format = 2;
+    catalog->full_link = catalog->end.segment;
+    catalog->item_end = catalog->end.segment;
+    /* Lock out writers of format 1 before writing anything that they would overwrite. */
+    int result = archive_put_catalog(archive, 0);
+    result = result == Q_OK ? archive_writer_store_catalog(writer, false) : result;
+    result = result == Q_OK ? chain_find_end(archive, &archive->stored_end) : result;
+    if (result != Q_OK) {
+        memcpy(error, archive->error, ARCHIVE_ERROR_SIZE);
+        return false;
+    }
+    catalog_add_void(catalog, archive->stored_end);
+    object_store_renew_on_demand(archive->store);
+    return true;
+}
+
 static bool note_object(void *is_empty, const struct object_entry *entry)
 {
     (void)entry;
@@ -124,9 +125,7 @@ static bool create_archive(struct archive_writer *writer,
     writer->archive = heap_alloc(sizeof *writer->archive);
     writer->archive->store = store;
     catalog_init(&writer->archive->catalog, id, cluster_id);
-    const int result = archive_writer_commit(writer);
-    memcpy(error, writer->archive->error, ARCHIVE_ERROR_SIZE);
-    return result == Q_OK;
+    return begin_chain(writer, error);
 }
 
 static bool resume_archive(struct archive_writer *writer,
@@ -153,7 +152,7 @@ static bool resume_archive(struct archive_writer *writer,
     }
     (void)object_store_sweep(store); /* Leftovers only waste space. */
     if (writer->archive->catalog.format == 1) {
-        return true;
+        return begin_chain(writer, error);
     }
     if (archive_check_base_numbers(writer->archive) != Q_OK || take_over(writer) != Q_OK) {
         memcpy(error, writer->archive->error, ARCHIVE_ERROR_SIZE);
@@ -251,45 +250,22 @@ void archive_writer_add_watermark(struct archive_writer *writer, uint64_t time_m
 
 int archive_writer_spill(struct archive_writer *writer)
 {
-    return writer->archive->catalog.format == 2 ? store_format_2(writer, false)
-                                                : store_format_1(writer, false);
+    return store_buffers(writer, false);
 }
 
 int archive_writer_commit(struct archive_writer *writer)
 {
-    return writer->archive->catalog.format == 2 ? store_format_2(writer, true)
-                                                : store_format_1(writer, true);
+    return store_buffers(writer, true);
 }
 
 bool archive_writer_lacks_catalog(const struct archive_writer *writer)
 {
-    const struct catalog *catalog = &writer->archive->catalog;
-    return catalog->format == 2 &&
-           (writer->chain.catalog_end == 0 ||
-            catalog_needs_segments_from(catalog, writer->chain.catalog_end));
+    return writer->chain.catalog_end == 0 ||
+           catalog_needs_segments_from(&writer->archive->catalog, writer->chain.catalog_end);
 }
 
 int archive_writer_store_catalog(struct archive_writer *writer, bool is_final)
 {
-    Q_CHECK(writer->archive->catalog.format == 2 && buf_size(&writer->chain.pending) == 0);
+    Q_CHECK(buf_size(&writer->chain.pending) == 0);
     return chain_writer_store_catalog(&writer->chain, writer->archive, is_final);
-}
-
-int archive_writer_upgrade(struct archive_writer *writer)
-{
-    struct archive *archive = writer->archive;
-    struct catalog *catalog = &archive->catalog;
-    Q_CHECK(buf_size(&writer->segment.body) == 0 && catalog->head_hash == 0);
-    catalog->format = 2;
-    catalog->full_link = catalog->end.segment;
-    catalog->item_end = catalog->end.segment;
-    /* Lock out writers of format 1 before writing anything that they would overwrite. */
-    int result = archive_put_catalog(archive, 0);
-    result = result == Q_OK ? archive_writer_store_catalog(writer, false) : result;
-    result = result == Q_OK ? chain_find_end(archive, &archive->stored_end) : result;
-    if (result == Q_OK) {
-        catalog_add_void(catalog, archive->stored_end);
-        object_store_renew_on_demand(archive->store);
-    }
-    return result;
 }

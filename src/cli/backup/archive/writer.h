@@ -16,8 +16,8 @@ struct archive_writer {
 };
 
 /* Locks the store, which it borrows, and opens its archive, or creates one if the store is empty.
- * Returns false on failure, with a message in `error`, for example if the archive belongs to
- * another cluster. */
+ * An archive in format 1 is switched to format 2. Returns false on failure, with a message in
+ * `error`, for example if the archive belongs to another cluster. */
 bool archive_writer_open(struct archive_writer *writer,
                          struct object_store *store,
                          uint64_t cluster_id,
@@ -40,10 +40,7 @@ int archive_writer_commit(struct archive_writer *writer);
  * last one. Until a catalog covers them, the loss of their segments could not be detected. */
 bool archive_writer_lacks_catalog(const struct archive_writer *writer);
 /* Stores a numbered catalog, which proves how far the archive extends. Call it only directly after
- * a commit in format 2. `is_final` also records that this writer commits nothing more. */
+ * a commit. `is_final` also records that this writer commits nothing more. */
 int archive_writer_store_catalog(struct archive_writer *writer, bool is_final);
-/* Switches the archive to format 2, which writers of format 1 refuse. Call it only directly after a
- * commit. */
-int archive_writer_upgrade(struct archive_writer *writer);
 
 #endif

@@ -1,5 +1,4 @@
-/* Checks for a restore: beforehand, that the cluster's version supports the backup's data, and
- * afterwards, that the cluster holds what the backup holds.
+/* Checks after a restore that the cluster holds what the backup holds.
  *
  * Both sides are compared by key counts and digests that are sums over keys, so the number of
  * shards does not matter. Keys that expire soon are left out on both sides, because they may expire
@@ -18,8 +17,6 @@
  * longer. */
 #define SOON_MS   (UINT64_C(10) * 60 * 1000)
 #define TRIES_MAX 3
-/* The most siblings that Q.REPLACE can write to one key. */
-#define REPLACE_SIBLINGS_MAX 64
 
 struct stored_shard {
     const struct restore *restore;
@@ -107,7 +104,7 @@ static bool check_keyspace(struct restore *restore,
     const json_t *number = json_object_get(keyspace, "number");
     const bool is_first = json_is_integer(number) && json_integer_value(number) == 0;
     const char *name = json_string_value(json_object_get(keyspace, "name"));
-    const unsigned format = remote_snapshot_record_format(restore->cluster, keyspace);
+    const unsigned format = remote_snapshot_record_format(keyspace);
     uint64_t soon_ms = SOON_MS;
     struct live_sums there = {0};
     int result = Q_EAGAIN;
@@ -142,82 +139,6 @@ static bool check_keyspace(struct restore *restore,
         restore_single_advise(restore);
     }
     return false;
-}
-
-/* A record visitor that returns Q_EINVAL if writing the record needs cluster version 2. */
-static int refuse_new_states(void *context, const struct record *record)
-{
-    (void)context;
-    const bool is_beyond_replace =
-        record->kind == RECORD_SIBLINGS &&
-        (record->count > REPLACE_SIBLINGS_MAX || record->expires_ms != 0);
-    const bool is_new = record_format_of(record->kind) > RECORD_FORMAT_1;
-    return is_new || is_beyond_replace ? Q_EINVAL : Q_OK;
-}
-
-static bool is_keyspace_supported(const struct restore *restore, const json_t *keyspace)
-{
-    const json_t *data = json_object_get(keyspace, "data");
-    char scratch[24];
-    char error[OBJECT_ERROR_SIZE] = "";
-    int result = Q_OK;
-    if (json_object_get(keyspace, "eviction") != NULL &&
-        cluster_number(restore->cluster, "cluster_version") < 6) {
-        cluster_error(&restore->request->client,
-                      "keyspace %s has an eviction policy, which needs cluster version 6. Nothing "
-                      "was changed: restore into a new cluster of this release, or run `quorate "
-                      "upgrade finalize`",
-                      cluster_field(keyspace, "name", scratch));
-        return false;
-    }
-    const bool is_raft = strcmp(cluster_field(keyspace, "engine", scratch), "leaderless") != 0;
-    if (cluster_number(restore->cluster, "cluster_version") >= 2 ||
-        (is_raft && restore->record_format <= RECORD_FORMAT_1)) {
-        return true;
-    }
-    for (size_t i = 0; i < json_array_size(data) && result == Q_OK; i++) {
-        result = restore_read(restore, json_array_get(data, i), refuse_new_states, NULL, error);
-    }
-    if (result == Q_EINVAL && error[0] == '\0') {
-        char what[100] = "a sorted set or a stream";
-        if (!is_raft) {
-            (void)snprintf(what, sizeof what,
-                           "a key with expiring siblings, more than %d siblings or several types",
-                           REPLACE_SIBLINGS_MAX);
-        }
-        cluster_error(
-            &restore->request->client,
-            "keyspace %s has %s, which needs cluster version 2. Nothing was changed: "
-            "restore into a new cluster of this release, or run `quorate upgrade finalize`",
-            cluster_field(keyspace, "name", scratch), what);
-    } else if (result != Q_OK) {
-        cluster_error(&restore->request->client, "%s", error);
-    }
-    return result == Q_OK;
-}
-
-bool restore_is_supported(const struct restore *restore)
-{
-    const bool has_functions =
-        restore->name[0] == '\0' && json_object_get(restore->manifest, "functions") != NULL;
-    const bool has_bitmaps = restore->record_format >= RECORD_FORMAT_5;
-    const int needed = has_bitmaps ? 5 : 3;
-    if ((has_functions || restore->record_format >= RECORD_FORMAT_3) &&
-        cluster_number(restore->cluster, "cluster_version") < needed) {
-        const char *what = has_functions ? "functions" : "hash fields that expire";
-        cluster_error(&restore->request->client,
-                      "the backup has %s, which need cluster version %d. "
-                      "Nothing was changed: restore into a new cluster of this release, or run "
-                      "`quorate upgrade finalize`",
-                      has_bitmaps ? "bitmaps of more than 16 MiB" : what, needed);
-        return false;
-    }
-    const json_t *keyspaces = json_object_get(restore->manifest, "keyspaces");
-    bool is_supported = true;
-    for (size_t i = 0; i < json_array_size(keyspaces) && is_supported; i++) {
-        is_supported = is_keyspace_supported(restore, json_array_get(keyspaces, i));
-    }
-    return is_supported;
 }
 
 bool restore_check(struct restore *restore)

@@ -6,9 +6,9 @@
 #include "base/os/clock.h"
 #include "cli/admin/quorum.h"
 #include "cli/admin/reshard.h"
+#include "cli/backup/old_data/assumed_numbers.h"
 #include "cli/backup/restore/once.h"
 #include "cli/backup/restore/restore.h"
-#include "cli/script_numbers.h"
 #include "cli/text/plural.h"
 #include "core/cluster/map.h"
 
@@ -104,8 +104,7 @@ bool restore_first_is_empty(struct restore *restore, const char *name)
 {
     int64_t keys = 0;
     const struct cluster_client *client = &restore->request->client;
-    const char *question = cluster_session_exact_dbsize(&restore->session);
-    if (cluster_session_ask_number(&restore->session, question, &keys) != Q_OK) {
+    if (cluster_session_ask_number(&restore->session, EXACT_DBSIZE, &keys) != Q_OK) {
         cluster_error(client,
                       "%s does not say whether the cluster is empty: %s; --host and "
                       "--port name another node's address for Redis clients",
@@ -215,35 +214,17 @@ static void copy_field(json_t *to, const json_t *from, const char *field)
     (void)json_object_set(to, field, json_object_get(from, field));
 }
 
-/* Copies `order` only if it is not the default, because nodes of 0.1.0 refuse the field. */
-static void copy_full_order(json_t *to, const json_t *from)
-{
-    const char *order = json_string_value(json_object_get(from, "order"));
-    if (order != NULL && strcmp(order, "full") == 0) {
-        copy_field(to, from, "order");
-    }
-}
-
 /* The prefix rules to restore, borrowed from the backup's keyspace; NULL = none. */
-static json_t *prefixes_of(const struct restore *restore, const json_t *keyspace)
+static json_t *prefixes_of(const json_t *keyspace)
 {
     json_t *prefixes = json_object_get(keyspace, "prefixes");
-    if (json_array_size(prefixes) == 0) {
-        return NULL;
-    }
-    if (cluster_number(restore->cluster, "cluster_version") < 4) {
-        cluster_error(
-            &restore->request->client,
-            "warning: prefix rules are not restored, because they need cluster version 4");
-        return NULL;
-    }
-    return prefixes;
+    return json_array_size(prefixes) > 0 ? prefixes : NULL;
 }
 
 /* Gives the first keyspace its shards and prefix rules, which is quick while it is empty. */
 static bool reshard_first(const struct restore *restore, const json_t *wanted)
 {
-    json_t *prefixes = prefixes_of(restore, wanted);
+    json_t *prefixes = prefixes_of(wanted);
     if (restore->request->shards == 0 && prefixes == NULL) {
         return true;
     }
@@ -337,7 +318,7 @@ static bool create(struct restore *restore,
     if (json_array_size(json_object_get(keyspace, "splits")) > 0) {
         copy_field(body, keyspace, "splits");
     }
-    if (prefixes_of(restore, keyspace) != NULL) {
+    if (prefixes_of(keyspace) != NULL) {
         copy_field(body, keyspace, "prefixes");
     }
     if (restore->request->shards > 0 && may_have_others) {
@@ -422,7 +403,7 @@ static void copy_restrictions(json_t *to, const json_t *from)
     }
 }
 
-/* The new cluster may have other zones, or be too old for leader zones. */
+/* The new cluster may have other zones. */
 static void copy_leader_zone(const struct restore *restore, json_t *to, const json_t *from)
 {
     const json_t *zone = json_object_get(from, "leader_zone");
@@ -434,44 +415,28 @@ static void copy_leader_zone(const struct restore *restore, json_t *to, const js
     for (size_t i = 0; i < json_array_size(nodes); i++) {
         has_zone = has_zone || json_equal(json_object_get(json_array_get(nodes, i), "zone"), zone);
     }
-    if (has_zone && cluster_number(restore->cluster, "cluster_version") >= 4) {
+    if (has_zone) {
         copy_field(to, from, "leader_zone");
         return;
     }
     char quoted[80] = "";
     (void)json_dumpb(zone, quoted, sizeof quoted - 1, JSON_ENCODE_ANY | JSON_ENSURE_ASCII);
-    cluster_error(&restore->request->client,
-                  "warning: the leader zone %s is not restored, because %s. Set one with "
-                  "`quorate keyspace alter %s --leader-zone ZONE`",
-                  quoted, has_zone ? "it needs cluster version 4" : "no node is in it",
-                  restore->name[0] != '\0' ? restore->name : name_of(from));
+    cluster_error(
+        &restore->request->client,
+        "warning: the leader zone %s is not restored, because no node is in it. Set one with "
+        "`quorate keyspace alter %s --leader-zone ZONE`",
+        quoted, restore->name[0] != '\0' ? restore->name : name_of(from));
 }
 
 /* Restores `script_numbers`. Scripts may build key names from numbers, so they must format numbers
  * as they did when they wrote the data. */
 static void copy_script_numbers(const struct restore *restore, json_t *to, const json_t *from)
 {
-    const bool is_legacy = script_numbers_were_legacy(restore->manifest, from);
-    const char *setting = is_legacy ? "legacy" : "shortest";
-    if (cluster_number(restore->cluster, "cluster_version") >= 5) {
-        (void)json_object_set_new(to, "script_numbers", json_string(setting));
-        /* An archive has no `program`, and its cluster had at least version 4. */
-        if (json_object_get(from, "script_numbers") == NULL &&
-            json_object_get(restore->manifest, "program") != NULL &&
-            from == json_array_get(json_object_get(restore->manifest, "keyspaces"), 0)) {
-            cluster_error(
-                &restore->request->client,
-                "the backup does not record how scripts wrote numbers, so `%s` is assumed. If its "
-                "cluster was %s version 4, run `quorate keyspace alter NAME --script-numbers %s`",
-                setting, is_legacy ? "at" : "below", is_legacy ? "shortest" : "legacy");
-        }
-    } else if (is_legacy != script_numbers_are_legacy(restore->cluster, NULL)) {
-        cluster_error(&restore->request->client,
-                      "warning: this cluster gives the fractions of scripts another text than "
-                      "the backup's cluster did. If they are part of names, upgrade it and run "
-                      "`quorate keyspace alter %s --script-numbers %s`",
-                      restore->name[0] != '\0' ? restore->name : name_of(from), setting);
+    const char *setting = json_string_value(json_object_get(from, "script_numbers"));
+    if (setting == NULL) {
+        setting = assumed_numbers_of(&restore->request->client, restore->manifest, from);
     }
+    (void)json_object_set_new(to, "script_numbers", json_string(setting));
 }
 
 /* Records that clients use keys of different hash slots together in the restored keyspace `there`,
@@ -547,10 +512,7 @@ bool restore_optional_settings(const struct restore *restore)
         }
         if (there != NULL && cluster_truth(keyspace, "cross_slot") &&
             cluster_number(keyspace, "shards") == 1) {
-            keep_cross_slot(client, there,
-                            cluster_number(cluster, "cluster_version") >= 3 &&
-                                json_object_get(keyspace, "cross_shard") == NULL,
-                            name);
+            keep_cross_slot(client, there, json_object_get(keyspace, "cross_shard") == NULL, name);
         }
     }
     json_decref(cluster);
@@ -562,7 +524,7 @@ json_t *restore_final_settings(const struct restore *restore, const json_t *keys
     json_t *body = json_object();
     copy_field(body, keyspace, "number");
     copy_field(body, keyspace, "value_size_max");
-    copy_full_order(body, keyspace);
+    copy_field(body, keyspace, "order");
     copy_restrictions(body, keyspace);
     copy_leader_zone(restore, body, keyspace);
     copy_script_numbers(restore, body, keyspace);
@@ -589,7 +551,7 @@ bool restore_name_keyspaces(struct restore *restore)
         copy_field(body, first, "level");
         copy_field(body, first, "floor");
         copy_field(body, first, "value_size_max");
-        copy_full_order(body, first);
+        copy_field(body, first, "order");
         copy_restrictions(body, first);
         copy_leader_zone(restore, body, first);
         copy_script_numbers(restore, body, first);

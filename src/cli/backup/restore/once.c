@@ -69,11 +69,7 @@ bool restore_once_begin(struct restore_request *request, const char *at, enum cl
     request->once_id = make_id(request->directory, at);
     request->begun_id = read_begun_id(cluster);
     bool goes_on = false;
-    if (cluster_number(cluster, "cluster_version") < 5) {
-        cluster_error(client, "--once needs cluster version 5: upgrade every node, then run "
-                              "quorate upgrade finalize");
-    } else if (request->begun_id == 0 &&
-               find_recorded(cluster, request->once_id | COMPLETE) != NULL) {
+    if (request->begun_id == 0 && find_recorded(cluster, request->once_id | COMPLETE) != NULL) {
         print_complete(request);
         *out_code = CLI_OK;
     } else {

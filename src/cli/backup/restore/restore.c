@@ -17,7 +17,7 @@
 
 /* A field that restore_survey adds to an entry in memory: the newest format that its records need.
  */
-#define SURVEYED_FORMAT "surveyed_format"
+#define SURVEYED "surveyed"
 
 static void print_json(const struct restore *restore, bool is_restored)
 {
@@ -208,8 +208,7 @@ static void select_keyspace(struct restore *restore, const json_t *keyspace, uin
     char scratch[24];
     (void)snprintf(scratch, sizeof scratch, "%u", number);
     cluster_session_select(&restore->session, scratch);
-    restore->writer.merges =
-        remote_snapshot_record_format(restore->cluster, keyspace) == RECORD_FORMAT_2;
+    restore->writer.merges = cluster_field_is(keyspace, "engine", "leaderless");
     restore->writer.keeps_siblings =
         strcmp(cluster_field(keyspace, "conflicts", scratch), "siblings") == 0;
 }
@@ -218,7 +217,7 @@ static void select_keyspace(struct restore *restore, const json_t *keyspace, uin
  * the import's source with this keyspace. */
 static int restore_import_state(struct restore *restore, const json_t *import)
 {
-    if (import == NULL || cluster_number(restore->cluster, "cluster_version") < 4) {
+    if (import == NULL) {
         return Q_OK;
     }
     char scratch[24];
@@ -328,7 +327,7 @@ static bool restore_all(struct restore *restore)
     restore->numbers = heap_alloc((json_array_size(keyspaces) + 1) * sizeof *restore->numbers);
     open_session(restore);
     restore_choose_marker(restore);
-    bool is_done = restore->cluster != NULL && restore_is_supported(restore) &&
+    bool is_done = restore->cluster != NULL &&
                    (is_single ? restore_single_may_begin(restore) : restore_may_begin(restore)) &&
                    restore_close_first(restore) && restore_make_keyspaces(restore);
     if (is_done) {
@@ -417,7 +416,7 @@ int restore_survey(const struct restore_source *source,
                    char *error,
                    size_t error_size)
 {
-    if (json_object_get(data, SURVEYED_FORMAT) != NULL) {
+    if (json_object_get(data, SURVEYED) != NULL) {
         return Q_OK;
     }
     struct record_totals totals = {0};
@@ -425,7 +424,7 @@ int restore_survey(const struct restore_source *source,
     if (err == Q_OK) {
         (void)json_object_set_new(data, "keys", json_integer((json_int_t)totals.keys));
         (void)json_object_set_new(data, "digest", manifest_hex(totals.digest));
-        (void)json_object_set_new(data, SURVEYED_FORMAT, json_integer(totals.format));
+        (void)json_object_set_new(data, SURVEYED, json_true());
     }
     return err;
 }
@@ -440,8 +439,6 @@ static bool survey_shard(struct restore *restore, json_t *data)
     }
     struct shard_chain chain;
     manifest_get_chain(data, &chain);
-    restore->record_format =
-        (unsigned)max_u64(restore->record_format, (uint64_t)cluster_number(data, SURVEYED_FORMAT));
     restore->total_keys += (uint64_t)cluster_number(data, "keys");
     restore->total_bytes += shard_chain_size(&chain);
     return true;

@@ -94,9 +94,8 @@ struct restore_pass {
 struct restore {
     const struct restore_request *request;
     struct endpoints endpoints;
-    json_t *cluster;        /* Owned: /v1/cluster before anything was changed. */
-    json_t *manifest;       /* The manifest of `source`. */
-    unsigned record_format; /* The newest format that the source's records need. */
+    json_t *cluster;  /* Owned: /v1/cluster before anything was changed. */
+    json_t *manifest; /* The manifest of `source`. */
     const struct restore_source *source;
     uint64_t id;
     char marker[40]; /* The keyspace's temporary name until the restore is complete. */
@@ -195,8 +194,6 @@ void restore_await_nodes(const struct restore *restore);
 
 /* check.c */
 
-/* Checks that the cluster's version can hold everything that is in the backup. */
-bool restore_is_supported(const struct restore *restore);
 /* Checks that the cluster holds exactly what the backup holds. */
 bool restore_check(struct restore *restore);
 

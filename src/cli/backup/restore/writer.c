@@ -43,8 +43,8 @@ static void push_strings(struct restore_writer *writer)
     const struct bytes name = bytes_of_text("MSET");
     const struct resp_pieces pieces = {.first = &name,
                                        .first_count = 1,
-                                       .middle = buf_bytes(&writer->strings),
-                                       .middle_count = 2 * writer->string_count};
+                                       .rest = buf_bytes(&writer->strings),
+                                       .rest_count = 2 * writer->string_count};
     if (writer->string_count > 0) {
         resp_batch_add_pieces(&writer->writes, &pieces);
     }
@@ -107,17 +107,10 @@ static int take_string(struct restore_writer *writer, const struct record_part *
         }
         return flush_if_full(writer);
     }
-    if (is_alone) {
-        const struct bytes words[] = {bytes_of_text("SET"), key, part->value, bytes_of_text("PXAT"),
-                                      expiry};
-        resp_batch_add(&writer->writes, words, part->expires_ms != 0 ? 5 : 3);
-        return flush_if_full(writer);
-    }
-    /* Siblings are ordered by the time of their writes, so each waits for the one before. */
-    const int result = writer->parts_taken > 1 ? restore_writer_flush(writer) : Q_OK;
-    const struct bytes words[] = {bytes_of_text("Q.REPLACE"), key, bytes_of(NULL, 0), part->value};
-    resp_batch_add(&writer->writes, words, 4);
-    return result;
+    const struct bytes words[] = {bytes_of_text("SET"), key, part->value, bytes_of_text("PXAT"),
+                                  expiry};
+    resp_batch_add(&writer->writes, words, part->expires_ms != 0 ? 5 : 3);
+    return flush_if_full(writer);
 }
 
 /* ---- collections ---- */
@@ -132,15 +125,8 @@ static void push_list(struct restore_writer *writer, struct resp_pieces pieces)
     const struct bytes first[PREFIX_COUNT + 2] = {
         bytes_of_text("Q.WITH"), bytes_of_text("REQID"), bytes_of_text(id),
         bytes_of_text(type_list.restore), buf_bytes(&writer->key)};
-    /* Release 0.1.0 takes each trailing option once. With both given, an element that looks like
-     * one stays an element. */
-    const struct bytes last[] = {bytes_of_text("LEVEL"), bytes_of_text("linearizable"),
-                                 bytes_of_text("REQID"), bytes_of_text(id)};
-    const bool has_prefix = writer->session->has_option_prefix;
-    pieces.first = has_prefix ? first : first + PREFIX_COUNT;
-    pieces.first_count = has_prefix ? PREFIX_COUNT + 2 : 2;
-    pieces.last = last;
-    pieces.last_count = has_prefix ? 0 : 4;
+    pieces.first = first;
+    pieces.first_count = PREFIX_COUNT + 2;
     resp_batch_add_pieces(&writer->writes, &pieces);
 }
 
@@ -156,8 +142,8 @@ static void push(struct restore_writer *writer)
                                   bytes_of_text(is_hash ? "HASH" : "SET")};
     const struct resp_pieces pieces = {.first = first,
                                        .first_count = writer->merges ? 3 : 2,
-                                       .middle = buf_bytes(&writer->elements),
-                                       .middle_count = writer->element_count};
+                                       .rest = buf_bytes(&writer->elements),
+                                       .rest_count = writer->element_count};
     if (writer->kind == RECORD_LIST) {
         push_list(writer, pieces);
     } else {
@@ -174,17 +160,12 @@ static int push_partial(struct restore_writer *writer)
     return writer->kind == RECORD_LIST ? restore_writer_flush(writer) : flush_if_full(writer);
 }
 
-/* A node of 0.1.0 looks for options in the last two arguments. So a list element that looks like an
- * option ends its command, and such a member or field gets a command of its own. */
-static int take_element(struct restore_writer *writer, const struct record_part *part, bool is_last)
+static int take_element(struct restore_writer *writer, const struct record_part *part)
 {
     const bool has_name = part_has_name(part->kind);
-    const bool is_ambiguous = !writer->session->has_option_prefix &&
-                              resp_is_like_option(has_name ? part->name : part->value);
     const size_t size = buf_size(&writer->elements) + part->name.size + part->value.size;
-    const bool begins_command = part->kind != writer->kind || size > ELEMENTS_SIZE ||
-                                writer->element_count >= ELEMENTS_MAX ||
-                                (is_ambiguous && part->kind != RECORD_LIST);
+    const bool begins_command =
+        part->kind != writer->kind || size > ELEMENTS_SIZE || writer->element_count >= ELEMENTS_MAX;
     const int result = begins_command && writer->element_count > 0 ? push_partial(writer) : Q_OK;
     if (result != Q_OK || writer->is_given_up) {
         return result;
@@ -195,7 +176,7 @@ static int take_element(struct restore_writer *writer, const struct record_part 
     }
     resp_word(&writer->elements, part->value);
     writer->element_count += has_name ? 2 : 1;
-    return is_ambiguous && !is_last ? push_partial(writer) : Q_OK;
+    return Q_OK;
 }
 
 static int take_expiring_field(struct restore_writer *writer, const struct record_part *part)
@@ -269,7 +250,7 @@ static void clear_key(struct restore_writer *writer)
     }
 }
 
-static int take_part(struct restore_writer *writer, const struct record_part *part, bool is_last)
+static int take_part(struct restore_writer *writer, const struct record_part *part)
 {
     writer->position++;
     writer->expiring += part->expires_ms != 0;
@@ -283,8 +264,7 @@ static int take_part(struct restore_writer *writer, const struct record_part *pa
     if (part->kind == RECORD_STRING) {
         return take_string(writer, part);
     }
-    return part->expires_ms != 0 ? take_expiring_field(writer, part)
-                                 : take_element(writer, part, is_last);
+    return part->expires_ms != 0 ? take_expiring_field(writer, part) : take_element(writer, part);
 }
 
 int restore_writer_add_part(struct restore_writer *writer, const struct record_part *part)
@@ -292,7 +272,7 @@ int restore_writer_add_part(struct restore_writer *writer, const struct record_p
     if (part->kind == RECORD_BITMAP) {
         writer->parts.kind = RECORD_BITMAP;
     }
-    return take_part(writer, part, false);
+    return take_part(writer, part);
 }
 
 int restore_writer_end_key(struct restore_writer *writer)
@@ -323,7 +303,7 @@ int restore_writer_take(void *context, const struct record *record)
     if (writer->is_given_up || !part_reader_take(&writer->parts, record, &part)) {
         return Q_OK;
     }
-    const int result = take_part(writer, &part, record->is_last);
+    const int result = take_part(writer, &part);
     return result == Q_OK && record->is_last && !writer->is_given_up
                ? restore_writer_end_key(writer)
                : result;

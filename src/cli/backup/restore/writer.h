@@ -8,10 +8,10 @@
  * all of which may be repeated in any order.
  *
  * Siblings, sets and hashes of leaderless keyspaces use Q.RESTORE, which is idempotent and has no
- * limits. A cluster before version 2 gets Q.REPLACE, SADD and HSET instead.
+ * limits.
  *
- * The session turns off trailing options (LEVEL or REQID at the end of a command). A node of 0.1.0
- * cannot turn them off, so there commands are split such that no data is mistaken for an option.
+ * The session turns off trailing options (LEVEL or REQID at the end of a command), so that no
+ * data is mistaken for one.
  */
 #ifndef Q_CLI_BACKUP_RESTORE_WRITER_H
 #define Q_CLI_BACKUP_RESTORE_WRITER_H
@@ -29,7 +29,7 @@ struct restore_writer {
     bool replaces_sets;       /* With `is_repeated`: existing sets are deleted first, not merged. */
     uint64_t now_ms;          /* Data that expires by this time is skipped. */
     uint64_t id;              /* The backup's id, which makes REQIDs unique. */
-    bool merges;              /* The keyspace is leaderless and has Q.RESTORE. */
+    bool merges;              /* The keyspace is leaderless. */
     bool keeps_siblings;
     bool joins_strings; /* Small strings that do not expire are sent together, as MSET. */
     /* Output. */

@@ -260,8 +260,8 @@ int redis_survey(struct redis *redis)
         redis->run_digest = hash_bytes(resp_info_field(info, "run_id"));
         (void)redis_describe_eviction(info, redis->source.eviction); /* Else it stays empty. */
         result = check_replication(redis, info);
-        if (result == Q_OK && is_quorate && resp_info_field(info, "server_time_usec").size > 0) {
-            /* From release 0.3.0 on, plain INFO on a stand-alone port omits the keyspaces whose
+        if (result == Q_OK && is_quorate) {
+            /* Plain INFO on a stand-alone port omits the keyspaces whose
              * keys it has not counted. */
             result = redis_try(redis, "INFO", "keyspaces");
         }

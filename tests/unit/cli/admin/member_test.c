@@ -2,6 +2,7 @@
  * as it is told. */
 #include "base/os/clock.h"
 #include "cli/admin/keyspace.h"
+#include "cli/admin/may_stop.h"
 #include "cli/admin/member.h"
 #include "harness/test.h"
 
@@ -269,13 +270,55 @@ TEST(an_outcome_that_nobody_knows_has_its_own_exit_code)
     forget(&outcome);
 }
 
+#define OLD_MAP OK_HEAD "{\"cluster_version\":6,\"nodes\":[]}"
+#define OLD_STATUS(supported)                                                                      \
+    OK_HEAD "{\"upgrade\":{\"cluster_version\":6,\"supported_version\":" supported "},\"nodes\":[" \
+            "]}"
+
+TEST(a_cluster_below_the_least_version_is_refused_with_the_way_out)
+{
+    const char *const answers[] = {OLD_MAP, NULL};
+    struct canned canned;
+    start(&canned, answers);
+    for (size_t i = 0; i < 2; i++) {
+        struct outcome outcome;
+        begin(&outcome, &canned, CLI_TABLE);
+        end(&outcome, i == 0 ? member_drain(&outcome.request)
+                             : may_stop_run(&outcome.request.client, 2, 5000));
+        EXPECT(outcome.code == CLI_ERROR && strlen(outcome.out) == 0);
+        EXPECT(strstr(outcome.errors, "runs at version 6") != NULL);
+        EXPECT(strstr(outcome.errors, "0.7.0 on all nodes and `quorate upgrade finalize`") != NULL);
+        EXPECT(strstr(outcome.errors, "stop all nodes") != NULL);
+        forget(&outcome);
+    }
+    stop(&canned);
+    EXPECT(canned.served == 2); /* Nothing follows the first answer. */
+}
+
+TEST(an_old_cluster_is_shown_to_an_upgrade_and_by_a_node_that_finalizes_it)
+{
+    const char *const answers[] = {OLD_STATUS("7"), OLD_STATUS("8"), OLD_MAP, NULL};
+    static const int wanted[] = {STATUS_OLD_CLUSTER, 200, 200};
+    struct canned canned;
+    start(&canned, answers);
+    for (size_t i = 0; i < 3; i++) {
+        const struct cluster_client client = {
+            .http = canned.address, .timeout_ms = 2000, .accepts_old_cluster = i == 2};
+        json_t *answer = NULL;
+        EXPECT(cluster_ask(&client, "GET", i < 2 ? "/status" : "/v1/cluster", NULL, &answer) ==
+               wanted[i]);
+        json_decref(answer);
+    }
+    stop(&canned);
+}
+
 TEST(refusals_and_answers_without_sense_are_errors)
 {
     const char *const answers[] = {
         "HTTP/1.1 409 Conflict\r\n\r\n{\"error\":\"refused\",\"message\":\"no, because\","
         "\"detail\":\"\"}",
         "HTTP/1.1 404 Not Found\r\n\r\nnothing", "HTTP/1.1 200 OK\r\n\r\n[]", NULL};
-    const char *const wanted[] = {"quorate member drain: no, because\n", "older version",
+    const char *const wanted[] = {"quorate member drain: no, because\n", "port of a --profile",
                                   "answered 200"};
     struct canned canned;
     start(&canned, answers);

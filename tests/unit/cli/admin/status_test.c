@@ -79,7 +79,12 @@ static struct outcome ask(const char *address, enum cli_output output, int timeo
     size_t error_size = 0;
     FILE *out = open_memstream(&outcome.out, &out_size);
     FILE *errors = open_memstream(&outcome.errors, &error_size);
-    const struct cluster_client client = {"status", address, NULL, timeout_ms, output, out, errors};
+    const struct cluster_client client = {.command = "status",
+                                          .http = address,
+                                          .timeout_ms = timeout_ms,
+                                          .output = output,
+                                          .out = out,
+                                          .errors = errors};
     outcome.code = (int)status_run(&client);
     (void)fclose(out);
     (void)fclose(errors);

@@ -78,7 +78,6 @@ TEST(links_carry_every_change_of_the_catalog)
         seeds_announce(seed);
         prng_init(&prng, seed);
         catalog_init(&written, seed, CLUSTER);
-        written.format = 2;
         for (int step = 0; step < 60; step++) {
             change_catalog(&prng, &written);
             enum segment_header_kind kind = segment_header_fingerprint(&written) == fingerprint
@@ -170,16 +169,45 @@ static void store_catalog(struct scene *scene, bool is_final)
     REQUIRE(!archive_writer_lacks_catalog(&scene->writer));
 }
 
+/* Stores entry `index` as releases 0.4.0 to 0.7.0 did in format 1: in a segment without a header,
+ * which the catalog then commits. */
+static void commit_in_format_1(struct archive *old, uint64_t index)
+{
+    char name[ARCHIVE_NAME_SIZE];
+    struct segment_writer segment = {0};
+    struct buf stored = {0};
+    struct catalog *catalog = &old->catalog;
+    segment_write(&segment,
+                  &(struct archive_item){.kind = ARCHIVE_ENTRY,
+                                         .entry = {.index = index, .term = 1, .kind = 1}});
+    segment_write(&segment, &(struct archive_item){.kind = ARCHIVE_WATERMARK, .time_ms = index});
+    envelope_write(&stored, archive_place(old, ENVELOPE_SEGMENT, catalog->end.segment),
+                   buf_bytes(&segment.body));
+    (void)archive_object_name(ENVELOPE_SEGMENT, catalog->end.segment++, name);
+    REQUIRE(object_store_put(old->store, name, OBJECT_CREATE, buf_bytes(&stored)) == Q_OK);
+    catalog_last_span(catalog)->end_segment = catalog->end.segment;
+    catalog_last_span(catalog)->complete_ms = index;
+    REQUIRE(archive_put_catalog(old, 0) == Q_OK);
+    buf_deinit(&segment.body);
+    buf_deinit(&stored);
+}
+
 /* Entries 1 and 2 are of format 1, and entry N is in segment N - 1. */
 static void begin(struct scene *scene)
 {
     *scene = (struct scene){0};
     temporary_directory_prefer_memory();
     temporary_directory_make(&scene->directory);
+    scene->store = object_store_open(scene->directory.path, NULL, scene->error, ARCHIVE_ERROR_SIZE);
+    REQUIRE(object_store_lock(scene->store) == Q_OK);
+    struct archive old = {.store = scene->store};
+    catalog_init(&old.catalog, 1, CLUSTER);
+    old.catalog.format = 1;
+    add_base(&old.catalog, 1);
+    commit_in_format_1(&old, 1);
+    commit_in_format_1(&old, 2);
+    catalog_deinit(&old.catalog);
     restart(scene);
-    add_base(&scene->writer.archive->catalog, 1);
-    commit_entries(scene, 1, 2);
-    REQUIRE(archive_writer_upgrade(&scene->writer) == Q_OK);
 }
 
 static void end(struct scene *scene)

@@ -108,7 +108,6 @@ static void add_del(struct resp_batch *batch, const char *key)
 
 #define IDENTITY       "*1\r\n$10\r\nQ.IDENTITY\r\n"
 #define CLUSTER(digit) "*2\r\n$16\r\n000000000000000" digit "\r\n$0\r\n\r\n"
-#define INFO           "*2\r\n$4\r\nINFO\r\n$7\r\nquorate\r\n"
 #define SELECT         "*2\r\n$6\r\nSELECT\r\n$1\r\n1\r\n"
 
 static struct cluster_session session_at(const struct canned *canned, int timeout_ms)
@@ -152,34 +151,34 @@ TEST(what_is_in_doubt_is_sent_again_and_nothing_else)
     EXPECT(canned.served == 7);
 }
 
-TEST(another_cluster_is_sent_nothing_even_if_its_release_is_older)
+TEST(another_cluster_is_sent_nothing)
+{
+    static const struct turn turns[] = {{IDENTITY, CLUSTER("a")},
+                                        {SELECT, "+OK\r\n"},
+                                        {DEL("a") DEL("b") DEL("c"), NULL},
+                                        {IDENTITY, CLUSTER("b")},
+                                        {"*", NULL}};
+    struct canned canned;
+    char error[200] = "";
+    start(&canned, turns, 5);
+    EXPECT(run(&canned, 5000, error, sizeof error) == Q_EINVAL);
+    stop(&canned);
+    EXPECT(canned.served == 4 && strstr(error, "another cluster") != NULL);
+}
+
+TEST(a_node_that_does_not_tell_its_cluster_is_not_taken_for_the_same)
 {
     static const struct turn turns[] = {{IDENTITY, CLUSTER("a")},
                                         {SELECT, "+OK\r\n"},
                                         {DEL("a") DEL("b") DEL("c"), NULL},
                                         {IDENTITY, "-ERR unknown command\r\n"},
-                                        {INFO, "$29\r\ncluster_id:000000000000000b\r\n\r\n"},
                                         {"*", NULL}};
     struct canned canned;
     char error[200] = "";
-    start(&canned, turns, 6);
-    EXPECT(run(&canned, 5000, error, sizeof error) == Q_EINVAL);
-    stop(&canned);
-    EXPECT(canned.served == 5 && strstr(error, "another cluster") != NULL);
-}
-
-TEST(a_node_that_does_not_tell_its_cluster_is_not_taken_for_the_same)
-{
-    static const struct turn turns[] = {
-        {IDENTITY, CLUSTER("a")},           {SELECT, "+OK\r\n"},
-        {DEL("a") DEL("b") DEL("c"), NULL}, {IDENTITY, "-ERR unknown command\r\n"},
-        {INFO, "-NOPERM no\r\n"},           {"*", NULL}};
-    struct canned canned;
-    char error[200] = "";
-    start(&canned, turns, 6);
+    start(&canned, turns, 5);
     EXPECT(run(&canned, 500, error, sizeof error) == Q_EUNAVAILABLE);
     stop(&canned);
-    EXPECT(canned.served < 6);
+    EXPECT(canned.served < 5);
 }
 
 TEST(members_are_learned_only_where_their_addresses_mean_the_same_here)

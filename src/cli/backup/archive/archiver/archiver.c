@@ -141,16 +141,14 @@ static bool read_logs(struct archiver *archiver)
 }
 
 /* Returns the minimum time between commits. On S3 it grows to a quarter of the time for which the
- * cluster has been idle, which stays under 10,000 PUTs a day. Format 1 cannot achieve that, because
- * its lease alone takes 8,640. */
+ * cluster has been idle, which stays under 10,000 PUTs a day. */
 static uint64_t idle_interval_ms(const struct archiver *archiver)
 {
     const uint64_t idle_ms = minus_u64(archiver->committed_at_ms, archiver->changed_at_ms);
     if (idle_ms <= IDLE_COMMIT_MS) {
         return 0;
     }
-    const bool saves_requests = archiver->catalog->format == 2 &&
-                                !object_store_is_directory(archiver->writer.archive->store);
+    const bool saves_requests = !object_store_is_directory(archiver->writer.archive->store);
     return saves_requests ? min_u64(max_u64(idle_ms / 4, IDLE_COMMIT_MS), ARCHIVE_IDLE_MS_MAX)
                           : IDLE_COMMIT_MS;
 }

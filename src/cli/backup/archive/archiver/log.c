@@ -102,13 +102,11 @@ static void on_entries(void *context, const struct log_batch *batch)
 static void on_checksum(void *context, const struct log_checksum *checksum)
 {
     struct archiver *archiver = context;
-    if (archiver->catalog->format >= 2) {
-        segment_write(
-            &archiver->writer.segment,
-            &(struct archive_item){.kind = ARCHIVE_CHECKSUM,
-                                   .entry = {.shard = checksum->group, .index = checksum->index},
-                                   .hash = checksum->hash});
-    }
+    segment_write(
+        &archiver->writer.segment,
+        &(struct archive_item){.kind = ARCHIVE_CHECKSUM,
+                               .entry = {.shard = checksum->group, .index = checksum->index},
+                               .hash = checksum->hash});
 }
 
 static void on_map(void *context, const struct cluster_map *map, uint64_t time_ms)
@@ -193,17 +191,11 @@ bool archiver_commit(struct archiver *archiver)
          archiver->committed_at_ms >= archiver->cataloged_at_ms + CATALOG_MS)) {
         archiver_store_catalog(archiver, false);
     }
-    /* Until the upgrade is finalized, the previous release may have to continue the archive. */
-    const bool may_upgrade =
-        catalog->format == 1 && archiver->map->cluster_version >= CLUSTER_VERSION_5;
-    return !may_upgrade || archiver_store(archiver, archive_writer_upgrade);
+    return true;
 }
 
 void archiver_store_catalog(struct archiver *archiver, bool is_final)
 {
-    if (archiver->catalog->format == 1) {
-        return;
-    }
     const bool has_failed = archive_writer_store_catalog(&archiver->writer, is_final) != Q_OK;
     if (has_failed && (is_final || !archiver->has_catalog_failed)) {
         cluster_error(archiver->client, "warning: %s; %s", archive_error(archiver->writer.archive),

@@ -111,8 +111,6 @@ static void print_refusal(const struct log_client *client, const struct http_ans
         cluster_error(
             cluster,
             "this needs a user with +@backup or @admin, and all keyspaces" CREDENTIALS_HINT);
-    } else if (refusal->status == 404) {
-        cluster_error(cluster, "an archive needs cluster version 4: upgrade the nodes first");
     } else {
         (void)cluster_error_of(cluster, refusal->status, json); /* The exit code is not needed. */
     }

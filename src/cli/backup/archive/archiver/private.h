@@ -106,7 +106,7 @@ void archiver_start_tracker(struct archiver *archiver);
 /* Commits everything that the tracker has delivered. Returns false, with has_failed set, on
  * failure. */
 bool archiver_commit(struct archiver *archiver);
-/* Stores a numbered catalog, if the archive's format has them. Call it directly after a commit. A
+/* Stores a numbered catalog. Call it directly after a commit. A
  * failure is only a warning. `is_final` records that this archiver commits nothing more. */
 void archiver_store_catalog(struct archiver *archiver, bool is_final);
 void archiver_record_gap(struct archiver *archiver, const char *reason);

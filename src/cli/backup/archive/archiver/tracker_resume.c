@@ -15,7 +15,7 @@ void archive_resume_tracker(struct archive *archive, struct log_tracker *tracker
     if (base == NULL) {
         return; /* The span has no base yet, and its first base supersedes its entries. */
     }
-    const uint64_t end = catalog->format == 2 ? catalog->item_end : catalog->end.segment;
+    const uint64_t end = catalog->item_end;
     const uint64_t first = end > SEGMENTS_MAX ? end - SEGMENTS_MAX : 0;
     const bool reaches_base = base->start.segment >= first;
     const struct archive_plan plan = {.first_segment = reaches_base ? base->start.segment : first,

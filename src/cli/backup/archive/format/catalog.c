@@ -33,7 +33,7 @@ const struct catalog_span *catalog_find_span(const struct catalog *catalog, uint
 void catalog_init(struct catalog *catalog, uint64_t archive_id, uint64_t cluster_id)
 {
     *catalog = (struct catalog){
-        .format = 1, .archive_id = archive_id, .cluster_id = cluster_id, .next_base = 1};
+        .format = 2, .archive_id = archive_id, .cluster_id = cluster_id, .next_base = 1};
     add_span(catalog, &(struct catalog_span){0});
 }
 

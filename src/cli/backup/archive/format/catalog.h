@@ -55,7 +55,7 @@ struct catalog_event {
 
 /* Owns its arrays and buffers. */
 struct catalog {
-    unsigned format; /* The format in which the archive is continued: 1 or 2. */
+    unsigned format; /* 1 or 2. A writer continues every archive in format 2. */
     uint64_t archive_id;
     uint64_t cluster_id;
     struct catalog_position end;

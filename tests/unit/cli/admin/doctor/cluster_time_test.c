@@ -11,16 +11,18 @@
 static bool says(const char *page, bool is_wrong, const char *part)
 {
     struct doctor_time time;
-    return doctor_time_check(page, &time) && time.count == 1 &&
-           time.findings[0].is_wrong == is_wrong && strstr(time.findings[0].text, part) != NULL;
+    doctor_time_check(page, &time);
+    return time.count == 1 && time.findings[0].is_wrong == is_wrong &&
+           strstr(time.findings[0].text, part) != NULL;
 }
 
-TEST(a_node_that_is_well_or_of_an_older_release_has_no_findings)
+TEST(a_node_that_is_well_has_no_findings)
 {
     struct doctor_time time;
-    EXPECT(!doctor_time_check("\nquorate_clients 1\n", &time));
-    EXPECT(doctor_time_check(PAGE("3", "1"), &time) && time.count == 0);
-    EXPECT(doctor_time_check(PAGE("0", "0"), &time) && time.count == 0);
+    doctor_time_check(PAGE("3", "1"), &time);
+    EXPECT(time.count == 0);
+    doctor_time_check(PAGE("0", "0"), &time);
+    EXPECT(time.count == 0);
 }
 
 TEST(findings_name_the_shards_the_offset_and_the_remedy)
@@ -28,7 +30,7 @@ TEST(findings_name_the_shards_the_offset_and_the_remedy)
     static const char AHEAD[] = PAGE("0", "0") "quorate_shard_time_ahead_seconds{shard=\"2\"} 60\n"
                                                "quorate_shard_time_ahead_seconds{shard=\"7\"} 90\n";
     EXPECT(says(AHEAD, true, "shards 2, 7 are up to 90 s ahead"));
-    EXPECT(says(AHEAD, true, "finalize the upgrade"));
+    EXPECT(says(AHEAD, true, "once a majority of clocks agree"));
     EXPECT(says(PAGE("3", "0"), true, "no majority"));
     EXPECT(says(PAGE("3", "1") "quorate_leaderless_time_ahead_seconds -50\n", true, "50 s behind"));
     EXPECT(says(PAGE("3", "1") "quorate_leaderless_time_lead_seconds 50\n", false, "by 50 s"));
