@@ -13,9 +13,4 @@ static inline const char *redis_version_text(bool has_version_4)
     return has_version_4 ? "7.4.0" : "7.2.0";
 }
 
-static inline int redis_version_number(bool has_version_4)
-{
-    return has_version_4 ? 0x070400 : 0x070200;
-}
-
 #endif

@@ -163,6 +163,13 @@ struct request {
     size_t arg_count;
 };
 
+/* Marks a client's new request as following today's rules. Only old log entries lack the mark. */
+static inline void request_follow_current_rules(struct request *request)
+{
+    request->follows_version_3 = true;
+    request->follows_version_4 = true;
+}
+
 /* Returns the key that decides the request's shard, or the first argument if the operation never
  * names keys. Empty when there is none. */
 struct bytes request_first_key(const struct request *request);

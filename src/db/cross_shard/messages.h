@@ -1,9 +1,12 @@
 /* The messages between the coordinator of a cross-shard transaction and its shards
  * (docs/decisions/0110).
  *
- * The coordinator locks keys and reads their rows (LOCK, ACQUIRE, AWAIT), runs the commands itself,
+ * The coordinator locks keys and reads their rows (ACQUIRE, AWAIT), runs the commands itself,
  * and sends each shard its *write set*. One shard, the *home*, stores the decision (DECIDE) with
  * the write sets that the others then get (COMMIT).
+ *
+ * LOCK, which is ACQUIRE without shared locks and without grants at release, is found only in old
+ * logs.
  *
  * docs/formats/transactions.md specifies the bytes. Each operation replies with one bulk, which
  * begins with an enum shard_answer. All may be repeated or arrive late.
@@ -15,6 +18,7 @@
 #include "base/ids.h"
 #include "base/limits.h"
 #include "base/os/buf.h"
+#include "db/request.h"
 
 /* Size limit of the rows that a transaction writes in all shards, and of one answer with rows. With
  * its envelope such a message must fit into a peer frame. */
@@ -136,6 +140,12 @@ struct delivery_iterator {
 static inline bool attempt_id_equal(struct attempt_id a, struct attempt_id b)
 {
     return a.number == b.number && a.process == b.process;
+}
+
+/* Sets the flags with which the requests of this protocol are sent and logged. */
+static inline void shard_request_mark(struct request *request)
+{
+    request->follows_version_3 = true;
 }
 
 void attempt_id_write(struct buf *out, struct attempt_id id);

@@ -1,6 +1,6 @@
-/* The reads that a shard serves to the coordinator of a cross-shard transaction: the rows of keys,
- * the pages of collections, the list of its keys, and whether keys have changed since they were
- * read. */
+/* The reads that a shard serves to the coordinator of a cross-shard transaction: the rows of keys
+ * with the outer pages of their collections, the list of its keys, and whether keys have changed
+ * since they were read. */
 #include "base/err.h"
 #include "core/cluster/slot.h"
 #include "core/hlc/hlc.h"
@@ -80,61 +80,37 @@ bool shard_has_keys(const struct machine *machine, struct bytes keys)
 
 /* ---- pages ---- */
 
-/* A depth-first walk that appends pages, parents first. */
-struct page_walk {
-    struct machine *machine;
-    uint64_t id;
-    struct buf stack; /* Page numbers, u64 each; the last one is next. */
-    struct buf *out;
-    size_t end;         /* The walk stops before `out` would exceed this size. */
-    bool must_add_next; /* The next page is added even if it exceeds `end`. */
-};
-
-enum children { CHILDREN_FIRST, CHILDREN_LAST, CHILDREN_ALL };
-
-static void push_children(struct page_walk *walk, const struct page *page, enum children which)
+/* Appends the pages from below `root` down to its first or last leaf, until `out` would exceed the
+ * size `end`. */
+static int append_edge(const struct collection *collection,
+                       const struct page *root,
+                       bool is_last,
+                       size_t end,
+                       struct buf *out)
 {
-    if (page == NULL || page->level == 0) {
-        return;
-    }
-    const size_t from = which == CHILDREN_LAST ? page->count - 1 : 0;
-    for (size_t i = which == CHILDREN_FIRST ? 1 : page->count; i > from; i--) {
-        buf_append_uint(&walk->stack, page_child_number(page, i - 1), 8);
-    }
-}
-
-static uint64_t pop_number(struct buf *stack)
-{
-    const size_t rest = buf_size(stack) - sizeof(uint64_t);
-    struct reader r = reader_of(bytes_of(buf_bytes(stack).data + rest, sizeof(uint64_t)));
-    const uint64_t number = read_u64(&r);
-    buf_chop_to(stack, rest);
-    return number;
-}
-
-static int walk_pages(struct page_walk *walk, enum children which)
-{
+    struct machine *machine = collection->machine;
+    struct page *owned = NULL;
     int err = Q_OK;
-    while (err == Q_OK && buf_size(&walk->stack) > 0) {
-        const uint64_t number = pop_number(&walk->stack);
+    for (const struct page *page = root; page != NULL && page->level > 0; page = owned) {
+        const uint64_t number = page_child_number(page, is_last ? page->count - 1 : 0);
+        page_free(owned);
         uint8_t room[STORAGE_KEY_PAGE_SIZE];
         struct value row;
-        err = row_read(walk->machine,
-                       storage_key_page(room, walk->machine->group, walk->id, number), &row);
-        struct page *page = err == Q_OK ? page_read(row.contents) : NULL;
-        if (page == NULL) {
+        err =
+            row_read(machine, storage_key_page(room, machine->group, collection->id, number), &row);
+        owned = err == Q_OK ? page_read(row.contents) : NULL;
+        if (owned == NULL) {
             err = err == Q_OK ? Q_ECORRUPT : err;
-        } else if (walk->must_add_next || buf_size(walk->out) + row.contents.size <= walk->end) {
-            buf_append_uint(walk->out, number, 8);
-            buf_append_sized(walk->out, row.contents);
-            push_children(walk, page, which);
+        } else if (buf_size(out) + row.contents.size <= end) {
+            buf_append_uint(out, number, 8);
+            buf_append_sized(out, row.contents);
         } else {
-            buf_clear(&walk->stack);
+            page_free(owned);
+            owned = NULL;
         }
-        walk->must_add_next = false;
-        page_free(page);
-        value_release(walk->machine, &row);
+        value_release(machine, &row);
     }
+    page_free(owned);
     return err;
 }
 
@@ -144,50 +120,12 @@ static int append_edges(struct machine *machine, const struct value *value, stru
 {
     struct collection collection;
     collection_open_contents(&collection, machine, value->contents);
-    struct page_walk walk = {
-        .machine = machine, .id = collection.id, .out = out, .end = buf_size(out) + EDGE_BYTES_MAX};
+    const size_t end = buf_size(out) + EDGE_BYTES_MAX;
     int err = collection.err;
     for (size_t i = 0; i < (size_t)2 * COLLECTION_TREES_MAX && err == Q_OK; i++) {
-        const enum children which = i % 2 == 0 ? CHILDREN_FIRST : CHILDREN_LAST;
-        push_children(&walk, collection.trees[i / 2].root, which);
-        err = walk_pages(&walk, which);
+        err = append_edge(&collection, collection.trees[i / 2].root, i % 2 == 1, end, out);
     }
-    buf_deinit(&walk.stack);
     (void)collection_close(&collection); /* collection.err was read above. */
-    return err;
-}
-
-/* Arguments: the key, and page numbers in the order in which they are wanted. a = bytes to send, b
- * = the key's version. Locks are ignored: the version proves that the pages are unchanged. */
-int cross_shard_read_pages(struct machine *machine,
-                           const struct request *request,
-                           struct buf *reply)
-{
-    const struct bytes numbers = request->args[1];
-    if (request->args[0].size > KEY_SIZE_MAX || numbers.size % sizeof(uint64_t) != 0) {
-        return answer_with(reply, ANSWER_MALFORMED, 0, 0);
-    }
-    struct value value;
-    int err = value_read_stored(machine, request->args[0], &value);
-    if (err != Q_OK) {
-        return err;
-    }
-    const bool is_same = value_is_tree(value.type) && value.hlc == (hlc_time)request->b;
-    const size_t start = answer_begin(reply, is_same ? ANSWER_OK : ANSWER_CHANGED);
-    const size_t asked = (size_t)request->a % CROSS_SHARD_MESSAGE_MAX;
-    const size_t part = machine->meta.layout.memory_limit / METER_BATCH_PART;
-    struct page_walk walk = {.machine = machine,
-                             .id = is_same ? collection_id(value.contents) : 0,
-                             .out = reply,
-                             .end = start + (part != 0 && part < asked ? part : asked),
-                             .must_add_next = true};
-    for (size_t end = numbers.size; is_same && end > 0; end -= sizeof(uint64_t)) {
-        buf_append(&walk.stack, bytes_of(numbers.data + end - sizeof(uint64_t), sizeof(uint64_t)));
-    }
-    err = walk_pages(&walk, CHILDREN_ALL);
-    answer_end(reply, start);
-    buf_deinit(&walk.stack);
-    value_release(machine, &value);
     return err;
 }
 

@@ -82,7 +82,6 @@ struct workspace {
     const struct slot_set *slots; /* As in struct evaluation. */
     bool has_all_shards;          /* All shards are locked as a whole. */
     bool has_watch_failed;
-    bool has_version_4;  /* The cluster had version 4 at the last run. */
     bool has_tiny_parts; /* For tests: small collections are transferred in several parts. */
 
     /* Outputs. The first shard is that of the request's first key. */
@@ -184,12 +183,12 @@ enum run_result workspace_run(struct workspace *workspace,
                               struct workspace_scratch *scratch);
 
 /* Builds a request for the pages that the last run missed in a shard, from `key` on in the shard's
- * `wanting` list, and for pages that the next run may need. The request borrows from `args` and
+ * `wanting` list, and for pages that the next run may need. The request borrows from `arg` and
  * `room`. Returns the key with which a further request begins, or NULL. */
 struct workspace_key *workspace_ask_pages(const struct workspace *workspace,
                                           struct workspace_key *key,
                                           struct request *out_request,
-                                          struct bytes args[2],
+                                          struct bytes *arg,
                                           struct buf *room);
 struct workspace_shard *workspace_key_shard(const struct workspace_key *key);
 /* Loads the pages from the ANSWER_OK to a request of workspace_ask_pages. Returns false if it is

@@ -8,10 +8,6 @@
 /* The most missed lookups that one round records; bounds its work. */
 #define WANTS_MAX          16384
 #define WANT_KEY_BYTES_MAX ((size_t)1024 * 1024)
-/* At cluster version 3: the most missed lookups of a round, and the bytes that an answer may have
- * for each. */
-#define NUMBERED_WANTS_MAX  1024
-#define NUMBERED_PAGE_BYTES ((size_t)4096)
 /* More lookups below one inner page mostly repeat its leaves. */
 #define WANTS_PER_PAGE_MAX 1024
 /* A scan reads ahead SCAN_FACTOR times what the run has read of its collection. */
@@ -79,8 +75,7 @@ static void add_want(struct workspace *workspace, struct workspace_page *page)
     page->want_count++;
     workspace->open_want = number;
     workspace->trial.want_count++;
-    workspace->trial.looks_ahead &=
-        number < (workspace->has_version_4 ? WANTS_MAX : NUMBERED_WANTS_MAX);
+    workspace->trial.looks_ahead &= number < WANTS_MAX;
 }
 
 void workspace_note_page(struct workspace *workspace, struct workspace_page *page)
@@ -100,7 +95,7 @@ void workspace_note_page(struct workspace *workspace, struct workspace_page *pag
     }
     workspace->trial.miss_count++;
     if ((workspace->trial.looks_ahead || buf_size(&workspace->wants) == 0) &&
-        page->want_count < (page->level > 0 && workspace->has_version_4 ? WANTS_PER_PAGE_MAX : 1)) {
+        page->want_count < (page->level > 0 ? WANTS_PER_PAGE_MAX : 1)) {
         add_want(workspace, page);
     }
 }
@@ -175,57 +170,20 @@ static void append_paths(const struct workspace *workspace,
     sized_end(out, start);
 }
 
-/* Cluster version 3 has only READ_PAGES, which serves one collection and knows no paths. */
-static struct request ask_by_number(const struct workspace *workspace,
-                                    struct workspace_key *key,
-                                    struct bytes args[2],
-                                    struct buf *room)
-{
-    for (size_t number = key->use.first_want; number != 0;) {
-        const struct want *want = want_at(workspace, number);
-        buf_append_uint(room, want->page->number, 8);
-        number = want->next;
-    }
-    const size_t count = buf_size(room) / sizeof(uint64_t);
-    const struct want *first = want_at(workspace, key->use.first_want);
-    const struct workspace_page *siblings = first->page - first->page->place;
-    for (uint32_t at = first->page->place; at < first->page->sibling_count;
-         at = first->direction < 0 ? at - 1 : at + 1) {
-        if (siblings[at].bytes.size == 0 && siblings[at].run != workspace->run_count) {
-            buf_append_uint(room, siblings[at].number, 8);
-        }
-    }
-    const size_t bytes = read_ahead_bytes(key, first) + count * NUMBERED_PAGE_BYTES;
-    const size_t share =
-        1 + answer_room(workspace) * count / (buf_size(&workspace->wants) / sizeof *first);
-    key->fetch_count++;
-    args[0] = key->name;
-    args[1] = buf_bytes(room);
-    return (struct request){.op = OP_READ_PAGES,
-                            .a = (int64_t)min_nonzero(bytes, share),
-                            .b = (int64_t)key->header.hlc,
-                            .args = args,
-                            .arg_count = 2};
-}
-
 struct workspace_key *workspace_ask_pages(const struct workspace *workspace,
                                           struct workspace_key *key,
                                           struct request *out_request,
-                                          struct bytes args[2],
+                                          struct bytes *arg,
                                           struct buf *room)
 {
-    if (!workspace->has_version_4) {
-        *out_request = ask_by_number(workspace, key, args, room);
-        return key->use.next_wanting;
-    }
     Q_MARK_IF(PAGES_PREFETCHED, buf_size(&workspace->wants) > sizeof(struct want));
     for (; key != NULL && buf_size(room) < WANT_KEY_BYTES_MAX; key = key->use.next_wanting) {
         append_paths(workspace, key, room);
         key->fetch_count++;
     }
-    args[0] = buf_bytes(room);
+    *arg = buf_bytes(room);
     *out_request = (struct request){
-        .op = OP_READ_PATHS, .a = (int64_t)answer_room(workspace), .args = args, .arg_count = 1};
+        .op = OP_READ_PATHS, .a = (int64_t)answer_room(workspace), .args = arg, .arg_count = 1};
     return NULL;
 }
 
@@ -242,11 +200,7 @@ bool workspace_load_pages(struct workspace *workspace,
         return false;
     }
     const struct workspace_page *first = want_at(workspace, key->use.first_want)->page;
-    const struct bytes kept = workspace_keep(key->shard, answer);
-    if (!workspace->has_version_4) {
-        return workspace_add_pages(key, kept) && first->bytes.size > 0;
-    }
-    struct reader r = reader_of(kept);
+    struct reader r = reader_of(workspace_keep(key->shard, answer));
     for (; key != NULL && reader_left(&r) > 0; key = key->use.next_wanting) {
         const struct bytes pages = read_sized(&r);
         (void)read_u64(&r); /* Only a transfer needs the rank. */

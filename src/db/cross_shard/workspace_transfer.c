@@ -87,7 +87,7 @@ struct workspace_key *workspace_source_of(const struct workspace *workspace, uin
 bool workspace_is_large(const struct workspace *workspace, uint64_t id)
 {
     const struct workspace_key *source = workspace_source_of(workspace, id);
-    return workspace->has_version_4 && source != NULL &&
+    return source != NULL &&
            source->page_bytes > (workspace->has_tiny_parts ? TINY_LARGE_BYTES : LARGE_BYTES);
 }
 

@@ -29,9 +29,9 @@ uint64_t key_cursor_boundary(uint64_t last, uint64_t next)
     return next >> first_difference << first_difference;
 }
 
-uint64_t key_cursor_of(uint64_t place, bool is_merged, bool has_version_4)
+uint64_t key_cursor_of(uint64_t place, bool is_merged)
 {
-    if (has_version_4 && place % (UINT64_C(1) << DROPPED_BITS) == 0) {
+    if (place % (UINT64_C(1) << DROPPED_BITS) == 0) {
         return reverse_bits(place >> DROPPED_BITS) << 3 | (is_merged ? 6U : 2U);
     }
     return place >> KEY_PLACE_COARSE_BITS << 2 | (is_merged ? 3U : 1U);

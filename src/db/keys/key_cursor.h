@@ -1,9 +1,9 @@
 /* Encodes the SCAN cursor that clients see.
  *
  * A cursor encodes a *place*, a position in scan order (db/machine/keys.h), in one of two forms.
- * The low bits tell the forms from each other and from the plain places of earlier releases:
- *   cluster version 3   the upper 51 bits of the place | merged | 1
- *   cluster version 4   its upper 43 bits, reversed | merged | 1 | 0
+ * The low bits tell the forms from each other and from plain places:
+ *   first form    the upper 51 bits of the place | merged | 1
+ *   second form   its upper 43 bits, reversed | merged | 1 | 0
  *
  * `merged` marks a scan that merges the pages of several shards (node/router/scan/scan_cursor.h).
  * The second form has at most the 14 digits that Lua prints. Pages end at places with many trailing
@@ -23,7 +23,7 @@ uint64_t key_cursor_boundary(uint64_t last, uint64_t next);
 
 /* Returns the cursor for a place. A place that the second form cannot express gets the first
  * form. */
-uint64_t key_cursor_of(uint64_t place, bool is_merged, bool has_version_4);
+uint64_t key_cursor_of(uint64_t place, bool is_merged);
 /* Whether the cursor has one of the two forms, which the functions below require. */
 bool key_cursor_is_short(uint64_t cursor);
 bool key_cursor_is_merged(uint64_t cursor);

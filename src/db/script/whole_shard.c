@@ -103,7 +103,6 @@ static size_t read_page(struct calls *calls, struct request *scan, struct buf *k
 
 void calls_scan(struct calls *calls, const struct request *asked)
 {
-    const struct machine *machine = calls->evaluation->machine;
     struct request scan = *asked;
     scan.op = OP_SCAN;
     struct buf keys = {0};
@@ -121,10 +120,7 @@ void calls_scan(struct calls *calls, const struct request *asked)
     begin_walk(calls, (uint64_t)scan.a, false);
     const size_t count = read_page(calls, &scan, &keys);
     end_walk(calls);
-    const bool is_short = scan.a != 0 && machine->follows_version_3;
-    const int64_t cursor =
-        is_short ? (int64_t)key_cursor_of((uint64_t)scan.a, false, machine->follows_version_4)
-                 : scan.a;
+    const int64_t cursor = scan.a != 0 ? (int64_t)key_cursor_of((uint64_t)scan.a, false) : 0;
     uint8_t text[20];
     reply_array(&calls->reply, 2);
     reply_bulk(&calls->reply, bytes_of(text, bytes_from_int64(cursor, text)));

@@ -231,11 +231,8 @@ struct scan_stop {
     uint64_t place;     /* The key position at which the scan starts. */
     uint64_t place_end; /* With hash slots: the end of the group's run of slots. */
     uint64_t next;      /* The cursor of the following group; 0 = none. */
-    uint64_t base;      /* The cursor of a position is base + (place >> shift). */
-    unsigned shift;
 };
-/* Decodes a cursor of SCAN_BY_PLACE or SCAN_BY_SHARD. Returns false if it is invalid. The keyspace
- * must exist. */
+/* Decodes a cursor of SCAN_BY_PLACE. Returns false if it is invalid. The keyspace must exist. */
 bool scan_stop_at(const struct node_context *ctx,
                   keyspace_id keyspace,
                   uint64_t cursor,

@@ -193,21 +193,12 @@ TEST(a_node_with_the_map_from_before_a_reshard_misses_no_key)
     loose_close();
 }
 
-TEST(a_cursor_of_the_released_order_goes_on_until_the_keyspace_changes)
+TEST(a_cursor_of_another_order_starts_a_merged_scan_over)
 {
     open_keyspace(CLUSTER_ENGINE_RAFT, CLUSTER_PLACEMENT_RING, 5);
-    struct listing listing = {.cursor = 4}; /* At the very beginning of the first shard. */
-    while (listing.cursor < (uint64_t)3 << SCAN_PLACE_BITS) {
-        REQUIRE(read_page(&listing, 2, 10) && listing.cursor != 0);
-    }
-    REQUIRE(scan_order_of(keyspace(), CLUSTER_VERSION_2, listing.cursor) == SCAN_BY_SHARD);
-    struct listing unchanged = listing;
-    read_rest(&unchanged, 3, 10);
-    EXPECT(count_seen(&unchanged, 1) == KEYS);
-    reshard(2);
-    settle();
+    struct listing listing = {.cursor = KEY_PLACE_END / 2};
     read_rest(&listing, 3, 10);
-    EXPECT(count_seen(&listing, 0) == 0);
+    EXPECT(count_seen(&listing, 1) == KEYS);
     loose_close();
 }
 

@@ -215,7 +215,7 @@ static bool write_special(lua_State *lua, int table, struct buf *out)
     } else if (push_raw_field(lua, table, "ok") == LUA_TSTRING) {
         write_line(lua, REPLY_STATUS, out);
     } else if (push_raw_field(lua, table, "double") == LUA_TNUMBER) {
-        reply_double(out, lua_tonumber(lua, -1), sandbox_of(lua)->limits.has_version_4);
+        reply_double(out, lua_tonumber(lua, -1), true);
     } else if (push_raw_field(lua, table, "big_number") == LUA_TSTRING) {
         write_line(lua, REPLY_BIG_NUMBER, out);
     } else {

@@ -37,7 +37,7 @@ static void push_number_text(lua_State *lua, double number)
 {
     uint8_t room[DOUBLE_TEXT_MAX];
     const struct sandbox *sandbox = sandbox_of(lua);
-    push_bytes(lua, !sandbox->limits.has_version_4 || sandbox->run->has_legacy_numbers
+    push_bytes(lua, sandbox->run->has_legacy_numbers
                         ? double_print(number, room)
                         : double_print_shortest(number != 0 ? number : 0, room));
 }
@@ -260,9 +260,8 @@ void redis_api_open(lua_State *lua)
         lua_pushinteger(lua, NUMBERS[i].value);
         lua_setfield(lua, -2, NUMBERS[i].name);
     }
-    const bool has_version_4 = sandbox_of(lua)->limits.has_version_4;
-    lua_pushinteger(lua, redis_version_number(has_version_4));
+    lua_pushinteger(lua, REDIS_VERSION_NUMBER);
     lua_setfield(lua, -2, "REDIS_VERSION_NUM");
-    lua_pushstring(lua, redis_version_text(has_version_4));
+    lua_pushstring(lua, REDIS_VERSION_TEXT);
     lua_setfield(lua, -2, "REDIS_VERSION");
 }

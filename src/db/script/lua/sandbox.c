@@ -559,11 +559,6 @@ void sandbox_free(struct sandbox *sandbox)
     heap_free(sandbox);
 }
 
-bool sandbox_has_version_4(const struct sandbox *sandbox)
-{
-    return sandbox->limits.has_version_4;
-}
-
 size_t sandbox_memory_used(const struct sandbox *sandbox)
 {
     return sandbox->arena.block_bytes;

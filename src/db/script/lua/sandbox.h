@@ -24,7 +24,6 @@ enum { SCRIPT_LOG_DEBUG, SCRIPT_LOG_VERBOSE, SCRIPT_LOG_NOTICE, SCRIPT_LOG_WARNI
 
 struct script_limits {
     uint32_t time_ms;
-    bool has_version_4;                  /* Scripts see Redis 7.4 (db/redis_version.h). */
     size_t memory;                       /* Below 2 GiB: Lua and cjson count bytes in an int. */
     uint64_t (*clock_ms)(void *context); /* Monotonic. May be NULL. */
     uint64_t (*cpu_ms)(void *context);   /* This thread's CPU time. NULL = only steps count. */
@@ -106,7 +105,6 @@ const char *sandbox_lua_mismatch(void);
 struct sandbox *sandbox_new(const struct script_limits *limits);
 /* Accepts NULL. */
 void sandbox_free(struct sandbox *sandbox);
-bool sandbox_has_version_4(const struct sandbox *sandbox);
 /* Bytes that the running script has in Lua. */
 size_t sandbox_memory_used(const struct sandbox *sandbox);
 /* Suspends a request until its slice allows `memory` bytes. `sandbox` is the request's, and may be

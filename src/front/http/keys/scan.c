@@ -14,7 +14,6 @@
 #include "front/http/refusal.h"
 #include "front/stats/metrics.h"
 #include "node/control/health/local_status.h"
-#include "node/links/upgrade.h"
 #include "node/router/scan/scan_cursor.h"
 #include "node/router/scan/scan_snapshot.h"
 
@@ -101,7 +100,7 @@ static void print_item(struct buf *out,
 /* Returns the cursor at which a scan resumes with this key. */
 static uint64_t cursor_of_key(const struct scan *scan, struct bytes key)
 {
-    return scan_cursor_at(scan->order, 0, key_place(key));
+    return scan_cursor_at(scan->order, key_place(key));
 }
 
 /* Returns whether the client already has the key. The scan resumes at the hash position of `after`,
@@ -144,15 +143,9 @@ static void print_items(struct scan *scan, struct reader *r, int64_t count, stru
     }
 }
 
-static uint16_t cluster_version(const struct scan *scan)
-{
-    return node_cluster_version(scan->http->session->front->node->ctx);
-}
-
 static void print_cursor(struct buf *out, const struct scan *scan)
 {
-    const uint64_t cursor =
-        scan_cursor_for_client(cluster_version(scan), scan->order, scan->cursor);
+    const uint64_t cursor = scan_cursor_for_client(scan->order, scan->cursor);
     if (cursor == 0) {
         buf_append_text(out, "{\"cursor\":null");
     } else {
@@ -267,7 +260,7 @@ static bool take_reply(struct scan *scan)
         return false;
     }
     struct buf items = {0};
-    scan->cursor = scan_cursor_from_client(cluster_version(scan), (uint64_t)cursor);
+    scan->cursor = scan_cursor_from_client((uint64_t)cursor);
     print_items(scan, &r, count, &items);
     scan->was_short = scan->left > 0;
     const bool goes_on = send_items(scan, buf_bytes(&items));
@@ -301,7 +294,7 @@ static void note_order(struct scan *scan)
     const struct node_context *ctx = scan->http->session->front->node->ctx;
     const struct cluster_keyspace *keyspace = node_keyspace(ctx, scan->request.keyspace);
     if (keyspace != NULL) {
-        scan->order = scan_order_of(keyspace, node_cluster_version(ctx), scan->cursor);
+        scan->order = scan_order_of(keyspace, scan->cursor);
     }
 }
 
@@ -398,7 +391,7 @@ static bool take_query(struct scan *scan)
         (cursor > 0 && scan->has_after)) {
         return false;
     }
-    scan->cursor = scan_cursor_from_client(cluster_version(scan), (uint64_t)cursor);
+    scan->cursor = scan_cursor_from_client((uint64_t)cursor);
     scan->has_values = values > 0;
     scan->wants_snapshot = snapshot > 0;
     scan->request.flags = scan->has_values ? REQUEST_SCAN_VALUES : 0;

@@ -1,6 +1,5 @@
 #include "node/router/cross_shard/adapter.h"
 
-#include "base/hash.h"
 #include "base/inline.h"
 #include "base/os/heap.h"
 #include "db/cross_shard/workspace_group.h"
@@ -24,15 +23,6 @@
 #include "node/router/scripts/scripting.h"
 #include "node/router/write/quota.h"
 
-/* A request that has met locks this often, which takes WAITED_MS, becomes a transaction to queue
- * for them. */
-#define LOCKED_TRIES_MAX 6
-#define WAITED_MS        126
-/* The limit for a lock on the whole shard, reached in 638 ms: most write pauses for backups end
- * sooner. */
-#define PAUSED_TRIES_MAX 14
-/* Number of takeover gates (takeover.h); keys share them by hash. */
-#define GATE_COUNT 1024
 /* Limit on the single-shard writes that a commit group includes between two transactions of a
  * pipeline. */
 #define PIPELINE_GAP_MAX 16
@@ -46,7 +36,6 @@ struct cross_shard {
     bool is_stopping;
     struct lock_recovery recovery;
     struct workspace_scratch scratch;
-    struct takeover_gate gates[GATE_COUNT];
 };
 
 struct call {
@@ -116,7 +105,7 @@ static void send(void *context, const struct shard_call *asked, const struct req
     call->asked = *asked;
     call->request.request = *request;
     call->request.request.keyspace = asked->keyspace;
-    call->request.request.follows_version_3 = true;
+    shard_request_mark(&call->request.request);
     call->request.timeout_ms = asked->timeout_ms;
     call->request.token = asked->token;
     call->request.done = call_done;
@@ -141,12 +130,6 @@ static uint64_t map_version(void *context)
 {
     const struct router *router = context;
     return router->ctx->view.map->version;
-}
-
-static bool grants_at_release(void *context)
-{
-    const struct router *router = context;
-    return node_has_version(router->ctx, CLUSTER_VERSION_4);
 }
 
 static const struct cluster_keyspace *keyspace(void *context, keyspace_id id)
@@ -217,7 +200,6 @@ static bool run(void *context, keyspace_id id, struct workspace *workspace, enum
             min_nonzero(workspace->shards_memory_max,
                         memory_limit_of_shard(router->groups, workspace->shards[i]->group));
     }
-    workspace->has_version_4 = node_has_version(router->ctx, CLUSTER_VERSION_4);
     workspace->is_out_of_memory = write_gate_is_out_of_memory(router->groups, id);
     workspace->has_tiny_parts = router->ctx->options.purge_max > 0;
     if (!(workspace->has_script ? scripting_run_in : long_scripts_run_commands_in)(
@@ -303,7 +285,6 @@ struct cross_shard *cross_shard_new(struct router *router)
         .is_busy = is_busy,
         .has_busy_leader = has_busy_leader,
         .map_version = map_version,
-        .grants_at_release = grants_at_release,
         .keyspace = keyspace,
         .is_closed = is_closed,
         .locate = locate,
@@ -403,9 +384,9 @@ static bool is_in_same_shard(void *context, struct bytes key)
     return is_same;
 }
 
-/* Release 0.2.0 split MSET, DEL, MGET and EXISTS by shard, at any size. That stays so where one
- * transaction would outlast the request timeout, or its rows and those of its request id might not
- * fit. The rule looks at the request alone, so that a client can know it. */
+/* MSET, DEL, MGET and EXISTS are split by shard where one transaction would outlast the request
+ * timeout, or its rows and those of its request id might not fit. The rule looks at the request
+ * alone, so that a client can know it. */
 static bool stays_split(const struct request *request)
 {
     if (!request_splits(request)) {
@@ -434,12 +415,13 @@ static bool can_run_across(const struct node_context *ctx, const struct request 
            keyspace_crosses_shards(ctx, node_keyspace(ctx, request->keyspace));
 }
 
-bool cross_shard_is_only_way(const struct node_context *ctx, const struct request *request)
+/* Whether a request can run only as a transaction, because one shard alone would answer it wrongly
+ * and it cannot be split: it has a SORT with patterns, or a command on all keys inside MULTI. */
+static bool is_only_way(const struct node_context *ctx, const struct request *request)
 {
     const bool may_reach = request->op == OP_EXEC || request->a == SORT_READS_ANY_KEY;
     return may_reach && !op_has(request->op, COMMAND_IN_MULTI) &&
-           request_may_reach_all_keys(request, ctx->args) &&
-           keyspace_has_several_shards(node_keyspace(ctx, request->keyspace));
+           request_may_reach_all_keys(request, ctx->args);
 }
 
 bool cross_shard_is_needed(const struct router *router, const struct request *request)
@@ -448,7 +430,7 @@ bool cross_shard_is_needed(const struct router *router, const struct request *re
         return false;
     }
     struct spread spread = {router, request->keyspace, 0};
-    return cross_shard_is_only_way(router->ctx, request) ||
+    return is_only_way(router->ctx, request) ||
            (can_run_across(router->ctx, request) &&
             (request->op == flush_op() ||
              !request_all_keys(request, router->ctx->args, REQUEST_ARGS_MAX, is_in_same_shard,
@@ -457,37 +439,10 @@ bool cross_shard_is_needed(const struct router *router, const struct request *re
 
 bool cross_shard_can_take(const struct node_context *ctx, const struct node_request *request)
 {
-    return node_has_version(ctx, CLUSTER_VERSION_3) &&
+    return ctx->has_real_map &&
            (request->group == GROUP_SEVERAL ||
             (!request->is_part && can_run_across(ctx, &request->request))) &&
            node_keyspace(ctx, request->request.keyspace) != NULL;
-}
-
-/* Any request that a lock can turn away may queue for it as a transaction, even WATCH and a part of
- * a split request. From cluster version 4 on, the request stays in its shard instead
- * (reservations.h). */
-bool cross_shard_takes_over(struct cross_shard *cross_shard,
-                            const struct node_request *request,
-                            const struct reply_redirect *elsewhere,
-                            struct takeover_gate **out_gate)
-{
-    const bool waits_for_key =
-        elsewhere->cause == REDIRECT_LOCKED && request->turned_away >= LOCKED_TRIES_MAX;
-    const struct node_context *ctx = cross_shard->router->ctx;
-    const bool waits_for_shard =
-        elsewhere->cause == REDIRECT_PAUSED && request->turned_away >= PAUSED_TRIES_MAX &&
-        keyspace_crosses_shards(ctx, node_keyspace(ctx, request->request.keyspace));
-    if (!(waits_for_key || waits_for_shard) || stays_split(&request->request) ||
-        grants_at_release(cross_shard->router)) {
-        return elsewhere->cause == REDIRECT_SPANS;
-    }
-    const uint64_t hash = waits_for_shard ? 0 : hash_bytes(request_first_key(&request->request));
-    struct takeover_gate *gate = &cross_shard->gates[(hash + request->group) % GATE_COUNT];
-    if (!takeover_gate_admit(gate, ctx->now_ms)) {
-        return false;
-    }
-    *out_gate = gate;
-    return true;
 }
 
 /* ---- requests ---- */
@@ -548,7 +503,6 @@ static struct member_order order_of(const struct node_context *ctx, struct node_
                   .request = encoded,
                   .request_id = request->request.request_id,
                   .deadline_ms = request->deadline_ms,
-                  .waited_ms = request->turned_away >= LOCKED_TRIES_MAX ? WAITED_MS : 0,
                   .token = request->token,
                   .slots = request->slots,
                   .is_guarded = request->is_guarded,
@@ -570,8 +524,7 @@ static bool may_be_member(const struct node_context *ctx, const struct node_requ
     const struct pipeline *pipeline = request->pipeline;
     const bool shows_version =
         pipeline == NULL || pipeline->shows_versions || pipeline->keeps_writes;
-    return node_has_version(ctx, CLUSTER_VERSION_4) && !request->is_part &&
-           !(shows_version && request_takes_version(&request->request)) &&
+    return !request->is_part && !(shows_version && request_takes_version(&request->request)) &&
            (request->timeout_ms == 0 || request->timeout_ms >= ctx->options.request_timeout_ms / 2);
 }
 
@@ -581,9 +534,7 @@ static bool is_full(const struct cross_shard *cross_shard)
            WAITING_BYTES_MAX;
 }
 
-void cross_shard_take(struct cross_shard *cross_shard,
-                      struct node_request *request,
-                      struct takeover_gate *gate)
+void cross_shard_take(struct cross_shard *cross_shard, struct node_request *request)
 {
     struct router *router = cross_shard->router;
     if (cross_shard->is_stopping) {
@@ -599,20 +550,16 @@ void cross_shard_take(struct cross_shard *cross_shard,
         return;
     }
     struct member_order order = order_of(router->ctx, request);
-    struct member *member = gate == NULL && may_be_member(router->ctx, request)
-                                ? grouping_begin(cross_shard->grouping, &order)
-                                : NULL;
+    struct member *member =
+        may_be_member(router->ctx, request) ? grouping_begin(cross_shard->grouping, &order) : NULL;
     if (member == NULL) {
-        order.order.gate = gate;
         coordinator_begin(cross_shard->coordinator, &order.order);
     }
     request_enter_transaction(router, request, member);
     request_body_release(request);
 }
 
-Q_NOINLINE void cross_shard_route(struct router *router,
-                                  struct node_request *request,
-                                  struct takeover_gate *gate)
+Q_NOINLINE void cross_shard_route(struct router *router, struct node_request *request)
 {
     const struct node_context *ctx = router->ctx;
     if (lanes_take_back(router, request)) {
@@ -621,14 +568,10 @@ Q_NOINLINE void cross_shard_route(struct router *router,
     if (view_placement(&ctx->view, request->request.keyspace) == NULL) {
         request_refuse_gone(router, request);
     } else if (!ctx->booted) {
-        request->turned_away++; /* Wait until the cluster's version is known. */
+        request->turned_away++; /* Wait until the cluster's map is known. */
         request_retry_later(router, request);
     } else if (cross_shard_can_take(ctx, request)) {
-        cross_shard_take(router->cross_shard, request, gate);
-    } else if (cross_shard_is_only_way(ctx, &request->request)) {
-        request_refuse(router, request, "ERR",
-                       "with several shards this needs cluster version 3: run `quorate upgrade "
-                       "finalize` first; nothing was done");
+        cross_shard_take(router->cross_shard, request);
     } else {
         router->dispatch.regroup(router, request);
     }

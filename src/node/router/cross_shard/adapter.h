@@ -7,8 +7,6 @@
 #include "node/router/request/requests.h"
 
 struct cross_shard;
-struct reply_redirect;
-struct takeover_gate;
 
 /* The caller owns the result. */
 struct cross_shard *cross_shard_new(struct router *router);
@@ -25,26 +23,13 @@ void cross_shard_watch(struct cross_shard *cross_shard);
 
 /* Whether a request that is being submitted must run as a transaction. */
 bool cross_shard_is_needed(const struct router *router, const struct request *request);
-/* Whether a request can run only as a transaction, because one shard alone would answer it wrongly
- * and it cannot be split: it has a SORT with patterns, or a command on all keys inside MULTI. */
-bool cross_shard_is_only_way(const struct node_context *ctx, const struct request *request);
-/* Whether a request that a shard has turned away with the redirect `elsewhere` should now run as a
- * transaction. Sets *out_gate if a takeover gate (takeover.h) has admitted it. */
-bool cross_shard_takes_over(struct cross_shard *cross_shard,
-                            const struct node_request *request,
-                            const struct reply_redirect *elsewhere,
-                            struct takeover_gate **out_gate);
 /* Whether a request that was already submitted can run as a transaction. */
 bool cross_shard_can_take(const struct node_context *ctx, const struct node_request *request);
 /* Runs the request as a transaction. The request is in no list but the router's `deadlines`, and
- * keeps its place in its pipeline. `gate` is the takeover gate that has admitted it, or NULL. */
-void cross_shard_take(struct cross_shard *cross_shard,
-                      struct node_request *request,
-                      struct takeover_gate *gate);
-/* Routes a request of GROUP_SEVERAL. Before cluster version 3 it is split or refused. */
-void cross_shard_route(struct router *router,
-                       struct node_request *request,
-                       struct takeover_gate *gate);
+ * keeps its place in its pipeline. */
+void cross_shard_take(struct cross_shard *cross_shard, struct node_request *request);
+/* Routes a request of GROUP_SEVERAL. */
+void cross_shard_route(struct router *router, struct node_request *request);
 /* Ends a TRANSACTING request without a reply. */
 void cross_shard_cancel(struct cross_shard *cross_shard, struct node_request *request);
 

@@ -185,8 +185,7 @@ void call_take_rows(void *transaction, void *shard, const struct call_result *re
     take_answer(transaction, shard, result, workspace_load);
 }
 
-/* `lock` is a LOCK, whose arguments are set here. From cluster version 4 on it is sent as an
- * ACQUIRE. */
+/* `lock` is an ACQUIRE, whose arguments are set here. */
 static void send_lock(struct coordination *transaction,
                       struct workspace_shard *shard,
                       struct request lock,
@@ -196,21 +195,17 @@ static void send_lock(struct coordination *transaction,
     struct coordinator *coordinator = transaction->coordinator;
     struct buf *head = begin_head(transaction);
     lock_head_write(head, &transaction->head);
-    struct bytes args[] = {buf_bytes(head), keys, keys};
+    const size_t head_size = buf_size(head);
+    buf_append_uint(head, shard->lock.needs_round ? ACQUIRE_YIELDS : 0, 1);
+    shared_locks_choose(&transaction->shared, &coordinator->uses, shard->group, keys, head);
+    const struct bytes both = buf_bytes(head);
+    const struct bytes args[] = {bytes_of(both.data, head_size),
+                                 bytes_of(both.data + head_size, both.size - head_size), keys};
     lock.args = args;
-    lock.arg_count = 2;
-    if (transaction->awaits_grants) {
-        const size_t head_size = buf_size(head);
-        buf_append_uint(head, shard->lock.needs_round ? ACQUIRE_YIELDS : 0, 1);
-        shared_locks_choose(&transaction->shared, &coordinator->uses, shard->group, keys, head);
-        args[0] = bytes_of(buf_bytes(head).data, head_size);
-        args[1] = bytes_of(args[0].data + head_size, buf_size(head) - head_size);
-        lock.op = lock.op == OP_LOCK ? OP_ACQUIRE : OP_ACQUIRE_TO_FREE;
-        lock.arg_count = 3;
-        shard->lock.round = transaction->head.round;
-        shard->lock.asked_ms = coordinator->host->now_ms(coordinator->host->context);
-        shard->lock.needs_round = false;
-    }
+    lock.arg_count = 3;
+    shard->lock.round = transaction->head.round;
+    shard->lock.asked_ms = coordinator->host->now_ms(coordinator->host->context);
+    shard->lock.needs_round = false;
     transaction->may_hold_locks = true;
     send(transaction, shard, &lock, done);
 }
@@ -231,7 +226,7 @@ void call_for_rows(struct coordination *transaction, struct workspace_shard *sha
                               .args = &keys,
                               .arg_count = 1};
     if (transaction->takes_locks) {
-        request.op = workspace->adds_data ? OP_LOCK : OP_LOCK_TO_FREE;
+        request.op = workspace->adds_data ? OP_ACQUIRE : OP_ACQUIRE_TO_FREE;
         send_lock(transaction, shard, request, keys, call_take_rows);
     } else {
         send(transaction, shard, &request, call_take_rows);
@@ -256,7 +251,7 @@ void call_to_renew(struct coordination *transaction, struct workspace_shard *sha
 {
     if (shard->is_loaded) {
         send_lock(transaction, shard,
-                  (struct request){.op = OP_LOCK_TO_FREE, .a = transaction->workspace.detail},
+                  (struct request){.op = OP_ACQUIRE_TO_FREE, .a = transaction->workspace.detail},
                   bytes_of_text(""), renewal_answered);
     }
 }
@@ -276,8 +271,8 @@ void call_for_pages(struct coordination *transaction, struct workspace_shard *sh
     for (struct workspace_key *next = shard->wanting; next != NULL;) {
         struct workspace_key *key = next;
         struct request request;
-        struct bytes args[2];
-        next = workspace_ask_pages(&transaction->workspace, key, &request, args,
+        struct bytes arg;
+        next = workspace_ask_pages(&transaction->workspace, key, &request, &arg,
                                    begin_body(transaction));
         send_with_detail(transaction, shard, &request, pages_answered, key);
     }

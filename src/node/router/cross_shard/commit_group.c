@@ -386,7 +386,6 @@ void commit_group_start(struct grouping *grouping, struct member_queue *queue)
                                       .request = first->request,
                                       .request_id = first->request_id,
                                       .deadline_ms = group->deadline_ms,
-                                      .waited_ms = first->waited_ms,
                                       .token = first->token,
                                       .done = group_done,
                                       .delayed = group_delayed,

@@ -16,7 +16,7 @@ enum phase {
     PHASE_NEW, /* The time for its next attempt. */
     PHASE_READING,
     PHASE_LOCKING,
-    PHASE_QUEUED, /* Lock grants; with cluster version 3, the time to poll for them. */
+    PHASE_QUEUED, /* Lock grants. */
     PHASE_FETCHING,
     PHASE_WATCHING,
     PHASE_RUNNABLE, /* A script's text, its turn to run, memory, or the end of a long script. */
@@ -66,9 +66,6 @@ struct coordination {
     size_t row_bytes;   /* Bytes of its workspace, as counted in the coordinator. */
     group_id unreached; /* The shard that the last attempt did not reach; 0 = none. */
     uint32_t attempt_count;
-    uint32_t ahead;      /* Waiters ahead of it in its longest lock queue, in the last round. */
-    uint32_t was_ahead;  /* `ahead` of the round before. */
-    uint32_t idle_count; /* Rounds in which `ahead` has not changed. */
     /* Runs of this attempt that found undeclared keys; each lock wait halves it. */
     uint32_t key_rounds;
     uint32_t run_ms;
@@ -77,13 +74,11 @@ struct coordination {
     uint64_t polled_ms;        /* When its long script was last asked for the result. */
     uint32_t renewed_round;    /* The last round that asked all shards. */
     uint64_t renewed_ms;       /* When that round began. */
-    uint64_t moved_ms;         /* When its place in the lock queue last changed; 0 = not queued. */
     uint64_t yields_at_ms;     /* When it must give up its memory for a waiting compaction; or 0. */
     uint32_t renewal_delay_ms; /* Added to the time between its renewals, and to its patience. */
     uint32_t memory_wait_ms;   /* Time spent waiting for memory, added to its deadline. */
     bool awaits_memory;
     bool takes_locks;
-    bool awaits_grants; /* This attempt sends ACQUIRE and AWAIT in place of LOCK. */
     bool may_hold_locks;
     bool has_paused; /* Its write pause has ended, so the attempt must not be repeated. */
     bool may_be_decided;
@@ -97,7 +92,6 @@ struct coordinator {
     size_t bytes;     /* Bytes of all requests. */
     size_t row_bytes; /* Bytes of all workspaces. */
     uint64_t last_number;
-    uint64_t unstalled_ms; /* When a transaction last got its locks after a stall. */
     struct buf finished;   /* Decisions to be forgotten: struct finished. */
     uint64_t forget_at_ms; /* When to send `finished`; UINT64_MAX = it is empty. */
     struct buf head;       /* Scratch for the arguments of a call. */

@@ -258,10 +258,8 @@ static struct coordination *add_transaction(struct coordinator *coordinator,
     const uint64_t wall_us = host->wall_ms(host->context) * 1000;
     coordinator->last_number =
         wall_us > coordinator->last_number ? wall_us : coordinator->last_number + 1;
-    const uint64_t waited_us = order->waited_ms * 1000;
-    transaction->head = (struct lock_head){
-        .age = coordinator->last_number > waited_us ? coordinator->last_number - waited_us : 0,
-        .patience_ms = host->patience_ms};
+    transaction->head =
+        (struct lock_head){.age = coordinator->last_number, .patience_ms = host->patience_ms};
     list_init(&transaction->due_link);
     list_append(&coordinator->all, &transaction->link);
     coordination_wait(transaction, PHASE_NEW, 0);
@@ -272,9 +270,6 @@ void coordinator_begin(struct coordinator *coordinator, const struct transaction
 {
     struct coordination *transaction = add_transaction(coordinator, order);
     buf_append(&transaction->request_id, order->request_id);
-    if (order->gate != NULL) {
-        takeover_gate_enter(order->gate);
-    }
 }
 
 void coordinator_pause(struct coordinator *coordinator, const struct transaction_order *order)
@@ -324,9 +319,6 @@ void coordination_answer(struct coordination *transaction,
     const struct transaction_order order = transaction->order;
     const struct workspace *workspace = &transaction->workspace;
     transaction->order.done = NULL;
-    if (order.gate != NULL && outcome != TRANSACTION_DONE) {
-        takeover_gate_fail(order.gate, now_ms_of(transaction->coordinator));
-    }
     if (order.done != NULL) {
         order.done(order.owner,
                    &(struct transaction_end){
@@ -345,9 +337,6 @@ void coordination_answer(struct coordination *transaction,
 void coordination_free(struct coordination *transaction)
 {
     Q_CHECK(transaction->open_count == 0);
-    if (transaction->order.gate != NULL) {
-        takeover_gate_leave(transaction->order.gate, now_ms_of(transaction->coordinator));
-    }
     transaction->coordinator->bytes -= sizeof *transaction + buf_size(&transaction->request);
     count_rows(transaction, 0);
     list_remove(&transaction->link);

@@ -18,7 +18,6 @@
 
 #include "node/router/cross_shard/host.h"
 #include "node/router/cross_shard/stats.h"
-#include "node/router/cross_shard/takeover.h"
 #include "node/router/request/request_times.h"
 
 struct coordinator;
@@ -58,10 +57,8 @@ struct transaction_order {
     struct bytes request_id;       /* The id inside `request`. */
     struct workspace_group *group; /* Borrowed until `done`; NULL = it is a single request. */
     uint64_t deadline_ms;
-    uint64_t waited_ms;           /* Time already waited; counts toward the transaction's age. */
     const struct token *token;    /* Copied; may be NULL. */
     const struct slot_set *slots; /* As in struct node_request. */
-    struct takeover_gate *gate;   /* The takeover gate that admitted it. Borrowed; may be NULL. */
     bool is_guarded;              /* As in struct node_request. */
     void (*done)(void *owner, const struct transaction_end *end);
     /* Returns the ms to add to the transaction's deadline. May be NULL. */

@@ -72,8 +72,6 @@ struct cross_shard_host {
 
     /* The cluster map. */
     uint64_t (*map_version)(void *context);
-    /* Whether all nodes support ACQUIRE and AWAIT (cluster version 4). */
-    bool (*grants_at_release)(void *context);
     /* Returns NULL if the keyspace was dropped. Borrowed for this call. */
     const struct cluster_keyspace *(*keyspace)(void *context, keyspace_id id);
     /* Whether an unfinished restore closes the keyspace; the error then replaces `out_error`. */

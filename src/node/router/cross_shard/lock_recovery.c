@@ -85,7 +85,7 @@ static void send_commit(const struct cross_shard_host *host,
     struct request commit = {.op = OP_COMMIT, .args = args, .arg_count = 2};
     const struct machine *home = task != NULL ? host->led(host->context, task->group) : NULL;
     if (home != NULL) {
-        /* The decision may have published messages. Release 0.3.0 ignores both fields. */
+        /* The decision may have published messages. */
         commit.a = (int64_t)message_stamp_bound(home);
         commit.b = task->group;
     }

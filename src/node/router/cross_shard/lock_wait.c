@@ -31,7 +31,6 @@ void queue_note_place(struct coordination *transaction,
         (void)coordination_extend(transaction, DELAY_ADVANCED);
     }
     shard->lock.ahead = ahead;
-    transaction->ahead = ahead > transaction->ahead ? ahead : transaction->ahead;
 }
 
 static void await_answered(void *owner, void *detail, const struct call_result *result)

@@ -19,7 +19,7 @@ struct write_pause {
 };
 
 /* `id` is a Raft keyspace, or KEYSPACE_NONE for all in this node's map. The pause ends by itself
- * after `limit_ms`, which includes the wait for it to begin. The cluster must have version 3. */
+ * after `limit_ms`, which includes the wait for it to begin. */
 void node_pause_begin(struct router *router,
                       struct write_pause *pause,
                       keyspace_id id,

@@ -139,8 +139,8 @@ void reservations_join(struct router *router,
 {
     const bool is_locked =
         elsewhere->cause == REDIRECT_LOCKED || elsewhere->cause == REDIRECT_PAUSED;
-    if (!is_locked || !node_has_version(router->ctx, CLUSTER_VERSION_4)) {
-        request->reservation = is_locked ? RESERVATION_NONE : 0;
+    if (!is_locked) {
+        request->reservation = 0;
         return;
     }
     struct buf keys = {0};
@@ -195,9 +195,9 @@ static void send_reservation(struct router *router,
                                                 : buf_bytes(&reservation->keys)};
     node_request_init(&reservation->call, &(struct request){.op = op,
                                                             .keyspace = reservation->keyspace,
-                                                            .follows_version_3 = true,
                                                             .args = args,
                                                             .arg_count = op == OP_COMMIT ? 2 : 3});
+    shard_request_mark(&reservation->call.request);
     reservation->step = step;
     reservation->call.timeout_ms = reservation->head.patience_ms;
     /* Exempt from the request limit, which its commands may fill. */

@@ -10,11 +10,8 @@
 #include "db/keys/slot_set.h"
 #include "node/router/cross_shard/coordination.h"
 
-/* Longest delay between two attempts, and between two requests for a lock unless its queue is
- * stalled. */
+/* Longest delay between two attempts. */
 #define PAUSE_MS_MAX 50
-/* A queue that has not moved for this long is stalled. */
-#define STALL_MS 250
 /* Delay before a DECIDE or a COMMIT is repeated. */
 #define REPEAT_MS 10
 /* After this many rounds that found new keys, a timeout is attributed to them. */
@@ -58,15 +55,10 @@ static bool waits_for_reshard(const struct coordination *transaction)
            host->keyspace(host->context, transaction->order.keyspace)->next_count > 0;
 }
 
-/* A command that only queues for a lock in its own shard is left out of the statistics. */
+/* A transaction whose keys have turned out to be in one shard is left out of the statistics. */
 static bool crosses_shards(const struct coordination *transaction)
 {
     return transaction->workspace.shard_count != 1;
-}
-
-static uint64_t capped(uint64_t pause_ms)
-{
-    return min_u64(pause_ms, PAUSE_MS_MAX);
 }
 
 /* ---- completion ---- */
@@ -179,7 +171,6 @@ static void ask_for_rows(struct coordination *transaction, bool asks_all)
         probes |= shard->group == transaction->unreached && !shard->is_loaded;
     }
     transaction->head.round++;
-    transaction->ahead = 0;
     if (asks_all) {
         transaction->renewed_round = transaction->head.round;
         transaction->renewed_ms = now_ms_of(transaction);
@@ -248,7 +239,6 @@ static void begin_attempt(struct coordination *transaction)
         return;
     }
     transaction->takes_locks |= !workspace->is_read_only;
-    transaction->awaits_grants = transaction->takes_locks && host->grants_at_release(host->context);
     shared_locks_begin(&transaction->shared, workspace);
     transaction->has_lost_answer = false;
     transaction->head.id =
@@ -271,53 +261,10 @@ static void restart_transaction(struct coordination *transaction)
     const uint32_t count = transaction->attempt_count++;
     transaction->coordinator->stats.restarts++;
     transaction->key_rounds = 0;
-    transaction->moved_ms = 0;
     /* A read tries twice without locks: most conflicts are over by then. */
     transaction->takes_locks |= count > 0;
-    coordination_wait(transaction, PHASE_NEW, count < 2 ? count : capped(count * count / 2));
-}
-
-/* In a stalled queue each delay is a quarter longer than the last. A sleeping waiter blocks those
- * behind it, so the end of any stall resets the delays, and a waiter for whole shards, which cannot
- * see its queue move, does not back off. */
-static uint64_t backoff_ms(const struct coordination *transaction, uint64_t now_ms)
-{
-    const struct coordinator *coordinator = transaction->coordinator;
-    const uint64_t from_ms = STALL_MS + max_u64(transaction->moved_ms, coordinator->unstalled_ms);
-    const uint64_t deadline_ms = transaction->order.deadline_ms;
-    if (transaction->head.scope != LOCK_KEYS || now_ms <= from_ms || now_ms >= deadline_ms) {
-        return 0;
-    }
-    return min_u64(min_u64(now_ms - from_ms, coordinator->host->patience_ms) / 4,
-                   (deadline_ms - now_ms) / 2);
-}
-
-static void leave_queue(struct coordination *transaction)
-{
-    if (transaction->moved_ms != 0 && now_ms_of(transaction) > transaction->moved_ms + STALL_MS) {
-        transaction->coordinator->unstalled_ms = now_ms_of(transaction);
-    }
-    transaction->moved_ms = 0;
-}
-
-/* Waits for a lock by polling, as in cluster version 3. The next transaction in a queue asks at
- * once, so that its entry follows the release closely. */
-static void wait_in_queue(struct coordination *transaction)
-{
-    const uint32_t ahead = transaction->ahead;
-    const uint64_t now_ms = now_ms_of(transaction);
-    /* With no transaction ahead, each LOCK makes progress: it does a step of converting or purging
-     * a key. */
-    if (transaction->moved_ms == 0 || ahead != transaction->was_ahead || ahead == 0) {
-        transaction->moved_ms = now_ms;
-    }
-    transaction->idle_count = ahead == transaction->was_ahead ? transaction->idle_count + 1 : 0;
-    transaction->was_ahead = ahead;
-    transaction->key_rounds /= 2;
-    transaction->coordinator->stats.waits += crosses_shards(transaction);
-    const uint64_t delay_ms = capped((ahead > 0 ? ahead - 1 : 0) + transaction->idle_count / 3);
-    coordination_wait(transaction, PHASE_QUEUED,
-                      max_u64(delay_ms, backoff_ms(transaction, now_ms)));
+    coordination_wait(transaction, PHASE_NEW,
+                      count < 2 ? count : min_u64(count * count / 2, PAUSE_MS_MAX));
 }
 
 /* ---- running ---- */
@@ -407,7 +354,7 @@ static void call_each(struct coordination *transaction,
 
 static bool confirm_sharing(struct coordination *transaction)
 {
-    return !transaction->awaits_grants ||
+    return !transaction->takes_locks ||
            shared_locks_confirm(&transaction->shared, &transaction->coordinator->uses,
                                 &transaction->workspace);
 }
@@ -615,17 +562,11 @@ static void advance_undecided(struct coordination *transaction, enum verdict ver
         abandon_transaction(transaction);
     } else if (transaction->phase == PHASE_NEW) {
         begin_attempt(transaction);
-    } else if (transaction->awaits_grants &&
+    } else if (transaction->takes_locks &&
                (verdict == VERDICT_WAIT || transaction->phase == PHASE_QUEUED)) {
         await_grants(transaction, verdict);
-    } else if (transaction->phase == PHASE_QUEUED) {
-        ask_for_rows(transaction, true);
     } else if (verdict == VERDICT_GO_ON) {
-        leave_queue(transaction);
         advance_transaction(transaction);
-    } else if (verdict == VERDICT_WAIT && transaction->takes_locks) {
-        transaction->unreached = 0;
-        wait_in_queue(transaction);
     } else {
         restart_transaction(transaction);
     }

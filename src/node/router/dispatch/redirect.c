@@ -93,7 +93,7 @@ Q_NOINLINE void request_regroup(struct router *router, struct node_request *requ
     }
     const bool is_one = group_finder_find(&finder, asked);
     if (!is_one && cross_shard_can_take(router->ctx, request)) {
-        cross_shard_take(router->cross_shard, request, NULL);
+        cross_shard_take(router->cross_shard, request);
         return;
     }
     const bool stays = asked->op == OP_SCAN || request_has_script(asked) ||
@@ -133,14 +133,13 @@ Q_NOINLINE void request_redirect(struct router *router,
     }
     request_unlink_state(router, request);
     reservations_join(router, request, elsewhere);
-    struct takeover_gate *gate = NULL;
-    if (cross_shard_takes_over(router->cross_shard, request, elsewhere, &gate)) {
+    if (elsewhere->cause == REDIRECT_SPANS) {
         request->group = GROUP_SEVERAL;
     }
     request->index = 0;
     request->turned_away++;
     if (request->group == GROUP_SEVERAL) {
-        cross_shard_route(router, request, gate);
+        cross_shard_route(router, request);
     } else {
         request_regroup(router, request);
     }

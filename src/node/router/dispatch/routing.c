@@ -35,7 +35,7 @@ static void dispatch_to_engine(struct router *router, struct node_request *reque
         if (request_is_remote(request)) {
             forward_reply_retry(router, request);
         } else if (request->group == GROUP_SEVERAL) {
-            cross_shard_route(router, request, NULL);
+            cross_shard_route(router, request);
         } else {
             request_regroup(router, request);
         }

@@ -3,9 +3,8 @@
  * A key that exists from the first call to the last is returned at least once. A key's *place* is
  * its position in storage order, derived from its hash.
  *
- * In the orders SCAN_BY_PLACE and SCAN_BY_SHARD, the cursor names one group. When a group has no
- * more keys, the scan continues with the next; one call walks through groups until it has COUNT
- * keys, up to a limit.
+ * In the order SCAN_BY_PLACE, the cursor names one group. When a group has no more keys, the scan
+ * continues with the next; one call walks through groups until it has COUNT keys, up to a limit.
  *
  * A merged page asks every group (node/router/scan/scan_page.h). During a reshard it asks each
  * twice: a key moves at most once, so if it moved during the first pass, the second finds it.
@@ -21,7 +20,6 @@
 #include "db/reply.h"
 #include "node/context/context.h"
 #include "node/groups/groups.h"
-#include "node/links/upgrade.h"
 #include "node/router/private.h"
 #include "node/router/request/requests.h"
 #include "node/router/scan/scan_cursor.h"
@@ -109,10 +107,8 @@ static uint64_t client_cursor(const struct scan *scan, uint64_t cursor)
     if (skips_slots(scan) && cursor != 0) {
         cursor = slot_set_next_place(scan->slots, cursor) % KEY_PLACE_END;
     }
-    cursor = scan_cursor_for_client(node_cluster_version(scan->router->ctx), scan->order, cursor);
-    const bool has_tag =
-        scan->slots != NULL && node_has_version(scan->router->ctx, CLUSTER_VERSION_4);
-    return has_tag ? key_cursor_with_tag(cursor, slot_set_tag(scan->slots)) : cursor;
+    cursor = scan_cursor_for_client(scan->order, cursor);
+    return scan->slots != NULL ? key_cursor_with_tag(cursor, slot_set_tag(scan->slots)) : cursor;
 }
 
 /* Appends the array of the keys found earlier and `count` more. */
@@ -167,10 +163,20 @@ static void scan_end(struct scan *scan, struct buf *reply)
 
 /* ---- cursors ---- */
 
-static void stop_in_slots(const struct placement *placement,
-                          uint64_t cursor,
-                          struct scan_stop *out_stop)
+bool scan_stop_at(const struct node_context *ctx,
+                  keyspace_id keyspace,
+                  uint64_t cursor,
+                  struct scan_stop *out_stop)
 {
+    if (cursor >= KEY_PLACE_END) {
+        return false;
+    }
+    const struct placement *placement = view_placement(&ctx->view, keyspace);
+    if (placement->kind != CLUSTER_PLACEMENT_SLOTS) {
+        *out_stop = (struct scan_stop){
+            .group = placement->points[0].group, .place = cursor, .place_end = KEY_PLACE_END};
+        return placement->shard_count == 1;
+    }
     const uint64_t slot = cursor >> KEY_PLACE_HASH_BITS;
     const struct placement_range range =
         placement_range(placement, placement_place_of(placement, slot));
@@ -179,60 +185,21 @@ static void stop_in_slots(const struct placement *placement,
                                    .place = cursor,
                                    .place_end = end,
                                    .next = end < KEY_PLACE_END ? end : 0};
-}
-
-bool scan_stop_at(const struct node_context *ctx,
-                  keyspace_id keyspace,
-                  uint64_t cursor,
-                  struct scan_stop *out_stop)
-{
-    const struct placement *placement = view_placement(&ctx->view, keyspace);
-    if (placement->kind == CLUSTER_PLACEMENT_SLOTS) {
-        if (cursor >= KEY_PLACE_END) {
-            return false;
-        }
-        stop_in_slots(placement, cursor, out_stop);
-        return true;
-    }
-    /* With one shard, the state machine's cursors are used unchanged. */
-    if (placement->shard_count == 1) {
-        *out_stop = (struct scan_stop){
-            .group = placement->points[0].group, .place = cursor, .place_end = KEY_PLACE_END};
-        return cursor < KEY_PLACE_END;
-    }
-    const uint64_t index = cursor >> SCAN_PLACE_BITS;
-    const uint64_t base = index << SCAN_PLACE_BITS;
-    const uint64_t next = index + 1 < placement->shard_count ? (index + 1) << SCAN_PLACE_BITS : 0;
-    const keyspace_id id = node_keyspace(ctx, keyspace)->id;
-    const struct cluster_map *map = ctx->view.map;
-    for (size_t i = 0; i < map->shard_count; i++) {
-        if (map->shards[i].keyspace == id && map->shards[i].index == index) {
-            *out_stop = (struct scan_stop){.group = map->shards[i].group,
-                                           .place = (cursor - base) << KEY_PLACE_COARSE_BITS,
-                                           .place_end = KEY_PLACE_END,
-                                           .next = next,
-                                           .base = base,
-                                           .shift = KEY_PLACE_COARSE_BITS};
-            return true;
-        }
-    }
-    return false;
+    return true;
 }
 
 int64_t node_random_cursor(const struct node_context *ctx, keyspace_id keyspace, uint64_t random)
 {
     const struct cluster_keyspace *known = node_keyspace(ctx, keyspace);
-    /* No client sees it, so it need not be one that release 0.1.0 reads. */
-    const enum scan_order order =
-        known != NULL ? scan_order_of(known, CLUSTER_VERSION_2, 0) : SCAN_BY_PLACE;
-    return (int64_t)scan_cursor_at(order, 0, random % KEY_PLACE_END);
+    const enum scan_order order = known != NULL ? scan_order_of(known, 0) : SCAN_BY_PLACE;
+    return (int64_t)scan_cursor_at(order, random % KEY_PLACE_END);
 }
 
 /* The cursor that continues at `place`. A `place` of 0 means the end of the group. */
 static uint64_t cursor_behind(const struct scan_stop *stop, uint64_t place)
 {
     const bool is_inside = place != 0 && place < stop->place_end;
-    return is_inside ? stop->base + (place >> stop->shift) : stop->next;
+    return is_inside ? place : stop->next;
 }
 
 void scan_reply_at(const struct scan_stop *stop,
@@ -289,7 +256,7 @@ static void begin_page(struct scan *scan)
         return;
     }
     scan->changed = keyspace->changed;
-    scan->order = scan_order_of(keyspace, node_cluster_version(ctx), scan->cursor);
+    scan->order = scan_order_of(keyspace, scan->cursor);
     const bool is_merged = scan_merges(keyspace, scan->order);
     scan->is_merged = is_merged;
     if (skips_slots(scan) && scan->cursor < KEY_PLACE_END) {
@@ -474,13 +441,13 @@ bool scan_submit(struct router *router, struct node_request *whole)
         return false; /* Any group refuses that cursor. */
     }
     const struct cluster_keyspace *keyspace = node_keyspace(router->ctx, request->keyspace);
-    const bool is_merged = scan_merges(keyspace, scan_order_of(keyspace, CLUSTER_VERSION_2, 0));
+    const bool is_merged = scan_merges(keyspace, scan_order_of(keyspace, 0));
     uint64_t cursor = (uint64_t)request->a;
     uint8_t tag = 0;
-    if (whole->slots != NULL && node_has_version(router->ctx, CLUSTER_VERSION_4)) {
+    if (whole->slots != NULL) {
         (void)key_cursor_take_tag(&cursor, &tag); /* The caller has chosen the slots. */
     }
-    cursor = scan_cursor_from_client(node_cluster_version(router->ctx), cursor);
+    cursor = scan_cursor_from_client(cursor);
     const size_t shard_count = is_merged ? cluster_keyspace_shards(keyspace) : 1;
     const size_t part_count = shard_count < PARTS_MAX ? shard_count : PARTS_MAX;
     struct scan *scan = heap_alloc(sizeof *scan + part_count * sizeof *scan->parts);

@@ -4,8 +4,7 @@
 #include "db/keys/key_cursor.h"
 
 #define MERGED_FIRST ((uint64_t)(CLUSTER_SHARDS_MAX - 1) << SCAN_PLACE_BITS)
-/* The very last place (key position) has no cursor of its own: INT64_MAX is refused, as in release
- * 0.1.0. */
+/* The very last place (key position) has no cursor of its own: INT64_MAX is refused. */
 #define MERGED_LAST ((uint64_t)INT64_MAX - 1)
 
 static bool has_places(const struct cluster_keyspace *keyspace)
@@ -14,34 +13,22 @@ static bool has_places(const struct cluster_keyspace *keyspace)
            keyspace->placement == CLUSTER_PLACEMENT_FULL;
 }
 
-enum scan_order scan_order_of(const struct cluster_keyspace *keyspace,
-                              uint16_t cluster_version,
-                              uint64_t cursor)
+enum scan_order scan_order_of(const struct cluster_keyspace *keyspace, uint64_t cursor)
 {
-    if (has_places(keyspace)) {
-        return SCAN_BY_PLACE;
-    }
-    if (cursor >= MERGED_FIRST || keyspace->changed != keyspace->created ||
-        (cursor == 0 && cluster_version >= CLUSTER_VERSION_2)) {
-        return SCAN_MERGED;
-    }
-    return keyspace->shard_count == 1 ? SCAN_BY_PLACE : SCAN_BY_SHARD;
+    /* A script sees only its shard, and so hands out places even where pages are merged. */
+    const bool is_place_in_only_shard = cursor != 0 && cursor < MERGED_FIRST &&
+                                        keyspace->shard_count == 1 &&
+                                        keyspace->changed == keyspace->created;
+    return has_places(keyspace) || is_place_in_only_shard ? SCAN_BY_PLACE : SCAN_MERGED;
 }
 
-bool scan_order_is_stable(const struct cluster_keyspace *keyspace, uint16_t cluster_version)
-{
-    return has_places(keyspace) || keyspace->changed == keyspace->created ||
-           cluster_version >= CLUSTER_VERSION_2;
-}
-
-uint64_t scan_cursor_at(enum scan_order order, uint64_t shard, uint64_t place)
+uint64_t scan_cursor_at(enum scan_order order, uint64_t place)
 {
     const uint64_t coarse = place >> KEY_PLACE_COARSE_BITS;
     if (order == SCAN_MERGED) {
         return MERGED_FIRST + coarse < MERGED_LAST ? MERGED_FIRST + coarse : MERGED_LAST;
     }
-    return order == SCAN_BY_SHARD ? shard << SCAN_PLACE_BITS | coarse
-                                  : coarse << KEY_PLACE_COARSE_BITS;
+    return coarse << KEY_PLACE_COARSE_BITS;
 }
 
 bool scan_merges(const struct cluster_keyspace *keyspace, enum scan_order order)
@@ -62,31 +49,25 @@ bool scan_merged_place(enum scan_order order, uint64_t cursor, uint64_t *out_pla
     return true;
 }
 
-uint64_t scan_cursor_from_client(uint16_t cluster_version, uint64_t cursor)
+uint64_t scan_cursor_from_client(uint64_t cursor)
 {
-    if (cluster_version < CLUSTER_VERSION_2 || !key_cursor_is_short(cursor)) {
+    if (!key_cursor_is_short(cursor)) {
         return cursor;
     }
     const bool is_merged = key_cursor_is_merged(cursor);
-    return scan_cursor_at(is_merged ? SCAN_MERGED : SCAN_BY_PLACE, 0, key_cursor_place(cursor));
+    return scan_cursor_at(is_merged ? SCAN_MERGED : SCAN_BY_PLACE, key_cursor_place(cursor));
 }
 
-uint64_t scan_cursor_for_client(uint16_t cluster_version, enum scan_order order, uint64_t cursor)
+uint64_t scan_cursor_for_client(enum scan_order order, uint64_t cursor)
 {
-    const bool has_version_4 = cluster_version >= CLUSTER_VERSION_4;
+    if (cursor == 0) {
+        return 0;
+    }
     uint64_t place = 0;
-    if (order == SCAN_BY_SHARD && cursor > 3 && key_cursor_is_short(cursor)) {
-        return cursor / 4 * 4; /* Slightly earlier, so it is not mistaken for a short cursor. */
-    }
-    if (cluster_version < CLUSTER_VERSION_3 || cursor == 0) {
-        return cursor;
-    }
     if (cursor >= MERGED_FIRST && scan_merged_place(SCAN_MERGED, cursor, &place)) {
-        return key_cursor_of(place, true, has_version_4);
+        return key_cursor_of(place, true);
     }
-    return order == SCAN_BY_PLACE && cursor < KEY_PLACE_END
-               ? key_cursor_of(cursor, false, has_version_4)
-               : cursor;
+    return order == SCAN_BY_PLACE && cursor < KEY_PLACE_END ? key_cursor_of(cursor, false) : cursor;
 }
 
 uint64_t scan_place_of(struct bytes key)

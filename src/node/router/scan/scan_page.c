@@ -185,5 +185,5 @@ void scan_merged_reply(struct scan_page *page,
 {
     scan_page_cut(page, merged_count(count, shard_count));
     const bool is_last = page->end == KEY_PLACE_END;
-    scan_page_reply(page, is_last ? 0 : scan_cursor_at(order, 0, page->end), out);
+    scan_page_reply(page, is_last ? 0 : scan_cursor_at(order, page->end), out);
 }

@@ -6,7 +6,6 @@
 #include "core/hlc/hlc.h"
 #include "node/context/context.h"
 #include "node/groups/groups.h"
-#include "node/links/upgrade.h"
 #include "node/raft/replica.h"
 #include "node/router/private.h"
 #include "node/router/request/requests.h"
@@ -113,7 +112,7 @@ static void on_barrier(struct node_request *barrier, struct bytes reply)
     } else if (item.kind == REPLY_ERROR && !has_failed(snapshot)) {
         buf_append(&snapshot->error, reply);
     } else {
-        fail_scan(snapshot, "the leader of a shard runs an older version; upgrade all nodes");
+        fail_scan(snapshot, "the leader of a shard did not name its log position");
     }
 }
 
@@ -274,7 +273,7 @@ static void read_page(const struct scan_snapshot *snapshot, struct buf *reply)
     const uint64_t cursor = (uint64_t)request->a;
     struct scan_stop stop;
     const struct cluster_keyspace *keyspace = node_keyspace(ctx, snapshot->keyspace);
-    const enum scan_order order = scan_order_of(keyspace, node_cluster_version(ctx), cursor);
+    const enum scan_order order = scan_order_of(keyspace, cursor);
     const bool is_merged = scan_merges(keyspace, order);
     if (is_merged && scan_merged_place(order, cursor, &stop.place)) {
         read_merged(snapshot, order, stop.place, reply);

@@ -109,8 +109,7 @@ static struct evaluation_host host_in(struct script_context *asking,
             host.value_size_max = keyspace->value_size_max;
         }
     }
-    host.has_legacy_numbers = host.cluster_version < CLUSTER_VERSION_4 ||
-                              (keyspace != NULL && keyspace->has_legacy_numbers);
+    host.has_legacy_numbers = keyspace != NULL && keyspace->has_legacy_numbers;
     return host;
 }
 
@@ -132,9 +131,7 @@ struct evaluation_host script_host_of(struct script_context *asking, const struc
                           ? memory_limit_of_shard(asking->router->groups, asking->replica->group)
                           : 0;
     host.term = asking->replica->raft.hard.term;
-    /* The client's node may have learnt of the cluster version before this one, or after it. */
-    const bool may_span =
-        host.keyspace != NULL && request->follows_version_3 && !host.keyspace->refuses_cross_shard;
+    const bool may_span = host.keyspace != NULL && !host.keyspace->refuses_cross_shard;
     if (host.has_several_shards) {
         host.is_in_shard = may_span ? is_in_shard : NULL;
         host.are_together = may_span ? NULL : are_together;

@@ -59,7 +59,6 @@ struct script_limits script_limits_of(const struct node_context *ctx)
 {
     const size_t memory = ctx->options.script_memory_max;
     return (struct script_limits){.time_ms = script_time_limit_ms(ctx),
-                                  .has_version_4 = node_has_version(ctx, CLUSTER_VERSION_4),
                                   .memory = memory > 0 ? memory : SCRIPT_MEMORY_DEFAULT,
                                   .clock_ms = ctx->env->monotonic_ms,
                                   .cpu_ms = ctx->env->cpu_ms,
@@ -69,9 +68,7 @@ struct script_limits script_limits_of(const struct node_context *ctx)
 static struct sandbox *sandbox_for(struct router *router)
 {
     struct scripting *scripting = scripting_of(router);
-    if (scripting->sandbox == NULL || sandbox_has_version_4(scripting->sandbox) !=
-                                          node_has_version(router->ctx, CLUSTER_VERSION_4)) {
-        sandbox_free(scripting->sandbox); /* Its compiled scripts embed the announced version. */
+    if (scripting->sandbox == NULL) {
         const struct script_limits limits = script_limits_of(router->ctx);
         scripting->sandbox = sandbox_new(&limits);
     }
@@ -298,12 +295,6 @@ Q_NOINLINE static void submit_to_store(struct router *router, struct node_reques
     } else if (!router->ctx->booted) {
         request_refuse_unsubmitted(request, "CLUSTERDOWN",
                                    "the cluster has not formed yet; see /status");
-    } else if (!node_has_version(router->ctx, op_cluster_version(op))) {
-        request_refuse_unsubmitted(
-            request, "ERR",
-            op_cluster_version(op) == CLUSTER_VERSION_2
-                ? "scripts need cluster version 2: run `quorate upgrade finalize` first"
-                : "functions need cluster version 3: run `quorate upgrade finalize` first");
     } else if (op == OP_FUNCTION_STORE) {
         submit_libraries(router, request);
     } else if (op != OP_SCRIPT_STORE || check_compiles(router, request)) {
@@ -313,9 +304,6 @@ Q_NOINLINE static void submit_to_store(struct router *router, struct node_reques
 
 bool scripting_submit(struct router *router, struct node_request *request)
 {
-    if (request->request.op == OP_VERSIONS && !node_has_version(router->ctx, CLUSTER_VERSION_2)) {
-        request->request.a = 0;
-    }
     if (router->ctx->options.scripts_off && request_runs_lua(&request->request)) {
         request_refuse_unsubmitted(request, "ERR", OFF_TEXT);
         return true;

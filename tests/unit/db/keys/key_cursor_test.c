@@ -15,16 +15,17 @@ TEST(a_boundary_lies_between_its_keys_and_has_a_cursor_of_both_forms)
         EXPECT(place == 0 ? next - last < 1 << 19 : place > last && place <= next);
         EXPECT(!key_cursor_is_short(place));
         const bool is_merged = i % 2 == 0;
-        const bool has_version_4 = i % 4 < 2;
-        const uint64_t cursor = key_cursor_of(place, is_merged, has_version_4);
+        const uint64_t cursor = key_cursor_of(place, is_merged);
         EXPECT(key_cursor_is_short(cursor) && key_cursor_is_merged(cursor) == is_merged);
         EXPECT(key_cursor_place(cursor) == place);
-        EXPECT(cursor < (has_version_4 ? UINT64_C(100000000000000) : UINT64_C(1) << 53));
+        EXPECT(cursor < UINT64_C(100000000000000));
     }
 }
 
-TEST(a_place_that_an_older_node_chose_keeps_its_precision)
+TEST(a_place_that_is_no_page_boundary_keeps_its_precision)
 {
     const uint64_t place = UINT64_C(0x123456789) << KEY_PLACE_COARSE_BITS;
-    EXPECT(key_cursor_place(key_cursor_of(place, false, true)) == place);
+    const uint64_t cursor = key_cursor_of(place, true);
+    EXPECT(key_cursor_is_short(cursor) && key_cursor_is_merged(cursor) && cursor >> 53 == 0);
+    EXPECT(key_cursor_place(cursor) == place);
 }

@@ -45,11 +45,11 @@ TEST(a_tagged_cursor_keeps_its_place_and_has_at_most_53_bits)
     for (unsigned i = 0; i < 10000; i++) {
         const uint64_t place = prng_below(&prng, KEY_PLACE_END) >> 19 << 19;
         const uint8_t tag = (uint8_t)(i % (KEY_CURSOR_TAG_MAX + 1));
-        uint64_t cursor = key_cursor_with_tag(key_cursor_of(place, false, true), tag);
+        uint64_t cursor = key_cursor_with_tag(key_cursor_of(place, false), tag);
         uint8_t found = 0;
         REQUIRE(cursor >> 53 == 0 && key_cursor_take_tag(&cursor, &found));
         REQUIRE(found == tag && key_cursor_place(cursor) == place);
-        cursor = key_cursor_of(place, false, false);
+        cursor = key_cursor_of(place + 1, false);
         REQUIRE(key_cursor_with_tag(cursor, tag) == cursor &&
                 !key_cursor_take_tag(&cursor, &found));
     }

@@ -35,24 +35,18 @@ static struct cross_shard_stats stats_of(node_id id)
 }
 
 /* One shard has the key "a" and the other "b". */
-static void open_at_version(uint8_t replication, uint16_t version_max)
+static void open_two_shards(uint8_t replication)
 {
     memset(loopers, 0, sizeof loopers);
     world_prepare(&world, 3);
     world.options.shard_count = 2;
     world.options.replication = replication;
-    world.options.version_max = version_max;
     world.dials = true;
     for (node_id id = 1; id <= 3; id++) {
         world_start(&world, id);
     }
     world_run_for(&world, 2000);
     REQUIRE(shard_of("a") != shard_of("b") && node_says(&world, 1, "MSET a 0 b 0", "OK"));
-}
-
-static void open_two_shards(uint8_t replication)
-{
-    open_at_version(replication, 0);
 }
 
 static void fill(int count)
@@ -151,25 +145,19 @@ TEST(a_script_that_finds_too_many_keys_one_by_one_is_told_so)
     world_close(&world);
 }
 
-static void expect_entries_of_long_wait(void **state_, uint16_t version, raft_index most)
+TEST(a_long_wait_for_a_lock_takes_no_log_entries)
 {
-    open_at_version(3, version);
+    open_two_shards(3);
     begin_pause(3, 4000);
     struct caller caller = {.world = &world, .node = 1};
     const struct answer *mset = caller_send(&caller, "MSET a 1 b 1");
     world_run_for(&world, 1500);
     const raft_index before = replica_of(1, "a")->raft.log.last_index;
     world_run_for(&world, 2000);
-    EXPECT(replica_of(1, "a")->raft.log.last_index - before <= most);
+    EXPECT(replica_of(1, "a")->raft.log.last_index == before);
     EXPECT(answer_says(&world, mset, "OK") && stats_of(1).restarts == 0);
     caller_close(&caller);
     world_close(&world);
-}
-
-TEST(a_long_wait_for_a_lock_takes_few_log_entries)
-{
-    expect_entries_of_long_wait(state_, CLUSTER_VERSION_3, 10);
-    expect_entries_of_long_wait(state_, CLUSTER_VERSION_4, 0);
 }
 
 TEST(a_script_that_lists_keys_waits_for_the_end_of_a_reshard)
@@ -251,9 +239,9 @@ TEST(a_write_gets_its_turn_among_scripts_that_lock_whole_shards)
     world_close(&world);
 }
 
-static void expect_turns_on_locked_key(void **state_, uint16_t version)
+TEST(commands_get_their_turn_on_a_key_that_transactions_keep_locked)
 {
-    open_at_version(3, version);
+    open_two_shards(3);
     fill(10);
     (void)loop_for(6, send_script, WALK(10), 100);
     static struct caller callers[40];
@@ -270,12 +258,6 @@ static void expect_turns_on_locked_key(void **state_, uint16_t version)
     }
     close_loopers(6);
     world_close(&world);
-}
-
-TEST(commands_get_their_turn_on_a_key_that_transactions_keep_locked)
-{
-    expect_turns_on_locked_key(state_, CLUSTER_VERSION_3);
-    expect_turns_on_locked_key(state_, CLUSTER_VERSION_4);
 }
 
 TEST(a_pipeline_on_a_key_that_transactions_keep_locked_queues_once_and_keeps_its_order)
