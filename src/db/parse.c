@@ -73,7 +73,7 @@ Q_NOINLINE static bool check_arguments(struct parse *parse)
     static const struct engine_ops no_rows = {.get = refuse_read};
     struct engine engine = {.ops = &no_rows};
     struct machine machine = {
-        .engine = &engine, .follows_version_3 = true, .follows_version_4 = !parse->lacks_version_4};
+        .engine = &engine, .follows_version_3 = true, .follows_version_4 = true};
     struct buf reply = {0};
     if (parse->request->arg_count > 0) {
         /* Avoids hashing the key. */
@@ -104,11 +104,6 @@ static bool sees_released_entries(enum command_id id)
            (id >= CMD_XINFO_CONSUMERS && id <= CMD_XINFO_STREAM);
 }
 
-static bool has_version(const struct request *request, uint16_t version)
-{
-    return request->parsed_at_version == 0 || request->parsed_at_version >= version;
-}
-
 bool command_parse(struct parse *parse)
 {
     const struct command *command = parse->command;
@@ -129,9 +124,9 @@ bool command_parse(struct parse *parse)
     } else if (command->id == CMD_XINFO_CONSUMERS || command->id == CMD_XINFO_STREAM) {
         request->a = parse->has_newer_replies;
     } else if (writes_bitmap(command->id)) {
-        request->a = has_version(request, CLUSTER_VERSION_5) ? parse->bitmap_size_max : 0;
+        request->a = parse->bitmap_size_max;
     }
-    if (sees_released_entries(command->id) && has_version(request, CLUSTER_VERSION_7)) {
+    if (sees_released_entries(command->id)) {
         request->b = STREAM_KNOWS_RELEASED;
     }
     return (command->id != CMD_COPY || parse_copy(parse)) &&
@@ -188,7 +183,7 @@ bool parse_needs_version(const struct request *request,
                          const char *option,
                          struct buf *error)
 {
-    if (has_version(request, version)) {
+    if (request->parsed_at_version == 0 || request->parsed_at_version >= version) {
         return true;
     }
     reply_error(error, "ERR", "%s needs cluster version %u: run `quorate upgrade finalize` first",

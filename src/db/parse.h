@@ -27,10 +27,9 @@ struct parse {
     bool may_cross_shards;    /* The keyspace has transactions across shards. */
     bool is_run_at_once;      /* The caller runs the request at once, so skip the argument check. */
     uint64_t value_size_max;  /* Limit for the values in a RESTORE payload; 0 = the maximum. */
-    bool has_newer_replies;   /* XINFO has the fields that Redis 7.2 added. Cluster version 3. */
-    bool lacks_version_4;     /* The options that need cluster version 4 are refused. */
+    bool has_newer_replies;   /* XINFO has the fields that Redis 7.2 added. */
     uint16_t cluster_version; /* The options of later versions are refused; 0 = none is. */
-    uint32_t bitmap_size_max; /* From cluster version 5 on; 0 = VALUE_SIZE_MAX. */
+    uint32_t bitmap_size_max; /* 0 = VALUE_SIZE_MAX. */
     /* Results. */
     bool reads_any_key;     /* The command may read keys that it does not name. */
     reply_adapter_fn adapt; /* To be applied to the reply; NULL = the reply needs no change. */
@@ -60,7 +59,8 @@ bool parse_key_count(const struct request *request,
                      const char *refusal,
                      size_t *out_count,
                      struct buf *error);
-/* The version gate of an option. Call it before the command reads a key. */
+/* The version gate of an option that is newer than CLUSTER_VERSION_MIN. Call it before the command
+ * reads a key. */
 bool parse_needs_version(const struct request *request,
                          uint16_t version,
                          const char *option,

@@ -111,7 +111,7 @@ struct reply_redirect {
     enum redirect_cause cause;
     uint64_t job;
     uint16_t passed;
-    struct bytes key; /* REDIRECT_LOCKED: the locked key, borrowed. Release 0.3.0 names none. */
+    struct bytes key; /* REDIRECT_LOCKED: the locked key, borrowed. */
 };
 void reply_redirect(struct buf *out, struct reply_redirect redirect);
 bool reply_is_redirect(struct bytes reply, struct reply_redirect *out_redirect);

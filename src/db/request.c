@@ -525,9 +525,7 @@ uint16_t request_cluster_version(const struct request *request, enum op *out_op)
         newest = newest_op_of_transaction(request);
     }
     *out_op = (enum op)newest;
-    const bool has_new_type = !op_writes(request->op) &&
-                              (request->flags & (REQUEST_SCAN_ZSET | REQUEST_SCAN_STREAM)) != 0;
-    return has_new_type ? CLUSTER_VERSION_2 : version_of(newest);
+    return version_of(newest);
 }
 
 bool request_merges_as_set(enum op op)

@@ -42,7 +42,7 @@ enum lock_scope {
     LOCK_WRITES /* All keys against writes; reads and reshards go on. */
 };
 
-/* The first argument of LOCK. */
+/* The first argument of ACQUIRE and AWAIT. */
 struct lock_head {
     struct attempt_id id;
     uint64_t age; /* The number of the first attempt; the lower age has priority. */
@@ -65,8 +65,8 @@ enum {
     AWAIT_NEEDS_OWN_STAMP = 2 /* No other transaction may write under the same version. */
 };
 
-/* Values of `a` in LOCK and READ_KEYS: how much of the values the commands look at. A value that is
- * left out is sent as an empty value of its type. */
+/* Values of `a` in ACQUIRE and READ_KEYS: how much of the values the commands look at. A value that
+ * is left out is sent as an empty value of its type. */
 enum row_detail {
     ROWS_WHOLE,
     ROWS_WITHOUT_VALUES,
@@ -87,7 +87,7 @@ enum shard_answer {
     ANSWER_MALFORMED
 };
 
-/* Precedes the rows in an ANSWER_OK of LOCK and READ_KEYS. */
+/* Precedes the rows in an ANSWER_OK of ACQUIRE and READ_KEYS. */
 struct shard_state {
     hlc_time stamp; /* Timestamp of the grant; becomes the version of the written keys. */
     hlc_time time;  /* Shard time. */

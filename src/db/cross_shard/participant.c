@@ -8,7 +8,7 @@
 
 #include "base/err.h"
 #include "base/mark.h"
-#include "db/types/convert.h"
+#include "db/old_data/convert.h"
 #include "db/types/fields/fields.h"
 
 /* The most expired fields that one LOCK removes from a hash. */

@@ -43,8 +43,8 @@ static inline enum row_detail row_detail_of(const struct request *request)
 {
     return (uint64_t)request->a <= ROWS_WITH_STRINGS ? (enum row_detail)request->a : ROWS_WHOLE;
 }
-/* Answers LOCK or READ_KEYS with the rows of the keys in the request's last argument, or of as many
- * of the first keys as fit. */
+/* Answers ACQUIRE or READ_KEYS with the rows of the keys in the request's last argument, or of as
+ * many of the first keys as fit. */
 int answer_rows(struct machine *machine,
                 const struct request *request,
                 hlc_time stamp,

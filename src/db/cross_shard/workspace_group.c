@@ -49,8 +49,7 @@ static bool command_hides_version(void *context, const struct request *command)
 
 static bool takes_no_version(const struct request *request)
 {
-    const bool stores_version = request->request_id.size > 0 && request_takes_version(request);
-    return request->op != OP_OUTCOME && request->op != OP_VERSIONS && !stores_version;
+    return request->request_id.size == 0 || !request_takes_version(request);
 }
 
 bool request_hides_version(const struct request *request, struct bytes *spare, size_t spare_count)

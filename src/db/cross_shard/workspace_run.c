@@ -81,8 +81,7 @@ static void note_command(struct workspace *workspace, const struct request *comm
     workspace->adds_data |= op_adds_data(op);
     if (op == OP_MGET && workspace->detail == ROWS_WITHOUT_VALUES) {
         workspace->detail = ROWS_WITH_STRINGS;
-    } else if (op != OP_MGET && op != OP_MSET && op != OP_DEL && op != OP_EXISTS &&
-               op != OP_VERSIONS && op != OP_OUTCOME) {
+    } else if (op != OP_MGET && op != OP_MSET && op != OP_DEL && op != OP_EXISTS) {
         workspace->detail = ROWS_WHOLE;
     }
 }
@@ -198,26 +197,6 @@ static void fill_in_versions(struct workspace *workspace,
     }
 }
 
-/* Rewrites the reply to WATCH so that each absent key's version names the group and log index of
- * the key's own shard. */
-static void date_absent_keys(struct workspace *workspace, const struct request *watch)
-{
-    struct buf *reply = &workspace->reply;
-    struct buf settled = {0};
-    struct reader r = reader_of(buf_bytes(reply));
-    struct reply_item item = {0};
-    (void)reply_read(&r, &item); /* Skips the array header. */
-    reply_array(&settled, watch->arg_count);
-    for (size_t i = 0; i < watch->arg_count && reply_read(&r, &item); i++) {
-        const struct workspace_shard *shard = workspace_key_of(workspace, watch->args[i])->shard;
-        const uint64_t absent = version_absent_since(shard->group, shard->state.applied_index);
-        reply_integer(&settled, version_is_absent_since((uint64_t)item.integer) ? (int64_t)absent
-                                                                                : item.integer);
-    }
-    buf_deinit(reply);
-    *reply = settled;
-}
-
 /* Replaces each watched "absent since" version by one that matches or never matches, now that the
  * shards have said whether those keys have existed since. */
 static void resolve_watches(const struct workspace *workspace, const struct request *exec)
@@ -270,8 +249,6 @@ static int operate_without_script(struct workspace *workspace,
     machine->meter.claim = 0;
     if (err == Q_OK && request->op == OP_EXEC) {
         fill_in_versions(workspace, request, machine->entry_hlc);
-    } else if (err == Q_OK && request->op == OP_VERSIONS) {
-        date_absent_keys(workspace, request);
     }
     return err;
 }
@@ -315,9 +292,6 @@ int workspace_execute(struct workspace *workspace,
         return refuses_out_of_memory(workspace, request)
                    ? Q_OK
                    : run_request(workspace, evaluation, request);
-    }
-    if (request->op == OP_OUTCOME) {
-        return ids_reply_outcome(machine, request, reply);
     }
     if (ids_are_many(request)) {
         return refuses_out_of_memory(workspace, request)

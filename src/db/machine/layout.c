@@ -8,7 +8,7 @@
 #include "core/cluster/eviction_policy.h"
 #include "db/collection/rows.h"
 #include "db/eviction/accesses.h"
-#include "db/types/convert.h"
+#include "db/old_data/convert.h"
 
 /* The most expired keys that machine_count_keys looks at. */
 #define DUE_KEYS_MAX 10000

@@ -1,10 +1,10 @@
 /* PUBLISH and SPUBLISH as operations, for transactions and scripts.
  *
- * They change no state. Their reply is a REPLY_PUBLICATION that holds the message. From cluster
- * version 4 on, replicas keep the message for subscribers (logged_messages.h). At lower versions,
- * the node that has the client's connection broadcasts it when the reply arrives.
+ * They change no state. Their reply is a REPLY_PUBLICATION that holds the message. Replicas keep
+ * the message for subscribers (logged_messages.h).
  *
- * The calls of a script reach that node's MONITOR clients in the same way, as a *trace*.
+ * The calls of a script are a publication too, a *trace*. The node that has the client's connection
+ * passes it to MONITOR clients when the reply arrives.
  */
 #ifndef Q_DB_PUBSUB_PUBLICATION_H
 #define Q_DB_PUBSUB_PUBLICATION_H
@@ -25,7 +25,7 @@ struct publication {
     struct message_sender sender; /* Set in broadcasts and records, not in replies. */
     bool is_sharded;              /* SPUBLISH: shard channels have names of their own. */
     bool is_repeat; /* Part of a remembered reply, sent again for a retried request id. */
-    bool is_trace;  /* The message is for MONITOR, and has no channel. Cluster version 3. */
+    bool is_trace;  /* The message is for MONITOR, and has no channel. */
 };
 
 bool op_publishes(enum op op);

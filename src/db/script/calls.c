@@ -75,15 +75,9 @@ static bool is_callable(struct calls *calls, const struct command *command, size
         (!transaction_takes(command->op) || (flags & COMMAND_NO_SCRIPT) != 0)) {
         return refuse_call(calls, "This Redis command is not allowed from script");
     }
-    /* Scripts themselves need cluster version 2, so only later versions must be checked. */
-    const uint16_t version = op_cluster_version(command->op);
-    if (version > CLUSTER_VERSION_2 && version > calls->evaluation->host->cluster_version) {
-        reply_error(&calls->reply, "ERR",
-                    "%s needs cluster version %u: run `quorate upgrade finalize` first",
-                    op_infos[command->op].name, (unsigned)version);
-        return false;
-    }
-    return true;
+    const struct request call = {.parsed_at_version = calls->evaluation->host->cluster_version};
+    return parse_needs_version(&call, op_cluster_version(command->op), op_infos[command->op].name,
+                               &calls->reply);
 }
 
 static bool is_permitted(struct calls *calls,
@@ -258,8 +252,7 @@ bool calls_operate(struct calls *calls, const struct request *request, struct bu
 /* Answers INFO with the fields that scripts ask for, and that are the same on every node. */
 static void reply_info(struct calls *calls, const struct bytes *args, size_t count)
 {
-    const char *version = redis_version_text(calls->evaluation->machine->follows_version_4);
-    const char *const sections[][3] = {{"SERVER", "# Server\r\nredis_version", version},
+    const char *const sections[][3] = {{"SERVER", "# Server\r\nredis_version", REDIS_VERSION_TEXT},
                                        {"REPLICATION", "# Replication\r\nrole", "master"}};
     struct buf text = {0};
     buf_append_text(&text, "txt:");
@@ -337,9 +330,7 @@ static void serve_here(struct calls *calls, enum command_id id, struct bytes *ar
         calls_count_keys(calls);
     } else if (is_about_subscriptions(id)) {
         if (!ask_audience(calls, id, args + 2, count - 2)) {
-            (void)refuse_call(
-                calls,
-                "PUBSUB in a script needs cluster version 3: run `quorate upgrade finalize` first");
+            (void)refuse_call(calls, "this node does not know the subscriptions");
         }
     } else if (count == 1) {
         reply_status(&calls->reply, "PONG");
@@ -482,7 +473,6 @@ struct script_reply calls_run(void *context, struct bytes *args, size_t arg_coun
                           .error = &calls->reply,
                           .keyspace = calls->evaluation->host->keyspace,
                           .is_run_at_once = true,
-                          .lacks_version_4 = !machine->follows_version_4,
                           .cluster_version = calls->evaluation->host->cluster_version,
                           .bitmap_size_max = calls->evaluation->host->bitmap_size_max,
                           .may_cross_shards = calls->evaluation->host->has_several_shards &&

@@ -24,7 +24,7 @@ enum {
     SCRIPT_ARG_KEYS
 };
 
-/* Flags in `a` of those operations, from cluster version 3 on. */
+/* Flags in `a` of those operations. */
 #define SCRIPT_BY_HASH       1  /* The body is empty; the node that runs it finds the text. */
 #define SCRIPT_TRACES_CALLS  2  /* The reply is to hold the script's calls, for MONITOR. */
 #define SCRIPT_NO_WRITES     4  /* The function was registered with the flag no-writes. */

@@ -73,11 +73,7 @@ static bool has_command(struct bytes words, const struct command *command, struc
     write_u8(&w, ' ');
     Q_CHECK(!w.failed);
     const bool is_listed = has_sorted_word(words, bytes_of(name, writer_size(&w)));
-    if (words.data[0] == '-') {
-        return !is_listed;
-    }
-    /* Nodes before release 0.4.0 do not sort the list. */
-    return is_listed || has_word(words, bytes_of(name, writer_size(&w) - 1));
+    return is_listed != (words.data[0] == '-');
 }
 
 static const char *find_refusal(const struct request *script,

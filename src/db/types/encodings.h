@@ -42,8 +42,6 @@ bool parse_sort(struct parse *parse);
 
 /* Returns the CONDITION_* bits of IFEQ, IFNE, IFDEQ or IFDNE; -1 for any other word. */
 int64_t condition_named(struct bytes word);
-/* Puts such bits into the request. Returns false after appending an error reply. */
-bool parse_condition(struct parse *parse, int64_t condition);
 /* Appends the error for a wrong number of arguments, and returns false. */
 bool parse_wrong_arity(struct parse *parse);
 

@@ -3,7 +3,7 @@
  * descriptions.
  *
  * A value is a row under its key. A collection also has pages (db/collection/collection.h), or, in
- * the layout of release 0.1.0, element rows (db/types/elements.h).
+ * the layout of release 0.1.0, element rows (db/old_data/elements.h).
  */
 #ifndef Q_DB_TYPES_TYPE_H
 #define Q_DB_TYPES_TYPE_H

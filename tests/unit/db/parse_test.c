@@ -46,40 +46,25 @@ TEST(replies_of_released_operations_get_the_type_of_their_command)
     bench_close(&bench);
 }
 
-TEST(the_options_of_version_7_are_refused_before_it_and_accepted_from_it_on)
+TEST(an_option_of_the_next_version_is_refused_before_it_and_accepted_from_it_on)
 {
-    static const char *const rows[][2] = {
-        {"SET a x IFDEQ 0", "IFDEQ or IFDNE"},
-        {"DELEX a IFDNE 0", "IFDEQ or IFDNE"},
-        {"BITOP ONE a b", "ONE"},
-        {"BITOP DIFF a b c", "DIFF"},
-        {"BITOP DIFF1 a b c", "DIFF1"},
-        {"BITOP ANDOR a b c", "ANDOR"},
-        {"ZUNION 1 z AGGREGATE COUNT", "AGGREGATE COUNT"},
-        {"ZINTERSTORE y 1 z AGGREGATE COUNT", "AGGREGATE COUNT"},
-        {"GEOSEARCH z BYPOLYGON 3 0 0 0 5 4 0", "BYPOLYGON"},
-        {"GEOSEARCHSTORE y z BYPOLYGON 3 0 0 0 5 4 0", "BYPOLYGON"},
-        {"XREADGROUP GROUP g c CLAIM 0 STREAMS s >", "CLAIM"},
-    };
-    static const char *const look_alikes[] = {"SET IFDEQ IFDEQ IFEQ IFDEQ", "BITOP OR DIFF ONE",
-                                              "ZUNION 2 AGGREGATE COUNT",
-                                              "GEOSEARCH z FROMMEMBER BYPOLYGON BYRADIUS 1 m",
-                                              "XREADGROUP GROUP CLAIM 1 STREAMS CLAIM 1"};
     struct bench bench;
     struct line line;
     bench_open(&bench);
-    for (size_t i = 0; i < sizeof rows / sizeof *rows; i++) {
-        char error[128];
-        (void)snprintf(error, sizeof error,
-                       "-ERR %s needs cluster version 7: run `quorate upgrade finalize` first",
-                       rows[i][1]);
-        bench.cluster_version = CLUSTER_VERSION_7;
-        EXPECT(line_parse(&bench, rows[i][0], &line));
-        bench.cluster_version = CLUSTER_VERSION_6;
-        EXPECT(line_is_refused(&bench, rows[i][0], error));
-    }
-    for (size_t i = 0; i < sizeof look_alikes / sizeof *look_alikes; i++) {
-        EXPECT(line_parse(&bench, look_alikes[i], &line));
+    bench.cluster_version = CLUSTER_VERSION_MAX - 1;
+    REQUIRE(line_parse(&bench, "GET a", &line));
+    EXPECT(!parse_needs_version(&line.request, CLUSTER_VERSION_MAX, "NEW", &bench.reply));
+    char error[128];
+    (void)snprintf(error, sizeof error,
+                   "-ERR NEW needs cluster version %d: run `quorate upgrade finalize` first",
+                   CLUSTER_VERSION_MAX);
+    EXPECT(reply_prints(&bench, RESP2, NULL, error));
+    /* A replica, which has not parsed the command, accepts every option. */
+    static const uint16_t accepting[] = {CLUSTER_VERSION_MAX, 0};
+    for (size_t i = 0; i < 2; i++) {
+        bench.cluster_version = accepting[i];
+        REQUIRE(line_parse(&bench, "GET a", &line));
+        EXPECT(parse_needs_version(&line.request, CLUSTER_VERSION_MAX, "NEW", &bench.reply));
     }
     bench_close(&bench);
 }

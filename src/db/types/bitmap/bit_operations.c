@@ -17,8 +17,8 @@
 #define WINDOW_SIZE      (WINDOW_CHUNKS * CHUNK_SIZE)
 #define FIRST_SOURCE     2 /* Index of the first source key among the arguments. */
 
-/* The operators from BIT_ONE on need cluster version 7. Those from BIT_DIFF on combine the first
- * source with the OR of the others, so the first source is read last. */
+/* The operators from BIT_DIFF on combine the first source with the OR of the others, so the first
+ * source is read last. */
 enum bit_operator { BIT_AND, BIT_OR, BIT_XOR, BIT_NOT, BIT_ONE, BIT_DIFF, BIT_DIFF1, BIT_ANDOR };
 
 struct combination {
@@ -48,7 +48,7 @@ static bool parse_operator(const struct request *request, enum bit_operator *out
         return false;
     }
     *out = kind;
-    return kind < BIT_ONE || parse_needs_version(request, CLUSTER_VERSION_7, names[kind], error);
+    return true;
 }
 
 /* One step of BITOP, which combines a source with the result so far. That begins as zeros. */

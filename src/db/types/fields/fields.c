@@ -5,7 +5,7 @@
 
 #include "base/err.h"
 #include "base/hash.h"
-#include "db/types/fields/field_rows.h"
+#include "db/old_data/field_rows.h"
 #include "db/types/hash/field_expiry.h"
 #include "db/types/work.h"
 

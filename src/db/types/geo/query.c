@@ -83,7 +83,7 @@ static bool take_polygon(struct parser *parser)
     parser->has_shape = true;
     query->shape = geo_polygon((const void *)query->vertices.data, (size_t)count);
     query->unit = 1;
-    return parse_needs_version(parser->request, CLUSTER_VERSION_7, "BYPOLYGON", parser->error);
+    return true;
 }
 
 static bool take_count(struct parser *parser)

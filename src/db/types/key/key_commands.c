@@ -1,7 +1,7 @@
 /* Less common operations on whole keys of any type: RENAME, DELEX, MEMORY USAGE. */
 #include "base/err.h"
 #include "db/collection/rows.h"
-#include "db/types/elements.h"
+#include "db/old_data/elements.h"
 #include "db/types/encodings.h"
 #include "db/types/string/string_value.h"
 
@@ -246,7 +246,8 @@ bool parse_delex(struct parse *parse)
     parse->args[2] = parse->args[3];
     parse->request->op = OP_DELETE_IF;
     parse->request->arg_count = 2;
-    return parse_condition(parse, condition);
+    parse->request->b = condition;
+    return true;
 }
 
 bool parse_memory_usage(struct parse *parse)

@@ -9,8 +9,8 @@
 #include "db/keys/key_cursor.h"
 #include "db/machine/prefetch.h"
 #include "db/machine/row_scan.h"
+#include "db/old_data/elements.h"
 #include "db/transaction.h"
-#include "db/types/elements.h"
 #include "db/types/encodings.h"
 #include "db/types/string/chunks.h"
 
@@ -350,9 +350,7 @@ static bool scan_no_values(struct parse *parse)
         return parse_refuse(parse->error, "NOVALUES option can only be used in HSCAN");
     }
     parse->request->flags = REQUEST_NO_VALUES;
-    return !parse->lacks_version_4 ||
-           parse_refuse(parse->error,
-                        "NOVALUES needs cluster version 4: run `quorate upgrade finalize` first");
+    return true;
 }
 
 /* Parses a cursor and the options after it. A MATCH pattern replaces the cursor as the request's

@@ -1,7 +1,7 @@
 #include "db/types/list/list_store.h"
 
 #include "base/err.h"
-#include "db/types/elements.h"
+#include "db/old_data/elements.h"
 #include "db/types/work.h"
 
 #define SEQ_MIDDLE ((uint64_t)1 << 63)

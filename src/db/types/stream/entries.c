@@ -62,8 +62,6 @@ static bool parse_trim(const struct request *request,
             trim->has_limit = true;
             *at += 2;
         } else if (delete_policy_take(word, &trim->policy)) {
-            is_good =
-                parse_needs_version(request, CLUSTER_VERSION_5, "KEEPREF, DELREF or ACKED", error);
             (*at)++;
         } else {
             break;

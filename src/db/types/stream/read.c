@@ -33,17 +33,13 @@ static bool refuse_in_xread(const char *option, struct buf *error)
     return false;
 }
 
-static bool parse_claim(const struct request *request,
-                        struct bytes text,
-                        struct reading *reading,
-                        struct buf *error)
+static bool parse_claim(struct bytes text, struct reading *reading, struct buf *error)
 {
     if (!bytes_to_int64(text, &reading->claim_idle_ms)) {
         return parse_refuse(error, "min-idle-time is not an integer or out of range");
     }
-    return reading->claim_idle_ms >= 0
-               ? parse_needs_version(request, CLUSTER_VERSION_7, "CLAIM", error)
-               : parse_refuse(error, "min-idle-time must be a positive integer");
+    return reading->claim_idle_ms >= 0 ||
+           parse_refuse(error, "min-idle-time must be a positive integer");
 }
 
 /* Parses the option at args[*at], and advances *at past it. */
@@ -72,7 +68,7 @@ static bool parse_option(const struct request *request,
     }
     if (left >= 2 && bytes_equal_word(words[0], "CLAIM")) {
         *at += 2;
-        return reading->is_for_group ? parse_claim(request, words[1], reading, error)
+        return reading->is_for_group ? parse_claim(words[1], reading, error)
                                      : refuse_in_xread("CLAIM", error);
     }
     if (bytes_equal_word(words[0], "NOACK")) {

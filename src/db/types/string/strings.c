@@ -371,13 +371,6 @@ int64_t condition_named(struct bytes word)
     return condition;
 }
 
-bool parse_condition(struct parse *parse, int64_t condition)
-{
-    parse->request->b = condition;
-    return (condition & CONDITION_DIGEST) == 0 ||
-           parse_needs_version(parse->request, CLUSTER_VERSION_7, "IFDEQ or IFDNE", parse->error);
-}
-
 static bool take_version(struct parse *parse, struct bytes text)
 {
     if (version_parse(text, &parse->request->b)) {
@@ -405,9 +398,7 @@ static bool set_option(struct parse *parse, size_t *at)
     } else if (condition >= 0 &&
                (parse->request->arg_count == 2 || condition == parse->request->b)) {
         flag = REQUEST_IFEQ;
-        if (!parse_condition(parse, condition)) {
-            return false;
-        }
+        parse->request->b = condition;
         /* args[3] may be overwritten: it is this option or an earlier one, so it was already
          * read. */
         parse->args[3] = parse->args[(*at)++];

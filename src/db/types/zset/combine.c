@@ -118,9 +118,7 @@ static bool parse_combination(struct combination *c,
             (struct source){.key = request->args[at + 1 + i], .weight = 1, .position = i};
     }
     const size_t used = at + 1 + c->source_count;
-    return parse_options(c, request->args + used, request->arg_count - used, error) &&
-           (c->aggregate != AGGREGATE_COUNT ||
-            parse_needs_version(request, CLUSTER_VERSION_7, "AGGREGATE COUNT", error));
+    return parse_options(c, request->args + used, request->arg_count - used, error);
 }
 
 /* ---- comparisons ---- */

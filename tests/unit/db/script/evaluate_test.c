@@ -84,6 +84,31 @@ TEST(the_entry_repeats_the_writes_and_holds_neither_script_nor_reads)
     scripted_close(&s);
 }
 
+TEST(a_script_cannot_call_a_command_of_a_later_cluster_version)
+{
+    static const char CODE[] = "return redis.call('hrandfield', 'h')";
+    struct scripted s;
+    scripted_open(&s);
+    const uint16_t version = op_cluster_version(command_rows[CMD_HRANDFIELD].op);
+    s.host.cluster_version = (uint16_t)(version - 1);
+    EXPECT(says(&s, CODE, "HRANDFIELD needs cluster version"));
+    s.host.cluster_version = version;
+    EXPECT(says(&s, CODE, "$-1"));
+    scripted_close(&s);
+}
+
+TEST(numbers_become_their_shortest_text_unless_the_keyspace_has_legacy_numbers)
+{
+    static const char CODE[] = "local z, t = 0, {} for i, n in ipairs({19.99, 0.1 + 0.2, z, -z}) "
+                               "do t[i] = redis.call('echo', n) end return table.concat(t, ' ')";
+    struct scripted s;
+    scripted_open(&s);
+    EXPECT(says(&s, CODE, "\n19.99 0.30000000000000004 0 0\r"));
+    s.host.has_legacy_numbers = true;
+    EXPECT(says(&s, CODE, "\n19.989999999999998 0.30000000000000004 0 -0\r"));
+    scripted_close(&s);
+}
+
 TEST(an_entry_does_nothing_at_another_place_time_or_state)
 {
     static const char CODE[] = "redis.call('set', 'b', 1) return redis.call('incr', 'a')";
@@ -182,7 +207,7 @@ TEST(the_slot_rule_and_the_acl_hold_inside_a_script)
     EXPECT(says(&s, "return redis.call('get', 'a')", "-CROSSSLOT"));
     EXPECT(says(&s, "return redis.call('keys', '*')", "needs a keyspace of one shard"));
     s.host.are_together = NULL;
-    s.rights[0] = "getset mget keys sort xinfo|stream ";
+    s.rights[0] = "getset keys mget sort xinfo|stream ";
     s.rights[1] = "~a* ~c ";
     EXPECT(says(&s, "return redis.call('mget', 'a', 'c')", "*2"));
     EXPECT(says(&s, "return redis.call('get', 'a')", "can't run this command"));

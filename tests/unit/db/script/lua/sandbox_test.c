@@ -228,9 +228,6 @@ TEST(sizes_and_indexes_do_not_overflow)
         {"cjson.encode_sparse_array(false, 65)", "expected integer between 0 and 64"},
         {"cjson.encode_sparse_array(true, 0) return #cjson.encode({[9000] = 1})", ":44998"},
         {"cjson.encode_sparse_array(true, 0) cjson.encode({[2e9] = 1})", "exceeded script-"},
-        {"return redis.call('echo', 19.99) .. redis.call('echo', 0.1 + 0.2)",
-         "19.9899999999999980.30000000000000004"},
-        {"local z = 0 return redis.call('echo', z) .. ',' .. redis.call('echo', -z)", "0,-0"},
         {"local _, globals = pairs(_G) globals.x = 1", "readonly table"},
         {"return cmsgpack.unpack('\\221\\255\\255\\255\\255')", "Missing bytes"},
     };

@@ -93,26 +93,25 @@ TEST(the_limit_is_that_of_the_request)
         bench.bitmap_size_max = VALUE_SIZE_MAX;
         EXPECT(line_says(&bench, RESP2, lines[i],
                          "-TOOBIG the value would exceed 16777216 bytes (bitmap-size-max)"));
-        bench.bitmap_size_max = BITMAP_SIZE_MAX;
-        bench.cluster_version = CLUSTER_VERSION_4;
+        bench.bitmap_size_max = 0; /* As in old log entries. */
         EXPECT(line_says(
             &bench, RESP2, lines[i],
             "-TOOBIG the value would exceed 16777216 bytes (the largest value-size-max)"));
-        bench.cluster_version = CLUSTER_VERSION_5;
+        bench.bitmap_size_max = BITMAP_SIZE_MAX;
         EXPECT(!is_too_big(&bench, lines[i]));
     }
     bench_close(&bench);
 }
 
-TEST(bitop_builds_a_result_above_the_memory_limit_only_from_version_5_on)
+TEST(bitop_builds_a_result_above_the_memory_limit_only_if_its_entry_has_a_size_limit)
 {
     struct bench bench;
     open_with_bitmap(&bench);
     (void)write_one(&bench, (struct request){.op = OP_MEMORY_LIMIT, .a = (int64_t)MIB});
     EXPECT(line_says(&bench, RESP2, "SETBIT c 31999999 1", ":0"));
-    bench.cluster_version = CLUSTER_VERSION_4;
+    bench.bitmap_size_max = 0;
     EXPECT(is_too_big(&bench, "BITOP NOT c c"));
-    bench.cluster_version = CLUSTER_VERSION_5;
+    bench.bitmap_size_max = BITMAP_SIZE_MAX;
     EXPECT(line_says(&bench, RESP2, "BITOP NOT c c", ":4000000"));
     EXPECT(line_says(&bench, RESP2, "BITPOS c 0", ":31999999"));
     bench_close(&bench);

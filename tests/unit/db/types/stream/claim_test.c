@@ -140,7 +140,17 @@ TEST(a_group_that_is_too_large_to_index_is_refused_until_it_has_shrunk)
     bench_close(&bench);
 }
 
-TEST(before_version_7_a_consumer_without_a_name_is_like_any_other)
+/* Runs a line without STREAM_KNOWS_RELEASED, as old log entries have it. */
+static reply_adapter_fn run_as_old_entry(struct bench *bench, const char *text)
+{
+    struct line line;
+    REQUIRE(line_parse(bench, text, &line));
+    line.request.b = 0;
+    (void)(op_writes(line.request.op) ? write_one : read_one)(bench, line.request);
+    return line.adapt;
+}
+
+TEST(in_old_entries_a_consumer_without_a_name_is_like_any_other)
 {
     static const char *const rows[][2] = {
         {"XCLAIM s g  0 1 FORCE TIME 5 JUSTID", "*1 $3 1-0"},
@@ -149,23 +159,22 @@ TEST(before_version_7_a_consumer_without_a_name_is_like_any_other)
     };
     struct bench bench;
     open_filled(&bench, 1);
-    bench.cluster_version = CLUSTER_VERSION_6;
-    EXPECT(ROWS_SAY(&bench, RESP2, rows));
-    bench.cluster_version = CLUSTER_VERSION_7;
+    for (size_t i = 0; i < sizeof rows / sizeof *rows; i++) {
+        EXPECT(reply_prints(&bench, RESP2, run_as_old_entry(&bench, rows[i][0]), rows[i][1]));
+    }
     EXPECT(line_says(&bench, RESP2, rows[1][0], "*1 *4 $3 1-0 $0  :-1 :1"));
     EXPECT(line_says(&bench, RESP2, "XCLAIM s g c 1700000000000 1 JUSTID", "*1 $3 1-0"));
     bench_close(&bench);
 }
 
-TEST(before_version_7_dump_adds_no_consumer_for_released_entries)
+TEST(in_old_entries_dump_adds_no_consumer_for_released_entries)
 {
     struct bench bench;
     open_filled(&bench, 1);
     EXPECT(line_says(&bench, RESP2, "XNACK s g FAIL IDS 1 1 FORCE", ":1"));
     (void)line_run(&bench, "DUMP s");
     const size_t size = buf_size(&bench.reply);
-    bench.cluster_version = CLUSTER_VERSION_6;
-    (void)line_run(&bench, "DUMP s");
+    (void)run_as_old_entry(&bench, "DUMP s");
     EXPECT(buf_size(&bench.reply) < size);
     bench_close(&bench);
 }

@@ -2,9 +2,6 @@
 #include "db/types/stream/delete.h"
 #include "unit/db/rows.h"
 
-#define GATED                                                                                      \
-    "-ERR KEEPREF, DELREF or ACKED needs cluster version 5: run `quorate upgrade finalize` first"
-
 /* Entries 1 to 9. Group g has read 7 and has 2, 3 and 6 pending; h has read 8 and has 3 and 4. */
 static void open_filled(struct bench *bench)
 {
@@ -75,12 +72,9 @@ TEST(bad_arguments_and_options_before_version_5_never_become_a_request)
         {"XDELEX s IDS 1 1 IDS", "-ERR syntax error"},
         {"XACKDEL s g ACKED DELREF IDS 1 1", "-ERR syntax error"},
         {"XACKDEL s g IDS 2 2 x", "-ERR Invalid stream ID specified as stream command argument"},
-        {"XTRIM s MAXLEN 1 KEEPREF", GATED},
-        {"XADD s NOMKSTREAM MAXLEN ~ 1 ACKED * f v", GATED},
     };
     struct bench bench;
     open_filled(&bench);
-    bench.cluster_version = CLUSTER_VERSION_4;
     for (size_t i = 0; i < sizeof rows / sizeof *rows; i++) {
         EXPECT(line_is_refused(&bench, rows[i][0], rows[i][1]));
     }

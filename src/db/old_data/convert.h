@@ -4,8 +4,8 @@
  * is kept in a special row, the conversion row, and writes to the part that was copied go to both
  * layouts. The key keeps its version, and causes no change event.
  */
-#ifndef Q_DB_TYPES_CONVERT_H
-#define Q_DB_TYPES_CONVERT_H
+#ifndef Q_DB_OLD_DATA_CONVERT_H
+#define Q_DB_OLD_DATA_CONVERT_H
 
 #include "db/machine/machine_private.h"
 

@@ -1,7 +1,7 @@
 /* The fields of a hash or set in the layout of release 0.1.0, for fields.c. The functions behave
  * like their counterparts in fields.h. */
-#ifndef Q_DB_TYPES_FIELDS_FIELD_ROWS_H
-#define Q_DB_TYPES_FIELDS_FIELD_ROWS_H
+#ifndef Q_DB_OLD_DATA_FIELD_ROWS_H
+#define Q_DB_OLD_DATA_FIELD_ROWS_H
 
 #include "db/types/fields/fields.h"
 

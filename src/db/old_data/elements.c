@@ -1,7 +1,7 @@
-#include "db/types/elements.h"
+#include "db/old_data/elements.h"
 
 #include "base/err.h"
-#include "db/types/convert.h"
+#include "db/old_data/convert.h"
 
 /* Each range delete makes the engine's next read sort all range deletes that it has, so they are
  * used only above this many rows. The state does not depend on the choice. */

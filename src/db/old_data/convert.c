@@ -1,9 +1,9 @@
-#include "db/types/convert.h"
+#include "db/old_data/convert.h"
 
 #include "base/err.h"
 #include "base/mark.h"
 #include "db/collection/rows.h"
-#include "db/types/elements.h"
+#include "db/old_data/elements.h"
 
 struct conversion {
     struct value row; /* The row that this state was read from. */

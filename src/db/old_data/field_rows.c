@@ -6,10 +6,10 @@
  * sorted by name, so that their order depends only on the contents. Such collisions hardly ever
  * happen unless they are provoked, and are then bounded by ROW_SIZE_MAX.
  */
-#include "db/types/fields/field_rows.h"
+#include "db/old_data/field_rows.h"
 
 #include "base/err.h"
-#include "db/types/elements.h"
+#include "db/old_data/elements.h"
 
 /* A single field and its value always fit. */
 #define ROW_SIZE_MAX (REQUEST_SIZE_MAX + 8)

@@ -3,8 +3,8 @@
  *
  * All functions see what the batch being applied has done so far (machine/layers/overlay.h).
  */
-#ifndef Q_DB_TYPES_ELEMENTS_H
-#define Q_DB_TYPES_ELEMENTS_H
+#ifndef Q_DB_OLD_DATA_ELEMENTS_H
+#define Q_DB_OLD_DATA_ELEMENTS_H
 
 #include "db/machine/machine_private.h"
 
