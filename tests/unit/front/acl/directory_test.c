@@ -340,7 +340,7 @@ TEST(a_change_that_was_overtaken_is_decided_anew)
 /* As says, of a line that ends in so many zeros. */
 static bool says_long(const char *head, int size, const char *part)
 {
-    char line[1024];
+    char line[USER_RULES_SIZE + 64];
     (void)snprintf(line, sizeof line, "%s%0*d", head, size, 0);
     return says(line, part);
 }
