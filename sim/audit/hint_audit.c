@@ -148,8 +148,7 @@ void hint_audit_written(struct causal_client *causal_client, struct dot dot)
     struct hint_audit *all = &world->causal_workload.hints;
     const struct cluster_keyspace *keyspace =
         cluster_map_keyspace_by_number(world->maps.map, CAUSAL_KEYSPACE);
-    if (!world->options.hints || world->options.upgrades || keyspace == NULL ||
-        all->count == HINT_AUDIT_WRITES_MAX) {
+    if (!world->options.hints || keyspace == NULL || all->count == HINT_AUDIT_WRITES_MAX) {
         return;
     }
     char text[KEY_TEXT_SIZE];

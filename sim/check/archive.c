@@ -103,20 +103,6 @@ void archive_check_checksum(void *context, const struct log_checksum *checksum)
     buf_append(&check->checksums, bytes_of(checksum, sizeof *checksum));
 }
 
-void archive_check_watch_hosts(struct archive_check *check)
-{
-    for (node_id id = 1; id <= check->world->options.node_count; id++) {
-        const struct host *host = &check->world->hosts[id];
-        const bool runs = host->node != NULL;
-        check->has_lost_unstored |=
-            check->unstored_in[id] != 0 && (!runs || host->incarnation != check->unstored_in[id]);
-        struct wal_kept_run run;
-        const bool has_unstored = runs && !node_has_version(host->node->ctx, CLUSTER_VERSION_7) &&
-                                  wal_kept_from(node_wal(host->node->ctx), 0, 0, &run);
-        check->unstored_in[id] = has_unstored ? host->incarnation : 0;
-    }
-}
-
 void archive_check_asked(struct archive_check *check)
 {
     const struct world *world = check->world;
@@ -208,9 +194,6 @@ const char *archive_check_gap_cause(const struct archive_check *check, group_id 
         if (has_gone && needs_host(check, group, id)) {
             return "one of the shard's replicas has gone for good";
         }
-    }
-    if (check->has_lost_unstored) {
-        return "a node has restarted with a replaced log before cluster version 7";
     }
     return world->options.disk_size > 0 ? "the disks are small" : NULL;
 }

@@ -31,12 +31,9 @@ struct archive_check {
     struct archive_progress delivered;
     struct archive_progress saved;
     struct cluster_members founders[SIM_GROUPS_MAX];
-    /* By host: the process that has kept entries which it may not store yet; 0 = none. */
-    uint64_t unstored_in[SIM_NODES_MAX + 1];
-    bool has_lost_unstored; /* Such a process has ended. */
-    struct buf log;         /* Owned: group u32, index u64 and the entry, for each one. */
-    struct buf checksums;   /* Owned: each archived struct log_checksum. */
-    struct buf commits;     /* Owned: the commit indexes at each request. */
+    struct buf log;       /* Owned: group u32, index u64 and the entry, for each one. */
+    struct buf checksums; /* Owned: each archived struct log_checksum. */
+    struct buf commits;   /* Owned: the commit indexes at each request. */
 };
 
 void archive_check_init(struct archive_check *check, struct world *world);
@@ -48,8 +45,6 @@ void archive_check_entries(void *context, const struct log_batch *batch);
 void archive_check_map(void *context, const struct cluster_map *map, uint64_t time_ms);
 void archive_check_checksum(void *context, const struct log_checksum *checksum);
 
-/* Call it often. Before cluster version 7, a restart loses the log that a replica has replaced. */
-void archive_check_watch_hosts(struct archive_check *check);
 /* Records the groups' commit indexes at the time when the archiver sends a request. */
 void archive_check_asked(struct archive_check *check);
 void archive_check_saved(struct archive_check *check, struct bytes positions);

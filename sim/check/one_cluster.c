@@ -2,7 +2,6 @@
 
 #include "base/check.h"
 #include "base/err.h"
-#include "core/cluster/version.h"
 #include "node/control/membership/membership.h"
 #include "node/control/membership/split_brain.h"
 
@@ -94,7 +93,7 @@ static bool claims(const struct testnet *testnet, node_id from, node_id to, uint
 {
     const struct node *claimant = testnet_node(testnet, from);
     if (claimant == NULL || node_cluster_id(claimant->ctx) == cluster_id ||
-        !node_has_version(claimant->ctx, CLUSTER_VERSION_3) || !is_heard(testnet, from, to) ||
+        node_map(claimant->ctx) == NULL || !is_heard(testnet, from, to) ||
         !is_heard(testnet, to, from)) {
         return false;
     }

@@ -4,7 +4,9 @@
 #include "base/err.h"
 #include "base/hash.h"
 #include "base/os/heap.h"
+#include "core/cluster/version.h"
 #include "node/links/peer_message.h"
+#include "sim/crash/rig_peers.h"
 
 #include <inttypes.h>
 #include <stdio.h>
@@ -13,14 +15,6 @@
 #define CANDIDATE_STEP_MS 50
 #define PATIENCE_MS       20000
 #define SETTLE_ROUNDS     10000
-
-struct letter {
-    struct list link;
-    node_id from;
-    node_id to;
-    size_t size;
-    uint8_t body[];
-};
 
 static const struct raft *raft_of(const struct rig *rig, size_t group)
 {
@@ -66,15 +60,6 @@ size_t rig_at(const struct rig *rig)
     return crash_machine_at(rig->machine);
 }
 
-static void post_message(struct rig *rig, node_id from, node_id to, struct bytes body)
-{
-    struct letter *letter = heap_alloc_raw(sizeof *letter + body.size);
-    *letter = (struct letter){.from = from, .to = to, .size = body.size};
-    memcpy(letter->body, body.data, body.size);
-    const bool is_held = rig->holds_mail && to == RIG_SELF;
-    list_append(is_held ? &rig->held_mail : &rig->mail, &letter->link);
-}
-
 /* ---- struct env ---- */
 
 static uint64_t env_monotonic_ms(void *context)
@@ -84,7 +69,7 @@ static uint64_t env_monotonic_ms(void *context)
 
 static uint64_t env_wall_ms(void *context)
 {
-    return UINT64_C(1700000000000) + ((const struct rig *)context)->now_ms;
+    return RIG_WALL_BASE_MS + ((const struct rig *)context)->now_ms;
 }
 
 static struct buf *env_peer_begin(void *context, node_id to)
@@ -128,7 +113,7 @@ static void env_peer_end(void *context, node_id to)
     if (is_member) {
         note_sent(rig);
     }
-    post_message(rig, RIG_SELF, to, buf_bytes(&rig->outgoing));
+    rig_post(rig, RIG_SELF, to, buf_bytes(&rig->outgoing));
 }
 
 /* Messages are not buffered here, so there is nothing to flush. */
@@ -146,285 +131,6 @@ static void env_log_start(void *context)
     for (size_t i = 0; i < rig->options.group_count; i++) {
         ledger_job_begins(&rig->groups[i].ledger, raft_here(rig, i), rig_at(rig));
     }
-}
-
-/* ---- peers ---- */
-
-static void begin_body(struct buf *out, enum peer_message_type type, uint64_t incarnation)
-{
-    const struct peer_header header = {.type = type, .from_incarnation = incarnation};
-    struct writer w = writer_of(buf_reserve(out, PEER_HEADER_SIZE), PEER_HEADER_SIZE);
-    peer_header_write(&w, &header);
-    Q_CHECK(!w.failed);
-    buf_added(out, writer_size(&w));
-}
-
-static void send_hello(struct rig *rig, node_id from, node_id to, bool asks)
-{
-    struct buf body = {.start = 0};
-    begin_body(&body, PEER_HELLO, rig->peers[from].incarnation);
-    struct writer w = writer_of(buf_reserve(&body, BOOT_HELLO_SIZE_MAX), BOOT_HELLO_SIZE_MAX);
-    boot_write_hello(&rig->peers[from].boot, asks, &w);
-    Q_CHECK(!w.failed);
-    buf_added(&body, writer_size(&w));
-    post_message(rig, from, to, buf_bytes(&body));
-    buf_deinit(&body);
-}
-
-static void note_map(struct rig *rig, node_id peer)
-{
-    for (size_t i = 0; i < rig->options.group_count; i++) {
-        ledger_peer_has_map(&rig->groups[i].ledger, peer, rig_at(rig));
-    }
-}
-
-static void do_boot_effects(struct rig *rig,
-                            node_id self,
-                            node_id from,
-                            const struct boot_effects *effects)
-{
-    struct boot *boot = &rig->peers[self].boot;
-    if (effects->store_map) {
-        boot_map_stored(boot);
-        note_map(rig, self);
-    }
-    for (size_t i = 0; i < effects->send_count; i++) {
-        send_hello(rig, self, effects->send[i], true);
-    }
-    if (effects->reply) {
-        send_hello(rig, self, from, false);
-    }
-}
-
-void rig_send(struct rig *rig, const struct raft_message *message, const struct raft_entry *entries)
-{
-    struct buf body = {.start = 0};
-    begin_body(&body, PEER_RAFT, rig->peers[message->from].incarnation);
-    buf_append_uint(&body, rig_group_id(rig), 4);
-    struct writer w = writer_of(buf_reserve(&body, RAFT_MESSAGE_SIZE_MAX), RAFT_MESSAGE_SIZE_MAX);
-    raft_message_encode(message, &w);
-    Q_CHECK(!w.failed);
-    buf_added(&body, writer_size(&w));
-    for (uint32_t i = 0; i < message->entry_count; i++) {
-        w = writer_of(buf_reserve(&body, RAFT_ENTRY_HEADER_SIZE), RAFT_ENTRY_HEADER_SIZE);
-        raft_entry_encode_header(&entries[i], &w);
-        buf_added(&body, writer_size(&w));
-        buf_append(&body, entries[i].payload);
-    }
-    post_message(rig, message->from, message->to, buf_bytes(&body));
-    buf_deinit(&body);
-}
-
-void rig_send_message(struct rig *rig, node_id from, enum peer_message_type type, struct bytes rest)
-{
-    struct buf body = {.start = 0};
-    begin_body(&body, type, rig->peers[from].incarnation);
-    buf_append(&body, rest);
-    post_message(rig, from, RIG_SELF, buf_bytes(&body));
-    buf_deinit(&body);
-}
-
-/* Answers an append as a follower would. The peer keeps no entries, only its log's end in
- * `held`. */
-static struct raft_message answer_append(struct rig_held *held,
-                                         const struct raft_message *message,
-                                         const struct raft_entry *entries)
-{
-    struct raft_message reply = {.kind = RAFT_MSG_APPEND_REPLY};
-    const raft_index last = message->prev_index + message->entry_count;
-    if (message->prev_index > held->index) {
-        reply.index = message->prev_index;
-        reply.reject = true;
-        reply.hint_index = held->index;
-        reply.hint_term = held->term;
-        return reply;
-    }
-    if (last > held->index) {
-        held->index = last;
-        held->term = entries[message->entry_count - 1].term;
-    }
-    reply.index = last;
-    return reply;
-}
-
-static void peer_hears_raft(struct rig *rig, node_id self, struct bytes body)
-{
-    const size_t count = raft_message_entry_count(body);
-    struct raft_entry *entries = heap_alloc_raw((count + 1) * sizeof *entries);
-    struct raft_message message;
-    const int err = raft_message_decode(body, &message, entries, count);
-    Q_CHECK(err == Q_OK);
-    struct raft_message reply = {.from = 0};
-    switch (message.kind) {
-    case RAFT_MSG_PRE_VOTE: reply.kind = RAFT_MSG_PRE_VOTE_REPLY; break;
-    case RAFT_MSG_VOTE: reply.kind = RAFT_MSG_VOTE_REPLY; break;
-    case RAFT_MSG_APPEND:
-        reply = answer_append(&rig_group(rig)->held[self], &message, entries);
-        break;
-    case RAFT_MSG_HEARTBEAT: reply.kind = RAFT_MSG_HEARTBEAT_REPLY; break;
-    case RAFT_MSG_APPEND_REPLY:
-        rig_group(rig)->acked = message.reject ? rig_group(rig)->acked : message.index;
-        break;
-    case RAFT_MSG_PRE_VOTE_REPLY:
-    case RAFT_MSG_VOTE_REPLY:
-    case RAFT_MSG_HEARTBEAT_REPLY:
-    case RAFT_MSG_TIMEOUT_NOW: break;
-    }
-    heap_free(entries);
-    if ((int)reply.kind != 0) {
-        reply.from = self;
-        reply.to = RIG_SELF;
-        reply.term = message.term;
-        reply.context = message.context;
-        rig_send(rig, &reply, NULL);
-    }
-}
-
-static void peer_hears_chunk(struct rig *rig, node_id self, struct reader *r)
-{
-    struct snapshot_chunk chunk;
-    snapshot_chunk_read(r, &chunk);
-    Q_CHECK(!r->failed);
-    const struct snapshot_ack ack = {.group = chunk.group,
-                                     .id = chunk.id,
-                                     .next_sequence = chunk.sequence + 1,
-                                     .status = chunk.last ? SNAPSHOT_INSTALLED : SNAPSHOT_CONTINUE};
-    if (chunk.last) {
-        struct rig_held *held = &rig->groups[chunk.group - CRASH_GROUP].held[self];
-        held->index = chunk.index;
-        held->term = chunk.index_term;
-    }
-    /* The acknowledgement is addressed to this incarnation of the node only. */
-    const struct peer_header header = {.type = PEER_SNAPSHOT_ACK,
-                                       .from_incarnation = rig->peers[self].incarnation,
-                                       .to_incarnation = rig->identity.incarnation};
-    uint8_t body[PEER_HEADER_SIZE + SNAPSHOT_ACK_SIZE];
-    struct writer w = writer_of(body, sizeof body);
-    peer_header_write(&w, &header);
-    snapshot_ack_write(&w, &ack);
-    Q_CHECK(!w.failed);
-    post_message(rig, self, RIG_SELF, bytes_of(body, sizeof body));
-}
-
-/* Answers the node's rollback check as a production peer does. A valid crash state must never be
- * mistaken for an old copy of the disk. */
-static void peer_testifies(struct rig *rig, node_id self, uint64_t asker)
-{
-    const struct peer_header header = {.type = PEER_RESUME_ANSWER,
-                                       .from_incarnation = rig->peers[self].incarnation,
-                                       .to_incarnation = asker};
-    uint8_t body[PEER_HEADER_SIZE + ROLLBACK_ANSWER_SIZE + CRASH_GROUPS_MAX * ROLLBACK_ROW_SIZE];
-    struct writer w = writer_of(body, sizeof body);
-    struct rollback_answer answer = {.asker = asker};
-    struct high_water_mark said[CRASH_GROUPS_MAX];
-    for (size_t i = 0; i < rig->options.group_count; i++) {
-        said[i] = high_water_mark_for(&rig->groups[i].held[self].witness, asker);
-        if (said[i].incarnation > answer.incarnation) {
-            answer.incarnation = said[i].incarnation;
-        }
-    }
-    peer_header_write(&w, &header);
-    rollback_answer_write(&w, &answer);
-    for (size_t i = 0; i < rig->options.group_count; i++) {
-        const struct rollback_row row = {.group = CRASH_GROUP + (group_id)i,
-                                         .term = said[i].promise.term,
-                                         .index = said[i].promise.index};
-        rollback_row_write(&w, &row);
-    }
-    Q_CHECK(!w.failed);
-    post_message(rig, self, RIG_SELF, bytes_of(body, writer_size(&w)));
-}
-
-static void peer_remembers(struct rig_held *held, uint64_t incarnation, struct bytes body)
-{
-    const size_t count = raft_message_entry_count(body);
-    struct raft_entry *entries = heap_alloc_raw((count + 1) * sizeof *entries);
-    struct raft_message message;
-    struct high_water_promise promise;
-    high_water_note_incarnation(&held->witness, incarnation);
-    if (raft_message_decode(body, &message, entries, count) == Q_OK &&
-        high_water_promise_of(&message, &promise)) {
-        high_water_note_promise(&held->witness, promise);
-    }
-    heap_free(entries);
-}
-
-/* Handles each Raft message of a frame, with the message's group as the current one. */
-static void peer_hears_parts(struct rig *rig,
-                             node_id self,
-                             const struct peer_header *header,
-                             struct reader *r)
-{
-    const size_t current = rig->current;
-    group_id group = 0;
-    struct bytes message;
-    while (peer_raft_next(r, header->type, &group, &message)) {
-        rig->current = group - CRASH_GROUP;
-        Q_CHECK(rig->current < rig->options.group_count);
-        peer_remembers(&rig_group(rig)->held[self], header->from_incarnation, message);
-        peer_hears_raft(rig, self, message);
-    }
-    rig->current = current;
-}
-
-static void peer_hears(struct rig *rig, const struct letter *letter)
-{
-    struct rig_peer *peer = &rig->peers[letter->to];
-    struct reader r = reader_of(bytes_of(letter->body, letter->size));
-    struct peer_header header;
-    peer_header_read(&r, &header);
-    Q_CHECK(!r.failed);
-    struct boot_effects effects;
-    if (peer->is_mute) {
-        return;
-    }
-    if (header.type == PEER_HELLO) {
-        if (boot_receive(&peer->boot, rig->now_ms, read_bytes(&r, reader_left(&r)), &effects) ==
-            Q_OK) {
-            do_boot_effects(rig, letter->to, letter->from, &effects);
-        }
-    } else if (header.type == PEER_RAFT || header.type == PEER_RAFT_BATCH) {
-        peer_hears_parts(rig, letter->to, &header, &r);
-    } else if (header.type == PEER_RESUME) {
-        peer_testifies(rig, letter->to, header.from_incarnation);
-    } else if (header.type == PEER_SNAPSHOT_CHUNK) {
-        peer_hears_chunk(rig, letter->to, &r);
-    } else if (header.type == PEER_SNAPSHOT_ACK) {
-        snapshot_ack_read(&r, &rig->last_ack);
-    }
-}
-
-static void set_address(char out[NODE_ADDRESS_SIZE_MAX], node_id id)
-{
-    (void)snprintf(out, NODE_ADDRESS_SIZE_MAX, "10.0.0.%u:7482", id);
-}
-
-/* Initializes a peer's boot state, as if its disk held `map` (which may be NULL). */
-static void boot_peer(struct rig *rig, node_id id, const struct cluster_genesis *map)
-{
-    struct boot_config config = {.run = rig->options.seed * 100 + id,
-                                 .nonce = rig->options.seed * 1000 + id + 1};
-    char text[NODE_ADDRESS_SIZE_MAX];
-    for (node_id i = 1; i <= rig->options.node_count; i++) {
-        set_address(text, i);
-        int err = cluster_address_set(&config.list.addresses[i - 1], bytes_of_text(text));
-        Q_CHECK(err == Q_OK);
-    }
-    config.list.count = rig->options.node_count;
-    config.list.shard_count = (uint16_t)rig->options.group_count;
-    config.self = config.list.addresses[id - 1];
-    if (map != NULL) {
-        config.map = *map;
-    }
-    char error[256];
-    const int err = boot_init(&rig->peers[id].boot, &config, rig->now_ms, error, sizeof error);
-    Q_CHECK(err == Q_OK);
-}
-
-void rig_peer_knows(struct rig *rig, node_id peer, const struct cluster_genesis *map)
-{
-    boot_peer(rig, peer, map);
-    note_map(rig, peer);
 }
 
 /* ---- checks ---- */
@@ -470,6 +176,8 @@ static void check_node(struct rig *rig)
         violation_report(&rig->violation, "health", "the node stops itself: %s", error);
         return;
     }
+    const struct cluster_map *map = node_map(rig->node->ctx);
+    Q_CHECK(map == NULL || map->cluster_version == CLUSTER_VERSION_MAX);
     for (size_t i = 0; i < rig->options.group_count; i++) {
         struct rig_group *group = &rig->groups[i];
         const struct raft *raft = raft_here(rig, i);
@@ -493,7 +201,7 @@ static void deliver_messages(struct rig *rig)
         struct letter *letter = LIST_ITEM(link, struct letter, link);
         list_remove(link);
         if (letter->to != RIG_SELF) {
-            peer_hears(rig, letter);
+            rig_peer_hears(rig, letter);
         } else if (rig->node != NULL) {
             node_receive(rig->node, letter->from, node_cluster_id(rig->node->ctx),
                          bytes_of(letter->body, letter->size));
@@ -562,24 +270,12 @@ void rig_run_until_idle(struct rig *rig)
     violation_report(&rig->violation, "liveness", "the node never comes to rest");
 }
 
-static void tick_peers(struct rig *rig)
-{
-    for (node_id id = 2; id <= rig->options.node_count; id++) {
-        struct boot *boot = &rig->peers[id].boot;
-        if (!rig->peers[id].is_mute && boot_next_deadline(boot) <= rig->now_ms) {
-            struct boot_effects effects;
-            boot_tick(boot, rig->now_ms, &effects);
-            do_boot_effects(rig, id, NODE_NONE, &effects);
-        }
-    }
-}
-
 void rig_advance(struct rig *rig, uint64_t ms)
 {
     const uint64_t end_ms = rig->now_ms + ms;
     while (rig->now_ms < end_ms && !rig->violation.found) {
         rig->now_ms += end_ms - rig->now_ms < STEP_MS ? end_ms - rig->now_ms : STEP_MS;
-        tick_peers(rig);
+        rig_tick_peers(rig);
         rig_run_until_idle(rig);
     }
 }
@@ -668,7 +364,7 @@ void rig_init(struct rig *rig, const struct rig_options *options, struct crash_m
     }
     for (node_id id = 2; id <= options->node_count; id++) {
         rig->peers[id].incarnation = 1;
-        boot_peer(rig, id, NULL);
+        rig_boot_peer(rig, id, NULL);
     }
 }
 
@@ -706,9 +402,9 @@ static void set_node_options(struct rig *rig, struct node_options *out)
                                  .parked_max = RIG_REQUESTS_MAX,
                                  .shard_count = rig->options.group_count,
                                  .seed = rig->options.seed * 1000003 + rig->starts};
-    set_address(out->self, RIG_SELF);
+    rig_set_address(out->self, RIG_SELF);
     for (node_id id = 1; id <= rig->options.node_count; id++) {
-        set_address(out->addresses[id - 1], id);
+        rig_set_address(out->addresses[id - 1], id);
     }
 }
 

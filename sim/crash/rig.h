@@ -80,7 +80,6 @@ struct rig {
     bool log_is_busy;
     struct rig_request requests[RIG_REQUESTS_MAX];
     size_t request_count;
-    struct snapshot_ack last_ack; /* The node's last acknowledgement of a snapshot chunk. */
     struct violation violation;
 };
 

@@ -45,7 +45,9 @@ static void send_data(struct crash_run *run, node_id from, const struct snapshot
     rig_advance(&run->rig, 1);
 }
 
-static void send_legacy_chunk(struct crash_run *run, node_id from, const struct snapshot_data *data)
+static void send_overtaking_chunk(struct crash_run *run,
+                                  node_id from,
+                                  const struct snapshot_data *data)
 {
     const struct snapshot_chunk chunk = {.group = data->group,
                                          .term = data->term,
@@ -102,7 +104,7 @@ void script_send_snapshot(struct crash_run *run, const struct scripted_snapshot 
         data.packed = stream->is_compressed ? buf_bytes(&packed) : rows;
         data.checksum = hash_bytes_seeded(data.packed, data.checksum);
         if (i >= stream->parts_skipped) {
-            (stream->is_compressed ? send_data : send_legacy_chunk)(run, stream->from, &data);
+            (stream->is_compressed ? send_data : send_overtaking_chunk)(run, stream->from, &data);
         }
     }
     buf_deinit(&packed);

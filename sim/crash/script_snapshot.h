@@ -13,8 +13,9 @@ struct scripted_snapshot {
     uint32_t parts;         /* The number of parts in the snapshot. */
     uint32_t parts_sent;    /* Only this many of the first parts are sent. */
     uint32_t parts_skipped; /* Leading parts left out; the node must have them already. */
-    bool
-        is_compressed; /* The protocol of cluster version 4. Every second chunk ends a part file. */
+    /* Every second chunk then ends a part file. Otherwise the snapshot goes to the receiver that
+     * group 0 uses to overtake a shard. */
+    bool is_compressed;
 };
 
 /* Sends all or some parts of a snapshot of the leader's state at `index`. A heartbeat goes first,

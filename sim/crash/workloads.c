@@ -626,7 +626,7 @@ static void run_groups_retire(struct crash_run *run)
 
 /* ---- the storage layout ---- */
 
-/* A list in the layout of release 0.1.0 is converted in two steps with a write between them, and is
+/* A list in the old layout is converted in two steps with a write between them, and is
  * then deleted. */
 static void run_conversion(struct crash_run *run)
 {

@@ -17,10 +17,6 @@ static void set_wrong(struct host *host, int64_t wrong_ms)
  * forward, and ends while the keys that it has expired are still being purged. */
 static void step_all(struct world *world, bool is_brief)
 {
-    if (!world_has_version_2(world) && world->options.rover_count > 0) {
-        /* Before cluster version 2, the clock of leaderless keyspaces cannot follow such a step. */
-        return;
-    }
     struct prng *prng = &world->prng;
     const int64_t size_ms = (int64_t)draw_log_uniform(prng, 2000, HOUR_MS);
     const int64_t wrong_ms = is_brief || prng_chance(prng, 2, 3) ? size_ms : -size_ms;

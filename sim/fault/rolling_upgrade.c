@@ -33,6 +33,11 @@ void rolling_upgrade_step(struct world *world)
     if (!world->options.upgrades || !is_founded || rolling_upgrade->is_finalizing) {
         return;
     }
+    if (world->maps.map->cluster_version != CLUSTER_VERSION_MIN) {
+        violation_report(&world->violation, "upgrade",
+                         "the cluster has version %u, although nobody has finalized it",
+                         (unsigned)world->maps.map->cluster_version);
+    }
     /* At first, upgrade slowly and with rollbacks. Later, upgrade at every step, so that most runs
      * finalize. */
     const bool is_early = world->now_us < world->options.duration_us / 4;

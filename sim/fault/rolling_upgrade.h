@@ -1,9 +1,10 @@
 /* A rolling upgrade under faults (option `upgrades`), as a part of the admin client's work.
  *
- * Machines start with a program that supports cluster version 1 only (node_options.version_max).
- * The operator upgrades them one by one, sometimes rolls one back, and tries to finalize at any
- * time. The checker `upgrade` reports a node that agrees to finalize while a member has never run
- * the new program. All other checkers examine the mixed cluster and the finalization as usual.
+ * Machines start with a program that is limited to the previous release's cluster version
+ * (node_options.version_max). The operator upgrades them one by one, sometimes rolls one back, and
+ * tries to finalize at any time. The checker `upgrade` reports a cluster that has another version
+ * before that, and a node that agrees to finalize while a member has never run the new program. All
+ * other checkers examine the mixed cluster and the finalization as usual.
  */
 #ifndef Q_SIM_FAULT_ROLLING_UPGRADE_H
 #define Q_SIM_FAULT_ROLLING_UPGRADE_H

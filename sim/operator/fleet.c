@@ -460,7 +460,7 @@ void fleet_init(struct fleet *fleet, uint64_t seed, bool is_verbose, struct viol
     fleet->founder_count = prng_between(&fleet->prng, 1, FOUNDERS_MAX);
     const char *profile = profiles_draw(&fleet->prng, fleet->founder_count, &fleet->options);
     /* A cluster that has not been finalized lacks the newest commands, and must be repaired too. */
-    fleet->options.version_max = prng_chance(&fleet->prng, 1, 5) ? CLUSTER_VERSION_2 : 0;
+    fleet->options.version_max = prng_chance(&fleet->prng, 1, 5) ? CLUSTER_VERSION_MIN : 0;
     fleet_trace(fleet,
                 "%zu founders, profile %s, dead after %u ms, replaced after %u ms, version %u",
                 fleet->founder_count, profile, fleet->options.dead_after_ms,

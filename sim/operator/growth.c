@@ -160,7 +160,7 @@ static void run(uint64_t seed, bool is_verbose, struct violation *violation)
     fleet->founder_count = prng_chance(&fleet->prng, 3, 4) ? 1 : 2;
     profiles_draw_none(&fleet->prng, &fleet->options);
     fleet->options.version_max =
-        prng_chance(&fleet->prng, 1, 2) ? CLUSTER_VERSION_7 : CLUSTER_VERSION_MAX;
+        prng_chance(&fleet->prng, 1, 2) ? CLUSTER_VERSION_MIN : CLUSTER_VERSION_MAX;
     fleet_found(fleet);
     session_wait(session, FOUNDING_MS);
     bool is_whole = runbook_repair(session);

@@ -75,14 +75,14 @@ static void replace(struct session *session)
     }
 }
 
-/* Returns the node to the normal state. From cluster version 3 on, that must not be refused for a
- * member that still has its disk. */
+/* Returns the node to the normal state. That must not be refused for a member that still has its
+ * disk. */
 static void undo_for(struct session *session, node_id number)
 {
     const struct cluster_map *map = session->fleet.map;
     session->change.result = Q_OK;
     (void)command_set_state(session, number, CLUSTER_NODE_NORMAL);
-    if (session->change.result == Q_EINVAL && map->cluster_version >= CLUSTER_VERSION_3 &&
+    if (session->change.result == Q_EINVAL &&
         fleet_place_of(&session->fleet, number) != NODE_NONE &&
         cluster_map_node(map, number)->state != CLUSTER_NODE_JOINING) {
         violation_report(session->fleet.violation, "repair", "a change cannot be cancelled: %s",
@@ -465,9 +465,7 @@ static struct operator_result run_session(struct session *session)
         }
         is_whole = runbook_repair(session);
     }
-    /* Only a finalized cluster makes room in a full version vector. */
-    if (is_whole && fleet->map->cluster_version >= CLUSTER_VERSION_3 && fleet->zones == NULL &&
-        prng_chance(&fleet->prng, 1, CHURN_ONE_IN)) {
+    if (is_whole && fleet->zones == NULL && prng_chance(&fleet->prng, 1, CHURN_ONE_IN)) {
         churn(session);
         is_whole = runbook_repair(session);
     }

@@ -17,7 +17,7 @@ void features_draw_functions_and_mover(struct sim_options *out, uint64_t seed);
 /* Clients whose pipelines are checked for order, and requests that often change nothing. The
  * numbers of nodes and replicas, and `steward_every_us`, must be drawn already. */
 void features_draw_pipeliners(struct sim_options *out, uint64_t seed);
-/* Workloads for the Redis commands of cluster version 2. Sets `database`. */
+/* Workloads for Redis commands beyond strings. Sets `database`. */
 void features_draw_commands(struct sim_options *out, uint64_t seed);
 /* Transactions across shards. `shard_count` and `steward_every_us` must be drawn already. */
 void features_draw_cross_shard(struct sim_options *out, uint64_t seed);

@@ -177,9 +177,6 @@ static const char *read_pair(struct option_changes *changes,
         changes->is_plain = value == 0;
         return NULL;
     }
-    if (bytes_equal(name, bytes_of_text("eager"))) {
-        return NULL; /* Replay lines printed by release 0.1.0 have it. It has no effect. */
-    }
     for (size_t i = 0; i < OPTION_COUNT; i++) {
         if (bytes_equal(name, bytes_of_text(TABLE[i].name))) {
             *out_option = &TABLE[i];

@@ -1,7 +1,6 @@
 /* Implements sim_options_draw: draws the cluster, the network, the faults and the load of a
  * seed. */
 #include "base/hash.h"
-#include "core/cluster/version.h"
 #include "db/machine/machine.h"
 #include "sim/run/features.h"
 #include "sim/run/focused.h"

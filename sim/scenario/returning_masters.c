@@ -55,8 +55,8 @@ struct scenario {
     struct testnet testnet;
     node_id node_count;
     uint32_t shard_count;
-    bool records;   /* The cluster has version 6. */
-    bool has_ports; /* If not, the other shards' preferred leaders count as their masters. */
+    bool is_unfinalized; /* The cluster runs at the previous release's version. */
+    bool has_ports;      /* If not, the other shards' preferred leaders count as their masters. */
     bool uses_sentinel;
     struct session *subscribers[MOST_NODES + 1]; /* Owned; to +switch-master. */
     unsigned away;  /* A bit for each node that is down, cut off, or lacks the port. */
@@ -385,7 +385,7 @@ static void settle(struct scenario *scenario)
     if (!all_agree(scenario) || newest_map(scenario)->version != version) {
         violation_report(scenario->violation, CHECKER, "the map or a master changes at rest");
     }
-    expect_masters(scenario, scenario->records ? settled : scenario->first, "at rest");
+    expect_masters(scenario, settled, "at rest");
 }
 
 /* ---- Sentinel's events ---- */
@@ -469,7 +469,7 @@ static bool sentinel_has_moved(struct scenario *scenario)
 static void expect_failover(struct scenario *scenario)
 {
     run_for(scenario, FAILOVER_MS);
-    const bool may_wait = scenario->records && 2 * replicas_up(scenario, 0).count > REPLICAS;
+    const bool may_wait = 2 * replicas_up(scenario, 0).count > REPLICAS;
     for (node_id id = 1; id <= scenario->node_count && scenario->has_ports; id++) {
         struct masters masters = {0};
         const bool is_asked = !is_away(scenario, id) && ask(scenario, id, &masters);
@@ -495,7 +495,7 @@ static void expect_no_needless_move(struct scenario *scenario,
     if (scenario->uses_sentinel) {
         expect_events(scenario, victim);
     }
-    if (scenario->records && scenario->has_ports &&
+    if (scenario->has_ports &&
         imbalance_of(scenario, &meanwhile) == imbalance_of(scenario, &scenario->named)) {
         expect_masters(scenario, meanwhile, "although moving it balances nothing");
     }
@@ -645,7 +645,7 @@ static void found_cluster(struct scenario *scenario)
     options.dead_after_ms = 10 * SETTLE_MS;
     options.prefer_after_ms = (uint32_t)prng_between(&scenario->prng, 200, 5000);
     options.quiet_after_ms = 1000;
-    options.version_max = scenario->records ? 0 : CLUSTER_VERSION_5;
+    options.version_max = scenario->is_unfinalized ? CLUSTER_VERSION_MIN : 0;
     struct testnet *testnet = &scenario->testnet;
     testnet_init(testnet, &options, SIM_WALL_BASE_MS);
     testnet->is_event_driven = true;
@@ -677,8 +677,8 @@ void returning_masters_run(uint64_t seed, struct violation *violation)
     scenario->node_count = (node_id)prng_between(prng, 3, MOST_NODES);
     scenario->shard_count =
         prng_chance(prng, 1, 2) ? 1 : (uint32_t)prng_between(prng, 2, MOST_SHARDS);
-    scenario->records = prng_chance(prng, 7, 8);
-    scenario->uses_sentinel = scenario->records && prng_chance(prng, 2, 3);
+    scenario->is_unfinalized = !prng_chance(prng, 7, 8);
+    scenario->uses_sentinel = prng_chance(prng, 2, 3);
     scenario->has_ports = !scenario->uses_sentinel || prng_chance(prng, 1, 2);
     found_cluster(scenario);
     for (int i = 0; i <= FAULTS && !violation->found; i++) {

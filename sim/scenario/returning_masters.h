@@ -8,8 +8,7 @@
  * - After each fault all nodes come to name the same masters, which lead their shards.
  * - A node that returns gets no shard of a keyspace with one shard, and a master that stays healthy
  *   loses none. With more shards, the masters are as balanced as before.
- * - A flapping node changes the map only a few times, and a cluster at rest does not.
- * - Below cluster version 6 nothing is recorded, and the masters move back. */
+ * - A flapping node changes the map only a few times, and a cluster at rest does not. */
 #ifndef Q_SIM_SCENARIO_RETURNING_MASTERS_H
 #define Q_SIM_SCENARIO_RETURNING_MASTERS_H
 

@@ -409,16 +409,12 @@ static void delete_most(struct scenario *scenario)
     set_faults(scenario, false);
 }
 
-/* Before cluster version 5 nothing is dropped, so an operator adds the space that the node asks
- * for. */
 static void await_return(struct scenario *scenario, node_id id)
 {
-    const bool may_drop = scenario->testnet.options.version_max == 0;
     const uint64_t until_ms = scenario->testnet.now_ms + PATIENCE_MS;
     while (has_no_violation(scenario) && !has_returned(scenario, id)) {
         const struct disk_status status =
             node_disk_status(testnet_node(&scenario->testnet, id)->groups);
-        scenario->disks[id].size += may_drop ? 0 : status.needed;
         run_for(scenario, 1000);
         if (scenario->testnet.now_ms >= until_ms) {
             violation_report(scenario->violation, CHECKER,
@@ -452,7 +448,7 @@ static void set_up(struct scenario *scenario)
     options.address_count = scenario->count;
     options.shard_count = (uint16_t)prng_between(prng, 1, 3);
     options.replication = (uint8_t)scenario->count;
-    options.version_max = prng_chance(prng, 1, 5) ? CLUSTER_VERSION_4 : 0;
+    options.version_max = prng_chance(prng, 1, 5) ? CLUSTER_VERSION_MIN : 0;
     options.log_keep_bytes = keeps_log ? LARGE_DISK / 8 : 2 * SEGMENT_SIZE;
     options.wal_segment_size = SEGMENT_SIZE;
     options.append_size_max = SEGMENT_SIZE / 2;
@@ -475,7 +471,7 @@ uint64_t small_disks_run(uint64_t seed, struct violation *violation)
     scenario->violation = violation;
     prng_init(&scenario->prng, seed ^ UINT64_C(0x534D414C4C000002));
     set_up(scenario);
-    scenario->has_ttls = seed % 3 == 0 && scenario->testnet.options.version_max == 0;
+    scenario->has_ttls = seed % 3 == 0;
     write_key(scenario, scenario->count, KEYS - 1, true);
     if (has_no_violation(scenario)) {
         create_leaderless(scenario);
@@ -492,9 +488,6 @@ uint64_t small_disks_run(uint64_t seed, struct violation *violation)
         await_present(scenario);
     }
     const uint64_t count = drops_count(scenario->drops);
-    if (count > 0 && scenario->testnet.options.version_max != 0) {
-        violation_report(violation, CHECKER, "a replica is dropped before cluster version 5");
-    }
     testnet_deinit(&scenario->testnet);
     drops_free(scenario->drops);
     for (node_id id = 1; id <= scenario->count; id++) {

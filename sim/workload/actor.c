@@ -3,7 +3,6 @@
 #include "base/check.h"
 #include "base/err.h"
 #include "base/hash.h"
-#include "node/links/upgrade.h"
 #include "sim/fault/budget.h"
 #include "sim/world/draw.h"
 #include "sim/world/world.h"
@@ -60,7 +59,7 @@ static bool has_work(const struct actor *actor)
 
 bool actors_are_closed(const struct world *world)
 {
-    for (uint32_t i = 0; i < world->actors.count && world_has_version_2(world); i++) {
+    for (uint32_t i = 0; i < world->actors.count; i++) {
         const struct actor *actor = &world->actors.all[i];
         if (actor->replies_due > 0 || has_work(actor)) {
             return false;
@@ -90,12 +89,6 @@ void actors_disconnect(struct world *world, uint32_t host)
 
 /* ---- commands ---- */
 
-bool actor_has_version_3(const struct actor *actor)
-{
-    const struct host *host = &actor->world->hosts[actor->connection.host];
-    return host_has_booted(host) && node_has_version(host->node->ctx, CLUSTER_VERSION_3);
-}
-
 void actor_send(struct actor *actor, const char *format, ...)
 {
     char text[COMMAND_SIZE_MAX];
@@ -122,7 +115,7 @@ static void send_batch(struct actor *actor)
         (world->phase == PHASE_FIRE && !actor->role->stays && prng_chance(&actor->prng, 1, 8))) {
         disconnect(actor);
         const node_id id = joins ? first : budget_choose_host(world, &actor->prng);
-        if (id == NODE_NONE || !host_has_version_2(&world->hosts[id])) {
+        if (id == NODE_NONE || !host_has_booted(&world->hosts[id])) {
             return;
         }
         connection->host = id;
@@ -166,11 +159,8 @@ void actor_wake(struct actor *actor, const struct event *event)
         world_trace(actor->world, "%s %u leaves node %u", actor->role->name, actor->number, host);
         disconnect(actor);
     }
-    const bool is_awaited = world->phase == PHASE_CONVERGE &&
-                            actor->role->blocks_convergence != NULL &&
-                            actor->role->blocks_convergence(actor);
     if (actor->replies_due == 0 &&
-        (has_faults || is_awaited || (world->phase == PHASE_CLOSING && has_work(actor)))) {
+        (has_faults || (world->phase == PHASE_CLOSING && has_work(actor)))) {
         send_batch(actor);
     }
     actor_wake_after(actor, draw_gap(actor));

@@ -1,7 +1,7 @@
 /* Actors are simulated clients that send a batch of commands, wait for its replies, and repeat.
  *
  * This module chooses nodes, paces the batches and gives up on silent nodes. An actor's role
- * decides what is sent, and checks the replies. Actors use only nodes that have cluster version 2.
+ * decides what is sent, and checks the replies. Actors use only nodes that have their map.
  */
 #ifndef Q_SIM_WORKLOAD_ACTOR_H
 #define Q_SIM_WORKLOAD_ACTOR_H
@@ -20,8 +20,6 @@ struct actor_role {
     /* Whether the actor has more to send after the faults. The run's closing phase waits until this
      * is false. NULL = never. */
     bool (*has_work)(const struct actor *actor);
-    /* Whether the cluster cannot converge until the actor has sent more. NULL = never. */
-    bool (*blocks_convergence)(const struct actor *actor);
     /* Fills the next batch with actor_send. The batch may stay empty. */
     void (*fill_batch)(struct actor *actor);
     /* Handles reply number `at` of the batch, counted from 0. */
@@ -74,8 +72,6 @@ void actor_wake(struct actor *actor, const struct event *event);
 /* Reschedules the actor's next batch. */
 void actor_wake_after(struct actor *actor, uint64_t delay_us);
 
-/* Whether the actor's node has cluster version 3. */
-bool actor_has_version_3(const struct actor *actor);
 /* Adds a command to the batch. Its words are separated by single spaces. */
 void actor_send(struct actor *actor, const char *format, ...) __attribute__((format(printf, 2, 3)));
 /* Reports a reply that is impossible for its command. */

@@ -326,9 +326,6 @@ static void send_slots(struct client *client)
         if (slot->operation.attempts++ == 0) {
             slot->asked_at_us = world->now_us;
         }
-        const struct node *node = world->hosts[client->host].node;
-        slot->operation.is_unchecked |=
-            node == NULL || !node_has_version(node->ctx, CLUSTER_VERSION_2);
         expect_replies(client, SENT_STATUS,
                        no_ops_encode_before(&slot->operation, &client->level, &client->request));
         expect_replies(client, (uint8_t)i, 1);
@@ -520,10 +517,8 @@ static void handle_reply(struct client *client,
     struct answer answer;
     world_note(world, hash_bytes(reply->text), (uint64_t)reply->kind << 32 | client->number);
     if (operation->reuses_id) {
-        if (!operation->is_unchecked) {
-            check_reuse(&world->violation, bytes_of_text(operation->request_id),
-                        reply->kind == RESP_ERROR, reply->text);
-        }
+        check_reuse(&world->violation, bytes_of_text(operation->request_id),
+                    reply->kind == RESP_ERROR, reply->text);
         slot->state = SLOT_FREE;
         return;
     }

@@ -55,10 +55,9 @@ struct operation {
     struct multi_key many;     /* If its kind is not 0, a command on several keys. */
     enum key_audit_step tally; /* If not 0, a step of the final count of all keys. */
     char request_id[64];       /* Empty = none. */
-    bool is_repeat;    /* The operation has ended; this attempt only asks for its reply again. */
-    bool reuses_id;    /* The repeat is another command with the same id, and must be refused. */
-    bool is_unchecked; /* An attempt went to a node too old to detect a reused id. */
-    bool is_closing;   /* A final read, in the run's closing phase. */
+    bool is_repeat;  /* The operation has ended; this attempt only asks for its reply again. */
+    bool reuses_id;  /* The repeat is another command with the same id, and must be refused. */
+    bool is_closing; /* A final read, in the run's closing phase. */
     enum operation_wrapper wrapper;
     const char *connection_level; /* CLIENT LEVEL during this operation; NULL = the default. */
     enum operation_form form;

@@ -15,10 +15,9 @@
  * Frames flagged FRAME_CONTROL have their own queue and order, like the server's control connection
  * (net/peer/control_link.h). The two queues share the link's bandwidth and its faults.
  *
- * From cluster version 5 on, wire/duplex.h may send a frame over the connection that the receiver
- * dialled. Such a "returned" frame is subject to the bandwidth and blocking of the link from its
- * sender to its receiver. But it keeps its order within the connection that carries it, and is lost
- * if that connection breaks.
+ * wire/duplex.h may send a frame over the connection that the receiver dialled. Such a "returned"
+ * frame is subject to the bandwidth and blocking of the link from its sender to its receiver. But
+ * it keeps its order within the connection that carries it, and is lost if that connection breaks.
  */
 #ifndef Q_SIM_WORLD_NETWORK_H
 #define Q_SIM_WORLD_NETWORK_H
@@ -99,7 +98,7 @@ struct network_way {
     node_id to;
     const struct frame *frame; /* Borrowed. */
     bool is_sent_back; /* Sent on the connection that `to` dialled, with that link's faults. */
-    bool shares;       /* May be returned: the sender is a member at cluster version 5. */
+    bool shares;       /* May be returned: the sender is a member that has its map. */
     bool is_returned;  /* Set by network_carry. */
 };
 void network_carry(struct network *network, uint64_t now_us, const struct network_way *way);

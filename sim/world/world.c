@@ -56,11 +56,6 @@ bool world_has_group(const struct world *world, group_id group)
                : cluster_map_shard(map, group) != NULL && !world_is_leaderless(world, group);
 }
 
-bool world_has_version_2(const struct world *world)
-{
-    return world->maps.map->cluster_version >= CLUSTER_VERSION_2;
-}
-
 static void name_group(struct world *world, group_id group)
 {
     (void)snprintf(world->oracles[group].name, sizeof world->oracles[group].name,

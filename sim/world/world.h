@@ -234,8 +234,6 @@ void world_run(const struct sim_options *options, struct world_result *out_resul
 bool world_has_group(const struct world *world, group_id group);
 /* Whether the group is a shard of a leaderless keyspace, and so has no Raft. */
 bool world_is_leaderless(const struct world *world, group_id group);
-/* Whether the cluster was founded at version 2 or later, or has finalized that upgrade. */
-bool world_has_version_2(const struct world *world);
 /* Makes the group ids below `next`, a map's next unused id, known to the checkers. */
 void world_meet_groups(struct world *world, group_id next);
 

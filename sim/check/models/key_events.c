@@ -40,9 +40,8 @@ static uint32_t find_missing(const struct key_events *events, uint32_t subscribe
             continue;
         }
         const uint8_t has = received->of_write[write];
-        const bool owes_removal = is_removed && write > events->last_in_old_reshard;
         if ((has & EVENTS_OF_WRITE) != EVENTS_OF_WRITE ||
-            (owes_removal && (has & EVENTS_OF_REMOVAL) == 0)) {
+            (is_removed && (has & EVENTS_OF_REMOVAL) == 0)) {
             return write;
         }
         is_removed = true; /* This write has deleted the key of the one before. */
@@ -79,10 +78,8 @@ void key_events_delivered(struct key_events *events,
     struct received_events *received = &events->received[subscriber];
     const uint8_t event = event_of(name);
     const bool is_possible = event != 0 && write >= 1 && write <= events->write_count;
-    /* A key is removed once, but an old reshard can add `expired` before or after that. */
-    const uint8_t removals =
-        write <= events->last_in_old_reshard ? event & EVENT_DEL : EVENTS_OF_REMOVAL;
-    const uint8_t excluded = (event & EVENTS_OF_REMOVAL) != 0 ? removals : event;
+    /* A key is removed only once. */
+    const uint8_t excluded = (event & EVENTS_OF_REMOVAL) != 0 ? EVENTS_OF_REMOVAL : event;
     if (!is_possible || (received->of_write[write] & excluded) != 0) {
         violation_report(events->violation, "events", "subscriber %u gets `%.*s` for write %u, %s",
                          subscriber, (int)name.size, (const char *)name.data, write,

@@ -30,9 +30,6 @@ struct key_events {
     enum key_write_outcome outcomes[KEY_EVENTS_WRITES_MAX + 1];
     uint32_t write_count;
     uint32_t last_acknowledged; /* 0 = none. */
-    /* The keys of writes up to this one may have met a reshard before cluster version 5, which can
-     * lose or repeat the event of an expiry. */
-    uint32_t last_in_old_reshard;
     struct received_events received[KEY_EVENTS_SUBSCRIBERS];
 };
 

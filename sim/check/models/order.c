@@ -6,7 +6,7 @@
 
 void order_init(struct order *order, uint32_t client, struct violation *violation)
 {
-    *order = (struct order){.violation = violation, .client = client, .fences_doubts = true};
+    *order = (struct order){.violation = violation, .client = client};
 }
 
 void order_connect(struct order *order)
@@ -25,7 +25,7 @@ uint32_t order_send(struct order *order, enum order_key key, bool is_deletion)
         (struct order_write){.key = key,
                              .connection = order->connection,
                              .effect = is_deletion ? ORDER_DELETES : ORDER_STORES,
-                             .is_fenced = order->fences_doubts && key != ORDER_LEADERLESS};
+                             .is_fenced = key != ORDER_LEADERLESS};
     return order->write_count;
 }
 

@@ -64,7 +64,7 @@ struct order_write {
     enum order_condition condition;
     enum order_effect effect;
     bool was_found; /* A read found it in a list or string. */
-    bool is_fenced; /* The value of order.fences_doubts when it was sent. */
+    bool is_fenced; /* Even in doubt, it cannot take effect after a later acknowledged write. */
 };
 
 /* Where an acknowledged write says that it took effect; 0 = the reply does not say. */
@@ -83,10 +83,6 @@ struct order {
     struct violation *violation; /* Borrowed. */
     uint32_t client;             /* For reports. */
     uint32_t connection;
-    /* Whether a write in doubt is ordered too: it cannot take effect after a later acknowledged
-     * write. The client sets this if its node has cluster version 2; before that version, only
-     * acknowledged writes keep their order. Initially true. */
-    bool fences_doubts;
     uint32_t write_count;                            /* Numbers are 1..write_count. */
     struct order_write writes[ORDER_WRITES_MAX + 1]; /* By number. */
     uint64_t lengths[ORDER_KEYS];                    /* By key: the last acknowledged length. */

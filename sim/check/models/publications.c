@@ -122,13 +122,10 @@ static bool check_commit_order(struct publications *publications,
         const struct published *own = &publications->all[log[i]];
         const struct receipt receipt = own->receipts[subscriber];
         const uint32_t owed_to = own->owed_to[subscriber];
-        const bool is_missing = own->follows_log && receipt.connection < owed_to;
+        const bool is_missing = receipt.connection < owed_to;
         is_complete &= !is_missing || owed_to != publications->connections[subscriber];
-        for (size_t j = i + 1; j < count && own->follows_log; j++) {
+        for (size_t j = i + 1; j < count; j++) {
             const struct receipt later = publications->all[log[j]].receipts[subscriber];
-            if (!publications->all[log[j]].follows_log) {
-                continue;
-            }
             if (is_missing && later.connection == owed_to) {
                 report(publications, log[i],
                        "was committed, but a subscriber got a later one without it");

@@ -4,8 +4,8 @@
  *     discarded.
  *   - A transaction or script that publishes also appends the message to one or both of two lists,
  * the "logs". A read that begins after a delivery finds the message: so it was committed by then.
- *   - From cluster version 4 on, a connection gets the messages of a log in that log's order. It
- *     skips none that was sent after it had subscribed.
+ *   - A connection gets the messages of a log in that log's order. It skips none that was sent
+ *     after it had subscribed.
  *   - The messages of one publisher's connection arrive in the order sent. As long as all nodes
  * acknowledge all messages, no subscriber is disconnected to keep that order.
  *   - A message that all nodes have acknowledged precedes all that are sent after its reply.
@@ -34,7 +34,6 @@ struct published {
     uint32_t confirmed_at;         /* Messages sent when its reply came; 0 = not confirmed. */
     uint32_t owed_to[SUBSCRIBERS]; /* Each subscriber's connection when it was sent. */
     struct receipt receipts[SUBSCRIBERS];
-    bool follows_log; /* Its node had cluster version 4 when it was sent. */
     bool is_refused;
 };
 

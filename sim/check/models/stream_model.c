@@ -64,10 +64,9 @@ enum policy { POLICY_NONE, POLICY_KEEPREF, POLICY_DELREF, POLICY_ACKED };
 
 static const char *const POLICY_WORDS[] = {"", " KEEPREF", " DELREF", " ACKED"};
 
-static enum policy draw_policy(const struct value_model *model, struct prng *prng)
+static enum policy draw_policy(struct prng *prng)
 {
-    return model->is_upgraded ? (enum policy)prng_between(prng, POLICY_NONE, POLICY_ACKED)
-                              : POLICY_NONE;
+    return (enum policy)prng_between(prng, POLICY_NONE, POLICY_ACKED);
 }
 
 /* Deletes an entry if the policy allows it. Returns what XDELEX replies for that entry. */
@@ -87,7 +86,7 @@ static void delete_entry(struct value_model *model, struct prng *prng, struct mo
 {
     const uint32_t at = (uint32_t)prng_below(prng, model->stream.count);
     struct model_entry *entry = &model->stream.entries[at];
-    const enum policy policy = draw_policy(model, prng);
+    const enum policy policy = draw_policy(prng);
     if (policy == POLICY_NONE) {
         buf_append_format(&step->command, "XDEL %s", model->key);
         model_expect(step, "%d", delete_by(&model->stream, at, policy) == 1);
@@ -108,7 +107,7 @@ static void trim_entries(struct value_model *model, struct prng *prng, struct mo
     struct stream_model *stream = &model->stream;
     const uint32_t length = length_of(stream);
     const uint32_t count = (uint32_t)prng_below(prng, length / 3 + 1);
-    const enum policy policy = draw_policy(model, prng);
+    const enum policy policy = draw_policy(prng);
     buf_append_format(&step->command, "XTRIM %s MAXLEN %u%s", model->key, length - count,
                       POLICY_WORDS[policy]);
     uint32_t removed = 0;
@@ -150,7 +149,7 @@ static void deliver_new(struct value_model *model, struct prng *prng, struct mod
     struct stream_model *stream = &model->stream;
     const uint8_t consumer = draw_consumer(prng);
     const uint32_t count = (uint32_t)prng_between(prng, 1, 6);
-    const bool claims = model->is_upgraded && prng_chance(prng, 1, 2);
+    const bool claims = prng_chance(prng, 1, 2);
     buf_append_format(&step->command, "XREADGROUP GROUP g c%u COUNT %u%s STREAMS %s >", consumer,
                       count, claims ? " CLAIM 99999999999" : "", model->key);
     uint32_t found = 0;
@@ -204,7 +203,7 @@ static void acknowledge_or_release(struct value_model *model,
 {
     uint32_t count = 0;
     const uint32_t id_count = (uint32_t)prng_between(prng, 1, 4);
-    const bool releases = model->is_upgraded && prng_chance(prng, 1, 2);
+    const bool releases = prng_chance(prng, 1, 2);
     if (releases) {
         buf_append_format(&step->command, "XNACK %s g FAIL IDS %u", model->key, id_count);
     } else {

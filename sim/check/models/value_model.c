@@ -66,7 +66,7 @@ static void read_bits(const struct value_model *model, struct model_step *step)
 static void set_bit(struct value_model *model, struct prng *prng, struct model_step *step)
 {
     if (!model->exists) {
-        model->is_wide = model->is_upgraded && prng_chance(prng, 1, 2);
+        model->is_wide = prng_chance(prng, 1, 2);
     }
     const uint32_t i = (uint32_t)prng_below(prng, BITS);
     const bool is_set = prng_chance(prng, 3, 4);

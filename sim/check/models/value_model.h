@@ -55,10 +55,9 @@ struct hash_model {
 /* The model has no pointers, so a copy saves the state from before a command. */
 struct value_model {
     enum model_type type;
-    char key[32];     /* Its last character alternates, as the value is renamed or copied. */
-    bool exists;      /* The key certainly exists. */
-    bool is_upgraded; /* Every node has the commands and limits of the newest cluster version. */
-    bool is_wide;     /* Bitmap: its bits span 2^32. */
+    char key[32]; /* Its last character alternates, as the value is renamed or copied. */
+    bool exists;  /* The key certainly exists. */
+    bool is_wide; /* Bitmap: its bits span 2^32. */
     struct hash_model hash;
     struct sorted_set_model sorted_set;
     struct stream_model stream;

@@ -111,7 +111,7 @@ static bool draw_replication(struct world *world,
     }
     /* The order within a shard holds with either setting, and while it changes. */
     out->keyspace.is_fully_ordered = world->options.pipeliner_count > 0 &&
-                                     map->cluster_version >= CLUSTER_VERSION_2 &&
+
                                      prng_chance(&world->prng, 1, 2);
     world->admin.has_asked_full_order |= out->keyspace.is_fully_ordered;
     return true;
@@ -189,7 +189,7 @@ static bool draw_reshard(struct world *world,
     const size_t which =
         prng_chance(&world->prng, 3, 4) ? 0 : (size_t)prng_below(&world->prng, map->keyspace_count);
     keyspace_draw_reshard(&world->prng, &map->keyspaces[which], 8, out);
-    if (which == 0 && map->cluster_version >= CLUSTER_VERSION_4) {
+    if (which == 0) {
         draw_prefixes(world, &map->keyspaces[0], &out->keyspace);
     }
     const size_t shards = out->keyspace.shard_count;

@@ -289,9 +289,6 @@ void archiver_wake(struct archiver *archiver)
     if (world->phase >= PHASE_CLOSING && archiver->healed_at_ms == 0) {
         archiver->healed_at_ms = world->now_us / MILLISECOND;
     }
-    if (archiver->tracker != NULL) {
-        archive_check_watch_hosts(&archiver->check);
-    }
     if (archiver->host != NULL) {
         await_page(archiver);
     }

@@ -5,7 +5,6 @@
 #include "db/archive/row_page.h"
 #include "db/machine/keys.h"
 #include "node/context/facts.h"
-#include "node/links/upgrade.h"
 #include "sim/world/draw.h"
 #include "sim/world/world.h"
 
@@ -13,8 +12,7 @@
 
 bool archiver_can_read_log(const struct host *host)
 {
-    return host_has_booted(host) && !host_is_paused(host) &&
-           node_has_version(host->node->ctx, CLUSTER_VERSION_4);
+    return host_has_booted(host) && !host_is_paused(host);
 }
 
 bool archiver_can_reach(const struct host *host)

@@ -16,7 +16,7 @@
 
 static bool has_databases(const struct actor *actor)
 {
-    return actor_has_version_3(actor) && actor->world->swapper.marked_count == 2;
+    return actor->world->swapper.marked_count == 2;
 }
 
 /* ---- writing ---- */

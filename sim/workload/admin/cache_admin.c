@@ -4,7 +4,6 @@
 #include "base/hash.h"
 #include "db/machine/eviction.h"
 #include "node/groups/groups.h"
-#include "node/links/upgrade.h"
 #include "node/raft/shard_clock.h"
 #include "sim/operator/keyspace_commands.h"
 #include "sim/world/draw.h"
@@ -60,7 +59,7 @@ static void draw_creation(struct world *world,
     if (prng_chance(prng, 3, 4)) {
         out->keyspace.placement = CLUSTER_PLACEMENT_SLOTS;
     }
-    if (map->cluster_version >= CLUSTER_VERSION_6 && prng_chance(prng, 1, 2)) {
+    if (prng_chance(prng, 1, 2)) {
         draw_policy(world, &out->keyspace);
     }
 }
@@ -76,7 +75,7 @@ bool cache_admin_draw(struct world *world,
     }
     if (cache == NULL) {
         draw_creation(world, map, out_command);
-    } else if (map->cluster_version < CLUSTER_VERSION_6 || prng_chance(prng, 1, 3)) {
+    } else if (prng_chance(prng, 1, 3)) {
         keyspace_draw_reshard(prng, cache, CACHE_SHARDS_MAX, out_command);
     } else {
         *out_command = (struct cluster_command){
@@ -127,8 +126,7 @@ static bool is_serving(const struct host *host)
 {
     const char *error = NULL;
     return host_has_booted(host) && !host_is_paused(host) && host->stop.stage == STOP_NONE &&
-           node_health(host->node->ctx, &error) == Q_OK && host_group_count(host) > 0 &&
-           node_has_version(host->node->ctx, CLUSTER_VERSION_6);
+           node_health(host->node->ctx, &error) == Q_OK && host_group_count(host) > 0;
 }
 
 /* `first` is a list of victims that come before the drawn ones. */

@@ -13,30 +13,17 @@ static bool has_work(const struct actor *actor)
     return actor->world->expiry_hold.may_be_held;
 }
 
-/* Before cluster version 5, a reshard waits until the hold has ended. */
-static bool blocks_reshard(const struct actor *actor)
-{
-    const struct cluster_map *map = actor->world->maps.map;
-    const struct cluster_keyspace *keyspace = cluster_map_keyspace_by_number(map, 0);
-    return has_work(actor) && map->cluster_version < CLUSTER_VERSION_5 && keyspace != NULL &&
-           keyspace->next_count > 0;
-}
-
 /* Whether every shard that is added from now on inherits a hold. */
 static bool is_inherited(const struct world *world)
 {
     const struct cluster_keyspace *keyspace = cluster_map_keyspace_by_number(world->maps.map, 0);
-    return keyspace != NULL && keyspace->next_count == 0 &&
-           world->maps.map->cluster_version >= CLUSTER_VERSION_5;
+    return keyspace != NULL && keyspace->next_count == 0;
 }
 
 static void fill_batch(struct actor *actor)
 {
     struct world *world = actor->world;
     struct expiry_hold *hold = &world->expiry_hold;
-    if (!actor_has_version_3(actor)) {
-        return;
-    }
     hold->step = world->phase == PHASE_FIRE ? hold->step : HOLD_ENDS;
     switch (hold->step) {
     case HOLD_BEGINS:
@@ -103,7 +90,6 @@ void expiry_hold_init(struct world *world)
 {
     static const struct actor_role ROLE = {.name = "expiry holder",
                                            .has_work = has_work,
-                                           .blocks_convergence = blocks_reshard,
                                            .fill_batch = fill_batch,
                                            .on_reply = on_reply,
                                            .on_disconnect = on_disconnect};

@@ -1,8 +1,8 @@
 /* A simulated client that uses Q.HOLDEXPIRY as an importer does: it holds expiry, sets a key that
  * is soon due, reads it repeatedly, and resumes expiry. The key must exist until expiry is resumed.
  *
- * The check also applies during a reshard that begins after the hold, at cluster version 5. Nothing
- * is checked after a Q.RESUMEEXPIRY whose outcome is unknown, because that may still be applied.
+ * The check also applies during a reshard that begins after the hold. Nothing is checked after a
+ * Q.RESUMEEXPIRY whose outcome is unknown, because that may still be applied.
  */
 #ifndef Q_SIM_WORKLOAD_ADMIN_EXPIRY_HOLD_H
 #define Q_SIM_WORKLOAD_ADMIN_EXPIRY_HOLD_H

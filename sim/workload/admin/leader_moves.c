@@ -31,11 +31,10 @@ bool leader_moves_draw(struct world *world,
     struct prng prng;
     prng_init(&prng,
               hash_bytes_seeded(bytes_of_text("leaders"), world->options.seed) + world->now_us);
-    if (world->options.permanent || map->cluster_version < CLUSTER_VERSION_3) {
+    if (world->options.permanent) {
         return false;
     }
-    if (world->options.zone_count > 0 && map->cluster_version >= CLUSTER_VERSION_4 &&
-        prng_chance(&prng, 1, 4)) {
+    if (world->options.zone_count > 0 && prng_chance(&prng, 1, 4)) {
         draw_zone(&prng, map, out_command);
         return true;
     }

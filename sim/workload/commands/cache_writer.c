@@ -103,8 +103,7 @@ static void send_rare(struct actor *actor)
     if (choice == 0) {
         writers->has_sent_flush = true;
         actor_send(actor, "FLUSHDB");
-    } else if (choice == 1 && actor->world->maps.map->cluster_version >= CLUSTER_VERSION_6) {
-        /* The hold may never end, and an older cluster's reshard would wait for that. */
+    } else if (choice == 1) {
         writers->has_sent_hold = true;
         actor_send(actor, "Q.HOLDEXPIRY");
     } else if (choice < 8 && writers->has_sent_hold) {

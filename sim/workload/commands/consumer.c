@@ -67,9 +67,7 @@ void consumers_wake(struct world *world)
 
 bool consumers_are_closed(const struct world *world)
 {
-    const bool is_unused = queue_type_of(world) != QUEUE_LIST && !world_has_version_2(world);
-    return world->options.consumer_count == 0 || is_unused ||
-           world->consumers.lists_read == DELIVERY_LISTS;
+    return world->options.consumer_count == 0 || world->consumers.lists_read == DELIVERY_LISTS;
 }
 
 /* ---- the connection ---- */
@@ -152,7 +150,7 @@ static void pop(struct consumer *consumer)
         TIMEOUTS_MS[prng_below(&consumer->prng, sizeof TIMEOUTS_MS / sizeof TIMEOUTS_MS[0])];
     if (type == QUEUE_STREAM) {
         /* No job is idle for so long, so CLAIM changes only how the leader queues the reader. */
-        const bool claims = consumer->number % 2 == 0 && !consumer->world->options.upgrades;
+        const bool claims = consumer->number % 2 == 0;
         (void)snprintf(text, sizeof text, "XREADGROUP GROUP g c%u COUNT 1 BLOCK %u%s STREAMS %s %s",
                        consumer->number, ms, claims ? " CLAIM 99999999999" : "", keys,
                        consumer->list_count > 1 ? "> >" : ">");

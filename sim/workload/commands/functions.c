@@ -12,7 +12,7 @@
 static void send_change(struct actor *actor)
 {
     struct functions *functions = &actor->world->functions;
-    if (!actor_has_version_3(actor) || functions->change_count == FUNCTION_CHANGES_MAX) {
+    if (functions->change_count == FUNCTION_CHANGES_MAX) {
         return;
     }
     const uint32_t number = functions->change_count++;
@@ -51,12 +51,10 @@ static void handle_change(struct actor *actor, uint32_t at, const struct resp_re
 
 static void send_call(struct actor *actor)
 {
-    if (actor_has_version_3(actor)) {
-        actor->world->functions.expected = actor->world->functions.acknowledged;
-        const unsigned tag = (unsigned)prng_below(&actor->prng, 8);
-        const bool may_write = prng_chance(&actor->prng, 1, 2) || actor->world->options.no_ops;
-        actor_send(actor, "%s number 1 {f%u}", may_write ? "FCALL" : "FCALL_RO", tag);
-    }
+    actor->world->functions.expected = actor->world->functions.acknowledged;
+    const unsigned tag = (unsigned)prng_below(&actor->prng, 8);
+    const bool may_write = prng_chance(&actor->prng, 1, 2) || actor->world->options.no_ops;
+    actor_send(actor, "%s number 1 {f%u}", may_write ? "FCALL" : "FCALL_RO", tag);
 }
 
 static bool may_be_seen(const struct functions *functions, uint32_t number)

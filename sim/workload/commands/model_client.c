@@ -39,7 +39,6 @@ static void draw_step(struct actor *actor)
     struct model_client *client = client_of(actor);
     const bool is_early = world->options.database != 0 && client->steps < PROVISIONAL_STEPS;
     client->next = client->model;
-    client->next.is_upgraded = !world->options.upgrades;
     client->steps++;
     if (world->phase != PHASE_FIRE || is_early) {
         value_model_read_all(&client->next, &client->step);
@@ -114,14 +113,6 @@ static void report_mismatch(const struct actor *actor, struct bytes reply)
                      shown_size(expected, from), (const char *)expected.data + from);
 }
 
-/* A node refuses newer commands until it knows that the upgrade is finalized. */
-static bool is_gated(const struct world *world, const struct resp_reply *reply)
-{
-    static const char TEXT[] = "needs cluster version 3";
-    return world->options.upgrades && reply->kind == RESP_ERROR &&
-           memmem(reply->text.data, reply->text.size, TEXT, sizeof TEXT - 1) != NULL;
-}
-
 static void handle_step(struct actor *actor, const struct resp_reply *reply)
 {
     struct model_client *client = client_of(actor);
@@ -133,10 +124,7 @@ static void handle_step(struct actor *actor, const struct resp_reply *reply)
      * read. */
     const bool was_replaced = actor->world->options.database != 0 && !client->step.writes &&
                               resp_is_error(reply, "ERR the keyspace was dropped");
-    const bool was_gated = is_gated(actor->world, reply);
-    client->is_closed = was_gated && actor->world->phase == PHASE_CLOSING && !client->model.exists;
-    if (resp_is_refusal(reply) || resp_is_error(reply, "REQIDEXPIRED ") || was_replaced ||
-        was_gated) {
+    if (resp_is_refusal(reply) || resp_is_error(reply, "REQIDEXPIRED ") || was_replaced) {
         if (client->attempts > 0) {
             mark_unknown(actor);
         }

@@ -16,9 +16,6 @@ static void fill_batch(struct actor *actor)
 {
     struct move_key *mover = &actor->world->mover;
     const unsigned database = actor->world->options.database;
-    if (!actor_has_version_3(actor)) {
-        return;
-    }
     mover->sent = mover->step;
     switch (mover->step) {
     case MOVE_KEY_SETS: actor_send(actor, "SET moved%u 1", ++mover->key); break;

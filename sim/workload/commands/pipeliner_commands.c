@@ -251,10 +251,8 @@ void pipeliner_send_run(struct pipeliner *pipeliner)
     const bool has_reads = prng_chance(prng, 1, 2);
     const uint32_t one_read_in = count % 2 == 0 ? 2 : 5;
     enum order_key key = (enum order_key)prng_below(prng, ORDER_LEADERLESS);
-    pipeliner->order.fences_doubts =
-        node_has_version(pipeliner->world->hosts[pipeliner->host].node->ctx, CLUSTER_VERSION_2);
-    const bool may_lock = pipeliner->world->options.no_ops && pipeliner->order.fences_doubts &&
-                          !pipeliner->is_leaderless && has_room_for_lock_step(pipeliner);
+    const bool may_lock = pipeliner->world->options.no_ops && !pipeliner->is_leaderless &&
+                          has_room_for_lock_step(pipeliner);
     if (may_lock && (pipeliner_is_in_lock_run(pipeliner) || prng_chance(prng, 7, 8))) {
         /* Only a request with none in flight before it may go unlogged, so most runs wait. */
         if (!pipeliner_is_in_lock_run(pipeliner) &&

@@ -30,11 +30,6 @@ static struct publisher *publisher_of(const struct actor *actor)
     return &actor->world->pubsub.publishers[actor->number];
 }
 
-static bool has_version_4(const struct host *host)
-{
-    return host_has_booted(host) && node_has_version(host->node->ctx, CLUSTER_VERSION_4);
-}
-
 static const struct host *host_of(const struct actor *actor)
 {
     return &actor->world->hosts[actor->connection.host];
@@ -44,14 +39,13 @@ static void send_message(struct actor *actor, enum message_form form)
 {
     struct publisher *publisher = publisher_of(actor);
     const uint32_t log = (uint32_t)prng_below(&actor->prng, PUBLICATION_LOGS);
-    const bool has_both = actor_has_version_3(actor) && prng_chance(&actor->prng, 1, 3);
+    const bool has_both = prng_chance(&actor->prng, 1, 3);
     const uint32_t logs = has_both ? 3 : 1U << log;
     const uint32_t message =
         publications_add(&actor->world->pubsub.publications,
                          (struct published){.publisher = actor->number,
                                             .logs = form != FORM_ALONE ? logs : 0,
                                             .connection = actor->connection.epoch,
-                                            .follows_log = has_version_4(host_of(actor)),
                                             .is_refused = form == FORM_DISCARDED});
     const char *channel =
         actor->world->options.key_channel && message % 2 == 1 ? "__keynews" : "news";

@@ -34,7 +34,7 @@ static void check_victims(struct world *world)
 static void send_run(struct actor *actor)
 {
     struct kill_client *killer = &actor->world->killer;
-    if (!actor_has_version_3(actor) || killer->run_count == RUN_BITS) {
+    if (killer->run_count == RUN_BITS) {
         return;
     }
     if (!killer->is_loaded) {
@@ -81,7 +81,7 @@ static void handle_run(struct actor *actor, uint32_t at, const struct resp_reply
 static void send_kill(struct actor *actor)
 {
     struct kill_client *killer = &actor->world->killer;
-    if (actor_has_version_3(actor) && killer->victim_count < KILL_CLIENT_KILLS_MAX) {
+    if (killer->victim_count < KILL_CLIENT_KILLS_MAX) {
         const uint64_t sent = (UINT64_C(1) << killer->run_count) - 1;
         killer->candidates = sent & ~(killer->seen | killer->undone);
         actor_send(actor, "FUNCTION KILL");

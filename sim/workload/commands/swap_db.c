@@ -37,7 +37,7 @@ static void wake_readers(struct swap_db *swapper)
 static void act_as_swapper(struct actor *actor)
 {
     struct swap_db *swapper = &actor->world->swapper;
-    if (!actor_has_version_3(actor) || swapper->is_in_doubt) {
+    if (swapper->is_in_doubt) {
         return;
     }
     if (swapper->marked_count == 2) {
@@ -97,7 +97,7 @@ static bool gates_hold(const struct world *world)
 static void act_as_reader(struct actor *actor)
 {
     struct swap_db *swapper = &actor->world->swapper;
-    if (!actor_has_version_3(actor) || swapper->marked_count < 2) {
+    if (swapper->marked_count < 2) {
         return;
     }
     if (actor->is_greeted) {

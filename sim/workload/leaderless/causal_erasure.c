@@ -51,10 +51,6 @@ bool causal_client_draw_erasure(struct causal_client *client)
     }
     erasing->goes_on = false;
     erasure_asks(&world->causal_workload.erasures[erasing->key], &erasing->ask);
-    if (world->options.upgrades && erasing->ask.elements == UINT64_MAX &&
-        erasing->ask.op == ERASURE_REMOVE) {
-        erasing->ask.covered = 0; /* Cluster version 1 does not guarantee what a DEL removes. */
-    }
     return true;
 }
 

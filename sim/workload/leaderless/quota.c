@@ -24,8 +24,7 @@ bool quota_is_due(struct quota *quota, const struct world *world)
     return world->now_us >= quota->read_at_us;
 }
 
-/* Prints a SET or a Q.RESTORE. Q.RESTORE takes an absolute expiry time, which a cluster before
- * version 2 refuses. */
+/* Prints a SET or a Q.RESTORE. Q.RESTORE takes an absolute expiry time. */
 static void print_set(struct quota *quota, const struct world *world, const char *key, char out[96])
 {
     if (prng_chance(&quota->prng, 1, 2)) {
@@ -59,8 +58,7 @@ void quota_answered(struct quota *quota, struct world *world, const struct resp_
     if (quota->asked == QUOTA_SET && reply->kind == RESP_STATUS) {
         quota->next = QUOTA_DECREMENT;
     } else if (quota->asked == QUOTA_DECREMENT && reply->kind == RESP_INTEGER &&
-               reply->integer == 99 &&
-               !world->options.upgrades) { /* Cluster version 1 has this bug. */
+               reply->integer == 99) {
         quota->next = QUOTA_READ;
         quota->read_at_us = world->now_us + (uint64_t)2 * TTL_MS * MILLISECOND;
     } else if (quota->asked == QUOTA_READ && reply->kind == RESP_BULK &&

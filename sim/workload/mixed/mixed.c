@@ -2,7 +2,6 @@
 #include "base/err.h"
 #include "base/hash.h"
 #include "base/os/heap.h"
-#include "node/links/upgrade.h"
 #include "sim/fault/budget.h"
 #include "sim/workload/mixed/private.h"
 #include "sim/world/draw.h"
@@ -44,8 +43,7 @@ static bool reconnect(struct mixed_client *client)
         id = budget_choose_host(mixed->world, &client->prng);
     }
     const struct host *host = &mixed->world->hosts[id];
-    if (id == NODE_NONE || !host_has_booted(host) || host->front.directory == NULL ||
-        !node_has_version(host->node->ctx, CLUSTER_VERSION_4)) {
+    if (id == NODE_NONE || !host_has_booted(host) || host->front.directory == NULL) {
         return false;
     }
     client->connection.host = id;

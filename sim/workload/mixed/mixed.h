@@ -1,8 +1,8 @@
 /* Simulated clients that mix features, such as transactions, subscriptions and blocking commands,
  * on one connection (docs/decisions/0148).
  *
- * The clients use only nodes that have cluster version 4, and have their own random generators. In
- * a run without such clients mixed_new returns NULL, which the other functions accept, except
+ * The clients use only nodes that have their map, and have their own random generators. In a run
+ * without such clients mixed_new returns NULL, which the other functions accept, except
  * mixed_happen.
  */
 #ifndef Q_SIM_WORKLOAD_MIXED_MIXED_H

@@ -131,47 +131,31 @@ static void send_audit(struct bank_client *client)
 struct odd_line {
     const char *command; /* May have one %u, for the line's number. */
     const char *answer;
-    /* The alternative command and answer for a keyspace that allows keys of different slots in one
-     * transaction, as one with a single shard does. */
-    const char *one_shard_command;
-    const char *one_shard_answer;
 };
-#define LINE(text, reply)                                                                          \
-    {                                                                                              \
-        .command = (text), .answer = (reply)                                                       \
-    }
 static const struct odd_line ODD[][6] = {
-    {LINE("MULTI", "OK"), LINE("INCRBY {t%u}a 1000", "QUEUED"), LINE("DISCARD", "OK")},
-    {LINE("MULTI", "OK"),
-     LINE("INCRBY {t%u}a 1000", "QUEUED"),
-     {"SET elsewhere 1", "CROSSSLOT ", "SET elsewhere 1", "QUEUED"},
-     {"EXEC", "EXECABORT ", "DISCARD", "OK"}},
-    {LINE("MULTI", "OK"), LINE("INCRBY {t%u}a 1000", "QUEUED"),
-     LINE("SELECT 99", "ERR 'select' is not possible"), LINE("INCRBY {t%u}b 1000", "QUEUED"),
-     LINE("EXEC", "EXECABORT ")},
-    {LINE("MULTI", "OK"), LINE("INCRBY {t%u}a 1000", "QUEUED"), LINE("RESET", "RESET")},
-    {LINE("WATCH {t%u}a", "?"),
-     {"WATCH {t%u}a elsewhere", "CROSSSLOT ", "WATCH {t%u}a elsewhere", "?"},
-     LINE("UNWATCH", "OK")},
-    {LINE("MULTI", "OK"), LINE("INCRBY {t%u}a 1000", "QUEUED")}, /* Then disconnects. */
+    {{"MULTI", "OK"}, {"INCRBY {t%u}a 1000", "QUEUED"}, {"DISCARD", "OK"}},
+    {{"MULTI", "OK"},
+     {"INCRBY {t%u}a 1000", "QUEUED"},
+     {"SET elsewhere 1", "QUEUED"},
+     {"DISCARD", "OK"}},
+    {{"MULTI", "OK"},
+     {"INCRBY {t%u}a 1000", "QUEUED"},
+     {"SELECT 99", "ERR 'select' is not possible"},
+     {"INCRBY {t%u}b 1000", "QUEUED"},
+     {"EXEC", "EXECABORT "}},
+    {{"MULTI", "OK"}, {"INCRBY {t%u}a 1000", "QUEUED"}, {"RESET", "RESET"}},
+    {{"WATCH {t%u}a", "?"}, {"WATCH {t%u}a elsewhere", "?"}, {"UNWATCH", "OK"}},
+    {{"MULTI", "OK"}, {"INCRBY {t%u}a 1000", "QUEUED"}}, /* Then disconnects. */
 };
 #define ODD_COUNT  (sizeof ODD / sizeof ODD[0])
 #define ODD_LEAVES (ODD_COUNT - 1)
-
-/* Whether CROSSSLOT errors are possible: only with several shards, and before cluster version 3. */
-static bool may_have_slot_rule(const struct bank_client *client)
-{
-    const struct sim_options *options = &client->world->options;
-    return options->upgrades && (options->shard_count > 1 || options->steward_every_us > 0);
-}
 
 static void send_odd(struct bank_client *client)
 {
     char number[16];
     (void)snprintf(number, sizeof number, "%u", (unsigned)client->ticket.line);
     for (const struct odd_line *line = ODD[client->edge_case]; line->command != NULL; line++) {
-        const char *text =
-            line->one_shard_command != NULL ? line->one_shard_command : line->command;
+        const char *text = line->command;
         const char *hole = strstr(text, "%u");
         if (hole == NULL) {
             send_command(client, "%s", text);
@@ -289,7 +273,7 @@ static bool may_lack_history(const struct bank_client *client)
             leadership_stamp(world) != client->leadership);
 }
 
-/* Turns some operations into variants that need cluster version 2. */
+/* Turns some operations into variants that run scripts or watch an absent key. */
 static void draw_variant(struct bank_client *client)
 {
     const struct world *world = client->world;
@@ -348,9 +332,7 @@ void bank_client_draw(struct bank_client *client)
         client->op = line < BANK_COUNTERS ? BANK_OP_COUNT : BANK_OP_TRANSFER;
         draw_request_id(client);
     }
-    if (host_has_version_2(&world->hosts[client->host])) {
-        draw_variant(client);
-    }
+    draw_variant(client);
     if (client->op == BANK_OP_TRANSFER) {
         client->executes = true;
         client->amount = (int64_t)prng_between(&client->prng, 1, 99);
@@ -364,16 +346,6 @@ static bool starts_with(struct bytes text, const char *prefix)
 {
     const size_t size = strlen(prefix);
     return text.size >= size && memcmp(text.data, prefix, size) == 0;
-}
-
-/* Whether the reply refuses a command as too new. A script may be retried on a node that has not
- * learned of the upgrade yet. */
-static bool is_too_new(const struct bank_client *client, const struct resp_reply *reply)
-{
-    const struct bytes end = bytes_of_text("`quorate upgrade finalize` first");
-    const struct bytes text = reply->text;
-    return client->world->options.upgrades && reply->kind == RESP_ERROR && text.size >= end.size &&
-           bytes_equal(bytes_of(text.data + text.size - end.size, end.size), end);
 }
 
 static void report_reply(struct bank_client *client, const struct resp_reply *reply)
@@ -516,8 +488,7 @@ static void handle_exec(struct bank_client *client, const struct resp_reply *rep
     } else if (resp_is_error(reply, "NOSCRIPT ") && client->is_loaded) {
         violation_report(&client->world->violation, "bank",
                          "node %u does not know a script that was loaded", client->host);
-    } else if (resp_is_refusal(reply) || resp_is_error(reply, "NOSCRIPT ") ||
-               is_too_new(client, reply)) {
+    } else if (resp_is_refusal(reply) || resp_is_error(reply, "NOSCRIPT ")) {
         mark_refused(client);
     } else {
         report_reply(client, reply);
@@ -599,11 +570,7 @@ static bool is_answer(const struct resp_reply *reply, const char *answer)
 
 static void handle_odd(struct bank_client *client, uint32_t at, const struct resp_reply *reply)
 {
-    const struct odd_line *line = &ODD[client->edge_case][at];
-    const bool may_lack_rule = line->one_shard_command != NULL;
-    const bool may_have_rule = !may_lack_rule || may_have_slot_rule(client);
-    if (!(may_have_rule && is_answer(reply, line->answer)) &&
-        !(may_lack_rule && is_answer(reply, line->one_shard_answer))) {
+    if (!is_answer(reply, ODD[client->edge_case][at].answer)) {
         report_reply(client, reply);
     }
     if (at + 1 == client->reply_count) {

@@ -226,9 +226,6 @@ static void wake_another_client(struct actor *actor)
 static void fill_batch(struct actor *actor)
 {
     const struct cross_client *client = cross_client_of(actor);
-    if (!actor_has_version_3(actor)) {
-        return;
-    }
     if (client->repeat_count == 0 || actor->world->phase != PHASE_FIRE) {
         draw(actor);
     }
@@ -415,7 +412,7 @@ static void pauser_act(struct actor *actor)
     if (cross_clients->step == PAUSE_READING) {
         cross_clients->step = PAUSE_ENDING;
         node_pause_end(node->router, &cross_clients->pause);
-    } else if (cross_clients->step == PAUSE_NONE && actor_has_version_3(actor) &&
+    } else if (cross_clients->step == PAUSE_NONE &&
                actor->world->now_us >= cross_clients->pause_at_us) {
         cross_clients->step = PAUSE_BEGINNING;
         wake_one_client(actor);

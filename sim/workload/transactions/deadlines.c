@@ -43,9 +43,6 @@ static void send_count(struct actor *actor, const char *keys)
 static void fill_batch(struct actor *actor)
 {
     struct deadlines *deadlines = &actor->world->cross_clients.deadlines;
-    if (!actor_has_version_3(actor)) {
-        return;
-    }
     deadlines->generation += deadlines->step == DEADLINE_CREATES;
     const unsigned number = deadlines->generation;
     char keys[64];

@@ -66,9 +66,6 @@ static struct ticket_request draw(struct actor *actor, const struct ticket_group
 static void fill_batch(struct actor *actor)
 {
     struct ticket_group_client *client = client_of(actor);
-    if (!actor_has_version_3(actor)) {
-        return;
-    }
     client->count = (uint32_t)prng_between(&actor->prng, 1, TICKET_GROUP_BATCH_MAX);
     client->answered_count = 0;
     client->floor = actor->world->crowd.highest;

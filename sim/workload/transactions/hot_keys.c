@@ -20,8 +20,7 @@ static void fill_batch(struct actor *actor)
     if (rush != client->rush) {
         *client = (struct hot_key_client){.rush = rush};
     }
-    if (rush == 0 || rush > HOT_KEY_COUNT || client->step == HOT_KEY_STEPS ||
-        !actor_has_version_3(actor)) {
+    if (rush == 0 || rush > HOT_KEY_COUNT || client->step == HOT_KEY_STEPS) {
         return;
     }
     client->kind = client->step < READING_STEPS    ? HOT_KEY_READ_AND_COUNT

@@ -52,18 +52,6 @@ static uint64_t keyspace_version(const struct world *world)
     return keyspace != NULL && keyspace->next_count == 0 ? keyspace->changed : UINT64_MAX;
 }
 
-/* Tells the checker if a reshard before cluster version 5 may have run since the last call. */
-static void note_old_reshard(struct world *world)
-{
-    struct work_limit *state = &world->work_limit;
-    const uint64_t version = keyspace_version(world);
-    if ((version == UINT64_MAX || version != state->seen_version) &&
-        world->maps.map->cluster_version < CLUSTER_VERSION_5) {
-        state->events.last_in_old_reshard = state->events.write_count;
-    }
-    state->seen_version = version;
-}
-
 static void send_searches(struct actor *actor, uint32_t element_count)
 {
     for (uint32_t done = 0; done < element_count; done += ELEMENTS) {
@@ -74,7 +62,6 @@ static void send_searches(struct actor *actor, uint32_t element_count)
 
 static void send_transaction(struct actor *actor, struct work_limit *state)
 {
-    note_old_reshard(actor->world);
     const uint32_t write = ++state->events.write_count;
     if (write == 1) {
         state->keyspace_version = keyspace_version(actor->world);
@@ -235,7 +222,6 @@ static void subscriber_on_reply(struct actor *actor, uint32_t at, const struct r
     /* Across a reshard, the events of the two shards may overtake each other. */
     const bool is_ordered = state->keyspace_version != UINT64_MAX &&
                             state->keyspace_version == keyspace_version(actor->world);
-    note_old_reshard(actor->world);
     key_events_delivered(&state->events, actor->number, (uint32_t)write,
                          read_bytes(&r, reader_left(&r)), is_ordered);
 }

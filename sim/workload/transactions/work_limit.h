@@ -27,7 +27,6 @@ struct work_limit {
     bool is_filled;            /* The list and the set exist. */
     uint32_t prompted_count;   /* Batches that readers have sent because of a suspended entry. */
     uint64_t keyspace_version; /* When the keyspace had last changed, as of the first write. */
-    uint64_t seen_version;     /* The same, as of the last write or event. */
 };
 
 void work_limit_init(struct world *world);

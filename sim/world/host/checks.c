@@ -475,6 +475,10 @@ static void check_host_map(struct host *host)
         violation_report(&world->violation, "map", "the node at place %u has number %u", host->id,
                          node_self(host->node->ctx));
     }
+    if (map->cluster_version < CLUSTER_VERSION_MIN) {
+        violation_report(&world->violation, "map", "node %u has a map at cluster version %u",
+                         host->id, (unsigned)map->cluster_version);
+    }
     check_map(&world->maps, host->id, map, owners_by(host), &host->map_least);
 }
 

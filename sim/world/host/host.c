@@ -30,11 +30,6 @@ bool host_has_booted(const struct host *host)
     return host->node != NULL && node_cluster_id(host->node->ctx) != 0;
 }
 
-bool host_has_version_2(const struct host *host)
-{
-    return host_has_booted(host) && node_has_version(host->node->ctx, CLUSTER_VERSION_2);
-}
-
 const struct raft *host_raft(const struct host *host, group_id group)
 {
     const struct replica *replica =
@@ -152,8 +147,7 @@ static void env_peer_end(void *context, node_id to)
     const struct network_way way = {.from = host->id,
                                     .to = to,
                                     .frame = &frame,
-                                    .shares = frame.to != NODE_NONE &&
-                                              node_has_version(host->node->ctx, CLUSTER_VERSION_5)};
+                                    .shares = frame.to != NODE_NONE && host_has_booted(host)};
     host_check_leaving(host, to, frame.body);
     host->sending_to = NODE_NONE;
     const uint64_t lost = host->world->network.lost;

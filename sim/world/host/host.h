@@ -165,8 +165,6 @@ void host_resume(struct host *host);
 void host_env_init(struct host *host);
 /* Whether the process is up and knows its cluster. It need not have any replica. */
 bool host_has_booted(const struct host *host);
-/* Whether the process is up and knows that the cluster has at least version 2. */
-bool host_has_version_2(const struct host *host);
 /* Returns the number of Raft replicas; 0 while the process is down or does not know its cluster. */
 size_t host_group_count(const struct host *host);
 /* Returns the Raft state of the host's replica of `group`, or NULL if it has none. */

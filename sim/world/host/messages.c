@@ -92,7 +92,7 @@ void host_check_leaving(struct host *host, node_id to, struct bytes body)
     if (header.type == PEER_SNAPSHOT_REPLY || header.type == PEER_SNAPSHOT_ACK) {
         host->retained_log.snapshot_at_us = host->world->now_us;
     }
-    if (header.type == PEER_LEADERLESS && !host->world->options.upgrades) {
+    if (header.type == PEER_LEADERLESS) {
         check_sizes(host, r);
     }
     if (!is_raft(&header)) {
@@ -235,7 +235,7 @@ static bool is_refused_by_version(const struct host *host,
                                   const struct peer_header *header)
 {
     const uint16_t required = upgrade_required_version(host->node->links);
-    return required > CLUSTER_VERSION_1 && header->cluster_version < required &&
+    return header->cluster_version < required &&
            node_supported_version(host->node->links, from) < required;
 }
 

@@ -169,20 +169,6 @@ TEST(a_later_read_is_never_older)
     EXPECT(says("found by an earlier read"));
 }
 
-TEST(before_cluster_version_2_only_acknowledged_writes_keep_their_order)
-{
-    begin();
-    order.fences_doubts = false;
-    doubt(ORDER_LIST);
-    acknowledge(ORDER_LIST);
-    find(ORDER_LIST, "2");
-    find(ORDER_LIST, "2,1");
-    EXPECT(!violation.found);
-    acknowledge(ORDER_LIST);
-    find(ORDER_LIST, "3,2,1");
-    EXPECT(says("write 2 stands behind"));
-}
-
 static void answer_lock(enum order_condition condition, enum order_effect effect, bool is_met)
 {
     order_lock_answered(&order, order_send_to_lock(&order, condition, effect), is_met);
