@@ -33,11 +33,11 @@ void snapshot_corruption_turn(struct host *host)
         }
         return;
     }
-    if (world->phase != PHASE_FIRE || (part_count == 0 && snapshots->legacy == NULL) ||
+    if (world->phase != PHASE_FIRE || (part_count == 0 && snapshots->overtaking == NULL) ||
         !prng_chance(&world->prng, 1, ONE_TURN_IN)) {
         return;
     }
-    if (snapshots->legacy == NULL) {
+    if (snapshots->overtaking == NULL) {
         (void)snprintf(path, sizeof path, INGEST_PART_PATH,
                        (uint32_t)prng_below(&world->prng, part_count));
     }

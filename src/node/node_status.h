@@ -25,7 +25,7 @@ struct node_peer_status {
  * (node/links/cluster_clock.h). */
 struct node_clock_status {
     uint64_t now_ms;             /* Cluster time. */
-    uint32_t sample_count;       /* Clocks sampled; 0 before cluster version 2. */
+    uint32_t sample_count;       /* Clocks sampled. */
     bool is_settled;             /* Cluster time is in use. */
     bool is_confirmed;           /* A majority of all processes agrees with cluster time. */
     bool has_leaderless;         /* The next two fields are valid. */

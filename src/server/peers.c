@@ -88,10 +88,11 @@ static struct peer_link *link_to_sender(void *context, const struct frame *frame
     return (frame->flags & FRAME_CONTROL) != 0 ? link->control.link : link->link;
 }
 
+/* Connections are shared only between members, so not before this node has a map. */
 static bool shares(void *context)
 {
     const struct server *server = context;
-    return node_has_version(server->node->ctx, CLUSTER_VERSION_5);
+    return node_map(server->node->ctx) != NULL;
 }
 
 static void changed(void *context, node_id peer, bool connected)

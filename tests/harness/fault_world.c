@@ -454,6 +454,11 @@ void fault_world_leave_behind(struct fault_world *f)
 void fault_world_stage(struct fault_world *f)
 {
     fault_world_leave_behind(f);
+    fault_world_kill_in_installation(f);
+}
+
+void fault_world_kill_in_installation(struct fault_world *f)
+{
     f->engines[f->victim].flush_stalls = true;
     fault_world_start(f, f->victim);
     for (int i = 0; i < 5000; i++) {

@@ -74,6 +74,8 @@ void fault_world_small_log(struct node_options *options);
 void fault_world_leave_behind(struct fault_world *f);
 /* As above, and then the victim dies with the snapshot staged and partly installed. */
 void fault_world_stage(struct fault_world *f);
+/* Starts the victim, and kills it while it installs its first snapshot. */
+void fault_world_kill_in_installation(struct fault_world *f);
 /* Has the victim applied what the leader has? */
 bool fault_world_is_level(const struct fault_world *f);
 /* Gives the victim a minute to get there. */

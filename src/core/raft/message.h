@@ -24,8 +24,7 @@ enum raft_message_kind {
     /* commit (at most what the follower is known to hold) and context. index = the leader's own
      * commit index. */
     RAFT_MSG_HEARTBEAT = 7,
-    /* Echoes context. index = the follower's next entry to apply, or 0 if not sent, as before
-     * cluster version 5. */
+    /* Echoes context. index = the follower's next entry to apply; 0 = not sent. */
     RAFT_MSG_HEARTBEAT_REPLY = 8,
     RAFT_MSG_TIMEOUT_NOW = 9 /* Leadership transfer: start an election at once. */
 };
@@ -45,8 +44,7 @@ struct raft_message {
     /* APPEND: the index of the entry that added this member. The reply echoes it; see struct
      * raft_progress. */
     raft_index session;
-    raft_index replicated; /* HEARTBEAT: raft_replicated_index; 0 = not sent, as it must be
-                            * before cluster version 4. */
+    raft_index replicated; /* HEARTBEAT: raft_replicated_index; 0 = not sent. */
     bool reject;
     bool forced;
     /* HEARTBEAT: the last one, because the group quiesces. Reply: this follower is awake. */

@@ -72,8 +72,7 @@ struct peer_link_options {
      * NULL. */
     void (*receive)(void *context, const struct frame *frame);
     data_arrived_fn data_arrived; /* For returned frames. May be NULL. */
-    /* Whether the cluster version allows returning frames on the peer's connection. NULL =
-     * never. */
+    /* Whether frames may be returned on the peer's connection. NULL = never. */
     bool (*shares)(void *context);
 };
 

@@ -180,14 +180,8 @@ bool disk_admission_takes_snapshot(struct groups *groups,
     if (group == CLUSTER_GROUP_ROOT || status->usage.reserve == 0) {
         return true;
     }
-    /* Before cluster version 5 no replica can be dropped, so the snapshot is the only way to catch
-     * up. */
-    const bool fits =
-        node_has_version(groups->ctx, CLUSTER_VERSION_5)
-            ? status->room + status->retained_bytes + stored >= room_for(status, total) &&
-                  is_writable(status, 0, ADMISSION_BACKLOG)
-            : disk_space_fits(groups, total - stored);
-    if (fits) {
+    if (status->room + status->retained_bytes + stored >= room_for(status, total) &&
+        is_writable(status, 0, ADMISSION_BACKLOG)) {
         own->is_blocked &= total == 0;
         return true;
     }

@@ -226,7 +226,7 @@ static void append_sizes(const struct groups *groups, node_id to, struct buf *ou
 static void send_reports(struct groups *groups)
 {
     struct disk_space *space = groups->disk_space;
-    if (!node_has_version(groups->ctx, CLUSTER_VERSION_2) || !groups_any_is_active(groups)) {
+    if (!groups_any_is_active(groups)) {
         return;
     }
     const bool has_news = space->status.level != DISK_OK || space->reports_left > 0;
@@ -489,14 +489,6 @@ bool disk_space_is_needed(const struct groups *groups, group_id group)
 {
     const struct cluster_shard *shard = cluster_map_shard(groups->ctx->view.map, group);
     return shard == NULL || 2 * take_census(groups, shard).others_taking <= shard->replicas.count;
-}
-
-bool disk_space_fits(const struct groups *groups, uint64_t size)
-{
-    const struct disk_status *status = &groups->disk_space->status;
-    const struct disk_usage *usage = &status->usage;
-    const uint64_t kept = usage->margin > 0 ? usage->margin : usage->floor;
-    return usage->reserve == 0 || status->writable + status->retained_bytes >= kept + size;
 }
 
 uint64_t disk_space_log_target(const struct groups *groups)

@@ -128,9 +128,6 @@ bool disk_space_majority_has_room(const struct groups *groups, const struct clus
 bool disk_space_defers_to_others(const struct groups *groups, group_id group);
 /* The engine's estimate of the bytes of the local replica; 0 if there is no estimate. */
 uint64_t disk_space_shard_size(const struct groups *groups, group_id group);
-/* True when `size` more bytes can be stored if the space for compactions is used too. The retained
- * log counts as free, because it is dropped as the disk fills. */
-bool disk_space_fits(const struct groups *groups, uint64_t size);
 /* Returns the size to truncate the log to, if the log takes space that is needed or is large
  * compared with the data of an idle node. Otherwise returns 0. */
 uint64_t disk_space_log_target(const struct groups *groups);

@@ -23,7 +23,7 @@ struct follower_lag {
     raft_index session;
     raft_term term;
 
-    raft_index applied;      /* As last reported; UINT64_MAX if the follower does not report it. */
+    raft_index applied;      /* The highest that was reported. */
     bool has_applied_none;   /* The last reply reported applied index 0. */
     raft_index wanted_match; /* The current round's targets. */
     raft_index wanted_applied;
@@ -137,7 +137,8 @@ void follower_lag_note_reply(struct replica *replica, const struct raft_message 
 {
     const struct raft *raft = &replica->raft;
     const struct raft_progress *progress = raft_progress_of(raft, reply->from);
-    if (raft->role != RAFT_LEADER || reply->term != raft->hard.term || progress == NULL) {
+    if (raft->role != RAFT_LEADER || reply->term != raft->hard.term || progress == NULL ||
+        reply->index == 0) {
         return;
     }
     struct follower_lag *lag = find_lag(replica, progress);
@@ -145,10 +146,10 @@ void follower_lag_note_reply(struct replica *replica, const struct raft_message 
     if (lag == NULL) {
         return;
     }
-    const raft_index applied = reply->index > 0 ? reply->index - 1 : UINT64_MAX;
+    const raft_index applied = reply->index - 1;
     lag->has_applied_none = applied == 0;
     /* Replies may be reordered, and a quiesced group would get no later one to correct that. */
-    lag->applied = lag->applied == UINT64_MAX ? applied : max_u64(applied, lag->applied);
+    lag->applied = max_u64(applied, lag->applied);
     if (progress->match_index >= lag->wanted_match && lag->applied >= lag->wanted_applied) {
         begin_round(lag, raft, is_level(raft, progress, lag) ? 0 : lag->beats);
     }

@@ -4,8 +4,7 @@
  *
  * Followers report their applied index in heartbeat replies. The leader times them in rounds. At
  * the start of a round it notes its commit index and its applied index; the round ends when the
- * follower has stored the first and applied the second. Before cluster version 5 nothing is
- * reported, and only the log counts.
+ * follower has stored the first and applied the second.
  *
  * No safety property depends on any of this.
  */

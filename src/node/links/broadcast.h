@@ -56,8 +56,8 @@ void links_set_receiver(struct links *links, broadcast_receiver_fn receive, void
 void links_ask_receiver(const struct links *links, struct bytes message, struct buf *answer);
 /* Returns false if messages that peers have yet to answer fill the queue. */
 bool links_broadcast_has_room(struct links *links, size_t size);
-/* Copies the message. Needs cluster version 2. Check links_broadcast_has_room first, unless the
- * message cannot be refused. */
+/* Copies the message. Check links_broadcast_has_room first, unless the message cannot be
+ * refused. */
 void links_broadcast(struct links *links, struct broadcast *broadcast, struct bytes message);
 /* The message is still delivered; `broadcast` is not called any more. */
 void links_broadcast_cancel(struct links *links, struct broadcast *broadcast);

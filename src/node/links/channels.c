@@ -24,7 +24,7 @@ static void send_message(struct links *links, node_id to, enum kind kind, uint64
 
 bool link_channels_are_separate(const struct node_context *ctx)
 {
-    return ctx->env->peer_begin_control != NULL && node_has_version(ctx, CLUSTER_VERSION_4);
+    return ctx->env->peer_begin_control != NULL && ctx->has_real_map;
 }
 
 void link_channels_note_data(struct links *links, node_id from, bool is_in_large_frame)
@@ -99,11 +99,8 @@ bool link_channels_check_stuck(struct links *links, struct peer *peer)
     } else if (now_ms >= channels->check_at_ms) {
         channels->check_at_ms = now_ms + CHECK_EVERY_MS;
         channels->failed_checks += channels->failed_checks < FAILED_CHECKS_MAX;
-        const bool is_unasked = node_has_version(links->ctx, CLUSTER_VERSION_5);
-        if (is_unasked) {
-            answer_unasked(links, peer);
-        }
-        if (!is_unasked || channels->failed_checks > 1) {
+        answer_unasked(links, peer);
+        if (channels->failed_checks > 1) {
             link_channels_query(links, peer->id);
         }
     }

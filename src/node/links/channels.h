@@ -1,9 +1,9 @@
 /* Splits the link to a peer into a data channel and a control channel, and detects a stuck channel
  * (docs/decisions/0115-control-connection.md).
  *
- * From cluster version 4 on, heartbeats, votes and the cluster map use the control channel, so that
- * they never queue behind bulk data. Everything else uses the data channel. Each channel keeps its
- * messages in order; there is no order between the two.
+ * Heartbeats, votes and the cluster map use the control channel, so that they never queue behind
+ * bulk data. Everything else uses the data channel. Each channel keeps its messages in order; there
+ * is no order between the two.
  *
  * A peer that is heard may therefore still be unreachable on one channel. A query tests both: the
  * peer returns a receipt on the control channel, and a keepalive on the data channel. The receipt
@@ -27,7 +27,7 @@ struct peer_channels {
     uint32_t failed_checks;     /* Periodic queries since the last good receipt. */
 };
 
-/* False while every message uses the data channel. */
+/* False while every message uses the data channel, as it does until the node has a map. */
 bool link_channels_are_separate(const struct node_context *ctx);
 /* The transport reports each read from a data connection, even one that completes no frame. */
 void link_channels_note_data(struct links *links, node_id from, bool is_in_large_frame);

@@ -198,7 +198,7 @@ uint64_t cluster_clock_now(struct links *links)
 
 bool cluster_clock_is_settled(const struct links *links)
 {
-    return links->clock.is_settled || !node_has_version(links->ctx, CLUSTER_VERSION_2);
+    return links->clock.is_settled || !links->ctx->has_real_map;
 }
 
 bool cluster_clock_is_confirmed(const struct links *links, uint64_t since_ms)
@@ -346,9 +346,6 @@ static void start_clock(struct links *links)
 void cluster_clock_tick(struct links *links)
 {
     struct cluster_clock *clock = &links->clock;
-    if (!node_has_version(links->ctx, CLUSTER_VERSION_2)) {
-        return;
-    }
     if (!clock->is_started) {
         start_clock(links);
     }
@@ -385,15 +382,7 @@ void cluster_clock_tick(struct links *links)
 
 uint64_t cluster_clock_deadline(const struct links *links)
 {
-    if (!node_has_version(links->ctx, CLUSTER_VERSION_2)) {
-        return UINT64_MAX;
-    }
     return links->clock.is_started ? links->clock.next_at_ms : links->ctx->now_ms;
-}
-
-bool cluster_clock_was_settled(const struct links *links)
-{
-    return links->clock.is_settled;
 }
 
 uint32_t cluster_clock_sample_count(const struct links *links)

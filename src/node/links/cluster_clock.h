@@ -7,8 +7,8 @@
  * reading, so the samples outvote it before it is used for a timestamp. The nodes (cells) of one
  * process share one vote.
  *
- * Samples are taken after a start, a reconnection or a step, on request, and every 30 s. Before
- * cluster version 2 there are none, and cluster time is the local wall clock.
+ * Samples are taken after a start, a reconnection or a step, on request, and every 30 s. Until the
+ * node has a map there are none, and cluster time is the local wall clock.
  *
  *   PEER_CLOCK: is answer u8, the asker's incarnation u64 and monotonic ms u64 (echoed in the
  *   answer), the sender's wall clock u64 in ms since 1970
@@ -76,8 +76,6 @@ void cluster_clock_poll(struct links *links, uint64_t since_ms);
 void cluster_clock_receive(struct links *links, node_id from, struct reader *r);
 void cluster_clock_tick(struct links *links);
 uint64_t cluster_clock_deadline(const struct links *links);
-/* cluster_clock_is_settled, as of the last tick. */
-bool cluster_clock_was_settled(const struct links *links);
 /* Returns the number of clocks in the last vote. */
 uint32_t cluster_clock_sample_count(const struct links *links);
 

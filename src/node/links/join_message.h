@@ -9,8 +9,8 @@
  *                nonce has that id from now on.
  *   JOIN_ANSWER  nonce u64, text (u16 size + bytes): why the node is refused, and what to do.
  *   WHO          a member's address (u16 size + bytes). A node that waits for an invitation then
- *                sends JOIN to that member. From cluster version 2 on an alias may follow: the
- *                address that the member has dialled, which the JOIN echoes.
+ *                sends JOIN to that member. An alias may follow: the address that the member has
+ *                dialled, which the JOIN echoes.
  */
 #ifndef Q_NODE_LINKS_JOIN_MESSAGE_H
 #define Q_NODE_LINKS_JOIN_MESSAGE_H

@@ -149,7 +149,7 @@ static struct lane *lane_to(struct links *links, node_id peer)
 
 bool pieces_are_needed(const struct links *links, size_t size)
 {
-    return size > links->pieces->whole_size_max && node_has_version(links->ctx, CLUSTER_VERSION_2);
+    return size > links->pieces->whole_size_max;
 }
 
 bool pieces_fits_frame(const struct links *links, size_t size)

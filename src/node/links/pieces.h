@@ -8,14 +8,12 @@
  * To the protocol above, this is a slow link that may lose a message. That protocol retransmits
  * meanwhile, so each message has a name, and a second message of the same name is not queued.
  *
- * Leaderless pieces need cluster version 2, and the others version 5.
- *
  * BYTES, little endian, as a PEER_PIECE or as a leaderless message about PIECES_GROUP
  *   kind u8 | incarnation of the message's sender u64 | id u64 | offset u64 | then by kind:
  *     1 piece  incarnation of the receiver u64, size of the message u64, data to the end
  *     2 taken  nothing more. All bytes before `offset` have arrived, or are not wanted.
- *     3 later  like `taken`, but the receiver is waiting for memory (cluster version 5). The
- *              sender polls it with pieces of one byte, until it gets `taken`.
+ *     3 later  like `taken`, but the receiver is waiting for memory. The sender polls it with
+ *              pieces of one byte, until it gets `taken`.
  *
  * The reassembled message is a peer message type u8, then the body of such a message without the
  * header. For PEER_LEADERLESS the body also omits the clock.

@@ -1,4 +1,4 @@
-/* Relays messages to a peer through a third node (cluster version 3).
+/* Relays messages to a peer through a third node.
  *
  * Two nodes may both reach the majority and not each other. Forwarded requests and their answers
  * then travel inside PEER_RELAY: sender u32, receiver u32, and the whole message with its header.

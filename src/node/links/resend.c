@@ -41,7 +41,7 @@ bool resend_admit(struct links *links, node_id to, uint64_t sent_ms, size_t size
 {
     struct peer *peer = links_peer(links, to);
     const uint64_t now_ms = links->ctx->now_ms;
-    if (peer == NULL || sent_ms == 0 || !node_has_version(links->ctx, CLUSTER_VERSION_3)) {
+    if (peer == NULL || sent_ms == 0) {
         return true;
     }
     struct peer_resend *resend = &peer->resend;

@@ -4,7 +4,7 @@
  * queue longer. So beyond a small budget, a retransmission waits for the reply to an echo request
  * that was sent after the data. Links keep order, so that reply shows that the data and its answer
  * are no longer queued. The wait also ends after 3 s without any reply or receipt (channels.h).
- * Only timing depends on this. Before cluster version 3 nothing is held back.
+ * Only timing depends on this.
  *
  *   PEER_ECHO: is reply u8, the requester's monotonic ms u64
  */

@@ -73,9 +73,7 @@ void leader_notices_tick(struct groups *groups)
 uint64_t leader_notices_deadline(const struct groups *groups)
 {
     const struct leader_notices *notices = &groups->leader_notices;
-    return notices->rounds_left > 0 && node_has_version(groups->ctx, CLUSTER_VERSION_3)
-               ? notices->send_at_ms
-               : UINT64_MAX;
+    return notices->rounds_left > 0 ? notices->send_at_ms : UINT64_MAX;
 }
 
 /* Clears the leader hints, left by forwarded requests, that name `from` for groups which its notice

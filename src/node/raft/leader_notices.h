@@ -1,5 +1,4 @@
-/* Announces a group's leader to the nodes that have no replica of the group (PEER_LEADERS, cluster
- * version 3).
+/* Announces a group's leader to the nodes that have no replica of the group (PEER_LEADERS).
  *
  * Those nodes get no Raft messages of the group, but name its leader to operators, to cluster-aware
  * clients and to Redis Sentinel clients. A notice lists all such groups that its sender leads. It

@@ -160,9 +160,6 @@ bool shard_clock_admits(struct replica *replica, const struct request *request)
         change_offset(replica, &(struct request){.op = OP_CLOCK, .b = request->b});
         return false;
     }
-    if (!node_has_version(replica->ctx, CLUSTER_VERSION_2)) {
-        return true;
-    }
     if (clock->compared_at_ms != replica->ctx->now_ms || clock->ahead_since_ms != 0) {
         clock->compared_at_ms = replica->ctx->now_ms;
         rewind_if_ahead(replica);
@@ -201,7 +198,7 @@ void shard_clock_applied(struct replica *replica)
 static bool may_act(const struct replica *replica)
 {
     return replica->raft.role == RAFT_LEADER && !snapshot_is_installing(replica) &&
-           !replica->fence.is_up && cluster_clock_was_settled(replica->groups->links);
+           !replica->fence.is_up && cluster_clock_is_settled(replica->groups->links);
 }
 
 void shard_clock_turn(struct replica *replica)

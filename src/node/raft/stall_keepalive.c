@@ -14,8 +14,7 @@
 bool node_write_stall_keepalive(const struct groups *groups, node_id to, struct buf *out)
 {
     const struct peer *peer = links_peer(groups->links, to);
-    if (peer == NULL || !node_has_version(groups->ctx, CLUSTER_VERSION_2) ||
-        !groups_are_active(groups)) {
+    if (peer == NULL || !groups->ctx->has_real_map || !groups_are_active(groups)) {
         return false;
     }
     links_write_header(groups->links, out, PEER_BUSY, peer->incarnation);
@@ -34,18 +33,12 @@ void stall_announce(struct groups *groups)
         return;
     }
     groups->announce_at_ms = ctx->now_ms + ANNOUNCE_EVERY_MS;
-    const bool has_flags = node_has_version(ctx, CLUSTER_VERSION_4);
     stall_note_own(ctx);
     for (size_t i = 0; i < links_peer_count(groups->links) && groups_are_active(groups); i++) {
         const node_id to = links_peer_at(groups->links, i)->id;
-        /* A leader whose messages do not arrive here must not count this node as active. */
-        const bool is_heard = links_silent_ms(groups->links, to) < ctx->options.election_max_ms;
-        const bool may_send = has_flags || (is_heard && node_has_version(ctx, CLUSTER_VERSION_2));
-        struct buf *out = may_send ? links_send_begin(groups->links, to, PEER_BUSY) : NULL;
-        if (out != NULL && has_flags) {
-            buf_append_uint(out, FLAG_LOOP_RUNS, 1);
-        }
+        struct buf *out = links_send_begin(groups->links, to, PEER_BUSY);
         if (out != NULL) {
+            buf_append_uint(out, FLAG_LOOP_RUNS, 1);
             links_send_end(groups->links, to);
         }
     }

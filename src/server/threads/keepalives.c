@@ -4,7 +4,6 @@
 #include "base/err.h"
 #include "base/os/clock.h"
 #include "base/os/heap.h"
-#include "node/links/upgrade.h"
 #include "node/raft/stall_keepalive.h"
 #include "server/server_private.h"
 
@@ -25,11 +24,7 @@ static bool make_target(const struct server *server,
                                     .to = link->id};
         const char *host = peer_link_tls_host(link->link);
         memcpy(out_target->tls_host, host, strlen(host) + 1);
-        /* A standby connection for keepalives is opened in advance only from cluster version 4 on.
-         * Older releases send their link reports on the newest connection, which could be that
-         * one. */
-        out_target->is_standby = (host[0] != '\0' || !address_is_loopback(&out_target->address)) &&
-                                 node_has_version(server->node->ctx, CLUSTER_VERSION_4);
+        out_target->is_standby = host[0] != '\0' || !address_is_loopback(&out_target->address);
         out_target->frame_size = FRAME_HEADER_SIZE + buf_size(&body);
         Q_CHECK(out_target->frame_size <= sizeof out_target->frame);
         memcpy(out_target->frame + FRAME_HEADER_SIZE, buf_bytes(&body).data, buf_size(&body));

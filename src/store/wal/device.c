@@ -168,7 +168,7 @@ static int write_trailer(const struct files *files,
         return err;
     }
     err = files->truncate(files->context, file, segment->end);
-    if (err == Q_OK && trailer.size > 0) {
+    if (err == Q_OK) {
         err = files->write(files->context, file, segment->end, trailer);
     }
     if (err == Q_OK) {

@@ -23,8 +23,6 @@
 
 /* Asks to retain the stream's entries after `index`. A stream begins with WAL_INDEX_NONE. */
 void wal_retain(struct wal *wal, group_id stream, uint64_t index);
-/* From this call on, newly retained segments survive a restart. Needs cluster version 4. */
-void wal_persist_history(struct wal *wal);
 /* The bytes of the retained segments, from the oldest one that a stream asks for. */
 uint64_t wal_history_wanted_size(const struct wal *wal);
 /* Drops the oldest retained segments while they exceed `size_max` bytes in sum. The next jobs

@@ -80,7 +80,6 @@ struct wal_history {
     size_t count;
     size_t dropped_count; /* The oldest segments, which only wait to be deleted. */
     uint64_t size;        /* Bytes of all segments, including those that the job deletes. */
-    bool is_persistent;
 };
 
 struct wal_kept_span {

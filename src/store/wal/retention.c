@@ -68,11 +68,9 @@ void wal_retention_decide(struct wal *wal,
     retired->retained = (struct wal_retained){
         .number = segment->number, .end = segment->end, .spare = wal->device.spare_next++};
     wal_retained_add(wal, retired->retained);
-    if (history->is_persistent) {
-        const size_t before = buf_size(&wal->job.trailers);
-        wal_trailer_encode(wal, &retired->retained, &wal->job.trailers);
-        retired->trailer_size = buf_size(&wal->job.trailers) - before;
-    }
+    const size_t before = buf_size(&wal->job.trailers);
+    wal_trailer_encode(wal, &retired->retained, &wal->job.trailers);
+    retired->trailer_size = buf_size(&wal->job.trailers) - before;
 }
 
 void wal_retention_choose_deleted(struct wal *wal)
@@ -100,11 +98,6 @@ void wal_retain(struct wal *wal, group_id stream, uint64_t index)
     if (found != NULL) {
         found->retained_from = index == WAL_INDEX_NONE ? 0 : index + 1;
     }
-}
-
-void wal_persist_history(struct wal *wal)
-{
-    wal->history.is_persistent = true;
 }
 
 uint64_t wal_retained_size_from(const struct wal_history *history, uint64_t segment)

@@ -7,6 +7,7 @@
 #include "harness/fault_world.h"
 #include "harness/node_inside.h"
 #include "harness/rescue_world.h"
+#include "harness/root_world.h"
 #include "node/control/backup/page_spool.h"
 #include "node/raft/snapshot/message.h"
 
@@ -199,10 +200,35 @@ static void prepare_resume(struct fault_world *f)
     f->world.judge = NULL;
 }
 
-static void configure_legacy(struct node_options *options)
+/* The victim lags in group 0 too. No stream has its turn for a second, so that one overtakes. */
+static void prepare_overtaking(struct fault_world *f)
 {
-    fault_world_small_log(options);
-    options->version_max = CLUSTER_VERSION_3;
+    fault_world_leave_behind(f);
+    const raft_index had =
+        node_raft(f->world.places[root_leader(&f->world)].node->groups, CLUSTER_GROUP_ROOT)
+            ->log.last_index;
+    const struct cluster_keyspace *keyspace = &root_map(&f->world)->keyspaces[0];
+    struct cluster_command alter = {
+        .kind = CLUSTER_COMMAND_ALTER, .made_for = keyspace->changed, .keyspace = *keyspace};
+    alter.keyspace.value_size_max--;
+    REQUIRE(root_change(&f->world, root_leader(&f->world), &alter) == Q_OK);
+    pledge_make_many(f, 40, 900);
+    fault_world_run(f, 500);
+    const struct node *leader = f->world.places[root_leader(&f->world)].node;
+    REQUIRE(node_raft(leader->groups, CLUSTER_GROUP_ROOT)->log.start_index > had);
+    for (node_id id = 1; id <= f->world.count; id++) {
+        if (id != f->victim) {
+            struct peer *victim = links_peer(f->world.places[id].node->links, f->victim);
+            victim->raft->stream_after_ms = f->world.now_ms + 1000;
+        }
+    }
+}
+
+static void prepare_overtaking_staged(struct fault_world *f)
+{
+    prepare_overtaking(f);
+    fault_world_kill_in_installation(f);
+    REQUIRE(fault_find(&f->disks[f->victim].cache, "snapshots/install") != NULL);
 }
 
 /* The victim is the one that sends. */
@@ -286,18 +312,18 @@ static const struct workload resumed = {.name = "restart with half a snapshot",
                                         .prepare = prepare_resume,
                                         .act = act_install,
                                         .is_variant = true};
-static const struct workload legacy_install = {.name = "uncompressed snapshot",
-                                               .nodes = 3,
-                                               .configure = configure_legacy,
-                                               .prepare = fault_world_leave_behind,
-                                               .act = act_install,
-                                               .is_variant = true};
-static const struct workload legacy_staged = {.name = "restart with an uncompressed snapshot",
-                                              .nodes = 3,
-                                              .configure = configure_legacy,
-                                              .prepare = fault_world_stage,
-                                              .act = act_install,
-                                              .is_variant = true};
+static const struct workload overtaking = {.name = "overtaking snapshot",
+                                           .nodes = 3,
+                                           .configure = fault_world_small_log,
+                                           .prepare = prepare_overtaking,
+                                           .act = act_install,
+                                           .is_variant = true};
+static const struct workload overtaking_staged = {.name = "restart with an overtaking snapshot",
+                                                  .nodes = 3,
+                                                  .configure = fault_world_small_log,
+                                                  .prepare = prepare_overtaking_staged,
+                                                  .act = act_install,
+                                                  .is_variant = true};
 static const struct workload send = {.name = "snapshot, leader",
                                      .nodes = 3,
                                      .configure = fault_world_small_log,
@@ -381,6 +407,22 @@ static void expect_service(struct fault_world *f)
     REQUIRE(f->pledges[number].state == PLEDGE_ACKED);
 }
 
+static bool has_map_of_leader(const struct fault_world *f)
+{
+    const node_id leader = root_leader(&f->world);
+    return leader != NODE_NONE &&
+           node_state_hash(f->world.places[f->victim].node->groups, CLUSTER_GROUP_ROOT) ==
+               node_state_hash(f->world.places[leader].node->groups, CLUSTER_GROUP_ROOT);
+}
+
+static void expect_equal_maps(struct fault_world *f)
+{
+    for (int i = 0; !has_map_of_leader(f); i++) {
+        REQUIRE(i < 10000);
+        fault_world_step(f);
+    }
+}
+
 static void restart_and_check(struct fault_world *f)
 {
     const node_id victim = f->victim;
@@ -393,6 +435,7 @@ static void restart_and_check(struct fault_world *f)
     if (f->world.count > 1) {
         fault_world_level(f);
         fault_world_expect_equal(f);
+        expect_equal_maps(f);
     }
 }
 
@@ -513,8 +556,8 @@ TEST(no_failing_disk_call_while_a_snapshot_is_installed_does_harm)
     EXPECT(fail_every(&resumed, FAILING_FILES) > 0);
     EXPECT(fail_every(&install, FAILING_FILES) > 0);
     EXPECT(fail_every(&staged, FAILING_FILES) > 0);
-    EXPECT(fail_every(&legacy_install, FAILING_FILES) > 0);
-    EXPECT(fail_every(&legacy_staged, FAILING_FILES) > 0);
+    EXPECT(fail_every(&overtaking, FAILING_FILES) > 0);
+    EXPECT(fail_every(&overtaking_staged, FAILING_FILES) > 0);
     EXPECT(fail_every(&retained, FAILING_FILES) > 0);
 }
 
@@ -534,8 +577,8 @@ TEST(no_failing_engine_call_of_a_snapshot_does_harm)
 {
     EXPECT(fail_every(&install, FAILING_ENGINE) > 0);
     EXPECT(fail_every(&staged, FAILING_ENGINE) > 0);
-    EXPECT(fail_every(&legacy_install, FAILING_ENGINE) > 0);
-    EXPECT(fail_every(&legacy_staged, FAILING_ENGINE) > 0);
+    EXPECT(fail_every(&overtaking, FAILING_ENGINE) > 0);
+    EXPECT(fail_every(&overtaking_staged, FAILING_ENGINE) > 0);
     EXPECT(fail_every(&send, FAILING_ENGINE) > 0);
 }
 

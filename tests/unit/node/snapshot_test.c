@@ -1,132 +1,7 @@
 /* Snapshots from node to node: a bad network, crashes in every phase, a leader that steps down. */
-#include "base/os/heap.h"
 #include "harness/fake_disk.h"
-#include "harness/node_inside.h"
-#include "harness/root_world.h"
 #include "node/groups/disk_space.h"
-#include "node/raft/snapshot/snapshot_private.h"
-
-#define KEYS       100
-#define VALUE_SIZE ((size_t)20 * 1024)
-
-/* A cluster whose node `lagging` is down and cannot be caught up by the log. */
-struct scene {
-    struct world world;
-    node_id leader;
-    node_id lagging;
-    node_id other;
-};
-
-/* The nodes of the next scenes support only cluster version 3. */
-static bool is_legacy;
-
-static void write_keys(struct world *world, node_id at, int first, int count)
-{
-    struct answer answer = {0};
-    char *value = heap_alloc_raw(VALUE_SIZE + 1);
-    memset(value, 'v', VALUE_SIZE);
-    value[VALUE_SIZE] = '\0';
-    for (int i = first; i < first + count; i++) {
-        char key[16];
-        (void)snprintf(key, sizeof key, "k%d", i);
-        answer_set(world, at, &answer, key, value);
-        answer_wait(world, &answer);
-        REQUIRE(answer.item.kind == REPLY_STATUS);
-    }
-    heap_free(value);
-    answer_deinit(&answer);
-}
-
-static void scene_open_of(struct scene *scene, node_id count)
-{
-    struct world *world = &scene->world;
-    temporary_directory_prefer_memory();
-    world_prepare(world, count);
-    world->options.version_max = is_legacy ? CLUSTER_VERSION_3 : CLUSTER_VERSION_MAX;
-    world->options.wal_segment_size = (uint64_t)64 * 1024;
-    world->options.log_retain_min = 1;
-    for (node_id id = 1; id <= count; id++) {
-        world_start(world, id);
-    }
-    scene->leader = world_settle(world);
-    scene->lagging = world_other(world, scene->leader, scene->leader);
-    scene->other = world_other(world, scene->leader, scene->lagging);
-    for (node_id id = 1; id <= count; id++) {
-        world->places[id].node->ctx->options.log_keep_bytes = (uint64_t)64 * 1024;
-    }
-    world->options.log_keep_bytes = (uint64_t)64 * 1024;
-    write_keys(world, scene->leader, 0, 3);
-    world_run_for(world, 200);
-    world_crash(world, scene->lagging, SIZE_MAX);
-    write_keys(world, scene->leader, 3, KEYS - 3);
-    world_run_for(world, 500);
-    REQUIRE(node_raft(world->places[scene->leader].node->groups, GROUP_FIRST)->log.start_index >
-            50);
-}
-
-static void scene_open(struct scene *scene)
-{
-    scene_open_of(scene, 3);
-}
-
-static const struct raft *raft_at(const struct scene *scene, node_id id)
-{
-    return node_raft(scene->world.places[id].node->groups, GROUP_FIRST);
-}
-
-static bool is_sending(const struct scene *scene)
-{
-    return !list_is_empty(&scene->world.places[scene->leader].node->groups->streams);
-}
-
-static bool has_caught_up(struct scene *scene)
-{
-    const node_id leader = world_leader(&scene->world);
-    return leader != NODE_NONE && scene->world.places[scene->lagging].node != NULL &&
-           !snapshot_installs_any(scene->world.places[scene->lagging].node->groups) &&
-           raft_at(scene, scene->lagging)->applied_index > 90 &&
-           raft_at(scene, scene->lagging)->applied_index == raft_at(scene, leader)->applied_index;
-}
-
-static void expect_caught_up(struct scene *scene)
-{
-    struct world *world = &scene->world;
-    for (int i = 0; i < 60000 && !has_caught_up(scene); i++) {
-        world_step(world);
-    }
-    REQUIRE(has_caught_up(scene));
-    const node_id leader = world_leader(world);
-    raft_check(raft_at(scene, scene->lagging));
-    REQUIRE(node_state_hash(world->places[scene->lagging].node->groups, GROUP_FIRST) ==
-            node_state_hash(world->places[leader].node->groups, GROUP_FIRST));
-    /* It takes part again, and what it holds survives a restart. */
-    write_keys(world, world_settle(world), KEYS, 2);
-    world_run_for(world, 200);
-    world_crash(world, scene->lagging, 0);
-    world_start(world, scene->lagging);
-    world_settle(world);
-    world_run_for(world, 1000);
-    REQUIRE(node_state_hash(world->places[scene->lagging].node->groups, GROUP_FIRST) ==
-            node_state_hash(world->places[world_leader(world)].node->groups, GROUP_FIRST));
-}
-
-static bool exists(struct scene *scene, const char *name)
-{
-    char path[128];
-    (void)snprintf(path, sizeof path, "%s/%s", scene->world.places[scene->lagging].directory.path,
-                   name);
-    return access(path, F_OK) == 0;
-}
-
-static bool is_partly_staged(struct scene *scene)
-{
-    return exists(scene, is_legacy ? "snapshots/incoming" : "snapshots/progress");
-}
-
-static bool is_staged(struct scene *scene)
-{
-    return exists(scene, is_legacy ? "snapshots/install" : "snapshots/ingest");
-}
+#include "snapshot_scene.h"
 
 TEST(a_follower_behind_the_log_gets_a_snapshot)
 {
@@ -144,7 +19,7 @@ static enum world_verdict drop_acks_of(struct world *world, const struct world_m
     const node_id *from = world->judge_context;
     const bool is_one =
         message->from == *from &&
-        world_message_type(message) == (is_legacy ? PEER_SNAPSHOT_ACK : PEER_SNAPSHOT_REPLY);
+        world_message_type(message) == (is_overtaking ? PEER_SNAPSHOT_ACK : PEER_SNAPSHOT_REPLY);
     return is_one ? WORLD_DROP : WORLD_PASS;
 }
 
@@ -200,12 +75,8 @@ TEST(the_cluster_map_overtakes_the_snapshot_of_a_shard_which_then_resumes)
     world_crash(world, scene.lagging, 0);
     node_transfer(world->places[root_leader(world)].node->groups, CLUSTER_GROUP_ROOT, scene.leader);
     for (uint32_t i = 1; root_at(&scene, scene.leader)->log.start_index <= had; i++) {
-        const struct cluster_keyspace *keyspace =
-            &node_map(world->places[scene.leader].node->ctx)->keyspaces[0];
-        struct cluster_command alter = {
-            .kind = CLUSTER_COMMAND_ALTER, .made_for = keyspace->changed, .keyspace = *keyspace};
-        alter.keyspace.value_size_max = VALUE_SIZE_DEFAULT + i;
-        REQUIRE(i < 200 && root_change(world, scene.leader, &alter) == Q_OK);
+        REQUIRE(i < 200);
+        change_map(world, scene.leader);
         write_keys(world, scene.leader, 0, 4);
         world_run_for(world, 100);
     }
@@ -284,7 +155,7 @@ TEST(a_crash_while_chunks_arrive_does_no_harm)
     EXPECT(is_partly_staged(&scene));
     world_crash(&scene.world, scene.lagging, 0);
     world_start(&scene.world, scene.lagging);
-    EXPECT(is_partly_staged(&scene) == !is_legacy);
+    EXPECT(is_partly_staged(&scene) == !is_overtaking);
     expect_caught_up(&scene);
     world_close(&scene.world);
 }
@@ -708,13 +579,13 @@ TEST(a_disk_that_keeps_damaging_snapshots_is_reported_and_keeps_its_old_state)
     const struct groups *groups = groups_at(&scene, scene.lagging);
     const struct transfer_record *record = NULL;
     for (int i = 0; record == NULL || record->transfer.failure != SNAPSHOT_FAILURE_CORRUPT; i++) {
-        const char *name = is_legacy ? "snapshots/incoming" : "snapshots/part-0";
+        const char *name = is_overtaking ? "snapshots/incoming" : "snapshots/part-0";
         if (exists(&scene, name)) {
             damage(&scene, name, false);
         }
         world_step(&scene.world);
         EXPECT(i < 10000 && !is_staged(&scene));
-        record = transfer_find(groups, GROUP_FIRST, scene.lagging);
+        record = transfer_find(groups, lagging_group(), scene.lagging);
     }
     expect_caught_up(&scene);
     world_close(&scene.world);
@@ -726,7 +597,7 @@ TEST(a_start_keeps_the_old_state_if_the_committed_snapshot_is_damaged)
     scene_open(&scene);
     world_start(&scene.world, scene.lagging);
     run_to_installation(&scene);
-    damage(&scene, is_legacy ? "snapshots/install" : "snapshots/part-1", false);
+    damage(&scene, is_overtaking ? "snapshots/install" : "snapshots/part-1", false);
     world_crash(&scene.world, scene.lagging, 0);
     world_start(&scene.world, scene.lagging);
     EXPECT(raft_at(&scene, scene.lagging)->applied_index < 50 && !is_staged(&scene));
@@ -734,9 +605,9 @@ TEST(a_start_keeps_the_old_state_if_the_committed_snapshot_is_damaged)
     world_close(&scene.world);
 }
 
-TEST(the_protocol_of_older_releases_survives_the_same_faults)
+TEST(an_overtaking_snapshot_of_group_0_survives_the_same_faults)
 {
-    is_legacy = true;
+    is_overtaking = true;
     lost_repeated_and_reordered_chunks_do_no_harm(state_);
     a_lost_report_of_the_installation_is_made_good(state_);
     a_crash_while_chunks_arrive_does_no_harm(state_);
@@ -747,5 +618,5 @@ TEST(the_protocol_of_older_releases_survives_the_same_faults)
     a_leader_that_is_gone_leaves_no_half_snapshot(state_);
     a_disk_that_keeps_damaging_snapshots_is_reported_and_keeps_its_old_state(state_);
     a_start_keeps_the_old_state_if_the_committed_snapshot_is_damaged(state_);
-    is_legacy = false;
+    is_overtaking = false;
 }

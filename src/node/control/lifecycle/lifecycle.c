@@ -18,7 +18,6 @@
 #include "node/leaderless/shards.h"
 #include "node/links/peers.h"
 #include "node/links/upgrade.h"
-#include "node/raft/apply/layout_migration.h"
 #include "node/raft/driver/driver.h"
 #include "node/raft/replica.h"
 #include "node/raft/rollback_driver.h"
@@ -187,7 +186,6 @@ void groups_follow_map(struct control *control)
     follow_replicas(control);
     leaderless_shards_follow_map(control->leaderless);
     rollback_driver_follow_map(control->groups);
-    layout_migration_follow_map(control->groups);
 }
 
 void groups_forget_guess(struct control *control)

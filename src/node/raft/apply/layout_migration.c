@@ -5,33 +5,24 @@
 #include "db/machine/keys.h"
 #include "node/context/context.h"
 #include "node/context/payload.h"
-#include "node/groups/groups.h"
 #include "node/raft/replica.h"
 #include "node/raft/shard_clock.h"
 
 /* Pause between two OP_MAINTAIN entries, each of which takes about a millisecond to apply. */
 #define PAUSE_MS 4
 
+/* Every write switches the layout, which message_stamp_bound relies on. */
 static bool may_switch(const struct replica *replica)
 {
-    return !machine_has_trees(&replica->machine) && replica->group != CLUSTER_GROUP_ROOT &&
-           node_has_version(replica->ctx, CLUSTER_VERSION_2);
-}
-
-/* A write may show that the cluster is finalized before this node's map does. message_stamp_bound
- * relies on every write that can publish a message switching the layout. */
-static bool switches_layout(const struct replica *replica, const struct request *write)
-{
-    return !machine_has_trees(&replica->machine) &&
-           (may_switch(replica) || (write->op == OP_EXEC && write->follows_version_4));
+    return !machine_has_trees(&replica->machine) && replica->group != CLUSTER_GROUP_ROOT;
 }
 
 struct payload *layout_migration_entry(struct replica *replica,
                                        const struct request *write,
                                        struct payload *encoded)
 {
-    const uint32_t flags = recent_messages_entry_flags(replica) |
-                           (switches_layout(replica, write) ? REQUEST_USE_TREES : 0);
+    const uint32_t flags =
+        recent_messages_entry_flags(replica) | (may_switch(replica) ? REQUEST_USE_TREES : 0);
     if (flags == 0) {
         return payload_ref(encoded);
     }
@@ -74,19 +65,7 @@ static bool has_work(struct replica *replica)
 bool layout_migration_is_converting(const struct replica *replica)
 {
     const struct shard_meta *meta = &replica->machine.meta;
-    return node_has_version(replica->ctx, CLUSTER_VERSION_2) &&
-           (meta->list_count > 0 ||
-            (meta->layout.is_on && meta->layout.counted_to < KEY_PLACE_END));
-}
-
-void layout_migration_follow_map(struct groups *groups)
-{
-    for (size_t i = 0; i < groups_replica_count(groups); i++) {
-        struct replica *replica = groups_replica_at(groups, i);
-        if (has_work(replica)) {
-            replica_touch(replica);
-        }
-    }
+    return meta->list_count > 0 || (meta->layout.is_on && meta->layout.counted_to < KEY_PLACE_END);
 }
 
 void layout_migration_turn(struct replica *replica)

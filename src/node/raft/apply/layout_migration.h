@@ -1,11 +1,9 @@
 /* Migrates a shard to the current storage layout (db/machine/layout.h). The leader switches the
- * layout on once the cluster is finalized, and proposes the OP_MAINTAIN entries that do background
- * work. */
+ * layout on, and proposes the OP_MAINTAIN entries that do background work. */
 #ifndef Q_NODE_RAFT_APPLY_LAYOUT_MIGRATION_H
 #define Q_NODE_RAFT_APPLY_LAYOUT_MIGRATION_H
 
 #include "core/raft/log.h"
-#include "node/parts.h"
 
 struct payload;
 struct replica;
@@ -25,11 +23,8 @@ struct payload *layout_migration_entry(struct replica *replica,
                                        const struct request *write,
                                        struct payload *encoded);
 
-/* Whether the cluster is finalized, and the replica still has keys of release 0.1.0 to count or
- * convert. */
+/* Whether the replica still has keys of the old layout to count or convert. */
 bool layout_migration_is_converting(const struct replica *replica);
-/* Wakes the leaders that have keys to count and convert, now that the cluster may be finalized. */
-void layout_migration_follow_map(struct groups *groups);
 void layout_migration_turn(struct replica *replica);
 /* When layout_migration_turn will have something to do; UINT64_MAX = not before more is applied. */
 uint64_t layout_migration_deadline(struct replica *replica);

@@ -12,8 +12,6 @@
 
 #define ASK_EVERY_MS 200
 #define MIB          ((uint64_t)1024 * 1024)
-/* A write with fewer arguments changes few pages. */
-#define ARGUMENTS_MANY 1000
 /* Copies of a write that exist at admission: the input buffer and the log entry. */
 #define COPIES_AT_ADMISSION 2
 
@@ -24,13 +22,9 @@ static bool is_in_use(const struct groups *groups)
     return groups->memory_limits.is_in_use || groups->ctx->shared.memory.limit != 0;
 }
 
-static bool is_to_be_asked(const struct groups *groups, const struct peer *peer)
+static bool is_to_be_asked(const struct peer *peer)
 {
-    const bool both_understand = node_has_version(groups->ctx, CLUSTER_VERSION_4) ||
-                                 (peer->version_max >= CLUSTER_VERSION_4 &&
-                                  groups->ctx->options.version_max >= CLUSTER_VERSION_4);
-    return peer->connected && both_understand &&
-           peer->raft->memory_incarnation != peer->incarnation;
+    return peer->connected && peer->raft->memory_incarnation != peer->incarnation;
 }
 
 static void send_limit(struct groups *groups, node_id to, bool wants_answer)
@@ -46,7 +40,7 @@ static void send_limit(struct groups *groups, node_id to, bool wants_answer)
 static uint64_t ask_deadline(const struct groups *groups)
 {
     for (size_t i = 0; is_in_use(groups) && i < links_peer_count(groups->links); i++) {
-        if (is_to_be_asked(groups, links_peer_at(groups->links, i))) {
+        if (is_to_be_asked(links_peer_at(groups->links, i))) {
             return groups->memory_limits.ask_at_ms;
         }
     }
@@ -61,7 +55,7 @@ void memory_limits_tick(struct groups *groups)
     groups->memory_limits.ask_at_ms = groups->ctx->now_ms + ASK_EVERY_MS;
     for (size_t i = 0; i < links_peer_count(groups->links); i++) {
         const struct peer *peer = links_peer_at(groups->links, i);
-        if (is_to_be_asked(groups, peer)) {
+        if (is_to_be_asked(peer)) {
             send_limit(groups, peer->id, true);
         }
     }
@@ -176,15 +170,6 @@ static bool update_limit(struct replica *replica)
     return true;
 }
 
-/* Whether the write can need far more memory than its own size. */
-static bool may_be_large(const struct request *write)
-{
-    const enum op op = write->op;
-    const bool pops_many = (op == OP_LPOP || op == OP_RPOP || op == OP_SPOP) && write->a > 1;
-    return op == OP_EXEC || pops_many || write->arg_count >= ARGUMENTS_MANY ||
-           (op >= OP_FIRST_COMMAND && !op_has(op, COMMAND_FAST));
-}
-
 /* Whether the in-memory copies of a write of `size` bytes are affordable: followers can apply it,
  * and the leader has the memory now. */
 static bool affords_copies(struct replica *replica, uint64_t size, uint64_t limit)
@@ -202,20 +187,15 @@ Q_NOINLINE static enum memory_verdict admit_write(struct replica *replica,
                                                   uint64_t *out_limit)
 {
     replica->groups->memory_limits.is_in_use = true;
-    /* Before cluster version 4 no limit can be logged, so the leader does a trial run of the
-     * write. */
-    const bool is_logged =
-        node_has_version(replica->ctx, CLUSTER_VERSION_4) && update_limit(replica);
-    const uint64_t limit = is_logged ? replica->logged_limit.bytes
-                                     : memory_limit_of_shard(replica->groups, replica->group);
+    if (!update_limit(replica)) {
+        return MEMORY_LIMIT_NOT_LOGGED;
+    }
+    const uint64_t limit = replica->logged_limit.bytes;
     *out_limit = limit;
     if (limit == 0 || !meter_may_refuse(write)) {
         return MEMORY_FITS;
     }
-    if (!affords_copies(replica, size, limit)) {
-        return MEMORY_REFUSED;
-    }
-    return !is_logged && may_be_large(write) ? MEMORY_NEEDS_TRIAL : MEMORY_FITS;
+    return affords_copies(replica, size, limit) ? MEMORY_FITS : MEMORY_REFUSED;
 }
 
 enum memory_verdict memory_limits_admit(struct replica *replica,

@@ -48,11 +48,12 @@ uint64_t memory_limit_of_shard(const struct groups *groups, group_id group);
 enum memory_verdict {
     MEMORY_FITS,
     MEMORY_REFUSED,
-    MEMORY_NEEDS_TRIAL /* The limit is not logged, so measure the write first (speculation_fits). */
+    MEMORY_LIMIT_NOT_LOGGED /* A new limit must precede the write, but the log takes no entry now.
+                             */
 };
 
-/* Checks a write of `size` bytes that a leader is about to propose. Unless the result is
- * MEMORY_FITS, *out_limit is the shard's limit. */
+/* Checks a write of `size` bytes that a leader is about to propose. With MEMORY_REFUSED,
+ * *out_limit is the shard's limit. */
 enum memory_verdict memory_limits_admit(struct replica *replica,
                                         const struct request *write,
                                         size_t size,

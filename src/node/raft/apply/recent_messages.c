@@ -6,7 +6,6 @@
 #include "db/pubsub/logged_messages.h"
 #include "db/reply.h"
 #include "node/context/context.h"
-#include "node/links/upgrade.h"
 #include "node/raft/private.h"
 #include "node/raft/replica.h"
 
@@ -30,14 +29,6 @@ static struct kept_record *record_at(struct list *link)
 static uint64_t clock_ms(const struct replica *replica)
 {
     return 1 + replica->ctx->env->monotonic_ms(replica->ctx->env->context);
-}
-
-/* Entries publish messages from cluster version 4 on. A node learns of that version before it gets
- * any entry or snapshot that uses it. */
-static bool may_have_messages(const struct replica *replica)
-{
-    return replica->group != CLUSTER_GROUP_ROOT &&
-           upgrade_required_version(replica->groups->links) >= CLUSTER_VERSION_4;
 }
 
 static void forget_record(struct message_memory *memory, struct kept_record *record)
@@ -83,7 +74,7 @@ Q_NOINLINE static void skip_to(struct replica *replica, hlc_time stamp)
     struct recent_messages *messages = &replica->messages;
     const hlc_time last = message_stamp_bound(&replica->machine);
     const bool is_gap = last > messages->reached || stamp < messages->reached;
-    if (is_gap && may_have_messages(replica)) {
+    if (is_gap && replica->group != CLUSTER_GROUP_ROOT) {
         recent_messages_clear(replica);
         messages->complete_after = last;
         messages->published_ms = last != 0 ? clock_ms(replica) : 0;
@@ -100,9 +91,8 @@ void recent_messages_follow_state(struct replica *replica)
 
 uint32_t recent_messages_entry_flags(const struct replica *replica)
 {
-    const bool begins = !replica->machine.message_stamp.is_stored &&
-                        replica->group != CLUSTER_GROUP_ROOT &&
-                        node_has_version(replica->ctx, CLUSTER_VERSION_5);
+    const bool begins =
+        !replica->machine.message_stamp.is_stored && replica->group != CLUSTER_GROUP_ROOT;
     return begins ? REQUEST_STAMP_MESSAGES : 0;
 }
 
@@ -115,7 +105,7 @@ Q_NOINLINE static void note_record(struct replica *replica,
     struct buf encoded = {0};
     if (entry->kind == RAFT_ENTRY_COMMAND) {
         message_record_of_entry(entry, reply, replica->machine.args, &encoded);
-    } else if (may_have_messages(replica)) {
+    } else if (replica->group != CLUSTER_GROUP_ROOT) {
         message_record_write(&encoded, &(struct message_record){.stamp = entry->hlc});
     }
     struct reader r = reader_of(buf_bytes(&encoded));

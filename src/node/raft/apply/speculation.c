@@ -16,15 +16,14 @@
 /* A speculation's rows may take 1/MEMORY_PART of the node's memory limit for one command. */
 #define MEMORY_PART 8
 
-static int new_above(struct engine *below,
-                     const struct replica *replica,
-                     struct speculation **out_speculation)
+int speculation_new(const struct replica *replica, struct speculation **out_speculation)
 {
     struct node_context *ctx = replica->ctx;
     struct speculation *speculation = heap_alloc(sizeof *speculation);
     struct machine *machine = &speculation->machine;
     list_init(&speculation->link);
-    const int err = machine_init_with(machine, layered_new(below), replica->group, &ctx->shared);
+    const int err =
+        machine_init_with(machine, layered_new(ctx->engine), replica->group, &ctx->shared);
     if (err != Q_OK) {
         speculation_free(speculation);
         return err;
@@ -38,11 +37,6 @@ static int new_above(struct engine *below,
     speculation->base_index = machine->meta.applied_index;
     *out_speculation = speculation;
     return Q_OK;
-}
-
-int speculation_new(const struct replica *replica, struct speculation **out_speculation)
-{
-    return new_above(replica->ctx->engine, replica, out_speculation);
 }
 
 void speculation_free(struct speculation *speculation)
@@ -119,27 +113,6 @@ int speculation_catch_up(struct speculation *speculation,
     }
     buf_deinit(&reply);
     return err;
-}
-
-bool speculation_fits(const struct speculation *base,
-                      const struct replica *replica,
-                      struct bytes write,
-                      uint64_t limit)
-{
-    struct speculation *speculation = NULL;
-    if (new_above(base->machine.engine, replica, &speculation) != Q_OK) {
-        return true; /* The real machine reports storage errors. */
-    }
-    struct machine *machine = &speculation->machine;
-    const struct raft_entry entry = {.term = speculation->term,
-                                     .hlc = machine->meta.shard_time + 1,
-                                     .kind = RAFT_ENTRY_COMMAND,
-                                     .payload = write};
-    struct buf reply = {0};
-    const int err = apply_within(machine, &entry, limit, &reply);
-    buf_deinit(&reply);
-    speculation_free(speculation);
-    return err != Q_ENOMEM;
 }
 
 bool speculation_has_changed(const struct speculation *speculation,

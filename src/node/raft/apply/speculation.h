@@ -36,11 +36,6 @@ bool speculation_is_usable(const struct speculation *speculation, const struct r
 int speculation_catch_up(struct speculation *speculation,
                          const struct replica *replica,
                          uint64_t until_ms);
-/* Whether an encoded write would stay within `limit` bytes of memory, on the state of `base`. */
-bool speculation_fits(const struct speculation *base,
-                      const struct replica *replica,
-                      struct bytes write,
-                      uint64_t limit);
 /* Whether an entry after `index` that the speculation has applied has written or removed the
  * key. */
 bool speculation_has_changed(const struct speculation *speculation,

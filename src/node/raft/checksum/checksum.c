@@ -225,8 +225,7 @@ void checksum_applied(struct replica *replica, raft_index index, const struct ra
  * checksums. */
 static bool is_archived(const struct replica *replica)
 {
-    return archive_holds_index(replica->groups, replica->group) != WAL_INDEX_NONE &&
-           node_has_version(replica->ctx, CLUSTER_VERSION_5);
+    return archive_holds_index(replica->groups, replica->group) != WAL_INDEX_NONE;
 }
 
 static bool may_propose(const struct replica *replica)

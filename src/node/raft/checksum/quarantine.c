@@ -173,7 +173,7 @@ static void act_on_miscount(struct replica *replica)
     if (leader == NODE_NONE || leader == replica->ctx->self) {
         hand_over(replica);
     } else if (fence->miscount == MISCOUNT_QUARANTINE) {
-        /* It says nothing of the hardware: a leader of 0.5.0 can spread a wrong count. */
+        /* It says nothing of the hardware: the wrong count may have come with a snapshot. */
         (void)begin_quarantine(replica);
     } else {
         end_miscount(fence);

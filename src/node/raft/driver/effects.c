@@ -60,10 +60,9 @@ Q_FLATTEN static void write_raft_message(struct replica *replica,
                                          struct buf *out)
 {
     struct raft_message message = effect->message;
-    if (message.kind == RAFT_MSG_HEARTBEAT && node_has_version(replica->ctx, CLUSTER_VERSION_4)) {
+    if (message.kind == RAFT_MSG_HEARTBEAT) {
         message.replicated = raft_replicated_index(&replica->raft);
-    } else if (message.kind == RAFT_MSG_HEARTBEAT_REPLY &&
-               node_has_version(replica->ctx, CLUSTER_VERSION_5)) {
+    } else if (message.kind == RAFT_MSG_HEARTBEAT_REPLY) {
         message.index = replica->raft.applied_index + 1;
     }
     replica_write_message(replica, &message, out);

@@ -104,10 +104,7 @@ static void follow_shard(struct shard_usage *shard, struct replica *replica)
         (leads && shard->lead.term != replica->raft.hard.term)) {
         usage_set_leader(shard, leads ? replica : NULL);
     }
-    /* Before cluster version 7, a size in a reshard counts only together with its leader's count of
-     * copied bytes. */
-    if (!is_sound || replica->raft.applied_index == 0 ||
-        (!leads && shard->keyspace->estimates_copies)) {
+    if (!is_sound || replica->raft.applied_index == 0) {
         return;
     }
     const struct shard_size before = shard->size;

@@ -37,15 +37,10 @@ static bool map_is_behind(const struct replica *replica, const struct cluster_sh
     return false;
 }
 
-static bool wants_moves_counted(const struct replica *replica, enum eviction_policy policy)
-{
-    return policy != EVICTION_NONE && node_has_version(replica->ctx, CLUSTER_VERSION_7);
-}
-
 bool shard_policy_differs(const struct replica *replica, enum eviction_policy policy)
 {
     return policy != machine_eviction_policy(&replica->machine) ||
-           (!replica->machine.meta.layout.counts_moves && wants_moves_counted(replica, policy));
+           (policy != EVICTION_NONE && !replica->machine.meta.layout.counts_moves);
 }
 
 void shard_policy_follow_map(struct replica *replica)
@@ -55,7 +50,7 @@ void shard_policy_follow_map(struct replica *replica)
     const struct cluster_keyspace *keyspace =
         shard != NULL ? cluster_map_keyspace(map, shard->keyspace) : NULL;
     if (keyspace == NULL || !shard_policy_differs(replica, keyspace->eviction) ||
-        !node_has_version(replica->ctx, CLUSTER_VERSION_6) || !knows_policy(replica)) {
+        !knows_policy(replica)) {
         return;
     }
     if (map->version <= machine_eviction_map_version(&replica->machine) ||
@@ -63,8 +58,7 @@ void shard_policy_follow_map(struct replica *replica)
         Q_MARK(EVICTION_MAP_IS_STALE);
         return;
     }
-    const int64_t flags =
-        wants_moves_counted(replica, keyspace->eviction) ? EVICTION_COUNTS_MOVES : 0;
+    const int64_t flags = keyspace->eviction != EVICTION_NONE ? EVICTION_COUNTS_MOVES : 0;
     const struct request entry = {
         .op = OP_EVICTION_POLICY, .a = keyspace->eviction | flags, .b = (int64_t)map->version};
     if (shard_clock_propose(replica, &entry)) {

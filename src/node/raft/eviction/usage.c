@@ -40,9 +40,6 @@ static size_t count_exhausted(const struct shard_size *size)
 
 static uint64_t size_of_copies(const struct keyspace_usage *keyspace)
 {
-    if (keyspace->estimates_copies) {
-        return minus_u64(keyspace->copied_bytes, keyspace->cleaned_bytes);
-    }
     /* The sum is negative if a source's deletions are reported before the target's copies. */
     return keyspace->reshard != 0 && keyspace->moved_bytes > 0 ? (uint64_t)keyspace->moved_bytes
                                                                : 0;
@@ -96,9 +93,6 @@ void usage_count(struct keyspace_usage *keyspace, struct eviction_counts more, b
     if (is_own) {
         eviction_counts_add(&keyspace->own_counts, more);
     }
-    keyspace->copied_bytes += more.copied_bytes;
-    keyspace->cleaned_bytes += more.cleaned_bytes;
-    update_totals(keyspace);
 }
 
 /* Moves the led shards to the front, and computes all sums. */
@@ -179,13 +173,7 @@ static void follow_keyspaces(struct eviction *eviction, const struct cluster_map
             *keyspace = (struct keyspace_usage){.id = wanted->id, .leader_count = 1, .growth = 1};
             eviction->keyspaces[eviction->keyspace_count++] = keyspace;
         }
-        const uint64_t reshard = wanted->next_count > 0 ? wanted->reshard : 0;
-        if (keyspace->reshard != reshard) {
-            keyspace->reshard = reshard;
-            keyspace->estimates_copies = reshard != 0 && map->cluster_version < CLUSTER_VERSION_7;
-            keyspace->copied_bytes = 0;
-            keyspace->cleaned_bytes = 0;
-        }
+        keyspace->reshard = wanted->next_count > 0 ? wanted->reshard : 0;
         keyspace->policy = wanted->eviction;
         keyspace->quota = wanted->quota;
         keyspace->shard_count = 0;

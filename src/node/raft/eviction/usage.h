@@ -77,11 +77,6 @@ struct keyspace_usage {
      * copies, whose size is `moved_bytes`. */
     uint64_t live_bytes;
     uint64_t reshard; /* The map version in which the running reshard began; 0 = none. */
-    /* The node first saw the reshard before cluster version 7, so its copies are estimated from
-     * what leaders have copied and cleaned since. A restart loses these counts. */
-    bool estimates_copies;
-    uint64_t copied_bytes;
-    uint64_t cleaned_bytes;
 
     /* Sums over the shards. */
     uint64_t stored_bytes;

@@ -1,4 +1,4 @@
-/* The body of PEER_USAGE (cluster version 6): what a node reports of one keyspace that has an
+/* The body of PEER_USAGE: what a node reports of one keyspace that has an
  * eviction policy. docs/formats/peer-messages.md has its bytes. */
 #ifndef Q_NODE_RAFT_EVICTION_USAGE_MESSAGE_H
 #define Q_NODE_RAFT_EVICTION_USAGE_MESSAGE_H
@@ -15,8 +15,10 @@ struct eviction_counts {
     uint64_t evicted_keys;
     uint64_t delayed_writes;
     uint64_t refused_writes;
-    uint64_t copied_bytes;  /* Live bytes that reshards have copied into shards. */
-    uint64_t cleaned_bytes; /* Live bytes that they have deleted as copies. */
+    /* The live bytes that reshards have copied into shards, and deleted as copies. Only nodes of
+     * the previous release use them. */
+    uint64_t copied_bytes;
+    uint64_t cleaned_bytes;
 };
 
 /* The sender's part in the keyspace. */
@@ -32,7 +34,7 @@ struct shard_size {
     group_id group;
     uint64_t index; /* The last applied entry. */
     uint64_t bytes;
-    int64_t moved;     /* In the running reshard (db/machine/live_bytes.h). Cluster version 7. */
+    int64_t moved;     /* In the running reshard (db/machine/live_bytes.h). */
     bool is_complete;  /* All keys have been counted. */
     bool has_victims;  /* The policy covers some of its keys, and expiry is not held. */
     bool is_exhausted; /* Its leader has found no victim all the same. */

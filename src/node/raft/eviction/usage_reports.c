@@ -107,7 +107,7 @@ static void send_report(struct groups *groups,
     buf_clear(body);
     usage_head_write(body, keyspace->id, now);
     append_rows(keyspace, is_all, has_room, body);
-    if (is_all && !keyspace->estimates_copies) {
+    if (is_all) {
         append_followed(groups, keyspace, body);
     }
     /* A report that resumes writes must not overtake the replies that sent them back. */
@@ -179,9 +179,7 @@ static void take_head(struct keyspace_usage *keyspace,
     const struct eviction_counts more = {
         .evicted_keys = minus_u64(usage.counts.evicted_keys, before->evicted_keys),
         .delayed_writes = minus_u64(usage.counts.delayed_writes, before->delayed_writes),
-        .refused_writes = minus_u64(usage.counts.refused_writes, before->refused_writes),
-        .copied_bytes = minus_u64(usage.counts.copied_bytes, before->copied_bytes),
-        .cleaned_bytes = minus_u64(usage.counts.cleaned_bytes, before->cleaned_bytes)};
+        .refused_writes = minus_u64(usage.counts.refused_writes, before->refused_writes)};
     usage_count(keyspace, more, false);
     usage.counts = *before;
     eviction_counts_add(&usage.counts, more);
@@ -217,11 +215,7 @@ void usage_reports_receive(struct groups *groups,
         return;
     }
     if (incarnation > peer->incarnation) {
-        const bool is_first = peer->incarnation == 0;
         *peer = (struct peer_usage){.id = from, .incarnation = incarnation};
-        /* Without those of the other nodes, a node's earlier copies and deletions do not add up. */
-        peer->usage.counts.copied_bytes = is_first ? usage.counts.copied_bytes : 0;
-        peer->usage.counts.cleaned_bytes = is_first ? usage.counts.cleaned_bytes : 0;
     }
     take_head(keyspace, peer, usage, now_ms);
     while (reader_left(r) > 0) {

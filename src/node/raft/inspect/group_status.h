@@ -32,7 +32,7 @@ struct node_group_status {
     bool takes_part;
     bool is_installing;
     bool holds_expiry;  /* Expiry is suspended by Q.HOLDEXPIRY. */
-    bool is_converting; /* Converting to the storage layout of cluster version 2. */
+    bool is_converting; /* Keys of the old storage layout are being converted. */
 };
 
 /* Returns the status of the replica at index `place`, as in node_group_at. */

@@ -188,9 +188,8 @@ static void store_holds(struct groups *groups)
 static void send_holds(struct groups *groups, node_id to, enum kind kind, const struct hold *hold)
 {
     const struct archive_holds *all = groups->archive_holds;
-    struct buf *out = node_has_version(groups->ctx, CLUSTER_VERSION_4)
-                          ? links_send_begin(groups->links, to, PEER_ARCHIVES)
-                          : NULL;
+    struct buf *out =
+        groups->ctx->has_real_map ? links_send_begin(groups->links, to, PEER_ARCHIVES) : NULL;
     if (out == NULL) {
         return;
     }

@@ -51,8 +51,8 @@ static void note_result(struct groups *groups, int err)
 static void store_file(struct groups *groups)
 {
     struct node_context *ctx = groups->ctx;
-    if (!node_has_version(ctx, CLUSTER_VERSION_7)) {
-        return;
+    if (!ctx->has_real_map) {
+        return; /* A start is still reading the log. kept_log_update writes the file afterwards. */
     }
     struct buf body = {0};
     buf_append_uint(&body, ctx->identity.cluster_id, 8);
@@ -76,7 +76,6 @@ void kept_log_add(struct groups *groups, group_id group, raft_index committed)
     (void)drop_unneeded(groups); /* Runs of an earlier epoch must not displace the new ones. */
     /* The archiver asks for its last entry again, to detect a fork. */
     if (wal_keep(wal, group, held > 0 ? held - 1 : 0, committed)) {
-        wal_persist_history(wal);
         groups->kept_log.is_dirty = true;
         store_file(groups);
     }
@@ -123,7 +122,6 @@ int kept_log_load(struct groups *groups, char *error, size_t error_size)
     if (err == Q_OK && read_u64(&r) == ctx->identity.cluster_id) {
         Q_MARK(KEPT_LOG_LOADED);
         err = wal_kept_read(ctx->wal, read_bytes(&r, reader_left(&r))) ? Q_OK : Q_ECORRUPT;
-        wal_persist_history(ctx->wal);
     }
     buf_deinit(&body);
     if (err == Q_ECORRUPT) {

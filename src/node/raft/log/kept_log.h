@@ -1,8 +1,8 @@
 /* Keeps the committed entries that an archive lacks when a replica starts a new log: because it has
  * returned to this node, is being rebuilt, or installs a snapshot (docs/internals/log-feed.md).
  *
- * The entries stay where they are in the write-ahead log (store/wal/kept.h). From cluster version 7
- * on, a file says where that is, so that they survive a restart. Only archivers read them.
+ * The entries stay where they are in the write-ahead log (store/wal/kept.h). A file says where
+ * that is, so that they survive a restart. Only archivers read them.
  */
 #ifndef Q_NODE_RAFT_LOG_KEPT_LOG_H
 #define Q_NODE_RAFT_LOG_KEPT_LOG_H

@@ -35,7 +35,6 @@ void log_tails_add(struct groups *groups, const struct log_tail *tail)
     const size_t place = place_of(all, tail->group);
     ARRAY_RESIZE(all->items, all->count + 1);
     ARRAY_INSERT(all->items, all->count, place, *tail);
-    wal_persist_history(groups->ctx->wal);
     wal_retain(groups->ctx->wal, tail->group, archive_holds_index(groups, tail->group));
     wal_release(groups->ctx->wal, tail->group, UINT64_MAX);
 }

@@ -102,19 +102,13 @@ void retention_update(struct replica *replica)
     if (ctx->env->log_read_start == NULL) {
         return;
     }
-    const bool is_finalized = node_has_version(ctx, CLUSTER_VERSION_4);
-    if (is_finalized) {
-        wal_persist_history(ctx->wal);
-    }
     const raft_index archived = archive_holds_index(replica->groups, replica->group);
     if (replica->group == CLUSTER_GROUP_ROOT) {
         wal_retain(ctx->wal, replica->group, archived);
         log_sender_refresh(replica);
         return;
     }
-    /* Before cluster version 4, followers are not told what the other members have. */
-    const bool knows = is_finalized || replica->raft.role == RAFT_LEADER;
-    const raft_index replicated = knows ? raft_replicated_index(&replica->raft) : WAL_INDEX_NONE;
+    const raft_index replicated = raft_replicated_index(&replica->raft);
     wal_retain(ctx->wal, replica->group,
                min_u64(min_u64(archived, replicated), snapshot_log_needed_after(replica)));
     log_sender_refresh(replica);

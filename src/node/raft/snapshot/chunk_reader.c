@@ -5,8 +5,7 @@
 #include "node/raft/snapshot/message.h"
 
 /* Bytes of rows in a chunk. LZ4 looks no further back than this. */
-#define CHUNK_SIZE        ((size_t)64 * 1024)
-#define LEGACY_CHUNK_SIZE ((size_t)256 * 1024)
+#define CHUNK_SIZE ((size_t)64 * 1024)
 /* Chunk size for group 0, whose send window is small. */
 #define MAP_CHUNK_SIZE ((size_t)16 * 1024)
 /* An iterator keeps files from being deleted, so a new one is taken after this many bytes. */
@@ -60,10 +59,9 @@ void chunk_reader_init(struct chunk_reader *reader,
                        group_id group,
                        bool compresses)
 {
-    const size_t size = !node_has_version(ctx, CLUSTER_VERSION_4) ? LEGACY_CHUNK_SIZE
-                        : ctx->options.snapshot_chunk_size > 0    ? ctx->options.snapshot_chunk_size
-                        : group == CLUSTER_GROUP_ROOT             ? MAP_CHUNK_SIZE
-                                                                  : CHUNK_SIZE;
+    const size_t size = ctx->options.snapshot_chunk_size > 0 ? ctx->options.snapshot_chunk_size
+                        : group == CLUSTER_GROUP_ROOT        ? MAP_CHUNK_SIZE
+                                                             : CHUNK_SIZE;
     *reader = (struct chunk_reader){
         .view = view, .group = group, .chunk_size = size, .compresses = compresses};
     struct storage_key first;

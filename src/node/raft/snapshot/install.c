@@ -1,5 +1,5 @@
-/* Completes the installation of a snapshot in a replica, for both the current and the legacy
- * transfer format.
+/* Completes the installation of a snapshot in a replica, for both kinds of stream
+ * (receive.c, receive_overtaking.c).
  *
  * The replica stops applying when the last chunk arrives. Its log is reset, and Raft is told, only
  * when the engine shows the snapshot's index as persistent. Until then the staged files remain, so
@@ -45,7 +45,7 @@ static void install_end(struct groups *groups)
     }
     Q_MARK(SNAPSHOT_INSTALLED);
     replica->machine.purge_max = groups->ctx->options.purge_max;
-    /* A snapshot from an older version has no members; they cannot have changed then. */
+    /* A state without members is of a group whose members have never changed. */
     machine_set_members(&replica->machine, &replica->raft.base);
     if (installation->keeps_log) {
         Q_MARK(FENCE_KEEPS_LOG);

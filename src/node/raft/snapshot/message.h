@@ -1,4 +1,5 @@
-/* The messages of a snapshot transfer from cluster version 4 on, and the compression of its rows.
+/* The messages of a snapshot transfer, and the compression of its rows. Those of an overtaking
+ * stream are in node/links/peer_message.h.
  * docs/formats/snapshots.md has their bytes. */
 #ifndef Q_NODE_RAFT_SNAPSHOT_MESSAGE_H
 #define Q_NODE_RAFT_SNAPSHOT_MESSAGE_H

@@ -255,7 +255,7 @@ static bool has_lost_contest(struct groups *groups)
 static bool has_its_turn(struct groups *groups, node_id from, const struct snapshot_data *offer)
 {
     const struct snapshot_progress *at = &groups->snapshots->incoming.at;
-    if (groups->snapshots->incoming.is_complete || !legacy_receive_yields(groups)) {
+    if (groups->snapshots->incoming.is_complete || !overtaking_receive_yields(groups)) {
         return false;
     }
     if (at->index == 0 || at->from == from) {
@@ -375,7 +375,7 @@ void snapshot_receive_tick(struct groups *groups)
 {
     struct snapshots *snapshots = groups->snapshots;
     transfers_expire(groups, groups->ctx->now_ms);
-    legacy_receive_tick(groups);
+    overtaking_receive_tick(groups);
     drop_if_obsolete(groups);
     if (!staging_status(snapshots->staging).is_busy) {
         return;
@@ -414,7 +414,7 @@ void snapshot_receive_leave(const struct replica *replica)
     if (snapshot_is_installing(replica)) {
         groups->installation = (struct installation){0};
     }
-    legacy_receive_leave(replica);
+    overtaking_receive_leave(replica);
     if (at->index > 0 && at->group == replica->group && !groups->snapshots->incoming.is_complete) {
         forget_stream(groups);
     }
@@ -428,7 +428,7 @@ bool snapshot_is_ingesting(const struct groups *groups, group_id group)
 
 void snapshot_receive_stop(struct groups *groups)
 {
-    legacy_receive_stop(groups);
+    overtaking_receive_stop(groups);
     groups->snapshots->incoming = (struct incoming_snapshot){0};
     groups->installation = (struct installation){0};
 }
@@ -437,7 +437,7 @@ int snapshot_recover(struct groups *groups, char *error, size_t error_size)
 {
     struct incoming_snapshot *incoming = &groups->snapshots->incoming;
     const char *path = "snapshots/install";
-    int err = legacy_recover(groups->ctx);
+    int err = overtaking_recover(groups->ctx);
     if (err == Q_OK) {
         path = "snapshots/ingest";
         err = staging_recover(groups->snapshots->staging, &incoming->at);

@@ -4,8 +4,8 @@
  * all. Only a leader begins a stream, but an accepted stream continues after its sender has lost
  * the leadership. stream.h delivers the chunks.
  *
- * Group 0 does not wait for its turn, which can take hours. It is then sent in the uncompressed
- * legacy format, because the receiver stages that format separately.
+ * Group 0 does not wait for its turn, which can take hours. It is then sent as an *overtaking*
+ * stream, which the receiver stages separately (receive_overtaking.c).
  */
 #include "base/check.h"
 #include "base/mark.h"
@@ -194,7 +194,7 @@ static void finish_stream(struct snapshot_sender *sender, raft_index installed)
                   replica->group, stream->to, (unsigned long long)stream->header.index,
                   installed > 0, (unsigned long long)stream->acked_size);
     }
-    if (stream->phase == STREAM_SENDING && installed == 0 && !stream->source.is_legacy) {
+    if (stream->phase == STREAM_SENDING && installed == 0 && !stream->source.is_overtaking) {
         snapshot_stream_cancel(replica->groups->links, stream->to, replica->group,
                                stream->header.id);
     }
@@ -240,7 +240,7 @@ static void fail_stream(struct snapshot_sender *sender, enum snapshot_failure fa
     struct transfer_record *record = transfer_fail(groups, &attempt, failure);
     const uint32_t doublings =
         record->failures < RETRY_DOUBLINGS ? record->failures : RETRY_DOUBLINGS;
-    /* An older receiver refuses after each of its restarts, and must not wait minutes for that. */
+    /* A first refusal may only mean that the receiver has restarted, so it causes no long wait. */
     const bool may_recur = failure != SNAPSHOT_FAILURE_SILENCE && record->failures > 0;
     const uint64_t waste_ms = may_recur ? stream->acked_size / WASTE_RATE : 0;
     const uint64_t wait_ms =
@@ -289,16 +289,14 @@ static struct snapshot_sender *find_or_begin(struct replica *replica, node_id to
     if (index == 0 || !raft_log_term(&replica->raft.log, index, &term) || !may_begin(replica, to)) {
         return NULL;
     }
-    const bool is_legacy = !node_has_version(groups->ctx, CLUSTER_VERSION_4);
     const bool overtakes = !is_its_turn(replica, to);
-    if (overtakes && (is_legacy || replica->group != CLUSTER_GROUP_ROOT)) {
+    if (overtakes && replica->group != CLUSTER_GROUP_ROOT) {
         return NULL;
     }
     list_remove(&replica->stream_link);
     Q_CHECK(replica->machine.meta.applied_index == index);
     sender = heap_alloc(sizeof *sender);
-    snapshot_stream_init(&sender->stream, replica, to, term, expected_size(replica, to),
-                         is_legacy || overtakes);
+    snapshot_stream_init(&sender->stream, replica, to, term, expected_size(replica, to), overtakes);
     Q_MARK_IF(SNAPSHOT_SEND_BESIDE, !list_is_empty(&groups->streams));
     list_append(&groups->streams, &sender->link);
     return sender;
@@ -347,7 +345,7 @@ void snapshot_send_reply(struct groups *groups, node_id from, struct reader *r)
     }
     struct snapshot_sender *sender = find_sender(groups, reply.group, from);
     if (sender != NULL && sender->stream.header.id == reply.id &&
-        !sender->stream.source.is_legacy) {
+        !sender->stream.source.is_overtaking) {
         take_reply(sender, &reply);
         return;
     }
@@ -387,8 +385,7 @@ void snapshot_send_ack(struct groups *groups, node_id from, const struct snapsho
  * be replaced, so its streams do not. */
 static bool outlasts_term(const struct snapshot_stream *stream)
 {
-    return !stream->source.is_legacy && stream->acked_size > 0 &&
-           stream->header.group != CLUSTER_GROUP_ROOT;
+    return stream->acked_size > 0 && stream->header.group != CLUSTER_GROUP_ROOT;
 }
 
 static bool is_wanted(const struct snapshot_sender *sender)

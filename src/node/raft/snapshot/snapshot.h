@@ -28,7 +28,7 @@ raft_index snapshot_send_index(const struct replica *replica);
 /* status.c */
 void snapshot_receive_notice(struct groups *groups, struct reader *r);
 
-/* receive_legacy.c */
+/* receive_overtaking.c */
 void snapshot_receive_chunk(struct replica *replica,
                             node_id from,
                             const struct snapshot_chunk *chunk);

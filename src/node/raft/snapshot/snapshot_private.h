@@ -44,8 +44,8 @@ struct transfer_record {
 struct snapshots {
     struct staging *staging; /* Owned. */
     struct incoming_snapshot incoming;
-    struct legacy_receiver *legacy; /* Owned; NULL = no uncompressed stream is being received. */
-    struct list records;            /* Owned. */
+    struct overtaking_receiver *overtaking; /* Owned; NULL = no such stream is being received. */
+    struct list records;                    /* Owned. */
 };
 
 /* status.c */
@@ -97,14 +97,14 @@ bool snapshot_may_abandon(struct node_context *ctx, group_id group);
 /* Logs that a staged file has failed its verification. */
 void snapshot_note_damage(group_id group, const char *path, int err);
 
-/* receive_legacy.c */
-void legacy_receive_tick(struct groups *groups);
-void legacy_receive_stop(struct groups *groups);
-void legacy_receive_leave(const struct replica *replica);
-/* Drops an uncompressed stream that has stalled. False if one is still going on. */
-bool legacy_receive_yields(struct groups *groups);
+/* receive_overtaking.c */
+void overtaking_receive_tick(struct groups *groups);
+void overtaking_receive_stop(struct groups *groups);
+void overtaking_receive_leave(const struct replica *replica);
+/* Drops an overtaking stream that has stalled. False if one is still going on. */
+bool overtaking_receive_yields(struct groups *groups);
 /* At startup: installs snapshots/install, if it exists. */
-int legacy_recover(struct node_context *ctx);
+int overtaking_recover(struct node_context *ctx);
 
 /* receive.c */
 /* Logs and records a refusal because of `err`, and returns its kind. */

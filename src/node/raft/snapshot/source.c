@@ -138,24 +138,24 @@ static bool ends_part(const struct snapshot_source *source,
     const struct ingester *ingester = source->ctx->engine->ingester;
     const uint64_t size = after->offset - after->part_offset;
     const uint64_t total = source->total > after->offset ? source->total : after->offset;
-    return !source->is_legacy && (ingester == NULL || size >= ingester->part_size_min) &&
+    return !source->is_overtaking && (ingester == NULL || size >= ingester->part_size_min) &&
            (size >= total / PART_COUNT || size >= PART_SIZE_MAX);
 }
 
 void snapshot_source_init(struct snapshot_source *source,
                           const struct node_context *ctx,
                           group_id group,
-                          bool is_legacy)
+                          bool is_overtaking)
 {
     static const struct bulk_scan_ops ops = {.read = read_chunks, .end = on_chunks_read};
     *source = (struct snapshot_source){.ctx = ctx,
-                                       .is_legacy = is_legacy,
+                                       .is_overtaking = is_overtaking,
                                        .scan = bulk_scan_new(ctx, JOB_SNAPSHOT, &ops, source),
                                        .slice_count_max = SLICE_COUNT_MIN};
     list_init(&source->positions);
     list_init(&source->ready);
     list_init(&source->slice);
-    chunk_reader_init(&source->reader, ctx, bulk_scan_pin(source->scan), group, !is_legacy);
+    chunk_reader_init(&source->reader, ctx, bulk_scan_pin(source->scan), group, !is_overtaking);
     (void)add_position(source, buf_bytes(&source->reader.next_key));
 }
 

@@ -30,7 +30,7 @@ struct snapshot_source_position {
 
 struct snapshot_source {
     const struct node_context *ctx; /* Borrowed. */
-    bool is_legacy;                 /* Chunks are not compressed, and there are no parts. */
+    bool is_overtaking;             /* Chunks are not compressed, and there are no parts. */
     uint64_t total;        /* The expected size. Set before the first chunk: parts depend on it. */
     struct list positions; /* Owned, ascending; never empty. */
     struct list ready;     /* Owned: chunks that are read and not yet taken. */
@@ -50,7 +50,7 @@ struct snapshot_source {
 void snapshot_source_init(struct snapshot_source *source,
                           const struct node_context *ctx,
                           group_id group,
-                          bool is_legacy);
+                          bool is_overtaking);
 void snapshot_source_deinit(struct snapshot_source *source);
 /* The position of the next chunk. */
 struct snapshot_source_position *snapshot_source_head(const struct snapshot_source *source);

@@ -93,7 +93,7 @@ static int load_ingest(struct files *files, struct snapshot_progress *out_end)
     return err == Q_OK && !is_valid ? Q_ECORRUPT : err;
 }
 
-/* Q_ENOTFOUND also for the record of release 0.4.0, whose parts cannot be verified. */
+/* Q_ENOTFOUND also for a record of an earlier format, whose parts cannot be verified. */
 static int load_parts(struct staging_job *job)
 {
     struct buf body = {0};

@@ -33,7 +33,7 @@ struct snapshot_transfer {
     node_id to;
     enum snapshot_phase phase;
     raft_index index;     /* The last entry in the snapshot; 0 between two attempts. */
-    uint64_t bytes_done;  /* As sent, which is compressed from cluster version 4 on. */
+    uint64_t bytes_done;  /* As sent: compressed, except in an overtaking stream. */
     uint64_t bytes_total; /* An estimate until the end, but at least bytes_done; 0 = unknown. */
     uint64_t rate;        /* Bytes a second, over the last few seconds. */
     uint32_t attempts;    /* Attempts that this node has seen, including the current one. */

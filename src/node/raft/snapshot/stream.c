@@ -53,10 +53,10 @@ static bool send_data(struct links *links,
     return out != NULL;
 }
 
-static bool send_legacy_chunk(struct links *links,
-                              node_id to,
-                              enum channel channel,
-                              const struct snapshot_data *data)
+static bool send_overtaking_chunk(struct links *links,
+                                  node_id to,
+                                  enum channel channel,
+                                  const struct snapshot_data *data)
 {
     const struct snapshot_chunk header = {
         .group = data->group,
@@ -119,9 +119,9 @@ static void send_chunk(struct snapshot_stream *stream, const struct snapshot_dat
     struct snapshot_source_position *after = snapshot_source_head(&stream->source);
     after->sent_at_ms = now_ms;
     after->flight_size = after->offset - stream->acked_size;
-    if (stream->source.is_legacy) {
+    if (stream->source.is_overtaking) {
         /* The timer resends a lost chunk. */
-        (void)send_legacy_chunk(links, stream->to, channel_of(stream), chunk);
+        (void)send_overtaking_chunk(links, stream->to, channel_of(stream), chunk);
     } else if (!send_data(links, stream->to, channel_of(stream), chunk)) {
         /* The link is full or down. The next reply opens the window again. */
         const bool is_rewound = snapshot_source_rewind(&stream->source, chunk->sequence);
@@ -180,9 +180,9 @@ static bool is_all_acked(const struct snapshot_stream *stream)
            stream->header.acked == snapshot_source_head(&stream->source)->sequence;
 }
 
-/* Rewinds a legacy stream for retransmission. Once all chunks are acknowledged, the last one is
- * resent to ask whether the installation has ended. */
-static void resend_legacy(struct snapshot_stream *stream)
+/* Rewinds an overtaking stream for retransmission. Once all chunks are acknowledged, the last one
+ * is resent to ask whether the installation has ended. */
+static void resend_overtaking(struct snapshot_stream *stream)
 {
     const uint32_t first = stream->header.acked - is_all_acked(stream);
     const struct snapshot_source_position *after = snapshot_source_find(&stream->source, first + 1);
@@ -203,8 +203,8 @@ static void ask_for_ack(struct snapshot_stream *stream)
     stream->ask_at_ms = stream->replica->ctx->now_ms + ASK_MS;
     Q_MARK_IF(SNAPSHOT_SEND_ASKED_ON, is_all_acked(stream));
     snapshot_source_pause(&stream->source);
-    if (stream->source.is_legacy) {
-        resend_legacy(stream);
+    if (stream->source.is_overtaking) {
+        resend_overtaking(stream);
     } else {
         const struct snapshot_data offer = offer_of(stream);
         (void)send_data(stream->replica->groups->links, stream->to, channel_of(stream),
@@ -238,7 +238,7 @@ static void advance_window(struct snapshot_stream *stream, const struct snapshot
     Q_MARK_IF(SNAPSHOT_SEND_LONG, next > WINDOW_COUNT_MIN);
     const struct snapshot_source_position *after = snapshot_source_find(source, next);
     Q_CHECK(after != NULL);
-    if (!source->is_legacy) {
+    if (!source->is_overtaking) {
         adapt_window(stream, after);
     }
     stream->header.acked = next;
@@ -246,7 +246,7 @@ static void advance_window(struct snapshot_stream *stream, const struct snapshot
     stream->progress_at_ms = stream->replica->ctx->now_ms;
     stream->ask_at_ms = stream->progress_at_ms + ASK_MS;
     snapshot_source_forget(source, next - 1,
-                           reply->durable); /* resend_legacy may need the last chunk. */
+                           reply->durable); /* resend_overtaking may need the last chunk. */
 }
 
 static void start_sending(struct snapshot_stream *stream)
@@ -262,7 +262,7 @@ void snapshot_stream_init(struct snapshot_stream *stream,
                           node_id to,
                           raft_term index_term,
                           uint64_t estimate,
-                          bool is_legacy)
+                          bool is_overtaking)
 {
     const struct node_context *ctx = replica->ctx;
     *stream = (struct snapshot_stream){
@@ -279,11 +279,11 @@ void snapshot_stream_init(struct snapshot_stream *stream,
         .ask_at_ms = UINT64_MAX,
         .progress_at_ms = ctx->now_ms,
     };
-    snapshot_source_init(&stream->source, ctx, replica->group, is_legacy);
+    snapshot_source_init(&stream->source, ctx, replica->group, is_overtaking);
     stream->source.total = estimate;
     stream->source.tally = key_tally_begin(&replica->machine);
-    stream->is_exact = estimate == 0 && !is_legacy;
-    if (is_legacy) {
+    stream->is_exact = estimate == 0 && !is_overtaking;
+    if (is_overtaking) {
         stream->window_size = UINT32_MAX;
         stream->room = UINT32_MAX;
         stream->ask_at_ms = ctx->now_ms + ASK_MS;

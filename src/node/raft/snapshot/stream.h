@@ -3,8 +3,8 @@
  * The sender determines the snapshot's size, sends an offer, and then sends chunks. If no
  * acknowledgement comes, it repeats the offer instead of the chunks. The offer arrives after the
  * chunks sent before it, and the receiver answers with its position. So the receiver reports a gap
- * only if chunks were lost, and a slow link gets no duplicates. Before cluster version 4 there are
- * no offers, and a timer sends the chunks again.
+ * only if chunks were lost, and a slow link gets no duplicates. An overtaking stream (send.c) has
+ * no offers: a timer sends its chunks again.
  */
 #ifndef Q_NODE_RAFT_SNAPSHOT_STREAM_H
 #define Q_NODE_RAFT_SNAPSHOT_STREAM_H
@@ -40,7 +40,7 @@ void snapshot_stream_init(struct snapshot_stream *stream,
                           node_id to,
                           raft_term index_term,
                           uint64_t estimate,
-                          bool is_legacy);
+                          bool is_overtaking);
 void snapshot_stream_deinit(struct snapshot_stream *stream);
 /* Sends what is due. Returns the engine's errors. */
 int snapshot_stream_tick(struct snapshot_stream *stream);

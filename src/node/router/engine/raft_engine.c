@@ -15,6 +15,7 @@
 #include "node/router/private.h"
 #include "node/router/request/admission.h"
 #include "node/router/scripts/scripting.h"
+#include "node/router/write/proposal.h"
 #include "node/router/write/quota.h"
 
 /* ---- proposing ---- */
@@ -30,11 +31,9 @@ static bool fits_in_memory(struct router *router,
     if (verdict == MEMORY_FITS) {
         return true;
     }
-    const int err = verdict == MEMORY_NEEDS_TRIAL
-                        ? scripting_try_write(router, replica, request, meter_entry_limit(limit))
-                        : Q_ENOMEM;
-    if (err != Q_ENOMEM) {
-        return err == Q_OK;
+    if (verdict == MEMORY_LIMIT_NOT_LOGGED) {
+        request_turn_down(router, replica, request, Q_EBUSY);
+        return false;
     }
     char refusal[METER_REFUSAL_SIZE];
     meter_describe(limit, refusal);

@@ -381,36 +381,6 @@ static int prepare_speculation(struct router *router,
     return err;
 }
 
-/* Commits the deferred rows too, so that another machine can be loaded from this one's engine. */
-static int commit_all_rows(struct machine *machine)
-{
-    machine->defers_own_rows = false;
-    const int err = machine_commit(machine);
-    machine->defers_own_rows = true;
-    return err;
-}
-
-int scripting_try_write(struct router *router,
-                        struct replica *replica,
-                        struct node_request *request,
-                        uint64_t limit)
-{
-    if (request_needs_evaluation(&request->request)) {
-        return Q_OK; /* Its evaluation enforces the memory limit. */
-    }
-    struct speculation *speculation = NULL;
-    const int err = prepare_speculation(router, replica, &speculation);
-    if (err == Q_EAGAIN) {
-        defer_request(router, request);
-        return err;
-    }
-    /* The real machine reports storage errors. */
-    return err != Q_OK || commit_all_rows(&speculation->machine) != Q_OK ||
-                   speculation_fits(speculation, replica, payload_bytes(request->payload), limit)
-               ? Q_OK
-               : Q_ENOMEM;
-}
-
 /* Returns NULL if a replica could not decode the entry. */
 static struct payload *encode_entry(struct node_context *ctx, const struct request *entry)
 {

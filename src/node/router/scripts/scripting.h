@@ -30,13 +30,6 @@ struct payload *scripting_evaluate(struct router *router,
                                    struct node_request *request,
                                    hlc_time *stamp,
                                    bool *out_is_reply);
-/* Does a trial run of a write on the state at the end of the log. Returns Q_OK; Q_ENOMEM: it needs
- * more memory than `limit`; Q_EAGAIN: that state is not ready, and the request will be tried
- * again. */
-int scripting_try_write(struct router *router,
-                        struct replica *replica,
-                        struct node_request *request,
-                        uint64_t limit);
 /* Serves OP_SCRIPT_RO from the applied state, or has it tried again. */
 void scripting_read(struct router *router,
                     struct replica *replica,

@@ -1,5 +1,7 @@
 /* Appends a write to the log of a shard that this node leads, and records which request waits for
  * the entry. */
+#include "node/router/write/proposal.h"
+
 #include "base/inline.h"
 #include "base/mark.h"
 #include "db/cross_shard/locks.h"
@@ -58,10 +60,10 @@ static void note_proposed(struct router *router,
     }
 }
 
-static void turn_down(struct router *router,
-                      const struct replica *replica,
-                      struct node_request *request,
-                      int err)
+void request_turn_down(struct router *router,
+                       const struct replica *replica,
+                       struct node_request *request,
+                       int err)
 {
     if (err == Q_EBUSY && replica->raft.transfer_target != NODE_NONE) {
         Q_MARK(REQUEST_PARKED_IN_TRANSFER);
@@ -84,7 +86,7 @@ bool request_append(struct router *router,
     if (err != Q_OK) {
         payload_unref(entry);
         if (request != NULL) {
-            turn_down(router, replica, request, err);
+            request_turn_down(router, replica, request, err);
         }
         return false;
     }

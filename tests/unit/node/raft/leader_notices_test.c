@@ -23,12 +23,11 @@ static enum world_verdict count_notices(struct world *world, const struct world_
     return WORLD_PASS;
 }
 
-static void open_cluster(struct world *world, size_t count, uint16_t version_max)
+static void open_cluster(struct world *world, size_t count)
 {
     world_prepare(world, count);
     world->options.replication = 3;
     world->options.shard_count = SHARDS;
-    world->options.version_max = version_max;
     world->judge = count_notices;
     world->dials = true;
     notice_count = 0;
@@ -64,7 +63,7 @@ static bool all_know_the_leaders(struct world *world)
 TEST(leaders_are_known_after_the_start_a_failover_and_a_restart)
 {
     struct world world;
-    open_cluster(&world, NODES, CLUSTER_VERSION_3);
+    open_cluster(&world, NODES);
     EXPECT(all_know_the_leaders(&world));
     for (node_id id = 1; id <= NODES; id++) {
         world_crash(&world, id, SIZE_MAX);
@@ -81,7 +80,7 @@ TEST(leaders_are_known_after_the_start_a_failover_and_a_restart)
 static void lose_the_majority(void **state_, bool has_forwarded)
 {
     struct world world;
-    open_cluster(&world, NODES, CLUSTER_VERSION_3);
+    open_cluster(&world, NODES);
     const node_id leader = leader_of(&world, GROUP_FIRST);
     node_id outsider = NODE_NONE;
     for (node_id id = 1; id <= NODES; id++) {
@@ -110,7 +109,7 @@ TEST(a_leader_that_has_lost_its_majority_is_no_longer_named)
 TEST(the_notice_of_a_leader_that_answers_comes_before_a_hint)
 {
     struct world world;
-    open_cluster(&world, NODES, CLUSTER_VERSION_3);
+    open_cluster(&world, NODES);
     const node_id leader = leader_of(&world, GROUP_FIRST);
     node_id outsider = NODE_NONE;
     node_id follower = NODE_NONE;
@@ -143,7 +142,7 @@ static void receive(struct node *node, node_id from, raft_term term, size_t size
 TEST(a_notice_of_an_earlier_term_or_one_that_is_cut_off_changes_nothing)
 {
     struct world world;
-    open_cluster(&world, NODES, CLUSTER_VERSION_3);
+    open_cluster(&world, NODES);
     const node_id leader = leader_of(&world, GROUP_FIRST);
     const raft_term term = node_raft(world.places[leader].node->groups, GROUP_FIRST)->hard.term;
     for (node_id id = 1; id <= NODES; id++) {
@@ -155,13 +154,10 @@ TEST(a_notice_of_an_earlier_term_or_one_that_is_cut_off_changes_nothing)
     world_close(&world);
 }
 
-TEST(none_is_sent_if_all_nodes_have_all_shards_or_before_cluster_version_3)
+TEST(none_is_sent_if_all_nodes_have_all_shards)
 {
     struct world world;
-    open_cluster(&world, 3, CLUSTER_VERSION_3);
-    EXPECT(notice_count == 0);
-    world_close(&world);
-    open_cluster(&world, NODES, CLUSTER_VERSION_2);
+    open_cluster(&world, 3);
     EXPECT(notice_count == 0);
     world_close(&world);
 }

@@ -3,7 +3,6 @@
 #include "harness/node_inside.h"
 #include "harness/root_world.h"
 #include "harness/test.h"
-#include "node/links/upgrade.h"
 
 #include <stdio.h>
 
@@ -304,31 +303,5 @@ TEST(a_leader_whose_machine_was_suspended_does_not_rewind)
     (void)set_until("k", 0, real_ms() + DAY_MS);
     root_run_for(&world, 1000);
     EXPECT(replica->machine.time.rewound_by_ms == 0);
-    world_close(&world);
-}
-
-TEST(shards_that_version_1_left_ahead_are_rewound_once_the_upgrade_is_finalized)
-{
-    prepare(3, 1);
-    world.options.version_max = CLUSTER_VERSION_1;
-    world.dials = true;
-    root_open(&world);
-    set_all("soon", real_ms() + HOUR_MS);
-    set_all("late", real_ms() + 2 * DAY_MS);
-    shift_all(DAY_MS);
-    const int64_t version = set_until("version", 0, real_ms() + 3 * DAY_MS);
-    shift_all(0);
-    world.options.version_max = CLUSTER_VERSION_2;
-    restart_all();
-    root_run_for(&world, (uint64_t)4 * UPGRADE_ANNOUNCE_EVERY_MS);
-    EXPECT(increment(0, real_ms()).kind == REPLY_ERROR);
-    EXPECT(clock_messages == 0);
-    EXPECT(!groups_replica(world.places[1].node->groups, GROUP_FIRST)->machine.time.is_stored);
-    struct cluster_command command;
-    struct buf why = {0};
-    REQUIRE(node_finalize_command(world.places[1].node->links, &command, &why));
-    REQUIRE(root_change(&world, 1, &command) == Q_OK);
-    root_run_for(&world, 2000);
-    expect_recovered(version);
     world_close(&world);
 }

@@ -5,6 +5,7 @@
 #include "harness/temporary_directory.h"
 #include "harness/wal_seen.h"
 #include "store/wal/history.h"
+#include "store/wal/internal.h"
 #include "store/wal/kept.h"
 
 #define ENTRIES_MAX 4096
@@ -182,7 +183,6 @@ static void random_step(struct prng *prng)
     } else if (choice < 98) {
         sync_all();
         open_again();
-        wal_persist_history(rig.wal);
     } else {
         (void)read_back(prng_between(prng, 1, SEGMENT));
     }
@@ -195,7 +195,6 @@ TEST(retained_entries_read_back_through_overwrites_resets_and_restarts)
         struct prng prng;
         prng_init(&prng, seed);
         start();
-        wal_persist_history(rig.wal);
         for (int step = 0; step < 600; step++) {
             random_step(&prng);
         }
@@ -208,7 +207,6 @@ TEST(retained_entries_read_back_through_overwrites_resets_and_restarts)
 TEST(a_start_reads_no_retained_entry_and_one_scan_serves_all_streams)
 {
     start();
-    wal_persist_history(rig.wal);
     fill(200);
     open_again();
     EXPECT(rig.seen.entries[1] < 10);
@@ -224,7 +222,6 @@ static bool retire_with_crash(uint64_t crash_at, enum fault_crash_mode mode)
     struct fault_files disk;
     fault_files_init(&disk);
     start_on(&disk.files);
-    wal_persist_history(rig.wal);
     fill(20);
     for (int i = 0; i < 20; i++) {
         add(1, 900);
@@ -246,7 +243,6 @@ static bool retire_with_crash(uint64_t crash_at, enum fault_crash_mode mode)
     prng_init(&prng, crash_at);
     fault_crash(&disk, mode, &prng);
     open_again();
-    wal_persist_history(rig.wal);
     REQUIRE(read_back(SEGMENT) > 0);
     fill(10);
     open_again();
@@ -267,11 +263,28 @@ TEST(a_crash_at_any_step_of_retiring_segments_keeps_all_retained_entries)
     }
 }
 
+/* Leaves the retained segments as a full disk does. Returns their number. */
+static size_t cut_trailers(void)
+{
+    const struct wal_history *history = &rig.wal->history;
+    void *context = rig.files->context;
+    for (size_t i = 0; i < history->count; i++) {
+        char path[WAL_PATH_SIZE];
+        struct file *file = NULL;
+        (void)snprintf(path, sizeof path, "wal/spare-%u", (unsigned)history->segments[i].spare);
+        REQUIRE(rig.files->open(context, path, false, &file) == Q_OK);
+        REQUIRE(rig.files->truncate(context, file, history->segments[i].end) == Q_OK);
+        rig.files->close(context, file);
+    }
+    return history->count;
+}
+
 TEST(a_start_deletes_retained_segments_that_have_no_trailer)
 {
     start();
     fill(50);
     EXPECT(read_back(SEGMENT) > 10);
+    EXPECT(cut_trailers() > 10);
     open_again();
     EXPECT(wal_stats(rig.wal).retained_bytes == 0 && wal_history_start(rig.wal, 1) > 40);
     finish();
@@ -314,7 +327,6 @@ static void overwrite(const char *path, bool is_in_trailer)
 TEST(damage_in_a_retained_segment_is_found_and_does_not_prevent_a_start)
 {
     start();
-    wal_persist_history(rig.wal);
     fill(100);
     overwrite("wal/spare-0", false);
     struct wal_cursor cursor = {0};
@@ -381,7 +393,6 @@ static void restart_with_kept(void)
     sync_all();
     wal_kept_write(rig.wal, &index);
     open_again();
-    wal_persist_history(rig.wal);
     REQUIRE(wal_kept_read(rig.wal, buf_bytes(&index)));
     buf_deinit(&index);
 }
@@ -394,7 +405,6 @@ TEST(kept_entries_of_overlapping_logs_read_back_through_resets_and_restarts)
         struct prng prng;
         prng_init(&prng, seed);
         start();
-        wal_persist_history(rig.wal);
         for (int round = 0; round < 12; round++) {
             const group_id id = (group_id)prng_between(&prng, 1, 2);
             rig.streams[id].term++;

@@ -87,15 +87,13 @@ static inline void cache_step(struct cache *cache)
     cache->peak = max_u64(cache->peak, cache_live_bytes(cache));
 }
 
-static inline void cache_open_at(struct cache *cache,
-                                 size_t node_count,
-                                 struct cluster_keyspace wanted,
-                                 uint16_t cluster_version)
+static inline void cache_open(struct cache *cache,
+                              size_t node_count,
+                              struct cluster_keyspace wanted)
 {
     *cache = (struct cache){0};
     world_prepare(&cache->world, node_count);
     cache->world.options.replication = 3;
-    cache->world.options.version_max = cluster_version;
     cache->world.options.value_size_max = CACHE_VALUE_MAX;
     cache->world.dials = true;
     root_open(&cache->world);
@@ -111,13 +109,6 @@ static inline void cache_open_at(struct cache *cache,
     REQUIRE(root_change(&cache->world, 1, &command) == Q_OK);
     cache->id = cluster_map_keyspace_by_number(root_map(&cache->world), 1)->id;
     root_run_for(&cache->world, 2000);
-}
-
-static inline void cache_open(struct cache *cache,
-                              size_t node_count,
-                              struct cluster_keyspace wanted)
-{
-    cache_open_at(cache, node_count, wanted, CLUSTER_VERSION_6);
 }
 
 /* Returns as soon as the map has changed; most nodes do not know of it yet. */

@@ -1,6 +1,5 @@
 /* node/raft/eviction/usage: the second copies of a reshard do not count as live bytes. */
 #include "cache_world.h"
-#include "node/links/upgrade.h"
 
 #define QUOTA (400 * KIB)
 #define NODES 3
@@ -8,12 +7,11 @@
 static struct cache cache;
 
 /* Returns the live bytes, which are just below the quota. */
-static uint64_t open_full_cache(uint16_t shard_count, uint16_t cluster_version)
+static uint64_t open_full_cache(uint16_t shard_count)
 {
-    cache_open_at(&cache, NODES,
-                  (struct cluster_keyspace){
-                      .shard_count = shard_count, .eviction = EVICTION_ALLKEYS_LRU, .quota = QUOTA},
-                  cluster_version);
+    cache_open(&cache, NODES,
+               (struct cluster_keyspace){
+                   .shard_count = shard_count, .eviction = EVICTION_ALLKEYS_LRU, .quota = QUOTA});
     (void)cache_write(&cache, (struct load){380 * KIB, 1000, .writer_count = 12});
     root_run_for(&cache.world, 1200);
     return cache_live_bytes(&cache);
@@ -68,7 +66,7 @@ static bool keeps_count_through_reshard(uint16_t count, uint64_t bytes)
 
 TEST(restarts_of_all_nodes_during_reshards_evict_nothing)
 {
-    const uint64_t bytes = open_full_cache(5, CLUSTER_VERSION_7);
+    const uint64_t bytes = open_full_cache(5);
     EXPECT(keeps_count_through_reshard(1, bytes));
     EXPECT(keeps_count_through_reshard(4, bytes));
     EXPECT(keeps_count_through_reshard(3, bytes));
@@ -85,18 +83,9 @@ static size_t count_shards_that_count_moves(void)
     return count;
 }
 
-TEST(an_existing_cache_counts_moved_bytes_only_once_the_upgrade_is_finalized)
+TEST(the_shards_of_a_cache_count_moved_bytes_also_after_a_reshard_and_a_flush)
 {
-    const uint64_t bytes = open_full_cache(5, CLUSTER_VERSION_6);
-    cache.world.options.version_max = CLUSTER_VERSION_7;
-    restart_all();
-    root_run_for(&cache.world, 5000);
-    EXPECT(count_shards_that_count_moves() == 0);
-    struct cluster_command finalize;
-    struct buf why = {0};
-    REQUIRE(node_finalize_command(cache.world.places[1].node->links, &finalize, &why));
-    REQUIRE(root_change(&cache.world, root_leader(&cache.world), &finalize) == Q_OK);
-    root_run_for(&cache.world, 2000);
+    const uint64_t bytes = open_full_cache(5);
     EXPECT(count_shards_that_count_moves() == 5);
     EXPECT(keeps_count_through_reshard(1, bytes));
     EXPECT(cache_says(&cache, 1, "FLUSHDB", "OK") && count_shards_that_count_moves() == 1);

@@ -46,10 +46,9 @@ static void write_values(int count)
     world_run_for(&world, 500);
 }
 
-static void open_world(uint16_t version)
+static void open_world(void)
 {
     world_prepare(&world, 3);
-    world.options.version_max = version;
     world.options.log_keep_bytes = 8192;
     world.options.wal_segment_size = 16384;
     for (node_id id = 1; id <= 3; id++) {
@@ -135,7 +134,7 @@ static bool has_file(void)
 
 TEST(a_replica_that_returns_twice_keeps_its_first_log_through_restarts)
 {
-    open_world(CLUSTER_VERSION_MAX);
+    open_world();
     const raft_index committed = replace_replica();
     REQUIRE(committed > 10);
     EXPECT(read_log() == committed);
@@ -152,7 +151,7 @@ TEST(a_replica_that_returns_twice_keeps_its_first_log_through_restarts)
 
 TEST(a_snapshot_leaves_the_entries_before_it_to_the_archive)
 {
-    open_world(CLUSTER_VERSION_MAX);
+    open_world();
     isolate(true);
     const raft_index committed = the_replica()->raft.commit_index;
     world_run_for(&world, 3000);
@@ -169,19 +168,11 @@ TEST(a_snapshot_leaves_the_entries_before_it_to_the_archive)
 
 TEST(retiring_the_archive_frees_the_kept_log_and_removes_its_file)
 {
-    open_world(CLUSTER_VERSION_MAX);
+    open_world();
     (void)replace_replica();
     REQUIRE(has_file());
     REQUIRE(node_archive_retire(the_node()->groups, &NAME));
     world_run_for(&world, 3000);
     EXPECT(!has_file() && read_log() == 0);
-    world_close(&world);
-}
-
-TEST(before_cluster_version_7_the_log_is_kept_without_a_file)
-{
-    open_world(CLUSTER_VERSION_6);
-    const raft_index committed = replace_replica();
-    EXPECT(read_log() == committed && !has_file());
     world_close(&world);
 }

@@ -4,6 +4,7 @@
 #include "harness/node_inside.h"
 #include "harness/node_world.h"
 #include "harness/test.h"
+#include "node/groups/disk_admission.h"
 #include "node/groups/disk_space.h"
 #include "node/raft/log/log_sender.h"
 #include "node/raft/retention/retention.h"
@@ -180,10 +181,13 @@ TEST(the_retained_log_counts_as_space_for_an_incoming_snapshot)
     watch_disk(60 * SEGMENT);
     write_values(MISSED);
     run_for(1000);
-    const struct groups *groups = replica_at(rig.leader)->groups;
-    const uint64_t available = node_disk_status(groups).usage.free + retained(rig.leader);
+    struct groups *groups = replica_at(rig.leader)->groups;
+    const struct disk_status disk = node_disk_status(groups);
+    const uint64_t room = disk.room - disk.usage.floor;
     EXPECT(retained(rig.leader) > 10 * SEGMENT);
-    EXPECT(disk_space_fits(groups, available) && !disk_space_fits(groups, available + 1));
+    const uint64_t half = retained(rig.leader) / 2;
+    EXPECT(disk_admission_takes_snapshot(groups, GROUP_FIRST, room + half, 0));
+    EXPECT(!disk_admission_takes_snapshot(groups, GROUP_FIRST, room + 3 * half, 0));
     world_close(&world);
 }
 

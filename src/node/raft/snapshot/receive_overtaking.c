@@ -1,5 +1,5 @@
-/* Receives the uncompressed snapshots of clusters before version 4, and stages them in the file
- * that releases up to 0.3.0 can install after a downgrade. Later clusters send group 0 this way
+/* Receives the overtaking stream: a snapshot of group 0 that does not wait for its turn (send.c).
+ * It is not compressed, cannot be resumed, and is staged in a file of its own, so it can arrive
  * while receive.c is busy with a shard.
  *
  *   chunks -> snapshots/incoming --(complete, synced, read back)--> rename snapshots/install
@@ -7,8 +7,8 @@
  *   flush; once the engine shows the index as persisted: reset the log, tell Raft, remove the file
  *
  * At startup, a file `snapshots/install` that is newer than the engine's applied index is verified,
- * and then installed again from its beginning. The file holds each chunk as a *piece*;
- * docs/formats/storage.md has the format.
+ * and then installed again from its beginning. In an old data directory it may be of any group. The
+ * file holds each chunk as a *piece*; docs/formats/storage.md has the format.
  */
 #include "base/check.h"
 #include "base/hash.h"
@@ -41,7 +41,7 @@ enum receive_phase {
     RECEIVE_PERSIST  /* All written; waiting for the engine's flush. */
 };
 
-struct legacy_receiver {
+struct overtaking_receiver {
     struct replica *replica; /* Borrowed: the replica that gets the state; NULL at startup. */
     group_id group;
     enum receive_phase phase;
@@ -61,7 +61,7 @@ struct legacy_receiver {
     uint64_t heard_at_ms;
 };
 
-static void close_file(struct node_context *ctx, struct legacy_receiver *receiver)
+static void close_file(struct node_context *ctx, struct overtaking_receiver *receiver)
 {
     if (receiver->file != NULL) {
         ctx->files->close(ctx->files->context, receiver->file);
@@ -69,7 +69,7 @@ static void close_file(struct node_context *ctx, struct legacy_receiver *receive
     }
 }
 
-static void receiver_free(struct node_context *ctx, struct legacy_receiver *receiver)
+static void receiver_free(struct node_context *ctx, struct overtaking_receiver *receiver)
 {
     if (receiver == NULL) {
         return;
@@ -80,13 +80,13 @@ static void receiver_free(struct node_context *ctx, struct legacy_receiver *rece
     heap_free(receiver);
 }
 
-void legacy_receive_stop(struct groups *groups)
+void overtaking_receive_stop(struct groups *groups)
 {
-    receiver_free(groups->ctx, groups->snapshots->legacy);
-    groups->snapshots->legacy = NULL;
+    receiver_free(groups->ctx, groups->snapshots->overtaking);
+    groups->snapshots->overtaking = NULL;
 }
 
-static struct snapshot_transfer transfer_of(const struct legacy_receiver *receiver)
+static struct snapshot_transfer transfer_of(const struct overtaking_receiver *receiver)
 {
     return (struct snapshot_transfer){
         .group = receiver->group,
@@ -101,27 +101,27 @@ static struct snapshot_transfer transfer_of(const struct legacy_receiver *receiv
 
 static void discard_staged(struct groups *groups)
 {
-    legacy_receive_stop(groups);
+    overtaking_receive_stop(groups);
     (void)groups->ctx->files->remove(groups->ctx->files->context,
                                      PATH_INCOMING); /* Startup retries. */
 }
 
-void legacy_receive_leave(const struct replica *replica)
+void overtaking_receive_leave(const struct replica *replica)
 {
-    if (replica->groups->snapshots->legacy != NULL &&
-        replica->groups->snapshots->legacy->replica == replica) {
+    if (replica->groups->snapshots->overtaking != NULL &&
+        replica->groups->snapshots->overtaking->replica == replica) {
         discard_staged(replica->groups);
     }
 }
 
-bool legacy_receive_yields(struct groups *groups)
+bool overtaking_receive_yields(struct groups *groups)
 {
-    const struct legacy_receiver *receiver = groups->snapshots->legacy;
+    const struct overtaking_receiver *receiver = groups->snapshots->overtaking;
     if (receiver != NULL && receiver->phase == RECEIVE_CHUNKS &&
         groups->ctx->now_ms >= receiver->heard_at_ms + PATIENCE_MS) {
         discard_staged(groups);
     }
-    return groups->snapshots->legacy == NULL;
+    return groups->snapshots->overtaking == NULL;
 }
 
 static void send_ack(const struct replica *replica,
@@ -164,7 +164,7 @@ struct install_batch {
 };
 
 /* Adds the records of a piece to the batch. A piece holds only whole records. */
-static int parse_records(struct legacy_receiver *receiver, struct install_batch *batch)
+static int parse_records(struct overtaking_receiver *receiver, struct install_batch *batch)
 {
     struct storage_key meta;
     storage_key_meta(&meta, receiver->group);
@@ -198,7 +198,7 @@ static int write_batch(struct node_context *ctx, struct install_batch *batch)
 /* Reads fewer than `size` bytes only at the end of the file. Any other short read is Q_EIO, which
  * may be transient, and must not be mistaken for a truncated file. */
 static int read_file(struct node_context *ctx,
-                     struct legacy_receiver *receiver,
+                     struct overtaking_receiver *receiver,
                      uint64_t offset,
                      uint8_t *out,
                      size_t size,
@@ -211,7 +211,9 @@ static int read_file(struct node_context *ctx,
 }
 
 /* Reads the next piece of the file into `rest`, and sets *out_last if it is the last one. */
-static int read_piece(struct node_context *ctx, struct legacy_receiver *receiver, bool *out_last)
+static int read_piece(struct node_context *ctx,
+                      struct overtaking_receiver *receiver,
+                      bool *out_last)
 {
     uint8_t header[PIECE_HEADER];
     size_t got = 0;
@@ -245,7 +247,7 @@ static int read_piece(struct node_context *ctx, struct legacy_receiver *receiver
 
 /* Installs about `limit` bytes, and sets *out_done at the end of the file. */
 static int install_some(struct node_context *ctx,
-                        struct legacy_receiver *receiver,
+                        struct overtaking_receiver *receiver,
                         size_t limit,
                         bool *out_done)
 {
@@ -266,7 +268,7 @@ static int install_some(struct node_context *ctx,
 }
 
 /* Writes the META record, which makes the new state valid. */
-static int write_meta(struct node_context *ctx, struct legacy_receiver *receiver)
+static int write_meta(struct node_context *ctx, struct overtaking_receiver *receiver)
 {
     if (buf_size(&receiver->meta) == 0) {
         return Q_ECORRUPT;
@@ -282,7 +284,7 @@ static int write_meta(struct node_context *ctx, struct legacy_receiver *receiver
 }
 
 /* Writes the file's header, without its checksum. */
-static void write_header(struct writer *w, const struct legacy_receiver *receiver)
+static void write_header(struct writer *w, const struct overtaking_receiver *receiver)
 {
     write_u64(w, FILE_MAGIC);
     write_u64(w, receiver->index);
@@ -291,7 +293,7 @@ static void write_header(struct writer *w, const struct legacy_receiver *receive
 }
 
 /* Moves to the first piece, whose checksum continues that of the header. */
-static void rewind_file(struct legacy_receiver *receiver)
+static void rewind_file(struct overtaking_receiver *receiver)
 {
     uint8_t header[FILE_HEADER];
     struct writer w = writer_of(header, sizeof header);
@@ -300,7 +302,7 @@ static void rewind_file(struct legacy_receiver *receiver)
     receiver->offset = FILE_HEADER;
 }
 
-static int read_header(struct node_context *ctx, struct legacy_receiver *receiver)
+static int read_header(struct node_context *ctx, struct overtaking_receiver *receiver)
 {
     uint8_t header[FILE_HEADER];
     size_t got = 0;
@@ -329,7 +331,7 @@ static size_t slice_size(const struct node_context *ctx)
 
 /* Verifies about `limit` more bytes of pieces, and sets *out_done at the end of the file. */
 static int verify_some(struct node_context *ctx,
-                       struct legacy_receiver *receiver,
+                       struct overtaking_receiver *receiver,
                        uint64_t limit,
                        bool *out_done)
 {
@@ -344,7 +346,7 @@ static int verify_some(struct node_context *ctx,
 }
 
 /* Commits the file for installation once all of it has been read back. */
-static void verify_step(struct groups *groups, struct legacy_receiver *receiver)
+static void verify_step(struct groups *groups, struct overtaking_receiver *receiver)
 {
     struct node_context *ctx = groups->ctx;
     bool is_done = false;
@@ -362,7 +364,7 @@ static void verify_step(struct groups *groups, struct legacy_receiver *receiver)
     }
 }
 
-static int install_begin(struct node_context *ctx, struct legacy_receiver *receiver)
+static int install_begin(struct node_context *ctx, struct overtaking_receiver *receiver)
 {
     receiver->phase = RECEIVE_INSTALL;
     rewind_file(receiver);
@@ -372,7 +374,7 @@ static int install_begin(struct node_context *ctx, struct legacy_receiver *recei
 }
 
 /* Makes one write, because a second one could have to wait for a flush. */
-static int install_step(struct node_context *ctx, struct legacy_receiver *receiver)
+static int install_step(struct node_context *ctx, struct overtaking_receiver *receiver)
 {
     if (receiver->phase == RECEIVE_CLEAR) {
         return install_begin(ctx, receiver);
@@ -391,9 +393,9 @@ static int install_step(struct node_context *ctx, struct legacy_receiver *receiv
     return err;
 }
 
-void legacy_receive_tick(struct groups *groups)
+void overtaking_receive_tick(struct groups *groups)
 {
-    struct legacy_receiver *receiver = groups->snapshots->legacy;
+    struct overtaking_receiver *receiver = groups->snapshots->overtaking;
     if (receiver == NULL || receiver->phase == RECEIVE_CHUNKS) {
         return;
     }
@@ -405,7 +407,7 @@ void legacy_receive_tick(struct groups *groups)
     } else if (installation_complete(groups)) {
         send_ack(receiver->replica, receiver->from, receiver->id, receiver->next_sequence,
                  SNAPSHOT_INSTALLED);
-        legacy_receive_stop(groups);
+        overtaking_receive_stop(groups);
         /* The removal is not synced: if a crash brings the file back, startup sees that it is not
          * newer than the state. */
         (void)groups->ctx->files->remove(groups->ctx->files->context, PATH_INSTALL);
@@ -417,7 +419,7 @@ void legacy_receive_tick(struct groups *groups)
 
 /* ---- chunks ---- */
 
-static int open_incoming(struct node_context *ctx, struct legacy_receiver *receiver)
+static int open_incoming(struct node_context *ctx, struct overtaking_receiver *receiver)
 {
     const struct files *files = ctx->files;
     int err = files->make_directory(files->context, DIRECTORY);
@@ -441,8 +443,8 @@ static int open_incoming(struct node_context *ctx, struct legacy_receiver *recei
 static int receive_begin(struct replica *replica, node_id from, const struct snapshot_chunk *chunk)
 {
     struct groups *groups = replica->groups;
-    legacy_receive_stop(groups);
-    struct legacy_receiver *receiver = heap_alloc(sizeof *receiver);
+    overtaking_receive_stop(groups);
+    struct overtaking_receiver *receiver = heap_alloc(sizeof *receiver);
     receiver->replica = replica;
     receiver->group = replica->group;
     receiver->from = from;
@@ -455,13 +457,13 @@ static int receive_begin(struct replica *replica, node_id from, const struct sna
         receiver_free(groups->ctx, receiver);
         return err;
     }
-    groups->snapshots->legacy = receiver;
+    groups->snapshots->overtaking = receiver;
     return Q_OK;
 }
 
 static int receive_complete(struct groups *groups)
 {
-    struct legacy_receiver *receiver = groups->snapshots->legacy;
+    struct overtaking_receiver *receiver = groups->snapshots->overtaking;
     const struct files *files = groups->ctx->files;
     receiver->file_size = receiver->offset;
     int err = files->sync(files->context, receiver->file);
@@ -476,7 +478,7 @@ static int receive_complete(struct groups *groups)
 }
 
 static int write_piece(struct node_context *ctx,
-                       struct legacy_receiver *receiver,
+                       struct overtaking_receiver *receiver,
                        struct bytes data,
                        bool is_last)
 {
@@ -499,12 +501,7 @@ static int write_piece(struct node_context *ctx,
 
 static int receive_data(struct groups *groups, const struct snapshot_chunk *chunk)
 {
-    struct legacy_receiver *receiver = groups->snapshots->legacy;
-    /* Staged bytes are stored a second time when they are installed. */
-    if (receiver->group != CLUSTER_GROUP_ROOT &&
-        !disk_space_fits(groups, receiver->offset + 2 * chunk->data.size)) {
-        return Q_ENOSPC;
-    }
+    struct overtaking_receiver *receiver = groups->snapshots->overtaking;
     const uint64_t checksum = hash_bytes_seeded(chunk->data, receiver->checksum);
     if (checksum != chunk->checksum) {
         return Q_ECORRUPT;
@@ -521,24 +518,9 @@ static int receive_data(struct groups *groups, const struct snapshot_chunk *chun
 /* Whether the current stream comes from the current incarnation of node `from`. */
 static bool is_same_sender(struct groups *groups, node_id from)
 {
-    const struct legacy_receiver *receiver = groups->snapshots->legacy;
+    const struct overtaking_receiver *receiver = groups->snapshots->overtaking;
     return receiver != NULL && receiver->from == from &&
            receiver->from_incarnation == links_peer(groups->links, from)->incarnation;
-}
-
-/* Only one stream is received at a time. Another group's stream continues until it is installed, or
- * has been silent for so long that it must have been given up. A sender has one stream at a time to
- * a node, so a new stream from the same sender also ends the old one. */
-static bool must_wait(const struct replica *replica, node_id from)
-{
-    struct groups *groups = replica->groups;
-    const struct legacy_receiver *receiver = groups->snapshots->legacy;
-    if (receiver == NULL || receiver->replica == replica) {
-        return groups->snapshots->incoming.at.index > 0 && replica->group != CLUSTER_GROUP_ROOT;
-    }
-    return receiver->phase != RECEIVE_CHUNKS ||
-           (!is_same_sender(groups, from) &&
-            groups->ctx->now_ms < receiver->heard_at_ms + PATIENCE_MS);
 }
 
 void snapshot_receive_chunk(struct replica *replica,
@@ -547,7 +529,7 @@ void snapshot_receive_chunk(struct replica *replica,
 {
     struct groups *groups = replica->groups;
     const struct raft *raft = &replica->raft;
-    struct legacy_receiver *receiver = groups->snapshots->legacy;
+    struct overtaking_receiver *receiver = groups->snapshots->overtaking;
     if (chunk->term < raft->hard.term || raft->role == RAFT_LEADER) {
         send_ack(replica, from, chunk->id, 0, SNAPSHOT_REFUSED);
         return;
@@ -573,26 +555,28 @@ void snapshot_receive_chunk(struct replica *replica,
             send_ack(replica, from, chunk->id, 0, SNAPSHOT_REFUSED);
             return;
         }
-        if (must_wait(replica, from)) {
+        if (receiver != NULL && receiver->replica != replica &&
+            !overtaking_receive_yields(groups)) {
             send_ack(replica, from, chunk->id, 0, SNAPSHOT_BUSY);
             return;
         }
         err = receive_begin(replica, from, chunk);
     }
     if (err == Q_OK) {
-        groups->snapshots->legacy->heard_at_ms = groups->ctx->now_ms;
+        groups->snapshots->overtaking->heard_at_ms = groups->ctx->now_ms;
     }
     /* One snapshot is installed at a time. The sender repeats a chunk that is not taken. */
     const bool is_early = chunk->last && groups->snapshots->incoming.is_complete;
-    if (err == Q_OK && !is_early && chunk->sequence == groups->snapshots->legacy->next_sequence) {
+    if (err == Q_OK && !is_early &&
+        chunk->sequence == groups->snapshots->overtaking->next_sequence) {
         err = receive_data(groups, chunk);
     }
     if (err == Q_OK) {
-        const struct snapshot_transfer transfer = transfer_of(groups->snapshots->legacy);
+        const struct snapshot_transfer transfer = transfer_of(groups->snapshots->overtaking);
         /* The sender does not say when it gives up. */
         transfer_update(groups, &transfer)->expires_at_ms =
             snapshot_is_installing(replica) ? UINT64_MAX : groups->ctx->now_ms + PATIENCE_MS;
-        send_ack(replica, from, chunk->id, groups->snapshots->legacy->next_sequence,
+        send_ack(replica, from, chunk->id, groups->snapshots->overtaking->next_sequence,
                  SNAPSHOT_CONTINUE);
         return;
     }
@@ -602,7 +586,7 @@ void snapshot_receive_chunk(struct replica *replica,
 /* ---- startup ---- */
 
 /* Replaces the state by the staged one, unless that is older or damaged. */
-static int install_all(struct node_context *ctx, struct legacy_receiver *receiver)
+static int install_all(struct node_context *ctx, struct overtaking_receiver *receiver)
 {
     bool done = false;
     int err = verify_some(ctx, receiver, UINT64_MAX, &done);
@@ -627,10 +611,10 @@ static int install_all(struct node_context *ctx, struct legacy_receiver *receive
     return err != Q_OK ? err : ctx->engine->ops->flush(ctx->engine, true);
 }
 
-int legacy_recover(struct node_context *ctx)
+int overtaking_recover(struct node_context *ctx)
 {
     const struct files *files = ctx->files;
-    struct legacy_receiver *receiver = heap_alloc(sizeof *receiver);
+    struct overtaking_receiver *receiver = heap_alloc(sizeof *receiver);
     int err = files->make_directory(files->context, DIRECTORY);
     if (err == Q_OK) {
         (void)files->remove(files->context, PATH_INCOMING); /* Never resumed. */
