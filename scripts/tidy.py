@@ -13,6 +13,8 @@ import sys
 import tempfile
 
 import draw_order
+import folder_order
+from folder_order import EXPORTED, STATIC
 
 LINE_MAX = 100
 FUNCTION_MAX = 70
@@ -50,8 +52,8 @@ SUBSYSTEMS = ["context", "background", "links", "raft", "router", "leaderless",
               "control/state.h", "control/map",
               "control/health", "control/rebalance", "control/lifecycle", "control/disaster",
               "control/membership", "control/backup", "control", "", "offline", "compat"]
-# The folders of src/node that make up a subsystem, from the lowest up. A file may use the functions
-# of its own folder and of those before it.
+# The folders of src/node that make up a subsystem, from the lowest up. A file may depend on its own
+# folder and on those before it (folder_order.py).
 FOLDERS = {
     "raft": ["groups", "raft", "raft/log", "raft/eviction", "raft/checksum", "raft/snapshot",
              "raft/retention", "raft/apply", "raft/inspect", "raft/driver"],
@@ -60,6 +62,8 @@ FOLDERS = {
                "router/scatter", "router/scan", "router/map", "router/cross_shard",
                "router/blocking", "router/engine", "router/dispatch"],
 }
+# Subsystems whose includes, declarations and tables do not follow that order yet.
+ONLY_CALLS_ORDERED = ["raft", "router"]
 NODE_API = ("node/parts.h", "node/env.h")
 NODE_INTERNALS = ("node/context/context.h", "node/control/state.h", "node/router/state.h")
 # The pure part of base must not lean on base/os, and neither must the pure rooms.
@@ -340,12 +344,6 @@ def check_marks(texts):
 
 
 # What a file defines for other files: functions and constant tables.
-EXPORTED = re.compile(r"^(?:Q_\w+ )*(?!static)[a-z][^\n;(]*[ *](\w+)"
-                      r"(?:\([^;{]*\)\n\{|(?:\[\w*\])? = \{)", re.M)
-STATIC = re.compile(r"^(?:Q_\w+ )*static [^\n;(]*?(\w+)\(", re.M)
-FUNCTION_BODY = re.compile(r"^\{\n.*?^\}", re.M | re.S)
-
-
 def check_node_calls(texts):
     """Calls go down, and no part of the node takes the whole of it."""
     sources = {name: blank(text) for name, text in texts.items()
@@ -366,30 +364,19 @@ def check_node_calls(texts):
                        f"{call.group(1)} is in {home}: report an event (node/events.c)")
 
 
-def check_folder_order(texts, subsystem, order):
-    """No file calls a function of a higher folder, or takes its address. Headers may be included
-    upwards, because the lowest folder's structs embed the state of the higher ones."""
-    sources, rank, defined = {}, {}, {}
-    for name, text in texts.items():
-        if not name.endswith((".c", ".h")) or subsystem_of(name.removeprefix("src/")) != subsystem:
-            continue
-        folder = name.removeprefix("src/node/").rpartition("/")[0]
-        if folder not in order:
-            yield name, 1, "folder-order", f"node/{folder} needs its place in FOLDERS"
-            continue
-        sources[name], rank[name] = blank(text), order.index(folder)
-        exported = EXPORTED if name.endswith(".c") else STATIC
-        defined.update(dict.fromkeys(exported.findall(sources[name]), name))
-    for name, code in sources.items():
-        own = set(STATIC.findall(code))
-        spans = ([body.span() for body in FUNCTION_BODY.finditer(code)] if name.endswith(".h")
-                 else [(0, len(code))])
-        word = re.compile(r"(?<![\w.>])(?<!struct )(?<!enum )\w+")
-        for use in (use for span in spans for use in word.finditer(code, *span)):
-            home = defined.get(use.group())
-            if home and rank[home] > rank[name] and use.group() not in own:
-                yield (name, code.count("\n", 0, use.start()) + 1, "folder-order",
-                       f"{use.group()} is in {home}, a higher folder: see docs/internals/node.md")
+def check_folder_order(texts, only_calls):
+    codes = {name: blank(text) for name, text in texts.items()
+             if name.startswith("src/") and name.endswith((".c", ".h"))}
+    pointers = folder_order.Pointers(codes)
+    for subsystem, order in FOLDERS.items():
+        own = {name: code for name, code in codes.items()
+               if subsystem_of(name.removeprefix("src/")) == subsystem}
+        folders = folder_order.Subsystem(own, order)
+        yield from folders.check_calls()
+        if subsystem not in only_calls:
+            yield from folders.check_includes(texts)
+            yield from folders.check_declarations()
+            yield from folders.check_tables(pointers)
 
 
 def check_draws(texts):
@@ -400,7 +387,7 @@ def check_draws(texts):
         yield name, number, "draw-order", "the compiler orders these draws: use a statement each"
 
 
-def check_tree(root):
+def check_tree(root, only_calls=()):
     texts = {}
     for name, path in files_of(root):
         texts[name] = path.read_bytes().decode("utf-8", errors="replace")
@@ -408,8 +395,7 @@ def check_tree(root):
             yield name, number, rule, advice
     yield from check_marks(texts)
     yield from check_node_calls(texts)
-    for subsystem, order in FOLDERS.items():
-        yield from check_folder_order(texts, subsystem, order)
+    yield from check_folder_order(texts, only_calls)
     yield from check_draws(texts)
 
 
@@ -418,6 +404,11 @@ MARKS = '#define Q_MARK_MAP(X) \\\n    X(A, "text")\n'
 LONG_FUNCTION = "int long_one(void)\n{\n" + "    f();\n" * FUNCTION_MAX + "}\n"
 DRAWS = ("static int pick(void)\n{\n    return prng_next(p);\n}\n\n"
          "void f(void)\n{\n    %s\n}\n")
+FUNCTION_B = "int b(void)\n{\n}\n"
+TABLE = HEADER + "struct table {\n    int (*run)(void);\n};\n"
+ENTRY = "static const struct %s TABLE = {.run = %s};\n"
+ADAPTER = ("static int helper(void)\n{\n    %s();\n}\n\n"
+           "static int adapter(void)\n{\n    helper();\n}\n")
 # rule -> files that break it and nothing else. Several trees where a rule has several sides.
 PLANTS = [
     ("line-end", {"src/core/a.c": "int a;\r\nint b;\n"}, ["line-end", "trailing-space"]),
@@ -468,6 +459,22 @@ PLANTS = [
     ("folder-order", {"src/node/router/request/table.c": "const void *a = &B;\n",
                       "src/node/router/engine/b.c": "const struct b B = {0};\n"}, None),
     ("folder-order", {"src/node/raft/unlisted/a.c": "int a;\n"}, None),
+    ("folder-include", {"src/node/raft/a.c": '#include "node/raft/log/b.h"\n',
+                        "src/node/raft/log/b.h": HEADER}, None),
+    ("folder-include", {"src/node/raft/log/a.h": HEADER + '#include "node/raft/apply/b.h"\n',
+                        "src/node/raft/apply/b.h": HEADER}, None),
+    ("folder-declaration", {"src/node/raft/a.h": HEADER + "int b(int c,\n      int d);\n",
+                            "src/node/raft/log/b.c": FUNCTION_B}, None),
+    ("folder-declaration", {"src/node/raft/apply/a.h": HEADER + "struct c *b(void);\n",
+                            "src/node/raft/log/b.c": FUNCTION_B}, None),
+    ("folder-table", {"src/node/raft/initializer.h": TABLE,
+                      "src/node/raft/log/b.c": "static " + FUNCTION_B + ENTRY % ("table", "b"),
+                      "src/node/links/c.c": "static " + FUNCTION_B + ENTRY % ("other", "b")}, None),
+    ("folder-table", {"src/node/raft/assignment.h": HEADER + "struct a {\n    run_fn run;\n};\n",
+                      "src/node/raft/log/b.c": FUNCTION_B,
+                      "src/node/raft/driver/c.c": "void c(void)\n{\n    a->run = b;\n}\n"}, None),
+    ("folder-table", {"src/node/raft/adapter.h": TABLE, "src/node/raft/log/b.c": FUNCTION_B,
+                      "src/node/events.c": ADAPTER % "b" + ENTRY % ("table", "adapter")}, None),
     ("layer", {"src/compat/a/front/a.c": '#include "compat/a/server/b.h"\n'}, None),
     ("plant", {"src/core/a.c": "int a = Q_PLANT(B01);\n"}, None),
     ("library", {"src/front/a.c": "#include <uv.h>\n"}, None),
@@ -505,8 +512,19 @@ CLEAN = {
     "src/node/a.c": '#include "store/engine.h"\n\nint b = a->time(1);\n',
     "src/node/long.c": LONG_FUNCTION.replace("    f();\n", "", 3),
     "src/node/raft/low.c": "int low(void)\n{\n    events->high();\n}\n",
-    "src/node/raft/low.h": HEADER + "int high(void);\n",
-    "src/node/raft/driver/high.c": "int high(void)\n{\n    low();\n}\n",
+    "src/node/raft/low.h": HEADER + "int low(void);\n",
+    "src/node/raft/driver/high.c": '#include "node/raft/low.h"\n\n'
+                                   "int high(void)\n{\n    low();\n}\n",
+    # A pointer with two targets, an interface with optional members, and an event for the router.
+    "src/node/raft/scheduler.h": HEADER + "struct job {\n    done_fn done;\n};\n",
+    "src/node/raft/log/job.c": "static " + FUNCTION_B + "job->done = b;\n",
+    "src/node/raft/apply/job.c": "static " + FUNCTION_B + "job->done = b;\n",
+    "src/node/raft/engine.h": HEADER + "struct ops {\n    a_fn run;\n    a_fn stop;\n};\n",
+    "src/node/raft/log/engine.c": "static " + FUNCTION_B + ENTRY % ("ops", "b"),
+    "src/node/raft/apply/engine.c": "static " + FUNCTION_B + "struct ops OPS = {.stop = b};\n",
+    "src/node/raft/events.h": TABLE,
+    "src/node/events.c": ADAPTER % "route" + ENTRY % ("table", "adapter"),
+    "src/node/router/route.c": "int route(void)\n{\n}\n",
     "sim/a.c": '#include "sim/world/world.h"\n',
     "sim/draws.c": DRAWS % "if (pick() && pick()) { a = pick() ? pick() : pick(pick()); } pick();",
     "sim/no_draws.c": DRAWS.replace("prng_next", "count") % "g(pick(), pick());",
@@ -543,7 +561,7 @@ def main(arguments):
         return self_test()
     root = pathlib.Path(arguments[0]) if arguments else pathlib.Path(__file__).parent.parent
     count = 0
-    for name, number, rule, advice in check_tree(root):
+    for name, number, rule, advice in check_tree(root, ONLY_CALLS_ORDERED):
         print(f"{name}:{number}: {rule}: {advice}")
         count += 1
     return 1 if count else 0
