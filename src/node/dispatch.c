@@ -318,8 +318,7 @@ void node_receive(struct node *node, node_id from, uint64_t cluster_id, struct b
     struct reader r = reader_of(body);
     struct peer_header header;
     peer_header_read(&r, &header);
-    if (r.failed || !upgrade_can_read(node->ctx, &header) ||
-        (node->ctx->is_stopped_for_failover && !failover_admits(header.type))) {
+    if (r.failed || (node->ctx->is_stopped_for_failover && !failover_admits(header.type))) {
         return;
     }
     if (node->ctx->booted && cluster_id != node_cluster_id(node->ctx)) {

@@ -24,6 +24,7 @@
 #include "node/control/membership/map_fork.h"
 #include "node/control/membership/master_driver.h"
 #include "node/control/membership/membership.h"
+#include "node/control/membership/old_data/finalize.h"
 #include "node/control/membership/policy.h"
 #include "node/control/membership/set_aside.h"
 #include "node/control/membership/split_brain.h"
@@ -98,8 +99,9 @@ static void start_groups(struct node *node)
     X(control, join_handler_tick, join_handler_deadline)                                           \
     X(links, nonmembers_tick, nonmembers_deadline)
 
-/* Tasks that run once the node knows its cluster. */
-#define MEMBER_TASKS(X)                                                                            \
+/* Tasks that run once the node knows its cluster. Those marked with P change the placement, and
+ * wait while the map is old (context/old_data/old_map.h). */
+#define MEMBER_TASKS(X, P)                                                                         \
     X(links, cluster_clock_tick, cluster_clock_deadline)                                           \
     X(groups, rollback_driver_tick, rollback_driver_deadline)                                      \
     X(groups, liveness_tick, liveness_deadline)                                                    \
@@ -120,6 +122,7 @@ static void start_groups(struct node *node)
     X(control, map_fork_tick, map_fork_deadline)                                                   \
     X(control, map_tick, map_deadline)                                                             \
     X(links, upgrade_turn, upgrade_deadline)                                                       \
+    X(control, old_map_finalize_tick, old_map_finalize_deadline)                                   \
     X(router, hit_counts_tick, hit_counts_deadline)                                                \
     X(router, largest_keys_turn, largest_keys_deadline)                                            \
     X(control, log_feed_turn, log_feed_deadline)                                                   \
@@ -131,9 +134,9 @@ static void start_groups(struct node *node)
     X(groups, checksum_turn, checksum_deadline)                                                    \
     X(groups, quarantine_turn, quarantine_deadline)                                                \
     X(control, reconfig_turn, reconfig_deadline)                                                   \
-    X(control, resharding_turn, resharding_deadline)                                               \
-    X(control, planner_driver_turn, planner_driver_deadline)                                       \
-    X(control, master_driver_turn, master_driver_deadline)                                         \
+    P(control, resharding_turn, resharding_deadline)                                               \
+    P(control, planner_driver_turn, planner_driver_deadline)                                       \
+    P(control, master_driver_turn, master_driver_deadline)                                         \
     X(control, replica_drop_tick, replica_drop_deadline)                                           \
     X(control, retire_tick, retire_deadline)                                                       \
     X(links, pieces_turn, pieces_deadline)                                                         \
@@ -161,6 +164,14 @@ static void start_groups(struct node *node)
 
 #define RUN(part, work, deadline)           work(node->part);
 #define NOTE_DEADLINE(part, work, deadline) at_ms = min_u64(at_ms, deadline(node->part));
+#define RUN_UNLESS_OLD(part, work, deadline)                                                       \
+    if (!node->ctx->has_old_map) {                                                                 \
+        RUN(part, work, deadline)                                                                  \
+    }
+#define NOTE_UNLESS_OLD(part, work, deadline)                                                      \
+    if (!node->ctx->has_old_map) {                                                                 \
+        NOTE_DEADLINE(part, work, deadline)                                                        \
+    }
 
 /* Bulk scans finish before the tasks and start after them, so that a background job can take the
  * result of one slice and start the next within one turn. */
@@ -170,7 +181,7 @@ static void run_member_tasks(struct node *node)
     if (node->ctx->failure != Q_OK) {
         return;
     }
-    MEMBER_TASKS(RUN)
+    MEMBER_TASKS(RUN, RUN_UNLESS_OLD)
     if (bulk_scans_deadline(node->ctx->scans) != UINT64_MAX) {
         if (requests_load(node->router).count > 0) {
             pacer_note_requests(node->ctx->pacer);
@@ -316,7 +327,7 @@ uint64_t node_next_deadline(const struct node *node)
     MEMBERSHIP_TASKS(NOTE_DEADLINE)
     REQUEST_TASKS(NOTE_DEADLINE)
     if (node->ctx->booted) {
-        MEMBER_TASKS(NOTE_DEADLINE)
+        MEMBER_TASKS(NOTE_DEADLINE, NOTE_UNLESS_OLD)
         at_ms = min_u64(at_ms, bulk_scans_deadline(node->ctx->scans));
         at_ms = min_u64(at_ms, append_batching_deadline(node->groups));
         at_ms = min_u64(at_ms, group_commit_deadline(node->groups));

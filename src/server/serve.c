@@ -14,6 +14,7 @@
 #include "server/directory/spare_files.h"
 #include "server/memory/allocator.h"
 #include "server/notify.h"
+#include "server/old_data/wait.h"
 #include "server/process.h"
 #include "server/program.h"
 #include "server/recover/cells.h"
@@ -124,13 +125,14 @@ static bool wait_for_space(const struct config *config, const char *reason, unsi
 }
 
 /* Opens the process, first healing damaged data if that is configured. Returns Q_EAGAIN if a stop
- * signal arrived while it waited with damaged data. */
+ * signal arrived while it waited with old or damaged data. */
 static int open_healing(const struct config *config,
                         struct process **out_process,
                         char *error,
                         size_t error_size)
 {
-    int result = recover_cells_align(config, error, error_size);
+    int result = old_data_wait(config, error, error_size);
+    result = result == Q_OK ? recover_cells_align(config, error, error_size) : result;
     if (result == Q_OK &&
         (config->node.starts_over || removed_data_rejoins(config->data_directory))) {
         result = removed_data_clear(config->data_directory, error, error_size);

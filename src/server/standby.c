@@ -169,15 +169,25 @@ struct standby *standby_new(const struct config *config, const char *message)
 
 bool standby_serve(struct standby *standby, const char *detail)
 {
+    return standby_serve_for(standby, detail, SERVE_MS);
+}
+
+bool standby_serve_for(struct standby *standby, const char *detail, uint32_t ms)
+{
     standby->detail = detail;
     certificates_watch(&standby->certificates);
-    const uint64_t until_ms = clock_monotonic_ms() + SERVE_MS;
+    const uint64_t until_ms = clock_monotonic_ms() + ms;
     while (!standby->is_stopping && clock_monotonic_ms() < until_ms) {
         notify_send("WATCHDOG=1");
-        loop_run_once(standby->loop, SERVE_MS / 10);
+        loop_run_once(standby->loop, ms / 10);
     }
     standby->detail = "";
     return !standby->is_stopping;
+}
+
+struct loop *standby_loop(const struct standby *standby)
+{
+    return standby->loop;
 }
 
 void standby_free(struct standby *standby)

@@ -9,6 +9,7 @@
 
 #include "server/config/config.h"
 
+struct loop;
 struct standby;
 struct standby_thread;
 
@@ -17,6 +18,10 @@ struct standby_thread;
 struct standby *standby_new(const struct config *config, const char *message);
 /* Serves for a second, with `detail` in its answers. False: a signal says to stop. */
 bool standby_serve(struct standby *standby, const char *detail);
+/* Likewise for `ms`. */
+bool standby_serve_for(struct standby *standby, const char *detail, uint32_t ms);
+/* The loop that serving runs, for more handles. Close them before standby_free. */
+struct loop *standby_loop(const struct standby *standby);
 void standby_free(struct standby *standby);
 
 /* Runs a standby in a new thread while the calling thread loads the data. The standby opens its

@@ -54,7 +54,7 @@ def expect_placement_by_modulo(cluster, values):
     expect_values(cluster, values, (0, 2))
 
 
-def opens_whole(release, name):
+def opens_whole(release, name, is_killed):
     if INSIDE not in os.environ:
         raise Skip("this machine allows no network namespace")
     if name == "ring":
@@ -63,8 +63,7 @@ def opens_whole(release, name):
     with DIALECTS[name](release, name, options=old_clusters.OPTIONS) as cluster:
         facts = old_clusters.unpack(release, name, cluster.directory)
         values, cluster.past = dict(facts["values"]), facts["past"]
-        old_clusters.start_and_upgrade(cluster.start_all, f"127.0.0.1:{cluster.http(0)}",
-                                       [*map(cluster.data_directory, cluster.nodes)])
+        old_clusters.start_and_upgrade(cluster, cluster.launch, cluster.nodes, is_killed)
         expect_values(cluster, values, cluster.nodes[::-1])
         wait_settled(cluster)
         equal([[key, cluster.group_of(key)] for key, _ in facts["groups"]], facts["groups"])
@@ -90,7 +89,8 @@ old_clusters.add_cases({
     "raft-keys": "every node has every key",
     "ring": "every server has every key",
     "replicas": "a failed node recovers, and every key is there",
-    "replicas-hashed": "every key is there, with its two replicas"}, opens_whole)
+    "replicas-hashed": "every key is there, with its two replicas"},
+    opens_whole, killed_in_short_run={("0.3.0", "sharded")})
 
 if __name__ == "__main__":
     enter_own_network()

@@ -57,6 +57,13 @@ class Dialect:
         return {}
 
     def start_all(self):
+        self.launch()
+        self.recover_failed()
+
+    def recover_failed(self):
+        """Only a manager keeps nodes failed across a restart."""
+
+    def launch(self):
         for node in self.nodes:
             self.processes[node] = Process(
                 [self.program, "serve", "--profile", self.profile, *self.operands(node),
@@ -171,9 +178,9 @@ class Ring(Dialect):
     def operands(self, node):
         return [self.port + node]
 
-    def start_all(self):
+    def launch(self):
         (self.directory / "nodes.txt").write_text(self.view().replace(",", "\n") + "\n")
-        super().start_all()
+        super().launch()
 
     def call(self, node, method, key, value=None):
         from chord.ttypes import KV, ClientRequest, SystemException
@@ -207,13 +214,14 @@ class Replicas(Dialect):
         return self.ask(0, method, path, body and json.dumps(body),
                         {"Authorization": "Bearer your_api_token_here"})
 
-    def start_all(self):
-        """Also recovers a node that was failed."""
+    def launch(self):
         self.processes[0] = Process(
             [self.program, "serve", "--profile", self.profile, self.port, len(self.nodes),
              "--data-dir", self.directory / "data", *self.options], self.directory, "manager")
         self.processes[0].more_logs = [self.data_directory(node).with_name("log")
                                        for node in self.nodes]
+
+    def recover_failed(self):
         for node in wait_until(lambda: self.manage("GET", "/nodes"), LIMIT_S, "an answer")["nodes"]:
             if node["status"] != "alive":
                 wait_until(lambda: self.manage("POST", f"/recover/{node['node_id']}"), LIMIT_S,

@@ -22,6 +22,7 @@ struct flight {
 struct host {
     bool runs;
     bool agreed; /* This disk once said that it knows all nonces: a map may exist with its own. */
+    uint16_t version_min;
     uint64_t start_at_ms;
     uint64_t nonce;             /* On disk, as is the map. */
     struct cluster_genesis map; /* version 0 = none. */
@@ -71,6 +72,7 @@ static inline void host_start(struct world *world, size_t i)
                                  .run = prng_next(&world->prng),
                                  .nonce = host->nonce,
                                  .map = host->map,
+                                 .version_min = host->version_min,
                                  .by_majority = world->by_majority,
                                  .voter_count = world->voter_count,
                                  .vote = host->vote,

@@ -154,6 +154,18 @@ uint64_t cluster_vacant_nonce(node_id id)
     return cluster_nonce_new(UINT64_C(0xffffffff00) | id, CLUSTER_VERSION_2);
 }
 
+uint16_t cluster_genesis_version(const struct cluster_genesis *genesis)
+{
+    uint16_t version = 0;
+    for (size_t i = 0; i < genesis->list.count; i++) {
+        if (genesis->nonces[i] != cluster_vacant_nonce((node_id)(i + 1))) {
+            const uint16_t tagged = cluster_nonce_version(genesis->nonces[i]);
+            version = version == 0 || version == tagged ? tagged : CLUSTER_VERSION_1;
+        }
+    }
+    return version != 0 ? version : CLUSTER_VERSION_2;
+}
+
 uint64_t cluster_genesis_id(const struct cluster_genesis *map)
 {
     uint8_t memory[CLUSTER_GENESIS_ENCODED_MAX];

@@ -74,6 +74,10 @@ uint64_t cluster_list_hash(const struct cluster_list *list);
  * directory has this nonce, so that member has never voted or acknowledged anything. */
 uint64_t cluster_vacant_nonce(node_id id);
 
+/* The cluster version of map 1: the one that all founders' nonces are tagged with
+ * (core/cluster/version.h), or 1 if they differ. Placeholder nonces are ignored. */
+uint16_t cluster_genesis_version(const struct cluster_genesis *genesis);
+
 /* Computes the cluster id from the genesis map: a hash of its address list, settings and nonces.
  * Never 0. */
 uint64_t cluster_genesis_id(const struct cluster_genesis *map);

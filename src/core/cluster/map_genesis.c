@@ -23,21 +23,6 @@ static void add_nodes(struct cluster_map *map, const struct cluster_genesis *gen
     }
 }
 
-/* A founder's nonce (the id of its data directory) includes the cluster version of its program
- * (core/cluster/version.h). Returns that version if all founders agree, else version 1. Placeholder
- * nonces of absent nodes are ignored. */
-static uint16_t founding_version(const struct cluster_genesis *genesis)
-{
-    uint16_t version = 0;
-    for (size_t i = 0; i < genesis->list.count; i++) {
-        if (genesis->nonces[i] != cluster_vacant_nonce((node_id)(i + 1))) {
-            const uint16_t tagged = cluster_nonce_version(genesis->nonces[i]);
-            version = version == 0 || version == tagged ? tagged : CLUSTER_VERSION_1;
-        }
-    }
-    return version != 0 ? version : CLUSTER_VERSION_2;
-}
-
 static void add_root(struct cluster_map *map)
 {
     struct cluster_shard *root = &map->root;
@@ -64,7 +49,7 @@ void cluster_map_from_genesis(struct cluster_map *map,
     memset(map, 0, offsetof(struct cluster_map, keyspaces));
     map->cluster_id = genesis->cluster_id;
     map->version = genesis->version;
-    map->cluster_version = founding_version(genesis);
+    map->cluster_version = cluster_genesis_version(genesis);
     map->next_node = 1;
     map->next_group = CLUSTER_GROUP_FIRST;
     add_nodes(map, genesis);

@@ -3,7 +3,8 @@
  * The cluster map holds the version at which the cluster is finalized. It only grows, and only when
  * every member supports the new one (docs/decisions/0039-cluster-versions.md).
  *
- * A new cluster starts at its founders' version if they all run one release, and else at version 1.
+ * A new cluster starts at its founders' version. Founders of different releases would get version
+ * 1, so this program founds no cluster with them (boot/boot.h).
  * Founders exchange only their nonces (the random ids of their data directories), so a nonce
  * carries a tag for the version of the program that drew it. Every release reads a tag that it does
  * not know as version 1, so all founders compute the same version. Release 0.1.0 draws its nonces

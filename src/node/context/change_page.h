@@ -23,12 +23,12 @@ struct change_source {
     uint64_t epoch; /* Drawn at random, 1 to CHANGE_EPOCH_MAX. */
 };
 
-/* Request flags of OP_CHANGES, which release 0.1.0 ignores. CHANGES_AS_EVENTS asks for keyspace
+/* Request flags of OP_CHANGES. CHANGES_AS_EVENTS asks for keyspace
  * notifications instead of changes. CHANGES_OF_ANY_KIND asks for every key that has a change or a
  * notification, for callers that only need a wake-up. */
 #define CHANGES_AS_EVENTS   1U
 #define CHANGES_OF_ANY_KIND 2U
-/* From cluster version 4: asks for published messages instead of changes, as a page of
+/* Asks for published messages instead of changes, as a page of
  * db/pubsub/logged_messages.h. The request's field `a` is then the first timestamp wanted. */
 #define CHANGES_AS_MESSAGES 4U
 

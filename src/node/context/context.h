@@ -55,6 +55,7 @@ struct node_context {
     struct view view;      /* The cached map; until `has_real_map`, the expected first map. */
     bool booted;           /* The map is stored and the replicas run. */
     bool has_real_map;     /* `view` is not a guess, and the file VERSION allows its formats. */
+    bool has_old_map;      /* That map is below CLUSTER_VERSION_MIN (old_data/old_map.h). */
     bool has_joined;       /* This process has joined an existing cluster. */
     bool has_split_brain;  /* Its cluster refuses writes (node/control/membership/split_brain.h). */
     bool has_seen_removal; /* This process has had a map in which its node is being removed. */

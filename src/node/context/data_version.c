@@ -15,7 +15,7 @@ static struct bytes print_version(uint16_t version, char text[TEXT_SIZE_MAX])
 
 uint16_t data_version_parse(struct bytes text)
 {
-    for (uint16_t version = CLUSTER_VERSION_1; version <= CLUSTER_VERSION_MAX; version++) {
+    for (uint16_t version = DATA_VERSION_EMPTY; version <= CLUSTER_VERSION_MAX; version++) {
         char expected[TEXT_SIZE_MAX];
         if (bytes_equal(text, print_version(version, expected))) {
             return version;
@@ -38,13 +38,13 @@ int data_version_load(struct files *files, uint16_t *out_version)
         return err;
     }
     const uint16_t version = data_version_parse(bytes_of(text, size));
-    *out_version = version != 0 ? version : CLUSTER_VERSION_1;
+    *out_version = version != 0 ? version : DATA_VERSION_EMPTY;
     return Q_OK;
 }
 
 int data_version_raise(struct files *files, uint16_t version)
 {
-    if (version <= CLUSTER_VERSION_1) {
+    if (version <= DATA_VERSION_EMPTY) {
         return Q_OK;
     }
     uint16_t stored = 0;

@@ -14,13 +14,15 @@
 #define DATA_VERSION_PATH     "VERSION"
 #define DATA_VERSION_PATH_NEW "VERSION.new" /* The file's name while it is being written. */
 #define DATA_VERSION_FORMAT   "quorate-data %d\n"
+/* The version of a directory that belongs to no cluster yet. Every release accepts it. */
+#define DATA_VERSION_EMPTY ((uint16_t)1)
 
 /* Returns the version that the file's contents name; 0 if this program does not support it. */
 uint16_t data_version_parse(struct bytes text);
 
 /* Returns Q_OK or Q_EIO. The file was checked when the directory was opened
- * (server/directory/data_directory.h), so a missing or unsupported one simply reads as version
- * 1. */
+ * (server/directory/data_directory.h), so a missing or unsupported one simply reads as
+ * DATA_VERSION_EMPTY. */
 int data_version_load(struct files *files, uint16_t *out_version);
 
 /* Makes the version at least `version`; durable when it returns Q_OK. Q_EIO, Q_ENOSPC. */

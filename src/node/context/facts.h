@@ -22,7 +22,7 @@ const struct cluster_map *node_map(const struct node_context *ctx);
 /* The version gate: true once this node's map says that the cluster is finalized at
  * `cluster_version` or later. Check it before producing a newer entry, message or stored format.
  * Never check it before accepting one, because other nodes may learn of the finalization first.
- * Never check it in the state machine either.
+ * Never check it in the state machine either. Only versions above CLUSTER_VERSION_MIN need it.
  *
  * The result is false until groups_start, so also while startup reads the log.
  */

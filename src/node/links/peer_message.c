@@ -1,6 +1,6 @@
 #include "node/links/peer_message.h"
 
-#include "core/cluster/version.h"
+#include "node/context/data_version.h"
 
 #define TYPE_FINALIZED   0x80U
 #define MAP_VERSION_BITS 48
@@ -40,6 +40,11 @@ bool peer_message_may_be_relayed(enum peer_message_type type)
     return TRAITS[type].may_be_relayed;
 }
 
+bool peer_message_is_unversioned(enum peer_message_type type)
+{
+    return type == PEER_HELLO || type == PEER_WHO || type == PEER_JOIN_ANSWER;
+}
+
 static uint8_t type_byte(const struct peer_header *header)
 {
     const bool is_finalized = header->cluster_version != 0 && header->type != PEER_JOIN;
@@ -69,7 +74,7 @@ void peer_header_read(struct reader *r, struct peer_header *out_header)
     const uint64_t versions = read_u64(r);
     out_header->map_version = versions & MAP_VERSION_MASK;
     out_header->cluster_version = (uint16_t)(versions >> MAP_VERSION_BITS);
-    if (out_header->cluster_version == CLUSTER_VERSION_1 || first != type_byte(out_header)) {
+    if (out_header->cluster_version == DATA_VERSION_EMPTY || first != type_byte(out_header)) {
         r->failed = true;
     }
 }

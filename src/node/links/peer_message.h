@@ -53,6 +53,9 @@ enum channel { CHANNEL_DATA, CHANNEL_CONTROL };
 enum channel peer_message_channel(enum peer_message_type type);
 bool peer_message_is_sign_of_life(enum peer_message_type type);
 bool peer_message_may_be_relayed(enum peer_message_type type);
+/* Whether the header never states a cluster version: a node of any release must be able to ask to
+ * join, and to read why it is refused. */
+bool peer_message_is_unversioned(enum peer_message_type type);
 
 #define PEER_HEADER_SIZE 25
 
@@ -63,7 +66,7 @@ struct peer_header {
     uint64_t map_version;
     /* The version at which the sender knows the cluster to be finalized; in a JOIN, the newest one
      * that it supports. 0 = not stated, else at least 2. Except in a JOIN, a stated version sets
-     * bit 7 of the type byte, so that release 0.1.0 drops the message. */
+     * bit 7 of the type byte. */
     uint16_t cluster_version;
     node_id via; /* Not transmitted: the node that relayed the message; NODE_NONE = none did. */
 };
@@ -94,11 +97,11 @@ enum forward_status {
     /* Like RETRY, from the leader: an ordered forward is of another term, was overtaken, or lacks
      * its predecessor. `reply` is the leader's term, u64. */
     FORWARD_OUT_OF_ORDER = 5,
-    /* Cluster version 2: a hint (core/leaderless/hint.h), then another status and its reply. */
+    /* A hint (core/leaderless/hint.h), then another status and its reply. */
     FORWARD_HINTED = 6,
-    /* Cluster version 4: the ms of struct request_times, then another status and its reply. */
+    /* The ms of struct request_times, then another status and its reply. */
     FORWARD_TIMED = 7,
-    /* Cluster version 5: request_times.heaviest u32 (a transaction's slowest command), then
+    /* request_times.heaviest u32 (a transaction's slowest command), then
      * FORWARD_TIMED and what follows it. */
     FORWARD_HEAVIEST = 8
 };

@@ -27,7 +27,7 @@ uint16_t node_cluster_version(const struct node_context *ctx)
 
 bool node_has_version(const struct node_context *ctx, uint16_t cluster_version)
 {
-    return cluster_version <= CLUSTER_VERSION_1 || cluster_version <= node_cluster_version(ctx);
+    return cluster_version <= node_cluster_version(ctx);
 }
 
 /* ---- the data directory ---- */
@@ -72,7 +72,9 @@ static int raise_version(struct links *links, uint16_t version)
 
 int upgrade_follow_map(struct links *links)
 {
-    return raise_version(links, links->ctx->view.map->cluster_version);
+    const uint16_t version = links->ctx->view.map->cluster_version;
+    links->ctx->has_old_map = version < CLUSTER_VERSION_MIN;
+    return raise_version(links, links->ctx->has_old_map ? CLUSTER_VERSION_MIN : version);
 }
 
 /* Handles a peer's statement that the cluster is finalized at `version`. */
@@ -100,8 +102,7 @@ uint16_t upgrade_required_version(const struct links *links)
 
 static bool is_pending(const struct node_context *ctx)
 {
-    return ctx->booted && ctx->options.version_max > CLUSTER_VERSION_1 &&
-           ctx->options.version_max > node_cluster_version(ctx);
+    return ctx->booted && ctx->options.version_max > node_cluster_version(ctx);
 }
 
 static void announce_version(struct links *links, node_id to)
@@ -131,23 +132,15 @@ uint64_t upgrade_deadline(const struct links *links)
 
 uint16_t upgrade_header_version(const struct links *links, enum peer_message_type type)
 {
-    /* A node of any release must be able to ask to join, and to read why it is refused. */
-    if (type == PEER_HELLO || type == PEER_WHO || type == PEER_JOIN_ANSWER) {
+    if (peer_message_is_unversioned(type)) {
         return 0;
     }
     const uint16_t version =
         type == PEER_JOIN ? links->ctx->options.version_max : links->upgrade->version;
-    return version > CLUSTER_VERSION_1 ? version : 0;
+    return version > DATA_VERSION_EMPTY ? version : 0;
 }
 
 /* ---- receiving ---- */
-
-bool upgrade_can_read(const struct node_context *ctx, const struct peer_header *header)
-{
-    const bool is_of_version_1 =
-        header->type != PEER_VERSION && (header->cluster_version == 0 || header->type == PEER_JOIN);
-    return is_of_version_1 || ctx->options.version_max > CLUSTER_VERSION_1;
-}
 
 /* Records the version that a peer supports. `version` is 0 if the message states none. */
 static void note_support(struct links *links,
@@ -205,7 +198,7 @@ bool upgrade_admits(struct links *links,
     const uint16_t required = links->upgrade->version;
     const bool has_announced =
         header->from_incarnation == peer->version_incarnation && peer->version_max >= required;
-    if (required == CLUSTER_VERSION_1 || stated >= required || has_announced) {
+    if (stated >= required || has_announced) {
         return true;
     }
     refuse_peer(links, peer, header->from_incarnation);
@@ -233,7 +226,7 @@ bool node_finalize_command(const struct links *links,
                            struct cluster_command *out_command,
                            struct buf *why)
 {
-    Q_CHECK(links->ctx->booted && links->ctx->options.version_max > CLUSTER_VERSION_1);
+    Q_CHECK(links->ctx->booted);
     const struct cluster_map *map = links->ctx->view.map;
     const uint16_t version = links->ctx->options.version_max;
     size_t missing = 0;

@@ -2,15 +2,13 @@
  * cluster refuses peers that do not support its version.
  *
  * DESIGN While its cluster is below the version that it supports, a node announces that version to
- * every peer once a second (PEER_VERSION). Release 0.1.0 drops the unknown message type and
- * announces nothing. An announcement is valid for one run of its sender, so restarting with an
- * older release withdraws it.
+ * every peer once a second (PEER_VERSION). An announcement is valid for one run of its sender, so
+ * restarting with an older release withdraws it.
  *
- * A node that knows the cluster to be finalized states the version in every message header, in a
- * way that makes 0.1.0 drop the message. The receiver of such a header raises the version of its
- * data directory before it reads the body, and states the version itself from then on. So no newer
- * format reaches a program or a directory that could misread it, although the map that enables the
- * new formats (node_has_version) arrives later.
+ * Every message header states the version at which its sender knows the cluster to be finalized.
+ * The receiver raises the version of its data directory before it reads the body, and states the
+ * version itself from then on. So no newer format reaches a program or a directory that could
+ * misread it, although the map that enables the new formats (node_has_version) arrives later.
  *
  * docs/decisions/0039-cluster-versions.md has the alternatives.
  */
@@ -48,8 +46,9 @@ bool node_finalize_command(const struct links *links,
 int upgrade_start(struct links *links, char *error, size_t error_size);
 void upgrade_stop(struct links *links);
 #define UPGRADE_WRITE_FAILED "writing the file VERSION of the data directory failed"
-/* Raises the version of the data directory to that of the map. Call it before anything is stored or
- * sent under a new map. Returns Q_OK, Q_EIO or Q_ENOSPC. */
+/* Raises the version of the data directory to that of the map, and at least to
+ * CLUSTER_VERSION_MIN. Sets ctx->has_old_map. Call it before anything is stored or sent under a new
+ * map. Returns Q_OK, Q_EIO or Q_ENOSPC. */
 int upgrade_follow_map(struct links *links);
 /* Sends the announcements that are due. */
 void upgrade_turn(struct links *links);
@@ -57,9 +56,6 @@ uint64_t upgrade_deadline(const struct links *links);
 
 /* Returns peer_header.cluster_version for an outgoing message. */
 uint16_t upgrade_header_version(const struct links *links, enum peer_message_type type);
-/* False for a message that a program with this node's node_options.version_max would drop unread.
- */
-bool upgrade_can_read(const struct node_context *ctx, const struct peer_header *header);
 /* Call for every message from a member, before its body (`r`) is used. Records announcements.
  * Returns false if the message must be dropped. May stop the node. */
 bool upgrade_admits(struct links *links,

@@ -444,6 +444,20 @@ static bool read_http_hosts(const struct options *options,
     return true;
 }
 
+static bool read_upgrade_without(const struct options *options,
+                                 struct config *config,
+                                 char *error,
+                                 size_t error_size)
+{
+    const char *text = options_text(options, "upgrade-without");
+    if (!absent_members_parse(bytes_of_text(text), &config->upgrade_without)) {
+        (void)snprintf(error, error_size,
+                       "upgrade-without: '%s' is neither node numbers, such as 2,5, nor all", text);
+        return false;
+    }
+    return true;
+}
+
 bool config_from_options(struct options *options,
                          struct config *out_config,
                          char *error,
@@ -501,6 +515,7 @@ bool config_from_options(struct options *options,
     config.gives_up_cells = options_switch(options, "give-up-cells");
     config.cell_port_step = (uint32_t)options_number(options, "cell-port-step");
     if (!read_http_hosts(options, &config, error, error_size) ||
+        !read_upgrade_without(options, &config, error, error_size) ||
         !cell_config_check(&config, error, error_size) ||
         !address_check(options, &config, error, error_size)) {
         return false;

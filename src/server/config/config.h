@@ -5,6 +5,7 @@
 #include "front/acl/password.h"
 #include "front/session/session.h"
 #include "net/address.h"
+#include "node/control/membership/old_data/member_wait.h"
 #include "node/node.h"
 #include "server/config/http_hosts.h"
 #include "server/config/listener_config.h"
@@ -70,6 +71,7 @@ struct config {
     bool skips_auth;
     char admin_password[PASSWORD_SIZE_MAX + 1]; /* Empty = none, as always with skips_auth. */
     bool gives_up_cells;
+    struct absent_members upgrade_without;
     bool heals_damage;
     uint32_t drain_ms;
     int log_level; /* An enum log_level. */

@@ -258,6 +258,10 @@ static const struct option_spec specs[] = {
     {"give-up-cells", OPTION_SWITCH, false, "false",
      "start even though a cell's directory is missing; data that only this cell held is lost", 0, 0,
      NULL},
+    {"upgrade-without", OPTION_TEXT, false, "",
+     "when opening data from before 0.7.0, do not wait for these members: node numbers with commas "
+     "between them, or all; any of them that still runs an older release may be stopped",
+     0, 0, NULL},
     {"give-up-lost", OPTION_SWITCH, false, "false",
      "restart a leaderless shard empty, losing its keys, if all its replicas are on dead nodes "
      "that are being removed; use the same value on every node",

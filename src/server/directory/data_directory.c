@@ -207,7 +207,7 @@ static bool has_data(const char *path)
 static int write_version(int directory_fd, const char *path, char *error, size_t size)
 {
     char text[32];
-    const int length = snprintf(text, sizeof text, DATA_VERSION_FORMAT, CLUSTER_VERSION_1);
+    const int length = snprintf(text, sizeof text, DATA_VERSION_FORMAT, DATA_VERSION_EMPTY);
     const int fd = openat(directory_fd, DATA_VERSION_PATH_NEW,
                           O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC | O_NOFOLLOW, 0600);
     if (fd < 0) {

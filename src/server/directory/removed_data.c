@@ -48,7 +48,7 @@ static int complete(struct files *files, const char *moving, const struct remova
 static int reset_version(struct files *files)
 {
     char text[32];
-    (void)snprintf(text, sizeof text, DATA_VERSION_FORMAT, CLUSTER_VERSION_1);
+    (void)snprintf(text, sizeof text, DATA_VERSION_FORMAT, DATA_VERSION_EMPTY);
     return whole_file_replace(files, DATA_VERSION_PATH, DATA_VERSION_PATH_NEW, bytes_of_text(text));
 }
 

@@ -277,12 +277,10 @@ enum cli_exit recover_decide(struct recover_case *all)
     if (!recover_keeps_functions(&all->plan) && !recover_is_needless(all)) {
         cluster_error(
             all->client,
-            "warning: this plan loses ALL function libraries and loaded scripts, because %s. "
+            "warning: this plan loses ALL function libraries and loaded scripts, because no sound "
+            "replica of group 0 is left. "
             "Afterwards, load them from their source files, or with FUNCTION RESTORE from "
-            "a FUNCTION DUMP, which needs a majority. A backup of the whole cluster has them too",
-            all->plan.map->cluster_version < CLUSTER_VERSION_7
-                ? "the cluster version is below 7"
-                : "no sound replica of group 0 is left");
+            "a FUNCTION DUMP, which needs a majority. A backup of the whole cluster has them too");
     }
     return CLI_OK;
 }

@@ -9,7 +9,7 @@ import tarfile
 import time
 import zlib
 
-from harness import QUORATE, case, equal, expect, http_get, run, wait_until
+from harness import LONG, QUORATE, case, equal, expect, http_get, run, wait_until
 from helpers.released import FIXTURES, NEWEST
 from helpers.rocks_files import SPACE_KEY, Database
 
@@ -19,6 +19,10 @@ LIMIT_S = 120
 OPTIONS = ["--checksum-every-ms", 200, "--drain-ms", 0]
 HINTS = ["--hint-bytes-max", "16M"]
 CLUSTERS_AT_ONCE = 6  # Most of a cluster's time goes to waiting for elections and leases.
+OLDEST = NEWEST - 1  # The cluster version at which old directories open.
+# A node logs these in turn: it has raised VERSION, has read its log, leads a group,
+# and has the finalized map.
+OPENING_STEPS = ("old_data_opens", "serving", "raft_role .*role=leader", "map_changed")
 META, LOCK = b"\0applied", b"\0lock"
 
 
@@ -50,44 +54,106 @@ def wait_for(predicate, what):
     return wait_until(after_pause, LIMIT_S, what)
 
 
-def start_and_upgrade(start, http, directories):
-    """Starts old directories with the current program, and brings them to the newest version.
+def data_version(directory):
+    return int((directory / "VERSION").read_text().split()[1])
 
-    `start` starts all nodes without waiting for them, and `http` is a native HTTP address of one.
-    Returns what the operator is told."""
+
+def version_at(http):
+    """The version of the map at the node with this native HTTP port; 0 if it does not say."""
+    try:
+        status, _, body = http_get(http, "/v1/cluster")
+    except OSError:
+        return 0
+    return json.loads(body)["cluster_version"] if status == 200 else 0
+
+
+def kill_at_each_step(cluster, start, http):
+    """Kills all nodes as soon as the first has logged a step, so the others are at earlier ones.
+    The kill may come late, and a later step is then not logged again."""
+    for step in OPENING_STEPS:
+        start()
+        logs = [path for process in cluster.processes.values() for path in process.logs()]
+        began = asked = time.monotonic()
+        while not any(re.search(f"event={step}", path.read_text(errors="replace"))
+                      for path in logs if path.exists()):
+            expect(time.monotonic() < began + LIMIT_S, f"no node logs {step}")
+            time.sleep(0.002)
+            if time.monotonic() > asked + 1:
+                asked = time.monotonic()
+                if version_at(http) >= OLDEST:
+                    break
+        kill_all(cluster)
+        for path in logs:
+            path.unlink(missing_ok=True)
+
+
+def kill_all(cluster):
+    for process in cluster.processes.values():
+        process.send_signal(signal.SIGKILL)
+    for process in cluster.processes.values():
+        process.kill()
+    if hasattr(cluster, "kill_all"):  # A manager's nodes end a little later.
+        cluster.kill_all()
+    expect_no_divergence(cluster.processes.values())
+
+
+def start_and_upgrade(cluster, start, nodes, is_killed=False):
+    """Starts old directories with the current program, which brings them to version OLDEST, and
+    finalizes the newest version. `start` starts all nodes without waiting for them. Returns what
+    the operator is told."""
+    http = cluster.http(nodes[0])
+    directories = [*map(cluster.data_directory, nodes)]
+    if is_killed and data_version(directories[0]) < OLDEST:
+        kill_at_each_step(cluster, start, http)
     start()
+    equal(wait_for(lambda: version_at(http) >= OLDEST and version_at(http), "the data opens"),
+          OLDEST, "the version without a command")
+    if hasattr(cluster, "recover_failed"):
+        cluster.recover_failed()
 
     def finalize():
-        code, output, errors = run([QUORATE, "upgrade", "finalize", "--http", http])
+        code, output, errors = run([QUORATE, "upgrade", "finalize", "--http", f"127.0.0.1:{http}"])
         if code != 0:
             raise ValueError(errors)
         return output + errors
     told = wait_for(finalize, "the upgrade is finalized")
-    wait_until(lambda: all((one / "VERSION").read_text() == f"quorate-data {NEWEST}\n"
-                           for one in directories), LIMIT_S, "all nodes have the newest version")
+    if is_killed:
+        kill_all(cluster)
+        start()
+    wait_until(lambda: {*map(data_version, directories)} == {NEWEST}, LIMIT_S,
+               "all nodes have the newest version")
     return told
 
 
-def add_cases(sentences, check):
-    """Adds a case for each fixture whose name is in `sentences`. It calls check(release, name),
-    while the next cases' checks run in the background."""
-    fixtures = [(release, name) for name in sentences for release in RELEASES
-                if path_of(release, name).exists()]
-    equal({name for _, name in fixtures}, set(sentences), "the stored fixtures")
+def add_cases(sentences, check, killed_in_short_run):
+    """Adds two cases for each fixture whose name is in `sentences`. They call check(release, name,
+    is_killed), while the next cases' checks run in the background. Only the long run kills other
+    fixtures than those in `killed_in_short_run`."""
+    fixtures = [(release, name, is_killed) for is_killed in (False, True) for name in sentences
+                for release in RELEASES if path_of(release, name).exists()]
+    equal({name for _, name, _ in fixtures}, set(sentences), "the stored fixtures")
     pool = concurrent.futures.ThreadPoolExecutor(CLUSTERS_AT_ONCE)
     jobs = {}
 
+    def is_long_only(fixture):
+        return fixture[2] and fixture[:2] not in killed_in_short_run
+
+    def runs(fixture):
+        if sys.argv[1:]:
+            return any(word in text(fixture) for word in sys.argv[1:])
+        return LONG or not is_long_only(fixture)
+
     def result(fixture):
         if not jobs:
-            jobs.update({one: pool.submit(check, *one) for one in fixtures
-                         if any(word in text(one) for word in sys.argv[1:] or [""])})
+            jobs.update({one: pool.submit(check, *one) for one in filter(runs, fixtures)})
         jobs[fixture].result()
 
     def text(fixture):
-        return f"{fixture[0]} {fixture[1]}: {sentences[fixture[1]]}"
+        release, name, is_killed = fixture
+        return f"{release} {name}{', killed at each step' * is_killed}: {sentences[name]}"
 
     for fixture in fixtures:
-        case(text(fixture))(lambda fixture=fixture: result(fixture))
+        case(text(fixture), is_long_only(fixture))(lambda fixture=fixture: result(fixture))
 
 
 def expect_no_divergence(processes):
@@ -162,10 +228,9 @@ def expect_same_rows(cluster, nodes, wait_at_rest):
         wait_at_rest(cluster)
 
 
-def upgrade(cluster):
+def upgrade(cluster, is_killed=False):
     """Calls start_and_upgrade for a cluster of the harness, and waits until it is ready."""
     nodes = cluster.all_nodes()
-    told = start_and_upgrade(lambda: [cluster.start(node) for node in nodes],
-                             f"127.0.0.1:{cluster.http(1)}", [*map(cluster.data_directory, nodes)])
+    told = start_and_upgrade(cluster, lambda: [*map(cluster.start, nodes)], nodes, is_killed)
     cluster.wait_ready()
     return told

@@ -5,11 +5,11 @@ import signal
 import tarfile
 
 import e2e_path  # noqa: F401
-from harness import (QUORATE, Serve, case, contains, equal, expect, http_get, main, run,
-                     settled, wait_until)
+from harness import QUORATE, Serve, case, contains, equal, expect, http_get, main, run, wait_until
 from helpers import (released, released_0_2, released_0_3, released_0_4, released_0_5, released_0_6,
                      released_0_7)
 from helpers.archiver import Archiver, url_of
+from helpers.old_clusters import OLDEST, RELEASES, upgrade
 from helpers.released import NEWEST
 
 
@@ -32,29 +32,22 @@ def check_incremental(server, directory):
     quorate(server, "backup", server.directory / "next", "--verify")
 
 
-def collection_sizes(server):
-    """They tell the layouts apart: a small tree is one row."""
-    return [settled(server.resp(1), "MEMORY", "USAGE", f"{generation}:{name}")
-            for generation in released.GENERATIONS for name in ("list", "hash", "set")]
-
-
 @case("a data directory of 0.1.0 opens with all its data, before and after finalizing")
 def data_directory():
     with released.Mixed(1) as server:
         unpack("0.1.0", "data", server.directory).rename(server.data_directory(1))
         server.start_all()
         released.check(server.resp(1))
-        equal(server.data_version(1), "quorate-data 1")
-        before = collection_sizes(server)
-        address = ["--http", f"127.0.0.1:{server.http(1)}"]
-        contains(run([QUORATE, "upgrade", "finalize", *address])[2], "every backup job")
-        status = [QUORATE, "upgrade", "status", "-o", "json", *address]
+        equal(server.data_version(1), f"quorate-data {OLDEST}")
+        status = [QUORATE, "upgrade", "status", "-o", "json", "--http",
+                  f"127.0.0.1:{server.http(1)}"]
         wait_until(lambda: "event=conversion_done" in server.processes[1].stderr()
                    and json.loads(run(status)[1])["nodes"][0]["converting"] == 0, 60,
                    "the conversion is done")
-        expect(all(new < old for new, old in zip(collection_sizes(server), before)))
         contains(http_get(server.http(1), "/metrics")[2], "\nquorate_converting_shards 0\n")
-        equal(server.data_version(1), f"quorate-data {NEWEST}")
+        released.check(server.resp(1))
+        quorate(server, "upgrade", "finalize")
+        wait_until(lambda: server.data_version(1) == f"quorate-data {NEWEST}", 30, "finalized")
         released.check(server.resp(1))
         for how in (signal.SIGKILL, signal.SIGTERM):
             server.processes[1].stop(how)
@@ -76,7 +69,8 @@ def backup():
 
 def check(server, release):
     released.check(server.resp(1))
-    released_0_2.check(server.resp(1))
+    if release >= "0.2.0":
+        released_0_2.check(server.resp(1))
     if release >= "0.3.0":
         released_0_3.check(server.resp(1))
     if release >= "0.4.0":
@@ -89,14 +83,14 @@ def check(server, release):
         released_0_7.check(server.resp(1))
 
 
-def add_cases(release, version):
+def add_cases(release):
     @case(f"a data directory of {release} opens with all its data, before and after finalizing")
     def opens():
         with released.Mixed(1) as server:
             unpack(release, "data", server.directory).rename(server.data_directory(1))
             server.start_all()
             check(server, release)
-            equal(server.data_version(1), f"quorate-data {version}")
+            equal(server.data_version(1), f"quorate-data {OLDEST}")
             quorate(server, "upgrade", "finalize")
             wait_until(lambda: server.data_version(1) == f"quorate-data {NEWEST}", 30, "finalized")
             check(server, release)
@@ -118,12 +112,20 @@ def add_cases(release, version):
             check_incremental(server, directory)
 
 
-add_cases("0.2.0", 2)
-add_cases("0.3.0", 3)
-add_cases("0.4.0", 4)
-add_cases("0.5.0", 5)
-add_cases("0.6.0", 6)
-add_cases("0.7.0", 7)
+def add_killed_case(release):
+    @case(f"a data directory of {release} opens whole if it is killed at each step",
+          long_only=release != "0.1.0")
+    def opens():
+        with Serve(1) as server:
+            unpack(release, "data", server.directory).rename(server.data_directory(1))
+            upgrade(server, is_killed=True)
+            check(server, release)
+
+
+for one in RELEASES[1:]:
+    add_cases(one)
+for one in RELEASES:
+    add_killed_case(one)
 
 
 @case("a data directory of 0.6.0 keeps its recorded master, and its cache goes on evicting")

@@ -8,9 +8,10 @@ tests/fixtures/make_clusters.py made them, and noted what their clients had been
 import re
 
 import e2e_path  # noqa: F401
-from harness import Error, Resp, Serve, encode, equal, expect, http_get, main, wait_until
+from harness import Serve, equal, expect, http_get, main
 from helpers import old_clusters
-from helpers.old_clusters import LIMIT_S, summary, wait_for
+from helpers.old_clusters import wait_for
+from helpers.old_facts import ask, read_all
 from helpers.settling import is_settled
 
 
@@ -25,42 +26,6 @@ def wait_at_rest(cluster):
     wait_for(lambda: is_settled([*map(cluster.http, nodes)]), "the cluster settles")
     for name in ("quorate_hints", "quorate_converting_shards"):
         wait_for(lambda: not any(metric(cluster, node, name) for node in nodes), f"{name} is 0")
-
-
-def ask(port, database, commands):
-    """Repeats all commands while one fails, as it may during an election."""
-    def attempt():
-        with Resp(port, LIMIT_S) as client:
-            client.send(b"".join(encode(*words) for words in [("SELECT", database), *commands]))
-            replies = [client.read() for _ in range(len(commands) + 1)]
-        for reply in replies:
-            if isinstance(reply, Error):
-                raise ValueError(reply)
-        return replies
-    return summary(wait_until(attempt, LIMIT_S, "all commands are answered")[1:])
-
-
-def read_all(port, facts):
-    """Checks every noted read, that there is no other key, and the balances. Returns the replies,
-    which tell what became of the writes in doubt."""
-    found = {}
-    for database in sorted({database for database, _, _ in facts["reads"]}):
-        reads = {tuple(words): right for number, words, right in facts["reads"]
-                 if number == database}
-        *replies, keys = ask(port, database, [*reads, ("KEYS", "*")])
-        equal([(words, reply, right) for (words, right), reply in zip(reads.items(), replies)
-               if reply not in right][:5], [], f"wrong replies in database {database}")
-        present = {words[1] for words, reply in zip(reads, replies) if reply}
-        equal(set(keys) ^ present, set(facts["balances"] if database == 0 else ()), "other keys")
-        found.update({(database, *words): reply for words, reply in zip(reads, replies)})
-    balances = dict(facts["balances"])
-    for source, target, amount, counter in facts["transfers"]:
-        moved = amount * int(found[0, "GET", counter] or 0)
-        balances[source] -= moved
-        balances[target] += moved
-    equal(ask(port, 0, [("GET", account) for account in balances]),
-          [str(balance) for balance in balances.values()], "the balances")
-    return found
 
 
 def expect_no_lock(port, facts):
@@ -79,10 +44,10 @@ def wait_for_checksums(cluster):
     old_clusters.expect_no_divergence(cluster.processes.values())
 
 
-def opens_whole(release, name):
+def opens_whole(release, name, is_killed):
     with Serve(3, old_clusters.OPTIONS + old_clusters.HINTS * (name == "hints")) as cluster:
         facts = old_clusters.unpack(release, name, cluster.directory)
-        old_clusters.upgrade(cluster)
+        old_clusters.upgrade(cluster, is_killed)
         wait_at_rest(cluster)
         found = read_all(cluster.resp(1), facts)
         expect_no_lock(cluster.resp(2), facts)
@@ -112,7 +77,8 @@ old_clusters.add_cases({
     "snapshot-install": "a follower with a staged snapshot catches up",
     "snapshot-progress": "a follower with some parts of a snapshot catches up",
     "snapshot-ingest": "a follower with all parts of a snapshot catches up",
-    "transfer": "a leaderless replica with a part of a state transfer catches up"}, opens_whole)
+    "transfer": "a leaderless replica with a part of a state transfer catches up"},
+    opens_whole, killed_in_short_run={("0.1.0", "reshard"), ("0.3.0", "locks")})
 
 if __name__ == "__main__":
     main()

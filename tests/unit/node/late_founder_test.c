@@ -13,13 +13,12 @@ static void run_until_member(node_id place)
 }
 
 /* Nodes 1 and 2 of three, with a leaderless keyspace on all three. */
-static void open_without_3(uint16_t version_max)
+static void open_without_3(void)
 {
     world_prepare(&world, 3);
     world.dials = true;
     world.options.boots_by_majority = true;
     world.options.rejoin = true;
-    world.options.version_max = version_max;
     world_start(&world, 1);
     world_start(&world, 2);
     run_until_member(1);
@@ -41,7 +40,7 @@ static void open_without_3(uint16_t version_max)
 
 TEST(a_late_node_keeps_its_number_and_its_next_empty_directory_does_not)
 {
-    open_without_3(CLUSTER_VERSION_2);
+    open_without_3();
     loose_set(1, LEVEL_QUORUM, "k", "early");
     world_start(&world, 3);
     while (!loose_node(3)->ctx->booted) {
@@ -77,7 +76,7 @@ static void connect_3(bool is_connected)
  * for one. After that only its empty replica gives it a reason to look again. */
 TEST(a_late_node_fills_its_replica_while_nobody_writes)
 {
-    open_without_3(CLUSTER_VERSION_2);
+    open_without_3();
     loose_set(1, LEVEL_QUORUM, "k", "early");
     world_start(&world, 3);
     while (!loose_node(3)->ctx->booted) {
@@ -90,14 +89,5 @@ TEST(a_late_node_fills_its_replica_while_nobody_writes)
     connect_3(true);
     world_run_for(&world, 3000);
     EXPECT(leaderless_has_state(groups_leaderless(loose_node(3)->groups, loose_shard())));
-    loose_close();
-}
-
-TEST(before_the_upgrade_is_finalized_a_late_node_joins_as_a_new_one)
-{
-    open_without_3(CLUSTER_VERSION_1);
-    world_start(&world, 3);
-    run_until_member(3);
-    EXPECT(node_self(loose_node(3)->ctx) == 4);
     loose_close();
 }

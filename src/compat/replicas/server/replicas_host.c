@@ -108,9 +108,12 @@ static bool start(void *context, size_t place, struct replicas_launch wanted)
     struct dev_launch launch = host->launch;
     char join[sizeof host->cluster] = "--join=";
     char await_invite[] = "--await-invite";
-    char **flags = heap_alloc((launch.flag_count + 1) * sizeof *flags);
+    /* All nodes run this program, and failed ones do not answer. */
+    char upgrade_alone[] = "--upgrade-without=all";
+    char **flags = heap_alloc((launch.flag_count + 2) * sizeof *flags);
     memcpy(flags, launch.flags, launch.flag_count * sizeof *flags);
     launch.flags = flags;
+    flags[launch.flag_count++] = upgrade_alone;
     if (wanted.contacts != 0 || wanted.awaits_invite) {
         list_peers(host->replicas, wanted.contacts, join, sizeof join);
         launch.cluster = "";

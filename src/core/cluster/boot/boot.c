@@ -9,6 +9,7 @@
 #include "core/cluster/boot/boot_errors.h"
 #include "core/cluster/boot/hello.h"
 #include "core/cluster/text.h"
+#include "core/cluster/version.h"
 
 /* --- Messages --------------------------------------------------------------------------------- */
 
@@ -181,7 +182,7 @@ void boot_set_connected(struct boot *boot, uint64_t now_ms, node_id id, bool con
 {
     Q_CHECK(id >= 1 && id <= boot->config.list.count);
     if (connected && id != boot->self) {
-        boot->awaited_until_ms[id - 1] = now_ms + FOUNDING_GRACE_MS;
+        boot->awaited_until_ms[id - 1] = now_ms + BOOT_ANSWER_MS;
     }
 }
 
@@ -329,11 +330,15 @@ static void try_to_form(struct boot *boot, uint64_t now_ms, struct boot_effects 
     if (boot->state != BOOT_WAITING || !may_found_now(boot, now_ms) || !find_nonces(boot, nonces)) {
         return;
     }
-    Q_MARK(BOOT_FORMED);
     memset(&boot->map, 0, sizeof boot->map);
-    boot->map.version = 1;
     boot->map.list = boot->config.list;
     memcpy(boot->map.nonces, nonces, sizeof boot->map.nonces);
+    if (cluster_genesis_version(&boot->map) < boot->config.version_min) {
+        boot_error_directory_is_old(boot, now_ms, effects);
+        return;
+    }
+    Q_MARK(BOOT_FORMED);
+    boot->map.version = 1;
     boot->map.cluster_id = cluster_genesis_id(&boot->map);
     boot->state = BOOT_STORING;
     effects->store_map = true;
@@ -366,6 +371,11 @@ static void hear_waiting(struct boot *boot,
     }
     if (hello->has_vote != boot->config.by_majority) {
         boot_error_rules_differ(boot, now_ms, hello, effects);
+        return;
+    }
+    if (boot->config.version_min > 0 &&
+        cluster_nonce_version(hello->nonce) != cluster_nonce_version(boot->config.nonce)) {
+        boot_error_releases_differ(boot, now_ms, hello, effects);
         return;
     }
     const size_t i = from - 1;
@@ -420,6 +430,12 @@ static void consider_peer_map(struct boot *boot,
     if (hello->rounds[self - 1] != boot->round) {
         Q_MARK(BOOT_MAP_UNASKED);
         return; /* Not an answer to this round, so possibly stale. Wait for the next hello. */
+    }
+    if (cluster_genesis_version(map) < boot->config.version_min) {
+        /* The cluster may have been upgraded since. As a joiner, the node gets its current map. */
+        boot_error_cluster_is_old(boot, now_ms, effects);
+        effects->lost_disk = true;
+        return;
     }
     Q_MARK(BOOT_ADOPTED);
     boot->map = *map;

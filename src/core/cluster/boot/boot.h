@@ -72,7 +72,9 @@
 #define BOOT_HELLO_EVERY_DONE_MS 1000 /* With a map: to nodes that have not confirmed it. */
 #define BOOT_LOG_EVERY_MS        5000
 #define BOOT_ERROR_KEEP_MS       5000 /* A complaint is shown this long after its last cause. */
-#define BOOT_HOLD_MS             3000
+/* How long a listed node that has accepted a connection may take to answer. */
+#define BOOT_ANSWER_MS 2000
+#define BOOT_HOLD_MS   3000
 /* How long a node refrains from founding after a notice about a cluster that it has already found
  * empty. Spans several hellos. */
 #define BOOT_HOLD_FOR_CHECK_MS 500
@@ -80,6 +82,10 @@
 #define BOOT_HELLO_SIZE_MAX                                                                        \
     (32 + 8 * CLUSTER_NODES_MAX + CLUSTER_ADDRESS_SIZE_MAX + CLUSTER_GENESIS_ENCODED_MAX +         \
      FOUNDING_VOTE_ENCODED_MAX)
+
+#define BOOT_CLUSTER_IS_OLD                                                                        \
+    "the cluster runs at a version that this release no longer supports: upgrade its members "     \
+    "first, or start this node with their release"
 
 enum boot_state {
     BOOT_WAITING, /* No map yet. */
@@ -93,6 +99,9 @@ struct boot_config {
     uint64_t run;               /* Random, drawn at each start of the process. */
     uint64_t nonce;             /* This node's nonce: random, not 0, stored before boot_init. */
     struct cluster_genesis map; /* As stored on disk; version 0 = none. */
+    /* The node takes no map 1 of a lower cluster version, and founds only with nodes of its own
+     * release. 0 = the nonces have no tags, and any will do. */
+    uint16_t version_min;
     bool by_majority;
     bool never_founds;         /* The node only adopts a map that has its nonce, or joins. */
     uint32_t wait_ms;          /* Time for members of an existing cluster to connect. */

@@ -212,6 +212,30 @@ void boot_error_rules_differ(struct boot *boot,
                 "same --bootstrap");
 }
 
+void boot_error_releases_differ(struct boot *boot,
+                                uint64_t now_ms,
+                                const struct hello *hello,
+                                struct boot_effects *effects)
+{
+    struct text text = begin_error(boot, now_ms, effects);
+    TEXT(&text, "different releases have created the data directories of this node and of ");
+    text_address(&text, &hello->self);
+    TEXT(&text, ": to found a cluster, start all nodes with one release, on empty directories");
+}
+
+void boot_error_directory_is_old(struct boot *boot, uint64_t now_ms, struct boot_effects *effects)
+{
+    struct text text = begin_error(boot, now_ms, effects);
+    TEXT(&text, "an earlier release has begun to found this cluster, and has stored no keys: start "
+                "all nodes on empty data directories");
+}
+
+void boot_error_cluster_is_old(struct boot *boot, uint64_t now_ms, struct boot_effects *effects)
+{
+    struct text text = begin_error(boot, now_ms, effects);
+    TEXT(&text, BOOT_CLUSTER_IS_OLD);
+}
+
 void boot_error_vote_forgotten(struct boot *boot,
                                uint64_t now_ms,
                                const struct hello *hello,

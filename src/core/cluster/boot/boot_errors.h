@@ -56,6 +56,18 @@ void boot_error_rules_differ(struct boot *boot,
                              const struct hello *hello,
                              struct boot_effects *effects);
 
+/* The sender's nonce has the tag of another release than this node's. */
+void boot_error_releases_differ(struct boot *boot,
+                                uint64_t now_ms,
+                                const struct hello *hello,
+                                struct boot_effects *effects);
+
+/* The map that this node would form is below config.version_min. */
+void boot_error_directory_is_old(struct boot *boot, uint64_t now_ms, struct boot_effects *effects);
+
+/* The map that this node would adopt is below config.version_min. */
+void boot_error_cluster_is_old(struct boot *boot, uint64_t now_ms, struct boot_effects *effects);
+
 /* The sender has lost its disk during the founding, so it has forgotten a vote that may have been
  * counted. */
 void boot_error_vote_forgotten(struct boot *boot,

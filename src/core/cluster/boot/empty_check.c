@@ -160,8 +160,8 @@ void empty_check_explain(const struct empty_check *check, uint64_t now_ms, struc
         text_word(text, "; its members are unknown, so it is not discarded automatically");
         return;
     }
-    const char *joint = "; it is discarded automatically if all its nodes are empty. Start these "
-                        "on 0.4.0 or later, with or without their data: ";
+    const char *joint = "; it is discarded automatically if all its nodes are empty. Start these, "
+                        "with or without their data: ";
     for (size_t slot = 0; slot < slot_count(check); slot++) {
         const struct empty_answer *answer = &check->answers[slot];
         if (is_awaited(check, slot) &&

@@ -3,9 +3,7 @@
 #include "core/cluster/boot/founding.h"
 
 #include "base/check.h"
-#include "base/hash.h"
 #include "core/cluster/genesis.h"
-#include "core/cluster/version.h"
 
 _Static_assert(CLUSTER_NODES_MAX <= UINT8_MAX, "an id fits below a ballot's number");
 
@@ -14,8 +12,8 @@ _Static_assert(CLUSTER_NODES_MAX <= UINT8_MAX, "an id fits below a ballot's numb
 #define BALLOT_EVERY_MS   500
 #define BALLOT_STAGGER_MS 300
 
-/* Number of low bits of a ballot that hold the proposer's id. Release 0.1.0 uses three bits, and
- * supports only lists that fit them. */
+/* Number of low bits of a ballot that hold the proposer's id. Stored votes and hellos depend
+ * on it. */
 static unsigned owner_bits(size_t count)
 {
     return count < 8 ? 3 : 8;
@@ -69,17 +67,6 @@ const struct founding_vote *founding_own(const struct founding *founding)
     return &founding->votes[founding->self - 1];
 }
 
-/* Returns a nonce that no directory has, for a listed node that has not been heard. */
-static uint64_t placeholder_nonce(uint64_t ballot, uint64_t own_nonce, size_t place)
-{
-    if (cluster_nonce_version(own_nonce) >= CLUSTER_VERSION_2) {
-        return cluster_vacant_nonce((node_id)(place + 1));
-    }
-    /* As in release 0.1.0: the absent node can only join as a new member. */
-    const uint64_t parts[3] = {ballot, own_nonce, place};
-    return cluster_nonce_new(hash_bytes(bytes_of(parts, sizeof parts)), CLUSTER_VERSION_1);
-}
-
 /* If this node proposed the promised ballot and a majority has promised it, picks and accepts a
  * value. Returns true if it did. */
 static bool try_to_accept(struct founding *founding, const uint64_t *known)
@@ -106,9 +93,7 @@ static bool try_to_accept(struct founding *founding, const uint64_t *known)
     }
     uint64_t nonces[CLUSTER_NODES_MAX] = {0};
     for (size_t i = 0; i < founding->count; i++) {
-        const uint64_t mine = known[i] != 0
-                                  ? known[i]
-                                  : placeholder_nonce(own->promised, known[founding->self - 1], i);
+        const uint64_t mine = known[i] != 0 ? known[i] : cluster_vacant_nonce((node_id)(i + 1));
         nonces[i] = highest != NULL ? highest->nonces[i] : mine;
     }
     if (nonces[founding->self - 1] != known[founding->self - 1]) {
@@ -137,9 +122,8 @@ bool founding_tick(struct founding *founding, uint64_t now_ms, const uint64_t *k
         founding->ready_at_ms = now_ms > 0 ? now_ms : 1;
         founding->ballot_at_ms = now_ms + rank * BALLOT_STAGGER_MS;
     }
-    const bool leaves_seats = cluster_nonce_version(known[founding->self - 1]) >= CLUSTER_VERSION_2;
-    const uint64_t grace_ms = leaves_seats ? FOUNDING_SHORT_GRACE_MS : FOUNDING_GRACE_MS;
-    const bool may_begin = there == founding->count || now_ms >= founding->ready_at_ms + grace_ms;
+    const bool may_begin =
+        there == founding->count || now_ms >= founding->ready_at_ms + FOUNDING_GRACE_MS;
     if (!may_begin || now_ms < founding->ballot_at_ms) {
         return false;
     }

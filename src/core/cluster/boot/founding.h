@@ -32,11 +32,8 @@
 #include "base/limits.h"
 
 /* Once a majority is present, the remaining nodes have this long to appear before the founding
- * proceeds without them. */
-#define FOUNDING_GRACE_MS 2000
-/* The grace period from cluster version 2 on, where a late node can simply take over its vacant
- * membership. */
-#define FOUNDING_SHORT_GRACE_MS 750
+ * proceeds without them. A late node takes over its vacant membership. */
+#define FOUNDING_GRACE_MS 750
 
 /* One node's Paxos state. A ballot is a counter with its proposer's id in the lowest bits; 0 =
  * none. Invariant: accepted <= promised. */

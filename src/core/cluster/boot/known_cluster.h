@@ -10,7 +10,7 @@
  *
  * Layout of a notice: u8 HELLO_NOTICE, u8 standing, u16-sized address of the sender, u64 hash of
  * the sender's list (0 from a member), then the evidence: u64 cluster id, u16-sized address of a
- * member. Release 0.1.0 drops it as a malformed hello, and 0.2.0 drops NOTICE_HELD.
+ * member.
  *
  * Pure. The caller owns everything.
  */

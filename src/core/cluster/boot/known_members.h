@@ -5,10 +5,10 @@
  * only known cluster replaces the addresses. With several clusters, addresses are only added.
  *
  * An address at which a member was heard is pinned: no map removes it. That member's own map may be
- * newer than any reported one, because reports can be lost and older releases send none.
+ * newer than any reported one, because reports can be lost.
  *
- * A report is a HELLO body, which releases before 0.4.0 drop as malformed.
- * docs/formats/peer-messages.md has its layout, and empty_check.h its use.
+ * A report is a HELLO body. docs/formats/peer-messages.md has its layout, and empty_check.h its
+ * use.
  *
  * Pure. The caller owns everything.
  */

@@ -4,8 +4,7 @@
 
 #include "core/cluster/change/change.h"
 
-/* Builds the command that makes the node normal, draining or removing. Below cluster version 3 a
- * joining node cannot become removing; it holds nothing, so it leaves at once. The node need not be
+/* Builds the command that makes the node normal, draining or removing. The node need not be
  * in the map: applying the command then tells whether it ever was. */
 void cluster_command_for_state(const struct cluster_map *map,
                                node_id id,

@@ -253,8 +253,7 @@ static bool is_owed(const struct control *control, const struct peer *peer)
 static uint64_t waiting_deadline(const struct control *control)
 {
     const struct advertise_book *book = control->membership->about;
-    if (book->may_speak || book->own_hash == 0 ||
-        !node_has_version(control->ctx, CLUSTER_VERSION_7)) {
+    if (book->may_speak || book->own_hash == 0) {
         return UINT64_MAX;
     }
     return max_u64(book->told_waiting_ms, control->ctx->started_at_ms) + ADVERTISE_WAITING_MS;

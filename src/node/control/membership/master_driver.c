@@ -340,8 +340,7 @@ static bool may_plan(const struct master_driver *driver)
     return driver->is_due && !driver->is_proposing && ctx->now_ms >= driver->plan_at_ms &&
            driver->majority_since_ms != 0 && knows_listeners &&
            ctx->view.map->version >= driver->awaited_version &&
-           cluster_map_node(ctx->view.map, ctx->self) != NULL &&
-           node_has_version(ctx, CLUSTER_VERSION_6);
+           cluster_map_node(ctx->view.map, ctx->self) != NULL;
 }
 
 /* ---- interface ---- */

@@ -4,6 +4,7 @@
 #include "base/os/heap.h"
 #include "core/cluster/boot/boot.h"
 #include "node/context/context.h"
+#include "node/context/old_data/old_map.h"
 #include "node/control/membership/advertise.h"
 #include "node/control/membership/join/join_handler.h"
 #include "node/control/membership/join/joining.h"
@@ -34,6 +35,9 @@ void membership_text(const struct control *control, char *out, size_t size)
     joining_text(control, out, size);
     if (out[0] == '\0') {
         (void)snprintf(out, size, "%s", policy_waiting_text(control));
+    }
+    if (control->ctx->has_old_map && out[0] == '\0') {
+        (void)snprintf(out, size, OLD_MAP_TEXT);
     }
     if (control->membership->has_boot && out[0] == '\0') {
         (void)boot_text(&control->membership->boot, control->ctx->now_ms, out, size);

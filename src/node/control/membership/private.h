@@ -4,6 +4,7 @@
 
 #include "core/cluster/boot/boot.h"
 #include "core/cluster/boot/claim.h"
+#include "node/control/membership/old_data/finalize.h"
 #include "node/links/join_message.h"
 #include "node/router/map/map_change.h"
 
@@ -66,6 +67,7 @@ struct membership {
     struct split_brain claims;
     struct map_fork fork;
     struct set_asides set_asides;
+    struct old_map_finalizer finalizer;
     struct join_handler *hosting;  /* Owned. */
     struct advertise_book *about;  /* Owned. */
     uint64_t announce_at_ms;       /* See auto_join.h. */

@@ -67,8 +67,7 @@ struct sentinel_view node_sentinel_view(const struct control *control)
     struct sentinel_view view = {.group = shard->group,
                                  .leader = find_leader(control, shard),
                                  .silence_ms = control->ctx->options.election_min_ms};
-    if (!control->membership->has_current_map ||
-        !node_has_version(control->ctx, CLUSTER_VERSION_6)) {
+    if (!control->membership->has_current_map) {
         return view;
     }
     view.prefers_leader = shard->master == NODE_NONE && control->ctx->options.prefer_after_ms == 0;

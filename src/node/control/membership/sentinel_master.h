@@ -13,8 +13,8 @@ struct sentinel_view {
     /* The shard's leader; NODE_NONE unless it is known and up. In a leaderless shard, the first fit
      * replica. */
     node_id leader;
-    /* NODE_NONE until the successor of a failed master is elected, while a starting node's map may
-     * be old, and below cluster version 6. */
+    /* NODE_NONE until the successor of a failed master is elected, and while a starting node's map
+     * may be old. */
     node_id master;
     /* The failed master, while enough replicas are up to elect its successor; else NODE_NONE. */
     node_id failed;

@@ -63,8 +63,7 @@ static void send_notice(struct control *control, const struct set_aside *notice)
         }
         return;
     }
-    const bool may_send =
-        node_has_version(control->ctx, CLUSTER_VERSION_5) && node_is_active(control->groups);
+    const bool may_send = node_is_active(control->groups);
     for (size_t i = 0; may_send && i < links_peer_count(control->links); i++) {
         const node_id to = links_peer_at(control->links, i)->id;
         struct buf *out = links_send_begin(control->links, to, PEER_SET_ASIDE);

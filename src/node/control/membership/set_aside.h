@@ -2,11 +2,11 @@
  *
  * While a node has such directories, it repeats PEER_SET_ASIDE to its peers. Outside a cluster it
  * sends that to the members in its file `removed`, and they pass it on. Notices expire, and nothing
- * but reports depends on them. The body, since cluster version 5:
+ * but reports depends on them. The body:
  *
  *   directories u32, peer address (u16 size), path of the newest directory (u16 size)
  *
- * Since cluster version 7, a last byte 1 says that the data is redundant.
+ * An optional last byte 1 says that the data is redundant.
  */
 #ifndef Q_NODE_CONTROL_MEMBERSHIP_SET_ASIDE_H
 #define Q_NODE_CONTROL_MEMBERSHIP_SET_ASIDE_H

@@ -7,6 +7,7 @@
 #include "base/os/log.h"
 #include "core/cluster/version.h"
 #include "node/context/context.h"
+#include "node/context/old_data/old_map.h"
 #include "node/control/disaster/abandoned.h"
 #include "node/control/disaster/excluded_nodes.h"
 #include "node/control/disaster/rejoin_notice.h"
@@ -50,19 +51,8 @@ static uint64_t own_age_ms(const struct control *control)
     return before_now(control->ctx, split_brain_of(control)->founded_ms);
 }
 
-static bool has_founder_of_earlier_release(const struct cluster_genesis *genesis)
-{
-    for (size_t i = 0; i < genesis->list.count; i++) {
-        if (genesis->nonces[i] != cluster_vacant_nonce((node_id)(i + 1)) &&
-            cluster_nonce_version(genesis->nonces[i]) < CLUSTER_VERSION_3) {
-            return true;
-        }
-    }
-    return false;
-}
-
-/* Determines when the cluster was founded, if that is unknown. A node that has joined at cluster
- * version 3 or later cannot tell, and waits for a peer's claim. */
+/* Determines when the cluster was founded, if that is unknown. A node that has joined cannot tell,
+ * and waits for a peer's claim. */
 static void determine_age(struct control *control)
 {
     struct split_brain *claims = split_brain_of(control);
@@ -70,8 +60,7 @@ static void determine_age(struct control *control)
     if (claims->founded_ms != CLAIM_AGE_UNKNOWN) {
         return;
     }
-    if (control->rescued != NULL || !node_has_version(control->ctx, CLUSTER_VERSION_3) ||
-        has_founder_of_earlier_release(genesis)) {
+    if (control->rescued != NULL || old_map_has_no_age(control->ctx)) {
         claims->founded_ms = CLAIM_AGE_OLDEST;
         claims->is_unstored = true;
     } else if (genesis->version > 0 && !claims->has_lost_age) {
@@ -110,7 +99,7 @@ static void follow_verdicts(struct control *control)
 static void store_verdicts(struct control *control)
 {
     struct split_brain *claims = split_brain_of(control);
-    if (!claims->is_unstored || !node_has_version(control->ctx, CLUSTER_VERSION_3)) {
+    if (!claims->is_unstored) {
         return;
     }
     claims->is_unstored = false;
@@ -190,7 +179,7 @@ static void publish_verdicts(struct control *control)
     split_brain_of(control)->is_unstored = true;
     store_verdicts(control);
     follow_verdicts(control);
-    if (control->ctx->failure == Q_OK && node_has_version(control->ctx, CLUSTER_VERSION_3)) {
+    if (control->ctx->failure == Q_OK) {
         send_round(control, true);
     }
 }
@@ -338,7 +327,7 @@ void split_brain_receive(struct control *control,
 {
     struct claim claim;
     claim_read(r, &claim);
-    if (r->failed || cluster_id == 0 || control->ctx->options.version_max < CLUSTER_VERSION_3) {
+    if (r->failed || cluster_id == 0) {
         return;
     }
     if (!control->ctx->booted) {
@@ -389,16 +378,9 @@ void split_brain_infer(struct control *control,
                        const struct peer_header *header)
 {
     /* A map is also sent to a node that has left. */
-    if (cluster_id == 0 || header->cluster_version >= CLUSTER_VERSION_3 ||
-        header->type == PEER_MAP || control->ctx->options.version_max < CLUSTER_VERSION_3) {
-        return;
-    }
-    if (!control->ctx->booted && control->membership->has_boot) {
+    if (cluster_id != 0 && header->cluster_version < CLUSTER_VERSION_MIN &&
+        header->type != PEER_MAP && !control->ctx->booted && control->membership->has_boot) {
         boot_hold(&control->membership->boot, control->ctx->now_ms, cluster_id);
-    } else if (control->ctx->booted && !is_former(control, cluster_id)) {
-        determine_age(control);
-        on_foreign_cluster(control, &(struct known_cluster){.cluster_id = cluster_id},
-                           CLAIM_AGE_OLDEST);
     }
 }
 
@@ -472,8 +454,6 @@ int node_keep_cluster(struct control *control, uint64_t cluster_id, char *error,
     } else if (!keeps_own && foreign_clusters_verdict(&split_brain_of(control)->foreign,
                                                       cluster_id) == FOREIGN_CONCEDED) {
         refusal = "that cluster has been given up already";
-    } else if (!keeps_own && !node_has_version(control->ctx, CLUSTER_VERSION_3)) {
-        refusal = "that needs cluster version 3: stop this cluster's nodes instead";
     }
     if (refusal != NULL) {
         (void)snprintf(error, error_size, "%s", refusal);
@@ -565,9 +545,6 @@ void split_brain_tick(struct control *control)
 uint64_t split_brain_deadline(const struct control *control)
 {
     const struct split_brain *claims = split_brain_of(control);
-    if (!node_has_version(control->ctx, CLUSTER_VERSION_3)) {
-        return UINT64_MAX;
-    }
     const bool stops_first = claims->stops_at_ms != 0 && claims->stops_at_ms < claims->send_at_ms;
     return stops_first ? claims->stops_at_ms : claims->send_at_ms;
 }
@@ -575,9 +552,6 @@ uint64_t split_brain_deadline(const struct control *control)
 void split_brain_connected(struct control *control, node_id id)
 {
     struct split_brain *claims = split_brain_of(control);
-    if (!node_has_version(control->ctx, CLUSTER_VERSION_3)) {
-        return;
-    }
     determine_age(control);
     send_to_peer(control, id, false);
     if (claims->send_at_ms == UINT64_MAX) {

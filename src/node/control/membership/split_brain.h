@@ -4,7 +4,7 @@
  * merely dropped the messages of other clusters, both would take writes unnoticed
  * (docs/internals/boot.md).
  *
- * From cluster version 3 on, a member sends a claim, a message which says that the receiver's
+ * A member sends a claim, a message which says that the receiver's
  * address belongs to its cluster (core/cluster/boot/claim.h). The claim carries the cluster's age
  * and its verdicts, which are its decisions on whether to yield to other clusters. It is sent over
  * every new connection to a peer, and again each second until it hears that peer. The effect
@@ -73,8 +73,9 @@ void split_brain_receive(struct control *control,
 void split_brain_receive_rejoin_notice(struct control *control,
                                        uint64_t cluster_id,
                                        struct reader *r);
-/* Call when a message arrives that is meant for a member of another cluster. Below cluster version
- * 3 that cluster sends no claims, so the message counts as one. */
+/* Call when a message arrives that is meant for a member of another cluster. A member that
+ * waits with old data (old_data/member_wait.h) sends no claims, so its messages keep an empty node
+ * from founding a cluster. */
 void split_brain_infer(struct control *control,
                        uint64_t cluster_id,
                        const struct peer_header *header);

@@ -244,11 +244,5 @@ enum choice choice_may_stop(struct zone_failover *failover,
         (awaits_rollback_check(failover) && waited_ms < CHECK_MS)) {
         return CHOICE_WAIT;
     }
-    if (map->cluster_version < CLUSTER_VERSION_7) {
-        struct text text = text_of(failover->text, sizeof failover->text);
-        text_word(&text, "this needs cluster version 7. Stop the surviving nodes, and use quorate "
-                         "recover plan and apply instead");
-        return CHOICE_REFUSE;
-    }
     return CHOICE_GO;
 }

@@ -210,9 +210,6 @@ static int obey(struct node *node,
         return refuse("this node belongs to another cluster, or has been recovered meanwhile",
                       error, error_size);
     }
-    if (!node_has_version(ctx, CLUSTER_VERSION_7)) {
-        return refuse("quorate recover zone needs cluster version 7", error, error_size);
-    }
     const struct failover_order *stop = stop_order(node);
     /* The first survivor of the attempt that has stopped this node may have applied its plan. */
     if (stop != NULL && order->kind != FAILOVER_APPLY && !order->allows_loss &&

@@ -394,7 +394,13 @@ static int begin_recovery(const struct recover_job *rescue, const struct node *n
                        "stop it, and make a new plan from all directories");
         return Q_ESTALE;
     }
-    int err = keep_copies(rescue);
+    /* No older release may open what the recovery writes. The survivors are all stopped, so they
+     * need not wait for each other as other members with old data do. */
+    int err = data_version_raise(rescue->disk->files, CLUSTER_VERSION_MIN);
+    if (err != Q_OK) {
+        return set_error(rescue, "writing the file " DATA_VERSION_PATH, err);
+    }
+    err = keep_copies(rescue);
     if (err != Q_OK) {
         return set_error(rescue, "keeping copies of " IDENTITY_PATH " and " VIEW_PATH, err);
     }

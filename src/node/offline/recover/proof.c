@@ -82,8 +82,7 @@ static bool may_lack_entries(const struct evidence *evidence,
 
 bool recover_keeps_functions(const struct recover_plan *plan)
 {
-    return plan->map->cluster_version >= CLUSTER_VERSION_7 &&
-           recover_plan_survey(plan, plan->groups[0].source)->root_map != NULL;
+    return recover_plan_survey(plan, plan->groups[0].source)->root_map != NULL;
 }
 
 /* Whether the plan has the map of `holder`, which has the best log of group 0, and the functions.

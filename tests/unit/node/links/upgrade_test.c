@@ -8,9 +8,12 @@
 
 #include <string.h>
 
+#define OLD CLUSTER_VERSION_MIN
+#define NEW CLUSTER_VERSION_MAX
+
 static struct world world;
 static uint16_t programs[WORLD_NODES_MAX + 1]; /* The version that each place supports. */
-static size_t newer_messages;                  /* That release 0.1.0 could not read. */
+static size_t newer_messages;                  /* That state the new version. */
 static size_t announcements;
 
 static void choose_program(const struct world_place *place, struct node_options *options)
@@ -21,16 +24,17 @@ static void choose_program(const struct world_place *place, struct node_options 
 static enum world_verdict count_messages(struct world *unused, const struct world_message *message)
 {
     (void)unused;
-    newer_messages += message->body[0] >= 0x80 ? 1 : 0;
+    struct reader r = reader_of(bytes_of(message->body, message->size));
+    struct peer_header header;
+    peer_header_read(&r, &header);
+    newer_messages += header.type != PEER_JOIN && header.cluster_version == NEW ? 1 : 0;
     announcements += world_message_type(message) == PEER_VERSION ? 1 : 0;
     return WORLD_PASS;
 }
 
-static void open_with(uint16_t first, uint16_t second, uint16_t third)
+static void open_with(uint16_t version)
 {
-    programs[1] = first;
-    programs[2] = second;
-    programs[3] = third;
+    programs[1] = programs[2] = programs[3] = version;
     newer_messages = 0;
     announcements = 0;
     world_prepare(&world, 3);
@@ -82,6 +86,21 @@ static struct cluster_command finalize_command(void)
     return command;
 }
 
+/* Founds with the previous release, upgrades all nodes, and returns the command that finalizes. */
+static struct cluster_command open_upgraded(void)
+{
+    open_with(OLD);
+    for (node_id id = 1; id <= 3; id++) {
+        restart_with(id, NEW);
+    }
+    return finalize_command();
+}
+
+static bool is_at(node_id id, uint16_t version)
+{
+    return node_cluster_version(node_at(id)->ctx) == version && directory_version(id) == version;
+}
+
 static bool takes_writes(node_id id)
 {
     struct answer answer = {0};
@@ -94,61 +113,34 @@ static bool takes_writes(node_id id)
 
 TEST(a_cluster_of_new_nodes_starts_finalized_and_announces_nothing)
 {
-    open_with(2, 2, 2);
-    for (node_id id = 1; id <= 3; id++) {
-        EXPECT(node_has_version(node_at(id)->ctx, CLUSTER_VERSION_2) && directory_version(id) == 2);
-    }
+    open_with(NEW);
+    EXPECT(is_at(1, NEW) && is_at(2, NEW) && is_at(3, NEW));
     EXPECT(announcements == 0 && newer_messages > 0);
     world_close(&world);
 }
 
-TEST(one_old_founder_keeps_messages_and_directories_at_version_1)
+TEST(a_cluster_is_finalized_once_every_member_supports_the_version)
 {
-    open_with(2, 2, 1);
-    for (node_id id = 1; id <= 3; id++) {
-        EXPECT(takes_writes(id));
-        EXPECT(!node_has_version(node_at(id)->ctx, CLUSTER_VERSION_2) &&
-               directory_version(id) == 1);
-    }
+    open_with(OLD);
+    restart_with(1, NEW);
+    restart_with(2, NEW);
+    EXPECT(is_refused("node 3", "node 2") && takes_writes(3));
+    restart_with(3, NEW);
+    EXPECT(takes_writes(3) && is_at(1, OLD) && is_at(2, OLD) && is_at(3, OLD));
     EXPECT(announcements > 0 && newer_messages == 0);
-    EXPECT(is_refused("node 3", "node 2"));
-    world_close(&world);
-}
-
-TEST(founders_of_versions_2_and_3_start_at_version_1_which_both_compute)
-{
-    open_with(3, 3, 2);
-    for (node_id id = 1; id <= 3; id++) {
-        EXPECT(takes_writes(id) && node_cluster_version(node_at(id)->ctx) == CLUSTER_VERSION_1);
-    }
-    world_close(&world);
-}
-
-TEST(a_cluster_of_version_2_is_finalized_at_3_once_every_member_supports_it)
-{
-    open_with(2, 2, 2);
-    restart_with(1, 3);
-    restart_with(2, 3);
-    EXPECT(is_refused("node 3", "node 2") && takes_writes(3) && directory_version(1) == 2);
-    restart_with(3, 3);
     const struct cluster_command command = finalize_command();
     EXPECT(root_change(&world, 1, &command) == Q_OK);
     world_run_for(&world, 1000);
-    for (node_id id = 1; id <= 3; id++) {
-        EXPECT(node_has_version(node_at(id)->ctx, CLUSTER_VERSION_3) && directory_version(id) == 3);
-    }
+    EXPECT(is_at(1, NEW) && is_at(2, NEW) && is_at(3, NEW));
     world_close(&world);
 }
 
 TEST(a_rollback_or_silence_withdraws_an_announcement)
 {
-    open_with(2, 1, 1);
-    restart_with(2, 2);
-    restart_with(3, 2);
-    EXPECT(finalize_command().cluster_version == CLUSTER_VERSION_2);
-    restart_with(2, 1);
+    EXPECT(open_upgraded().cluster_version == NEW);
+    restart_with(2, OLD);
     EXPECT(is_refused("node 2", "node 3"));
-    restart_with(2, 2);
+    restart_with(2, NEW);
     world_cut(&world, 1, 3, true);
     world_run_for(&world, UPGRADE_ANNOUNCEMENT_VALID_MS);
     EXPECT(is_refused("node 3", "node 2"));
@@ -157,55 +149,51 @@ TEST(a_rollback_or_silence_withdraws_an_announcement)
 
 TEST(a_member_that_changed_since_the_check_makes_finalizing_stale)
 {
-    open_with(2, 2, 1);
-    restart_with(3, 2);
-    const struct cluster_command command = finalize_command();
+    const struct cluster_command command = open_upgraded();
     struct cluster_command join = {
         .kind = CLUSTER_COMMAND_JOIN, .made_for = root_map(&world)->version, .node.nonce = 7};
     REQUIRE(cluster_address_set(&join.node.peer, bytes_of_text("127.0.0.1:9")) == Q_OK);
     EXPECT(root_change(&world, 1, &join) == Q_OK);
     EXPECT(root_change(&world, 1, &command) == Q_ESTALE);
-    EXPECT(root_map(&world)->cluster_version == CLUSTER_VERSION_1);
+    EXPECT(root_map(&world)->cluster_version == OLD);
     world_close(&world);
+}
+
+static void finalize_without_3(void)
+{
+    const struct cluster_command command = open_upgraded();
+    world_crash(&world, 3, 0);
+    REQUIRE(root_change(&world, 1, &command) == Q_OK);
+    world_run_for(&world, 1000);
+    REQUIRE(is_at(1, NEW) && directory_version(3) == OLD);
 }
 
 TEST(a_node_that_missed_the_finalization_catches_up)
 {
-    open_with(2, 2, 1);
-    restart_with(3, 2);
-    const struct cluster_command command = finalize_command();
-    world_crash(&world, 3, 0);
-    EXPECT(root_change(&world, 1, &command) == Q_OK);
-    world_run_for(&world, 1000);
-    EXPECT(directory_version(1) == 2 && directory_version(3) == 1);
+    finalize_without_3();
     root_start(&world, 3);
-    EXPECT(takes_writes(3));
-    EXPECT(node_has_version(node_at(3)->ctx, CLUSTER_VERSION_2) && directory_version(3) == 2);
+    EXPECT(takes_writes(3) && is_at(3, NEW));
     world_close(&world);
 }
 
-TEST(a_node_rolled_back_during_finalizing_is_refused_until_it_is_upgraded_again)
+TEST(a_node_rolled_back_during_finalizing_stops_until_it_is_upgraded_again)
 {
-    open_with(2, 2, 1);
-    restart_with(3, 2);
-    const struct cluster_command command = finalize_command();
-    world_crash(&world, 3, 0);
-    EXPECT(root_change(&world, 1, &command) == Q_OK);
-    world_run_for(&world, 1000);
-    programs[3] = 1;
+    finalize_without_3();
+    programs[3] = OLD;
+    world.places[3].may_fail = true;
     root_start(&world, 3);
-    EXPECT(!takes_writes(3) && takes_writes(1));
-    EXPECT(links_silent_ms(node_at(1)->links, 3) > 3000 &&
-           node_supported_version(node_at(1)->links, 3) == 0);
-    EXPECT(directory_version(3) == 1);
-    restart_with(3, 2);
-    EXPECT(takes_writes(3) && directory_version(3) == 2);
+    world_run_for(&world, 2000);
+    const char *text = NULL;
+    EXPECT(node_health(node_at(3)->ctx, &text) == Q_EINVAL && directory_version(3) == OLD);
+    EXPECT(takes_writes(1));
+    restart_with(3, NEW);
+    EXPECT(takes_writes(3) && is_at(3, NEW));
     world_close(&world);
 }
 
 TEST(a_cluster_finalized_at_an_unsupported_version_stops_the_node)
 {
-    open_with(CLUSTER_VERSION_MAX, CLUSTER_VERSION_MAX, CLUSTER_VERSION_MAX);
+    open_with(NEW);
     uint8_t body[PEER_HEADER_SIZE];
     struct writer w = writer_of(body, sizeof body);
     peer_header_write(

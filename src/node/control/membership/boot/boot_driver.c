@@ -5,6 +5,7 @@
 #include "base/os/log.h"
 #include "core/cluster/boot/boot.h"
 #include "core/cluster/boot/high_water_mark.h"
+#include "core/cluster/version.h"
 #include "node/context/context.h"
 #include "node/control/map/removal.h"
 #include "node/control/membership/boot/founding_file.h"
@@ -116,6 +117,7 @@ static int start_boot(struct control *control, char *error, size_t error_size)
         .run = prng_next(&control->ctx->prng),
         .nonce = control->ctx->identity.nonce,
         .map = control->ctx->identity.map,
+        .version_min = CLUSTER_VERSION_MIN,
         .by_majority = control->ctx->options.boots_by_majority,
         .never_founds = control->ctx->options.never_founds,
         .wait_ms = control->ctx->options.founding_wait_ms,

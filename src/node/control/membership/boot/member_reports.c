@@ -13,11 +13,6 @@
  * have connected. */
 #define UNLISTED_QUESTIONS_MAX 4
 
-static bool is_enabled(const struct node_context *ctx)
-{
-    return ctx->options.founds_anew && ctx->options.version_max >= CLUSTER_VERSION_4;
-}
-
 static struct cluster_address own_address(const struct node_context *ctx)
 {
     struct cluster_address self;
@@ -72,7 +67,7 @@ void member_reports_start(struct control *control)
 {
     const struct node_context *ctx = control->ctx;
     struct membership *membership = control->membership;
-    if (!is_enabled(ctx) || ctx->identity.cluster_id != 0) {
+    if (!ctx->options.founds_anew || ctx->identity.cluster_id != 0) {
         return;
     }
     const struct cluster_address self = own_address(ctx);
@@ -83,7 +78,7 @@ void member_reports_start(struct control *control)
 
 void member_reports_send(struct control *control, const struct cluster_address *to, bool asks)
 {
-    if (!is_enabled(control->ctx)) {
+    if (!control->ctx->options.founds_anew) {
         return;
     }
     if (asks && control->ctx->identity.cluster_id == 0) {
@@ -108,7 +103,7 @@ bool member_reports_receive(struct control *control, struct bytes body)
 {
     struct members_report report;
     struct known_members known;
-    if (!is_enabled(control->ctx) || !members_report_read(body, &report, &known)) {
+    if (!control->ctx->options.founds_anew || !members_report_read(body, &report, &known)) {
         return false;
     }
     if (control->ctx->identity.cluster_id == 0) {

@@ -139,9 +139,7 @@ static void ask_who(struct control *control, const struct node_invitation *invit
     uint8_t body[2 * WHO_SIZE_MAX];
     struct writer w = writer_of(body, sizeof body);
     join_who_write(&w, &self);
-    if (node_has_version(control->ctx, CLUSTER_VERSION_2)) {
-        join_who_write(&w, &to);
-    }
+    join_who_write(&w, &to);
     Q_CHECK(!w.failed);
     nonmembers_send(control->links, &to, PEER_WHO, bytes_of(body, writer_size(&w)));
 }
@@ -352,13 +350,10 @@ static bool is_vacant(struct control *control, struct pending_join *wish, node_i
 
 /* Whether the member at that address is a placeholder for a node that was absent at the founding,
  * so that this directory can take it over. */
-static bool may_take_seat(const struct node_context *ctx,
-                          const struct cluster_node *holder,
-                          const struct join_request *asked)
+static bool may_take_seat(const struct cluster_node *holder, const struct join_request *asked)
 {
     return holder != NULL && holder->nonce == cluster_vacant_nonce(holder->id) &&
-           holder->state != CLUSTER_NODE_REMOVING && asked->node.first_cell == 0 &&
-           node_has_version(ctx, CLUSTER_VERSION_2);
+           holder->state != CLUSTER_NODE_REMOVING && asked->node.first_cell == 0;
 }
 
 static void on_displaced(struct map_change *change)
@@ -433,7 +428,7 @@ static void let_in(struct control *control, const struct join_request *asked)
     if (invitation != NULL && invitation->replaces != NODE_NONE) {
         old = cluster_map_node(map, invitation->replaces);
     }
-    if ((old == NULL || old == holder) && may_take_seat(control->ctx, holder, asked)) {
+    if ((old == NULL || old == holder) && may_take_seat(holder, asked)) {
         command.kind = CLUSTER_COMMAND_UPDATE;
         command.made_for = holder->changed;
         command.node.id = holder->id;
@@ -551,7 +546,7 @@ static bool has_left(const struct cluster_map *map, node_id from)
  * on. */
 static bool must_rejoin(const struct node_context *ctx, const struct join_request *asked)
 {
-    return ctx->options.starts_over && node_has_version(ctx, CLUSTER_VERSION_5) &&
+    return ctx->options.starts_over &&
            cluster_node_left_with(ctx->view.map, asked->node.nonce) != NODE_NONE;
 }
 
@@ -563,8 +558,7 @@ void join_handler_receive(struct control *control,
 {
     struct join_request asked = {0};
     join_request_read(r, &asked);
-    if (!r->failed && !control->ctx->booted && asked.is_member &&
-        header->cluster_version >= CLUSTER_VERSION_5) {
+    if (!r->failed && !control->ctx->booted && asked.is_member) {
         joining_refer(control, cluster_id, &asked.node.peer);
     }
     /* A node that asks to join belongs to no cluster yet, and has no id. */
@@ -574,7 +568,7 @@ void join_handler_receive(struct control *control,
         return;
     }
     const uint16_t required = upgrade_required_version(control->links);
-    if (required > CLUSTER_VERSION_1 && header->cluster_version < required) {
+    if (header->cluster_version < required) {
         refuse_version(control, &asked, required);
         return;
     }

@@ -5,6 +5,7 @@
 #include "base/os/heap.h"
 #include "base/os/log.h"
 #include "core/cluster/boot/boot.h"
+#include "core/cluster/version.h"
 #include "core/cluster/zones.h"
 #include "db/map_buf.h"
 #include "node/context/context.h"
@@ -233,6 +234,16 @@ static void log_waiting(struct control *control)
     }
 }
 
+static void note_refusal(struct control *control, const struct join_answer *answer)
+{
+    struct joining *joining = &control->membership->joining;
+    if (strcmp(answer->text, joining->answer.text) != 0) {
+        joining->log_at_ms = control->ctx->now_ms;
+    }
+    joining->answer = *answer;
+    joining->answered_at_ms = control->ctx->now_ms;
+}
+
 void joining_answered(struct control *control, struct reader *r)
 {
     struct joining *joining = &control->membership->joining;
@@ -241,11 +252,7 @@ void joining_answered(struct control *control, struct reader *r)
     if (r->failed || !joining->is_wanted || answer.nonce != control->ctx->identity.nonce) {
         return;
     }
-    if (strcmp(answer.text, joining->answer.text) != 0) {
-        joining->log_at_ms = control->ctx->now_ms;
-    }
-    joining->answer = answer;
-    joining->answered_at_ms = control->ctx->now_ms;
+    note_refusal(control, &answer);
 }
 
 bool joining_leaves_zone(const struct node_context *ctx)
@@ -461,10 +468,14 @@ void joining_invited(struct control *control, uint64_t cluster_id, struct reader
         return;
     }
     struct cluster_map *map = read_map(control->ctx, cluster_id, &invitation);
-    if (map != NULL) {
+    if (map != NULL && map->cluster_version < CLUSTER_VERSION_MIN) {
+        struct join_answer refusal = {.nonce = invitation.nonce};
+        (void)snprintf(refusal.text, sizeof refusal.text, "%s", BOOT_CLUSTER_IS_OLD);
+        note_refusal(control, &refusal);
+    } else if (map != NULL) {
         adopt_map(control, invitation.id, map);
-        heap_free(map);
     }
+    heap_free(map);
 }
 
 /* ---- as a member ---- */
@@ -613,4 +624,5 @@ uint64_t joining_deadline(const struct control *control)
 void joining_stop(struct control *control)
 {
     router_change_map_cancel(control->router, &control->membership->joining.ready);
+    router_change_map_cancel(control->router, &control->membership->finalizer.change);
 }

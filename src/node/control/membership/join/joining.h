@@ -72,7 +72,7 @@ bool joining_refer_to_all(struct control *control, const struct cluster_address 
  * lacked then. Borrowed; NULL = there is none. */
 const struct cluster_address *joining_referral(const struct control *control);
 /* True if the directory with `nonce` was removed here, and `sender` is not known to have been a
- * member then. A removal before cluster version 5 names no members. */
+ * member then. A removal that an early release stored names no members. */
 bool joining_is_former_member(const struct control *control,
                               uint64_t nonce,
                               const struct cluster_address *sender);

@@ -154,9 +154,6 @@ TEST(a_majority_waits_for_a_majority_of_the_maps_voters_and_leaves_seats_vacant)
     world.hosts[0].start_at_ms = UINT64_MAX;
     world.hosts[1].start_at_ms = UINT64_MAX;
     world.hosts[2].start_at_ms = 10000;
-    for (size_t i = 0; i < 7; i++) {
-        world.hosts[i].nonce = cluster_nonce_new(world.hosts[i].nonce, CLUSTER_VERSION_2);
-    }
     world_run_for(&world, 10000);
     EXPECT(world.cluster_id == 0);
     world_run_for(&world, 15000);
@@ -172,6 +169,51 @@ TEST(a_majority_waits_for_nobody_when_all_are_there)
     for (size_t i = 0; i < 3; i++) {
         EXPECT(world.hosts[0].map.nonces[i] == world.hosts[i].nonce);
     }
+}
+
+/* Three hosts that take no old map, with directories of these releases. */
+static void init_releases(bool by_majority, const uint16_t versions[3])
+{
+    world_init(&world, 7, 3);
+    world.by_majority = by_majority;
+    for (size_t i = 0; i < 3; i++) {
+        world.hosts[i].nonce = cluster_nonce_new(world.hosts[i].nonce, versions[i]);
+        world.hosts[i].version_min = CLUSTER_VERSION_MIN;
+    }
+}
+
+static const uint16_t ONE_NEWER[] = {CLUSTER_VERSION_MAX, CLUSTER_VERSION_MIN, CLUSTER_VERSION_MIN};
+
+TEST(one_founder_of_this_release_keeps_the_others_from_founding_at_version_1)
+{
+    init_releases(false, ONE_NEWER);
+    world.hosts[1].version_min = world.hosts[2].version_min = 0;
+    world_run_for(&world, 10000);
+    EXPECT(world.cluster_id == 0 && strstr(text_of_host(0), "different releases") != NULL);
+}
+
+TEST(a_majority_of_one_release_founds_at_its_version_without_the_other)
+{
+    init_releases(true, ONE_NEWER);
+    world_run_for(&world, 10000);
+    REQUIRE(boot_is_done(&world.hosts[1].boot) && !boot_is_done(&world.hosts[0].boot));
+    EXPECT(cluster_genesis_version(&world.hosts[1].map) == CLUSTER_VERSION_MIN);
+}
+
+TEST(a_map_of_version_1_that_an_older_majority_has_chosen_is_not_adopted)
+{
+    init_releases(true, ONE_NEWER);
+    world.hosts[1].version_min = world.hosts[2].version_min = 0;
+    world_run_for(&world, 10000);
+    REQUIRE(world.hosts[1].map.nonces[0] == world.hosts[0].nonce);
+    EXPECT(world.hosts[0].map.version == 0 && strstr(text_of_host(0), BOOT_CLUSTER_IS_OLD) != NULL);
+}
+
+TEST(empty_directories_of_an_old_release_found_no_cluster)
+{
+    init_releases(false, (const uint16_t[]){6, 6, 6});
+    world_run_for(&world, 10000);
+    EXPECT(world.cluster_id == 0 && strstr(text_of_host(0), "on empty data directories") != NULL);
 }
 
 /* It has the map, or knows that the map does not know it. */

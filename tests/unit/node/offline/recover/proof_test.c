@@ -93,11 +93,11 @@ TEST(a_map_that_the_lost_nodes_commit_alone_is_at_risk)
     EXPECT(!is_lossless(2) && proof.risks[0] != RECOVER_SAFE && proof.risks[SHARD] == RECOVER_SAFE);
 }
 
-TEST(before_cluster_version_7_the_functions_in_group_0_are_at_risk)
+TEST(an_old_map_puts_no_group_at_risk)
 {
     prepare();
     map.cluster_version = CLUSTER_VERSION_6;
-    EXPECT(!is_lossless(2) && proof.risks[0] == RECOVER_RISK_DAMAGED);
+    EXPECT(is_lossless(2) && proof.risks[0] == RECOVER_SAFE);
 }
 
 TEST(either_half_of_a_joint_configuration_in_the_best_log_can_put_a_shard_at_risk)
