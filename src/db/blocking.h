@@ -24,7 +24,7 @@ enum wait_kind {
     WAIT_GROUP = 4,   /* An entry not yet delivered to a consumer group. */
     WAIT_LAST_ID = 5, /* No condition: the reply has the last id of each stream. */
     /* As WAIT_GROUP, or a pending entry that is released or idle. The detail is the least idle time
-     * in ms, u64, and the group's name. Cluster version 7. */
+     * in ms, u64, and the group's name. */
     WAIT_CLAIM = 6
 };
 

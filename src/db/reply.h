@@ -11,8 +11,7 @@
  *   'R' as 'E', but made by a script: the node must not act on its prefix
  *   'A' u32 count (array)
  *
- * The next kinds carry the types of RESP3. Nodes of release 0.1.0 cannot read them, so only
- * operations of later cluster versions may reply with them:
+ * The next kinds carry the types of RESP3. The operations of release 0.1.0 never reply with them:
  *   'Z' nil array
  *   'D' u32 size, text (double)
  *   'T' u32 count (set)
@@ -102,7 +101,7 @@ void reply_write(struct buf *out, struct reply_item item);
  */
 enum redirect_cause {
     REDIRECT_MOVED,
-    /* The next causes need cluster version 3, and have no `job` and no `passed`. */
+    /* The next causes have no `job` and no `passed`. */
     REDIRECT_LOCKED, /* A transaction holds a key. */
     REDIRECT_PAUSED, /* A transaction holds the whole shard. */
     REDIRECT_SPANS   /* A script has named a key of another shard. */

@@ -35,8 +35,8 @@ enum request_flag {
     REQUEST_SCAN_LIST = 1 << 5,    /* SCAN TYPE list. */
     REQUEST_SCAN_SET = 1 << 14,    /* SCAN TYPE set. */
     REQUEST_SCAN_HASH = 1 << 15,   /* SCAN TYPE hash. */
-    REQUEST_SCAN_ZSET = 1 << 20,   /* SCAN TYPE zset. Cluster version 2. */
-    REQUEST_SCAN_STREAM = 1 << 21, /* SCAN TYPE stream. Cluster version 2. */
+    REQUEST_SCAN_ZSET = 1 << 20,   /* SCAN TYPE zset. */
+    REQUEST_SCAN_STREAM = 1 << 21, /* SCAN TYPE stream. */
     REQUEST_SCAN_TYPES = REQUEST_SCAN_STRING | REQUEST_SCAN_LIST | REQUEST_SCAN_SET |
                          REQUEST_SCAN_HASH | REQUEST_SCAN_ZSET | REQUEST_SCAN_STREAM,
     /* SET, GETEX: the key is to expire. `a` is a time in ms: since 1970 with REQUEST_ABSOLUTE, else
@@ -67,25 +67,25 @@ enum request_flag {
     /* SCAN in a Raft keyspace: each key is followed by its value (nil unless it is a string) and
      * its version. Fewer keys are returned when the values are large (SCAN_BYTES). */
     REQUEST_SCAN_VALUES = 1 << 19,
-    REQUEST_NO_VALUES = REQUEST_SCAN_VALUES, /* HSCAN NOVALUES. Cluster version 4. */
+    REQUEST_NO_VALUES = REQUEST_SCAN_VALUES, /* HSCAN NOVALUES. */
     /* Set by a leader, on any write: from this entry on, the shard uses the storage layout of
      * cluster version 2 (db/machine/layout.h). */
     REQUEST_USE_TREES = 1 << 22,
     /* Set by a leader, on any write: from this entry on, the shard stores the timestamp of its last
-     * Pub/Sub message (db/machine/message_stamp.h). Cluster version 5. */
+     * Pub/Sub message (db/machine/message_stamp.h). */
     REQUEST_STAMP_MESSAGES = REQUEST_SCAN_STREAM,
     /* The request id may be stored packed with others in a page
-     * (db/machine/request_ids/id_store.h). Cluster version 2. */
+     * (db/machine/request_ids/id_store.h). */
     REQUEST_PACK_ID = 1 << 23
 };
 
 /* Bits in `b` of SET IFEQ and DELETE_IF. */
 #define CONDITION_NOT    1 /* The value must differ. */
-#define CONDITION_DIGEST 2 /* Its DIGEST is compared. Cluster version 7. */
+#define CONDITION_DIGEST 2 /* Its DIGEST is compared. */
 
 #define LIST_NAMES  1 /* Bit in `a` of HGETALL: list the field names. */
 #define LIST_VALUES 2 /* Bit in `a` of HGETALL: list the values, each after its name. */
-/* `a` of SORT when the command has patterns. Cluster version 3. */
+/* `a` of SORT when the command has patterns. */
 #define SORT_READS_ANY_KEY 1
 #define PICK_ONE           INT64_MIN
 /* `b` of RESTORE when its data are set members, or fields with values. Otherwise the data is one
@@ -97,12 +97,12 @@ enum request_flag {
 /* `b` of SET in a leaderless keyspace, if positive, is a deadline in ms of cluster time: the write
  * must not get a later timestamp. A caller that gives up on a replica at that time can then repeat
  * the write at another replica, without the first attempt being stamped later. */
-/* `a` of XREADGROUP: only register the consumer, and read nothing. Cluster version 4. */
+/* `a` of XREADGROUP: only register the consumer, and read nothing. */
 #define XREADGROUP_ONLY_REGISTERS 1
 /* `b` of XCLAIM, XAUTOCLAIM, XPENDING and XINFO: they tell released entries (XNACK) from those of a
- * consumer with the empty name. Cluster version 7. */
+ * consumer with the empty name. */
 #define STREAM_KNOWS_RELEASED 1
-/* `a` of MAP_FOUND: a disaster recovery's map replaces the old cluster's. Cluster version 7. */
+/* `a` of MAP_FOUND: a disaster recovery's map replaces the old cluster's. */
 #define MAP_FOUND_REPLACES 1
 /* `b` of CHANGES: wait until there are changes from the entry `a` on. */
 #define CHANGES_WAIT 0
@@ -112,15 +112,15 @@ enum request_flag {
 #define VERSION_NONE INT64_C(0)  /* The key does not exist. */
 #define VERSION_ANY  INT64_C(-1) /* The key exists. */
 
-/* Identifies a client's write, so that the node that received it can look up its outcome. Cluster
- * version 2. The state machine ignores it. */
+/* Identifies a client's write, so that the node that received it can look up its outcome.
+ * The state machine ignores it. */
 struct request_origin {
     uint64_t process; /* Process id of that node; 0 = the request has no origin. */
     uint64_t sequence;
 };
 
 /* Orders a command's Pub/Sub messages among those of its connection (front/pubsub/send_order.h).
- * Cluster version 4. The state machine ignores it. */
+ * The state machine ignores it. */
 struct message_sender {
     uint32_t process; /* Process id of the connection's node; 0 = messages are not numbered. */
     uint32_t connection;
@@ -137,11 +137,12 @@ struct request {
     enum op op;
     uint32_t flags;
     enum level level;
-    /* The node that received the request knew of cluster version 3, so the request uses that
-     * version's limits, cursors and orderings (docs/formats/storage.md). The commands inside a
-     * transaction or script inherit this. */
+    /* Both are set in new requests (request_follow_current_rules). An old entry without the first
+     * keeps the limits, cursors and orderings of version 2 (docs/formats/storage.md), and one
+     * without the second behaves as in Redis 7.2. The commands inside a transaction or script
+     * inherit them. */
     bool follows_version_3;
-    bool follows_version_4; /* That node knew of version 4: commands behave as in Redis 7.4. */
+    bool follows_version_4;
     /* The cluster's version when the command was parsed: its function refuses newer options
      * (parse_needs_version). 0 = any. Not encoded, so replicas accept every option. */
     uint16_t parsed_at_version;
@@ -154,7 +155,7 @@ struct request {
     int64_t b;
     struct bytes request_id; /* Idempotency id, empty = none. */
     /* For a write with a request id: the hash of its operation and keys (db/fingerprint.h); 0 = do
-     * not compare them with those of the id's first request. Cluster version 2. */
+     * not compare them with those of the id's first request. */
     uint64_t fingerprint;
     struct request_origin origin;
     struct message_sender sender; /* Set for a script or transaction. */

@@ -26,7 +26,7 @@
 /* With this value in `a`, OP_VERSIONS reports an absent key not as version 0 but as an "absent
  * since" version, which names a group and the log index at which the key was absent. Only the
  * leader can tell whether the key has existed since, so the leader evaluates a transaction that
- * watches such a version (db/script/evaluate.h). Cluster version 2. */
+ * watches such a version (db/script/evaluate.h). */
 #define VERSIONS_SAY_ABSENT_SINCE 1
 uint64_t version_absent_since(group_id group, uint64_t index);
 bool version_is_absent_since(uint64_t version);

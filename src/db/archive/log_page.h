@@ -105,8 +105,7 @@ void log_section_write(struct buf *out, const struct log_section *section);
 bool log_section_read(struct reader *r, struct log_section *out_section);
 
 /* The checksum that a majority of a group's replicas has computed for the checksum entry at
- * `index`. From cluster version 5 on, any number of these follows the sections, ascending by
- * group. */
+ * `index`. Any number of these follows the sections, ascending by group. */
 struct log_checksum {
     group_id group;
     raft_index index;

@@ -1,7 +1,7 @@
 /* Eviction in a shard's state machine: the shard's policy, and the entry that evicts keys.
  *
  * The state machine cannot consult the cluster map, so the policy is replicated state. The leader
- * proposes both entries, which need cluster version 6:
+ * proposes both entries:
  *
  * - OP_EVICTION_POLICY has an enum eviction_policy in `a`, and in `b` the version of the cluster
  * map that it comes from. EVICTION_NONE removes the policy. An entry from an older map than the

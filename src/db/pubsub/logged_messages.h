@@ -1,4 +1,4 @@
-/* Derives the Pub/Sub messages that a log entry publishes, from cluster version 4 on
+/* Derives the Pub/Sub messages that a log entry publishes
  * (docs/decisions/0131-messages-follow-the-log.md).
  *
  * Every replica derives the same *record* from an entry and its reply. A record also names the

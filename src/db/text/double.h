@@ -26,8 +26,8 @@ struct bytes double_print_shortest(double value, uint8_t room[DOUBLE_TEXT_MAX]);
 uint64_t double_encode_ordered(double value);
 double double_decode_ordered(uint64_t code);
 
-/* Appends a double as a reply. `is_shortest` needs cluster version 4: log entries hold digests of
- * replies, so all replicas must print the same digits. */
+/* Appends a double as a reply. `is_shortest` is false for old log entries: they hold digests of
+ * replies, so their digits must not change. */
 void reply_double(struct buf *out, double value, bool is_shortest);
 /* double_read; false after appending an error reply. */
 bool parse_double(struct bytes text, double *out_value, struct buf *error);

@@ -3,8 +3,8 @@
  *
  * A parser completes parse->request, and is defined beside the function that executes the
  * operation. An adapter gives an operation's reply the type that the command has in RESP. The
- * operations cannot do that themselves, because nodes of release 0.1.0 send and store the same
- * replies.
+ * operations cannot do that themselves, because their replies are stored with request ids and
+ * compared between replicas.
  */
 #ifndef Q_DB_TYPES_ENCODINGS_H
 #define Q_DB_TYPES_ENCODINGS_H

@@ -101,7 +101,7 @@ void stream_consumer_touch(struct stream *stream,
                            const struct stream_group *group,
                            const struct stream_name *consumer);
 /* Like stream_consumer_touch, but updates only the seen time. For a read or claim that gave the
- * consumer no new pending entry. Needs cluster version 4. */
+ * consumer no new pending entry. */
 void stream_consumer_see(struct stream *stream,
                          const struct stream_group *group,
                          const struct stream_name *consumer);
@@ -152,7 +152,7 @@ bool stream_pending_remove(struct stream *stream, const struct stream_group *gro
 
 /* A group's *time index* has its released entries in the order of release, and then its other
  * pending entries by time of delivery. It is built when XNACK or XREADGROUP CLAIM first needs it,
- * so that other groups do not pay for it. Needs cluster version 7. */
+ * so that other groups do not pay for it. */
 
 bool stream_has_time_index(struct stream *stream, const struct stream_group *group);
 /* Whether the group has a time index, or one command can build it. If not, replies TOOBIG. */

@@ -2,8 +2,7 @@
  *
  * Such a write gives the key a new version like any other, because the version identifies the
  * contents of the stream's pages. So it also records the version of the last real write, in a field
- * of the stream's header after the stream_state. Every other write clears this watch field. Needs
- * cluster version 4.
+ * of the stream's header after the stream_state. Every other write clears this watch field.
  */
 #ifndef Q_DB_TYPES_STREAM_WATCH_H
 #define Q_DB_TYPES_STREAM_WATCH_H

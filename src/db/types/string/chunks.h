@@ -22,8 +22,8 @@ struct string_piece {
     struct bytes bytes;
 };
 
-/* Whether a string of that size is a large bitmap. Only the bit commands create one, from cluster
- * version 5 on. It is always in chunks, and is processed piece by piece. */
+/* Whether a string of that size is a large bitmap. Only the bit commands create one. It is
+ * always in chunks, and is processed piece by piece. */
 static inline bool is_large_bitmap(uint64_t size)
 {
     return size > VALUE_SIZE_MAX;

@@ -28,11 +28,6 @@ struct string {
     bool is_edited;
 };
 
-static inline bool value_is_string(uint8_t tag)
-{
-    return tag == VALUE_STRING || tag == VALUE_STRING_TREE;
-}
-
 /* Opens a string; a missing key opens as an empty one. Call string_close afterwards, even on
  * failure. */
 int string_open(struct machine *machine, struct bytes key, struct string *out_string);
