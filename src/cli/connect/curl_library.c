@@ -2,7 +2,6 @@
 
 #include <dlfcn.h>
 #include <pthread.h>
-#include <stdbool.h>
 #include <stdlib.h>
 #include <unistd.h>
 
@@ -19,11 +18,16 @@ static void load_curl(void)
     is_loaded = has_all && curl.global_init(CURL_GLOBAL_DEFAULT) == CURLE_OK;
 }
 
-CURL *curl_library_new_handle(void)
+bool curl_library_load(void)
 {
     static pthread_once_t once = PTHREAD_ONCE_INIT;
     (void)pthread_once(&once, load_curl);
-    return is_loaded ? curl.easy_init() : NULL;
+    return is_loaded;
+}
+
+CURL *curl_library_new_handle(void)
+{
+    return curl_library_load() ? curl.easy_init() : NULL;
 }
 
 /* libcurl ignores SSL_CERT_FILE and SSL_CERT_DIR, with which OpenSSL, and so the CLI's RESP client,

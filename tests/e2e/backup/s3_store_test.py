@@ -152,6 +152,15 @@ def _():
         equal(s3.connection_count, 1)
 
 
+@case("an endpoint with dot segments is signed as it is sent")
+def _():
+    with MockS3() as s3:
+        for name, path in enumerate(("/./", "/unused/..")):
+            tool(s3, "create", name, "small",
+                 env={"AWS_ENDPOINT_URL": f"http://127.0.0.1:{s3.port}{path}"})
+            equal(get(s3, name), FILES["small"])
+
+
 @case("transient errors are retried, and a commit whose answer is lost is recognised")
 def _():
     with MockS3() as s3:

@@ -76,7 +76,7 @@ static int is_stalled(
     return now_ms - timer->moved_at_ms > timer->limit_ms;
 }
 
-/* Returns the URL in the canonical form that is signed. The caller owns the result. */
+/* Returns the URL, encoded as a signature requires. The caller owns the result. */
 static struct buf url_of(const struct s3_connection *connection,
                          const char *key,
                          const struct s3_pair *query)

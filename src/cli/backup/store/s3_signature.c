@@ -2,7 +2,7 @@
 
 #include "base/check.h"
 #include "base/os/clock.h"
-#include "base/text/base64.h"
+#include "cli/connect/curl_library.h"
 
 #include <openssl/hmac.h>
 #include <sodium.h>
@@ -12,6 +12,15 @@
 #define ALGORITHM   "AWS4-HMAC-SHA256"
 #define DIGEST_SIZE 32
 #define HEX_SIZE    (2 * DIGEST_SIZE + 1)
+
+/* The parts of a URL as libcurl sends them, for example without dot segments in the path. Each is
+ * NULL if it is absent. */
+struct url_parts {
+    char *host;
+    char *port;
+    char *path;
+    char *query;
+};
 
 static const char *sha256_hex(struct bytes bytes, char out[HEX_SIZE])
 {
@@ -34,7 +43,7 @@ void s3_headers_add_digests(struct s3_headers *headers, const struct s3_request 
     uint8_t md5[16];
     if (strcmp(request->method, "PUT") == 0 &&
         EVP_Digest(request->body.data, request->body.size, md5, NULL, EVP_md5(), NULL) == 1) {
-        base64_encode(bytes_of(md5, sizeof md5), (uint8_t *)headers->md5);
+        (void)EVP_EncodeBlock((uint8_t *)headers->md5, md5, sizeof md5);
         s3_headers_add(headers, "content-md5", headers->md5);
     }
 }
@@ -47,16 +56,12 @@ static int compare_names(const void *a, const void *b)
 /* Hashes the canonical request, and appends the names of the signed headers. */
 static void hash_request(struct s3_headers *headers,
                          const char *method,
-                         const char *target,
+                         const struct url_parts *url,
                          struct buf *out_names,
                          char out_hash[HEX_SIZE])
 {
     struct buf text = {0};
-    const size_t path_size = strcspn(target, "?");
-    buf_append_format(&text, "%s\n", method);
-    buf_append(&text, bytes_of(target, path_size));
-    buf_append_text(&text, "\n");
-    buf_append_text(&text, target + path_size + (target[path_size] == '?' ? 1 : 0));
+    buf_append_format(&text, "%s\n%s\n%s", method, url->path, url->query != NULL ? url->query : "");
     qsort(headers->pairs, headers->count, sizeof headers->pairs[0], compare_names);
     for (size_t i = 0; i < headers->count; i++) {
         buf_append_format(&text, "\n%s:", headers->pairs[i].name);
@@ -91,19 +96,13 @@ static void sign(const struct s3_config *config,
     (void)sodium_bin2hex(out, HEX_SIZE, digest, sizeof digest);
 }
 
-void s3_signature_add(struct s3_headers *headers,
-                      const struct s3_config *config,
-                      const char *method,
-                      const char *url)
+static void add_signature(struct s3_headers *headers,
+                          const struct s3_config *config,
+                          const char *method,
+                          const struct url_parts *url)
 {
-    const char *host = url + strcspn(url, "/") + 2;
-    const int host_size = (int)strcspn(host, "/");
-    (void)snprintf(headers->host, sizeof headers->host, "%.*s", host_size, host);
-    /* A proxy may drop the default port, which would break the signature. */
-    char *port = strrchr(headers->host, ':');
-    if (port != NULL && strcmp(port, strncmp(url, "https", 5) == 0 ? ":443" : ":80") == 0) {
-        *port = '\0';
-    }
+    (void)snprintf(headers->host, sizeof headers->host, "%s%s%s", url->host,
+                   url->port != NULL ? ":" : "", url->port != NULL ? url->port : "");
     s3_headers_add(headers, "host", headers->host);
     const time_t now = (time_t)(clock_wall_ms() / 1000);
     struct tm parts;
@@ -115,7 +114,7 @@ void s3_signature_add(struct s3_headers *headers,
     char scope[100];
     char text[256];
     char signature[HEX_SIZE];
-    hash_request(headers, method, host + host_size, &names, hash);
+    hash_request(headers, method, url, &names, hash);
     (void)snprintf(scope, sizeof scope, "%.8s/%s/s3/aws4_request", headers->date, config->region);
     (void)snprintf(text, sizeof text, ALGORITHM "\n%s\n%s\n%s", headers->date, scope, hash);
     sign(config, headers->date, text, signature);
@@ -125,4 +124,28 @@ void s3_signature_add(struct s3_headers *headers,
                    (const char *)buf_bytes(&names).data, signature);
     s3_headers_add(headers, "authorization", headers->authorization);
     buf_deinit(&names);
+}
+
+void s3_signature_add(struct s3_headers *headers,
+                      const struct s3_config *config,
+                      const char *method,
+                      const char *url)
+{
+    struct url_parts parts = {0};
+    CURLU *parsed = curl.url();
+    Q_CHECK(parsed != NULL);
+    if (curl.url_set(parsed, CURLUPART_URL, url, 0) == CURLUE_OK &&
+        curl.url_get(parsed, CURLUPART_HOST, &parts.host, 0) == CURLUE_OK &&
+        curl.url_get(parsed, CURLUPART_PATH, &parts.path, 0) == CURLUE_OK) {
+        /* Both may be absent. A proxy may drop the default port, which would break the signature.
+         */
+        (void)curl.url_get(parsed, CURLUPART_PORT, &parts.port, CURLU_NO_DEFAULT_PORT);
+        (void)curl.url_get(parsed, CURLUPART_QUERY, &parts.query, 0);
+        add_signature(headers, config, method, &parts);
+    }
+    curl.free(parts.host);
+    curl.free(parts.port);
+    curl.free(parts.path);
+    curl.free(parts.query);
+    curl.url_cleanup(parsed);
 }

@@ -27,8 +27,9 @@ void s3_headers_add(struct s3_headers *headers, const char *name, const char *va
  * Lock requires the MD5. */
 void s3_headers_add_digests(struct s3_headers *headers, const struct s3_request *request);
 
-/* Adds the host, the date and the authorization, which covers all headers. Call it last. `url` must
- * be canonical. */
+/* Adds the host, the date and the authorization, which covers all headers. Call it last, and after
+ * curl_library_load. The path and the query of `url` must be encoded canonically. It adds nothing
+ * if the URL is malformed, because libcurl then sends nothing. */
 void s3_signature_add(struct s3_headers *headers,
                       const struct s3_config *config,
                       const char *method,

@@ -2,6 +2,7 @@
 #include "base/prng.h"
 #include "cli/backup/store/s3.h"
 #include "cli/backup/store/s3_signature.h"
+#include "cli/connect/curl_library.h"
 #include "harness/seeds.h"
 #include "harness/temporary_directory.h"
 
@@ -195,6 +196,7 @@ TEST(the_signed_host_has_no_default_port)
                                            {"https://s3.example:4430/b/k", "s3.example:4430"},
                                            {"http://[::1]:80/b/k", "[::1]"},
                                            {"http://[::80]/b/k", "[::80]"}};
+    REQUIRE(curl_library_load());
     for (size_t i = 0; i < sizeof hosts / sizeof hosts[0]; i++) {
         struct s3_headers headers = {0};
         s3_signature_add(&headers, &config, "GET", hosts[i].name);
