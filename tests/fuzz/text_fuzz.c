@@ -3,10 +3,10 @@
 #include "base/check.h"
 #include "base/os/buf.h"
 #include "base/text/quantity.h"
-#include "base/text/rfc3339.h"
 #include "base/text/setting_line.h"
 #include "base/text/text.h"
 #include "base/text/utf8.h"
+#include "cli/text/rfc3339.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 

@@ -1,11 +1,11 @@
 /* `quorate backup` and `quorate restore`: flags. The work is done in cli/backup and
  * cli/backup/restore/restore. */
 #include "base/err.h"
-#include "base/text/rfc3339.h"
 #include "cli/backup/archive/archive.h"
 #include "cli/backup/restore/once.h"
 #include "cli/backup/series.h"
 #include "cli/connect/credentials.h"
+#include "cli/text/rfc3339.h"
 #include "core/cluster/map.h"
 #include "server/commands/archive.h"
 #include "server/commands/commands.h"

@@ -1,6 +1,6 @@
-/* base/text/rfc3339: spellings, refusals, and random times against the C library's calendar. */
+/* cli/text/rfc3339: spellings, refusals, and random times against the C library's calendar. */
 #include "base/prng.h"
-#include "base/text/rfc3339.h"
+#include "cli/text/rfc3339.h"
 #include "harness/seeds.h"
 #include "harness/test.h"
 

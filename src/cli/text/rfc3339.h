@@ -1,7 +1,7 @@
 /* Reads a time as in RFC 3339, such as 2026-03-01T14:05:09.250+01:00, or as people and common tools
  * write it. The text must name one instant: a zone is never guessed. */
-#ifndef Q_BASE_TEXT_RFC3339_H
-#define Q_BASE_TEXT_RFC3339_H
+#ifndef Q_CLI_TEXT_RFC3339_H
+#define Q_CLI_TEXT_RFC3339_H
 
 #include "base/bytes.h"
 

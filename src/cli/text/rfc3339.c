@@ -1,12 +1,15 @@
-#include "base/text/rfc3339.h"
+#include "cli/text/rfc3339.h"
 
 #include "base/cursor.h"
 #include "base/text/text.h"
 
+#include <time.h>
+
 #define FORMS                                                                                      \
     "a time looks like 2026-03-01T14:05:09Z, 2026-03-01 15:05+01, 2026-03-01 14:05:09.250 UTC, "   \
     "or a Unix time"
-#define YEAR_SIZE 5 /* With the space before it. */
+#define YEAR_SIZE  5 /* With the space before it. */
+#define NAMES_SIZE 8 /* "Sun Mar ". */
 
 static bool at_digit(const struct reader *r)
 {
@@ -98,19 +101,6 @@ static const char *read_zone(struct reader *r, int64_t *out_minutes)
     return reader_is_done(r) && sign != 0 && hours <= 23 && minutes <= 59 ? NULL : FORMS;
 }
 
-static int64_t leap_years_through(int64_t year)
-{
-    return year / 4 - year / 100 + year / 400;
-}
-
-/* Days from 1970 to the first of a month. Month 13 is the next January. */
-static int64_t days_before(int64_t year, int64_t month)
-{
-    static const int DAYS[] = {0, 31, 59, 90, 120, 151, 181, 212, 243, 273, 304, 334, 365};
-    return (year - 1970) * 365 + DAYS[month - 1] + leap_years_through(year - (month <= 2)) -
-           leap_years_through(1969);
-}
-
 /* The number of digits gives the unit. Other counts would let 202603011405 pass for a Unix time. */
 static const char *read_unix_time(struct reader r, uint64_t *out_ms)
 {
@@ -147,11 +137,13 @@ static const char *read_time_on(
     if (problem != NULL) {
         return problem;
     }
-    if (month < 1 || month > 12 || day < 1 || hour > 23 || minute > 59 || second > 60 ||
-        day > days_before(year, month + 1) - days_before(year, month)) {
+    struct tm date = {.tm_year = (int)year - 1900, .tm_mon = (int)month - 1, .tm_mday = (int)day};
+    const int64_t midnight_s = timegm(&date); /* It moves a day that does not exist. */
+    if (date.tm_mon != month - 1 || date.tm_mday != day || hour > 23 || minute > 59 ||
+        second > 60) {
         return "there is no such date or time of day";
     }
-    const int64_t minutes = ((days_before(year, month) + day - 1) * 24 + hour) * 60 + minute - zone;
+    const int64_t minutes = midnight_s / 60 + hour * 60 + minute - zone;
     if (minutes < 0) {
         return "the time is before 1970";
     }
@@ -168,26 +160,27 @@ static const char *read_date_and_time(struct reader r, uint64_t *out_ms)
     return read_time_on(r, year, month, day, out_ms);
 }
 
-/* Takes one of `names`, each of three letters and a space. Returns its number from 1, or 0. */
-static int64_t take_name(struct reader *r, const char *names)
+/* Takes the names of a weekday and a month, if both are there. Returns the month from 1, or 0. */
+static int64_t take_names(struct reader *r)
 {
-    for (int64_t number = 1; *names != '\0' && reader_left(r) >= 4; names += 4, number++) {
-        if (memcmp(r->at, names, 4) == 0) {
-            r->at += 4;
-            return number;
-        }
+    char names[NAMES_SIZE + 1];
+    struct tm date = {0};
+    bytes_to_text(bytes_of(r->at, reader_left(r)), names, sizeof names);
+    if (strptime(names, "%a %b", &date) != names + NAMES_SIZE - 1 || names[3] != ' ' ||
+        names[NAMES_SIZE - 1] != ' ') {
+        return 0;
     }
-    return 0;
+    r->at += NAMES_SIZE;
+    return date.tm_mon + 1;
 }
 
-/* What date(1) prints after the weekday: "Mar  1 14:05:09 UTC 2026". */
-static const char *read_date_output(struct reader r, uint64_t *out_ms)
+/* What date(1) prints after the names: " 1 14:05:09 UTC 2026". */
+static const char *read_date_output(struct reader r, int64_t month, uint64_t *out_ms)
 {
-    const int64_t month = take_name(&r, "Jan Feb Mar Apr May Jun Jul Aug Sep Oct Nov Dec ");
     (void)take_char(&r, " ");
     int64_t day = read_field(&r, 1, NULL);
     day = at_digit(&r) ? 10 * day + read_field(&r, 1, NULL) : day;
-    if (month == 0 || !take_char(&r, " ") || reader_left(&r) < YEAR_SIZE) {
+    if (!take_char(&r, " ") || reader_left(&r) < YEAR_SIZE) {
         return FORMS;
     }
     const struct reader time = reader_of(read_bytes(&r, reader_left(&r) - YEAR_SIZE));
@@ -199,8 +192,9 @@ static const char *read_date_output(struct reader r, uint64_t *out_ms)
 const char *rfc3339_read(struct bytes text, uint64_t *out_ms)
 {
     struct reader r = reader_of(text_trim(text));
-    if (take_name(&r, "Mon Tue Wed Thu Fri Sat Sun ") > 0) {
-        return read_date_output(r, out_ms);
+    const int64_t month = take_names(&r);
+    if (month > 0) {
+        return read_date_output(r, month, out_ms);
     }
     const bool has_prefix = take_char(&r, "@"); /* date(1) accepts @ before a Unix time. */
     const bool is_date = reader_left(&r) > 4 && r.at[4] == '-';
