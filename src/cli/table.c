@@ -1,6 +1,10 @@
 #include "cli/table.h"
 
+#include "base/check.h"
+#include "base/os/heap.h"
 #include "cli/connect/cluster_client.h"
+
+#include <stdarg.h>
 
 void table_append_field(struct buf *out, const json_t *row, const char *field)
 {
@@ -42,4 +46,44 @@ void table_print(const struct table *table, const json_t *rows, enum cli_output 
     }
     (void)fwrite(buf_bytes(&text).data, 1, buf_size(&text), out);
     buf_deinit(&text);
+}
+
+void table_append_text(struct buf *out, const struct table_column *columns, const char *text)
+{
+    const char *rest = text;
+    for (const struct table_column *column = columns; column->field != NULL; column++) {
+        const char *cell = text != NULL ? rest : column->title;
+        const size_t size = strcspn(cell, column[1].field != NULL ? "\t" : "");
+        buf_append_format(out, "%s%*.*s", column > columns ? " " : "", column->width, (int)size,
+                          cell);
+        if (text != NULL && cell[size] == '\0') {
+            return;
+        }
+        rest = cell + size + 1;
+    }
+}
+
+static void print_text(const struct table_column *columns, const char *text, FILE *out)
+{
+    struct buf line = {0};
+    table_append_text(&line, columns, text);
+    (void)fprintf(out, "%.*s\n", (int)buf_size(&line), (const char *)buf_bytes(&line).data);
+    buf_deinit(&line);
+}
+
+void table_print_titles(const struct table_column *columns, FILE *out)
+{
+    print_text(columns, NULL, out);
+}
+
+void table_print_line(const struct table_column *columns, FILE *out, const char *format, ...)
+{
+    char *text = NULL;
+    va_list arguments;
+    va_start(arguments, format);
+    const int size = vasprintf(&text, format, arguments);
+    va_end(arguments);
+    Q_CHECK(size >= 0);
+    print_text(columns, text, out);
+    heap_free(text);
 }

@@ -1,4 +1,5 @@
-/* Prints JSON objects as the rows of a table: padded for people, or with tabs in plain output. */
+/* Prints tables: padded for people, or with tabs in plain output. A row is a JSON object, or text
+ * with tabs between its cells. */
 #ifndef Q_CLI_TABLE_H
 #define Q_CLI_TABLE_H
 
@@ -8,7 +9,7 @@
 #include <jansson.h>
 
 struct table_column {
-    const char *field;
+    const char *field; /* For rows of text, "". */
     const char *title;
     int width; /* Negative: aligned to the left. A longer cell is not cut. */
 };
@@ -26,5 +27,13 @@ void table_append_field(struct buf *out, const json_t *row, const char *field);
 void table_append_row(struct buf *out, const struct table *table, const json_t *row, bool is_plain);
 /* Prints the titles and an array of rows. */
 void table_print(const struct table *table, const json_t *rows, enum cli_output output, FILE *out);
+
+/* Appends `text` padded, without a line end, or the titles if `text` is NULL. A row may have fewer
+ * cells than the table has columns. The last column takes all that is left. */
+void table_append_text(struct buf *out, const struct table_column *columns, const char *text);
+/* Both print one such line. */
+void table_print_titles(const struct table_column *columns, FILE *out);
+void table_print_line(const struct table_column *columns, FILE *out, const char *format, ...)
+    __attribute__((format(printf, 3, 4)));
 
 #endif

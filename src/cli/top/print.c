@@ -1,5 +1,6 @@
 /* Prints the picture that `quorate top` has computed as text, JSON or tab-separated lines. */
 #include "base/os/buf.h"
+#include "cli/table.h"
 #include "cli/top/picture.h"
 
 #include <stdio.h>
@@ -102,25 +103,45 @@ static void draw_total(struct screen *screen, const struct top_picture *picture)
     add_line(screen, "", line);
 }
 
+static const struct table_column NODE_COLUMNS[] = {
+    {"", "node", 4},   {"", "state", -8}, {"", "req/s", 8},   {"", "p50 ms", 7},
+    {"", "p99 ms", 7}, {"", "leads", 5},  {"", "lag", 6},     {"", "sync ms", 7},
+    {"", "MiB", 6},    {"", "cpu %", 5},  {"", "clients", 7}, {0}};
+static const struct table_column SHARD_COLUMNS[] = {{"", "shard", 5},      {"", "keyspace", -20},
+                                                    {"", "leader", 8},     {"", "req/s", 8},
+                                                    {"", "entries/s", 10}, {0}};
+
+/* `text` is as for table_append_text. */
+static void add_row(struct screen *screen,
+                    const char *style,
+                    const struct table_column *columns,
+                    const char *text)
+{
+    struct buf line = {0};
+    table_append_text(&line, columns, text);
+    buf_append_uint(&line, 0, 1);
+    add_line(screen, style, (const char *)buf_bytes(&line).data);
+    buf_deinit(&line);
+}
+
 static void draw_node(struct screen *screen, const struct top_node *node)
 {
     char line[LINE_SIZE];
     char fields[9][FIELD_SIZE];
     if (node->error[0] != '\0') {
-        (void)snprintf(line, sizeof line, "%4u %-8s %s", node->number, node->state, node->error);
-        add_line(screen, RED, line);
+        (void)snprintf(line, sizeof line, "%u\t%s\t%s", node->number, node->state, node->error);
+        add_row(screen, RED, NODE_COLUMNS, line);
         return;
     }
     (void)snprintf(
-        line, sizeof line, "%4u %-8s %8s %7s %7s %5s %6s %7s %6s %5s %7s", node->number,
-        node->state, format_integer(node->requests, fields[0]),
-        milliseconds(node->half_s, fields[1]), milliseconds(node->most_s, fields[2]),
-        format_integer(node->leads, fields[3]), format_integer(node->lag, fields[4]),
-        milliseconds(node->log_s, fields[5]),
+        line, sizeof line, "%u\t%s\t%s\t%s\t%s\t%s\t%s\t%s\t%s\t%s\t%s", node->number, node->state,
+        format_integer(node->requests, fields[0]), milliseconds(node->half_s, fields[1]),
+        milliseconds(node->most_s, fields[2]), format_integer(node->leads, fields[3]),
+        format_integer(node->lag, fields[4]), milliseconds(node->log_s, fields[5]),
         format_integer(node->memory_bytes < 0 ? -1 : node->memory_bytes / 1048576, fields[6]),
         format_integer(node->cpu < 0 ? -1 : node->cpu * 100, fields[7]),
         format_integer(node->clients, fields[8]));
-    add_line(screen, strcmp(node->state, "up") == 0 ? "" : BOLD, line);
+    add_row(screen, strcmp(node->state, "up") == 0 ? "" : BOLD, NODE_COLUMNS, line);
 }
 
 static void draw_shards(struct screen *screen, const struct top_picture *picture, size_t kept)
@@ -129,7 +150,7 @@ static void draw_shards(struct screen *screen, const struct top_picture *picture
         return;
     }
     add_line(screen, "", "");
-    add_line(screen, REVERSE, "shard keyspace               leader    req/s  entries/s");
+    add_row(screen, REVERSE, SHARD_COLUMNS, NULL);
     for (size_t i = 0; i < picture->shard_count && has_room(screen, kept + 1); i++) {
         const struct top_shard *shard = &picture->shards[i];
         char line[LINE_SIZE];
@@ -139,10 +160,10 @@ static void draw_shards(struct screen *screen, const struct top_picture *picture
         if (screen->frame->height == 0 && i == SHARDS_SHOWN) {
             break;
         }
-        (void)snprintf(line, sizeof line, "%5u %-20.20s %8s %8s %10s", shard->id, shard->keyspace,
+        (void)snprintf(line, sizeof line, "%u\t%.20s\t%s\t%s\t%s", shard->id, shard->keyspace,
                        format_integer(shard->leader == 0 ? -1 : (double)shard->leader, leader),
                        format_integer(shard->requests, a), format_integer(shard->entries, b));
-        add_line(screen, "", line);
+        add_row(screen, "", SHARD_COLUMNS, line);
     }
 }
 
@@ -164,8 +185,7 @@ void top_picture_draw(const struct top_picture *picture,
     add_wrapped(&screen, BOLD, picture->verdict);
     draw_total(&screen, picture);
     add_line(&screen, "", "");
-    add_line(&screen, REVERSE,
-             "node state       req/s  p50 ms  p99 ms leads    lag sync ms    MiB cpu % clients");
+    add_row(&screen, REVERSE, NODE_COLUMNS, NULL);
     for (size_t i = 0; i < picture->node_count && has_room(&screen, kept + 1); i++) {
         draw_node(&screen, &picture->nodes[i]);
     }

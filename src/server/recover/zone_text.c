@@ -2,6 +2,7 @@
  * operator must do next. */
 #include "base/check.h"
 #include "base/os/heap.h"
+#include "cli/table.h"
 #include "core/cluster/zones.h"
 #include "server/recover/zone.h"
 
@@ -41,7 +42,9 @@ static void print_nodes(const struct zone_failover *failover, FILE *out)
 {
     const struct cluster_map *map = failover->plan.old_map;
     const struct failover_order *order = &failover->attempt;
-    (void)fprintf(out, "%-6s %-12s %-28s %s\n", "node", "zone", "peer address", "state");
+    static const struct table_column columns[] = {
+        {"", "node", -6}, {"", "zone", -12}, {"", "peer address", -28}, {"", "state", 0}, {0}};
+    table_print_titles(columns, out);
     for (size_t i = 0; i < map->node_count; i++) {
         const struct cluster_node *node = &map->nodes[i];
         const char *state = "surveyed";
@@ -51,8 +54,9 @@ static void print_nodes(const struct zone_failover *failover, FILE *out)
             state = "not counted: it has restarted, and no survivor has confirmed that its data is "
                     "current";
         }
-        (void)fprintf(out, "%-6u %-12s %-28s %s\n", node->id,
-                      node->zone.text[0] != '\0' ? node->zone.text : "-", node->peer.text, state);
+        table_print_line(columns, out, "%u\t%s\t%s\t%s", node->id,
+                         node->zone.text[0] != '\0' ? node->zone.text : "-", node->peer.text,
+                         state);
     }
 }
 

@@ -1,6 +1,7 @@
 #include "compat/replicas/cli/replicas_bench.h"
 
 #include "base/os/clock.h"
+#include "cli/table.h"
 
 #define NODE_COUNT 3
 
@@ -118,13 +119,18 @@ static bool run_step(const struct bench *bench, enum step step, const char *run,
     return false;
 }
 
-static void print_figure(FILE *out, double seconds)
+static const struct table_column COLUMNS[] = {{"", "strategy", -11},
+                                              {"", "keys", 7},
+                                              {"", " seconds", -9},
+                                              {"", "published", 10},
+                                              {"", "repeated", 10},
+                                              {"", "quorate", 10},
+                                              {0}};
+
+static const char *format_figure(double seconds, char out[24])
 {
-    if (seconds < 0) {
-        (void)fprintf(out, " %10s", "-");
-    } else {
-        (void)fprintf(out, " %10.4f", seconds);
-    }
+    (void)snprintf(out, 24, seconds < 0 ? "-" : "%.4f", seconds);
+    return out;
 }
 
 static bool run_scenario(const struct bench *bench, const struct scenario *scenario, size_t keys)
@@ -135,11 +141,12 @@ static bool run_scenario(const struct bench *bench, const struct scenario *scena
         const double began_s = now_s();
         is_fine = run_step(bench, (enum step)step, scenario->strategy, keys);
         const double took_s = now_s() - began_s;
-        (void)fprintf(bench->out, "%-11s %7zu  %-8s", scenario->strategy, keys, STEPS[step]);
-        print_figure(bench->out, is_published ? scenario->figures.published[step] : -1);
-        print_figure(bench->out, is_published ? scenario->figures.repeated[step] : -1);
-        print_figure(bench->out, took_s);
-        (void)fprintf(bench->out, "\n");
+        char texts[3][24];
+        table_print_line(
+            COLUMNS, bench->out, "%s\t%zu\t %s\t%s\t%s\t%s", scenario->strategy, keys, STEPS[step],
+            format_figure(is_published ? scenario->figures.published[step] : -1, texts[0]),
+            format_figure(is_published ? scenario->figures.repeated[step] : -1, texts[1]),
+            format_figure(took_s, texts[2]));
         (void)fflush(bench->out);
     }
     /* Not timed: checks that the recovery lost no keys. */
@@ -153,8 +160,7 @@ enum cli_exit replicas_bench_run(const struct replicas_client *client,
 {
     const struct bench bench = {.client = client, .out = out, .errors = errors};
     bool is_fine = true;
-    (void)fprintf(out, "%-11s %7s  %-8s %10s %10s %10s\n", "strategy", "keys", "seconds",
-                  "published", "repeated", "quorate");
+    table_print_titles(COLUMNS, out);
     for (size_t i = 0; i < SCENARIO_COUNT && is_fine; i++) {
         is_fine = run_scenario(&bench, &scenarios[i], scenarios[i].keys);
     }
