@@ -150,6 +150,7 @@ function(cold)
 endfunction()
 
 room(q_base src/base)
+target_link_libraries(q_base PUBLIC ${SSL_LIBRARIES} ${SODIUM_LIBRARIES})
 room(q_core src/core)
 target_link_libraries(q_core PUBLIC q_base)
 room(q_wire src/wire src/compat/*/wire)
@@ -183,7 +184,7 @@ target_link_libraries(q_net PUBLIC q_tls q_wire q_base ${UV_LIBRARIES} Threads::
 room(q_cli src/cli src/compat/*/cli)
 target_link_libraries(q_cli PUBLIC q_client q_db q_wire q_base
   ${JANSSON_LIBRARIES} ${EDIT_LIBRARIES} m)
-target_link_libraries(q_cli PUBLIC ${SODIUM_LIBRARIES} ${EXPAT_LIBRARIES})
+target_link_libraries(q_cli PUBLIC ${EXPAT_LIBRARIES})
 room(q_client src/client)
 target_link_libraries(q_client PUBLIC q_tls q_db q_wire q_core q_base)
 room(q_simlib sim)

@@ -2,11 +2,11 @@
 
 #include "base/err.h"
 #include "base/min_max.h"
+#include "base/os/binary_text.h"
 #include "base/os/clock.h"
 #include "base/os/cpu_clock.h"
 #include "base/os/heap.h"
 #include "base/os/log.h"
-#include "base/text/hex.h"
 #include "cli/admin/doctor/doctor.h"
 #include "compat/common/node/force_single_node.h"
 #include "compat/common/server/console_profiles.h"

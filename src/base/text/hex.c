@@ -36,13 +36,3 @@ bool hex_read_u64(struct bytes text, uint64_t *out_value)
     }
     return is_hex;
 }
-
-const char *hex_write(struct bytes bytes, char *out)
-{
-    for (size_t i = 0; i < bytes.size; i++) {
-        out[2 * i] = DIGITS[bytes.data[i] >> 4];
-        out[2 * i + 1] = DIGITS[bytes.data[i] & 15];
-    }
-    out[2 * bytes.size] = '\0';
-    return out;
-}

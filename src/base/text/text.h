@@ -1,7 +1,8 @@
 /* Text as editors save it: encodings, byte order marks and invisible blanks.
  *
  * The decoder takes a byte at a time, so that it serves pipes and files of any size.
- * cli/text/text_file.h reads files and lines with it.
+ * cli/text/text_file.h reads files and lines with it. It does not use iconv, which loads a module
+ * for UTF-16: the self-contained archive could not name that in a directory with a colon.
  */
 #ifndef Q_BASE_TEXT_TEXT_H
 #define Q_BASE_TEXT_TEXT_H

@@ -1,7 +1,7 @@
 #include "cli/backup/scripts.h"
 
 #include "base/err.h"
-#include "base/text/base64.h"
+#include "base/os/binary_text.h"
 
 #include <string.h>
 

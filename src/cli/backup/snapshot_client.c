@@ -1,9 +1,9 @@
 #include "cli/backup/snapshot_client.h"
 
 #include "base/err.h"
+#include "base/os/binary_text.h"
 #include "base/os/clock.h"
 #include "base/os/heap.h"
-#include "base/text/base64.h"
 #include "cli/connect/credentials.h"
 #include "cli/connect/deadline.h"
 #include "cli/connect/http_client.h"
@@ -463,10 +463,8 @@ static void write_ranges(const struct remote_snapshot_run *run, struct buf *out)
     const size_t size_max = run->range_count * PLACE_RANGE_SIZE_MAX;
     struct writer w = writer_of(heap_alloc_raw(size_max), size_max);
     place_ranges_write(&w, run->ranges, run->range_count);
-    const size_t size = base64_size(writer_size(&w));
     buf_append_text(out, "{\"ranges\":\"");
-    base64_encode(bytes_of(w.start, writer_size(&w)), buf_reserve(out, size));
-    buf_added(out, size);
+    base64_append(out, bytes_of(w.start, writer_size(&w)));
     buf_append_text(out, "\"}");
     heap_free(w.start);
 }

@@ -1,7 +1,7 @@
 #include "cli/connect/credentials.h"
 
+#include "base/os/binary_text.h"
 #include "base/os/heap.h"
-#include "base/text/base64.h"
 #include "base/text/text.h"
 #include "cli/text/text_file.h"
 
@@ -125,10 +125,8 @@ void credentials_append_header(struct buf *out)
     buf_append(&pair, words[1]);
     buf_append_text(&pair, ":");
     buf_append(&pair, words[2]);
-    const size_t size = base64_size(buf_size(&pair));
     buf_append_text(out, "Authorization: Basic ");
-    base64_encode(buf_bytes(&pair), buf_reserve(out, size));
-    buf_added(out, size);
+    base64_append(out, buf_bytes(&pair));
     buf_append_text(out, "\r\n");
     buf_deinit(&pair);
 }

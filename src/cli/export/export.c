@@ -1,10 +1,10 @@
 #include "cli/export/export.h"
 
 #include "base/err.h"
+#include "base/os/binary_text.h"
 #include "base/os/clock.h"
 #include "base/os/heap.h"
 #include "base/os/scratch.h"
-#include "base/text/base64.h"
 #include "cli/backup/backup.h"
 #include "cli/backup/folder.h"
 #include "cli/backup/target.h"

@@ -1,7 +1,7 @@
 #include "cli/import/etcd_dump.h"
 
 #include "base/err.h"
-#include "base/text/base64.h"
+#include "base/os/binary_text.h"
 
 #include <jansson.h>
 #include <stdlib.h>

@@ -1,6 +1,7 @@
 #include "cli/import/users.h"
 
 #include "base/err.h"
+#include "base/os/percent.h"
 #include "cli/admin/user.h"
 #include "cli/connect/credentials.h"
 #include "cli/import/redis/connection.h"
@@ -285,9 +286,7 @@ static bool set_user(const struct cluster_client *client, const char *name, json
     char printed[IMPORT_EXAMPLE_SIZE];
     char unused[24];
     buf_append_text(&path, USERS_PATH "/");
-    for (const char *c = name; *c != '\0'; c++) {
-        buf_append_format(&path, "%%%02X", (unsigned char)*c);
-    }
+    percent_encode(&path, bytes_of_text(name), "");
     buf_append_uint(&path, 0, 1);
     json_t *answer = NULL;
     import_print_key(bytes_of_text(name), printed);

@@ -1,7 +1,7 @@
 #include "front/acl/http_access.h"
 
 #include "base/err.h"
-#include "base/text/base64.h"
+#include "base/os/binary_text.h"
 #include "front/acl/directory.h"
 #include "front/acl/selectors.h"
 #include "front/http/answer.h"

@@ -2,8 +2,8 @@
 
 #include "base/check.h"
 #include "base/err.h"
+#include "base/os/binary_text.h"
 #include "base/os/heap.h"
-#include "base/text/base64.h"
 #include "front/acl/rules.h"
 #include "front/acl/user_change.h"
 #include "front/http/admin/cluster.h"
@@ -182,13 +182,15 @@ void http_users_delete(struct http_session *http, const struct http_words *words
 static json_t *make_record(const struct cluster_user *user)
 {
     uint8_t record[RECORD_SIZE_MAX];
-    uint8_t text[2 * RECORD_SIZE_MAX];
+    struct buf text = {0};
     struct writer w = writer_of(record, sizeof record);
     cluster_user_write(&w, user);
     Q_CHECK(!w.failed);
-    base64_encode(bytes_of(record, writer_size(&w)), text);
-    return json_pack("{s:s, s:s%}", "name", user->name, "record", (const char *)text,
-                     base64_size(writer_size(&w)));
+    base64_append(&text, bytes_of(record, writer_size(&w)));
+    json_t *json = json_pack("{s:s, s:s%}", "name", user->name, "record",
+                             (const char *)buf_bytes(&text).data, buf_size(&text));
+    buf_deinit(&text);
+    return json;
 }
 
 json_t *http_users_records(const struct cluster_map *map)

@@ -1,7 +1,7 @@
 /* Handlers of the RESP command ACL and its subcommands. */
 #include "base/err.h"
+#include "base/os/binary_text.h"
 #include "base/os/heap.h"
-#include "base/text/hex.h"
 #include "front/acl/resp_access.h"
 #include "front/acl/rules.h"
 #include "front/acl/selectors.h"

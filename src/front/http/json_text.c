@@ -1,6 +1,6 @@
 #include "front/http/json_text.h"
 
-#include "base/text/base64.h"
+#include "base/os/binary_text.h"
 #include "base/text/utf8.h"
 
 #include <stdio.h>
@@ -170,8 +170,7 @@ json_t *json_text_or_base64(struct bytes bytes)
         return json_text_of(bytes);
     }
     struct buf text = {0};
-    base64_encode(bytes, buf_reserve(&text, base64_size(bytes.size)));
-    buf_added(&text, base64_size(bytes.size));
+    base64_append(&text, bytes);
     json_t *json = json_pack("{s:o}", "base64", json_text_of(buf_bytes(&text)));
     buf_deinit(&text);
     return json;

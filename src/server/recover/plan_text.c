@@ -1,7 +1,8 @@
 /* Prints a disaster recovery plan as text, as tables, or as the JSON report that `quorate recover`
  * reads back. */
+#include "base/os/binary_text.h"
 #include "base/os/heap.h"
-#include "base/text/hex.h"
+#include "cli/table.h"
 #include "node/offline/recover/proof.h"
 #include "server/recover/recover.h"
 
@@ -207,19 +208,24 @@ static void voters_text(const struct raft_configuration *members, char out[NODES
 static void print_nodes(const struct recover_case *all, FILE *out)
 {
     const struct cluster_map *map = all->plan.old_map;
-    (void)fprintf(out, "%-6s %-28s %s\n", "node", "peer address", "what is left");
+    static const struct table_column columns[] = {
+        {"", "node", -6}, {"", "peer address", -28}, {"", "what is left", 0}, {0}};
+    table_print_titles(columns, out);
     for (size_t i = 0; i < map->node_count; i++) {
         const struct cluster_node *node = &map->nodes[i];
-        (void)fprintf(out, "%-6u %-28s %s\n", node->id, node->peer.text,
-                      is_lost(all, node) ? "nothing: it is given up as lost"
-                                         : directory_of(all, node->id));
+        table_print_line(columns, out, "%u\t%s\t%s", node->id, node->peer.text,
+                         is_lost(all, node) ? "nothing: it is given up as lost"
+                                            : directory_of(all, node->id));
     }
 }
 
 static void print_rows(const struct recover_case *all, FILE *out)
 {
-    (void)fprintf(out, "\n%-6s %-6s %-6s %-12s %-25s %-12s %s\n", "group", "node", "term",
-                  "last entry", "written", "committed", "voters");
+    static const struct table_column columns[] = {
+        {"", "group", -6},    {"", "node", -6},       {"", "term", -6},  {"", "last entry", -12},
+        {"", "written", -25}, {"", "committed", -12}, {"", "voters", 0}, {0}};
+    (void)fputc('\n', out);
+    table_print_titles(columns, out);
     for (size_t g = 0; g < all->plan.group_count; g++) {
         for (size_t i = 0; i < all->count; i++) {
             const struct recover_row *row =
@@ -231,11 +237,11 @@ static void print_rows(const struct recover_case *all, FILE *out)
             }
             time_text(row->last_ms, when);
             voters_text(&row->members, voters);
-            (void)fprintf(out, "%-6u %-6u %-6llu %-12llu %-25s %-12llu %s%s\n", row->group,
-                          all->surveys[i].self, (unsigned long long)row->last_term,
-                          (unsigned long long)row->last_index, when,
-                          (unsigned long long)row->committed_index, voters,
-                          row->is_fenced ? "  (its state is known to be wrong)" : "");
+            table_print_line(columns, out, "%u\t%u\t%llu\t%llu\t%s\t%llu\t%s%s", row->group,
+                             all->surveys[i].self, (unsigned long long)row->last_term,
+                             (unsigned long long)row->last_index, when,
+                             (unsigned long long)row->committed_index, voters,
+                             row->is_fenced ? "  (its state is known to be wrong)" : "");
         }
     }
 }

@@ -1,9 +1,9 @@
 #include "server/recover/zone.h"
 
 #include "base/min_max.h"
+#include "base/os/binary_text.h"
 #include "base/os/clock.h"
 #include "base/os/heap.h"
-#include "base/text/base64.h"
 #include "cli/connect/member_addresses.h"
 
 #include <poll.h>
@@ -113,23 +113,24 @@ static const char *address_of(const struct zone_failover *failover, node_id id)
  * order has arrived. */
 static bool send_order(const struct cluster_client *client, const struct zone_failover *failover)
 {
-    const size_t size = base64_size(buf_size(&failover->order));
-    char *text = heap_alloc(size + 1);
-    base64_encode(buf_bytes(&failover->order), (uint8_t *)text);
+    struct buf text = {0};
+    base64_append(&text, buf_bytes(&failover->order));
     int status = 200;
     for (size_t i = 0; i < failover->recipient_count && status == 200; i++) {
         const node_id id = failover->recipients[i];
         const struct cluster_client sender = client_of(client, address_of(failover, id));
         json_t *answer = NULL;
-        status =
-            cluster_ask(&sender, "POST", RECOVERY_PATH, json_pack("{s:s}", "order", text), &answer);
+        status = cluster_ask(
+            &sender, "POST", RECOVERY_PATH,
+            json_pack("{s:s%}", "order", (const char *)buf_bytes(&text).data, buf_size(&text)),
+            &answer);
         if (is_refusal(status)) {
             report_refusal(&sender, id, status, answer);
             cluster_error(client, "repeat the command; --cancel lets stopped nodes go on instead");
         }
         json_decref(answer);
     }
-    heap_free(text);
+    buf_deinit(&text);
     return !is_refusal(status);
 }
 

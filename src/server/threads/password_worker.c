@@ -1,7 +1,7 @@
 #include "server/threads/password_worker.h"
 
 #include "base/check.h"
-#include "base/text/hex.h"
+#include "base/os/binary_text.h"
 
 #include <openssl/evp.h>
 #include <openssl/hmac.h>

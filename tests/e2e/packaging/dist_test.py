@@ -37,6 +37,14 @@ def cluster():
     check_cluster(root())
 
 
+@case("it reads files in UTF-16")
+def utf16():
+    for encoding in ("utf-16", "utf-16-be"):
+        root().write("utf16.conf", "").write_bytes("data-dir = /é\U0001f600\n".encode(encoding))
+        contains(root().quorate("serve", "--print-config", "--config", "/utf16.conf"),
+                 "/é\U0001f600")
+
+
 @case("it runs beside the system's libraries without loading any of them")
 def own_libraries():
     code, _, err = run([root().path / "bin/quorate", "version"], env={"LD_DEBUG": "libs"})

@@ -5,8 +5,8 @@
  * that is behind before the read returns.
  */
 #include "base/err.h"
+#include "base/os/binary_text.h"
 #include "base/os/heap.h"
-#include "base/text/base64.h"
 #include "compat/ring/front/ring.h"
 #include "compat/ring/front/ring_record.h"
 #include "compat/ring/front/ring_session.h"
@@ -104,9 +104,7 @@ static void finish_listing(struct ring_session *ring)
     struct thrift_reply reply = {.kind = THRIFT_NOTHING};
     if (ring->call.method == THRIFT_GET_INFO) {
         buf_append_text(&ring->record, "uu."); /* SETITEMS for both dicts, and STOP. */
-        const size_t size = base64_size(buf_size(&ring->record));
-        base64_encode(buf_bytes(&ring->record), buf_reserve(&text, size));
-        buf_added(&text, size);
+        base64_append(&text, buf_bytes(&ring->record));
         reply = (struct thrift_reply){.kind = THRIFT_TEXT, .text = buf_bytes(&text)};
     }
     ring_reply(ring, &reply);

@@ -2,7 +2,7 @@
  * write. */
 #include "node/leaderless/storage/conflicts.h"
 
-#include "base/text/base64.h"
+#include "base/os/binary_text.h"
 #include "base/text/utf8.h"
 #include "front/http/admin/cluster.h"
 #include "front/http/answer.h"
@@ -30,8 +30,7 @@ static void set_value(json_t *lost, const struct node_conflict *conflict)
     (void)json_object_set_new(lost, "value", json_text_of(text));
     if (!json_text_is_sound(text)) {
         struct buf encoded = {0};
-        base64_encode(value, buf_reserve(&encoded, base64_size(value.size)));
-        buf_added(&encoded, base64_size(value.size));
+        base64_append(&encoded, value);
         set_text(lost, "value_base64", &encoded);
     }
 }

@@ -1,7 +1,7 @@
 #include "front/http/admin/recovery.h"
 
 #include "base/err.h"
-#include "base/text/base64.h"
+#include "base/os/binary_text.h"
 #include "front/http/admin/cluster.h"
 #include "front/http/answer.h"
 #include "node/offline/failover/survivor.h"
@@ -17,10 +17,8 @@ void http_recovery_report(struct http_session *http, const struct http_words *wo
         return;
     }
     struct buf body = {0};
-    const size_t size = base64_size(buf_size(&report));
     buf_append_text(&body, "{\"report\":\"");
-    base64_encode(buf_bytes(&report), buf_reserve(&body, size));
-    buf_added(&body, size);
+    base64_append(&body, buf_bytes(&report));
     buf_append_text(&body, "\"}\n");
     http_answer(http, 200, buf_bytes(&body));
     buf_deinit(&body);

@@ -1,7 +1,7 @@
 #include "front/http/admin/scripts.h"
 
+#include "base/os/binary_text.h"
 #include "base/os/heap.h"
-#include "base/text/base64.h"
 #include "db/reply.h"
 #include "db/script/function_payload.h"
 #include "db/script/function_store.h"
@@ -18,10 +18,10 @@ enum part { PART_FUNCTIONS, PART_LOADED, PART_EVALUATED, PART_COUNT };
 
 static json_t *make_base64(struct bytes bytes)
 {
-    uint8_t *text = heap_alloc_raw(base64_size(bytes.size) + 1);
-    base64_encode(bytes, text);
-    json_t *json = json_stringn_nocheck((const char *)text, base64_size(bytes.size));
-    heap_free(text);
+    struct buf text = {0};
+    base64_append(&text, bytes);
+    json_t *json = json_stringn_nocheck((const char *)buf_bytes(&text).data, buf_size(&text));
+    buf_deinit(&text);
     return json;
 }
 

@@ -1,7 +1,7 @@
 /* Parses the JSON body of an HTTP batch into operations. */
 #include "base/check.h"
+#include "base/os/binary_text.h"
 #include "base/os/heap.h"
-#include "base/text/base64.h"
 #include "base/text/text.h"
 #include "db/text/version_text.h"
 #include "front/acl/http_access.h"

@@ -2,8 +2,8 @@
 
 #include "base/check.h"
 #include "base/err.h"
+#include "base/os/binary_text.h"
 #include "base/os/heap.h"
-#include "base/text/base64.h"
 #include "db/command_options.h"
 #include "front/http/answer.h"
 #include "front/http/json_text.h"
@@ -159,8 +159,7 @@ static void print_bytes(struct buf *out, struct bytes bytes)
         return;
     }
     buf_append_text(out, "{\"base64\":\"");
-    base64_encode(bytes, buf_reserve(out, base64_size(bytes.size)));
-    buf_added(out, base64_size(bytes.size));
+    base64_append(out, bytes);
     buf_append_text(out, "\"}");
 }
 

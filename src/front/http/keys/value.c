@@ -1,7 +1,7 @@
 #include "front/http/keys/value.h"
 
+#include "base/os/binary_text.h"
 #include "base/os/percent.h"
-#include "base/text/base64.h"
 #include "front/http/json_text.h"
 
 #include <string.h>
@@ -42,9 +42,7 @@ void http_value_print(struct buf *out, struct bytes value)
         json_text_print(out, value);
         return;
     }
-    const size_t size = base64_size(value.size);
     buf_append_text(out, "\"value_base64\":\"");
-    base64_encode(value, buf_reserve(out, size));
-    buf_added(out, size);
+    base64_append(out, value);
     buf_append_text(out, "\"");
 }

@@ -1,4 +1,5 @@
 /* base/text/hex: every pair of bytes, compared with the C library. */
+#include "base/os/binary_text.h"
 #include "base/text/hex.h"
 #include "harness/test.h"
 
