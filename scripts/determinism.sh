@@ -32,7 +32,7 @@ outside+='|sim/audit/heap_count'
 allowed='mem(cpy|move|set|cmp|chr|mem)|__mem[a-z]*_chk|bcmp'
 allowed+='|str(chr|cmp|cspn|len|ncmp|pbrk|rchr|spn|str)'
 allowed+='|heap_(alloc|alloc_raw|realloc|free)|heap_count_(begin|live|peak)'
-allowed+='|pages_(new|free|discard|move)|fiber_(new|free|resume|yield)'
+allowed+='|pages_(new|free|discard|move)|fiber_(resume|yield|cancel|deinit)'
 # Texts: made, and printed where nothing reads them back.
 allowed+='|v?snprintf|v?f?printf|__v?s?n?f?printf_chk|f?puts|f?putc|putchar|fwrite|stdout|stderr'
 allowed+='|log_event'

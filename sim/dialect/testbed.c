@@ -1,7 +1,6 @@
 #include "sim/dialect/testbed.h"
 
 #include "base/hash.h"
-#include "base/os/fiber.h"
 #include "base/os/heap.h"
 #include "sim/dialect/driver.h"
 #include "sim/dialect/hosts.h"
@@ -40,11 +39,12 @@ static void run_due_tasks(struct testbed *bed)
     while (link != &bed->tasks) {
         struct testbed_task *task = LIST_ITEM(link, struct testbed_task, link);
         bed->running = task;
-        const bool has_ended = task->wake_at_ms <= testbed_now(bed) && fiber_resume(task->fiber);
+        const bool has_ended =
+            task->wake_at_ms <= testbed_now(bed) && fiber_resume(&task->fiber, enter_task, task);
         link = link->next;
         if (has_ended) {
             list_remove(&task->link);
-            fiber_free(task->fiber);
+            fiber_deinit(&task->fiber);
             heap_free(task);
         }
     }
@@ -101,7 +101,6 @@ void testbed_spawn(struct testbed *bed,
 {
     struct testbed_task *task = heap_alloc(sizeof *task);
     *task = (struct testbed_task){.bed = bed, .run = run, .argument = argument};
-    task->fiber = fiber_new(enter_task, task);
     list_init(&task->link);
     list_append(&bed->tasks, &task->link);
 }
@@ -109,7 +108,7 @@ void testbed_spawn(struct testbed *bed,
 void testbed_sleep(struct testbed *bed, uint64_t time_ms)
 {
     bed->running->wake_at_ms = testbed_now(bed) + time_ms;
-    fiber_yield(bed->running->fiber);
+    (void)fiber_yield(&bed->running->fiber); /* Tasks are never cancelled. */
 }
 
 node_id testbed_pick(struct testbed *bed, uint32_t hosts)

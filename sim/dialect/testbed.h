@@ -8,6 +8,7 @@
 #ifndef Q_SIM_DIALECT_TESTBED_H
 #define Q_SIM_DIALECT_TESTBED_H
 
+#include "base/os/fiber.h"
 #include "front/session/session.h"
 #include "sim/check/models/write_order.h"
 #include "sim/dialect/losses.h"
@@ -44,7 +45,7 @@ struct testbed_host {
 struct testbed_task {
     struct list link;
     struct testbed *bed;
-    struct fiber *fiber; /* Owned. */
+    struct fiber fiber;
     void (*run)(struct testbed *bed, void *argument);
     void *argument;
     uint64_t wake_at_ms;

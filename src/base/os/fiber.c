@@ -29,13 +29,12 @@ struct side {
     bool has_ended;
 };
 
-struct fiber {
+struct fiber_stack {
     struct side own;
     struct side caller;
     uint8_t *pages; /* Owned: the guard, then the stack. */
     void (*function)(void *context);
     void *context;
-    bool is_suspended;
 };
 
 static void finish_switch(struct side *here, struct side *from)
@@ -70,14 +69,14 @@ static void switch_sides(struct side *from, struct side *to)
     finish_switch(from, to);
 }
 
-/* makecontext passes only ints, so the fiber's address comes in halves. */
-static void run_fiber(unsigned high, unsigned low)
+/* makecontext passes only ints, so the stack's address comes in halves. */
+static void run_function(unsigned high, unsigned low)
 {
-    struct fiber *fiber = (struct fiber *)(uintptr_t)((uint64_t)high << 32 | low);
-    finish_switch(&fiber->own, &fiber->caller);
-    fiber->function(fiber->context);
-    fiber->own.has_ended = true;
-    switch_sides(&fiber->own, &fiber->caller);
+    struct fiber_stack *stack = (struct fiber_stack *)(uintptr_t)((uint64_t)high << 32 | low);
+    finish_switch(&stack->own, &stack->caller);
+    stack->function(stack->context);
+    stack->own.has_ended = true;
+    switch_sides(&stack->own, &stack->caller);
 }
 
 static void capture_registers(ucontext_t *registers)
@@ -86,53 +85,71 @@ static void capture_registers(ucontext_t *registers)
     Q_CHECK(err == 0);
 }
 
-struct fiber *fiber_new(void (*function)(void *context), void *context)
+static void begin_function(struct fiber *fiber, void (*function)(void *context), void *context)
 {
-    struct fiber *fiber = heap_alloc(sizeof *fiber);
-    fiber->function = function;
-    fiber->context = context;
-    fiber->pages = pages_new(GUARD_SIZE + STACK_SIZE);
-    (void)mprotect(fiber->pages, GUARD_SIZE, PROT_NONE); /* The stack works without a guard. */
-    fiber->own.stack = fiber->pages + GUARD_SIZE;
-    fiber->own.stack_size = STACK_SIZE;
-#ifdef __SANITIZE_THREAD__
-    fiber->own.sanitizer_state = __tsan_create_fiber(0);
-#endif
-    ucontext_t *registers = &fiber->own.registers;
-    capture_registers(registers);
-    registers->uc_stack = (stack_t){.ss_sp = fiber->pages + GUARD_SIZE, .ss_size = STACK_SIZE};
-    const uint64_t address = (uintptr_t)fiber;
-    makecontext(registers, (void (*)(void))run_fiber, 2, (unsigned)(address >> 32),
-                (unsigned)address);
-    return fiber;
-}
-
-void fiber_free(struct fiber *fiber)
-{
-    if (fiber == NULL) {
-        return;
+    if (fiber->stack == NULL) {
+        fiber->stack = heap_alloc(sizeof *fiber->stack);
+        fiber->stack->pages = pages_new(GUARD_SIZE + STACK_SIZE);
+        (void)mprotect(fiber->stack->pages, GUARD_SIZE, PROT_NONE); /* It works without a guard. */
     }
-    Q_CHECK(!fiber->is_suspended);
+    struct fiber_stack *stack = fiber->stack;
+    stack->function = function;
+    stack->context = context;
+    stack->own = (struct side){.stack = stack->pages + GUARD_SIZE, .stack_size = STACK_SIZE};
+#ifdef __SANITIZE_THREAD__
+    stack->own.sanitizer_state = __tsan_create_fiber(0);
+#endif
+    ucontext_t *registers = &stack->own.registers;
+    capture_registers(registers);
+    registers->uc_stack = (stack_t){.ss_sp = stack->pages + GUARD_SIZE, .ss_size = STACK_SIZE};
+    const uint64_t address = (uintptr_t)stack;
+    makecontext(registers, (void (*)(void))run_function, 2, (unsigned)(address >> 32),
+                (unsigned)address);
+}
+
+bool fiber_resume(struct fiber *fiber, void (*function)(void *context), void *context)
+{
+    if (!fiber->is_under_way) {
+        begin_function(fiber, function, context);
+        fiber->is_under_way = true;
+    }
+    struct fiber_stack *stack = fiber->stack;
+    switch_sides(&stack->caller, &stack->own);
+    if (!stack->own.has_ended) {
+        return false;
+    }
 #ifdef __SANITIZE_ADDRESS__
-    /* The fiber's last stack frames never returned, so ASan still has them poisoned. */
-    __asan_unpoison_memory_region(fiber->pages + STACK_SIZE, GUARD_SIZE);
+    /* The last stack frames never returned, so ASan still has them poisoned. */
+    __asan_unpoison_memory_region(stack->pages + STACK_SIZE, GUARD_SIZE);
 #endif
 #ifdef __SANITIZE_THREAD__
-    __tsan_destroy_fiber(fiber->own.sanitizer_state);
+    __tsan_destroy_fiber(stack->own.sanitizer_state);
 #endif
-    pages_free(fiber->pages, GUARD_SIZE + STACK_SIZE);
-    heap_free(fiber);
+    *fiber = (struct fiber){.stack = stack};
+    return true;
 }
 
-bool fiber_resume(struct fiber *fiber)
+bool fiber_yield(struct fiber *fiber)
 {
-    Q_CHECK(!fiber->own.has_ended);
-    switch_sides(&fiber->caller, &fiber->own);
-    fiber->is_suspended = !fiber->own.has_ended;
-    return fiber->own.has_ended;
+    if (!fiber->must_stop) {
+        switch_sides(&fiber->stack->own, &fiber->stack->caller);
+    }
+    return !fiber->must_stop;
 }
 
-void fiber_yield(struct fiber *fiber)
+void fiber_cancel(struct fiber *fiber)
 {
-    switch_sides(&fiber->own, &fiber->caller);
+    Q_CHECK(fiber->is_under_way);
+    fiber->must_stop = true;
+    (void)fiber_resume(fiber, NULL, NULL); /* The function cannot yield, so it returns. */
+}
+
+void fiber_deinit(struct fiber *fiber)
+{
+    Q_CHECK(!fiber->is_under_way);
+    if (fiber->stack != NULL) {
+        pages_free(fiber->stack->pages, GUARD_SIZE + STACK_SIZE);
+        heap_free(fiber->stack);
+        fiber->stack = NULL;
+    }
 }

@@ -20,7 +20,8 @@
 #define ARGS_SIZE (REQUEST_ARGS_MAX * sizeof(struct bytes))
 
 struct long_entry {
-    struct fiber *fiber;
+    struct fiber
+        fiber; /* It outlives its entries, most of which are too small to pay for a stack. */
     bool (*is_stalled)(void *context);
     void *context;
     struct notifications *notifications;
@@ -33,7 +34,6 @@ struct long_entry {
     struct buf reply;
     uint64_t spilled_bytes;
     int result;
-    bool is_cancelled;
     bool awaits_grant;
 };
 
@@ -44,34 +44,24 @@ static void swap_entry_state(struct long_entry *run)
     run->aside = held;
 }
 
-static void suspend_entry(struct long_entry *run)
+/* Returns false if the entry is cancelled. */
+static bool suspend_entry(void *context)
 {
-    Q_MARK(ENTRY_SUSPENDED);
+    struct long_entry *run = context;
+    Q_MARK_IF(ENTRY_SUSPENDED, !run->fiber.must_stop);
     swap_entry_state(run);
-    fiber_yield(run->fiber);
+    const bool goes_on = fiber_yield(&run->fiber);
     swap_entry_state(run);
     slice_restart(&run->machine->slice);
+    return goes_on;
 }
 
-static bool extend_slice(void *context)
+static void apply_on_fiber(void *context)
 {
     struct long_entry *run = context;
-    if (!run->is_cancelled) {
-        suspend_entry(run);
-    }
-    return !run->is_cancelled;
-}
-
-/* The fiber outlives its entries, most of which are too small to pay for a new stack. */
-static void run_fiber(void *context)
-{
-    struct long_entry *run = context;
-    while (run->machine != NULL) {
-        run->result = machine_try_apply(run->machine, run->machine->meta.applied_index + 1,
-                                        &run->entry, &run->plan, &run->reply);
-        run->machine = NULL;
-        fiber_yield(run->fiber);
-    }
+    run->result = machine_try_apply(run->machine, run->machine->meta.applied_index + 1, &run->entry,
+                                    &run->plan, &run->reply);
+    run->machine = NULL;
 }
 
 struct long_entry *long_entry_new(struct slice_plan plan,
@@ -79,10 +69,9 @@ struct long_entry *long_entry_new(struct slice_plan plan,
                                   void *context)
 {
     struct long_entry *run = heap_alloc(sizeof *run);
-    run->fiber = fiber_new(run_fiber, run);
     run->plan = plan;
     run->plan.ms = LATER_SLICE_MS;
-    run->plan.extend = extend_slice;
+    run->plan.extend = suspend_entry;
     run->plan.context = run;
     run->is_stalled = is_stalled;
     run->context = context;
@@ -94,9 +83,7 @@ struct long_entry *long_entry_new(struct slice_plan plan,
 void long_entry_free(struct long_entry *run)
 {
     if (run != NULL) {
-        Q_CHECK(run->machine == NULL);
-        (void)fiber_resume(run->fiber); /* Without an entry the fiber ends. */
-        fiber_free(run->fiber);
+        fiber_deinit(&run->fiber);
         notifications_free(run->notifications);
         pages_free(run->args, ARGS_SIZE);
         heap_free(run);
@@ -111,7 +98,6 @@ static void begin_entry(struct long_entry *run,
     machine->meter.long_entry = run;
     run->aside = entry_state_at_rest(&machine->entry);
     run->entry = *entry;
-    run->is_cancelled = false;
     machine->notifications = run->notifications;
     machine->args = run->args;
 }
@@ -136,8 +122,7 @@ int long_entry_apply(struct long_entry *run,
     }
     Q_CHECK(run->machine == machine && run->entry.hlc == entry->hlc);
     run->spilled_bytes = 0;
-    (void)fiber_resume(run->fiber); /* The fiber ends only in long_entry_free. */
-    if (run->machine != NULL) {
+    if (!fiber_resume(&run->fiber, apply_on_fiber, run)) {
         return Q_EAGAIN;
     }
     buf_append(reply, buf_bytes(&run->reply));
@@ -175,12 +160,11 @@ int long_entry_pause(struct long_entry *run, size_t size)
         ledger_note_spill(ledger, meter->claim);
     }
     run->spilled_bytes += size;
-    if (!run->is_cancelled &&
-        (run->spilled_bytes > min_nonzero(SLICE_SPILL_MAX, limit / SLICE_SPILL_PART) ||
-         run->is_stalled(run->context))) {
-        suspend_entry(run);
-    }
-    return run->is_cancelled ? Q_EUNAVAILABLE : Q_OK;
+    const bool must_pause =
+        run->fiber.must_stop ||
+        run->spilled_bytes > min_nonzero(SLICE_SPILL_MAX, limit / SLICE_SPILL_PART) ||
+        run->is_stalled(run->context);
+    return !must_pause || suspend_entry(run) ? Q_OK : Q_EUNAVAILABLE;
 }
 
 /* Each spill adds files to RocksDB's level 0, and their compaction needs memory for every one of
@@ -191,17 +175,17 @@ int long_entry_yield_grant(struct long_entry *run)
     const struct meter *meter = &run->machine->meter;
     const ledger_claim_id claim = meter->claim;
     struct memory_ledger *ledger = meter_ledger(meter->node);
-    if (ledger != NULL && claim != 0 && !run->is_cancelled &&
+    if (ledger != NULL && claim != 0 && !run->fiber.must_stop &&
         meter_used(run->machine) <= meter->limit / YIELDING_PART) {
         const uint64_t granted = ledger_room(ledger, claim);
         const bool has_yielded = ledger_yield(ledger, claim);
-        while (has_yielded && !run->is_cancelled && !ledger_reserve(ledger, claim, granted, 0)) {
+        while (has_yielded && !run->fiber.must_stop && !ledger_reserve(ledger, claim, granted, 0)) {
             run->awaits_grant = true;
-            suspend_entry(run);
+            (void)suspend_entry(run); /* The loop tests for cancellation. */
             run->awaits_grant = false;
         }
     }
-    return run->is_cancelled ? Q_EUNAVAILABLE : Q_OK;
+    return run->fiber.must_stop ? Q_EUNAVAILABLE : Q_OK;
 }
 
 bool long_entry_awaits_grant(const struct long_entry *run)
@@ -213,9 +197,7 @@ void long_entry_cancel(struct long_entry *run)
 {
     struct machine *machine = run->machine;
     Q_MARK(ENTRY_CANCELLED);
-    run->is_cancelled = true;
-    (void)fiber_resume(run->fiber); /* The fiber ends only in long_entry_free. */
-    Q_CHECK(run->machine == NULL);
+    fiber_cancel(&run->fiber);
     (void)notifications_take(machine); /* Discards the entry's notifications. */
     end_entry(run, machine);
 }

@@ -1,7 +1,6 @@
 #include "node/router/long_reads/long_read.h"
 
 #include "base/mark.h"
-#include "base/os/fiber.h"
 #include "base/os/heap.h"
 #include "node/context/context.h"
 #include "node/router/long_reads/read_snapshot.h"
@@ -26,12 +25,10 @@ static struct long_read *read_of(struct long_run *run)
 static bool suspend_read(void *context)
 {
     struct long_run *run = context;
-    if (!run->must_stop) {
-        Q_MARK(READ_SUSPENDED);
-        fiber_yield(run->fiber);
-    }
-    Q_MARK_IF(READ_DISCARDED, run->must_stop);
-    return !run->must_stop;
+    Q_MARK_IF(READ_SUSPENDED, !run->fiber.must_stop);
+    const bool goes_on = fiber_yield(&run->fiber);
+    Q_MARK_IF(READ_DISCARDED, !goes_on);
+    return goes_on;
 }
 
 static int read_once(struct long_read *read)

@@ -2,7 +2,6 @@
 
 #include "base/check.h"
 #include "base/mark.h"
-#include "base/os/fiber.h"
 #include "base/os/heap.h"
 #include "base/os/pages.h"
 #include "db/script/evaluate.h"
@@ -34,17 +33,11 @@ static void run_fiber(void *context)
     run->kind->evaluate(run);
 }
 
-static void resume_run(struct long_run *run)
+static void end_evaluation(struct long_run *run)
 {
-    if (run->fiber == NULL) {
-        run->fiber = fiber_new(run_fiber, run);
-    }
-    run->has_returned = fiber_resume(run->fiber);
-    if (run->has_returned) {
-        fiber_free(run->fiber);
-        run->fiber = NULL;
-        run->kind->end_evaluation(run);
-    }
+    run->has_returned = true;
+    fiber_deinit(&run->fiber);
+    run->kind->end_evaluation(run);
 }
 
 static void run_slice(struct long_run *run, uint64_t ms)
@@ -54,7 +47,9 @@ static void run_slice(struct long_run *run, uint64_t ms)
     }
     run->slice_number = ++run->router->long_runs.slice_count;
     const uint64_t began_ms = read_clock(run->router);
-    resume_run(run);
+    if (fiber_resume(&run->fiber, run_fiber, run)) {
+        end_evaluation(run);
+    }
     struct node_request *request = long_run_waiter(run);
     if (request != NULL) {
         request->times.ms[TIME_EXECUTION] += (uint32_t)(read_clock(run->router) - began_ms);
@@ -106,11 +101,10 @@ void long_run_charge(const struct long_run *run, size_t size)
 
 void long_run_free(struct long_run *run)
 {
-    run->must_stop = true;
-    if (run->fiber != NULL) {
+    if (run->fiber.is_under_way) {
         Q_MARK_IF(SCRIPT_DISCARDED, run->has_script);
-        resume_run(run);
-        Q_CHECK(run->has_returned);
+        fiber_cancel(&run->fiber);
+        end_evaluation(run);
     }
     list_remove(&run->link);
     run->kind->release(run);
@@ -193,7 +187,7 @@ static struct long_run *choose_run(const struct long_runs *runs)
     size_t count = 0;
     for (struct list *link = runs->all.next; link != &runs->all; link = link->next) {
         struct long_run *run = long_run_at(link);
-        if (run->fiber == NULL) {
+        if (!run->fiber.is_under_way) {
             continue;
         }
         Q_CHECK(count < (size_t)2 * FIBERS_MAX);
@@ -205,7 +199,7 @@ static struct long_run *choose_run(const struct long_runs *runs)
     }
     for (struct list *link = runs->all.next; link != &runs->all; link = link->next) {
         struct long_run *run = long_run_at(link);
-        if (run->fiber == NULL && !run->has_returned && may_start(run, active, count)) {
+        if (!run->fiber.is_under_way && !run->has_returned && may_start(run, active, count)) {
             return run;
         }
     }
@@ -216,8 +210,8 @@ static struct long_run *choose_run(const struct long_runs *runs)
 static void advance_run(struct long_run *run, uint64_t ms)
 {
     const bool is_valid = run->kind->is_valid(run);
-    if (is_valid && !run->has_returned && (ms > 0 || run->must_stop)) {
-        run_slice(run, run->must_stop ? 0 : ms);
+    if (is_valid && !run->has_returned && (ms > 0 || run->fiber.must_stop)) {
+        run_slice(run, run->fiber.must_stop ? 0 : ms);
     }
     if (!is_valid || (run->has_returned && run->kind->finish(run))) {
         long_run_free(run);

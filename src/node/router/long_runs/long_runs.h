@@ -6,6 +6,7 @@
 #ifndef Q_NODE_ROUTER_LONG_RUNS_LONG_RUNS_H
 #define Q_NODE_ROUTER_LONG_RUNS_LONG_RUNS_H
 
+#include "base/os/fiber.h"
 #include "base/resources/ledger.h"
 #include "node/router/router.h"
 
@@ -44,14 +45,13 @@ struct long_run {
     struct request request; /* Borrows from `payload` and `args`. */
     struct bytes *args;     /* Owned: room for REQUEST_ARGS_MAX arguments. */
 
-    struct fiber *fiber; /* Owned; NULL unless `evaluate` is under way. */
+    struct fiber fiber; /* Runs `evaluate`. */
     uint64_t began_ms;
     uint64_t slice_number; /* Number of its last time slice. */
     int err;
     ledger_claim_id claim;
     bool has_script; /* Runs with and without a script have separate limits on their fibers. */
     bool can_wait;   /* It takes its snapshot when it starts (long_reads/read_snapshot.h). */
-    bool must_stop;  /* `evaluate` must return without yielding again. */
     bool has_returned;
 };
 

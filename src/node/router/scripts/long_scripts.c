@@ -3,7 +3,6 @@
 #include "base/hash.h"
 #include "base/mark.h"
 #include "base/min_max.h"
-#include "base/os/fiber.h"
 #include "db/transaction.h"
 #include "node/context/context.h"
 #include "node/router/diagnosis.h"
@@ -66,15 +65,12 @@ struct script_slice long_scripts_direct_slice(const struct router *router,
 static bool extend_slice(void *context, size_t memory)
 {
     struct long_script *script = context;
-    if (!script->run.must_stop) {
-        Q_MARK(SCRIPT_SUSPENDED);
-        script->wanted_memory = memory;
-        if (script->evaluation.machine != NULL) {
-            slice_restart(&script->evaluation.machine->slice);
-        }
-        fiber_yield(script->run.fiber);
+    Q_MARK_IF(SCRIPT_SUSPENDED, !script->run.fiber.must_stop);
+    script->wanted_memory = memory;
+    if (script->evaluation.machine != NULL) {
+        slice_restart(&script->evaluation.machine->slice);
     }
-    return !script->run.must_stop;
+    return fiber_yield(&script->run.fiber);
 }
 
 /* Gives the script the full memory limit. Returns false if it has to wait for the memory ledger. */
@@ -108,14 +104,14 @@ bool long_script_may_continue(struct long_run *run)
 bool long_script_begin_slice(struct long_run *run, uint64_t ms)
 {
     struct long_script *script = long_script_of(run);
-    if (script->wanted_memory > 0 && !run->must_stop && !give_memory(script)) {
+    if (script->wanted_memory > 0 && !run->fiber.must_stop && !give_memory(script)) {
         return false;
     }
     script->slice.until_ms = script->evaluation.usage.ms + ms;
     script->slice.until_steps = script->evaluation.usage.steps + steps_in(run->router, ms);
     /* The host points into the cluster map, which may have been replaced. */
     script->host = script_host_of(&script->context, &run->request);
-    if (run->fiber == NULL && run->has_script) {
+    if (!run->fiber.is_under_way && run->has_script) {
         script->evaluation.sandbox = script_take_sandbox(run->router);
     }
     return true;

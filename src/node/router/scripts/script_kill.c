@@ -74,7 +74,7 @@ void long_scripts_kill(struct router *router, struct node_request *request)
             result = is_first ? KILL_FOUND_OTHER_KIND : result;
             continue;
         }
-        script->run.must_stop = true;
+        script->run.fiber.must_stop = true;
         script->is_killed |= script->workspace == NULL && !script->run.has_returned;
         if (script->workspace != NULL) {
             /* The coordinator is the client's node, so no other node will send the request
