@@ -63,7 +63,7 @@ FOLDERS = {
                "router/blocking", "router/engine", "router/dispatch"],
 }
 # Subsystems whose includes, declarations and tables do not follow that order yet.
-ONLY_CALLS_ORDERED = ["raft", "router"]
+ONLY_CALLS_ORDERED = ["router"]
 NODE_API = ("node/parts.h", "node/env.h")
 NODE_INTERNALS = ("node/context/context.h", "node/control/state.h", "node/router/state.h")
 # The pure part of base must not lean on base/os, and neither must the pure rooms.

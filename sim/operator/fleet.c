@@ -7,6 +7,7 @@
 #include "db/map_buf.h"
 #include "node/control/disaster/failover.h"
 #include "node/control/map/removal.h"
+#include "node/groups/groups.h"
 #include "node/offline/failover/survivor.h"
 #include "sim/operator/profiles.h"
 #include "sim/world/clock.h"

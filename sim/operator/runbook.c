@@ -10,6 +10,7 @@
 #include "compat/common/node/map_rebuild.h"
 #include "core/cluster/zones.h"
 #include "node/control/membership/epoch_fence.h"
+#include "node/groups/groups.h"
 #include "sim/operator/session.h"
 
 #define CHECKER "repair"

@@ -4,6 +4,7 @@
 #include "base/err.h"
 #include "base/os/heap.h"
 #include "db/reply.h"
+#include "node/groups/groups.h"
 #include "node/router/map/map_change.h"
 #include "sim/world/clock.h"
 #include "sim/world/testnet_storage.h"

@@ -4,6 +4,7 @@
 #include "base/os/heap.h"
 #include "db/reply.h"
 #include "node/groups/disk_space.h"
+#include "node/groups/groups.h"
 #include "node/raft/stall_keepalive.h"
 #include "node/router/map/map_change.h"
 #include "sim/world/clock.h"

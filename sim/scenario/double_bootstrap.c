@@ -8,6 +8,7 @@
 #include "node/control/membership/join/joining.h"
 #include "node/control/membership/membership.h"
 #include "node/control/membership/split_brain.h"
+#include "node/groups/groups.h"
 #include "sim/check/one_cluster.h"
 #include "sim/scenario/awaited_call.h"
 #include "sim/world/clock.h"

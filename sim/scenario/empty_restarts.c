@@ -8,6 +8,7 @@
 #include "db/map_buf.h"
 #include "db/reply.h"
 #include "node/control/membership/epoch_fence.h"
+#include "node/groups/groups.h"
 #include "node/router/map/map_change.h"
 #include "sim/scenario/awaited_call.h"
 #include "sim/world/clock.h"

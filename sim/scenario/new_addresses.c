@@ -4,6 +4,7 @@
 #include "base/os/heap.h"
 #include "base/prng.h"
 #include "db/reply.h"
+#include "node/groups/groups.h"
 #include "sim/world/clock.h"
 #include "sim/world/draw.h"
 #include "sim/world/testnet_storage.h"

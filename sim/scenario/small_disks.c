@@ -8,6 +8,7 @@
 #include "node/groups/disk_space.h"
 #include "node/groups/groups.h"
 #include "node/leaderless/shards.h"
+#include "node/raft/replica.h"
 #include "node/router/map/map_change.h"
 #include "sim/check/drops.h"
 #include "sim/scenario/awaited_call.h"

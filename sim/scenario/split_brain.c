@@ -3,6 +3,7 @@
 #include "base/err.h"
 #include "base/os/heap.h"
 #include "base/prng.h"
+#include "node/groups/groups.h"
 #include "sim/world/clock.h"
 #include "sim/world/draw.h"
 #include "sim/world/testnet_storage.h"

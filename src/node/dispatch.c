@@ -44,6 +44,7 @@
 #include "node/raft/liveness.h"
 #include "node/raft/log/archive_holds.h"
 #include "node/raft/replica.h"
+#include "node/raft/retention/retention.h"
 #include "node/raft/rollback_driver.h"
 #include "node/raft/snapshot/snapshot.h"
 #include "node/raft/stall_keepalive.h"
@@ -228,7 +229,7 @@ static void receive_by_type(struct node *node,
         return;
     case PEER_DISK_TIME: slow_disk_receive(node->control, from, r); return;
     case PEER_TERMS: log_feed_receive(node->control, from, r); return;
-    case PEER_ARCHIVES: archive_holds_receive(node->groups, from, r); return;
+    case PEER_ARCHIVES: retention_receive_holds(node->groups, from, r); return;
     case PEER_ACCESSES: victims_receive(node->groups, r); return;
     case PEER_LEADERS: leader_notices_receive(node->groups, from, r); return;
     case PEER_BUSY: stall_receive(node->groups, from, r); return;

@@ -12,10 +12,7 @@
 #include "node/links/pieces.h"
 #include "node/node.h"
 #include "node/raft/driver/driver.h"
-#include "node/raft/eviction/victims.h"
 #include "node/raft/liveness.h"
-#include "node/raft/retention/retention.h"
-#include "node/raft/snapshot/snapshot.h"
 #include "node/router/blocking/blocking.h"
 #include "node/router/forward/large_replies.h"
 #include "node/router/read/async_read.h"
@@ -146,7 +143,6 @@ static void batch_committed(void *owner, struct replica *replica)
 static void state_advanced(void *owner, struct replica *replica)
 {
     struct node *node = owner;
-    victims_follow(replica);
     requests_serve_ready(node->router, replica);
     requests_resume_due(node->router, replica);
     blocking_serve(node->router);
@@ -170,7 +166,6 @@ static void reads_confirmed(void *owner,
 static void role_changed(void *owner, struct replica *replica)
 {
     struct node *node = owner;
-    victims_follow(replica);
     requests_role_changed(node->router, replica);
     blocking_replica_changed(node->router, replica, false);
     reconfig_role_changed(node->control, replica);
@@ -180,14 +175,12 @@ static void role_changed(void *owner, struct replica *replica)
 static void replica_fenced(void *owner, struct replica *replica)
 {
     struct node *node = owner;
-    snapshot_send_leave(replica);
     requests_on_quarantine(node->router, replica);
 }
 
 static void snapshot_installed(void *owner, struct replica *replica, raft_index index)
 {
     struct node *node = owner;
-    victims_follow(replica);
     requests_on_snapshot(node->router, replica, index);
 }
 
@@ -198,7 +191,6 @@ struct groups_events node_groups_events(struct node *node)
         .route_freed = router_route_freed,
         .replica_added = router_replica_added,
         .replica_freed = router_replica_freed,
-        .holds_changed = retention_update_all,
         .owner = node,
         .time_settled = time_settled,
         .room_made = room_made,

@@ -11,6 +11,7 @@
 #include "node/links/cluster_clock.h"
 #include "node/links/peers.h"
 #include "node/node.h"
+#include "node/raft/checksum/checksum.h"
 #include "node/raft/rollback_driver.h"
 #include "node/router/request/requests.h"
 

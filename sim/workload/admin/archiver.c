@@ -7,6 +7,7 @@
 #include "node/context/facts.h"
 #include "node/control/backup/log_feed.h"
 #include "node/raft/log/archive_holds.h"
+#include "node/raft/retention/retention.h"
 #include "sim/check/archive.h"
 #include "sim/workload/admin/archiver_base.h"
 #include "sim/world/draw.h"

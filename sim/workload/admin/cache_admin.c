@@ -4,6 +4,7 @@
 #include "base/hash.h"
 #include "db/machine/eviction.h"
 #include "node/groups/groups.h"
+#include "node/raft/replica.h"
 #include "node/raft/shard_clock.h"
 #include "sim/operator/keyspace_commands.h"
 #include "sim/world/draw.h"

@@ -2,6 +2,7 @@
 
 #include "base/min_max.h"
 #include "node/groups/groups.h"
+#include "node/raft/apply/apply.h"
 #include "sim/world/world.h"
 
 #define COMPACTION_STEP_US (40 * MILLISECOND)

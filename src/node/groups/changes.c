@@ -5,8 +5,7 @@
 #include "base/os/heap.h"
 #include "db/machine/memory/long_entry.h"
 #include "node/context/context.h"
-#include "node/raft/private.h"
-#include "node/raft/replica.h"
+#include "node/groups/private.h"
 
 #include <stdlib.h>
 

@@ -6,7 +6,7 @@
 #include "db/out_of_memory.h"
 #include "node/context/context.h"
 #include "node/groups/disk_private.h"
-#include "node/raft/private.h"
+#include "node/groups/private.h"
 
 /* The time that flushes and compactions get to begin freeing space. */
 #define STUCK_AFTER_MS 3000

@@ -12,7 +12,7 @@
 #ifndef Q_NODE_GROUPS_DISK_ADMISSION_H
 #define Q_NODE_GROUPS_DISK_ADMISSION_H
 
-#include "node/raft/replica.h"
+#include "node/groups/replica_state.h"
 
 enum admission_kind {
     ADMISSION_BACKLOG, /* Data that no client waits for. */

@@ -8,8 +8,8 @@
 #include "node/groups/disk_private.h"
 #include "node/groups/follower_lag.h"
 #include "node/groups/groups.h"
+#include "node/groups/private.h"
 #include "node/links/peers.h"
-#include "node/raft/private.h"
 
 #include <stdio.h>
 

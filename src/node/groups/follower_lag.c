@@ -5,8 +5,8 @@
 #include "base/os/heap.h"
 #include "node/context/context.h"
 #include "node/groups/disk_space.h"
+#include "node/groups/private.h"
 #include "node/links/peers.h"
-#include "node/raft/private.h"
 
 /* The measured round trip includes stalls of the peer's event loop, so at most this much of it
  * counts. */

@@ -6,9 +6,8 @@
 #include "base/check.h"
 #include "base/os/heap.h"
 #include "node/context/context.h"
+#include "node/groups/private.h"
 #include "node/links/peers.h"
-#include "node/raft/private.h"
-#include "node/raft/replica.h"
 
 bool groups_wants_replica(const struct node_context *ctx, group_id group)
 {

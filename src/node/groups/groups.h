@@ -6,11 +6,9 @@
 #ifndef Q_NODE_GROUPS_GROUPS_H
 #define Q_NODE_GROUPS_GROUPS_H
 
+#include "node/groups/events.h"
+#include "node/groups/replica_state.h"
 #include "node/links/peer_message.h"
-#include "node/raft/events.h"
-#include "node/raft/inspect/group_status.h"
-#include "node/raft/leadership.h"
-#include "node/raft/replica.h"
 
 /* Picks another node with a replica of the group, preferring connected ones. `salt` varies the
  * choice. NODE_NONE = none is known. */
@@ -49,6 +47,9 @@ bool groups_are_active(const struct groups *groups);
 /* Whether any local replica has passed the rollback check, or there is none. Peers may then know of
  * this incarnation. */
 bool groups_any_is_active(const struct groups *groups);
+/* False until this process has passed the rollback check, in which peers confirm that its data
+ * directory is not an old copy. Until then it neither sends nor accepts Raft messages. */
+bool node_is_active(const struct groups *groups);
 /* Deletes all rows of a group. */
 int groups_delete_rows(struct node_context *ctx, group_id group);
 

@@ -12,13 +12,6 @@
 #include "base/ids.h"
 #include "node/parts.h"
 
-struct leader_notices {
-    uint64_t map_version; /* The last map version that has caused notices. */
-    uint64_t send_at_ms;
-    uint32_t rounds_left;
-    bool has_stepped_down; /* A leader here stepped down, so an empty list is sent too. */
-};
-
 /* Starts the rounds again. */
 void leader_notices_renew(struct groups *groups);
 /* Call it when a local replica has become leader, or has stepped down. */

@@ -7,6 +7,7 @@
 #include "node/groups/groups.h"
 #include "node/links/peer_message.h"
 #include "node/links/peers.h"
+#include "node/raft/leadership.h"
 #include "node/raft/private.h"
 #include "node/raft/replica.h"
 

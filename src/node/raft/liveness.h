@@ -19,25 +19,13 @@
 #include "base/ids.h"
 #include "base/limits.h"
 #include "base/list.h"
+#include "node/groups/replica_parts.h"
 #include "node/parts.h"
 
 #include <stdint.h>
 
 struct peer;
 struct replica;
-
-/* Records that a quiesced replica depends on a peer being alive. */
-struct liveness_watch {
-    struct list link; /* In the peer's `watched`. */
-    struct replica *replica;
-};
-
-/* The watches of one replica; empty while it is not quiesced. */
-struct liveness_watches {
-    struct liveness_watch of[REPLICAS_MAX];
-    uint32_t count;
-    node_id leader; /* The leader at the time of quiescing. */
-};
 
 void liveness_init(struct groups *groups);
 /* Returns options.quiet_after_ms, raised to the minimum that Raft needs (see struct raft_config). 0

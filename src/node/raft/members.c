@@ -5,6 +5,7 @@
 #include "node/context/payload.h"
 #include "node/groups/follower_lag.h"
 #include "node/groups/groups.h"
+#include "node/raft/leadership.h"
 #include "node/raft/liveness.h"
 #include "node/raft/private.h"
 #include "node/raft/replica.h"

@@ -9,6 +9,7 @@
 
 #include "base/ids.h"
 #include "core/raft/log.h"
+#include "node/groups/replica_parts.h"
 #include "node/parts.h"
 
 #include <stdbool.h>
@@ -19,17 +20,6 @@
 
 struct replica;
 struct request;
-
-/* A leader's state; valid in `term` only. */
-struct shard_clock {
-    raft_term term;
-    raft_index change_index; /* The last entry that may change the offset. */
-    raft_index purge_index;  /* The last tick that removes expired keys before a rewind. */
-    uint64_t rewind_to_ms;   /* Target time of the last rewind proposed. */
-    uint64_t compared_at_ms; /* Writes compare shard time with cluster time once per ms. */
-    uint64_t ahead_since_ms; /* When the shard was found to be ahead; 0 = it is not. */
-    bool has_begun;          /* An OP_CLOCK was proposed. */
-};
 
 /* The stamp for the leader's next entry. */
 hlc_time shard_clock_stamp(struct replica *replica);

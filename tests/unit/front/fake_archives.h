@@ -6,6 +6,7 @@
 #include "node/control/backup/log_feed.h"
 #include "node/control/backup/unarchived.h"
 #include "node/raft/log/archive_holds.h"
+#include "node/raft/retention/retention.h"
 
 int node_log_read(struct control *control, struct log_read *read, struct bytes request)
 {

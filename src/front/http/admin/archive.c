@@ -7,6 +7,7 @@
 #include "node/control/backup/log_feed.h"
 #include "node/control/backup/unarchived.h"
 #include "node/raft/log/archive_holds.h"
+#include "node/raft/retention/retention.h"
 #include "node/router/request/keyspaces.h"
 
 struct log_task {

@@ -18,6 +18,7 @@
 #include "node/leaderless/shards.h"
 #include "node/leaderless/time/clock_driver.h"
 #include "node/leaderless/time/time_lead.h"
+#include "node/raft/checksum/quarantine.h"
 #include "node/raft/replica.h"
 #include "node/raft/snapshot/chunk_reader.h"
 #include "node/router/request/requests.h"

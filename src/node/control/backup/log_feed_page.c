@@ -6,6 +6,7 @@
 #include "node/context/context.h"
 #include "node/control/state.h"
 #include "node/groups/groups.h"
+#include "node/raft/checksum/checksum_compare.h"
 #include "node/raft/log/kept_log.h"
 #include "node/raft/retention/log_tails.h"
 

@@ -11,6 +11,7 @@
 #include "node/control/health/private.h"
 #include "node/control/health/replica_health.h"
 #include "node/control/state.h"
+#include "node/groups/groups.h"
 #include "node/leaderless/rounds/replica_choice.h"
 #include "node/links/peer_message.h"
 #include "node/links/peers.h"

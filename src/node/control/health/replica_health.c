@@ -5,6 +5,7 @@
 #include "node/control/health/private.h"
 #include "node/control/health/reachability.h"
 #include "node/control/state.h"
+#include "node/groups/groups.h"
 #include "node/links/peers.h"
 #include "node/raft/inspect/group_status.h"
 #include "node/raft/snapshot/status.h"

@@ -18,6 +18,7 @@
 #include "node/leaderless/shards.h"
 #include "node/links/peers.h"
 #include "node/links/upgrade.h"
+#include "node/raft/apply/reply_cache.h"
 #include "node/raft/driver/driver.h"
 #include "node/raft/replica.h"
 #include "node/raft/rollback_driver.h"

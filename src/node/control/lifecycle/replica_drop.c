@@ -11,6 +11,7 @@
 #include "node/groups/disk_space.h"
 #include "node/groups/groups.h"
 #include "node/links/peers.h"
+#include "node/raft/checksum/quarantine.h"
 
 #define TICK_MS 250
 /* If a shard's leader grants no drop within this many maximal election timeouts, another shard is

@@ -18,6 +18,8 @@
 #include "node/control/rebalance/reconfiguration.h"
 #include "node/control/state.h"
 #include "node/groups/groups.h"
+#include "node/raft/checksum/checksum.h"
+#include "node/raft/checksum/quarantine.h"
 #include "node/raft/driver/driver.h"
 #include "node/raft/log/kept_log.h"
 #include "node/raft/retention/retention.h"

@@ -7,6 +7,7 @@
 #include "node/control/map/map_group.h"
 #include "node/control/map/private.h"
 #include "node/control/state.h"
+#include "node/groups/groups.h"
 #include "node/links/peer_message.h"
 #include "node/links/peers.h"
 #include "node/raft/inspect/group_status.h"

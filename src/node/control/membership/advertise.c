@@ -8,6 +8,7 @@
 #include "node/context/context.h"
 #include "node/control/membership/private.h"
 #include "node/control/state.h"
+#include "node/groups/groups.h"
 #include "node/links/peer_message.h"
 #include "node/links/peers.h"
 #include "node/raft/inspect/group_status.h"

@@ -7,6 +7,7 @@
 #include "node/control/map/removal.h"
 #include "node/control/membership/private.h"
 #include "node/control/state.h"
+#include "node/groups/groups.h"
 #include "node/links/nonmembers.h"
 #include "node/links/peers.h"
 #include "node/raft/inspect/group_status.h"

@@ -17,6 +17,7 @@
 #include "node/control/membership/private.h"
 #include "node/control/membership/split_brain_file.h"
 #include "node/control/state.h"
+#include "node/groups/groups.h"
 #include "node/links/nonmembers.h"
 #include "node/links/peers.h"
 #include "node/raft/inspect/group_status.h"

@@ -8,6 +8,7 @@
 #include "node/control/state.h"
 #include "node/groups/disk_space.h"
 #include "node/links/peers.h"
+#include "node/raft/checksum/checksum.h"
 
 /* A replica that ignores this many grants may hold the entry that they name, and needs a grant with
  * a newer entry. */

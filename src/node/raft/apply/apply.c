@@ -12,7 +12,12 @@
 #include "node/groups/disk_admission.h"
 #include "node/groups/disk_space.h"
 #include "node/groups/groups.h"
+#include "node/raft/apply/memory_limits.h"
+#include "node/raft/apply/recent_messages.h"
+#include "node/raft/apply/reply_cache.h"
+#include "node/raft/checksum/checksum.h"
 #include "node/raft/eviction/eviction.h"
+#include "node/raft/eviction/victims.h"
 #include "node/raft/private.h"
 #include "node/raft/stall_keepalive.h"
 
@@ -450,6 +455,7 @@ void replica_apply(struct replica *replica, raft_index first, raft_index last)
         replica->fresh_at_ms = replica->fresh_wanted_at_ms;
     }
     checksum_schedule(replica);
+    victims_follow(replica);
     groups->events.state_advanced(groups->events.owner, replica);
 }
 

@@ -5,6 +5,7 @@
 #include "db/machine/keys.h"
 #include "node/context/context.h"
 #include "node/context/payload.h"
+#include "node/raft/apply/recent_messages.h"
 #include "node/raft/replica.h"
 #include "node/raft/shard_clock.h"
 

@@ -4,18 +4,11 @@
 #define Q_NODE_RAFT_APPLY_LAYOUT_MIGRATION_H
 
 #include "core/raft/log.h"
+#include "node/groups/replica_parts.h"
 
 struct payload;
 struct replica;
 struct request;
-
-struct layout_migration {
-    raft_term term;         /* The term in which `index` was proposed. */
-    raft_index index;       /* Index of the last OP_MAINTAIN. */
-    raft_index empty_index; /* The applied index at which the shard was found to have no keys. */
-    bool was_converting;    /* layout_migration_is_converting at the last turn. */
-    uint64_t at_ms;         /* No entry is proposed before this time. */
-};
 
 /* Returns the log entry for an encoded write: `encoded` itself, or a copy with flags that switch on
  * the layout or the timestamps of published messages. The caller owns a reference. */

@@ -3,6 +3,7 @@
 #include "base/inline.h"
 #include "node/context/context.h"
 #include "node/links/peers.h"
+#include "node/raft/apply/recent_messages.h"
 #include "node/raft/eviction/victims.h"
 #include "node/raft/private.h"
 #include "node/raft/shard_clock.h"

@@ -11,28 +11,13 @@
 #include "base/cursor.h"
 #include "core/raft/log.h"
 #include "db/machine/memory/meter.h"
+#include "node/groups/replica_parts.h"
 #include "node/parts.h"
 
 struct machine;
 struct node_context;
 struct replica;
 struct request;
-
-/* A node's state of this exchange. */
-struct memory_limits {
-    bool is_in_use;   /* Some node or shard is known to have a limit. */
-    uint64_t changes; /* Counts changes of the peers' reported limits. */
-    uint64_t ask_at_ms;
-};
-
-/* At a leader: the limit at the end of its log, and the term, reports and map from which it was
- * computed. */
-struct logged_limit {
-    uint64_t bytes;
-    raft_term term;
-    uint64_t changes;
-    uint64_t map_version;
-};
 
 void memory_limits_tick(struct groups *groups);
 uint64_t memory_limits_deadline(const struct groups *groups);

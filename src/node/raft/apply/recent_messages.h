@@ -11,22 +11,9 @@
 #include "base/list.h"
 #include "base/os/buf.h"
 #include "core/raft/log.h"
+#include "node/groups/replica_parts.h"
 
 struct replica;
-
-/* The messages of one replica. */
-struct recent_messages {
-    struct list records;     /* Owned; the oldest first. */
-    hlc_time complete_after; /* The records are complete for all entries after this stamp. */
-    hlc_time reached;        /* The stamp of the last applied entry. */
-    uint64_t published_ms;   /* Latest time at which a message may have been applied; 0 = never. */
-};
-
-/* The memory that the messages of all local replicas share. */
-struct message_memory {
-    struct list records; /* The records of all replicas; the oldest first. */
-    size_t bytes;
-};
 
 void recent_messages_clear(struct replica *replica);
 /* Call it before entries are applied. If the state has advanced without applying entries, by a

@@ -14,6 +14,7 @@
 
 #include "base/list.h"
 #include "core/raft/log.h"
+#include "node/groups/replica_parts.h"
 #include "node/parts.h"
 
 struct replica;
@@ -22,13 +23,6 @@ struct replica;
 #define REPLY_CACHE_BYTES_MAX ((size_t)8 * 1024 * 1024)
 /* A larger reply would displace too many others, and is not kept. */
 #define OUTCOME_REPLY_MAX (REPLY_CACHE_BYTES_MAX / 2)
-
-struct reply_cache {
-    struct list blocks; /* Owned; the oldest first. */
-    size_t bytes;
-    raft_index last;         /* The entry noted last; 0 = none. */
-    hlc_time complete_after; /* Every write with a later timestamp is in the cache. */
-};
 
 enum outcome_kind {
     OUTCOME_FORGOTTEN, /* The replica cannot tell. */

@@ -17,40 +17,13 @@
 #include "base/bytes.h"
 #include "base/list.h"
 #include "base/os/buf.h"
+#include "node/groups/replica_parts.h"
 #include "node/links/peer_message.h"
 #include "node/parts.h"
 #include "node/raft/checksum/checksum_compare.h"
 
 struct replica;
 struct raft_entry;
-
-/* A replica's last result, which is resent until the leader answers. */
-struct checksum_result {
-    raft_term term;
-    raft_index index; /* 0 = none. */
-    uint64_t hash;
-    uint64_t again_at_ms;
-    uint32_t tries;
-};
-
-/* The checksum state of one replica. */
-struct replica_checksums {
-    struct list due_link; /* In groups->checks_due, if it leads and has data to check. */
-    uint64_t due_ms;
-    struct buf cursor;         /* Owned: where the next step begins; empty = at the beginning. */
-    raft_index written_index;  /* Last entry applied that may have changed the state. */
-    raft_index step_index;     /* Last checksum entry applied. */
-    raft_index round_index;    /* The entry that began the current round; 0 = not seen. */
-    raft_index whole_index;    /* Start of the last round in which all replicas agreed. */
-    raft_index proposed_index; /* The last step proposed here. */
-    uint64_t applied_at_ms;    /* When step_index was applied. */
-    bool round_is_whole;       /* All replicas have agreed so far in this round. */
-    uint32_t repeats;          /* Rounds repeated because some replica missed a step. */
-    bool is_hashing;           /* The replica has a job in groups->checksums. */
-    struct checksum_result result;
-    struct list report_link; /* In groups->reports: the result has no answer yet. */
-    struct checksum_compare comparison;
-};
 
 void checksum_init(struct replica_checksums *checks);
 /* Cancels the checksum work of a replica that is being removed. */

@@ -9,25 +9,11 @@
 #define Q_NODE_RAFT_CHECKSUM_CHECKSUM_COMPARE_H
 
 #include "core/raft/configuration.h"
+#include "node/groups/replica_parts.h"
 
 #include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
-
-struct checksum_compare_result {
-    node_id node;
-    uint64_t hash;
-    bool is_told; /* The leader has acted on the verdict for this result. */
-};
-
-/* All zero: no entry is being compared. */
-struct checksum_compare {
-    raft_term term;
-    raft_index index;
-    struct checksum_compare_result results[REPLICAS_MAX];
-    size_t count;
-    bool is_split; /* The lack of a majority has been reported. */
-};
 
 enum checksum_compare_answer {
     COMPARISON_OPEN,    /* No majority yet. */

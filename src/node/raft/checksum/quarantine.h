@@ -24,31 +24,12 @@
 
 #include "base/list.h"
 #include "core/raft/log.h"
+#include "node/groups/replica_parts.h"
 #include "node/parts.h"
 #include "store/wal/wal.h"
 
 struct key_tally;
 struct replica;
-
-/* What a replica still has to do after a wrong count of keys. */
-enum miscount_step { MISCOUNT_NONE, MISCOUNT_HAND_OVER, MISCOUNT_QUARANTINE };
-
-struct quarantine {
-    bool is_up;
-    raft_index at;    /* Applied index of the untrusted state; 0 = not quarantined. */
-    wal_lsn ticket;   /* The quarantine is durable once the log is synced up to here. */
-    struct list link; /* In groups->fenced, also while `miscount` is set. */
-    uint64_t ask_at_ms;
-    uint32_t count; /* Number of quarantines since `since_ms`. */
-    uint64_t since_ms;
-    enum miscount_step miscount;
-    uint64_t miscount_count; /* Wrong counts that this replica has found since its last snapshot. */
-    uint64_t hand_over_count; /* Transfers for a quarantined peer since `miscount` was set. */
-    uint64_t hand_over_at_ms; /* Earliest next leadership transfer after a wrong count. */
-    raft_index installed;     /* Index of the last snapshot; wrong counts before it are ignored. */
-    node_id requester;        /* The quarantined peer that last asked for a snapshot. */
-    uint64_t requested_at_ms; /* When `requester` asked. */
-};
 
 void quarantine_init(struct quarantine *fence);
 /* Quarantines a replica whose state differs from the other replicas'. */

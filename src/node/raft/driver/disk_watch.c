@@ -7,6 +7,7 @@
 #include "node/groups/groups.h"
 #include "node/links/peer_health.h"
 #include "node/raft/driver/driver.h"
+#include "node/raft/leadership.h"
 #include "node/raft/liveness.h"
 #include "node/raft/private.h"
 #include "node/raft/snapshot/status.h"

@@ -10,8 +10,13 @@
 #include "node/context/context.h"
 #include "node/groups/follower_lag.h"
 #include "node/links/peers.h"
+#include "node/raft/apply/apply.h"
+#include "node/raft/checksum/checksum.h"
 #include "node/raft/driver/driver.h"
+#include "node/raft/eviction/victims.h"
+#include "node/raft/inspect/role_history.h"
 #include "node/raft/inspect/trace.h"
+#include "node/raft/log/append_batching.h"
 #include "node/raft/log/log_sender.h"
 #include "node/raft/private.h"
 #include "node/raft/raft_channel.h"
@@ -145,6 +150,7 @@ static void do_role(struct replica *replica)
     replica->term = raft->hard.term;
     replica->leader = raft->leader;
     checksum_schedule(replica);
+    victims_follow(replica);
     replica->groups->events.role_changed(replica->groups->events.owner, replica);
 }
 

@@ -10,6 +10,7 @@
 #include "node/raft/driver/driver.h"
 #include "node/raft/inspect/timer_control.h"
 #include "node/raft/inspect/trace.h"
+#include "node/raft/log/append_batching.h"
 #include "node/raft/log/log_sender.h"
 #include "node/raft/private.h"
 #include "node/raft/rollback_driver.h"

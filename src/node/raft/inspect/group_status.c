@@ -4,6 +4,7 @@
 #include "node/context/context.h"
 #include "node/groups/groups.h"
 #include "node/links/cluster_clock.h"
+#include "node/raft/apply/layout_migration.h"
 #include "node/raft/private.h"
 
 /* Returns the next range of times for which request ids are refused. Evictions within the allowed

@@ -6,10 +6,6 @@
 #include "core/raft/raft.h"
 #include "node/parts.h"
 
-/* False until this process has passed the rollback check, in which peers confirm that its data
- * directory is not an old copy. Until then it neither sends nor accepts Raft messages. */
-bool node_is_active(const struct groups *groups);
-
 /* The status of one local replica. */
 struct node_group_status {
     group_id group;

@@ -3,21 +3,7 @@
 #define Q_NODE_RAFT_INSPECT_ROLE_HISTORY_H
 
 #include "core/raft/raft.h"
-
-#define ROLE_HISTORY_MAX 16
-
-struct role_change {
-    uint64_t at_ms; /* Monotonic. */
-    raft_term term;
-    node_id leader;
-    enum raft_role role;
-};
-
-/* All zero: empty. */
-struct role_history {
-    struct role_change changes[ROLE_HISTORY_MAX]; /* A ring. */
-    uint64_t total;
-};
+#include "node/groups/replica_parts.h"
 
 size_t role_history_count(const struct role_history *history);
 /* Oldest first; `place` is below role_history_count. */

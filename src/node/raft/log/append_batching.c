@@ -4,6 +4,7 @@
 #include "core/raft/shortcuts.h"
 #include "node/context/context.h"
 #include "node/links/peers.h"
+#include "node/raft/log/group_commit.h"
 #include "node/raft/private.h"
 #include "node/raft/replica.h"
 

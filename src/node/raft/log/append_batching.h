@@ -19,27 +19,6 @@
 
 struct replica;
 
-struct append_batching_peer {
-    struct list link;    /* In linger.peers while appends wait for the peer. */
-    uint64_t sent_at_ms; /* When entries were last released to the peer. */
-    bool is_busy;        /* The last two releases had entries, and came in close succession. */
-    bool owes_ack;       /* The peer has not acknowledged the last release. */
-
-    /* The next two fields describe the appends that wait. */
-    bool is_needed; /* A commit depends on one of them. */
-    bool is_spare;  /* The peer is a spare follower in all their shards. */
-
-    /* The next two fields are set only within append_batching_release. */
-    bool is_due;
-    bool gets_entries;
-};
-
-struct append_batching {
-    struct list replicas;     /* Leaders with an append that waits. */
-    struct list peers;        /* struct append_batching_peer. */
-    uint64_t committed_at_ms; /* Time of the latest commit of a shard that this node leads. */
-};
-
 /* Registers the replica's waiting appends. Call it after any input to Raft. */
 void append_batching_note(struct replica *replica);
 /* Calls append_batching_note for every touched replica (one that is queued for work). */

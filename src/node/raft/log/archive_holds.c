@@ -45,7 +45,8 @@ struct hold {
 };
 
 struct archive_holds {
-    struct hold *holds; /* Owned. */
+    uint64_t change_count; /* Reports that were taken into the table. */
+    struct hold *holds;    /* Owned. */
     size_t count;
     bool must_store;
     uint64_t tick_at_ms;
@@ -118,7 +119,7 @@ static void take_positions(struct groups *groups, struct hold news, struct bytes
     }
     buf_deinit(&hold->encoded);
     *hold = news;
-    groups->events.holds_changed(groups);
+    all->change_count++;
 }
 
 /* ---- the file and the messages ---- */
@@ -253,9 +254,9 @@ static void publish_report(struct groups *groups,
 
 /* ---- the interface ---- */
 
-int node_archive_report(struct groups *groups,
-                        const struct cluster_name *name,
-                        const struct log_report *report)
+int archive_holds_report(struct groups *groups,
+                         const struct cluster_name *name,
+                         const struct log_report *report)
 {
     struct log_positions positions;
     if (report->positions.size > 0 && (!log_positions_read(report->positions, &positions) ||
@@ -274,7 +275,7 @@ int node_archive_report(struct groups *groups,
     return Q_OK;
 }
 
-bool node_archive_retire(struct groups *groups, const struct cluster_name *name)
+bool archive_holds_retire(struct groups *groups, const struct cluster_name *name)
 {
     const struct hold *hold = find_hold(groups->archive_holds, name);
     if (hold == NULL || hold->hold_ms == 0) {
@@ -380,14 +381,16 @@ void archive_holds_compare(struct groups *groups, node_id peer)
     }
 }
 
-void archive_holds_receive(struct groups *groups, node_id from, struct reader *r)
+bool archive_holds_receive(struct groups *groups, node_id from, struct reader *r)
 {
+    const uint64_t changes_before = groups->archive_holds->change_count;
     const uint8_t kind = read_u8(r);
     if (kind == KIND_HOLDS) {
         read_holds(groups, r);
     } else if (kind <= KIND_VERSIONS_BACK) {
         receive_versions(groups, from, r, kind == KIND_VERSIONS);
     }
+    return groups->archive_holds->change_count != changes_before;
 }
 
 static void age_hold(struct groups *groups, struct hold *hold)

@@ -23,12 +23,12 @@ struct archive_status {
     bool is_held;
 };
 
-/* Q_OK; Q_EINVAL: the positions are of another cluster; Q_ETOOBIG: there are too many archives. */
-int node_archive_report(struct groups *groups,
-                        const struct cluster_name *name,
-                        const struct log_report *report);
-/* Stops keeping the log for an archive. Returns false if there is no such archive. */
-bool node_archive_retire(struct groups *groups, const struct cluster_name *name);
+/* These change only the table: see node_archive_report and node_archive_retire in
+ * retention/retention.h. */
+int archive_holds_report(struct groups *groups,
+                         const struct cluster_name *name,
+                         const struct log_report *report);
+bool archive_holds_retire(struct groups *groups, const struct cluster_name *name);
 /* Gets the status of the archive at index `place`. Returns false past the last archive. */
 bool node_archive_status(const struct groups *groups,
                          size_t place,
@@ -52,8 +52,8 @@ int archive_holds_fail_to_read(const char *path, char *error, size_t error_size)
 /* Starts an exchange in which the peer and this node send each other the reports that either
  * lacks. */
 void archive_holds_compare(struct groups *groups, node_id peer);
-/* PEER_ARCHIVES (docs/formats/log-feed.md). */
-void archive_holds_receive(struct groups *groups, node_id from, struct reader *r);
+/* PEER_ARCHIVES (docs/formats/log-feed.md). Returns whether a hold has changed. */
+bool archive_holds_receive(struct groups *groups, node_id from, struct reader *r);
 void archive_holds_tick(struct groups *groups);
 uint64_t archive_holds_deadline(const struct groups *groups);
 

@@ -1,6 +1,7 @@
 #include "node/raft/log/group_commit.h"
 
 #include "node/context/context.h"
+#include "node/raft/log/append_batching.h"
 #include "node/raft/private.h"
 #include "node/raft/replica.h"
 

@@ -14,18 +14,6 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-/* Zeroed = nothing is held. */
-struct group_commit {
-    bool is_on;
-    uint64_t waiting; /* Entries that were held in the last turn. */
-    uint64_t began_ms;
-    uint32_t turns;
-
-    /* Calls of group_commit_note_write and group_commit_note_answer since the last turn. */
-    uint32_t write_count;
-    uint32_t answered_count;
-};
-
 /* For writes that no local leader proposes: record that one has been passed on, or has been
  * answered. */
 void group_commit_note_write(struct groups *groups);

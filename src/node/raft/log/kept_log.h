@@ -11,12 +11,6 @@
 #include "node/parts.h"
 #include "store/wal/kept.h"
 
-struct kept_log {
-    bool is_dirty; /* The file lacks some entries. */
-    bool has_file;
-    uint64_t retry_at_ms; /* After a failure to write the file. */
-};
-
 /* Call it before the group's stream is reset. The entries up to `committed` must be committed, and
  * durable here. Blocks while it writes the file, if an archive lacks any of them. */
 void kept_log_add(struct groups *groups, group_id group, raft_index committed);

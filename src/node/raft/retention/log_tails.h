@@ -24,11 +24,6 @@ struct log_tail {
     uint64_t offset_ms;       /* Offset of shard time; 0 after a restart. */
 };
 
-struct log_tails {
-    struct log_tail *items; /* Owned; sorted by group. */
-    size_t count;
-};
-
 static inline bool group_state_has_tail(const struct group_state *state)
 {
     return state->is_retired && state->members.voter_count > 0;

@@ -6,8 +6,10 @@
 #include "node/groups/disk_space.h"
 #include "node/links/peers.h"
 #include "node/raft/log/archive_holds.h"
+#include "node/raft/log/kept_log.h"
 #include "node/raft/log/log_sender.h"
 #include "node/raft/private.h"
+#include "node/raft/retention/log_tails.h"
 #include "node/raft/snapshot/status.h"
 #include "store/wal/history.h"
 
@@ -114,7 +116,7 @@ void retention_update(struct replica *replica)
     log_sender_refresh(replica);
 }
 
-void retention_update_all(struct groups *groups)
+static void update_all(struct groups *groups)
 {
     for (size_t i = 0; i < groups->replica_count; i++) {
         retention_update(groups->replicas[i]);
@@ -146,5 +148,32 @@ void retention_enforce(struct groups *groups, struct retention_limit *limit)
     wal_history_trim(ctx->wal, limit->size);
     for (size_t i = 0; i < groups->replica_count; i++) {
         log_sender_refresh(groups->replicas[i]);
+    }
+}
+
+int node_archive_report(struct groups *groups,
+                        const struct cluster_name *name,
+                        const struct log_report *report)
+{
+    const int err = archive_holds_report(groups, name, report);
+    if (err == Q_OK) {
+        update_all(groups);
+    }
+    return err;
+}
+
+bool node_archive_retire(struct groups *groups, const struct cluster_name *name)
+{
+    const bool was_known = archive_holds_retire(groups, name);
+    if (was_known) {
+        update_all(groups);
+    }
+    return was_known;
+}
+
+void retention_receive_holds(struct groups *groups, node_id from, struct reader *r)
+{
+    if (archive_holds_receive(groups, from, r)) {
+        update_all(groups);
     }
 }

@@ -11,7 +11,7 @@
 #ifndef Q_NODE_RAFT_RETENTION_RETENTION_H
 #define Q_NODE_RAFT_RETENTION_RETENTION_H
 
-#include "node/parts.h"
+#include "node/raft/log/archive_holds.h"
 
 #include <stdint.h>
 
@@ -30,9 +30,18 @@ void retention_limit_update(struct retention_limit *limit,
                             uint64_t now_ms);
 /* Tells the log which of the replica's entries to retain. Call it before they leave memory. */
 void retention_update(struct replica *replica);
-void retention_update_all(struct groups *groups);
 /* Drops retained segments that are no longer needed or have no room, and gives up the snapshots
  * that needed them. */
 void retention_enforce(struct groups *groups, struct retention_limit *limit);
+
+/* ---- changing the holds of archives, and with them what the log retains ---- */
+
+/* Q_OK; Q_EINVAL: the positions are of another cluster; Q_ETOOBIG: there are too many archives. */
+int node_archive_report(struct groups *groups,
+                        const struct cluster_name *name,
+                        const struct log_report *report);
+/* Stops keeping the log for an archive. Returns false if there is no such archive. */
+bool node_archive_retire(struct groups *groups, const struct cluster_name *name);
+void retention_receive_holds(struct groups *groups, node_id from, struct reader *r);
 
 #endif

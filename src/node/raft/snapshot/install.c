@@ -11,6 +11,9 @@
 #include "base/os/log.h"
 #include "db/machine/memory/long_entry.h"
 #include "node/context/context.h"
+#include "node/raft/checksum/checksum.h"
+#include "node/raft/checksum/quarantine.h"
+#include "node/raft/eviction/victims.h"
 #include "node/raft/log/kept_log.h"
 #include "node/raft/snapshot/snapshot.h"
 #include "node/raft/snapshot/snapshot_private.h"
@@ -72,6 +75,7 @@ static void install_end(struct groups *groups)
     transfer_end(groups, replica->group, groups->ctx->self, 0);
     checksum_written(replica, index);
     replica_touch(replica);
+    victims_follow(replica);
     groups->events.snapshot_installed(groups->events.owner, replica, index);
 }
 

@@ -15,6 +15,8 @@
 #include "node/context/context.h"
 #include "node/groups/disk_space.h"
 #include "node/links/peers.h"
+#include "node/raft/checksum/checksum.h"
+#include "node/raft/checksum/quarantine.h"
 #include "node/raft/log/log_sender.h"
 #include "node/raft/snapshot/snapshot.h"
 #include "node/raft/snapshot/snapshot_private.h"
@@ -95,7 +97,7 @@ static bool is_free(const struct groups *groups, node_id to)
 
 /* Returns the first replica that wants a stream to node `to` or, with NODE_NONE, to any node that
  * can take one now; NULL = none. Replicas wait in the order in which they first asked; one that has
- * stopped asking loses its place. */
+ * stopped asking, or is quarantined, loses its place. */
 static struct replica *first_waiting(struct groups *groups, node_id to)
 {
     const uint64_t patience_ms = (uint64_t)groups->ctx->options.heartbeat_ms * PATIENCE_HEARTBEATS;
@@ -103,7 +105,7 @@ static struct replica *first_waiting(struct groups *groups, node_id to)
     for (struct list *at = groups->streams_wanted.next; at != &groups->streams_wanted; at = next) {
         struct replica *replica = LIST_ITEM(at, struct replica, stream_link);
         next = at->next;
-        if (replica->stream_asked_ms + patience_ms < groups->ctx->now_ms) {
+        if (replica->stream_asked_ms + patience_ms < groups->ctx->now_ms || replica->fence.is_up) {
             list_remove(at);
         } else if (to != NODE_NONE ? replica->stream_to == to
                                    : is_free(groups, replica->stream_to)) {
@@ -426,6 +428,10 @@ static void tick_sender(struct snapshot_sender *sender)
 {
     struct snapshot_stream *stream = &sender->stream;
     struct groups *groups = stream->replica->groups;
+    if (stream->replica->fence.is_up) {
+        withdraw_stream(sender); /* Chunks leave only below, so none follows the quarantine. */
+        return;
+    }
     struct peer *peer = links_peer(groups->links, stream->to);
     if (peer == NULL || !is_wanted(sender)) {
         const struct raft *raft = &stream->replica->raft;
@@ -474,7 +480,9 @@ uint64_t snapshot_send_deadline(const struct groups *groups)
 {
     uint64_t earliest = UINT64_MAX;
     for (struct list *at = groups->streams.next; at != &groups->streams; at = at->next) {
-        const uint64_t at_ms = snapshot_stream_deadline(&sender_at(at)->stream);
+        const struct snapshot_stream *stream = &sender_at(at)->stream;
+        const uint64_t at_ms =
+            stream->replica->fence.is_up ? groups->ctx->now_ms : snapshot_stream_deadline(stream);
         earliest = at_ms < earliest ? at_ms : earliest;
     }
     return earliest;

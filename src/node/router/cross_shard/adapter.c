@@ -9,6 +9,7 @@
 #include "node/context/payload.h"
 #include "node/groups/groups.h"
 #include "node/links/cluster_clock.h"
+#include "node/raft/apply/memory_limits.h"
 #include "node/raft/eviction/write_gate.h"
 #include "node/raft/stall_keepalive.h"
 #include "node/router/cross_shard/grouping.h"

@@ -4,6 +4,7 @@
 #include "db/reply.h"
 #include "node/context/context.h"
 #include "node/context/payload.h"
+#include "node/raft/apply/apply.h"
 #include "node/router/long_reads/long_read.h"
 #include "node/router/private.h"
 #include "node/router/request/attached_reads.h"

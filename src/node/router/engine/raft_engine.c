@@ -8,6 +8,8 @@
 #include "node/groups/groups.h"
 #include "node/links/peer_health.h"
 #include "node/links/peers.h"
+#include "node/raft/apply/layout_migration.h"
+#include "node/raft/apply/memory_limits.h"
 #include "node/router/blocking/blocking.h"
 #include "node/router/engine/unlogged_write.h"
 #include "node/router/forward/outcome_lookup.h"

@@ -6,6 +6,7 @@
 #include "node/groups/groups.h"
 #include "node/links/peers.h"
 #include "node/links/pieces.h"
+#include "node/raft/apply/memory_limits.h"
 #include "node/router/private.h"
 
 /* Room for the id, times, status, version and token that precede a reply. */

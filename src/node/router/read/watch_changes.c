@@ -6,6 +6,7 @@
 #include "node/groups/changes.h"
 #include "node/groups/groups.h"
 #include "node/links/peers.h"
+#include "node/raft/apply/recent_messages.h"
 #include "node/raft/replica.h"
 #include "node/router/private.h"
 #include "node/router/request/requests.h"

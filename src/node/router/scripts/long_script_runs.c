@@ -4,6 +4,7 @@
 #include "base/os/heap.h"
 #include "node/context/context.h"
 #include "node/context/payload.h"
+#include "node/raft/apply/recent_messages.h"
 #include "node/raft/apply/speculation.h"
 #include "node/router/private.h"
 #include "node/router/scripts/long_script_private.h"

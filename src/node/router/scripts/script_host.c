@@ -9,6 +9,7 @@
 #include "node/groups/groups.h"
 #include "node/links/broadcast.h"
 #include "node/links/upgrade.h"
+#include "node/raft/apply/memory_limits.h"
 #include "node/raft/apply/speculation.h"
 #include "node/raft/eviction/write_gate.h"
 #include "node/router/private.h"

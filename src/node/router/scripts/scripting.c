@@ -12,6 +12,7 @@
 #include "db/transaction.h"
 #include "node/context/context.h"
 #include "node/groups/groups.h"
+#include "node/raft/apply/recent_messages.h"
 #include "node/raft/apply/speculation.h"
 #include "node/raft/stall_keepalive.h"
 #include "node/router/private.h"

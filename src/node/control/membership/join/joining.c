@@ -16,6 +16,7 @@
 #include "node/control/membership/policy.h"
 #include "node/control/membership/private.h"
 #include "node/control/state.h"
+#include "node/groups/groups.h"
 #include "node/links/nonmembers.h"
 #include "node/links/peer_message.h"
 #include "node/links/peers.h"

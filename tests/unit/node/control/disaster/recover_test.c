@@ -2,6 +2,7 @@
 #include "base/err.h"
 #include "harness/node_inside.h"
 #include "harness/rescue_world.h"
+#include "node/raft/checksum/quarantine.h"
 
 #include <string.h>
 

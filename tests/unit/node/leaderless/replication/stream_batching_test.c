@@ -3,6 +3,7 @@
 #include "harness/loose_world.h"
 #include "harness/node_inside.h"
 #include "node/leaderless/time/clock_driver.h"
+#include "node/raft/log/group_commit.h"
 
 #include <stdio.h>
 

@@ -4,6 +4,7 @@
 #include "harness/node_inside.h"
 #include "harness/node_world.h"
 #include "harness/test.h"
+#include "node/raft/checksum/checksum.h"
 
 #define EVERY_MS UINT64_C(100)
 #define KEYS     40U

@@ -4,6 +4,7 @@
 #include "harness/node_inside.h"
 #include "harness/node_world.h"
 #include "harness/test.h"
+#include "node/raft/log/group_commit.h"
 #include "node/raft/replica.h"
 
 #include <stdio.h>

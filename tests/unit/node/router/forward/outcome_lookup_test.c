@@ -2,6 +2,7 @@
 #include "base/os/heap.h"
 #include "harness/root_world.h"
 #include "node/context/payload.h"
+#include "node/raft/apply/reply_cache.h"
 #include "unit/node/router/caller.h"
 
 #include <stdio.h>

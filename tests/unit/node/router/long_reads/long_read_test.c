@@ -4,6 +4,7 @@
 #include "db/script/evaluate.h"
 #include "harness/root_world.h"
 #include "node/links/pieces.h"
+#include "node/raft/apply/apply.h"
 #include "node/router/private.h"
 #include "unit/node/router/caller.h"
 

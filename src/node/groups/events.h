@@ -1,12 +1,11 @@
-/* The events that Raft shards report to the higher folders and parts of a node. node/events.c says
+/* The events that Raft shards report to the higher parts of a node. node/events.c says
  * who gets each event. Handlers run synchronously, and may call the shard. */
-#ifndef Q_NODE_RAFT_EVENTS_H
-#define Q_NODE_RAFT_EVENTS_H
+#ifndef Q_NODE_GROUPS_EVENTS_H
+#define Q_NODE_GROUPS_EVENTS_H
 
 #include "core/raft/raft.h"
 
 struct buf;
-struct groups;
 struct replica;
 struct route;
 
@@ -16,13 +15,11 @@ struct groups_events {
     void (*route_freed)(struct route *route);
     void (*replica_added)(struct replica *replica);
     void (*replica_freed)(struct replica *replica);
-    /* An archive needs other entries of the log than before (log/archive_holds.h). */
-    void (*holds_changed)(struct groups *groups);
 
     void *owner; /* The first argument of the handlers below. */
     /* Requests that waited for a shard's time may continue. */
     void (*time_settled)(void *owner);
-    /* Writes that waited for evictions may try again (eviction/write_gate.h). */
+    /* Writes that waited for evictions may try again (raft/eviction/write_gate.h). */
     void (*room_made)(void *owner, struct route *route);
     /* Called before the entry is applied. The handler can postpone the entry by setting the
      * replica's `awaits_scan`. It may also serve a read that must precede the entry: it then
@@ -59,5 +56,11 @@ struct groups_events {
     /* The replica's state is now that of a snapshot at `index`. */
     void (*snapshot_installed)(void *owner, struct replica *replica, raft_index index);
 };
+
+/* For tests: see apply_observe. */
+typedef void (*observe_entry_fn)(void *context,
+                                 const struct replica *replica,
+                                 raft_index index,
+                                 struct bytes reply);
 
 #endif
