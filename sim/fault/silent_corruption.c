@@ -411,12 +411,12 @@ void corruption_check_quarantine(struct host *host, const struct replica *replic
     const group_id group = replica->group;
     struct world *world = host->world;
     struct host_group *of = &host->groups[group];
-    if (replica->fence.miscount != MISCOUNT_NONE) {
+    if (replica->quarantine.miscount != MISCOUNT_NONE) {
         violation_report(&world->violation, "key_count",
                          "node %u finds a wrong count of keys, and no fault has removed one",
                          host->id);
     }
-    if (!replica->fence.is_up) {
+    if (!replica->quarantine.is_up) {
         of->fenced_since_us = FOREVER;
         return;
     }

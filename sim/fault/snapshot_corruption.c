@@ -25,7 +25,7 @@ void snapshot_corruption_turn(struct host *host)
     const struct snapshots *snapshots = host->node->groups->snapshots;
     const uint32_t part_count = snapshots->incoming.at.part_count;
     char path[INGEST_PATH_SIZE] = "snapshots/incoming";
-    if (snapshot_installs_any(host->node->groups) || snapshots->incoming.is_complete) {
+    if (groups_any_is_installing(host->node->groups) || snapshots->incoming.is_complete) {
         check_sound(host, "snapshots/install");
         for (uint32_t i = 0; i < part_count && disk_has_file(host->disk, "snapshots/ingest"); i++) {
             (void)snprintf(path, sizeof path, INGEST_PART_PATH, i);

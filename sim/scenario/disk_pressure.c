@@ -305,7 +305,7 @@ static void send_keepalives(struct scenario *scenario, node_id from)
 {
     for (node_id to = 1; to <= scenario->count; to++) {
         struct buf body = {0};
-        if (node_write_stall_keepalive(node_at(scenario, from)->groups, to, &body)) {
+        if (stall_write_keepalive(node_at(scenario, from)->groups, to, &body)) {
             node_receive(node_at(scenario, to), from, node_cluster_id(node_at(scenario, from)->ctx),
                          buf_bytes(&body));
         }
@@ -331,7 +331,7 @@ static void hold_up_leader(struct scenario *scenario)
         send_keepalives(scenario, leader);
     }
     scenario->testnet.places[leader].paused_until_ms = 0;
-    node_note_stall(node_at(scenario, leader)->groups);
+    stall_extend_timeouts(node_at(scenario, leader)->groups);
     run_for(scenario, SETTLE_MS);
     if (has_no_violation(scenario) && (raft->role != RAFT_LEADER || raft->hard.term != term)) {
         violation_report(scenario->violation, CHECKER, "node %u was busy, and lost its term",

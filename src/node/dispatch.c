@@ -118,7 +118,7 @@ static void receive_chunk(struct groups *groups, node_id from, struct reader *r)
     struct snapshot_chunk chunk;
     snapshot_chunk_read(r, &chunk);
     struct replica *replica = r->failed ? NULL : groups_replica(groups, chunk.group);
-    if (replica != NULL && replica->resume.is_done) {
+    if (replica != NULL && replica->rollback_check.is_done) {
         snapshot_receive_chunk(replica, from, &chunk);
     }
 }
@@ -157,7 +157,7 @@ static void receive_report(struct groups *groups, node_id from, struct reader *r
     struct checksum_report report;
     checksum_report_read(r, &report);
     struct replica *replica = r->failed ? NULL : groups_replica(groups, report.group);
-    if (replica != NULL && replica->resume.is_done) {
+    if (replica != NULL && replica->rollback_check.is_done) {
         checksum_report_receive(replica, from, &report);
     }
 }
@@ -180,7 +180,7 @@ static void receive_rebuild(struct groups *groups, node_id from, struct reader *
     struct rebuild_request request;
     rebuild_request_read(r, &request);
     struct replica *replica = r->failed ? NULL : groups_replica(groups, request.group);
-    if (replica != NULL && replica->resume.is_done) {
+    if (replica != NULL && replica->rollback_check.is_done) {
         snapshot_send_on_request(replica, from, &request);
     }
 }

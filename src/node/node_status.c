@@ -44,7 +44,7 @@ void node_load(const struct node *node, struct node_load *out_load)
 {
     *out_load = (struct node_load){.requests = requests_load(node->router).count,
                                    .request_bytes = requests_load(node->router).bytes,
-                                   .is_installing = snapshot_installs_any(node->groups)};
+                                   .is_installing = groups_any_is_installing(node->groups)};
     for (size_t i = 0; i < groups_replica_count(node->groups); i++) {
         const struct replica *replica = groups_replica_at(node->groups, i);
         out_load->gated_messages += replica->gated_count;

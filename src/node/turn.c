@@ -108,7 +108,7 @@ static void start_groups(struct node *node)
     X(control, peer_ping_tick, peer_ping_deadline)                                                 \
     X(control, reachability_tick, reachability_deadline)                                           \
     X(control, replica_health_tick, replica_health_deadline)                                       \
-    X(groups, disk_space_tick, disk_space_deadline)                                                \
+    X(groups, disk_watch_tick, disk_space_deadline)                                                \
     X(groups, eviction_turn, eviction_deadline)                                                    \
     X(groups, memory_limits_tick, memory_limits_deadline)                                          \
     X(groups, leader_notices_tick, leader_notices_deadline)                                        \

@@ -463,12 +463,12 @@ void fault_world_kill_in_installation(struct fault_world *f)
     fault_world_start(f, f->victim);
     for (int i = 0; i < 5000; i++) {
         fault_world_step(f);
-        if (snapshot_installs_any(f->world.places[f->victim].node->groups)) {
+        if (groups_any_is_installing(f->world.places[f->victim].node->groups)) {
             break;
         }
     }
     fault_world_run(f, 5);
-    REQUIRE(snapshot_installs_any(f->world.places[f->victim].node->groups));
+    REQUIRE(groups_any_is_installing(f->world.places[f->victim].node->groups));
     /* All but the batch with META got to the disk by itself. */
     fault_world_kill(f, f->victim, memory_engine_unflushed(f->world.places[f->victim].engine) - 1);
     f->engines[f->victim].flush_stalls = false;
@@ -481,7 +481,7 @@ bool fault_world_is_level(const struct fault_world *f)
     const node_id leader = world_leader(&f->world);
     const struct node *node = f->world.places[f->victim].node;
     return leader != NODE_NONE && node != NULL && node->ctx->booted &&
-           !snapshot_installs_any(node->groups) &&
+           !groups_any_is_installing(node->groups) &&
            node_raft(node->groups, GROUP_FIRST)->applied_index ==
                node_raft(f->world.places[leader].node->groups, GROUP_FIRST)->applied_index;
 }

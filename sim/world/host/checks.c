@@ -549,7 +549,7 @@ void host_check_turn(struct host *host)
                              group);
             return;
         }
-        if (is_healthy && !snapshot_is_installing(replica)) {
+        if (is_healthy && !replica_is_installing(replica)) {
             locks_check(&replica->machine);
             check_frozen_locks(&replica->machine, &host->world->violation);
             check_lock_entries(&host->world->lock_entries, &replica->machine,

@@ -221,7 +221,8 @@ static void check_arrived(struct host *host,
         damage_heard(host, part.group, from, &message);
         /* A replica that is added to a running node ignores Raft messages until its peers have
          * confirmed that its disk is not an old copy (the rollback check). */
-        const bool is_resumed = groups_replica(host->node->groups, part.group)->resume.is_done;
+        const bool is_resumed =
+            groups_replica(host->node->groups, part.group)->rollback_check.is_done;
         if (listens && is_resumed && message.entry_count == 0) {
             check_part_arrived(host, &before[part.group], part.group, &message);
         }

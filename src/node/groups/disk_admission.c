@@ -152,7 +152,7 @@ Q_NOINLINE static bool takes_append(struct replica *replica,
         return false;
     }
     own->declined_at_ms = 0;
-    own->is_blocked &= is_exhausted || replica->fence.is_up;
+    own->is_blocked &= is_exhausted || replica->quarantine.is_up;
     return true;
 }
 

@@ -145,8 +145,8 @@ bool group_is_leaderless(const struct groups *groups, group_id group)
 static bool lets_node_take_part(const struct replica *replica)
 {
     const struct node_context *ctx = replica->ctx;
-    return replica->resume.is_done ||
-           (ctx->options.resume_alone && ctx->now_ms >= replica->resume.grace_until_ms);
+    return replica->rollback_check.is_done ||
+           (ctx->options.resume_alone && ctx->now_ms >= replica->rollback_check.grace_until_ms);
 }
 
 bool groups_any_is_active(const struct groups *groups)
@@ -171,6 +171,11 @@ bool groups_are_active(const struct groups *groups)
 bool node_is_active(const struct groups *groups)
 {
     return groups->ctx->booted && groups_are_active(groups);
+}
+
+bool groups_any_is_installing(const struct groups *groups)
+{
+    return groups->installation.replica != NULL;
 }
 
 int groups_delete_rows(struct node_context *ctx, group_id group)

@@ -50,6 +50,8 @@ bool groups_any_is_active(const struct groups *groups);
 /* False until this process has passed the rollback check, in which peers confirm that its data
  * directory is not an old copy. Until then it neither sends nor accepts Raft messages. */
 bool node_is_active(const struct groups *groups);
+/* Whether a snapshot of any group is being installed. */
+bool groups_any_is_installing(const struct groups *groups);
 /* Deletes all rows of a group. */
 int groups_delete_rows(struct node_context *ctx, group_id group);
 

@@ -55,7 +55,7 @@ struct replica {
     struct machine machine;
     struct hlc clock;
     struct shard_clock shard_clock;
-    struct layout_migration maintenance;
+    struct layout_migration layout_migration;
     struct logged_limit logged_limit;
     struct save_ticket saves[RAFT_SAVES_MAX];
     size_t save_first;
@@ -84,21 +84,21 @@ struct replica {
     uint64_t logged_since_noted; /* Memory that replay needs for the entries after that record. */
     uint64_t log_memory_noted;   /* This replica's part of ctx->log_memory. */
 
-    struct rollback_check resume; /* The rollback check. Raft messages are blocked until it ends. */
+    struct rollback_check rollback_check;    /* Raft messages are blocked until it ends. */
     struct group_high_water_mark *witnesses; /* Owned: one for each peer that has been heard. */
     size_t witness_count;
     struct follower_lag *follower_lags; /* Owned; see follower_lag.h. */
     size_t follower_lag_count;
 
     struct replica_checksums checks;
-    struct quarantine fence;
+    struct quarantine quarantine;
     bool has_resigned;         /* node_resign has begun a leadership transfer. */
     bool is_leaving;           /* groups_retire has been called. */
     uint64_t leaving_since_ms; /* When `is_leaving` was set. */
 
     struct changes changes; /* Keys that recent entries have changed. */
     struct recent_messages messages;
-    struct reply_cache outcomes;
+    struct reply_cache reply_cache;
     struct role_history role_history;
     struct liveness_watches watches; /* The peers that a quiesced replica monitors (liveness.h). */
 
@@ -113,7 +113,7 @@ struct replica {
 
     /* The state that higher parts keep of this replica; they own it. */
     struct router_replica *requests;
-    struct reconfig *placing;
+    struct reconfig *reconfig;
     struct resharding_job *resharding; /* Set while the replica leads and has keys to migrate. */
 };
 

@@ -9,7 +9,7 @@
 /* replica.c */
 /* Whether the replica's log must not change, because it will restart after the snapshot that is
  * being installed. */
-bool snapshot_freezes_log(const struct replica *replica);
+bool replica_log_is_frozen(const struct replica *replica);
 /* Whether this follower applies more slowly than it receives. It must not keep the rest in memory.
  * So it withholds its acknowledgements, which closes the leader's window without wasting what is
  * under way; the leader asks again after each heartbeat. Applying needs no further entries, so this

@@ -65,7 +65,7 @@ wal_lsn replica_save_state(struct replica *replica, struct raft_hard_state hard)
         .hard = hard,
         .start_index = replica->raft.log.start_index,
         .start_term = replica->raft.log.start_term,
-        .fenced_at = replica->fence.at,
+        .fenced_at = replica->quarantine.at,
         .promised_term = replica->raft.promised_term,
         .promised_index = replica->raft.promised_index,
         .members = replica->raft.base,
@@ -213,7 +213,7 @@ void replica_touch(struct replica *replica)
 
 bool replica_is_running(const struct replica *replica)
 {
-    return replica->resume.is_done && !snapshot_is_installing(replica);
+    return replica->rollback_check.is_done && !replica_is_installing(replica);
 }
 
 uint64_t replica_age_ms(const struct replica *replica)
@@ -266,21 +266,16 @@ bool replica_is_applying_backlog(const struct replica *replica)
 {
     const struct raft *raft = &replica->raft;
     return (log_is_over_memory(replica->ctx) || (replica->is_stalled && !replica->awaits_scan)) &&
-           raft->applied_index < raft->commit_index && !replica->fence.is_up &&
+           raft->applied_index < raft->commit_index && !replica->quarantine.is_up &&
            replica->group != CLUSTER_GROUP_ROOT;
 }
 
-bool snapshot_installs_any(const struct groups *groups)
-{
-    return groups->installation.replica != NULL;
-}
-
-bool snapshot_is_installing(const struct replica *replica)
+bool replica_is_installing(const struct replica *replica)
 {
     return replica->groups->installation.replica == replica;
 }
 
-bool snapshot_freezes_log(const struct replica *replica)
+bool replica_log_is_frozen(const struct replica *replica)
 {
-    return snapshot_is_installing(replica) && !replica->groups->installation.keeps_log;
+    return replica_is_installing(replica) && !replica->groups->installation.keeps_log;
 }

@@ -27,9 +27,7 @@ static inline struct payload **replica_payload_slot(struct replica *replica, raf
 /* Schedules replica_collect. Call it after any input to Raft. */
 void replica_touch(struct replica *replica);
 /* True while a snapshot of the group is being installed: its state machine is not usable. */
-bool snapshot_is_installing(const struct replica *replica);
-/* Whether a snapshot of any group is being installed. */
-bool snapshot_installs_any(const struct groups *groups);
+bool replica_is_installing(const struct replica *replica);
 /* Whether Raft may run: the rollback check is done, and no snapshot is being installed. */
 bool replica_is_running(const struct replica *replica);
 /* The replies of the batch that is being applied, one after the other. */

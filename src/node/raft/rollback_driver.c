@@ -178,8 +178,8 @@ _Static_assert(REPLICAS_MAX <= ROLLBACK_CHECK_PEERS_MAX, "every member of a grou
 static struct rollback_row row_found(const struct replica *replica)
 {
     return (struct rollback_row){.group = replica->group,
-                                 .term = replica->resume.found.term,
-                                 .index = replica->resume.found.last_index};
+                                 .term = replica->rollback_check.found.term,
+                                 .index = replica->rollback_check.found.last_index};
 }
 
 /* Returns the state that the check compares. While Raft holds a promise of an earlier replica on
@@ -287,10 +287,11 @@ static void restart_check(struct replica *replica, const node_id *members, size_
             others[kept++] = members[i];
         }
     }
-    rollback_check_init(&replica->resume, &found, others, kept, needed, groups->ctx->now_ms);
+    rollback_check_init(&replica->rollback_check, &found, others, kept, needed,
+                        groups->ctx->now_ms);
     groups->resume_log_at_ms = groups->ctx->now_ms + BOOT_LOG_EVERY_MS;
     groups->resume_at_ms = 0;
-    if (replica->resume.is_done) {
+    if (replica->rollback_check.is_done) {
         raft_resume(&replica->raft, groups->ctx->now_ms);
         replica_touch(replica);
     }
@@ -306,20 +307,19 @@ void rollback_driver_start(struct replica *replica)
 /* True when the witnesses, or the answers needed of them, have changed. */
 static bool has_other_witnesses(const struct replica *replica, const node_id *members, size_t count)
 {
-    const struct rollback_check *resume = &replica->resume;
+    const struct rollback_check *check = &replica->rollback_check;
     size_t others = 0;
     for (size_t i = 0; i < count; i++) {
         bool is_asked = !may_remember(replica->ctx, members[i]);
         others += !is_asked;
-        for (size_t n = 0; n < resume->peer_count; n++) {
-            is_asked = is_asked || resume->peers[n] == members[i];
+        for (size_t n = 0; n < check->peer_count; n++) {
+            is_asked = is_asked || check->peers[n] == members[i];
         }
         if (!is_asked) {
             return true;
         }
     }
-    return others != resume->peer_count ||
-           answers_needed(replica, members, count) != resume->needed;
+    return others != check->peer_count || answers_needed(replica, members, count) != check->needed;
 }
 
 void rollback_driver_follow_map(struct groups *groups)
@@ -327,8 +327,8 @@ void rollback_driver_follow_map(struct groups *groups)
     for (size_t i = 0; i < groups->replica_count; i++) {
         struct replica *replica = groups->replicas[i];
         node_id members[ROLLBACK_CHECK_PEERS_MAX + 1];
-        const size_t count = replica->resume.is_done ? 0 : witnesses_of(replica, members);
-        if (!replica->resume.is_done && has_other_witnesses(replica, members, count)) {
+        const size_t count = replica->rollback_check.is_done ? 0 : witnesses_of(replica, members);
+        if (!replica->rollback_check.is_done && has_other_witnesses(replica, members, count)) {
             restart_check(replica, members, count);
         }
     }
@@ -337,8 +337,8 @@ void rollback_driver_follow_map(struct groups *groups)
 bool rollback_driver_waits_for(const struct groups *groups, node_id id)
 {
     for (size_t i = 0; i < groups->replica_count; i++) {
-        const struct rollback_check *resume = &groups->replicas[i]->resume;
-        if (!resume->is_done && rollback_check_waits_for(resume, id)) {
+        const struct rollback_check *check = &groups->replicas[i]->rollback_check;
+        if (!check->is_done && rollback_check_waits_for(check, id)) {
             return true;
         }
     }
@@ -381,10 +381,10 @@ static void send_questions(struct groups *groups, node_id to, struct bytes rows)
 /* A peer that does not run cannot answer. What it has stored is checked once it does. */
 static bool has_heard_all_that_run(const struct replica *replica)
 {
-    const struct rollback_check *resume = &replica->resume;
-    for (size_t i = 0; i < resume->peer_count; i++) {
-        const struct peer *peer = links_peer(replica->groups->links, resume->peers[i]);
-        if (!resume->answered[i] && (peer == NULL || !peer_is_stopped(peer))) {
+    const struct rollback_check *check = &replica->rollback_check;
+    for (size_t i = 0; i < check->peer_count; i++) {
+        const struct peer *peer = links_peer(replica->groups->links, check->peers[i]);
+        if (!check->answered[i] && (peer == NULL || !peer_is_stopped(peer))) {
             return false;
         }
     }
@@ -395,13 +395,13 @@ static bool has_heard_all_that_run(const struct replica *replica)
 static void tick_one(struct replica *replica)
 {
     struct groups *groups = replica->groups;
-    struct rollback_check *resume = &replica->resume;
+    struct rollback_check *check = &replica->rollback_check;
     node_id to[ROLLBACK_CHECK_PEERS_MAX];
-    const bool was_done = resume->is_done;
-    if (groups->ctx->now_ms < resume->grace_until_ms && has_heard_all_that_run(replica)) {
-        resume->grace_until_ms = groups->ctx->now_ms;
+    const bool was_done = check->is_done;
+    if (groups->ctx->now_ms < check->grace_until_ms && has_heard_all_that_run(replica)) {
+        check->grace_until_ms = groups->ctx->now_ms;
     }
-    const size_t count = rollback_check_tick(resume, groups->ctx->now_ms, to);
+    const size_t count = rollback_check_tick(check, groups->ctx->now_ms, to);
     const struct rollback_row row = row_found(replica);
     for (size_t i = 0; i < count; i++) {
         struct peer *peer = links_peer(groups->links, to[i]);
@@ -409,8 +409,8 @@ static void tick_one(struct replica *replica)
             append_row(&peer->raft->resume_rows, &row);
         }
     }
-    if (resume->is_done && !was_done) {
-        Q_MARK_IF(RESUME_GRACE_ENDS, rollback_check_next_deadline(resume) != UINT64_MAX);
+    if (check->is_done && !was_done) {
+        Q_MARK_IF(RESUME_GRACE_ENDS, rollback_check_next_deadline(check) != UINT64_MAX);
         raft_resume(&replica->raft, groups->ctx->now_ms);
         replica_touch(replica);
     }
@@ -419,7 +419,7 @@ static void tick_one(struct replica *replica)
 void rollback_driver_ask_now(struct groups *groups)
 {
     for (size_t i = 0; i < groups->replica_count; i++) {
-        groups->replicas[i]->resume.ask_at_ms = groups->ctx->now_ms;
+        groups->replicas[i]->rollback_check.ask_at_ms = groups->ctx->now_ms;
     }
     groups->resume_at_ms = groups->ctx->now_ms;
 }
@@ -434,9 +434,9 @@ void rollback_driver_tick(struct groups *groups)
     for (size_t i = 0; i < groups->replica_count; i++) {
         struct replica *replica = groups->replicas[i];
         tick_one(replica);
-        const uint64_t next_ms = rollback_check_next_deadline(&replica->resume);
+        const uint64_t next_ms = rollback_check_next_deadline(&replica->rollback_check);
         groups->resume_at_ms = next_ms < groups->resume_at_ms ? next_ms : groups->resume_at_ms;
-        all_done = all_done && replica->resume.is_done;
+        all_done = all_done && replica->rollback_check.is_done;
     }
     for (size_t i = 0; i < links_peer_count(groups->links); i++) {
         struct peer *peer = links_peer_at(groups->links, i);
@@ -541,8 +541,8 @@ static void halt_node(const struct replica *replica,
               node_address(groups->links, from), FORGOTTEN[verdict], replica->group,
               (unsigned long long)said->promise.term, (unsigned long long)said->promise.index,
               (unsigned long long)incarnation_count(said->incarnation),
-              (unsigned long long)replica->resume.found.term,
-              (unsigned long long)replica->resume.found.last_index);
+              (unsigned long long)replica->rollback_check.found.term,
+              (unsigned long long)replica->rollback_check.found.last_index);
 }
 
 void rollback_driver_receive_answer(struct groups *groups, node_id from, struct reader *r)
@@ -563,7 +563,7 @@ void rollback_driver_receive_answer(struct groups *groups, node_id from, struct 
         const enum rollback_check_result verdict =
             is_start_of_other_copy(groups, said.incarnation)
                 ? ROLLBACK_START_LOST
-                : rollback_check_on_answer(&replica->resume, from, &said);
+                : rollback_check_on_answer(&replica->rollback_check, from, &said);
         if (verdict != ROLLBACK_CHECK_OK) {
             halt_node(replica, from, verdict, &said);
         }

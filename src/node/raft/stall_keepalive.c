@@ -11,7 +11,7 @@
 /* The sender still sends its Raft messages, so only requests get more time. */
 #define FLAG_LOOP_RUNS 1
 
-bool node_write_stall_keepalive(const struct groups *groups, node_id to, struct buf *out)
+bool stall_write_keepalive(const struct groups *groups, node_id to, struct buf *out)
 {
     const struct peer *peer = links_peer(groups->links, to);
     if (peer == NULL || !groups->ctx->has_real_map || !groups_are_active(groups)) {
@@ -21,7 +21,7 @@ bool node_write_stall_keepalive(const struct groups *groups, node_id to, struct 
     return true;
 }
 
-void stall_note_own(struct node_context *ctx)
+void stall_note_long_work(struct node_context *ctx)
 {
     ctx->busy_until_ms = ctx->env->monotonic_ms(ctx->env->context) + AFTERMATH_MS;
 }
@@ -33,7 +33,7 @@ void stall_announce(struct groups *groups)
         return;
     }
     groups->announce_at_ms = ctx->now_ms + ANNOUNCE_EVERY_MS;
-    stall_note_own(ctx);
+    stall_note_long_work(ctx);
     for (size_t i = 0; i < links_peer_count(groups->links) && groups_are_active(groups); i++) {
         const node_id to = links_peer_at(groups->links, i)->id;
         struct buf *out = links_send_begin(groups->links, to, PEER_BUSY);
@@ -59,10 +59,10 @@ static bool follows_silent_leader(const struct groups *groups, const struct raft
 
 /* Extends Raft's timeouts. A replica's timer may still fire at the old deadline, and then finds
  * nothing due. */
-void node_note_stall(struct groups *groups)
+void stall_extend_timeouts(struct groups *groups)
 {
     groups->ctx->now_ms = groups->ctx->env->monotonic_ms(groups->ctx->env->context);
-    stall_note_own(groups->ctx);
+    stall_note_long_work(groups->ctx);
     groups->was_busy_before_ms = groups->was_busy_at_ms;
     groups->was_busy_at_ms = groups->ctx->now_ms;
     for (size_t i = 0; i < groups_replica_count(groups); i++) {

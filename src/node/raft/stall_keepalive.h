@@ -14,14 +14,14 @@
 
 /* Appends a BUSY message for the peer; it may be sent any number of times. Returns false if none
  * may be sent yet. */
-bool node_write_stall_keepalive(const struct groups *groups, node_id to, struct buf *out);
+bool stall_write_keepalive(const struct groups *groups, node_id to, struct buf *out);
 /* Records that this node has just finished a long piece of work. */
-void stall_note_own(struct node_context *ctx);
+void stall_note_long_work(struct node_context *ctx);
 /* Call it for each slice of a long script or entry: gives the waiting requests more time, on all
  * nodes. It sends at most twice a second. */
 void stall_announce(struct groups *groups);
 /* Call it before the first turn after BUSY was sent. */
-void node_note_stall(struct groups *groups);
+void stall_extend_timeouts(struct groups *groups);
 void stall_receive(struct groups *groups, node_id from, struct reader *r);
 /* Whether a node with a replica of the Raft group is stalled, or was a moment ago. */
 bool stall_holds_up_group(const struct groups *groups, group_id group);

@@ -17,7 +17,7 @@ static bool make_target(const struct server *server,
     struct buf body = {0};
     const bool is_ready = link->link != NULL &&
                           peer_link_remote(link->link, &out_target->address) &&
-                          node_write_stall_keepalive(server->node->groups, link->id, &body);
+                          stall_write_keepalive(server->node->groups, link->id, &body);
     if (is_ready) {
         const struct frame frame = {.cluster_id = node_cluster_id(server->node->ctx),
                                     .from = node_self(server->node->ctx),
@@ -64,7 +64,7 @@ void server_begin_turn(struct server *server)
         prepare(server);
     }
     if (server->keepalive != NULL && keepalive_has_spoken(server->keepalive)) {
-        node_note_stall(server->node->groups);
+        stall_extend_timeouts(server->node->groups);
     }
 }
 

@@ -143,7 +143,7 @@ static inline bool has_caught_up(struct scene *scene)
 {
     const node_id leader = leader_of(&scene->world);
     return leader != NODE_NONE && scene->world.places[scene->lagging].node != NULL &&
-           !snapshot_installs_any(scene->world.places[scene->lagging].node->groups) &&
+           !groups_any_is_installing(scene->world.places[scene->lagging].node->groups) &&
            raft_at(scene, scene->lagging)->applied_index > 90 &&
            raft_at(scene, scene->lagging)->applied_index == raft_at(scene, leader)->applied_index;
 }

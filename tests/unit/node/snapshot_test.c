@@ -213,7 +213,7 @@ TEST(a_crash_before_the_engine_has_persisted_it_installs_again)
         engine->ops = &slow;
         run_to_installation(&scene);
         world_run_for(&scene.world, 1500); /* Hears heartbeats, does not campaign. */
-        EXPECT(snapshot_installs_any(scene.world.places[scene.lagging].node->groups));
+        EXPECT(groups_any_is_installing(scene.world.places[scene.lagging].node->groups));
         EXPECT(world_leader(&scene.world) == scene.leader);
         engine->ops = ops;
         world_crash(&scene.world, scene.lagging, keep);
@@ -232,10 +232,11 @@ TEST(a_crash_after_the_installation_before_the_log_is_reset_starts_from_the_stat
     run_to_installation(&scene);
     scene.world.places[scene.lagging].disk_holds = true;
     for (int i = 0;
-         i < 1000 && snapshot_installs_any(scene.world.places[scene.lagging].node->groups); i++) {
+         i < 1000 && groups_any_is_installing(scene.world.places[scene.lagging].node->groups);
+         i++) {
         world_step(&scene.world);
     }
-    EXPECT(!snapshot_installs_any(scene.world.places[scene.lagging].node->groups));
+    EXPECT(!groups_any_is_installing(scene.world.places[scene.lagging].node->groups));
     world_crash(&scene.world, scene.lagging, 0);
     scene.world.places[scene.lagging].disk_holds = false;
     world_start(&scene.world, scene.lagging);

@@ -134,7 +134,7 @@ bool map_rebuild_fence(struct control *control, const struct node_set *members)
     if (!grows) {
         return true;
     }
-    if (snapshot_installs_any(control->groups)) {
+    if (groups_any_is_installing(control->groups)) {
         /* A snapshot installation cannot be paused, but finishes without other nodes. */
         return false;
     }

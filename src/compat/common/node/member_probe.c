@@ -51,7 +51,7 @@ uint64_t member_probe_own_data(struct control *control)
         const struct replica *replica = groups_replica(control->groups, map->shards[i].group);
         const uint64_t bit = cluster_keyspace_bit(map, &map->shards[i]);
         if (replica != NULL && (keyspaces & bit) == 0 &&
-            (snapshot_is_installing(replica) || has_unapplied_write(&replica->raft) ||
+            (replica_is_installing(replica) || has_unapplied_write(&replica->raft) ||
              has_keys(control->ctx, replica->group))) {
             keyspaces |= bit;
         }

@@ -304,7 +304,7 @@ static void on_slice_read(void *owner, int err)
     bulk_scan_reserve(cut->scan, memory.held);
     if (err != Q_OK) {
         drop_snapshot(control, cut, err);
-    } else if (replica != NULL && replica->fence.is_up) {
+    } else if (replica != NULL && replica->quarantine.is_up) {
         drop_snapshot(control, cut,
                       Q_ENOTFOUND); /* The replica has diverged, so its data may be wrong. */
     } else if (cut->page == NULL) {
@@ -404,7 +404,7 @@ static void decide_opening(struct backup_opening *opening, bool is_confirmed)
     struct replica *replica = groups_replica(control->groups, opening->group);
     const struct route *route = groups_route(control->groups, opening->group);
     const bool is_sound =
-        replica != NULL && !snapshot_is_installing(replica) && !replica->fence.is_up;
+        replica != NULL && !replica_is_installing(replica) && !replica->quarantine.is_up;
     if (route == NULL) {
         refuse_opening(opening, Q_ENOTFOUND, NODE_NONE);
     } else if (!is_sound || replica->raft.role != RAFT_LEADER) {

@@ -160,7 +160,7 @@ static void write_entries(struct feed_item *item, const struct holding *holding,
 
 static bool has_current_map(const struct replica *root)
 {
-    return root->raft.applied_index == root->raft.commit_index && !root->fence.is_up &&
+    return root->raft.applied_index == root->raft.commit_index && !root->quarantine.is_up &&
            replica_is_running(root) && root->machine.map->version > 0 &&
            root->machine.map->cluster_id == root->ctx->view.map->cluster_id;
 }

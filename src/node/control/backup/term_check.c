@@ -25,7 +25,7 @@ static const struct raft *raft_in_term(const struct control *control,
 {
     const struct replica *replica = groups_replica(control->groups, group);
     const bool takes_part =
-        replica != NULL && replica->resume.is_done && !epoch_fence_holds_raft(control);
+        replica != NULL && replica->rollback_check.is_done && !epoch_fence_holds_raft(control);
     return takes_part && term > 0 && replica->raft.hard.term == term ? &replica->raft : NULL;
 }
 

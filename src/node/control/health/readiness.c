@@ -151,7 +151,7 @@ static bool is_behind(const struct control *control, const struct cluster_shard 
         return is_used && (leaderless == NULL || !leaderless_has_state(leaderless));
     }
     const struct replica *replica = groups_replica(control->groups, shard->group);
-    return replica == NULL || snapshot_is_installing(replica) || replica->fence.is_up ||
+    return replica == NULL || replica_is_installing(replica) || replica->quarantine.is_up ||
            replica_age_ms(replica) == UINT64_MAX;
 }
 

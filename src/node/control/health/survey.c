@@ -114,10 +114,10 @@ static enum replica_state own_state(const struct update *update, const struct re
         return REPLICA_WAITING;
     }
     const struct raft *raft = &replica->raft;
-    if (snapshot_is_installing(replica)) {
+    if (replica_is_installing(replica)) {
         return REPLICA_INSTALLING;
     }
-    if (replica->fence.is_up) {
+    if (replica->quarantine.is_up) {
         return REPLICA_SNAPSHOT;
     }
     if (update->is_disk_low && replica->group != CLUSTER_GROUP_ROOT) {

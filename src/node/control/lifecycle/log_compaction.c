@@ -122,7 +122,7 @@ static void mark_lagging(const struct raft *raft, raft_index target)
  * a failure. */
 static bool read_persisted(struct replica *replica, uint64_t *out_index)
 {
-    if (snapshot_is_installing(replica) || replica->ctx->failure != Q_OK) {
+    if (replica_is_installing(replica) || replica->ctx->failure != Q_OK) {
         return false;
     }
     const int err = machine_persisted(&replica->machine, out_index);
@@ -299,7 +299,7 @@ static bool has_only_uncommitted(const struct replica *replica)
 {
     const struct raft *raft = &replica->raft;
     return raft->log.start_index == raft->commit_index &&
-           raft->stable_index == raft->log.last_index && !snapshot_is_installing(replica);
+           raft->stable_index == raft->log.last_index && !replica_is_installing(replica);
 }
 
 /* A group without a majority cannot cut its uncommitted entries, which would keep every later

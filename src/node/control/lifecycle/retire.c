@@ -126,7 +126,7 @@ static struct group_state retire_state_left(const struct replica *replica)
     const raft_index last_index = raft->log.last_index;
     struct group_state state = {
         .hard = raft->hard,
-        .fenced_at = replica->fence.at,
+        .fenced_at = replica->quarantine.at,
         .promised_term = last_term > raft->promised_term ? last_term : raft->promised_term,
         .promised_index = last_index > raft->promised_index ? last_index : raft->promised_index,
         .is_retired = true,
@@ -154,7 +154,7 @@ static void keep_tail_of(struct control *control,
                          struct group_state *state)
 {
     const struct raft *raft = &replica->raft;
-    if (raft->stable_index < raft->log.last_index && !snapshot_is_installing(replica)) {
+    if (raft->stable_index < raft->log.last_index && !replica_is_installing(replica)) {
         /* The promise covers the whole log, whose end may not have been written yet. */
         replica_log_entries(replica, raft->stable_index + 1, raft->log.last_index);
     }
@@ -282,7 +282,7 @@ static bool may_leave(const struct replica *replica)
 {
     /* A leader that has stepped down in this turn still has messages to send. */
     const bool leads = replica->raft.role == RAFT_LEADER || replica->role == RAFT_LEADER;
-    return replica->is_leaving && !leads && !snapshot_is_installing(replica) &&
+    return replica->is_leaving && !leads && !replica_is_installing(replica) &&
            replica->ctx->now_ms >= leave_at_ms(replica);
 }
 

@@ -17,7 +17,7 @@ static struct replica *stale_root(const struct control *control)
 {
     const raft_term floor = cluster_epoch_term(control->ctx->view.map);
     struct replica *root = floor > 0 ? groups_replica(control->groups, CLUSTER_GROUP_ROOT) : NULL;
-    if (root == NULL || snapshot_is_installing(root)) {
+    if (root == NULL || replica_is_installing(root)) {
         return NULL;
     }
     const raft_term last_term = raft_log_last_term(&root->raft.log);

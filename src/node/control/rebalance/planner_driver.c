@@ -52,7 +52,8 @@ static bool leads_root(const struct groups *groups)
     const struct replica *root = groups_replica(groups, CLUSTER_GROUP_ROOT);
     return root != NULL && root->raft.role == RAFT_LEADER &&
            root->raft.applied_index >= root->raft.term_start_index &&
-           !snapshot_is_installing(root) && !root->fence.is_up && root->machine.map->version > 0;
+           !replica_is_installing(root) && !root->quarantine.is_up &&
+           root->machine.map->version > 0;
 }
 
 static bool is_replaced_at_once(const struct control *control, node_id id)

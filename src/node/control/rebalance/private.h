@@ -41,7 +41,7 @@ void resharding_submit_part(struct control *control,
 
 struct rebalance {
     uint64_t grace_update_at_ms; /* See refill_grace.h. */
-    struct reconfigs placing;
+    struct reconfigs reconfigs;
     struct reshardings resharding;
     struct slow_disk slow_disk;
     struct planner_driver *planning; /* Owned; NULL unless the planner runs here. */

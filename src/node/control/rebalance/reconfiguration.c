@@ -127,7 +127,7 @@ static bool has_learner(const struct raft_configuration *configuration, node_id 
 
 static void drop_job(struct router *router, struct replica *replica)
 {
-    struct reconfig_job *job = replica->placing->job;
+    struct reconfig_job *job = replica->reconfig->job;
     if (job == NULL) {
         return;
     }
@@ -137,13 +137,13 @@ static void drop_job(struct router *router, struct replica *replica)
         router_cancel(router, &job->question);
     }
     heap_free(job);
-    replica->placing->job = NULL;
+    replica->reconfig->job = NULL;
 }
 
 static void next_step_at(struct control *control, uint64_t at_ms)
 {
-    if (at_ms < control->rebalance->placing.moving_at_ms) {
-        control->rebalance->placing.moving_at_ms = at_ms;
+    if (at_ms < control->rebalance->reconfigs.moving_at_ms) {
+        control->rebalance->reconfigs.moving_at_ms = at_ms;
     }
 }
 
@@ -318,7 +318,7 @@ static bool next_members(const struct reconfig_job *job,
             insert_node(out->learners, &out->learner_count, id);
             have_caught_up = have_caught_up && has_learner(now, id) && has_caught_up(job, id) &&
                              raft_progress_of(&job->replica->raft, id)->match_index >=
-                                 job->replica->placing->demotion.granted_index;
+                                 job->replica->reconfig->demotion.granted_index;
             have_caught_up = have_caught_up && (follower_is_ready(job->replica, id) ||
                                                 !loses_working_voter(job, wanted));
         }
@@ -359,7 +359,7 @@ static void hand_over_during_refill(struct control *control, struct replica *rep
     const struct cluster_shard *shard = shard_of(replica);
     if (leader_is_ordered_away(control, shard)) {
         /* If no transfer begins, the next step tries again. */
-        (void)leader_transfer_try(control, &replica->placing->transfer, replica, shard);
+        (void)leader_transfer_try(control, &replica->reconfig->transfer, replica, shard);
     }
 }
 
@@ -430,7 +430,7 @@ static bool may_act(const struct replica *replica)
 {
     const struct raft *raft = &replica->raft;
     return raft->commit_index >= raft->term_start_index && raft->transfer_target == NODE_NONE &&
-           !snapshot_is_installing(replica) && !replica->fence.is_up;
+           !replica_is_installing(replica) && !replica->quarantine.is_up;
 }
 
 /* Whether the map waits for a PLACED report of the shard. */
@@ -445,13 +445,13 @@ static bool is_due(const struct replica *replica, const struct cluster_shard *sh
 {
     const struct raft_configuration wanted = voters_only(&shard->target);
     return owes_report(replica, shard) ||
-           demotion_is_pending(&replica->placing->demotion, replica) ||
+           demotion_is_pending(&replica->reconfig->demotion, replica) ||
            !raft_configuration_equal(&replica->raft.configuration, &wanted);
 }
 
 static void advance_reconfig(struct control *control, struct replica *replica)
 {
-    struct reconfig_job *job = replica->placing->job;
+    struct reconfig_job *job = replica->reconfig->job;
     const struct raft *raft = &replica->raft;
     const struct cluster_shard *shard = shard_of(replica);
     if (raft->role != RAFT_LEADER || shard == NULL || !is_due(replica, shard)) {
@@ -476,7 +476,7 @@ static void advance_reconfig(struct control *control, struct replica *replica)
     }
     const bool is_settled = raft->configuration_index <= raft->commit_index &&
                             !raft_configuration_is_joint(&raft->configuration);
-    if (is_settled && demotion_step(&replica->placing->demotion, control, replica)) {
+    if (is_settled && demotion_step(&replica->reconfig->demotion, control, replica)) {
         return;
     }
     if (is_placed(raft, &wanted) && !owes_report(replica, shard)) {
@@ -499,14 +499,14 @@ static void advance_reconfig(struct control *control, struct replica *replica)
 
 static void transfer_leadership(struct control *control, struct replica *replica)
 {
-    struct reconfigs *all = &control->rebalance->placing;
+    struct reconfigs *all = &control->rebalance->reconfigs;
     const struct cluster_shard *shard = shard_of(replica);
     if (replica->raft.role != RAFT_LEADER || shard == NULL || is_due(replica, shard) ||
         !leader_is_misplaced(control, shard)) {
         reconfig_schedule(control, replica);
     } else if (all->hand_overs < HAND_OVERS_MAX && may_act(replica)) {
         all->hand_overs +=
-            leader_transfer_try(control, &replica->placing->transfer, replica, shard);
+            leader_transfer_try(control, &replica->reconfig->transfer, replica, shard);
     }
 }
 
@@ -514,36 +514,36 @@ static void transfer_leadership(struct control *control, struct replica *replica
 
 void reconfig_init(struct control *control)
 {
-    list_init(&control->rebalance->placing.moving);
-    list_init(&control->rebalance->placing.astray);
-    control->rebalance->placing.moving_at_ms = UINT64_MAX;
-    control->rebalance->placing.astray_at_ms = UINT64_MAX;
+    list_init(&control->rebalance->reconfigs.moving);
+    list_init(&control->rebalance->reconfigs.astray);
+    control->rebalance->reconfigs.moving_at_ms = UINT64_MAX;
+    control->rebalance->reconfigs.astray_at_ms = UINT64_MAX;
 }
 
 static void make_job(struct control *control, struct replica *replica)
 {
-    if (replica->placing->job == NULL) {
-        replica->placing->job = heap_alloc(sizeof *replica->placing->job);
-        replica->placing->job->replica = replica;
-        replica->placing->job->control = control;
+    if (replica->reconfig->job == NULL) {
+        replica->reconfig->job = heap_alloc(sizeof *replica->reconfig->job);
+        replica->reconfig->job->replica = replica;
+        replica->reconfig->job->control = control;
     }
 }
 
 void reconfig_schedule(struct control *control, struct replica *replica)
 {
-    struct reconfigs *all = &control->rebalance->placing;
+    struct reconfigs *all = &control->rebalance->reconfigs;
     const struct cluster_shard *shard = shard_of(replica);
     const bool leads = replica->raft.role == RAFT_LEADER && shard != NULL;
-    list_remove(&replica->placing->link);
+    list_remove(&replica->reconfig->link);
     if (leads && is_due(replica, shard)) {
         make_job(control, replica);
-        list_append(&all->moving, &replica->placing->link);
+        list_append(&all->moving, &replica->reconfig->link);
         next_step_at(control, control->ctx->now_ms + SOON_MS);
         return;
     }
     drop_job(control->router, replica);
     if (leads && leader_is_misplaced(control, shard)) {
-        list_append(&all->astray, &replica->placing->link);
+        list_append(&all->astray, &replica->reconfig->link);
         if (all->astray_at_ms == UINT64_MAX) {
             all->astray_at_ms = control->ctx->now_ms + ASTRAY_MS;
         }
@@ -555,31 +555,31 @@ void reconfig_ask_to_drop(struct control *control,
                           node_id from,
                           const struct drop_message *request)
 {
-    demotion_ask(&replica->placing->demotion, replica, from, request);
+    demotion_ask(&replica->reconfig->demotion, replica, from, request);
     reconfig_schedule(control, replica);
 }
 
 void reconfig_enter(struct replica *replica)
 {
-    replica->placing = heap_alloc(sizeof *replica->placing);
-    replica->placing->replica = replica;
-    list_init(&replica->placing->link);
+    replica->reconfig = heap_alloc(sizeof *replica->reconfig);
+    replica->reconfig->replica = replica;
+    list_init(&replica->reconfig->link);
 }
 
 void reconfig_leave(struct control *control, struct replica *replica)
 {
-    list_remove(&replica->placing->link);
+    list_remove(&replica->reconfig->link);
     drop_job(control->router, replica);
-    heap_free(replica->placing);
-    replica->placing = NULL;
+    heap_free(replica->reconfig);
+    replica->reconfig = NULL;
 }
 
 void reconfig_role_changed(struct control *control, struct replica *replica)
 {
     const struct raft *raft = &replica->raft;
-    if (raft->role == RAFT_LEADER && replica->placing->led_term != raft->hard.term) {
-        replica->placing->led_term = raft->hard.term;
-        replica->placing->transfer.led_since_ms = control->ctx->now_ms;
+    if (raft->role == RAFT_LEADER && replica->reconfig->led_term != raft->hard.term) {
+        replica->reconfig->led_term = raft->hard.term;
+        replica->reconfig->transfer.led_since_ms = control->ctx->now_ms;
     }
     reconfig_schedule(control, replica);
 }
@@ -617,7 +617,7 @@ static void for_all(struct control *control,
 
 void reconfig_turn(struct control *control)
 {
-    struct reconfigs *all = &control->rebalance->placing;
+    struct reconfigs *all = &control->rebalance->reconfigs;
     slow_disk_turn(control);
     if (all->is_stale) {
         all->is_stale = false;
@@ -638,7 +638,7 @@ void reconfig_turn(struct control *control)
 
 uint64_t reconfig_deadline(const struct control *control)
 {
-    const struct reconfigs *all = &control->rebalance->placing;
+    const struct reconfigs *all = &control->rebalance->reconfigs;
     const uint64_t at_ms =
         all->moving_at_ms < all->astray_at_ms ? all->moving_at_ms : all->astray_at_ms;
     const uint64_t disk_ms = slow_disk_deadline(control);

@@ -116,7 +116,7 @@ static bool needs_settling(const struct replica *replica)
     const struct cluster_keyspace *keyspace =
         shard != NULL ? cluster_map_keyspace(map, shard->keyspace) : NULL;
     const struct slot_ownership *ownership = &replica->machine.ownership;
-    return keyspace != NULL && keyspace->next_count == 0 && !snapshot_is_installing(replica) &&
+    return keyspace != NULL && keyspace->next_count == 0 && !replica_is_installing(replica) &&
            ownership->tables != NULL && migration_job(ownership) <= map->version &&
            migration_tables_lead_to(ownership->tables, keyspace) &&
            !migration_is_settled(ownership);
@@ -537,7 +537,7 @@ static bool may_act(const struct replica *replica)
     const struct raft *raft = &replica->raft;
     return raft->commit_index >= raft->term_start_index &&
            raft->applied_index >= raft->term_start_index && raft->transfer_target == NODE_NONE &&
-           !snapshot_is_installing(replica) && !replica->fence.is_up;
+           !replica_is_installing(replica) && !replica->quarantine.is_up;
 }
 
 static void run_migration_step(struct resharding_job *job, const struct cluster_keyspace *keyspace)

@@ -108,7 +108,7 @@ static void compare_sample(struct control *control,
     peer->compared = disk->sample_count;
     disk->answer_count++;
     disk->bad_answer_count += disk->sample.write_us > limit_us / 2;
-    control->rebalance->placing.is_stale |= peer->faster_count >= SLOW_SAMPLES;
+    control->rebalance->reconfigs.is_stale |= peer->faster_count >= SLOW_SAMPLES;
 }
 
 void slow_disk_receive(struct control *control, node_id from, struct reader *r)

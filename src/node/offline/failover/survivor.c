@@ -131,7 +131,7 @@ static bool has_no_witness(const struct node *node)
 {
     bool waits = false;
     for (size_t i = 0; i < groups_replica_count(node->groups); i++) {
-        const struct rollback_check *check = &groups_replica_at(node->groups, i)->resume;
+        const struct rollback_check *check = &groups_replica_at(node->groups, i)->rollback_check;
         if (check->answered_count > 0) {
             return false;
         }

@@ -244,7 +244,8 @@ static void make_sole_voter(struct replica *replica, raft_term term, const struc
     if (replica->group == CLUSTER_GROUP_ROOT) {
         append_new_map(replica, map, entry);
     }
-    replica->fence.at = 0; /* Lift any quarantine: there is no better state to replace this one. */
+    /* Lift any quarantine: there is no better state to replace this one. */
+    replica->quarantine.at = 0;
     (void)replica_save_state(replica, (struct raft_hard_state){.term = term});
 }
 
@@ -328,9 +329,9 @@ static void quarantine_if_wrong(const struct recover_job *rescue,
 {
     const struct recover_row *row = recover_survey_row(rescue->survey, group->group);
     struct replica *replica = groups_replica(groups, group->group);
-    if (row != NULL && replica != NULL && !replica->fence.is_up &&
+    if (row != NULL && replica != NULL && !replica->quarantine.is_up &&
         (row->is_fenced || has_miscounted_source(rescue->plan, group))) {
-        replica->fence.at = replica->raft.applied_index;
+        replica->quarantine.at = replica->raft.applied_index;
         (void)replica_save_state(replica, replica->raft.hard);
     }
 }

@@ -69,8 +69,8 @@ static struct recover_row survey_replica(const struct replica *replica, bool cou
                                 .last_ms = time_of(replica, raft->log.last_index),
                                 .committed_index = committed,
                                 .committed_ms = time_of(replica, committed),
-                                .is_fenced = replica->fence.is_up || fails_count,
-                                .is_miscounted = !replica->fence.is_up && fails_count,
+                                .is_fenced = replica->quarantine.is_up || fails_count,
+                                .is_miscounted = !replica->quarantine.is_up && fails_count,
                                 .is_behind =
                                     !raft_keeps_promise(raft, last_term, raft->log.last_index),
                                 .members = raft->configuration,
@@ -134,7 +134,7 @@ static int copy_root_rows(struct engine *engine, struct engine *copy)
 static struct cluster_map *replay_root(struct groups *groups)
 {
     const struct replica *root = groups_replica(groups, CLUSTER_GROUP_ROOT);
-    if (root == NULL || root->fence.is_up) {
+    if (root == NULL || root->quarantine.is_up) {
         return NULL;
     }
     const struct raft_log *log = &root->raft.log;

@@ -40,26 +40,26 @@ struct payload *layout_migration_entry(struct replica *replica,
  * that idle groups stay quiesced. */
 static bool has_old_keys(struct replica *replica)
 {
-    struct layout_migration *maintenance = &replica->maintenance;
+    struct layout_migration *migration = &replica->layout_migration;
     const raft_index applied = replica->raft.applied_index;
     if (!may_switch(replica) || applied < replica->raft.log.last_index ||
-        applied == maintenance->empty_index) {
+        applied == migration->empty_index) {
         return false;
     }
     const int err = machine_find_any_key(&replica->machine);
     node_check_read(replica->ctx, err);
-    maintenance->empty_index = err == Q_ENOTFOUND ? applied : 0;
-    return maintenance->empty_index == 0;
+    migration->empty_index = err == Q_ENOTFOUND ? applied : 0;
+    return migration->empty_index == 0;
 }
 
 static bool has_work(struct replica *replica)
 {
     const struct raft *raft = &replica->raft;
-    const struct layout_migration *maintenance = &replica->maintenance;
+    const struct layout_migration *migration = &replica->layout_migration;
     return raft->role == RAFT_LEADER && raft->applied_index >= raft->term_start_index &&
-           raft->transfer_target == NODE_NONE && !snapshot_is_installing(replica) &&
-           !replica->fence.is_up &&
-           (maintenance->term != raft->hard.term || raft->applied_index >= maintenance->index) &&
+           raft->transfer_target == NODE_NONE && !replica_is_installing(replica) &&
+           !replica->quarantine.is_up &&
+           (migration->term != raft->hard.term || raft->applied_index >= migration->index) &&
            (machine_needs_maintenance(&replica->machine) || has_old_keys(replica));
 }
 
@@ -71,25 +71,25 @@ bool layout_migration_is_converting(const struct replica *replica)
 
 void layout_migration_turn(struct replica *replica)
 {
-    struct layout_migration *maintenance = &replica->maintenance;
+    struct layout_migration *migration = &replica->layout_migration;
     const bool is_converting = layout_migration_is_converting(replica);
-    if (maintenance->was_converting && !is_converting) {
+    if (migration->was_converting && !is_converting) {
         log_event(LOG_INFO, "conversion_done", "group=%u", replica->group);
     }
-    maintenance->was_converting = is_converting;
-    if (replica->ctx->now_ms < maintenance->at_ms || !has_work(replica)) {
+    migration->was_converting = is_converting;
+    if (replica->ctx->now_ms < migration->at_ms || !has_work(replica)) {
         return;
     }
-    maintenance->at_ms = replica->ctx->now_ms + PAUSE_MS;
+    migration->at_ms = replica->ctx->now_ms + PAUSE_MS;
     if (shard_clock_propose(replica, &(struct request){.op = OP_MAINTAIN})) {
-        maintenance->term = replica->raft.hard.term;
-        maintenance->index = replica->raft.log.last_index;
+        migration->term = replica->raft.hard.term;
+        migration->index = replica->raft.log.last_index;
     }
 }
 
 uint64_t layout_migration_deadline(struct replica *replica)
 {
-    const uint64_t at_ms = replica->maintenance.at_ms;
+    const uint64_t at_ms = replica->layout_migration.at_ms;
     const uint64_t now_ms = replica->ctx->now_ms;
     return !has_work(replica) ? UINT64_MAX : at_ms > now_ms ? at_ms : now_ms;
 }

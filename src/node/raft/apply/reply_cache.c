@@ -70,10 +70,10 @@ static void drop_oldest(struct groups *groups, struct reply_cache *outcomes)
 
 void reply_cache_clear(struct replica *replica)
 {
-    while (!list_is_empty(&replica->outcomes.blocks)) {
-        drop_oldest(replica->groups, &replica->outcomes);
+    while (!list_is_empty(&replica->reply_cache.blocks)) {
+        drop_oldest(replica->groups, &replica->reply_cache);
     }
-    replica->outcomes.last = 0;
+    replica->reply_cache.last = 0;
 }
 
 /* Only a replica that is written to drops replies, so busy shards cannot displace the replies of a
@@ -81,7 +81,7 @@ void reply_cache_clear(struct replica *replica)
 static void make_room(struct replica *replica, size_t size)
 {
     const struct groups *groups = replica->groups;
-    struct reply_cache *outcomes = &replica->outcomes;
+    struct reply_cache *outcomes = &replica->reply_cache;
     const size_t replica_count = groups->replica_count;
     const size_t share = REPLY_CACHE_BYTES_MAX / (replica_count > 0 ? replica_count : 1);
     while (!list_is_empty(&outcomes->blocks)) {
@@ -99,7 +99,7 @@ static void make_room(struct replica *replica, size_t size)
 /* The last block, with room for `size` more bytes. Blocks grow with the rate of writes. */
 static struct reply_block *block_for(struct replica *replica, size_t size)
 {
-    struct reply_cache *outcomes = &replica->outcomes;
+    struct reply_cache *outcomes = &replica->reply_cache;
     if (!list_is_empty(&outcomes->blocks)) {
         struct reply_block *last = block_at(outcomes->blocks.previous);
         if (last->capacity - last->size >= size) {
@@ -124,7 +124,7 @@ void reply_cache_note(struct replica *replica,
                       hlc_time time_before,
                       struct bytes reply)
 {
-    struct reply_cache *outcomes = &replica->outcomes;
+    struct reply_cache *outcomes = &replica->reply_cache;
     if (outcomes->last == 0 || index != outcomes->last + 1) {
         reply_cache_clear(replica);
         outcomes->complete_after = time_before;
@@ -207,8 +207,8 @@ static void search_cache(const struct reply_cache *outcomes,
 
 static bool is_current(const struct replica *replica)
 {
-    return replica->outcomes.last != 0 &&
-           replica->outcomes.last == replica->machine.meta.applied_index;
+    return replica->reply_cache.last != 0 &&
+           replica->reply_cache.last == replica->machine.meta.applied_index;
 }
 
 void reply_cache_find(const struct replica *replica,
@@ -216,12 +216,12 @@ void reply_cache_find(const struct replica *replica,
                       struct reply_lookup *questions,
                       size_t count)
 {
-    search_cache(&replica->outcomes, is_current(replica), process, questions, count);
+    search_cache(&replica->reply_cache, is_current(replica), process, questions, count);
 }
 
 static bool is_sound(const struct replica *replica)
 {
-    return is_current(replica) && !replica->fence.is_up && !snapshot_is_installing(replica);
+    return is_current(replica) && !replica->quarantine.is_up && !replica_is_installing(replica);
 }
 
 /* A reshard removes its shard and has frozen all its keys: no later entry can change one. */
@@ -299,17 +299,17 @@ void reply_cache_leave(struct replica *replica)
         return;
     }
     struct kept_reply_cache *kept = heap_alloc(sizeof *kept);
-    kept->outcomes = replica->outcomes;
+    kept->outcomes = replica->reply_cache;
     kept->until_ms = replica->ctx->now_ms + keep_ms(replica->ctx);
     kept->applied_to = applied_to(replica);
     kept->group = replica->group;
     list_init(&kept->outcomes.blocks);
-    while (!list_is_empty(&replica->outcomes.blocks)) {
-        struct list *link = replica->outcomes.blocks.next;
+    while (!list_is_empty(&replica->reply_cache.blocks)) {
+        struct list *link = replica->reply_cache.blocks.next;
         list_remove(link);
         list_append(&kept->outcomes.blocks, link);
     }
-    reply_cache_init(&replica->outcomes);
+    reply_cache_init(&replica->reply_cache);
     list_append(&replica->groups->kept_outcomes, &kept->link);
 }
 

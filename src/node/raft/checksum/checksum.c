@@ -382,7 +382,7 @@ static void propose_if_due(struct replica *replica)
     if (!may_propose(replica)) {
         return; /* It is scheduled again when it leads. */
     }
-    if (step_is_open(replica) || snapshot_is_installing(replica)) {
+    if (step_is_open(replica) || replica_is_installing(replica)) {
         link_due(replica, wait_ms);
         return;
     }

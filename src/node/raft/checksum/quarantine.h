@@ -31,7 +31,7 @@
 struct key_tally;
 struct replica;
 
-void quarantine_init(struct quarantine *fence);
+void quarantine_init(struct quarantine *quarantine);
 /* Quarantines a replica whose state differs from the other replicas'. */
 void quarantine_raise(struct replica *replica);
 /* Reports that a background job, named by `job`, has read the state as of `index` and found a

@@ -21,7 +21,7 @@ static bool receives_snapshot(const struct groups *groups)
             return true;
         }
     }
-    return snapshot_installs_any(groups);
+    return groups_any_is_installing(groups);
 }
 
 /* A leader cannot decline entries, so one that is short of space transfers its leadership. */
@@ -51,7 +51,7 @@ static void transfer_leadership(struct replica *replica)
 }
 
 /* Not inlined: tests/bench/cost.py leaves timers out by their names. */
-Q_NOINLINE void disk_space_tick(struct groups *groups)
+Q_NOINLINE void disk_watch_tick(struct groups *groups)
 {
     if (!disk_space_poll(groups)) {
         return;

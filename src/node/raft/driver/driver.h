@@ -52,6 +52,6 @@ void schedule_touch_leaders(struct groups *groups);
 
 /* disk_watch.c */
 /* Measures the disk, reports to the peers, and gives up leaderships if space is short. */
-void disk_space_tick(struct groups *groups);
+void disk_watch_tick(struct groups *groups);
 
 #endif

@@ -41,11 +41,11 @@ struct replica *replica_new(struct groups *groups, group_id group)
     list_init(&replica->linger_link);
     list_init(&replica->gated);
     checksum_init(&replica->checks);
-    quarantine_init(&replica->fence);
+    quarantine_init(&replica->quarantine);
     list_init(&replica->stream_link);
     changes_init(&replica->changes);
     list_init(&replica->messages.records);
-    reply_cache_init(&replica->outcomes);
+    reply_cache_init(&replica->reply_cache);
     groups->events.replica_added(replica);
     return replica;
 }
@@ -157,7 +157,7 @@ void groups_detach_replica(struct groups *groups, struct replica *replica)
     snapshot_receive_leave(replica);
     checksum_leave(replica);
     eviction_leave(replica);
-    list_remove(&replica->fence.link);
+    list_remove(&replica->quarantine.link);
     liveness_leave(replica);
     log_sender_leave(replica);
     groups_route(groups, replica->group)->replica = NULL;

@@ -131,13 +131,13 @@ static bool receive_in(struct replica *replica,
         !disk_admission_takes_append(replica, &message, entries)) {
         return true;
     }
-    if (!wanted || !replica->resume.is_done ||
-        (snapshot_freezes_log(replica) && !is_welcome_while_installing(message.kind))) {
-        Q_MARK_IF(REPLICA_INSTALLING_DEAF, wanted && replica->resume.is_done);
+    if (!wanted || !replica->rollback_check.is_done ||
+        (replica_log_is_frozen(replica) && !is_welcome_while_installing(message.kind))) {
+        Q_MARK_IF(REPLICA_INSTALLING_DEAF, wanted && replica->rollback_check.is_done);
         return true;
     }
     copy_entries(entries, message.entry_count, room.blocks);
-    if (snapshot_freezes_log(replica)) {
+    if (replica_log_is_frozen(replica)) {
         message.commit = 0;
     }
     if (message.kind == RAFT_MSG_APPEND_REPLY && message.reject) {

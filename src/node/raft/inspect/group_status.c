@@ -44,8 +44,8 @@ void node_group_status(const struct groups *groups,
         .rewound_to_ms = replica->machine.time.rewound_to_ms,
         .ids_refused_from_ms = refused.from_ms,
         .ids_refused_to_ms = refused.to_ms,
-        .takes_part = replica->resume.is_done,
-        .is_installing = snapshot_is_installing(replica),
+        .takes_part = replica->rollback_check.is_done,
+        .is_installing = replica_is_installing(replica),
         .holds_expiry = replica->machine.meta.layout.expiry_held_ms != 0,
         .is_converting = layout_migration_is_converting(replica),
     };
@@ -72,14 +72,14 @@ const struct raft *node_raft(const struct groups *groups, group_id group)
 bool node_is_quarantined(const struct groups *groups, group_id group)
 {
     const struct replica *replica = groups_replica(groups, group);
-    return replica != NULL && replica->fence.is_up;
+    return replica != NULL && replica->quarantine.is_up;
 }
 
 uint64_t node_state_hash(struct groups *groups, group_id group)
 {
     struct replica *replica = groups_replica(groups, group);
     const bool is_whole =
-        replica != NULL && !snapshot_is_installing(replica) && !replica->fence.is_up;
+        replica != NULL && !replica_is_installing(replica) && !replica->quarantine.is_up;
     return is_whole ? machine_hash(&replica->machine) : 0;
 }
 
@@ -87,7 +87,7 @@ uint64_t node_next_expiry(struct groups *groups, group_id group)
 {
     struct replica *replica = groups_replica(groups, group);
     uint64_t ms = UINT64_MAX;
-    if (replica != NULL && !snapshot_is_installing(replica)) {
+    if (replica != NULL && !replica_is_installing(replica)) {
         node_check_read(groups->ctx, machine_next_expiry(&replica->machine, &ms));
     }
     return ms;

@@ -107,12 +107,12 @@ enum snapshot_need snapshot_need_of(const struct replica *replica, raft_term ter
          * acknowledged entries that the snapshot removes for lost. */
         return SNAPSHOT_NEED_LATER;
     }
-    if (!replica->fence.is_up) {
+    if (!replica->quarantine.is_up) {
         return index <= raft->commit_index ? SNAPSHOT_NEED_NONE : SNAPSHOT_NEED_NOW;
     }
     /* A quarantined replica takes only a snapshot past the quarantine's index, since only that
      * shows after a crash that the state was replaced. The quarantine must be durable first. */
-    if (index <= replica->fence.at) {
+    if (index <= replica->quarantine.at) {
         return SNAPSHOT_NEED_NONE;
     }
     return quarantine_is_durable(replica) ? SNAPSHOT_NEED_NOW : SNAPSHOT_NEED_LATER;
@@ -120,14 +120,14 @@ enum snapshot_need snapshot_need_of(const struct replica *replica, raft_term ter
 
 void installation_begin(struct replica *replica, raft_index index, raft_term index_term)
 {
-    Q_CHECK(!snapshot_installs_any(replica->groups));
+    Q_CHECK(!groups_any_is_installing(replica->groups));
     replica->groups->installation = (struct installation){
         .replica = replica,
         .index = index,
         .index_term = index_term,
-        .keeps_log = replica->fence.is_up && index <= replica->raft.commit_index,
+        .keeps_log = replica->quarantine.is_up && index <= replica->raft.commit_index,
     };
-    if (snapshot_freezes_log(replica)) {
+    if (replica_log_is_frozen(replica)) {
         /* The log is kept for the archives now, and not when it is reset: a restart in between
          * would forget the commit index. */
         const struct raft *raft = &replica->raft;
@@ -161,7 +161,7 @@ bool installation_complete(struct groups *groups)
     } else if (is_persistent) {
         install_end(groups);
     }
-    return !snapshot_installs_any(groups);
+    return !groups_any_is_installing(groups);
 }
 
 int snapshot_sync_names(struct node_context *ctx)

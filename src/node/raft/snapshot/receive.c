@@ -206,7 +206,7 @@ static void continue_stream(struct replica *replica, const struct snapshot_data 
     const uint32_t next = incoming->at.sequence;
     const bool is_chunk = data->kind != SNAPSHOT_DATA_OFFER;
     /* One snapshot is installed at a time. The sender repeats a chunk that is not taken. */
-    const bool must_wait = data->kind == SNAPSHOT_DATA_LAST && snapshot_installs_any(groups);
+    const bool must_wait = data->kind == SNAPSHOT_DATA_LAST && groups_any_is_installing(groups);
     incoming->heard_at_ms = groups->ctx->now_ms;
     incoming->total = data->total;
     incoming->round = data->round > incoming->round ? data->round : incoming->round;
@@ -310,7 +310,7 @@ static void begin_stream(struct replica *replica, node_id from, const struct sna
 static bool can_follow_log(const struct replica *replica, const struct snapshot_data *offer)
 {
     const raft_index committed = replica->raft.commit_index;
-    return !replica->fence.is_up && committed > 0 && committed >= offer->log_start;
+    return !replica->quarantine.is_up && committed > 0 && committed >= offer->log_start;
 }
 
 static void consider_stream(struct replica *replica, node_id from, const struct snapshot_data *data)
@@ -364,9 +364,9 @@ void snapshot_receive_data(struct groups *groups, node_id from, struct reader *r
             answer_other_stream(groups, from, &data,
                                 (struct snapshot_reply){.kind = SNAPSHOT_REPLY_REFUSED});
         }
-    } else if (replica->resume.is_done && is_current) {
+    } else if (replica->rollback_check.is_done && is_current) {
         continue_stream(replica, &data);
-    } else if (replica->resume.is_done) {
+    } else if (replica->rollback_check.is_done) {
         consider_stream(replica, from, &data);
     }
 }
@@ -391,7 +391,7 @@ void snapshot_receive_tick(struct groups *groups)
         refuse_stream(groups, status.failure);
     } else if (status.failure != Q_OK) {
         node_fail_storage(groups->ctx, status.failure, "installing snapshots/ into db/ failed");
-    } else if (status.phase == STAGING_INGESTED && !snapshot_installs_any(groups)) {
+    } else if (status.phase == STAGING_INGESTED && !groups_any_is_installing(groups)) {
         forget_stream(groups); /* The shard was dropped meanwhile. */
     } else if (status.phase == STAGING_INGESTED && installation_complete(groups)) {
         acknowledge_position(groups, (struct snapshot_reply){.kind = SNAPSHOT_REPLY_INSTALLED});
@@ -403,15 +403,15 @@ void snapshot_receive_tick(struct groups *groups)
 
 uint64_t snapshot_receive_deadline(const struct groups *groups)
 {
-    return snapshot_installs_any(groups) ? groups->ctx->now_ms + 1
-                                         : staging_deadline(groups->snapshots->staging);
+    return groups_any_is_installing(groups) ? groups->ctx->now_ms + 1
+                                            : staging_deadline(groups->snapshots->staging);
 }
 
 void snapshot_receive_leave(const struct replica *replica)
 {
     struct groups *groups = replica->groups;
     const struct snapshot_progress *at = &groups->snapshots->incoming.at;
-    if (snapshot_is_installing(replica)) {
+    if (replica_is_installing(replica)) {
         groups->installation = (struct installation){0};
     }
     overtaking_receive_leave(replica);

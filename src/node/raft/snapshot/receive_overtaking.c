@@ -536,7 +536,7 @@ void snapshot_receive_chunk(struct replica *replica,
     }
     const bool same =
         is_same_sender(groups, from) && receiver->replica == replica && receiver->id == chunk->id;
-    if (snapshot_is_installing(replica)) {
+    if (replica_is_installing(replica)) {
         if (same) {
             send_ack(replica, from, chunk->id, receiver->next_sequence, SNAPSHOT_CONTINUE);
         }
@@ -575,7 +575,7 @@ void snapshot_receive_chunk(struct replica *replica,
         const struct snapshot_transfer transfer = transfer_of(groups->snapshots->overtaking);
         /* The sender does not say when it gives up. */
         transfer_update(groups, &transfer)->expires_at_ms =
-            snapshot_is_installing(replica) ? UINT64_MAX : groups->ctx->now_ms + PATIENCE_MS;
+            replica_is_installing(replica) ? UINT64_MAX : groups->ctx->now_ms + PATIENCE_MS;
         send_ack(replica, from, chunk->id, groups->snapshots->overtaking->next_sequence,
                  SNAPSHOT_CONTINUE);
         return;

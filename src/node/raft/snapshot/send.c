@@ -105,7 +105,8 @@ static struct replica *first_waiting(struct groups *groups, node_id to)
     for (struct list *at = groups->streams_wanted.next; at != &groups->streams_wanted; at = next) {
         struct replica *replica = LIST_ITEM(at, struct replica, stream_link);
         next = at->next;
-        if (replica->stream_asked_ms + patience_ms < groups->ctx->now_ms || replica->fence.is_up) {
+        if (replica->stream_asked_ms + patience_ms < groups->ctx->now_ms ||
+            replica->quarantine.is_up) {
             list_remove(at);
         } else if (to != NODE_NONE ? replica->stream_to == to
                                    : is_free(groups, replica->stream_to)) {
@@ -158,7 +159,7 @@ static bool may_begin(struct replica *replica, node_id to)
     const struct peer *peer = links_peer(groups->links, to);
     const struct transfer_record *record = transfer_find(groups, replica->group, to);
     return peer != NULL && (record == NULL || groups->ctx->now_ms >= record->retry_at_ms) &&
-           !snapshot_is_installing(replica) && !replica->fence.is_up;
+           !replica_is_installing(replica) && !replica->quarantine.is_up;
 }
 
 /* ---- ending ---- */
@@ -428,7 +429,7 @@ static void tick_sender(struct snapshot_sender *sender)
 {
     struct snapshot_stream *stream = &sender->stream;
     struct groups *groups = stream->replica->groups;
-    if (stream->replica->fence.is_up) {
+    if (stream->replica->quarantine.is_up) {
         withdraw_stream(sender); /* Chunks leave only below, so none follows the quarantine. */
         return;
     }
@@ -481,8 +482,8 @@ uint64_t snapshot_send_deadline(const struct groups *groups)
     uint64_t earliest = UINT64_MAX;
     for (struct list *at = groups->streams.next; at != &groups->streams; at = at->next) {
         const struct snapshot_stream *stream = &sender_at(at)->stream;
-        const uint64_t at_ms =
-            stream->replica->fence.is_up ? groups->ctx->now_ms : snapshot_stream_deadline(stream);
+        const uint64_t at_ms = stream->replica->quarantine.is_up ? groups->ctx->now_ms
+                                                                 : snapshot_stream_deadline(stream);
         earliest = at_ms < earliest ? at_ms : earliest;
     }
     return earliest;
@@ -541,17 +542,18 @@ void snapshot_send_on_request(struct replica *replica,
                               const struct rebuild_request *request)
 {
     const struct raft *raft = &replica->raft;
-    if (raft->role != RAFT_LEADER || raft->hard.term != request->term || replica->fence.is_up ||
-        raft_progress_of(raft, from) == NULL) {
+    if (raft->role != RAFT_LEADER || raft->hard.term != request->term ||
+        replica->quarantine.is_up || raft_progress_of(raft, from) == NULL) {
         return;
     }
-    replica->fence.requester = from;
-    replica->fence.requested_at_ms = replica->ctx->now_ms;
-    if (replica->fence.miscount == MISCOUNT_QUARANTINE) {
-        replica->fence.miscount = MISCOUNT_HAND_OVER; /* One replica in quarantine is enough. */
+    replica->quarantine.requester = from;
+    replica->quarantine.requested_at_ms = replica->ctx->now_ms;
+    if (replica->quarantine.miscount == MISCOUNT_QUARANTINE) {
+        /* One replica in quarantine is enough. */
+        replica->quarantine.miscount = MISCOUNT_HAND_OVER;
     }
-    if (replica->fence.miscount != MISCOUNT_NONE &&
-        replica->ctx->now_ms < replica->fence.hand_over_at_ms) {
+    if (replica->quarantine.miscount != MISCOUNT_NONE &&
+        replica->ctx->now_ms < replica->quarantine.hand_over_at_ms) {
         return; /* The snapshot would read the whole shard, and fail again. */
     }
     if (raft->applied_index > request->applied) {

@@ -331,7 +331,7 @@ void queues_serve(struct router *router)
         struct replica *replica = groups_replica(router->groups, queue->group);
         /* A replica that fails this test is about to drop all its waiters, so it grants nothing. */
         if (replica != NULL && replica->raft.role == RAFT_LEADER &&
-            !snapshot_is_installing(replica)) {
+            !replica_is_installing(replica)) {
             serve_queue(router, replica, queue);
         }
     }

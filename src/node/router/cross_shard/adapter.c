@@ -217,7 +217,7 @@ static bool run(void *context, keyspace_id id, struct workspace *workspace, enum
 static struct machine *machine_if_led(struct replica *replica)
 {
     const bool leads = replica != NULL && replica->raft.role == RAFT_LEADER &&
-                       !snapshot_is_installing(replica) && !replica->fence.is_up;
+                       !replica_is_installing(replica) && !replica->quarantine.is_up;
     return leads ? &replica->machine : NULL;
 }
 

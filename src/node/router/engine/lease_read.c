@@ -86,7 +86,7 @@ bool lease_read_try(struct router *router, struct replica *replica, struct node_
 
 void lease_read_turn(struct replica *replica)
 {
-    if (!raft_lease_needs_announcing(&replica->raft) || snapshot_is_installing(replica)) {
+    if (!raft_lease_needs_announcing(&replica->raft) || replica_is_installing(replica)) {
         return;
     }
     raft_index index = 0;

@@ -26,7 +26,7 @@ bool request_divert_read(struct router *router,
                          struct replica *replica,
                          struct node_request *request)
 {
-    if (!replica->fence.is_up) {
+    if (!replica->quarantine.is_up) {
         return false;
     }
     if (request->request.level == LEVEL_LOCAL) {
@@ -185,7 +185,7 @@ Q_NOINLINE void request_read_local(struct router *router,
     const uint64_t age = replica_age_ms(replica);
     const uint64_t limit = request->request.max_stale_ms;
     Q_MARK_IF(REPLICA_NEVER_FRESH, age == UINT64_MAX);
-    if (snapshot_is_installing(replica)) {
+    if (replica_is_installing(replica)) {
         Q_MARK(REQUEST_LOCAL_INSTALLING);
         request_fail(router, request, "TRYAGAIN", "this replica is installing a snapshot");
     } else if (limit > 0 && age > limit && replica->raft.quiet) {
@@ -332,7 +332,7 @@ Q_NOINLINE Q_FLATTEN void requests_serve_ready(struct router *router, struct rep
 void requests_continue_reads(struct router *router, struct replica *replica)
 {
     /* No reads while a snapshot is installed; requests_on_snapshot resumes them. */
-    if (!list_is_empty(&replica->requests->ready) && !snapshot_is_installing(replica)) {
+    if (!list_is_empty(&replica->requests->ready) && !replica_is_installing(replica)) {
         requests_serve_ready(router, replica);
     }
 }

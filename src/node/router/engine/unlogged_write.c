@@ -136,7 +136,7 @@ Q_NOINLINE void unlogged_write_serve(struct router *router,
     /* Under another leader, the entries that the reply depends on may have been replaced. */
     const bool still_leads = replica->raft.role == RAFT_LEADER &&
                              replica->raft.hard.term == request->order.term &&
-                             !replica->fence.is_up;
+                             !replica->quarantine.is_up;
     if (still_leads && replica->raft.applied_index < request->awaited_index) {
         Q_MARK(UNLOGGED_AWAITS_COMMIT);
         request_wait(request, REQUEST_DUE, &replica->requests->due_reads);

@@ -130,7 +130,7 @@ struct replica *long_run_replica(const struct long_run *run)
 bool long_run_has_sound_replica(const struct long_run *run)
 {
     const struct replica *replica = long_run_replica(run);
-    return replica != NULL && !snapshot_is_installing(replica) && !replica->fence.is_up;
+    return replica != NULL && !replica_is_installing(replica) && !replica->quarantine.is_up;
 }
 
 void long_runs_init(struct router *router)

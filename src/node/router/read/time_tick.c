@@ -41,7 +41,7 @@ static bool may_tick(const struct replica *replica)
     const struct raft *raft = &replica->raft;
     return replica->machine.meta.expiring_count > 0 && raft->role == RAFT_LEADER &&
            raft->applied_index >= raft->term_start_index && raft->transfer_target == NODE_NONE &&
-           !snapshot_is_installing(replica);
+           !replica_is_installing(replica);
 }
 
 /* Returns when the next key expires, avoiding needless engine reads; UINT64_MAX if a pending entry

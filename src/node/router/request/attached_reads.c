@@ -49,7 +49,7 @@ Q_NOINLINE bool attached_reads_fit(const struct router *router, const struct nod
     /* If an error halts the pipeline, a failed read must stop the write, so the read cannot be
      * attached. */
     if (!has_one_entry || write->pipeline->on_error != ON_ERROR_CONTINUE || replica == NULL ||
-        !replica_is_running(replica) || replica->fence.is_up || !is_settled(replica)) {
+        !replica_is_running(replica) || replica->quarantine.is_up || !is_settled(replica)) {
         return false;
     }
     /* A long attached read keeps its snapshot while it waits. So while snapshots fill the memory,

@@ -60,7 +60,7 @@ struct bytes causality_to_send(const struct router *router,
 void causality_show(struct router *router, struct node_request *request)
 {
     const struct replica *replica = groups_replica(router->groups, request->group);
-    if (replica == NULL || snapshot_is_installing(replica)) {
+    if (replica == NULL || replica_is_installing(replica)) {
         return;
     }
     const struct machine *machine = &replica->machine;
@@ -84,7 +84,8 @@ bool causality_is_here(const struct replica *replica, const struct node_request 
 {
     const struct node_context *ctx = replica->ctx;
     if (!is_causal_read(request) || request_is_remote(request) || request->turned_away > 0 ||
-        snapshot_is_installing(replica) || replica->fence.is_up || replica_is_filling(replica)) {
+        replica_is_installing(replica) || replica->quarantine.is_up ||
+        replica_is_filling(replica)) {
         return false;
     }
     const struct cluster_keyspace *keyspace = keyspace_of(ctx, replica->group);

@@ -429,7 +429,7 @@ static void note_evaluation(struct router *router,
     timing_note_execution(router, request, evaluation->usage.ms);
     timing_note_slowest(evaluation->machine, request);
     if (evaluation->usage.ms > router->ctx->options.election_min_ms) {
-        stall_note_own(router->ctx);
+        stall_note_long_work(router->ctx);
     }
 }
 

@@ -43,10 +43,10 @@ TEST(alone_it_serves_level_one_and_its_raft_groups_stay_silent)
     EXPECT(loose_holds(1, LEVEL_ONE, "k", "first"));
     loose_set(1, LEVEL_ONE, "k", "second");
     EXPECT(loose_is_refused(loose_run(1, OP_GET, LEVEL_QUORUM, "k", NULL), "NOREPLICAS"));
-    EXPECT(!groups_replica(loose_node(1)->groups, CLUSTER_GROUP_ROOT)->resume.is_done);
+    EXPECT(!groups_replica(loose_node(1)->groups, CLUSTER_GROUP_ROOT)->rollback_check.is_done);
     start_and_wait(2);
     EXPECT(loose_holds(2, LEVEL_QUORUM, "k", "second"));
-    EXPECT(groups_replica(loose_node(1)->groups, CLUSTER_GROUP_ROOT)->resume.is_done);
+    EXPECT(groups_replica(loose_node(1)->groups, CLUSTER_GROUP_ROOT)->rollback_check.is_done);
     loose_close();
 }
 
@@ -116,7 +116,7 @@ TEST(a_new_raft_replica_does_not_stop_a_running_node)
         root_step(&world);
     }
     const struct replica *added = groups_replica(fourth->groups, CLUSTER_GROUP_ROOT);
-    REQUIRE(added != NULL && !added->resume.is_done);
+    REQUIRE(added != NULL && !added->rollback_check.is_done);
     EXPECT(leaderless_shards_may_run(fourth->leaderless));
     EXPECT(groups_any_is_active(fourth->groups));
     loose_close();

@@ -364,7 +364,7 @@ TEST(long_work_on_every_node_wakes_no_quiet_group)
     open_quietly();
     world.now_ms += 2000;
     for (node_id id = 1; id <= 3; id++) {
-        node_note_stall(world.places[id].node->groups);
+        stall_extend_timeouts(world.places[id].node->groups);
     }
     for (int i = 0; i < 1000; i++) {
         world_step(&world);
@@ -382,7 +382,7 @@ TEST(repeated_long_work_on_the_survivors_does_not_hide_a_dead_leader)
         world_run_for(&world, 100);
         for (node_id id = 1; id <= 3; id++) {
             if (id != dead) {
-                node_note_stall(world.places[id].node->groups);
+                stall_extend_timeouts(world.places[id].node->groups);
             }
         }
     }

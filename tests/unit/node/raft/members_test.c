@@ -173,7 +173,7 @@ static void run_to_installation(node_id id)
     for (int i = 0; i < 10000; i++) {
         world.now_ms++;
         world_deliver(&world);
-        if (snapshot_installs_any(world.places[id].node->groups)) {
+        if (groups_any_is_installing(world.places[id].node->groups)) {
             return;
         }
         world_turns(&world);
@@ -220,7 +220,7 @@ TEST(when_the_log_is_discarded_the_state_says_who_the_members_are)
     const struct raft_configuration target = demote_in_absence(&third);
     run_to_installation(third);
     world.places[third].disk_holds = true;
-    for (int i = 0; i < 1000 && snapshot_installs_any(world.places[third].node->groups); i++) {
+    for (int i = 0; i < 1000 && groups_any_is_installing(world.places[third].node->groups); i++) {
         world_step(&world);
     }
     world_crash(&world, third, 0);

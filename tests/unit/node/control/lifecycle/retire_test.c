@@ -335,9 +335,9 @@ TEST(who_comes_back_asks_those_who_have_the_group_now)
     }
     REQUIRE(is_placed(now, 3));
     root_start(&world, away);
-    REQUIRE(!replica_at(away)->resume.is_done);
+    REQUIRE(!replica_at(away)->rollback_check.is_done);
     world_run_for(&world, 3000);
-    EXPECT(replica_at(away)->resume.is_done);
+    EXPECT(replica_at(away)->rollback_check.is_done);
     expect_equal_states(away, now[1]);
     world_close(&world);
 }

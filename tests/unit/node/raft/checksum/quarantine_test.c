@@ -346,7 +346,7 @@ static bool is_at(struct scene *scene, enum stage stage)
     switch (stage) {
     case STAGE_FENCED: return is_fenced(scene, scene->victim);
     case STAGE_CHUNKS: return node->groups->snapshots->incoming.at.index > 0;
-    case STAGE_INSTALLS: return snapshot_installs_any(node->groups);
+    case STAGE_INSTALLS: return groups_any_is_installing(node->groups);
     case STAGE_LIFTED: return !is_fenced(scene, scene->victim);
     case STAGES: break;
     }
@@ -412,12 +412,12 @@ TEST(entries_go_on_while_the_state_is_replaced)
     scene_open(&scene, (size_t)200 * 1024);
     struct world *world = &scene.world;
     spoil_and_find(&scene, scene.victim);
-    for (int i = 0; i < 5000 && !snapshot_installs_any(world->places[scene.victim].node->groups);
+    for (int i = 0; i < 5000 && !groups_any_is_installing(world->places[scene.victim].node->groups);
          i++) {
         world_step(world);
     }
     struct replica *replica = replica_at(&scene, scene.victim);
-    EXPECT(snapshot_is_installing(replica) && !snapshot_freezes_log(replica));
+    EXPECT(replica_is_installing(replica) && !replica_log_is_frozen(replica));
     /* The third node is away: without the fenced one nothing could be committed. */
     world_crash(world, scene.other, SIZE_MAX);
     const raft_index last = replica->raft.log.last_index;
@@ -442,7 +442,7 @@ TEST(an_idle_group_is_healed_too)
     }
     world_run_for(world, 3000);
     struct replica *replica = replica_at(&scene, scene.victim);
-    replica->fence.at = replica->raft.applied_index;
+    replica->quarantine.at = replica->raft.applied_index;
     scene.holds_requests = false;
     world_run_for(world, 5000);
     EXPECT(!is_fenced(&scene, scene.victim));
@@ -554,11 +554,11 @@ static uint64_t back_off_after_miscount(struct scene *scene, struct replica *rep
 {
     const struct key_tally tally = {.stored = 2, .read = 1, .is_exact = true};
     const uint64_t now_ms = replica->ctx->now_ms;
-    replica->fence.requester = replica->raft.leader;
-    replica->fence.requested_at_ms = now_ms;
+    replica->quarantine.requester = replica->raft.leader;
+    replica->quarantine.requested_at_ms = now_ms;
     quarantine_report_miscount(replica, replica->raft.applied_index, &tally, "backup");
     world_run_for(&scene->world, 100);
-    return replica->fence.hand_over_at_ms - now_ms;
+    return replica->quarantine.hand_over_at_ms - now_ms;
 }
 
 TEST(wrong_counts_in_one_shard_do_not_lengthen_the_back_off_of_another)
@@ -592,9 +592,9 @@ TEST(a_leader_with_a_wrong_count_rarely_tries_to_hand_over_to_quarantined_follow
     (void)back_off_after_miscount(&scene, leader);
     size_t attempts = 1;
     for (int second = 0; second < 100; second++) {
-        const uint64_t next_ms = leader->fence.hand_over_at_ms;
+        const uint64_t next_ms = leader->quarantine.hand_over_at_ms;
         world_run_for(&scene.world, 1000);
-        attempts += leader->fence.hand_over_at_ms != next_ms;
+        attempts += leader->quarantine.hand_over_at_ms != next_ms;
     }
     EXPECT(attempts == 4); /* After 0, 10, 30 and 70 s. */
     EXPECT(world_leader(&scene.world) == scene.leader);

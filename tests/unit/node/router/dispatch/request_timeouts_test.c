@@ -101,7 +101,7 @@ TEST(a_busy_node_still_reports_a_shard_without_a_majority_as_down)
     const node_id leader = leader_of_a();
     isolate(&world, leader, true);
     world_run_for(&world, 2000);
-    stall_note_own(world.places[leader].node->ctx);
+    stall_note_long_work(world.places[leader].node->ctx);
     EXPECT(mset_says(leader, "b", "CLUSTERDOWN") && mset_says(leader, "a", "CLUSTERDOWN"));
     world_close(&world);
 }

@@ -176,8 +176,8 @@ static void remember_earlier_attempt(struct replica *replica, const struct node_
     const struct raft_entry entry = {.kind = RAFT_ENTRY_COMMAND,
                                      .hlc = write->attempt.after + 1,
                                      .payload = payload_bytes(write->payload)};
-    reply_cache_note(replica, replica->outcomes.last + 1, &entry, 0, buf_bytes(&reply));
-    replica->outcomes.last--;
+    reply_cache_note(replica, replica->reply_cache.last + 1, &entry, 0, buf_bytes(&reply));
+    replica->reply_cache.last--;
     buf_deinit(&reply);
 }
 
@@ -350,11 +350,11 @@ TEST(remembered_replies_are_bounded_in_size_and_age)
                    (struct request){.op = OP_GETEX, .args = args, .arg_count = 1}, 0);
         answer_wait(&world, answer);
     }
-    EXPECT(replica->outcomes.bytes > REPLY_CACHE_BYTES_MAX / 2);
-    EXPECT(replica->outcomes.bytes <= REPLY_CACHE_BYTES_MAX);
+    EXPECT(replica->reply_cache.bytes > REPLY_CACHE_BYTES_MAX / 2);
+    EXPECT(replica->reply_cache.bytes <= REPLY_CACHE_BYTES_MAX);
     world_run_for(&world, (uint64_t)2 * world.options.request_timeout_ms + 1);
     EXPECT(node_says(&world, leader, "INCR n", "1"));
-    EXPECT(replica->outcomes.bytes < size);
+    EXPECT(replica->reply_cache.bytes < size);
     heap_free(value);
     caller_close(&caller);
     world_close(&world);

@@ -419,7 +419,7 @@ TEST(a_long_local_read_is_repeated_when_a_snapshot_replaces_its_replica)
         }
         const bool was_running = has_long_runs(follower);
         world_step(&world);
-        is_hit = was_running && snapshot_is_installing(shard_at(&world, follower));
+        is_hit = was_running && replica_is_installing(shard_at(&world, follower));
     }
     REQUIRE(is_hit && read.count == 0);
     EXPECT(answer_says(&world, &read, "6000"));
