@@ -568,7 +568,7 @@ static void retire(struct crash_run *run)
     for (node_id peer = 2; peer <= RIG_NODES_MAX; peer++) {
         run->rig.peers[peer].is_mute = true;
     }
-    groups_retire(node->control, groups_replica(node->groups, group));
+    retire_replica(node->control, groups_replica(node->groups, group));
     rig_advance(&run->rig, 1500); /* Waits until its rows are durably deleted. */
     for (node_id peer = 2; peer <= RIG_NODES_MAX; peer++) {
         run->rig.peers[peer].is_mute = false;
@@ -578,7 +578,7 @@ static void retire(struct crash_run *run)
 
 static void restart_replica(struct crash_run *run)
 {
-    const int err = groups_start_replica_now(run->rig.node->control, rig_group_id(&run->rig));
+    const int err = lifecycle_ensure_replica(run->rig.node->control, rig_group_id(&run->rig));
     rig_run_until_idle(&run->rig);
     script_expect(run, err == Q_OK && rig_raft(&run->rig)->promised_index > 0,
                   "the replica has not come back, or is bound by nothing");
@@ -690,7 +690,7 @@ const struct crash_workload CRASH_WORKLOADS[] = {
      run_groups_lagging},
     {"groups_snapshot", "a snapshot of one, entries of the other", 3, 2, SEGMENT, KEEP,
      run_groups_snapshot},
-    {"groups_retire", "one of two goes and comes back", 3, 2, 1536, 1200, run_groups_retire},
+    {"retire_replica", "one of two goes and comes back", 3, 2, 1536, 1200, run_groups_retire},
     {"conversion", "a list becomes a tree, and is deleted", 3, 1, 65536, KEEP, run_conversion},
     {"snapshot_send", "a leader that compacts and sends one", 3, 1, 2048, 1200, run_snapshot_send},
 };

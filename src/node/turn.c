@@ -74,10 +74,10 @@
 /* Starts the groups from an empty log, once the first cluster map has been stored. */
 static void start_groups(struct node *node)
 {
-    struct startup *recovery = startup_empty();
+    struct startup *startup = startup_empty();
     char error[512] = "";
-    const int err = groups_start(node->control, recovery, error, sizeof error);
-    startup_free(recovery);
+    const int err = lifecycle_start(node->control, startup, error, sizeof error);
+    startup_free(startup);
     if (err != Q_OK) {
         node_fail(node->ctx, err, "%s", error);
         return;

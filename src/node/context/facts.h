@@ -24,7 +24,7 @@ const struct cluster_map *node_map(const struct node_context *ctx);
  * Never check it before accepting one, because other nodes may learn of the finalization first.
  * Never check it in the state machine either. Only versions above CLUSTER_VERSION_MIN need it.
  *
- * The result is false until groups_start, so also while startup reads the log.
+ * The result is false until lifecycle_start, so also while startup reads the log.
  */
 bool node_has_version(const struct node_context *ctx, uint16_t cluster_version);
 struct wal *node_wal(struct node_context *ctx);

@@ -31,7 +31,7 @@ static void follow_map(struct control *control)
         node_fail(control->ctx, err, "%s", error);
         return;
     }
-    groups_follow_map(control);
+    lifecycle_follow_map(control);
     reconfig_follow_map(control);
     resharding_follow_map(control);
     events_follow_map(control);
@@ -60,7 +60,7 @@ struct control *control_new(struct node_context *ctx,
 
 int control_start(struct control *control, char *error, size_t error_size)
 {
-    struct startup *recovery = NULL;
+    struct startup *startup = NULL;
     int err = upgrade_start(control->links, error, error_size);
     if (err == Q_OK) {
         err = excluded_nodes_load(control, error, error_size);
@@ -78,7 +78,7 @@ int control_start(struct control *control, char *error, size_t error_size)
         err = split_brain_start(control, error, error_size);
     }
     if (err == Q_OK) {
-        err = groups_open(control, error, error_size);
+        err = lifecycle_open(control, error, error_size);
     }
     if (err == Q_OK) {
         err = snapshot_recover(control->groups, error, error_size);
@@ -87,20 +87,20 @@ int control_start(struct control *control, char *error, size_t error_size)
         err = archive_holds_load(control->groups, error, error_size);
     }
     if (err == Q_OK) {
-        err = startup_open_log(control, &recovery, error, error_size);
+        err = startup_open_log(control, &startup, error, error_size);
     }
     if (err == Q_OK) {
         err = kept_log_load(control->groups, error, error_size);
     }
     if (err == Q_OK && control->ctx->identity.cluster_id != 0) {
-        err = groups_start(control, recovery, error, error_size);
+        err = lifecycle_start(control, startup, error, error_size);
     } else if (err == Q_OK) {
-        err = startup_expect_nothing(recovery, error, error_size);
+        err = startup_expect_nothing(startup, error, error_size);
     }
     if (err == Q_OK && control->ctx->booted) {
         witnessed_load(control);
     }
-    startup_free(recovery);
+    startup_free(startup);
     return err;
 }
 

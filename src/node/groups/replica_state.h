@@ -93,7 +93,7 @@ struct replica {
     struct replica_checksums checks;
     struct quarantine quarantine;
     bool has_resigned;         /* node_resign has begun a leadership transfer. */
-    bool is_leaving;           /* groups_retire has been called. */
+    bool is_leaving;           /* retire_replica has been called. */
     uint64_t leaving_since_ms; /* When `is_leaving` was set. */
 
     struct changes changes; /* Keys that recent entries have changed. */

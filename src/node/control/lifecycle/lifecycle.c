@@ -26,7 +26,7 @@
 
 #include <stdio.h>
 
-void groups_start_leaderless(struct control *control)
+void lifecycle_start_leaderless(struct control *control)
 {
     static const struct leaderless_log_found nothing = {.state = NULL};
     bool has_news = false;
@@ -93,7 +93,7 @@ static int load_map(struct node_context *ctx, char *error, size_t error_size)
     return err;
 }
 
-int groups_open(struct control *control, char *error, size_t error_size)
+int lifecycle_open(struct control *control, char *error, size_t error_size)
 {
     const bool is_known = control->ctx->identity.cluster_id != 0;
     if (!is_known) {
@@ -124,7 +124,7 @@ static void drop_routes(struct control *control)
         }
         if (!route->is_gone) {
             Q_MARK(GROUP_GONE);
-            groups_forget(control, route->group);
+            retire_forget_group(control, route->group);
             route->is_gone = true;
         }
         if (!requests_group_gone(control->router, route->group)) {
@@ -160,25 +160,25 @@ static void follow_replicas(struct control *control)
                                  replica_life_is_retired(&route->leaderless->life) &&
                                  groups_wants_replica(control->ctx, route->group);
         if (route->is_leaderless && route->leaderless != NULL && (!is_kept || is_outdated)) {
-            groups_retire_leaderless(control, route->leaderless);
+            retire_leaderless_replica(control, route->leaderless);
         } else if (route->is_leaderless) {
             continue;
         } else if (groups_wants_replica(control->ctx, route->group)) {
-            (void)groups_start_replica_now(control, route->group);
+            (void)lifecycle_ensure_replica(control, route->group);
         } else if (route->replica != NULL && !is_kept) {
-            groups_retire(control, route->replica);
+            retire_replica(control, route->replica);
         }
     }
-    groups_start_leaderless(control);
+    lifecycle_start_leaderless(control);
 }
 
-void groups_take_map(struct control *control)
+void lifecycle_take_map(struct control *control)
 {
     peers_follow_map(control->links);
     groups_add_routes(control->groups);
 }
 
-void groups_follow_map(struct control *control)
+void lifecycle_follow_map(struct control *control)
 {
     peers_follow_map(control->links);
     groups_add_routes(control->groups); /* First: requests of dropped groups go to the new ones. */
@@ -189,7 +189,7 @@ void groups_follow_map(struct control *control)
     rollback_driver_follow_map(control->groups);
 }
 
-void groups_forget_guess(struct control *control)
+void lifecycle_forget_guess(struct control *control)
 {
     Q_CHECK(groups_replica_count(control->groups) == 0);
     requests_refuse_all(control->router,
@@ -198,7 +198,7 @@ void groups_forget_guess(struct control *control)
     groups_free_routes(control->groups);
 }
 
-void groups_remove(struct control *control, struct replica *replica)
+void lifecycle_remove_replica(struct control *control, struct replica *replica)
 {
     reconfig_leave(control, replica);
     resharding_leave(control, replica);
@@ -214,18 +214,21 @@ static void redo_retirement(struct control *control, group_id group)
     struct replica *replica = groups_replica(control->groups, group);
     struct leaderless_replica *leaderless = groups_leaderless(control->groups, group);
     if (replica != NULL) {
-        groups_retire(control, replica);
+        retire_replica(control, replica);
     } else if (leaderless != NULL) {
-        groups_retire_leaderless(control, leaderless);
+        retire_leaderless_replica(control, leaderless);
     }
 }
 
-int groups_start(struct control *control, struct startup *recovery, char *error, size_t error_size)
+int lifecycle_start(struct control *control,
+                    struct startup *startup,
+                    char *error,
+                    size_t error_size)
 {
     int err = Q_OK;
     if (control->ctx->view.map->cluster_id != control->ctx->identity.cluster_id) {
         /* The cluster has just formed: replace the guessed map. */
-        err = groups_open(control, error, error_size);
+        err = lifecycle_open(control, error, error_size);
     }
     if (err == Q_OK) {
         err = upgrade_follow_map(control->links);
@@ -237,18 +240,18 @@ int groups_start(struct control *control, struct startup *recovery, char *error,
     for (size_t i = 0; i < groups_route_count(control->groups) && err == Q_OK; i++) {
         const group_id group = groups_route_at(control->groups, i)->group;
         const bool is_wanted = groups_wants_replica(control->ctx, group);
-        const bool has_any = is_wanted || startup_has_replica(recovery, group);
+        const bool has_any = is_wanted || startup_has_replica(startup, group);
         if (has_any && groups_route_at(control->groups, i)->is_leaderless) {
-            err = startup_start_leaderless(control, group, recovery, error, error_size);
+            err = startup_start_leaderless(control, group, startup, error, error_size);
         } else if (has_any) {
-            err = startup_start_replica(control, group, recovery, error, error_size);
+            err = startup_start_replica(control, group, startup, error, error_size);
         }
         if (err == Q_OK && !groups_keeps_replica(control->ctx, group)) {
             redo_retirement(control, group);
         }
     }
     if (err == Q_OK) {
-        err = startup_expect_known(control, recovery, error, error_size);
+        err = startup_expect_known(control, startup, error, error_size);
     }
     if (err == Q_OK) {
         err = retire_find_rows(control, error, error_size);
@@ -270,7 +273,7 @@ void lifecycle_init(struct control *control)
 void lifecycle_deinit(struct control *control)
 {
     while (groups_replica_count(control->groups) > 0) {
-        groups_remove(
+        lifecycle_remove_replica(
             control, groups_replica_at(control->groups, groups_replica_count(control->groups) - 1));
     }
     retire_deinit(control);

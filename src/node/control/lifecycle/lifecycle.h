@@ -10,30 +10,33 @@ struct startup; /* The log's contents, kept from opening it until the replicas s
 /* Creates the routes to all groups, from the stored map, the genesis map or a guess based on the
  * address list, whichever is known. Call it before any request, and again when the cluster has
  * formed. Returns Q_OK, or the error of the map's file. */
-int groups_open(struct control *control, char *error, size_t error_size);
+int lifecycle_open(struct control *control, char *error, size_t error_size);
 /* Call when the cached map has become newer. Updates peers, routes and replicas to match it. */
-void groups_follow_map(struct control *control);
+void lifecycle_follow_map(struct control *control);
 /* Drops the routes that were guessed before the node joined a cluster, and refuses the requests
  * that wait for them. No replica may be running. */
-void groups_forget_guess(struct control *control);
-/* Sets up peers and routes from the node's first map. Call it before groups_start. */
-void groups_take_map(struct control *control);
+void lifecycle_forget_guess(struct control *control);
+/* Sets up peers and routes from the node's first map. Call it before lifecycle_start. */
+void lifecycle_take_map(struct control *control);
 /* Allocate and free control->lifecycle. lifecycle_deinit stops the replicas. */
 void lifecycle_init(struct control *control);
 void lifecycle_deinit(struct control *control);
 /* Starts the Raft and leaderless replicas that this node should have, from the log's contents. */
-int groups_start(struct control *control, struct startup *recovery, char *error, size_t error_size);
+int lifecycle_start(struct control *control,
+                    struct startup *startup,
+                    char *error,
+                    size_t error_size);
 
 /* retire.c */
 /* Ensures that this node has a replica of the group, which must be in the map. A new replica starts
  * with an empty log and the group's first members; it starts later if an earlier replica's data is
  * still being deleted. A replica that was about to be retired stays. A failure also fails the
  * node. */
-int groups_start_replica_now(struct control *control, group_id group);
+int lifecycle_ensure_replica(struct control *control, group_id group);
 /* Marks the replica for deletion. That happens only after no leader has contacted it for a while,
  * because a node with an outdated map must not drop entries that a leader relies on. Its state and
  * log are deleted; a STATE record remains with its term, its vote and the end of its log. */
-void groups_retire(struct control *control, struct replica *replica);
+void retire_replica(struct control *control, struct replica *replica);
 /* Deletes the replica at once, and forgets what it has acknowledged, because its group has
  * restarted with terms from `term` on. If the map wants a replica here, an empty one is started
  * soon. */
@@ -45,10 +48,10 @@ uint64_t retire_deadline(const struct control *control);
 int startup_open_log(struct control *control, struct startup **out, char *error, size_t error_size);
 /* Returns Q_OK if the log is empty, as it must be before there is a map; else Q_ECORRUPT with a
  * message. */
-int startup_expect_nothing(const struct startup *recovery, char *error, size_t error_size);
+int startup_expect_nothing(const struct startup *startup, char *error, size_t error_size);
 /* Returns an empty struct startup, for a node that has no log yet. */
 struct startup *startup_empty(void);
-void startup_free(struct startup *recovery);
+void startup_free(struct startup *startup);
 
 /* log_compaction.c */
 void log_compaction_tick(struct control *control);

@@ -31,9 +31,9 @@ struct lifecycle {
 
 /* lifecycle.c */
 /* Starts the leaderless replicas that the newest map wants here. A failure fails the node. */
-void groups_start_leaderless(struct control *control);
+void lifecycle_start_leaderless(struct control *control);
 /* Stops and frees the replica. Requests that wait for it are routed again. */
-void groups_remove(struct control *control, struct replica *replica);
+void lifecycle_remove_replica(struct control *control, struct replica *replica);
 
 /* retire.c */
 /* Deletes the replica's state and log now, and starts an empty replica that keeps its term, its
@@ -41,13 +41,13 @@ void groups_remove(struct control *control, struct replica *replica);
 void retire_and_restart(struct control *control, struct replica *replica);
 /* Deletes a leaderless replica that has handed over its writes. A new replica of the shard can
  * start once that deletion is durable. */
-void groups_retire_leaderless(struct control *control, struct leaderless_replica *replica);
+void retire_leaderless_replica(struct control *control, struct leaderless_replica *replica);
 /* At startup: notes a retired leaderless replica that may still have rows. */
 void retire_remember_leaderless(struct control *control, group_id group);
 /* Whether the data of an earlier replica of the group is still being deleted. */
 bool retire_is_busy(const struct control *control, group_id group);
 /* Call when the group has left the cluster. Deletes all its local data at once. */
-void groups_forget(struct control *control, group_id group);
+void retire_forget_group(struct control *control, group_id group);
 /* Writes the STATE record of a retired replica's log tail, and keeps its entries for archivers. */
 void retire_keep_tail(struct control *control, const struct log_tail *tail);
 /* Records for archivers that this node never had an entry of a removed shard. */
@@ -63,13 +63,13 @@ void retire_deinit(struct control *control);
 /* Starts a group's replica from engine and log, and adds it. */
 int startup_start_replica(struct control *control,
                           group_id group,
-                          struct startup *recovery,
+                          struct startup *startup,
                           char *error,
                           size_t error_size);
 /* Like startup_start_replica, for a leaderless shard. */
 int startup_start_leaderless(struct control *control,
                              group_id group,
-                             struct startup *recovery,
+                             struct startup *startup,
                              char *error,
                              size_t error_size);
 /* At run time: starts and adds a replica with an empty log. `left` is the retired state of an
@@ -80,12 +80,12 @@ int startup_start_empty_replica(struct control *control,
                                 char *error,
                                 size_t error_size);
 /* Whether the log holds a replica of the group, regardless of the map. */
-bool startup_has_replica(const struct startup *recovery, group_id group);
+bool startup_has_replica(const struct startup *startup, group_id group);
 /* Handles groups that are in the log but have no replica here: retired ones are remembered, and
  * those that have left the cluster are forgotten. Returns Q_ECORRUPT with a message for any other
  * group. */
 int startup_expect_known(struct control *control,
-                         const struct startup *recovery,
+                         const struct startup *startup,
                          char *error,
                          size_t error_size);
 

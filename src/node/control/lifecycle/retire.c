@@ -106,7 +106,7 @@ static void cancel_leaving(struct control *control, struct replica *replica)
     }
 }
 
-void groups_retire(struct control *control, struct replica *replica)
+void retire_replica(struct control *control, struct replica *replica)
 {
     if (!replica->is_leaving) {
         replica->is_leaving = true;
@@ -173,9 +173,9 @@ static void leave_group(struct control *control, struct replica *replica, struct
     cancel_leaving(control, replica);
     if (state.promised_index > 0 && log_tails_want(control->groups, group)) {
         keep_tail_of(control, replica, &state);
-        groups_remove(control, replica);
+        lifecycle_remove_replica(control, replica);
     } else {
-        groups_remove(control, replica);
+        lifecycle_remove_replica(control, replica);
         /* STATE comes first, so that a log cut off between the two records shows a retired
          * replica. */
         save_state(control, group, &state);
@@ -201,7 +201,7 @@ void retire_and_restart(struct control *control, struct replica *replica)
     find_retired(control, group)->is_wanted = true;
 }
 
-void groups_retire_leaderless(struct control *control, struct leaderless_replica *replica)
+void retire_leaderless_replica(struct control *control, struct leaderless_replica *replica)
 {
     const group_id group = replica->group;
     log_event(LOG_INFO, "copy_retired", "shard=%u", group);
@@ -240,7 +240,7 @@ void retire_keep_empty_tail(struct control *control, group_id group)
     }
 }
 
-void groups_forget(struct control *control, group_id group)
+void retire_forget_group(struct control *control, group_id group)
 {
     struct replica *replica = groups_replica(control->groups, group);
     struct leaderless_replica *leaderless = groups_leaderless(control->groups, group);
@@ -257,7 +257,7 @@ void groups_forget(struct control *control, group_id group)
     }
     if (replica != NULL) {
         cancel_leaving(control, replica);
-        groups_remove(control, replica);
+        lifecycle_remove_replica(control, replica);
     } else if (retired != NULL && retired->state.is_retired && retired->state.promised_index == 0) {
         retire_keep_empty_tail(control, group);
     }
@@ -304,7 +304,7 @@ static int restart_replica(struct control *control, group_id group, struct retir
     return Q_OK;
 }
 
-int groups_start_replica_now(struct control *control, group_id group)
+int lifecycle_ensure_replica(struct control *control, group_id group)
 {
     struct replica *replica = groups_replica(control->groups, group);
     if (replica != NULL) {
@@ -437,7 +437,7 @@ static void clean_retired(struct control *control, struct retired *retired)
     }
     if (retired->is_gone || retired->is_leaderless) {
         drop_retired(control, retired);
-        groups_start_leaderless(control);
+        lifecycle_start_leaderless(control);
     } else if (retired->is_wanted && groups_wants_replica(control->ctx, retired->group)) {
         (void)restart_replica(control, retired->group, retired);
     }

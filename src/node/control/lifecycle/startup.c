@@ -31,9 +31,9 @@
 #define PACING_PERIOD_MS 500
 #define WINDOW_BYTES_MIN ((size_t)512 * 1024)
 
-int startup_expect_nothing(const struct startup *recovery, char *error, size_t error_size)
+int startup_expect_nothing(const struct startup *startup, char *error, size_t error_size)
 {
-    if (recovery->stream_count == 0) {
+    if (startup->stream_count == 0) {
         return Q_OK;
     }
     (void)snprintf(error, error_size,
@@ -47,9 +47,9 @@ static bool is_forgotten(const struct startup_stream *stream)
     return !stream->has_state && !stream->has_leaderless && stream->disk_count == 0;
 }
 
-bool startup_has_replica(const struct startup *recovery, group_id group)
+bool startup_has_replica(const struct startup *startup, group_id group)
 {
-    const struct startup_stream *stream = startup_find(recovery, group);
+    const struct startup_stream *stream = startup_find(startup, group);
     return stream != NULL && !is_forgotten(stream) && !stream->state.is_retired &&
            !stream->leaderless.is_retired;
 }
@@ -71,12 +71,12 @@ static void keep_tail_of_stream(struct control *control, const struct startup_st
 }
 
 int startup_expect_known(struct control *control,
-                         const struct startup *recovery,
+                         const struct startup *startup,
                          char *error,
                          size_t error_size)
 {
-    for (size_t i = 0; i < recovery->stream_count; i++) {
-        const struct startup_stream *stream = recovery->streams[i];
+    for (size_t i = 0; i < startup->stream_count; i++) {
+        const struct startup_stream *stream = startup->streams[i];
         const group_id group = stream->group;
         if (is_forgotten(stream) || groups_replica(control->groups, group) != NULL ||
             groups_leaderless(control->groups, group) != NULL || retire_is_busy(control, group)) {
@@ -91,7 +91,7 @@ int startup_expect_known(struct control *control,
                 keep_tail_of_stream(control, stream);
             }
             retire_remember(control, group, &stream->state);
-            groups_forget(control, group);
+            retire_forget_group(control, group);
         } else if (stream->has_leaderless && stream->leaderless.is_retired) {
             retire_remember_leaderless(control, group);
         } else if (stream->state.is_retired) {
@@ -339,12 +339,12 @@ static int start(struct control *control,
 
 int startup_start_replica(struct control *control,
                           group_id group,
-                          struct startup *recovery,
+                          struct startup *startup,
                           char *error,
                           size_t error_size)
 {
     struct startup_stream nothing = {.group = group};
-    struct startup_stream *found = startup_find(recovery, group);
+    struct startup_stream *found = startup_find(startup, group);
     struct replica *replica = NULL;
     const int err = start(control, found != NULL ? found : &nothing, &replica, error, error_size);
     if (err == Q_OK) {
@@ -355,11 +355,11 @@ int startup_start_replica(struct control *control,
 
 int startup_start_leaderless(struct control *control,
                              group_id group,
-                             struct startup *recovery,
+                             struct startup *startup,
                              char *error,
                              size_t error_size)
 {
-    struct startup_stream *stream = startup_find(recovery, group);
+    struct startup_stream *stream = startup_find(startup, group);
     struct leaderless_log_found found = {.state = NULL};
     if (stream != NULL && stream->has_leaderless && stream->leaderless.is_retired) {
         /* A new replica starts once its rows are gone. */

@@ -10,30 +10,30 @@
 
 /* ---- write batches: only one state machine has one at a time ---- */
 
-static void end_batch(struct startup *recovery)
+static void end_batch(struct startup *startup)
 {
-    struct machine *machine = recovery->applying;
-    recovery->applying = NULL;
-    if (machine == NULL || recovery->failure != Q_OK) {
+    struct machine *machine = startup->applying;
+    startup->applying = NULL;
+    if (machine == NULL || startup->failure != Q_OK) {
         return;
     }
-    recovery->failure = machine_commit(machine);
-    if (recovery->failure == Q_OK) {
-        machine_give_back(machine, &recovery->control->ctx->machine_scratch);
+    startup->failure = machine_commit(machine);
+    if (startup->failure == Q_OK) {
+        machine_give_back(machine, &startup->control->ctx->machine_scratch);
     }
 }
 
 /* False after a failure. */
-static bool begin_batch(struct startup *recovery, struct machine *machine)
+static bool begin_batch(struct startup *startup, struct machine *machine)
 {
-    if (recovery->applying != machine || machine->overlay.bytes > APPLY_BYTES_MAX) {
-        end_batch(recovery);
+    if (startup->applying != machine || machine->overlay.bytes > APPLY_BYTES_MAX) {
+        end_batch(startup);
     }
-    if (recovery->failure == Q_OK && recovery->applying == NULL) {
-        machine_borrow(machine, &recovery->control->ctx->machine_scratch);
-        recovery->applying = machine;
+    if (startup->failure == Q_OK && startup->applying == NULL) {
+        machine_borrow(machine, &startup->control->ctx->machine_scratch);
+        startup->applying = machine;
     }
-    return recovery->failure == Q_OK;
+    return startup->failure == Q_OK;
 }
 
 /* ---- Raft groups ---- */
@@ -68,30 +68,30 @@ static bool may_apply(const struct startup_stream *stream, raft_index index)
 
 /* Returns false on failure. An entry that this release cannot decode is left for the replica to
  * report. */
-static bool apply_raft(struct startup *recovery,
+static bool apply_raft(struct startup *startup,
                        struct startup_stream *stream,
                        const struct wal_entry *entry)
 {
-    struct buf *replies = &recovery->replies;
+    struct buf *replies = &startup->replies;
     const struct raft_entry raft = {.term = entry->term,
                                     .hlc = entry->hlc,
                                     .kind = (enum raft_entry_kind)entry->kind,
                                     .payload = entry->payload};
-    if (!begin_batch(recovery, stream->machine)) {
+    if (!begin_batch(startup, stream->machine)) {
         return false;
     }
     const int err = machine_apply(stream->machine, entry->index, &raft, replies);
     buf_recycle(replies, APPLY_BYTES_MAX);
     if (err == Q_ENOMEM) {
-        memory_limits_fail(recovery->control->ctx, stream->machine);
+        memory_limits_fail(startup->control->ctx, stream->machine);
     }
-    recovery->failure = err == Q_EPROTO ? Q_OK : err;
+    startup->failure = err == Q_EPROTO ? Q_OK : err;
     return err == Q_OK;
 }
 
 /* A group's configuration is known only as of the applied index, so the log cannot start earlier.
  * Once one entry is dropped, all up to the applied index must be. */
-static bool compact_raft(struct startup *recovery,
+static bool compact_raft(struct startup *startup,
                          struct startup_stream *stream,
                          const struct wal_entry *entry,
                          bool is_old)
@@ -105,7 +105,7 @@ static bool compact_raft(struct startup *recovery,
         return true;
     }
     if (entry->index > meta->applied_index &&
-        !(is_old && may_apply(stream, entry->index) && apply_raft(recovery, stream, entry))) {
+        !(is_old && may_apply(stream, entry->index) && apply_raft(startup, stream, entry))) {
         return false;
     }
     stream->state.start_index = entry->index;
@@ -131,16 +131,16 @@ static enum startup_stream_mode begin_replica(struct leaderless_shards *leaderle
     return fits ? STREAM_COMPACTING : STREAM_LOADING;
 }
 
-static bool compact_leaderless(struct startup *recovery,
+static bool compact_leaderless(struct startup *startup,
                                struct startup_stream *stream,
                                const struct wal_entry *entry)
 {
     struct leaderless_replica *shadow = stream->shadow;
     const bool is_applied = entry->index <= shadow->machine.meta.applied_index;
-    if (!is_applied && !begin_batch(recovery, &shadow->machine)) {
+    if (!is_applied && !begin_batch(startup, &shadow->machine)) {
         return false;
     }
-    recovery->failure =
+    startup->failure =
         leaderless_log_replay(shadow, (enum leaderless_entry_kind)entry->kind, entry->payload);
     stream->is_compacted = true;
     return true;
@@ -166,34 +166,34 @@ static enum startup_stream_mode begin_compaction(struct control *control,
     return is_whole ? begin_raft(control->ctx, stream) : STREAM_LOADING;
 }
 
-bool startup_compact_entry(struct startup *recovery,
+bool startup_compact_entry(struct startup *startup,
                            struct startup_stream *stream,
                            const struct wal_entry *entry,
                            bool is_old)
 {
     if (stream->mode == STREAM_UNSEEN) {
         stream->mode =
-            is_old ? begin_compaction(recovery->control, stream, entry->index) : STREAM_LOADING;
+            is_old ? begin_compaction(startup->control, stream, entry->index) : STREAM_LOADING;
     }
     if (stream->mode != STREAM_COMPACTING) {
         return stream->mode == STREAM_SKIPPING;
     }
     const bool is_done = stream->shadow != NULL
-                             ? is_old && compact_leaderless(recovery, stream, entry)
-                             : compact_raft(recovery, stream, entry, is_old);
+                             ? is_old && compact_leaderless(startup, stream, entry)
+                             : compact_raft(startup, stream, entry, is_old);
     if (!is_done) {
         stream->mode = STREAM_LOADING;
     }
-    recovery->compacted_count += is_done;
+    startup->compacted_count += is_done;
     return is_done;
 }
 
-void startup_compact_finish(struct startup *recovery)
+void startup_compact_finish(struct startup *startup)
 {
-    end_batch(recovery);
-    buf_deinit(&recovery->replies);
-    for (size_t i = 0; i < recovery->stream_count; i++) {
-        struct startup_stream *stream = recovery->streams[i];
+    end_batch(startup);
+    buf_deinit(&startup->replies);
+    for (size_t i = 0; i < startup->stream_count; i++) {
+        struct startup_stream *stream = startup->streams[i];
         if (stream->machine != NULL) {
             machine_deinit(stream->machine);
             heap_free(stream->machine);
@@ -205,8 +205,8 @@ void startup_compact_finish(struct startup *recovery)
             stream->shadow = NULL;
         }
     }
-    if (recovery->failure == Q_OK && recovery->compacted_count > 0) {
-        struct engine *engine = recovery->control->ctx->engine;
-        recovery->failure = engine->ops->flush(engine, true);
+    if (startup->failure == Q_OK && startup->compacted_count > 0) {
+        struct engine *engine = startup->control->ctx->engine;
+        startup->failure = engine->ops->flush(engine, true);
     }
 }

@@ -14,26 +14,26 @@
 #define ENTRIES_FIRST 16
 
 /* Returns the index at which the group's stream is, or would be inserted. */
-static size_t stream_place(const struct startup *recovery, group_id group)
+static size_t stream_place(const struct startup *startup, group_id group)
 {
-    return LOWER_BOUND(i, recovery->stream_count, recovery->streams[i]->group < group);
+    return LOWER_BOUND(i, startup->stream_count, startup->streams[i]->group < group);
 }
 
 /* Returns the group's stream, creating it if necessary. */
-static struct startup_stream *stream_of(struct startup *recovery, group_id group)
+static struct startup_stream *stream_of(struct startup *startup, group_id group)
 {
-    if (recovery->last != NULL && recovery->last->group == group) {
-        return recovery->last;
+    if (startup->last != NULL && startup->last->group == group) {
+        return startup->last;
     }
-    const size_t place = stream_place(recovery, group);
-    if (place == recovery->stream_count || recovery->streams[place]->group != group) {
-        ARRAY_RESIZE(recovery->streams, recovery->stream_count + 1);
-        ARRAY_INSERT(recovery->streams, recovery->stream_count, place,
+    const size_t place = stream_place(startup, group);
+    if (place == startup->stream_count || startup->streams[place]->group != group) {
+        ARRAY_RESIZE(startup->streams, startup->stream_count + 1);
+        ARRAY_INSERT(startup->streams, startup->stream_count, place,
                      heap_alloc(sizeof(struct startup_stream)));
-        recovery->streams[place]->group = group;
+        startup->streams[place]->group = group;
     }
-    recovery->last = recovery->streams[place];
-    return recovery->last;
+    startup->last = startup->streams[place];
+    return startup->last;
 }
 
 static uint64_t memory_of(const struct wal_entry *entry)
@@ -79,13 +79,13 @@ static void note_record(struct startup_stream *stream)
 
 static void visit_entry(void *context, const struct wal_entry *entry)
 {
-    struct startup *recovery = context;
+    struct startup *startup = context;
     if (entry->stream == GROUP_HINTS) {
-        struct hint_store *hints = hints_store(recovery->control->leaderless);
-        recovery->malformed = !hint_store_replay(hints, entry) || recovery->malformed;
+        struct hint_store *hints = hints_store(startup->control->leaderless);
+        startup->malformed = !hint_store_replay(hints, entry) || startup->malformed;
         return;
     }
-    struct startup_stream *stream = stream_of(recovery, entry->stream);
+    struct startup_stream *stream = stream_of(startup, entry->stream);
     const raft_index next = stream->disk_first + stream->disk_count;
     if (stream->disk_count == 0 || entry->index > next || entry->index < stream->disk_first) {
         /* The group's first entry, or a log that restarted at another index. */
@@ -96,10 +96,10 @@ static void visit_entry(void *context, const struct wal_entry *entry)
         keep_first(stream, (size_t)(entry->index - stream->disk_first));
     }
     note_record(stream);
-    recovery->memory_left += memory_of(entry);
+    startup->memory_left += memory_of(entry);
     const struct raft_entry described = describe_record(entry);
     if (!raft_entry_is_valid(&described) && !leaderless_entry_is_known(entry->kind)) {
-        recovery->malformed = true;
+        startup->malformed = true;
     }
 }
 
@@ -174,14 +174,14 @@ static void load_entry(struct startup_stream *stream, const struct wal_entry *en
 
 static bool revisit_entry(void *context, const struct wal_entry *record)
 {
-    struct startup *recovery = context;
+    struct startup *startup = context;
     if (record->stream == GROUP_HINTS) {
         return true; /* The first pass has replayed the hints. */
     }
-    struct startup_stream *stream = stream_of(recovery, record->stream);
-    const uint64_t memory_max = recovery->control->ctx->options.log_memory_max;
-    const bool is_old = memory_max > 0 && recovery->memory_left > memory_max / 2;
-    recovery->memory_left -= memory_of(record);
+    struct startup_stream *stream = stream_of(startup, record->stream);
+    const uint64_t memory_max = startup->control->ctx->options.log_memory_max;
+    const bool is_old = memory_max > 0 && startup->memory_left > memory_max / 2;
+    startup->memory_left -= memory_of(record);
     if (!take_record(stream)) {
         return true;
     }
@@ -191,54 +191,54 @@ static bool revisit_entry(void *context, const struct wal_entry *record)
         (stream->has_leaderless ? stream->leaderless.released : stream->state.start_index)) {
         Q_MARK(RECOVERY_BEFORE_START);
     } else if (stream->state.knows_members &&
-               cluster_map_is_gone(recovery->control->ctx->view.map, CLUSTER_GONE_SHARD,
+               cluster_map_is_gone(startup->control->ctx->view.map, CLUSTER_GONE_SHARD,
                                    stream->group)) {
         const struct raft_entry described = describe_record(&entry);
         raft_configuration_apply(&stream->state.members, &described); /* For its log_tail. */
-    } else if (!startup_compact_entry(recovery, stream, &entry, is_old)) {
+    } else if (!startup_compact_entry(startup, stream, &entry, is_old)) {
         load_entry(stream, &entry);
-        recovery->loaded_memory += memory_of(&entry);
+        startup->loaded_memory += memory_of(&entry);
     }
-    return recovery->failure == Q_OK;
+    return startup->failure == Q_OK;
 }
 
-static int load_entries(struct startup *recovery, char *error, size_t error_size)
+static int load_entries(struct startup *startup, char *error, size_t error_size)
 {
-    struct node_context *ctx = recovery->control->ctx;
-    for (size_t i = 0; i < recovery->stream_count; i++) {
-        struct startup_stream *stream = recovery->streams[i];
+    struct node_context *ctx = startup->control->ctx;
+    for (size_t i = 0; i < startup->stream_count; i++) {
+        struct startup_stream *stream = startup->streams[i];
         stream->record_count = 0;
         if ((stream->has_leaderless && stream->leaderless.is_retired) ||
             cluster_map_is_gone(ctx->view.map, CLUSTER_GONE_SHARD, stream->group)) {
             stream->mode = STREAM_SKIPPING;
         }
     }
-    const int err = wal_replay(ctx->wal, revisit_entry, recovery, error, error_size);
-    startup_compact_finish(recovery);
+    const int err = wal_replay(ctx->wal, revisit_entry, startup, error, error_size);
+    startup_compact_finish(startup);
     if (err == Q_OK && ctx->failure != Q_OK) {
         (void)snprintf(error, error_size, "%s", ctx->failure_text);
         return ctx->failure;
     }
-    if (err == Q_OK && recovery->failure != Q_OK) {
+    if (err == Q_OK && startup->failure != Q_OK) {
         (void)snprintf(error, error_size, "applying the log to db/ failed: %s (%s)%s",
-                       err_text(recovery->failure), ctx->engine->ops->error_text(ctx->engine),
-                       recovery->failure == Q_ECORRUPT ? "; " START_ADVICE : "");
-        return recovery->failure;
+                       err_text(startup->failure), ctx->engine->ops->error_text(ctx->engine),
+                       startup->failure == Q_ECORRUPT ? "; " START_ADVICE : "");
+        return startup->failure;
     }
-    if (err == Q_OK && recovery->compacted_count > 0) {
+    if (err == Q_OK && startup->compacted_count > 0) {
         log_event(LOG_INFO, "log_compacted_at_start", "entries=%llu loaded_bytes=%llu",
-                  (unsigned long long)recovery->compacted_count,
-                  (unsigned long long)recovery->loaded_memory);
+                  (unsigned long long)startup->compacted_count,
+                  (unsigned long long)startup->loaded_memory);
     }
     return err;
 }
 
 int startup_open_log(struct control *control, struct startup **out, char *error, size_t error_size)
 {
-    struct startup *recovery = heap_alloc(sizeof *recovery);
-    recovery->control = control;
+    struct startup *startup = heap_alloc(sizeof *startup);
+    startup->control = control;
     const struct wal_visitor visitor = {
-        .context = recovery,
+        .context = startup,
         .entry = visit_entry,
         .state = visit_state,
         .reset = visit_reset,
@@ -251,27 +251,26 @@ int startup_open_log(struct control *control, struct startup **out, char *error,
     };
     int err =
         wal_open(control->ctx->files, &options, &visitor, &control->ctx->wal, error, error_size);
-    if (err == Q_OK && recovery->malformed) {
+    if (err == Q_OK && startup->malformed) {
         (void)snprintf(error, error_size, "the log holds records this version does not know");
         err = Q_ECORRUPT;
     }
     if (err == Q_OK && control->ctx->identity.cluster_id != 0) {
-        err = load_entries(recovery, error, error_size);
+        err = load_entries(startup, error, error_size);
     }
     if (err != Q_OK) {
-        startup_free(recovery);
+        startup_free(startup);
         return err;
     }
-    *out = recovery;
+    *out = startup;
     return Q_OK;
 }
 
-struct startup_stream *startup_find(const struct startup *recovery, group_id group)
+struct startup_stream *startup_find(const struct startup *startup, group_id group)
 {
-    const size_t place = stream_place(recovery, group);
-    const bool is_there =
-        place < recovery->stream_count && recovery->streams[place]->group == group;
-    return is_there ? recovery->streams[place] : NULL;
+    const size_t place = stream_place(startup, group);
+    const bool is_there = place < startup->stream_count && startup->streams[place]->group == group;
+    return is_there ? startup->streams[place] : NULL;
 }
 
 struct startup *startup_empty(void)
@@ -279,13 +278,13 @@ struct startup *startup_empty(void)
     return heap_alloc(sizeof(struct startup));
 }
 
-void startup_free(struct startup *recovery)
+void startup_free(struct startup *startup)
 {
-    if (recovery == NULL) {
+    if (startup == NULL) {
         return;
     }
-    for (size_t i = 0; i < recovery->stream_count; i++) {
-        struct startup_stream *stream = recovery->streams[i];
+    for (size_t i = 0; i < startup->stream_count; i++) {
+        struct startup_stream *stream = startup->streams[i];
         for (size_t k = 0; k < stream->count; k++) {
             if (stream->entries[k].payload.size > 0) {
                 payload_unref(payload_of(stream->entries[k].payload));
@@ -295,6 +294,6 @@ void startup_free(struct startup *recovery)
         heap_free(stream->runs);
         heap_free(stream);
     }
-    heap_free(recovery->streams);
-    heap_free(recovery);
+    heap_free(startup->streams);
+    heap_free(startup);
 }

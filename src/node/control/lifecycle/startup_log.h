@@ -76,19 +76,19 @@ struct startup {
 };
 
 /* NULL when the log says nothing of the group. */
-struct startup_stream *startup_find(const struct startup *recovery, group_id group);
+struct startup_stream *startup_find(const struct startup *startup, group_id group);
 
 /* ---- startup_compact.c ---- */
 
 /* Offers the next entry of the stream's log for compaction. Returns true if it need not be loaded.
  * `is_old` means that it is too far from the end of the log to stay in memory. Errors are left in
- * recovery->failure. */
-bool startup_compact_entry(struct startup *recovery,
+ * startup->failure. */
+bool startup_compact_entry(struct startup *startup,
                            struct startup_stream *stream,
                            const struct wal_entry *entry,
                            bool is_old);
 /* Call after the last entry or a failure. Makes what was applied persistent, and frees the state
  * machines. */
-void startup_compact_finish(struct startup *recovery);
+void startup_compact_finish(struct startup *startup);
 
 #endif

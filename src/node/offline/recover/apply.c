@@ -321,8 +321,9 @@ static bool has_miscounted_source(const struct recover_plan *plan,
     return false;
 }
 
-/* The survey has found a wrong state that the node does not know of, here or at the source. The two
- * states would stay different, so the source will rebuild this one. */
+/* Quarantines this replica if the survey has counted a wrong number of keys in it, or in the
+ * replica that the group is recovered from. Replicating the log would never make those two states
+ * equal; a quarantined replica replaces its state by a snapshot. */
 static void quarantine_if_wrong(const struct recover_job *rescue,
                                 const struct recover_group *group,
                                 const struct groups *groups)

@@ -434,7 +434,7 @@ TEST(a_replica_that_goes_leaves_the_others_and_its_requests_are_answered)
     world.places[leader].disk_holds = true;
     answer_set(&world, leader, &answers[0], key, "value");
     answer_get(&world, leader, &answers[1], key);
-    groups_remove(node->control, groups_replica(node->groups, 3));
+    lifecycle_remove_replica(node->control, groups_replica(node->groups, 3));
     EXPECT(node_group_count(node->groups) == 3 && node_group_at(node->groups, 2) == 2);
     EXPECT(answer_starts(&answers[0], "OUTCOMEUNKNOWN 3."));
     EXPECT(groups_replica(node->groups, 3) == NULL && node_state_hash(node->groups, 3) == 0);

@@ -133,7 +133,8 @@ static int apply_with_full_link(struct archive *archive, uint64_t *number)
         return result;
     }
     const uint64_t full_link = link.full_link;
-    /* A catalog that is later than the full link must not be replaced by it. */
+    /* Applying a full link replaces the catalog. One from before the catalog's end would undo later
+     * commits, so a segment that builds on such a link counts as damaged. */
     result = full_link >= archive->catalog.end.segment ? apply_segment(archive, full_link, &link)
                                                        : Q_EAGAIN;
     if (is_damage(result)) {

@@ -437,7 +437,7 @@ static int store_membership(struct node_context *ctx)
 static void adopt_map(struct control *control, node_id id, const struct cluster_map *map)
 {
     /* Waiting requests were routed to guessed groups. */
-    groups_forget_guess(control);
+    lifecycle_forget_guess(control);
     view_replace(&control->ctx->view, map);
     control->ctx->self = id;
     control->ctx->identity.self = id;
@@ -454,7 +454,7 @@ static void adopt_map(struct control *control, node_id id, const struct cluster_
     control->ctx->has_joined = true;
     nonmembers_forget(control->links);
     peers_deinit(control->links);
-    groups_take_map(control);
+    lifecycle_take_map(control);
     log_event(LOG_INFO, "invited", "cluster=%016llx node=%u", (unsigned long long)map->cluster_id,
               id);
 }

@@ -184,7 +184,7 @@ TEST(a_replica_that_is_started_again_is_bound_by_what_it_promised)
     world_cut(&world, third, second, true); /* Nobody tells it anything. */
     world_cut(&world, first, second, true);
     world_run_for(&world, 200); /* Until its rows are gone for good. */
-    REQUIRE(groups_start_replica_now(node_at(second)->control, group) == Q_OK);
+    REQUIRE(lifecycle_ensure_replica(node_at(second)->control, group) == Q_OK);
     const struct raft *raft = raft_at(second);
     REQUIRE(replica_at(second) != NULL && raft->log.last_index == 0);
     EXPECT(raft->hard.term >= hard.term);
@@ -201,11 +201,11 @@ TEST(a_replica_that_is_started_again_is_bound_by_what_it_promised)
 TEST(a_replica_that_a_leader_speaks_to_is_not_retired)
 {
     open_world(GROUPS);
-    groups_retire(node_at(second)->control, replica_at(second));
+    retire_replica(node_at(second)->control, replica_at(second));
     world_run_for(&world, 5000);
     EXPECT(replica_at(second) != NULL);
     /* And stays when it is wanted again. */
-    REQUIRE(groups_start_replica_now(node_at(second)->control, group) == Q_OK);
+    REQUIRE(lifecycle_ensure_replica(node_at(second)->control, group) == Q_OK);
     world_cut(&world, first, second, true);
     world_run_for(&world, 5000);
     EXPECT(replica_at(second) != NULL && node_at(second)->control->lifecycle->leaving_count == 0);
@@ -240,7 +240,7 @@ TEST(whatever_a_crash_leaves_of_a_retirement_a_start_finishes_it)
         root_start(&world, third);
         world_run_for(&world, 100);
         EXPECT(replica_at(third) == NULL && rows_at(third) == 0);
-        REQUIRE(groups_start_replica_now(node_at(third)->control, group) == Q_OK);
+        REQUIRE(lifecycle_ensure_replica(node_at(third)->control, group) == Q_OK);
         REQUIRE(replica_at(third) != NULL);
         EXPECT(raft_at(third)->promised_term >= last_term);
         EXPECT(raft_at(third)->promised_index >= last);
@@ -294,7 +294,7 @@ TEST(of_a_group_that_is_gone_nothing_is_left)
     open_world(GROUPS);
     write_keys(0, 20);
     REQUIRE(rows_at(second) > 0);
-    groups_forget(node_at(second)->control, group);
+    retire_forget_group(node_at(second)->control, group);
     EXPECT(replica_at(second) == NULL);
     wait_until_retired(second);
     EXPECT(node_at(second)->control->lifecycle->retired_count == 0);

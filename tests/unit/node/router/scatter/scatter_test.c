@@ -304,7 +304,7 @@ TEST(a_write_that_is_done_in_part_says_which_keys_are_in_doubt)
     REQUIRE(node_raft(node->groups, group)->role == RAFT_LEADER);
     ask(&bench, &bench.answer, 1, OP_MSET, LETTERS);
     EXPECT(bench.answer.count == 0);
-    groups_remove(node->control, groups_replica(node->groups, group));
+    lifecycle_remove_replica(node->control, groups_replica(node->groups, group));
     answer_wait(&bench.world, &bench.answer);
     EXPECT(answer_starts(&bench.answer,
                          "OUTCOMEUNKNOWN - the write of several keys is not whole: it may or may "
