@@ -105,7 +105,7 @@ static void add_request(struct workspace *workspace)
     workspace->has_script |= request_has_script(&request);
     workspace->is_read_only &= request.request_id.size == 0 &&
                                !request_watches_absent_keys(&request) &&
-                               !(request.follows_version_4 && request_may_publish(&request));
+                               !request_may_publish(&request);
     if (request.op != OP_EXEC) {
         note_command(workspace, &request);
     }

@@ -239,8 +239,7 @@ static void gather_messages(struct workspace *workspace, struct buf *out)
 {
     const struct workspace_group *group = workspace->group;
     for (size_t at = 0; workspace_next_request(workspace, &at);) {
-        if (request_peek_version_4(workspace->request) &&
-            op_has(request_peek_op(workspace->request), COMMAND_MAY_HAVE_SCRIPT)) {
+        if (op_has(request_peek_op(workspace->request), COMMAND_MAY_HAVE_SCRIPT)) {
             messages_of_reply(
                 workspace->request,
                 buf_bytes(group != NULL ? &group->members[at - 1].reply : &workspace->reply), out);
