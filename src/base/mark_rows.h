@@ -241,9 +241,7 @@
     X(ATTACHED_READ_IS_LONG, "a read between two writes of a pipeline continues on a snapshot")    \
     X(ROW_SCAN_CONTINUES, "a scan opens a new iterator within a run of deleted rows")              \
     X(MACHINE_EXPIRED_MET, "an operation meets a key whose time has come")                         \
-    X(LAYOUT_COUNTS_LATER, "an entry leaves keys of an upgraded shard to be counted")              \
     X(LAYOUT_SWEEPS, "pages are deleted by an entry of their own")                                 \
-    X(LAYOUT_CONVERTED, "a collection of the old layout becomes a tree")                           \
     X(LIVE_BYTES_COUNTED_LATER, "an entry leaves keys whose bytes are yet to be counted")          \
     X(LIVE_BYTES_MEASURED, "the pages of a collection are measured for the live bytes")            \
     X(EVICTION_TAKES_KEY, "a key is evicted")                                                      \

@@ -21,7 +21,6 @@
     X(PRELOAD_FULL, "loading pauses because the cache is full")                                    \
     X(PRELOAD_OVER_FLUSH, "loaded rows arrive after a flush that followed their snapshot")         \
     X(MIGRATION_AWAITS_SCAN, "a follower delays a deletion until it has read the moved keys")      \
-    X(ID_HALF_DONE, "a repeated request was done for some of its keys")                            \
     X(ELSEWHERE_FOLLOWED, "a request follows its key to another shard")                            \
     X(ELSEWHERE_PARTED, "a request is parted because its keys were")                               \
     X(SLOT_COPY_PAGE_RESENT, "a page is written while its slot is being copied")                   \
@@ -31,7 +30,6 @@
     X(FRONT_WRONG_ARITY, "a command has too few arguments")                                        \
     X(FRONT_VALUE_TOO_BIG, "a value is too large")                                                 \
     X(FRONT_KEY_TOO_BIG, "a key is too large")                                                     \
-    X(FRONT_CROSS_SLOT, "keys of a transaction are in different hash slots")                       \
     X(FRONT_NOT_QUEUED, "a command is refused between MULTI and EXEC")                             \
     X(FRONT_WATCH_FAILED, "a WATCH is answered by an error")                                       \
     X(FRONT_EXEC_ABORTED, "EXEC finds that something before it was refused")                       \

@@ -167,7 +167,6 @@ static int count_more(struct machine *machine)
         layout->key_count++;
     }
     layout->counted_to = walk.place;
-    Q_MARK_IF(LAYOUT_COUNTS_LATER, walk.place < KEY_PLACE_END);
     return key_walk_end(&walk);
 }
 

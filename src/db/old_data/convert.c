@@ -1,7 +1,6 @@
 #include "db/old_data/convert.h"
 
 #include "base/err.h"
-#include "base/mark.h"
 #include "db/collection/rows.h"
 #include "db/old_data/elements.h"
 
@@ -172,7 +171,6 @@ static int finish_conversion(struct conversion *conversion,
     if (tree_count(&conversion->copy.trees[0]) != count || count == 0) {
         return conversion->copy.err != Q_OK ? conversion->copy.err : Q_ECORRUPT;
     }
-    Q_MARK(LAYOUT_CONVERTED);
     const struct value_header header = {
         .type = type_of(old->type)->tree_tag, .hlc = old->hlc, .expires_ms = old->expires_ms};
     struct buf row = {0};

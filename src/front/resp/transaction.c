@@ -71,7 +71,6 @@ static bool check_slot(void *context, struct bytes key)
 static bool in_one_slot(struct call *call, struct slot_check *check)
 {
     if (!command_each_key(call->command, call->args, call->arg_count, check_slot, check)) {
-        Q_MARK(FRONT_CROSS_SLOT);
         resp_print_error_format(call->out, "CROSSSLOT",
                                 "Keys in request don't hash to the same slot");
     }

@@ -6,7 +6,6 @@
  * remembered, and handles the remaining keys, if any.
  */
 #include "base/err.h"
-#include "base/mark.h"
 #include "base/os/heap.h"
 #include "core/cluster/slot.h"
 #include "db/machine/machine_private.h"
@@ -185,7 +184,6 @@ static int do_left(struct machine *machine,
         }
         return Q_OK;
     }
-    Q_MARK_IF(ID_HALF_DONE, is_repeat);
     const struct id_key id = id_key_of(0, request->request_id);
     if (!ids_admit(machine, &id, is_repeat, reply)) {
         return Q_OK;
