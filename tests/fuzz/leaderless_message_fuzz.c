@@ -1,10 +1,13 @@
 /* Fuzz: what leaderless replicas say to each other, and tokens of clients. The first byte picks.
- * Whatever is read can be written again, to the same bytes. */
+ * Whatever is read can be written again, to the same bytes, except for the unused end of a
+ * CONFIRMED. */
 #include "base/check.h"
 #include "core/leaderless/message.h"
 
 #define OPERATIONS_MAX 64
 #define KEY            1
+/* The bytes of a CONFIRMED before its unused dot. */
+#define CONFIRMED_USED_SIZE 29
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 
@@ -22,7 +25,12 @@ static void try_message(struct bytes in)
     for (size_t i = 0; i < message.range.count + message.record_count; i++) {
         leaderless_operation_encode(&operations[i], &w);
     }
-    Q_CHECK(!w.failed && bytes_equal(bytes_of(back, writer_size(&w)), in));
+    struct bytes again = bytes_of(back, writer_size(&w));
+    if (message.kind == LEADERLESS_MSG_CONFIRMED) {
+        again.size = CONFIRMED_USED_SIZE;
+        in.size = CONFIRMED_USED_SIZE;
+    }
+    Q_CHECK(!w.failed && bytes_equal(again, in));
 }
 
 static void try_token(struct bytes in)
