@@ -155,6 +155,9 @@ bool leaderless_replica_is_member(const struct leaderless_replica *replica);
 
 /* ---- replica_log.c, log_apply.c, log_trim.c ---- */
 
+/* Encodes the record in ctx->scratch, which the result borrows. */
+struct bytes leaderless_scratch_record(struct node_context *ctx,
+                                       const struct leaderless_record *record);
 struct leaderless_state leaderless_state_of(const struct leaderless_replica *replica);
 /* Logs the replica's state, releases dropped entries in the WAL, and postpones the next periodic
  * save. */

@@ -23,6 +23,8 @@
 
 #include "core/leaderless/clock/origin_clock.h"
 
+#include <stddef.h>
+
 #define MEDIAN_CLOCK_ADJUST_MS 100
 
 enum median_phase {

@@ -63,22 +63,3 @@ bool origin_clock_take(struct origin_clock *clock, uint64_t wall_ms, hlc_time ti
     hlc_observe(&clock->hlc, time);
     return true;
 }
-
-int64_t origin_clock_offset(int64_t *offsets_ms, size_t count)
-{
-    for (size_t i = 1; i < count; i++) {
-        const int64_t offset = offsets_ms[i];
-        size_t at = i;
-        for (; at > 0 && offsets_ms[at - 1] > offset; at--) {
-            offsets_ms[at] = offsets_ms[at - 1];
-        }
-        offsets_ms[at] = offset;
-    }
-    return count == 0 ? 0 : offsets_ms[count / 2];
-}
-
-bool origin_clock_is_off(const struct origin_clock *clock, int64_t offset_ms)
-{
-    const int64_t allowed = (int64_t)clock->drift_ms * 4 / 5;
-    return offset_ms > allowed || offset_ms < -allowed;
-}

@@ -14,8 +14,6 @@
 
 #include "core/hlc/hlc.h"
 
-#include <stddef.h>
-
 /* How far ahead the ceiling is set. Much longer than an fdatasync; writes wait this long after a
  * restart. */
 #define ORIGIN_CLOCK_RESERVE_MS 1500
@@ -52,12 +50,5 @@ int origin_clock_stamp(struct origin_clock *clock,
 /* Observes a peer's timestamp, so that later stamps are above it. False if it is too far ahead of
  * the wall clock; the peer must then send it again later. */
 bool origin_clock_take(struct origin_clock *clock, uint64_t wall_ms, hlc_time time);
-
-/* Returns how far this clock is ahead of its peers' clocks in ms, negative if behind, or 0 without
- * peers. Uses the median, because some peers may be wrong. Sorts `offsets_ms`. */
-int64_t origin_clock_offset(int64_t *offsets_ms, size_t count);
-/* Whether the offset exceeds 80 % of the allowed drift, so that peers will soon refuse this node's
- * writes. The node should then stop accepting writes, and report that. */
-bool origin_clock_is_off(const struct origin_clock *clock, int64_t offset_ms);
 
 #endif

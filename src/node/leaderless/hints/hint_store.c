@@ -46,8 +46,7 @@ static void insert_hint(struct hint_store *store, const struct hint *hint, uint6
     struct stored_hint *stored =
         heap_alloc(sizeof *stored + hint->target_count * sizeof stored->items[0]);
     stored->index = index;
-    stored->record = payload_new(hint->record.size);
-    memcpy(stored->record->data, hint->record.data, hint->record.size);
+    stored->record = payload_copy_of(hint->record);
     stored->item_count = hint->target_count;
     for (size_t i = 0; i < hint->target_count; i++) {
         struct hint_queue *queue = get_queue(store, hint->targets[i], hint->group);

@@ -22,8 +22,7 @@ struct leaderless_status {
     /* In a reshard: the seal (a stop of writes to the old shards) up to which this replica had all
      * their writes (cluster_keyspace.filled). */
     uint64_t filled;
-    uint64_t last_entry;  /* Index of the last entry of the replica's log. */
-    uint64_t log_entries; /* Entries kept in the log for peers. */
+    uint64_t last_entry; /* Index of the last entry of the replica's log. */
     uint64_t log_bytes;
     uint64_t unapplied;   /* Log entries that are not applied yet. */
     uint64_t forgettable; /* Deleted or expiring keys, which will be purged eventually. */

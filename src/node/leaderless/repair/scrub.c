@@ -226,16 +226,11 @@ static void advance_scrub(struct scrub *step, uint64_t next)
 
 /* Builds a tombstone that replaces a version which the majority does not have. It is purged like
  * any other tombstone. */
-static struct payload *make_deletion(const struct leaderless_record *of)
+static struct payload *make_deletion(struct node_context *ctx, const struct leaderless_record *of)
 {
     const struct leaderless_record deletion = {
         .version = {.dot = of->version.dot, .is_tombstone = true}, .key = of->key};
-    struct payload *payload = payload_new(LEADERLESS_RECORD_HEAD_MAX + of->key.size);
-    struct writer w = writer_of(payload->data, payload->size);
-    leaderless_record_encode(&deletion, &w);
-    Q_CHECK(!w.failed);
-    payload->size = writer_size(&w);
-    return payload;
+    return payload_copy_of(leaderless_scratch_record(ctx, &deletion));
 }
 
 /* Overwrites the local version with the majority's unconditionally, because normal replication
@@ -250,10 +245,9 @@ static bool repair_key(struct leaderless_replica *replica,
     }
     struct payload *payload = NULL;
     if (right->hash == 0) {
-        payload = make_deletion(&own->record);
+        payload = make_deletion(replica->ctx, &own->record);
     } else {
-        payload = payload_new(right->payload.size);
-        memcpy(payload->data, right->payload.data, payload->size);
+        payload = payload_copy_of(right->payload);
     }
     leaderless_log_append(replica, LEADERLESS_ENTRY_RESTORE, payload, NULL);
     leaderless_note_write(shards, shards->clock.stamps.hlc.last); /* Keeps purging active. */

@@ -36,7 +36,6 @@ static struct bytes record_of(struct leaderless_shards *shards,
                               bool with_value)
 {
     struct leaderless_record record = *found;
-    buf_clear(&shards->ctx->scratch);
     if (!version_exists(&record.version)) {
         return bytes_of(NULL, 0);
     }
@@ -49,12 +48,7 @@ static struct bytes record_of(struct leaderless_shards *shards,
         record.key = bytes_of(NULL, 0);
         record.value = leaderless_record_head(&record);
     }
-    const size_t most = LEADERLESS_RECORD_HEAD_MAX + record.key.size + record.value.size;
-    struct writer w = writer_of(buf_reserve(&shards->ctx->scratch, most), most);
-    leaderless_record_encode(&record, &w);
-    Q_CHECK(!w.failed);
-    buf_added(&shards->ctx->scratch, writer_size(&w));
-    return buf_bytes(&shards->ctx->scratch);
+    return leaderless_scratch_record(shards->ctx, &record);
 }
 
 void leaderless_replica_answer(struct leaderless_replica *replica,

@@ -313,8 +313,7 @@ void leaderless_shards_report(struct leaderless_shards *shards)
 static void own_operations(struct origin_operation *operations, size_t count)
 {
     for (size_t i = 0; i < count; i++) {
-        struct payload *payload = payload_new(operations[i].payload.size);
-        memcpy(payload->data, operations[i].payload.data, payload->size);
+        struct payload *payload = payload_copy_of(operations[i].payload);
         operations[i].payload = payload_bytes(payload);
     }
 }

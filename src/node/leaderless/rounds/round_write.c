@@ -42,15 +42,7 @@ static struct payload *make_record(struct round *round,
         !crdt_store_write(round, replica, &record)) {
         return NULL;
     }
-    const size_t most = LEADERLESS_RECORD_HEAD_MAX + record.key.size + record.value.size;
-    struct buf *scratch = &round->shards->ctx->scratch;
-    buf_clear(scratch);
-    struct writer w = writer_of(buf_reserve(scratch, most), most);
-    leaderless_record_encode(&record, &w);
-    Q_CHECK(!w.failed);
-    struct payload *payload = payload_new(writer_size(&w));
-    memcpy(payload->data, w.start, payload->size);
-    return payload;
+    return payload_copy_of(leaderless_scratch_record(shards->ctx, &record));
 }
 
 /* Returns when a SET's key expires; 0 = never. */

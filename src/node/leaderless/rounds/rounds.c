@@ -579,8 +579,7 @@ static void keep_answer(struct round *round, node_id from, struct bytes bytes, b
         if (is_its && (has_value || !place->has_value)) {
             drop_answer(round, i);
             round->shards->rounds->answer_bytes += bytes.size;
-            round->answers[i] = payload_new(bytes.size);
-            memcpy(round->answers[i]->data, bytes.data, bytes.size);
+            round->answers[i] = payload_copy_of(bytes);
         }
     }
 }

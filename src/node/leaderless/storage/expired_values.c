@@ -57,7 +57,6 @@ static bool write_copy(struct leaderless_replica *replica,
 {
     struct leaderless_shards *shards = replica->shards;
     const struct bytes key = expired->key;
-    const size_t most = LEADERLESS_RECORD_HEAD_MAX + key.size;
     const hlc_time after = max_u64(max_u64(version.dot.hlc, version.expires), replica->since);
     hlc_time time = 0;
     if (!disk_admission_takes(shards->groups, replica->group, ADMISSION_FREEING, key.size) ||
@@ -73,13 +72,7 @@ static bool write_copy(struct leaderless_replica *replica,
         token_drop_stable(&record.deps, shards->stable.time);
         record.has_deps = token_is_kept(&record.deps, shards->stable.time);
     }
-    struct buf *scratch = &shards->ctx->scratch;
-    buf_clear(scratch);
-    struct writer w = writer_of(buf_reserve(scratch, most), most);
-    leaderless_record_encode(&record, &w);
-    Q_CHECK(!w.failed);
-    struct payload *payload = payload_new(writer_size(&w));
-    memcpy(payload->data, w.start, payload->size);
+    struct payload *payload = payload_copy_of(leaderless_scratch_record(shards->ctx, &record));
     leaderless_log_own_write(replica, payload, time, NULL);
     return true;
 }

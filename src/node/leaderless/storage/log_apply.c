@@ -363,8 +363,7 @@ int leaderless_log_replay(struct leaderless_replica *shadow,
                           struct bytes bytes)
 {
     Q_CHECK(bytes.size > 0 && shadow->first > shadow->last);
-    struct payload *payload = payload_new(bytes.size);
-    memcpy(payload->data, bytes.data, bytes.size);
+    struct payload *payload = payload_copy_of(bytes);
     leaderless_log_restore(shadow, kind, payload);
     const bool is_applied = shadow->last <= shadow->machine.meta.applied_index;
     const int err = is_applied ? Q_OK : apply_entry(shadow, shadow->last);

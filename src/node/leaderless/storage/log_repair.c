@@ -61,8 +61,7 @@ bool leaderless_log_repair(struct leaderless_replica *replica,
         return true;
     }
     Q_MARK(LEADERLESS_REPAIR);
-    struct payload *payload = payload_new(record.size);
-    memcpy(payload->data, record.data, record.size);
+    struct payload *payload = payload_copy_of(record);
     leaderless_note_write(shards, time);
     leaderless_log_append(replica, LEADERLESS_ENTRY_REPAIR, payload, answer_to);
     return true;

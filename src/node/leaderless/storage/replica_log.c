@@ -21,6 +21,20 @@
 /* A replica with this many unsynced or unapplied bytes stops requesting pages. */
 #define BACKLOG_SIZE_MAX ((uint64_t)4 << 20)
 
+/* ---- records ---- */
+
+struct bytes leaderless_scratch_record(struct node_context *ctx,
+                                       const struct leaderless_record *record)
+{
+    const size_t most = LEADERLESS_RECORD_HEAD_MAX + record->key.size + record->value.size;
+    buf_clear(&ctx->scratch);
+    struct writer w = writer_of(buf_reserve(&ctx->scratch, most), most);
+    leaderless_record_encode(record, &w);
+    Q_CHECK(!w.failed);
+    buf_added(&ctx->scratch, writer_size(&w));
+    return buf_bytes(&ctx->scratch);
+}
+
 /* ---- the STATE record ---- */
 
 static void write_vector(struct writer *w, const struct vector *vector)

@@ -90,16 +90,6 @@ TEST(a_clock_that_was_set_back_waits_for_the_wall)
     EXPECT(time == hlc_from_ms(WALL + 900) + 1);
 }
 
-TEST(the_median_tells_whose_clock_is_wrong)
-{
-    const struct origin_clock clock = started();
-    int64_t peers[] = {401, -3, 100000, 2, 5};
-    EXPECT(origin_clock_offset(NULL, 0) == 0);
-    EXPECT(origin_clock_offset(peers, 5) == 5);
-    EXPECT(!origin_clock_is_off(&clock, 400) && origin_clock_is_off(&clock, 401));
-    EXPECT(!origin_clock_is_off(&clock, -400) && origin_clock_is_off(&clock, -401));
-}
-
 /* The milliseconds without a stamp during four reservations, each of which takes `sync_ms`. */
 static size_t count_pauses(struct origin_clock *clock, uint64_t *wall, uint64_t sync_ms)
 {
