@@ -6,6 +6,7 @@ import re
 import signal
 import sys
 import tarfile
+import threading
 import time
 import zlib
 
@@ -134,6 +135,7 @@ def add_cases(sentences, check, killed_in_short_run):
     equal({name for _, name, _ in fixtures}, set(sentences), "the stored fixtures")
     pool = concurrent.futures.ThreadPoolExecutor(CLUSTERS_AT_ONCE)
     jobs = {}
+    in_use = {fixture[:2]: threading.Lock() for fixture in fixtures}  # Its ports may be fixed.
 
     def is_long_only(fixture):
         return fixture[2] and fixture[:2] not in killed_in_short_run
@@ -143,9 +145,13 @@ def add_cases(sentences, check, killed_in_short_run):
             return any(word in text(fixture) for word in sys.argv[1:])
         return LONG or not is_long_only(fixture)
 
+    def check_alone(release, name, is_killed):
+        with in_use[release, name]:
+            check(release, name, is_killed)
+
     def result(fixture):
         if not jobs:
-            jobs.update({one: pool.submit(check, *one) for one in filter(runs, fixtures)})
+            jobs.update({one: pool.submit(check_alone, *one) for one in filter(runs, fixtures)})
         jobs[fixture].result()
 
     def text(fixture):
@@ -199,6 +205,8 @@ def unfinished_work(directories, layout):
         replicas = [stored[number][shard["id"]] for number in shard["replicas"]]
         is_level = False
         if engines[shard["keyspace"]] == "raft":
+            if not all(META in rows for rows in replicas):
+                return f"a replica of group {shard['id']} has applied nothing yet"
             is_level = len({rows.pop(META)[:8] for rows in replicas}) == 1
         else:
             replicas = list(map(live_keys, replicas))
