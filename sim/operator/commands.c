@@ -1,7 +1,6 @@
 /* Carries out the simulated operator's commands: cluster changes as the HTTP front end sends them,
  * and `recover` as the server runs it. */
 #include "base/err.h"
-#include "core/cluster/change/member_command.h"
 #include "front/dead_nodes.h"
 #include "node/control/disaster/recover.h"
 #include "node/control/health/local_status.h"
@@ -59,9 +58,11 @@ bool command_set_state(struct session *session, node_id number, enum cluster_nod
         return false;
     }
     fleet_trace(fleet, "operator: node %u is to be %s", number, cluster_node_state_text(state));
-    struct cluster_command command;
-    cluster_command_for_state(node_map(testnet_node(&fleet->testnet, via)->ctx), number, state,
-                              &command);
+    const struct cluster_map *map = node_map(testnet_node(&fleet->testnet, via)->ctx);
+    const struct cluster_node *node = cluster_map_node(map, number);
+    struct cluster_command command = {.kind = CLUSTER_COMMAND_STATE,
+                                      .made_for = node != NULL ? node->changed : map->version,
+                                      .node = {.id = number, .state = state}};
     return command_send(session, via, &command);
 }
 

@@ -30,7 +30,7 @@ enum cluster_placement {
     CLUSTER_PLACEMENT_RANGES,    /* By the bytes of the key, at split points. */
     CLUSTER_PLACEMENT_FULL,      /* One shard. */
     /* Highest random weight hashing, which lets any shard be removed. Only for leaderless
-     * keyspaces; available since cluster version 2. */
+     * keyspaces. */
     CLUSTER_PLACEMENT_RENDEZVOUS
 };
 

@@ -1,5 +1,4 @@
 /* The cluster map's record of the last import from another server (the source) into a keyspace.
- * Available since cluster version 4.
  *
  * The record outlives FLUSHDB and is copied into backups. `quorate export` uses it to tell whether
  * the keyspace may be written back over the source's database.

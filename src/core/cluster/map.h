@@ -66,10 +66,10 @@ struct cluster_node {
     /* With --cells, a process runs several nodes (processes.h). This is the nonce of the process's
      * first node, or 0 if this node is the first. Never changes. */
     uint64_t first_cell;
-    node_id replaces;    /* The removing node whose replicas this node takes over. */
-    bool evicts_leaders; /* core/cluster/leadership.h; since cluster version 3. */
-    bool is_given_up;    /* May leave with data loss (planner/last_replica.h); cluster version 5. */
-    bool is_removed_by_client; /* Through a dialect, not by an operator; cluster version 6. */
+    node_id replaces;          /* The removing node whose replicas this node takes over. */
+    bool evicts_leaders;       /* See core/cluster/leadership.h. */
+    bool is_given_up;          /* May leave with data loss (planner/last_replica.h). */
+    bool is_removed_by_client; /* Through a dialect, not by an operator. */
     struct cluster_name zone;  /* May be empty: all such nodes are in one zone. */
     struct cluster_address peer;
     uint8_t listener_count;
@@ -93,10 +93,10 @@ struct cluster_keyspace {
     /* The keyspace has one shard, and has served an atomic operation that would be refused with
      * several shards. */
     bool has_cross_slot;
-    bool has_legacy_numbers;  /* Scripts get numbers with 17 digits. Cluster version 5. */
-    bool refuses_cross_shard; /* Atomic operations stay in one slot. Cluster version 3. */
-    bool must_span_zones; /* zones.h; needs Raft, a fixed `replication` and cluster version 7. */
-    uint8_t replication;  /* 1..CLUSTER_REPLICAS_MAX, CLUSTER_RF_ALL or CLUSTER_RF_GIVEN. */
+    bool has_legacy_numbers;  /* Scripts get numbers with 17 digits. */
+    bool refuses_cross_shard; /* Atomic operations stay in one slot. */
+    bool must_span_zones;     /* zones.h; needs Raft and a fixed `replication`. */
+    uint8_t replication;      /* 1..CLUSTER_REPLICAS_MAX, CLUSTER_RF_ALL or CLUSTER_RF_GIVEN. */
     uint8_t replication_goal; /* More replicas, for which nodes are lacking (replication.h). */
     uint16_t shard_count;
     uint16_t first_count;   /* Slots: the number of shards at creation, in equal ranges. */
@@ -121,10 +121,10 @@ struct cluster_keyspace {
     hlc_time since;
     uint64_t quota; /* Stored bytes from which writes that add data are refused; 0 = none. */
     /* With a policy, `quota` counts the bytes of live keys and values, and keys are evicted to stay
-     * within it. Needs the Raft engine, a quota and cluster version 6. */
+     * within it. Needs the Raft engine and a quota. */
     enum eviction_policy eviction;
-    struct cluster_name leader_zone; /* leadership.h; empty = none. Cluster version 4. */
-    uint64_t restore_id; /* Set by `restore --once`; opaque here. 0 = none. Cluster version 5. */
+    struct cluster_name leader_zone; /* leadership.h; empty = none. */
+    uint64_t restore_id;             /* Set by `restore --once`; opaque here. 0 = none. */
     struct prefix_rules prefixes;
     struct prefix_rules next_prefixes; /* After the reshard, if there is one. */
 };
@@ -164,9 +164,9 @@ struct cluster_shard {
     /* In a successor keyspace this is a bit set instead: bit i means that replicas.nodes[i] is
      * filled. */
     uint16_t passed;
-    node_id pinned_leader; /* core/cluster/leadership.h; since cluster version 3. */
-    /* The replica that has taken over as master and stays one (masters.h), or NODE_NONE; since
-     * cluster version 6. It has its own version, 0 = never set, because a new `changed` restarts
+    node_id pinned_leader; /* See core/cluster/leadership.h. */
+    /* The replica that has taken over as master and stays one (masters.h), or NODE_NONE.
+     * It has its own version, 0 = never set, because a new `changed` restarts
      * the shard's moves and outdates its health reports. Deltas consider both versions. */
     node_id master;
     uint64_t master_changed;
@@ -295,6 +295,4 @@ void cluster_map_delta(const struct cluster_map *map, uint64_t since, struct wri
  * - Q_EPROTO: the delta is malformed, or the result would be an invalid map. */
 int cluster_map_merge(struct cluster_map *map, struct bytes delta, struct cluster_map *scratch);
 
-/* Reads only a delta's cluster id and version. False if its header is truncated or malformed. */
-bool cluster_map_peek(struct bytes delta, uint64_t *out_cluster_id, uint64_t *out_version);
 #endif

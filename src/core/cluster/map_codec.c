@@ -559,19 +559,6 @@ static void read_head(struct reader *r, struct head *out_head)
     }
 }
 
-bool cluster_map_peek(struct bytes delta, uint64_t *out_cluster_id, uint64_t *out_version)
-{
-    struct reader r = reader_of(delta);
-    struct head head;
-    read_head(&r, &head);
-    if (r.failed) {
-        return false;
-    }
-    *out_cluster_id = head.cluster_id;
-    *out_version = head.version;
-    return true;
-}
-
 /* --- Merging ---------------------------------------------------------------------------------- */
 
 /* Merges the list of removed items. Returns false if an item is malformed or there is no room.

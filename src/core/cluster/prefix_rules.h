@@ -5,7 +5,7 @@
  * computed from the whole key, still determines its storage key, its position in a SCAN, and the
  * batch in which a reshard migrates it to another shard (docs/decisions/0129).
  *
- * Available since cluster version 4. The functions are pure.
+ * The functions are pure.
  */
 #ifndef Q_CORE_CLUSTER_PREFIX_RULES_H
 #define Q_CORE_CLUSTER_PREFIX_RULES_H

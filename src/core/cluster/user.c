@@ -22,12 +22,6 @@ bool cluster_user_name_is_valid(struct bytes name)
     return cluster_name_set(&unused, bytes_of(plain, name.size)) == Q_OK;
 }
 
-bool cluster_user_has_extended_name(const struct cluster_user *user)
-{
-    struct cluster_name unused;
-    return cluster_name_set(&unused, bytes_of_text(user->name)) != Q_OK;
-}
-
 static bool texts_equal(const char *a, const char *b)
 {
     return bytes_equal(bytes_of_text(a), bytes_of_text(b));

@@ -17,14 +17,12 @@
 /* Both sizes include the terminator. */
 #define USER_NAME_SIZE  64
 #define USER_RULES_SIZE 8192
-/* The limit on rules before cluster version 4. */
-#define USER_RULES_SIZE_3 512
 
 struct password_salt {
     uint8_t bytes[16];
     uint32_t iterations; /* PBKDF2-HMAC-SHA256 iterations; 1 to INT32_MAX. */
     /* 1 if the input of PBKDF2 is the password's SHA-256 in hex, which is all that Redis stores.
-     * Not a bool, because salts are compared with memcmp. Since cluster version 3. */
+     * Not a bool, because salts are compared with memcmp. */
     uint32_t is_prehashed;
 };
 
@@ -49,8 +47,6 @@ struct cluster_user {
     "the name of a user has 1 to 63 of A-Z a-z 0-9 . _ - @ + : and begins with neither . nor -"
 
 bool cluster_user_name_is_valid(struct bytes name);
-/* Whether the user's name contains '@', '+' or ':', which needs cluster version 3. */
-bool cluster_user_has_extended_name(const struct cluster_user *user);
 bool cluster_user_equal(const struct cluster_user *a, const struct cluster_user *b);
 
 /* docs/formats/cluster-map.md. Readers set r->failed on anything malformed. */

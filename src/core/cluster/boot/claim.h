@@ -33,7 +33,7 @@ enum foreign_verdict {
     FOREIGN_CONCEDED = 3,
     FOREIGN_KEPT = 4,   /* The operator has kept that cluster: our nodes stop. */
     FOREIGN_FORMER = 5, /* Our cluster was recovered from it: its nodes are told to stop. */
-    /* Likewise, by `quorate recover zone`: they are told to rejoin. Since cluster version 7. */
+    /* Likewise, by `quorate recover zone`: they are told to rejoin. */
     FOREIGN_FAILED_OVER = 6
 };
 

@@ -30,6 +30,11 @@ int change_refuse(struct change *change, const char *text)
     return Q_EINVAL;
 }
 
+int change_refuse_on_old_map(struct change *change)
+{
+    return change_refuse(change, "the cluster's version is too old for this change");
+}
+
 int change_stale(struct change *change, const char *what, uint32_t id, uint64_t changed)
 {
     text_word(&change->text, what);

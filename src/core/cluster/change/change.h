@@ -64,25 +64,25 @@ enum cluster_command_kind {
      * `made_for` supports it. A member that has joined or changed since makes the command stale.
      * Reaching version 8 also raises replication factors (core/cluster/replication.h). */
     CLUSTER_COMMAND_FINALIZE,
-    /* Since cluster version 2. An empty node has answered at the address of a member. Like REPLACE,
+    /* An empty node has answered at the address of a member. Like REPLACE,
      * but marks all members at that address as lost (epoch.h), even one that was still joining. */
     CLUSTER_COMMAND_DISPLACE = 17,
-    /* Since cluster version 2. Marks a keyspace as used: clears is_provisional, and sets
+    /* Marks a keyspace as used: clears is_provisional, and sets
      * has_cross_slot if the command has it. Never stale. */
     CLUSTER_COMMAND_USE,
-    /* Since cluster version 3 (core/cluster/leadership.h). Pins the leader of `group` to node.id.
+    /* Pins the leader of `group` to node.id (core/cluster/leadership.h).
      * NODE_NONE removes the pin. */
     CLUSTER_COMMAND_PIN_LEADER = 26,
-    /* Since cluster version 3. Sets evicts_leaders as in `node` for all cells of the process of
+    /* Sets evicts_leaders as in `node` for all cells of the process of
      * node.id. */
     CLUSTER_COMMAND_EVICT_LEADERS,
-    /* Since cluster version 3. keyspace.id and `partner` exchange their numbers and names;
+    /* keyspace.id and `partner` exchange their numbers and names;
      * keyspace.number is the number that keyspace.id gets. `made_for` is the later of their two
      * versions. */
     CLUSTER_COMMAND_SWAP,
-    /* Since cluster version 4. keyspace.id gets the record keyspace.import. */
+    /* keyspace.id gets the record keyspace.import. */
     CLUSTER_COMMAND_IMPORT,
-    /* Since cluster version 6 (core/cluster/masters.h). Records or clears the masters of shards.
+    /* Records or clears the masters of shards (core/cluster/masters.h).
      * `made_for` is the map's version. Shards that have changed since are skipped, and the command
      * is stale only if it then changes nothing. */
     CLUSTER_COMMAND_MASTERS

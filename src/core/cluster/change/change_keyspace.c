@@ -220,8 +220,7 @@ static int check_eviction(struct change *change, keyspace_id self)
         return Q_OK;
     }
     if (change->map->cluster_version < CLUSTER_VERSION_6) {
-        return change_refuse(change, "an eviction policy needs cluster version 6: upgrade every "
-                                     "node, then run quorate upgrade finalize");
+        return change_refuse_on_old_map(change);
     }
     if (asked->engine != CLUSTER_ENGINE_RAFT) {
         return change_refuse(change, "a leaderless keyspace cannot have an eviction policy: use a "
@@ -678,7 +677,7 @@ int change_import(struct change *change)
         return result;
     }
     if (change->map->cluster_version < CLUSTER_VERSION_4) {
-        return change_refuse(change, "an import record needs cluster version 4");
+        return change_refuse_on_old_map(change);
     }
     if (keyspace->import.state == wanted->state && keyspace->import.database == wanted->database &&
         keyspace->import.is_all == wanted->is_all &&
@@ -706,8 +705,7 @@ int change_swap(struct change *change)
     struct cluster_keyspace *first = map_edit_keyspace(change->map, command->keyspace.id);
     struct cluster_keyspace *second = map_edit_keyspace(change->map, command->partner);
     if (change->map->cluster_version < CLUSTER_VERSION_3) {
-        return change_refuse(
-            change, "SWAPDB needs cluster version 3: run `quorate upgrade finalize` first");
+        return change_refuse_on_old_map(change);
     }
     if (!may_be_swapped(first) || !may_be_swapped(second)) {
         return change_refuse(change, "only two raft keyspaces with numbers can be swapped");

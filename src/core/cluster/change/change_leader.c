@@ -7,8 +7,6 @@
 #include "core/cluster/masters.h"
 #include "core/cluster/processes.h"
 
-#define NEEDS_VERSION_3 "moving leaders needs cluster version 3: run quorate upgrade finalize first"
-
 static int refuse_about(struct change *change, const char *what, uint32_t id, const char *text)
 {
     text_word(&change->text, what);
@@ -41,7 +39,7 @@ int change_pin_leader(struct change *change)
     const struct cluster_command *command = change->command;
     struct cluster_shard *shard = map_edit_shard(change->map, command->group);
     if (change->map->cluster_version < CLUSTER_VERSION_3) {
-        return change_refuse(change, NEEDS_VERSION_3);
+        return change_refuse_on_old_map(change);
     }
     if (shard == NULL) {
         return refuse_about(change, "there is no shard ", command->group, ": see quorate status");
@@ -76,7 +74,7 @@ int change_evict_leaders(struct change *change)
     const struct cluster_node *asked = &change->command->node;
     const struct cluster_node *node = cluster_map_node(map, asked->id);
     if (map->cluster_version < CLUSTER_VERSION_3) {
-        return change_refuse(change, NEEDS_VERSION_3);
+        return change_refuse_on_old_map(change);
     }
     if (node == NULL) {
         return refuse_about(change, "there is no node ", asked->id, ": see quorate member list");
@@ -107,8 +105,7 @@ int change_masters(struct change *change)
     struct cluster_map *map = change->map;
     const uint64_t made_for = change->command->made_for;
     if (map->cluster_version < CLUSTER_VERSION_6) {
-        return change_refuse(change, "recording masters needs cluster version 6: run quorate "
-                                     "upgrade finalize first");
+        return change_refuse_on_old_map(change);
     }
     uint64_t version = 0;
     const struct cluster_shard *stale = NULL;

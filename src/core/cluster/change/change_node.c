@@ -312,11 +312,7 @@ static int make_normal(struct change *change, struct cluster_node *node)
 {
     struct cluster_node *replacer = replacer_of(change->map, node->id);
     if (replacer != NULL && !has_version_3(change->map)) {
-        print_node(change, node->id);
-        text_word(&change->text, " is being replaced by node ");
-        text_number(&change->text, replacer->id);
-        return change_refuse(change, ": remove that one if the old one is to stay, or run quorate "
-                                     "upgrade finalize, after which this cancels the replacement");
+        return change_refuse_on_old_map(change);
     }
     const int result = check_may_stay(change, node);
     if (result != Q_OK) {
@@ -405,10 +401,10 @@ int change_state(struct change *change)
         return result;
     }
     if (command->node.is_given_up && change->map->cluster_version < CLUSTER_VERSION_5) {
-        return change_refuse(change, "giving up a node needs quorate upgrade finalize");
+        return change_refuse_on_old_map(change);
     }
     if (command->node.is_removed_by_client && change->map->cluster_version < CLUSTER_VERSION_6) {
-        return change_refuse(change, "recording who removed a node needs quorate upgrade finalize");
+        return change_refuse_on_old_map(change);
     }
     if (node->state == wanted && (node->is_given_up || !command->node.is_given_up)) {
         return change_none(change, id);

@@ -20,6 +20,9 @@ int change_none(struct change *change, uint32_t id);
 uint64_t change_begin(struct change *change, uint32_t id);
 /* Appends `text` to the refusal and returns Q_EINVAL. */
 int change_refuse(struct change *change, const char *text);
+/* Refuses a command that the map's cluster version lacks. Only the replay of an old log meets that,
+ * and must refuse what its release refused. */
+int change_refuse_on_old_map(struct change *change);
 /* Writes a refusal that names `what` and `id`, such as "node 3", and returns Q_ESTALE. */
 int change_stale(struct change *change, const char *what, uint32_t id, uint64_t changed);
 

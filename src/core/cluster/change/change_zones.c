@@ -59,8 +59,7 @@ int change_check_span_zones(struct change *change, keyspace_id self)
         return Q_OK;
     }
     if (change->map->cluster_version < CLUSTER_VERSION_7) {
-        return change_refuse(change, "--span-zones needs cluster version 7: upgrade every node, "
-                                     "then run quorate upgrade finalize");
+        return change_refuse_on_old_map(change);
     }
     if (asked->engine != CLUSTER_ENGINE_RAFT) {
         return change_refuse(change, "a leaderless keyspace cannot have --span-zones, because its "

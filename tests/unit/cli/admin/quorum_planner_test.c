@@ -2,7 +2,7 @@
 #include "base/err.h"
 #include "base/prng.h"
 #include "cli/admin/quorum.h"
-#include "core/cluster/change/member_command.h"
+#include "core/cluster/change/change.h"
 #include "core/cluster/planner/planner.h"
 #include "harness/cluster_maps.h"
 #include "harness/seeds.h"
@@ -21,8 +21,9 @@ static bool apply(const struct cluster_command *command)
 
 static bool set_state(node_id id, enum cluster_node_state state)
 {
-    struct cluster_command command;
-    cluster_command_for_state(&map, id, state, &command);
+    const struct cluster_command command = {.kind = CLUSTER_COMMAND_STATE,
+                                            .made_for = cluster_map_node(&map, id)->changed,
+                                            .node = {.id = id, .state = state}};
     return apply(&command);
 }
 

@@ -161,13 +161,6 @@ TEST(a_whole_map_reads_back_as_written)
     EXPECT(cluster_node_listener(&other.nodes[2], bytes_of_text("http")) ==
            &other.nodes[2].listeners[0]);
     EXPECT(cluster_node_listener(&other.nodes[2], bytes_of_text("resp")) == NULL);
-    const struct bytes delta = maps_delta(&map, 0);
-    uint64_t cluster_id = 0;
-    uint64_t version = 0;
-    EXPECT(cluster_map_peek(delta, &cluster_id, &version));
-    EXPECT(cluster_id == map.cluster_id && version == map.version);
-    EXPECT(!cluster_map_peek(bytes_of(delta.data, 20), &cluster_id, &version));
-    maps_delta_free(delta);
 }
 
 /* Every array full, every text and list as long as may be. */

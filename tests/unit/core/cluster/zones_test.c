@@ -200,7 +200,7 @@ TEST(an_impossible_layout_is_refused_with_a_possible_one)
     EXPECT(is_refused(alter(true, 4), "no node with a --zone"));
     begin("aabb", 3);
     map.cluster_version = CLUSTER_VERSION_6;
-    EXPECT(is_refused(alter(true, 4), "quorate upgrade finalize"));
+    EXPECT(is_refused(alter(true, 4), "too old"));
 }
 
 TEST(replicas_that_span_zones_already_need_a_report_made_after_the_rule)

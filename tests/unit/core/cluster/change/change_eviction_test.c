@@ -74,7 +74,7 @@ TEST(each_policy_reaches_other_nodes_and_can_be_removed)
 TEST(a_policy_needs_version_6_a_quota_and_the_raft_engine)
 {
     found(CLUSTER_VERSION_5);
-    EXPECT(is_refused(alter(0, QUOTA, EVICTION_ALLKEYS_LRU), "quorate upgrade finalize"));
+    EXPECT(is_refused(alter(0, QUOTA, EVICTION_ALLKEYS_LRU), "too old"));
     found(CLUSTER_VERSION_6);
     EXPECT(is_refused(alter(0, 0, EVICTION_ALLKEYS_LRU), "needs a quota: set one"));
     struct cluster_command command = creation(0, EVICTION_ALLKEYS_LRU);
