@@ -8,11 +8,12 @@ namespace of its own.
 """
 import functools
 import os
+import shutil
 import sys
 import threading
 
 import ring_servers
-from harness import Skip, equal, main, run
+from harness import Skip, case, equal, main, run
 from helpers import old_clusters
 from helpers.old_clusters import cluster_map, wait_for
 from helpers.settling import is_settled
@@ -91,6 +92,26 @@ old_clusters.add_cases({
     "replicas": "a failed node recovers, and every key is there",
     "replicas-hashed": "every key is there, with its two replicas"},
     opens_whole, killed_in_short_run={("0.3.0", "sharded")})
+
+
+def add_case_of_empty_nodes(release):
+    @case(f"{release} sharded: if most voters restart empty, the others rebuild the map and open")
+    def rebuilds():
+        if INSIDE not in os.environ:
+            raise Skip("this machine allows no network namespace")
+        with DIALECTS["sharded"](release, "sharded", options=old_clusters.OPTIONS) as cluster:
+            facts = old_clusters.unpack(release, "sharded", cluster.directory)
+            for node in (1, 2):
+                shutil.rmtree(cluster.data_directory(node))
+            old_clusters.start_and_upgrade(cluster, cluster.launch, (0, 3))
+            wait_settled(cluster)
+            # Node 3 has missed the later writes.
+            expect_values(cluster, {key: value for key, value in facts["values"]
+                                    if str(value).startswith("first")}, cluster.nodes)
+
+
+add_case_of_empty_nodes("0.1.0")
+add_case_of_empty_nodes("0.6.0")
 
 if __name__ == "__main__":
     enter_own_network()

@@ -12,7 +12,7 @@ import signal
 
 import e2e_path  # noqa: F401
 from harness import QUORATE, case, contains, equal, expect, http_get, main, resp, run, wait_until
-from helpers import old_clusters, released
+from helpers import old_clusters, released, tls_harness
 from helpers.old_clusters import LIMIT_S, OLDEST, data_version, version_at, wait_for
 from helpers.old_facts import read_all
 
@@ -196,6 +196,15 @@ def cells():
         cluster.expect_open((1, 2, 3))
         equal({data_version(cluster.data_directory(node) / "cell-2") for node in (1, 2, 3)},
               {OLDEST})
+
+
+@case("members with TLS hear each other while they wait")
+def with_tls():
+    authority = tls_harness.Authority()
+    with tls_harness.TlsServe(3, tls_harness.context(authority.ca), authority.flags()) as cluster:
+        old_clusters.unpack("0.3.0", "locks", cluster.directory)
+        cluster.start_all()
+        equal({data_version(cluster.data_directory(node)) for node in (1, 2, 3)}, {OLDEST})
 
 
 @case("the only old directory that is left is recovered, and opens with its functions")
