@@ -93,6 +93,9 @@ struct buf *links_send_begin_on(struct links *links,
                                 enum peer_message_type type,
                                 enum channel channel);
 void links_send_end(struct links *links, node_id to);
+/* Send a whole message to one peer, or to each. It is dropped where it cannot be sent now. */
+void links_send(struct links *links, node_id to, enum peer_message_type type, struct bytes body);
+void links_send_to_all(struct links *links, enum peer_message_type type, struct bytes body);
 /* Writes the header of a message to a non-member. */
 void links_write_header(const struct links *links,
                         struct buf *out,

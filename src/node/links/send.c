@@ -58,3 +58,19 @@ void links_send_end(struct links *links, node_id to)
 {
     links->ctx->env->peer_end(links->ctx->env->context, to);
 }
+
+void links_send(struct links *links, node_id to, enum peer_message_type type, struct bytes body)
+{
+    struct buf *out = links_send_begin(links, to, type);
+    if (out != NULL) {
+        buf_append(out, body);
+        links_send_end(links, to);
+    }
+}
+
+void links_send_to_all(struct links *links, enum peer_message_type type, struct bytes body)
+{
+    for (size_t i = 0; i < links->peer_count; i++) {
+        links_send(links, links->peers[i]->id, type, body);
+    }
+}

@@ -42,10 +42,8 @@ static void send_notice(struct groups *groups, node_id to)
         }
         is_due = buf_size(&list) > 0 || groups->leader_notices.has_stepped_down;
     }
-    struct buf *out = is_due ? links_send_begin(groups->links, to, PEER_LEADERS) : NULL;
-    if (out != NULL) {
-        buf_append(out, buf_bytes(&list));
-        links_send_end(groups->links, to);
+    if (is_due) {
+        links_send(groups->links, to, PEER_LEADERS, buf_bytes(&list));
     }
     buf_deinit(&list);
 }

@@ -371,10 +371,8 @@ static void append_row(struct buf *out, const struct rollback_row *row)
 
 static void send_questions(struct groups *groups, node_id to, struct bytes rows)
 {
-    struct buf *out = rows.size > 0 ? links_send_begin(groups->links, to, PEER_RESUME) : NULL;
-    if (out != NULL) {
-        buf_append(out, rows);
-        links_send_end(groups->links, to);
+    if (rows.size > 0) {
+        links_send(groups->links, to, PEER_RESUME, rows);
     }
 }
 

@@ -34,13 +34,9 @@ void stall_announce(struct groups *groups)
     }
     groups->announce_at_ms = ctx->now_ms + ANNOUNCE_EVERY_MS;
     stall_note_long_work(ctx);
-    for (size_t i = 0; i < links_peer_count(groups->links) && groups_are_active(groups); i++) {
-        const node_id to = links_peer_at(groups->links, i)->id;
-        struct buf *out = links_send_begin(groups->links, to, PEER_BUSY);
-        if (out != NULL) {
-            buf_append_uint(out, FLAG_LOOP_RUNS, 1);
-            links_send_end(groups->links, to);
-        }
+    if (groups_are_active(groups)) {
+        const uint8_t flags = FLAG_LOOP_RUNS;
+        links_send_to_all(groups->links, PEER_BUSY, bytes_of(&flags, sizeof flags));
     }
 }
 

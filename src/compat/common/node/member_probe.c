@@ -61,18 +61,6 @@ uint64_t member_probe_own_data(struct control *control)
 
 /* ---- asking ---- */
 
-static void send_message(struct control *control,
-                         node_id to,
-                         enum peer_message_type type,
-                         struct bytes body)
-{
-    struct buf *out = links_send_begin(control->links, to, type);
-    if (out != NULL) {
-        buf_append(out, body);
-        links_send_end(control->links, to);
-    }
-}
-
 void member_probe_ask_one(struct control *control, const struct cluster_node *member)
 {
     const struct probe probe = {.asked_at_ms = control->ctx->now_ms,
@@ -85,7 +73,7 @@ void member_probe_ask_one(struct control *control, const struct cluster_node *me
     struct writer w = writer_of(body, sizeof body);
     probe_write(&w, &probe);
     Q_CHECK(!w.failed);
-    send_message(control, member->id, PEER_PROBE, bytes_of(body, writer_size(&w)));
+    links_send(control->links, member->id, PEER_PROBE, bytes_of(body, writer_size(&w)));
 }
 
 void member_probe_ask(struct control *control, bool asks_all)
@@ -125,7 +113,7 @@ static void answer(struct control *control, node_id to, const struct probe *prob
     Q_CHECK(!w.failed);
     const struct bytes body = bytes_of(bytes, writer_size(&w));
     if (to != NODE_NONE) {
-        send_message(control, to, PEER_PROBE_ANSWER, body);
+        links_send(control->links, to, PEER_PROBE_ANSWER, body);
     } else {
         nonmembers_send(control->links, &probe->sender, PEER_PROBE_ANSWER, body);
     }

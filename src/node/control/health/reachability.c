@@ -209,11 +209,7 @@ static bool check_links(struct control *control, struct member *self)
 
 static void send_report(struct control *control, const struct member *to, struct bytes report)
 {
-    struct buf *out = links_send_begin(control->links, to->id, PEER_LINKS);
-    if (out != NULL) {
-        buf_append(out, report);
-        links_send_end(control->links, to->id);
-    }
+    links_send(control->links, to->id, PEER_LINKS, report);
     /* Also use the peer's own connection, since ours may lead to another node or nowhere. */
     if (!links_peer(control->links, to->id)->connected ||
         (said_of(control->ctx, to, control->ctx->self) & LINK_SILENT) != 0) {

@@ -260,26 +260,13 @@ static uint64_t waiting_deadline(const struct control *control)
     return max_u64(book->told_waiting_ms, control->ctx->started_at_ms) + ADVERTISE_WAITING_MS;
 }
 
-static void tell_waiting(struct control *control)
-{
-    struct advertise_book *book = control->membership->about;
-    book->told_waiting_ms = control->ctx->now_ms;
-    for (size_t i = 0; i < links_peer_count(control->links); i++) {
-        const node_id to = links_peer_at(control->links, i)->id;
-        struct buf *out = links_send_begin(control->links, to, PEER_ADDRESSES);
-        if (out != NULL) {
-            buf_append(out, buf_bytes(&book->own));
-            links_send_end(control->links, to);
-        }
-    }
-}
-
 void advertise_tick(struct control *control)
 {
     struct advertise_book *book = control->membership->about;
     book->may_speak = book->may_speak || node_is_active(control->groups);
     if (control->ctx->now_ms >= waiting_deadline(control)) {
-        tell_waiting(control);
+        book->told_waiting_ms = control->ctx->now_ms;
+        links_send_to_all(control->links, PEER_ADDRESSES, buf_bytes(&book->own));
     }
     for (size_t i = 0; i < links_peer_count(control->links); i++) {
         struct peer *peer = links_peer_at(control->links, i);

@@ -64,14 +64,8 @@ static void send_notice(struct control *control, const struct set_aside *notice)
         }
         return;
     }
-    const bool may_send = node_is_active(control->groups);
-    for (size_t i = 0; may_send && i < links_peer_count(control->links); i++) {
-        const node_id to = links_peer_at(control->links, i)->id;
-        struct buf *out = links_send_begin(control->links, to, PEER_SET_ASIDE);
-        if (out != NULL) {
-            buf_append(out, body);
-            links_send_end(control->links, to);
-        }
+    if (node_is_active(control->groups)) {
+        links_send_to_all(control->links, PEER_SET_ASIDE, body);
     }
 }
 

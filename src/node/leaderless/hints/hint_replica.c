@@ -51,11 +51,7 @@ void hints_acknowledge(struct leaderless_replica *replica, node_id to, uint64_t 
         hints_acknowledged(replica->shards, to, &r);
         return;
     }
-    struct buf *out = links_send_begin(replica->shards->links, to, PEER_HINTS_ACK);
-    if (out != NULL) {
-        buf_append(out, bytes_of(ack, sizeof ack));
-        links_send_end(replica->shards->links, to);
-    }
+    links_send(replica->shards->links, to, PEER_HINTS_ACK, bytes_of(ack, sizeof ack));
 }
 
 /* Whether the replica can accept hints. A replica without a complete state does not know what was

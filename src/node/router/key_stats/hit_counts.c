@@ -85,14 +85,7 @@ Q_NOINLINE static void send_report(struct router *router)
         }
     }
     counts->report_at_ms = 0;
-    for (size_t i = 0; i < links_peer_count(router->links); i++) {
-        const node_id to = links_peer_at(router->links, i)->id;
-        struct buf *out = links_send_begin(router->links, to, PEER_HITS);
-        if (out != NULL) {
-            buf_append(out, buf_bytes(body));
-            links_send_end(router->links, to);
-        }
-    }
+    links_send_to_all(router->links, PEER_HITS, buf_bytes(body));
 }
 
 void hit_counts_tick(struct router *router)

@@ -165,3 +165,37 @@ TEST(what_a_peer_was_asked_is_answered_otherwise_when_it_goes)
     answer_deinit(&answer);
     world_close(&world);
 }
+
+/* Counts by receiver the messages that end with "body", which no node could read. */
+static enum world_verdict count_bodies(struct world *world, const struct world_message *message)
+{
+    if (world_message_type(message) != PEER_DISK_TIME) {
+        return WORLD_PASS;
+    }
+    size_t *counts = world->judge_context;
+    counts[message->to] += memcmp(message->body + message->size - 4, "body", 4) == 0;
+    return WORLD_DROP;
+}
+
+TEST(a_whole_message_goes_once_to_each_peer_that_can_be_reached)
+{
+    struct world world;
+    size_t counts[5] = {0};
+    world_open(&world, 4);
+    (void)world_settle(&world);
+    world.judge = count_bodies;
+    world.judge_context = counts;
+    struct links *links = world.places[1].node->links;
+    world.cut[1][3] = true;
+    links_send_to_all(links, PEER_DISK_TIME, bytes_of_text("body"));
+    world.cut[1][3] = false;
+    world_run_for(&world, 100);
+    EXPECT(counts[1] == 0 && counts[2] == 1 && counts[3] == 0 && counts[4] == 1);
+
+    links_send(links, 3, PEER_DISK_TIME, bytes_of_text("body"));
+    links_send(links, 1, PEER_DISK_TIME, bytes_of_text("body"));
+    links_send(links, 9, PEER_DISK_TIME, bytes_of_text("body"));
+    world_run_for(&world, 100);
+    EXPECT(counts[1] == 0 && counts[2] == 1 && counts[3] == 1 && counts[4] == 1);
+    world_close(&world);
+}

@@ -428,11 +428,9 @@ static void answer_as_member(struct control *control, struct bytes hello)
 void boot_driver_send(struct control *control, const struct cluster_address *to, struct bytes body)
 {
     const node_id peer = peers_id_at(control->links, to);
-    struct buf *out = links_send_begin(control->links, peer, PEER_HELLO);
-    if (out != NULL) {
-        buf_append(out, body);
-        links_send_end(control->links, peer);
-    } else if (peer == NODE_NONE) {
+    if (peer != NODE_NONE) {
+        links_send(control->links, peer, PEER_HELLO, body);
+    } else {
         nonmembers_send(control->links, to, PEER_HELLO, body);
     }
 }
