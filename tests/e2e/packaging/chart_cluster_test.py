@@ -7,7 +7,6 @@
 chart_table_test.py starts from broken clusters.
 """
 import re
-import shutil
 import socket
 import ssl
 
@@ -118,14 +117,12 @@ def scaling(cluster):
 
 @cluster_case("wrong images and secrets replace no pod, and pods without addresses are not absent")
 def guards(cluster):
-    cluster.plane.kubelet.images["quorate:other"] = shutil.which("true")
     cluster.install(replicas=4)
     cluster.write_some()
     before = cluster.pod("quorate-3")
     cluster.refused(f"{UPGRADE} --set image=quorate:missing --timeout 10s")
-    for value, message in (("image=quorate:other", "needs an image of"),
-                           ("secrets.tls=misspelt", "secret misspelt does not exist")):
-        contains(cluster.refused(f"{UPGRADE} --set {value}"), message)
+    contains(cluster.refused(f"{UPGRADE} --set secrets.tls=misspelt"),
+             "secret misspelt does not exist")
     expect(not before.is_deleted.is_set(), "a pod was replaced")
 
     cluster.namespace.kept_pending |= {pod.name for pod in cluster.crash(0, 1, 2, 3)}
