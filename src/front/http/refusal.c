@@ -11,6 +11,10 @@ static const struct {
      {503, "causal",
       "no replica within reach has what this client has seen; try again, or with level one"}},
     {"CLUSTERDOWN ", {503, "unavailable", "nothing was done; try again"}},
+    {"CROSSSLOT ",
+     {400, "cross_slot",
+      "the keys of an atomic batch are in one hash slot: give them the same {hash tag}; nothing "
+      "was done"}},
     {"ERR REQID needs a raft keyspace",
      {400, "needs_raft",
       "an Idempotency-Key needs a raft keyspace; in a leaderless one a PUT or DELETE that is "

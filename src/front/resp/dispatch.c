@@ -344,7 +344,11 @@ Q_NOINLINE static void add_retry(struct slot *slot, const struct write_copy *cop
     slot->level = CLUSTER_LEVEL_ONE; /* WAIT must not assume a stronger level. */
 }
 
-static void submit_call(struct call *call, enum run run, struct dispatch_batch *batch)
+/* `parsed` is NULL for a command from the connection's input. */
+static void submit_call(struct call *call,
+                        enum run run,
+                        struct dispatch_batch *batch,
+                        const struct parsed_options *parsed)
 {
     struct resp_session *resp = call->resp;
     struct slot *slot = slot_open(resp);
@@ -370,6 +374,14 @@ static void submit_call(struct call *call, enum run run, struct dispatch_batch *
     slot->node_request.token = resp_causal_token(resp);
     slot->level = request_level_named(call->keyspace, call->request.level);
     slot->run = run;
+    if (parsed != NULL) {
+        slot->is_silent = true;
+        slot->asked = parsed->number;
+        slot->node_request.done = parsed->done;
+        slot->node_request.token = parsed->token;
+        slot->node_request.timeout_ms = parsed->timeout_ms;
+        slot->node_request.may_skip_log = call->request.op == OP_EXEC;
+    }
     if (resp->is_tool) {
         slot->node_request.is_of_restore = call_is_of_restore(call);
     }
@@ -413,7 +425,7 @@ static void serve_by_node(struct call *call, enum run run, struct dispatch_batch
         dispatch_answer(resp, call->command, buf_bytes(&resp->scratch));
         return;
     }
-    submit_call(call, run, batch);
+    submit_call(call, run, batch, NULL);
     batch->may_repeat = run == RUN_READS && batch->last != NULL && resp->tracker == NULL &&
                         call_fits_any_key(call, &batch->scope);
 }
@@ -621,7 +633,7 @@ static bool dispatch_repeated(struct dispatch_batch *batch)
     }
     begin_command(call);
     monitors_show(call);
-    submit_call(call, RUN_READS, batch);
+    submit_call(call, RUN_READS, batch, NULL);
     batch->may_repeat = batch->last != NULL;
     return true;
 }
@@ -701,4 +713,26 @@ bool dispatch_command(struct resp_session *resp, struct dispatch_batch *batch)
 void dispatch_end_input(struct resp_session *resp)
 {
     fair_share_served(&resp->session->front->share, &resp->place, wake_waiter);
+}
+
+/* --- Commands that another protocol has parsed --- */
+
+bool dispatch_parsed(struct call *call, const struct parsed_options *options)
+{
+    const struct resp_session *resp = call->resp;
+    const enum run run = run_of(call->command);
+    if (resp->in_flight > 0 && (is_of_other_run(call, run, false) ||
+                                resp_session_is_full(resp, session_output_limit(resp->session)))) {
+        return false;
+    }
+    struct dispatch_batch batch;
+    dispatch_begin_batch(resp, &batch);
+    begin_command(call);
+    submit_call(call, run, &batch, options);
+    return true;
+}
+
+void dispatch_parsed_ended(struct node_request *request, struct bytes reply)
+{
+    on_reply(request, reply);
 }

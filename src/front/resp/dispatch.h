@@ -28,4 +28,20 @@ void dispatch_end_input(struct resp_session *resp);
 /* Cancels what is in flight, before the session is freed. */
 void dispatch_cancel_all(struct resp_session *resp);
 
+/* What a command of another protocol has beyond its call. */
+struct parsed_options {
+    /* Takes the node's reply in place of the output, and then calls dispatch_parsed_ended. The
+     * request's owner is its slot. May be called from within dispatch_parsed. */
+    void (*done)(struct node_request *request, struct bytes reply);
+    uint64_t number;     /* Becomes the slot's `asked`. */
+    uint32_t timeout_ms; /* 0 = the node's default. */
+    struct token *token; /* Borrowed; NULL = none. */
+};
+
+/* Submits a command on data whose request is filled, and whose permissions and sizes are checked.
+ * CLIENT PAUSE does not hold it. Returns false if it must wait for the reply to an earlier one. */
+bool dispatch_parsed(struct call *call, const struct parsed_options *options);
+/* Releases the request's slot, and wakes the session. */
+void dispatch_parsed_ended(struct node_request *request, struct bytes reply);
+
 #endif

@@ -35,8 +35,10 @@ struct resp_session *resp_session_new(struct session *session)
     resp->replies[RUN_WRITES].size = SESSION_OUTPUT_MAX / FIRST_WRITES;
     resp->replies[RUN_WATCHES].size = SESSION_OUTPUT_MAX / FIRST_WRITES;
     reply_queue_init(resp);
-    client_register(resp);
-    front_receive_broadcasts(session->front);
+    if (session->kind == SESSION_RESP) {
+        client_register(resp);
+        front_receive_broadcasts(session->front);
+    }
     return resp;
 }
 
@@ -102,7 +104,9 @@ void resp_session_free(struct resp_session *resp)
     monitor_end(resp);
     pause_release(resp);
     inbox_release(resp);
-    client_unregister(resp);
+    if (resp->session->kind == SESSION_RESP) {
+        client_unregister(resp);
+    }
     resp_drop_release(resp);
     reply_queue_deinit(resp);
     heap_free(resp);

@@ -58,7 +58,7 @@ struct slot {
     bool is_silent; /* CLIENT REPLY: print nothing. */
     int protocol;   /* The protocol when the command arrived. */
     reply_adapter_fn adapt;
-    uint64_t asked;  /* WATCH: its sequence number. */
+    uint64_t asked;  /* WATCH: its sequence number. See also dispatch_parsed. */
     bool wants_meta; /* WITHMETA. */
     enum cluster_level level;
     enum run run;
@@ -152,7 +152,8 @@ static inline struct slot *slot_at(const struct resp_session *resp, size_t posit
     return resp->slots[(resp->slot_first + position) & (resp->slot_capacity - 1)];
 }
 
-/* The caller owns the result; it belongs to `session`. */
+/* The caller owns the result; it belongs to `session`. If that speaks another protocol, the result
+ * is no client, and gets its commands from dispatch_parsed. */
 struct resp_session *resp_session_new(struct session *session);
 /* Cancels whatever is in flight. `resp` may be NULL. */
 void resp_session_free(struct resp_session *resp);

@@ -209,8 +209,15 @@ static void grow_watches(struct transaction *transaction)
     }
 }
 
-static struct watched_key *add_watch(struct transaction *transaction, struct bytes key)
+/* Returns NULL after printing an error. */
+static struct watched_key *add_watch(struct transaction *transaction,
+                                     struct call *call,
+                                     struct bytes key)
 {
+    if (!has_args_room(transaction, call, 2) ||
+        !take_room(transaction, call, key.size + VERSION_SIZE + (size_t)2 * ARG_OVERHEAD)) {
+        return NULL;
+    }
     if (transaction->watch_count == transaction->watch_capacity) {
         grow_watches(transaction);
     }
@@ -229,11 +236,10 @@ static bool watch_key(struct transaction *transaction, struct call *call, struct
 {
     struct watched_key *watch = find_watch(transaction, key);
     if (watch == NULL) {
-        if (!has_args_room(transaction, call, 2) ||
-            !take_room(transaction, call, key.size + VERSION_SIZE + (size_t)2 * ARG_OVERHEAD)) {
+        watch = add_watch(transaction, call, key);
+        if (watch == NULL) {
             return false;
         }
-        watch = add_watch(transaction, key);
         watch->state = WATCH_FAILED;
     }
     if (watch->state == WATCH_FAILED) {
@@ -545,6 +551,34 @@ bool transaction_queue(struct transaction *transaction, struct call *call)
                                : (is_on_data ? queue_request : queue_other)(transaction, call);
     buf_deinit(&early);
     return is_queued;
+}
+
+/* Adds a watch even if the key has one, so that both versions must hold. */
+static bool watch_version(struct transaction *transaction, struct call *call, uint64_t version)
+{
+    struct watched_key *watch = add_watch(transaction, call, request_first_key(&call->request));
+    if (watch == NULL) {
+        return false;
+    }
+    struct writer w = writer_of(watch->version, VERSION_SIZE);
+    write_u64(&w, version);
+    watch->state = WATCH_KNOWN;
+    transaction->first_open++;
+    return true;
+}
+
+bool transaction_queue_parsed(struct transaction *transaction, struct call *call)
+{
+    struct request *request = &call->request;
+    transaction->is_open = true;
+    if ((request->flags & REQUEST_IF_VERSION) != 0) {
+        if (!watch_version(transaction, call, (uint64_t)request->b)) {
+            return false;
+        }
+        request->flags &= ~(uint32_t)REQUEST_IF_VERSION;
+        request->b = 0;
+    }
+    return queue_request(transaction, call);
 }
 
 /* --- EXEC --- */

@@ -70,6 +70,9 @@ struct transaction {
 void transaction_reset(struct transaction *transaction, struct front *front);
 /* Prepares and queues a command. False after printing why not. */
 bool transaction_queue(struct transaction *transaction, struct call *call);
+/* Opens the transaction, and queues a command on one key whose request is filled. A version that it
+ * requires becomes a watched one. False after printing why not. */
+bool transaction_queue_parsed(struct transaction *transaction, struct call *call);
 /* Takes the reply to WATCH number `asked`, encoded as in db/reply.h. */
 void transaction_watched_reply(struct transaction *transaction, uint64_t asked, struct bytes reply);
 /* Call when call->out holds an error about a command's arguments. A refused WATCH aborts the

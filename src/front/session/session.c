@@ -85,7 +85,10 @@ struct session *session_new(struct front *front,
     session->context = context;
     switch (kind) {
     case SESSION_RESP: session->resp = resp_session_new(session); break;
-    case SESSION_HTTP: session->http = http_session_new(session); break;
+    case SESSION_HTTP:
+        session->listener = &front->http_listener;
+        session->http = http_session_new(session);
+        break;
     case SESSION_RING: session->ring = ring_session_new(session); break;
     }
     session->output = session_output(session);

@@ -147,6 +147,8 @@ struct front {
     /* The first listener is the default one. A count of 0 means only the default one. */
     struct front_listener listeners[LISTENERS_MAX];
     size_t listener_count;
+    /* Keeps the commands of HTTP batches out of the mode and the counters of the RESP listeners. */
+    struct front_listener http_listener;
     struct topology *topologies; /* Owned list (front/resp/cluster/topology.h). */
     const char *data_directory;  /* For INFO and CONFIG GET dir. */
     /* This node's index among the cluster's initial nodes, for dialects that number their

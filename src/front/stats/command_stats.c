@@ -106,7 +106,11 @@ struct hit_count command_hits_of(const struct command *command, struct bytes rep
     struct hit_count count = {0};
     struct reader r = reader_of(reply);
     struct reply_item item;
-    if (!reply_read(&r, &item) || item.kind == REPLY_ERROR) {
+    bool is_read = reply_read(&r, &item);
+    if (is_read && command->id == CMD_GET && item.kind == REPLY_ARRAY) {
+        is_read = reply_read(&r, &item); /* The version follows (REQUEST_SAY_VERSION). */
+    }
+    if (!is_read || item.kind == REPLY_ERROR) {
         return count;
     }
     if (command->id == CMD_MGET) {

@@ -1,6 +1,5 @@
 #include "front/http/keys/batch.h"
 
-#include "base/check.h"
 #include "base/os/heap.h"
 #include "db/text/request_id.h"
 #include "db/text/version_text.h"
@@ -10,13 +9,14 @@
 #include "front/http/keys/options.h"
 #include "front/http/keys/value.h"
 #include "front/http/refusal.h"
-#include "front/stats/metrics.h"
+#include "front/resp/dispatch.h"
+#include "front/resp/handlers.h"
 #include "node/control/health/local_status.h"
 
 #include <stdio.h>
 
-/* Most requests of one batch in flight at a time. */
-#define IN_FLIGHT_MAX 16
+/* Reads that may be in flight before the first reply shows their size. */
+#define FIRST_READS 16
 
 /* ---- results ---- */
 
@@ -55,7 +55,7 @@ void batch_note(struct batch *batch,
     static const struct http_refusal too_big = {
         413, "too_big", "the results of this batch exceed 16 MiB: ask for this key by itself"};
     const struct reply_item *item = &outcome->item;
-    const enum op op = operation->op;
+    const enum op op = operation->command->op;
     struct buf *out = &operation->result;
     if (!outcome->is_read || item->kind == REPLY_ERROR) {
         const struct bytes text =
@@ -94,196 +94,226 @@ void batch_answer(struct http_session *http, struct batch *batch)
     buf_deinit(&body);
 }
 
-/* ---- a non-atomic batch: one request per operation ---- */
+/* ---- running the commands ---- */
 
-struct run;
-
-struct place {
-    struct run *run;
-    size_t operation;
-    struct node_request ask;
-    struct http_timer timer;
-    bool is_busy;
-};
-
-struct run {
+struct batch_task {
     struct http_task task;
     struct http_session *http;
+    struct resp_session *resp; /* Owned. Runs the commands in the HTTP session's pipeline. */
     struct batch batch;
-    struct node_request read; /* Templates with the options for reads and for writes. */
+    struct node_request read; /* The options for reads and for writes. */
     struct node_request write;
     uint64_t deadline_ms;             /* Monotonic deadline of the whole batch. */
     char id[REQUEST_ID_SIZE_MAX + 1]; /* The batch's request id; empty = none. */
     size_t next;                      /* The first operation that was not begun. */
-    size_t in_flight;
-    bool is_writing; /* The requests in flight are writes. */
-    bool is_walking; /* `walk` is on the stack, and must not be re-entered. */
-    struct place places[IN_FLIGHT_MAX];
+    bool is_submitting;               /* A reply that comes now must not free the task. */
 };
 
-static void run_free(struct run *run)
+static void abandon(struct http_task *base)
 {
-    batch_deinit(&run->batch);
-    heap_free(run);
+    struct batch_task *task = LIST_ITEM(base, struct batch_task, task);
+    resp_session_free(task->resp);
+    batch_deinit(&task->batch);
+    heap_free(task);
 }
 
-static void abandon(struct http_task *task)
+/* Makes the command of an operation. The call borrows `args`. */
+static struct call call_of(const struct batch_task *task,
+                           const struct batch_operation *operation,
+                           struct bytes args[3])
 {
-    struct run *run = LIST_ITEM(task, struct run, task);
-    for (size_t i = 0; i < IN_FLIGHT_MAX; i++) {
-        if (run->places[i].is_busy) {
-            router_cancel(run->http->session->front->node->router, &run->places[i].ask);
-        }
+    args[0] = bytes_of_text(operation->command->name);
+    args[1] = operation->key;
+    args[2] = operation->value;
+    const size_t count = operation->has_value ? 3 : 2;
+    return (struct call){
+        .resp = task->resp,
+        .command = operation->command,
+        .args = args,
+        .arg_count = count,
+        .out = &task->resp->scratch,
+        .keyspace = node_keyspace(task->http->session->front->node->ctx, task->task.keyspace),
+        .request = {.op = operation->command->op,
+                    .flags = operation->flags,
+                    .a = operation->number,
+                    .b = operation->condition,
+                    .args = args + 1,
+                    .arg_count = count - 1}};
+}
+
+/* Call before answering. */
+static void end_waiting(struct batch_task *task)
+{
+    http_task_ended(task->http);
+    http_causal_add_header(task->http, task->write.token != NULL ? &task->write : &task->read);
+}
+
+static void advance(struct batch_task *task);
+
+static void on_reply(struct node_request *request, struct bytes reply)
+{
+    const struct slot *slot = request->owner;
+    struct http_session *http = slot->resp->session->http;
+    struct batch_task *task = LIST_ITEM(http->task, struct batch_task, task);
+    if (task->batch.is_atomic) {
+        end_waiting(task);
+        batch_answer_atomic(http, &task->batch, reply);
+    } else {
+        const struct http_outcome outcome = http_outcome_of(request, reply);
+        batch_note(&task->batch, &task->batch.operations[slot->asked], &outcome);
     }
-    run_free(run);
+    dispatch_parsed_ended(request, reply);
+    if (!task->is_submitting) {
+        advance(task);
+    }
 }
 
-static void on_reply(struct node_request *ask, struct bytes reply);
-
-/* Derives a request id for each operation. With a shared id, two operations in one hash slot would
- * be taken for duplicates. */
-static struct bytes print_id(const struct run *run, char out[REQUEST_ID_SIZE_MAX + 1])
-{
-    const int size = run->id[0] != '\0'
-                         ? snprintf(out, REQUEST_ID_SIZE_MAX + 1, "%s_%zu", run->id, run->next)
-                         : 0;
-    return bytes_of(out, (size_t)size);
-}
-
-/* What is left of the batch's time. */
-static uint32_t time_left(const struct run *run)
-{
-    const struct env *env = run->http->session->front->env;
-    const uint64_t now_ms = env->monotonic_ms(env->context);
-    return now_ms < run->deadline_ms ? (uint32_t)(run->deadline_ms - now_ms) : 0;
-}
-
-/* Refuses the operations that have not begun by the client's deadline. The client may have written
- * elsewhere by then, and a late write could undo that. */
-static void refuse_rest(struct run *run)
+/* Returns false if the operation must wait for earlier ones. One that has not begun by the client's
+ * deadline is refused: the client may have written elsewhere by then, and a late write could undo
+ * that. */
+static bool submit_next(struct batch_task *task)
 {
     static const struct http_refusal late = {503, "unavailable", "nothing was done; try again"};
-    while (run->next < run->batch.count) {
-        struct buf *out = &run->batch.operations[run->next++].result;
-        print_refusal(out, &late, bytes_of_text("the batch's time was over before this was begun"));
-        run->batch.results_size += buf_size(out);
+    const struct env *env = task->http->session->front->env;
+    const uint64_t now_ms = env->monotonic_ms(env->context);
+    struct batch_operation *operation = &task->batch.operations[task->next];
+    struct bytes args[3];
+    struct call call = call_of(task, operation, args);
+    if (call.keyspace == NULL || now_ms >= task->deadline_ms) {
+        const bool is_dropped = call.keyspace == NULL;
+        const struct bytes why =
+            bytes_of_text(is_dropped ? "ERR the keyspace was dropped; nothing was done"
+                                     : "the batch's time was over before this was begun");
+        const struct http_refusal refusal = is_dropped ? http_refusal_of(why) : late;
+        print_refusal(&operation->result, &refusal, why);
+        task->batch.results_size += buf_size(&operation->result);
+        return true;
     }
+    const bool writes = op_writes(call.request.op);
+    const struct node_request *options = writes ? &task->write : &task->read;
+    call.request.keyspace = call.keyspace->id;
+    call.request.level = options->request.level;
+    call.request.max_stale_ms = options->request.max_stale_ms;
+    /* With a shared id, two operations in one hash slot would be taken for duplicates. */
+    char id[REQUEST_ID_SIZE_MAX + 1];
+    if (writes && task->id[0] != '\0') {
+        call.request.request_id =
+            bytes_of(id, (size_t)snprintf(id, sizeof id, "%s_%zu", task->id, task->next));
+    }
+    return dispatch_parsed(
+        &call, &(struct parsed_options){.done = on_reply,
+                                        .number = task->next,
+                                        .timeout_ms = (uint32_t)(task->deadline_ms - now_ms),
+                                        .token = options->token});
 }
 
-static void begin_next(struct run *run, uint32_t timeout_ms)
+/* Submits the operations that may begin now. After the last reply, answers and frees the task. */
+static void advance(struct batch_task *task)
 {
-    const struct front *front = run->http->session->front;
-    const struct batch_operation *operation = &run->batch.operations[run->next];
-    const bool writes = op_writes(operation->op);
-    struct place *place = run->places;
-    while (place->is_busy) {
-        place++;
+    task->is_submitting = true;
+    while (task->next < task->batch.count && submit_next(task)) {
+        task->next++;
     }
-    struct bytes args[2];
-    char id[REQUEST_ID_SIZE_MAX + 1] = "";
-    const struct node_request *base = writes ? &run->write : &run->read;
-    place->ask = *base;
-    place->ask.timeout_ms = timeout_ms;
-    place->ask.request = batch_request(operation, args);
-    place->ask.request.keyspace = base->request.keyspace;
-    place->ask.request.level = base->request.level;
-    place->ask.request.max_stale_ms = base->request.max_stale_ms;
-    place->ask.request.request_id = writes ? print_id(run, id) : bytes_of(NULL, 0);
-    place->ask.done = on_reply;
-    place->ask.owner = place;
-    place->ask.pipeline = &run->http->session->pipeline;
-    place->run = run;
-    place->operation = run->next++;
-    place->is_busy = true;
-    http_timer_start(run->http, &place->timer, &place->ask);
-    run->is_writing = writes;
-    run->in_flight++;
-    router_submit(front->node->router, &place->ask);
-}
-
-static bool may_begin(const struct run *run)
-{
-    return run->next < run->batch.count && run->in_flight < IN_FLIGHT_MAX &&
-           (run->in_flight == 0 ||
-            run->is_writing == op_writes(run->batch.operations[run->next].op));
-}
-
-static void walk(struct run *run)
-{
-    run->is_walking = true;
-    while (may_begin(run)) {
-        const uint32_t left_ms = time_left(run);
-        if (left_ms > 0) {
-            begin_next(run, left_ms);
-        } else {
-            refuse_rest(run);
-        }
-    }
-    run->is_walking = false;
-    if (run->in_flight > 0) {
+    task->is_submitting = false;
+    task->task.memory =
+        task->batch.size + task->batch.results_size + resp_session_memory(task->resp);
+    if (task->resp->in_flight > 0) {
         return;
     }
-    struct http_session *http = run->http;
-    http_task_ended(http);
-    http_causal_add_header(http, run->write.token != NULL ? &run->write : &run->read);
-    batch_answer(http, &run->batch);
-    run_free(run);
-    session_wake(http->session);
+    if (!task->batch.is_atomic) {
+        end_waiting(task);
+        batch_answer(task->http, &task->batch);
+    }
+    session_wake(task->http->session);
+    abandon(&task->task);
 }
 
-static void on_reply(struct node_request *ask, struct bytes reply)
+/* Returns the text of the one error that was printed for a call. */
+static struct bytes printed_error(const struct call *call)
 {
-    struct place *place = ask->owner;
-    struct run *run = place->run;
-    metrics_check(run->http->session->front->metrics, reply);
-    http_timer_stop(run->http, &place->timer, ask);
-    const struct http_outcome outcome = http_outcome_of(ask, reply);
-    batch_note(&run->batch, &run->batch.operations[place->operation], &outcome);
-    place->is_busy = false;
-    run->in_flight--;
-    run->task.memory = run->batch.size + run->batch.results_size;
-    session_wake(run->http->session); /* Makes the session recheck its memory use. */
-    if (!run->is_walking) {
-        walk(run);
+    const struct bytes line = buf_bytes(call->out);
+    return bytes_of(line.data + strlen("-"), line.size - strlen("-\r\n"));
+}
+
+/* Queues all operations, and submits their EXEC. Returns false after answering with an error. */
+static bool submit_transaction(struct batch_task *task, const struct cluster_keyspace *keyspace)
+{
+    struct bytes args[3];
+    for (; task->next < task->batch.count; task->next++) {
+        struct call call = call_of(task, &task->batch.operations[task->next], args);
+        if (!transaction_queue_parsed(&task->resp->transaction, &call)) {
+            batch_refuse_atomic(task->http, task->next, printed_error(&call));
+            return false;
+        }
     }
+    args[0] = bytes_of_text("exec");
+    struct call exec = {.resp = task->resp,
+                        .command = &command_rows[CMD_EXEC],
+                        .args = args,
+                        .arg_count = 1,
+                        .out = &task->resp->scratch,
+                        .keyspace = keyspace,
+                        .request = task->write.request};
+    exec.request.op = OP_EXEC;
+    exec.request.flags = REQUEST_ALL_OR_NONE;
+    if (!prepare_exec(&exec)) {
+        http_refuse(task->http, printed_error(&exec));
+        return false;
+    }
+    http_await(task->http, &task->task);
+    task->is_submitting = true;
+    const struct parsed_options options = {
+        .done = on_reply, .timeout_ms = task->write.timeout_ms, .token = task->write.token};
+    (void)dispatch_parsed(&exec, &options); /* Nothing is in flight, so it need not wait. */
+    return true;
 }
 
 /* ---- the request ---- */
 
-static void set_deadline(struct run *run)
-{
-    const struct front *front = run->http->session->front;
-    const struct node_request *any = run->batch.writes ? &run->write : &run->read;
-    run->deadline_ms =
-        front->env->monotonic_ms(front->env->context) +
-        (any->timeout_ms > 0 ? any->timeout_ms : node_request_timeout_ms(front->node->ctx));
-}
-
 /* Returns false after answering with an error. */
-static bool take_options(struct run *run, const struct cluster_keyspace *keyspace)
+static bool take_options(struct batch_task *task, const struct cluster_keyspace *keyspace)
 {
-    run->read.request.op = OP_GET;
-    run->write.request.op = OP_SET;
-    if ((run->batch.reads && !http_options_take(run->http, keyspace, &run->read)) ||
-        (run->batch.writes && !http_options_take(run->http, keyspace, &run->write))) {
+    const struct batch *batch = &task->batch;
+    if (batch->is_atomic && keyspace->engine == CLUSTER_ENGINE_LEADERLESS) {
+        http_answer_error(task->http, 400, "needs_raft",
+                          "an atomic batch needs a raft keyspace: a leaderless one has no order of "
+                          "writes",
+                          bytes_of_text(keyspace->name.text));
         return false;
     }
-    const struct bytes id = run->write.request.request_id;
+    task->read.request.op = OP_GET;
+    task->write.request.op = OP_SET;
+    if ((batch->reads && !batch->is_atomic &&
+         !http_options_take(task->http, keyspace, &task->read)) ||
+        ((batch->writes || batch->is_atomic) &&
+         !http_options_take(task->http, keyspace, &task->write))) {
+        return false;
+    }
+    const struct bytes id = task->write.request.request_id;
     const size_t suffix = sizeof "_999" - 1;
-    if (id.size == 0) {
+    if (id.size == 0 || batch->is_atomic) {
         return true;
     }
     char longest[REQUEST_ID_SIZE_MAX + sizeof "_999"];
     (void)snprintf(longest, sizeof longest, "%.*s_999", (int)id.size, (const char *)id.data);
     if (!request_id_is_sound(bytes_of(longest, id.size + suffix))) {
-        http_answer_error(run->http, 400, "bad_id",
+        http_answer_error(task->http, 400, "bad_id",
                           "the name in the Idempotency-Key of a batch has at most 36 characters: "
                           "each operation gets an id of its own, which is this one and _N",
                           id);
         return false;
     }
-    memcpy(run->id, id.data, id.size);
+    memcpy(task->id, id.data, id.size);
     return true;
+}
+
+static void set_deadline(struct batch_task *task)
+{
+    const struct front *front = task->http->session->front;
+    const struct node_request *any = task->batch.writes ? &task->write : &task->read;
+    task->deadline_ms =
+        front->env->monotonic_ms(front->env->context) +
+        (any->timeout_ms > 0 ? any->timeout_ms : node_request_timeout_ms(front->node->ctx));
 }
 
 void http_batch_post(struct http_session *http, const struct http_words *words)
@@ -298,20 +328,20 @@ void http_batch_post(struct http_session *http, const struct http_words *words)
     if (keyspace == NULL || !batch_read(http, keyspace, &batch)) {
         return;
     }
-    if (batch.is_atomic) {
-        batch_begin_atomic(http, keyspace, &batch);
+    struct batch_task *task = heap_alloc(sizeof *task);
+    task->task = (struct http_task){.abandon = abandon, .keyspace = keyspace->id};
+    task->http = http;
+    task->batch = batch;
+    task->resp = resp_session_new(http->session);
+    task->resp->keyspace = keyspace->id;
+    task->resp->replies[RUN_READS].size = SESSION_OUTPUT_MAX / FIRST_READS;
+    if (!take_options(task, keyspace) || (batch.is_atomic && !submit_transaction(task, keyspace))) {
+        abandon(&task->task);
         return;
     }
-    struct run *run = heap_alloc(sizeof *run);
-    run->http = http;
-    run->batch = batch;
-    run->task =
-        (struct http_task){.abandon = abandon, .memory = batch.size, .keyspace = keyspace->id};
-    if (!take_options(run, keyspace)) {
-        run_free(run);
-        return;
+    if (!batch.is_atomic) {
+        set_deadline(task);
+        http_await(http, &task->task);
     }
-    set_deadline(run);
-    http_await(http, &run->task);
-    walk(run);
+    advance(task);
 }

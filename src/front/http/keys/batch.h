@@ -3,17 +3,16 @@
  *   [{"op":"put","key":"a","value":"x"}, ...]
  *   {"atomic":true,"operations":[...]}
  *
- * Without `atomic`, each operation is a separate request with its own result. They take effect in
- * order, like pipelined commands: several writes or several reads may be in flight at once, but
- * never both. With `atomic` they are one transaction (db/transaction.h), which may cross shards:
- * all conditions are compared before the first operation, and an operation that fails undoes the
- * others.
+ * The operations become commands, and run like a Redis client's pipeline (front/resp/dispatch.h),
+ * each with its own result. With `atomic` they are queued as after MULTI: all conditions are
+ * compared before the first operation, and an operation that fails undoes the others.
  *
  * The whole body is validated before any operation runs.
  */
 #ifndef Q_FRONT_HTTP_KEYS_BATCH_H
 #define Q_FRONT_HTTP_KEYS_BATCH_H
 
+#include "db/command.h"
 #include "front/http/keys/condition.h"
 #include "front/http/routes.h"
 
@@ -26,7 +25,7 @@ void http_batch_post(struct http_session *http, const struct http_words *words);
 /* ---- shared by batch_read.c, batch.c and batch_atomic.c ---- */
 
 struct batch_operation {
-    enum op op;
+    const struct command *command;
     uint32_t flags;
     int64_t number;    /* request.a: the increment, or the time to live in ms. */
     int64_t condition; /* request.b: the version that the key must have. */
@@ -54,8 +53,6 @@ bool batch_read(struct http_session *http,
                 const struct cluster_keyspace *keyspace,
                 struct batch *out_batch);
 void batch_deinit(struct batch *batch);
-/* Returns the node request for an operation. It borrows `args`. */
-struct request batch_request(const struct batch_operation *operation, struct bytes args[2]);
 /* Records an operation's result, or an error if its value would exceed BATCH_RESULTS_SIZE_MAX. */
 void batch_note(struct batch *batch,
                 struct batch_operation *operation,
@@ -63,9 +60,9 @@ void batch_note(struct batch *batch,
 /* Answers with all results. */
 void batch_answer(struct http_session *http, struct batch *batch);
 
-/* Runs the batch as one transaction, and takes ownership of it (batch_atomic.c). */
-void batch_begin_atomic(struct http_session *http,
-                        const struct cluster_keyspace *keyspace,
-                        struct batch *batch);
+/* Answers an atomic batch, from the reply to its EXEC (batch_atomic.c). */
+void batch_answer_atomic(struct http_session *http, struct batch *batch, struct bytes reply);
+/* Answers that the operation at `place` stopped an atomic batch with that error. */
+void batch_refuse_atomic(struct http_session *http, size_t place, struct bytes error);
 
 #endif

@@ -43,16 +43,16 @@ static bool take_op(const json_t *value, void *out)
 {
     static const struct {
         const char *name;
-        enum op op;
-    } names[] = {{"get", OP_GET},
-                 {"put", OP_SET},
-                 {"delete", OP_DEL},
-                 {"append", OP_APPEND},
-                 {"increment", OP_INCRBY}};
+        enum command_id command;
+    } names[] = {{"get", CMD_GET},
+                 {"put", CMD_SET},
+                 {"delete", CMD_DEL},
+                 {"append", CMD_APPEND},
+                 {"increment", CMD_INCRBY}};
     struct reading *reading = out;
     for (size_t i = 0; json_is_string(value) && i < sizeof names / sizeof names[0]; i++) {
         if (bytes_equal(text_of(value), bytes_of_text(names[i].name))) {
-            reading->operation.op = names[i].op;
+            reading->operation.command = &command_rows[names[i].command];
             return true;
         }
     }
@@ -156,11 +156,11 @@ static const struct http_field members[] = {
 static const char *why_not(const struct reading *reading, const struct cluster_keyspace *keyspace)
 {
     const struct batch_operation *operation = &reading->operation;
-    const enum op op = operation->op;
-    const bool wants_value = op == OP_SET || op == OP_APPEND;
-    if (op == 0 || !reading->has_key) {
+    if (operation->command == NULL || !reading->has_key) {
         return "an operation has op and key";
     }
+    const enum op op = operation->command->op;
+    const bool wants_value = op == OP_SET || op == OP_APPEND;
     if (wants_value != operation->has_value) {
         return wants_value ? "it needs a value" : "it takes no value";
     }
@@ -204,18 +204,19 @@ static bool read_operation(struct http_session *http,
         return refuse(http, batch->count, why, "");
     }
     struct batch_operation *operation = &reading.operation;
-    if (operation->op == OP_INCRBY && !reading.has_number) {
+    const enum op op = operation->command->op;
+    if (op == OP_INCRBY && !reading.has_number) {
         operation->number = 1;
     }
-    if (!http_access_has_key(http, operation->op, operation->key) ||
+    if (!http_access_has_key(http, op, operation->key) ||
         !http_options_value_fits(http, keyspace, operation->value.size)) {
         return false;
     }
     if (keyspace->engine == CLUSTER_ENGINE_RAFT) {
         operation->flags |= REQUEST_SAY_VERSION;
     }
-    batch->reads = batch->reads || !op_writes(operation->op);
-    batch->writes = batch->writes || op_writes(operation->op);
+    batch->reads = batch->reads || !op_writes(op);
+    batch->writes = batch->writes || op_writes(op);
     batch->operations[batch->count++] = *operation;
     return true;
 }
@@ -327,16 +328,4 @@ void batch_deinit(struct batch *batch)
     heap_free(batch->operations);
     heap_free(batch->memory);
     *batch = (struct batch){0};
-}
-
-struct request batch_request(const struct batch_operation *operation, struct bytes args[2])
-{
-    args[0] = operation->key;
-    args[1] = operation->value;
-    return (struct request){.op = operation->op,
-                            .flags = operation->flags,
-                            .a = operation->number,
-                            .b = operation->condition,
-                            .args = args,
-                            .arg_count = operation->has_value ? 2 : 1};
 }

@@ -2,6 +2,7 @@
  */
 #include "db/transaction.h"
 #include "front/http/keys/batch.h"
+#include "front/stats/command_stats.h"
 #include "unit/front/http_bench.h"
 
 static void post(struct bench *bench, const char *target, const char *head, const char *body)
@@ -115,27 +116,60 @@ TEST(a_batch_has_one_time_for_all_its_operations)
     bench->env =
         (struct env){.monotonic_ms = read_clock, .wall_ms = bench->env.wall_ms, .context = &now_ms};
     struct buf body = {0};
-    for (int i = 0; i < 40; i++) {
-        buf_append_format(&body, "%s{\"op\":\"delete\",\"key\":\"%d\"}", i > 0 ? "," : "[", i);
-    }
+    buf_append_text(&body, "[{\"op\":\"delete\",\"key\":\"a\"},{\"op\":\"get\",\"key\":\"b\"},");
+    buf_append_text(&body, "{\"op\":\"delete\",\"key\":\"c\"}");
     buf_append(&body, bytes_of("]", 2));
     post(bench, "/v1/default?wait=500", "", (const char *)buf_bytes(&body).data);
-    REQUIRE(node->submitted == 16 && node->requests[0].request->timeout_ms == 500);
+    REQUIRE(node->submitted == 1 && node->requests[0].request->timeout_ms == 500);
     now_ms += 400;
     fake_answer_status(node, 0, "OK");
-    REQUIRE(node->submitted == 17 && node->requests[16].request->timeout_ms == 100);
+    REQUIRE(node->submitted == 2 && node->requests[1].request->timeout_ms == 100);
     now_ms += 100;
-    for (size_t i = 1; i < 17; i++) {
-        fake_answer_status(node, i, "OK");
-    }
-    EXPECT(node->submitted == 17);
+    fake_answer_text(node, 1, "x");
+    EXPECT(node->submitted == 2);
     EXPECT(answered(bench, 200,
                     "{\"status\":503,\"error\":\"unavailable\",\"message\":\"nothing was done; try "
                     "again\",\"detail\":\"the batch's time was over before this was begun\"}]}"));
     post(bench, "/v1/default", "", "[{\"op\":\"get\",\"key\":\"a\"}]");
-    EXPECT(node->requests[17].request->timeout_ms == node_request_timeout_ms(node->parts.ctx));
+    EXPECT(node->requests[2].request->timeout_ms == node_request_timeout_ms(node->parts.ctx));
     buf_deinit(&body);
     bench_free(bench);
+}
+
+#define WRITE_THEN_READ "[{\"op\":\"delete\",\"key\":\"a\"},{\"op\":\"get\",\"key\":\"a\"}]"
+
+TEST(a_batch_is_in_the_pipeline_of_its_connection_and_is_no_redis_client)
+{
+    struct bench *bench = bench_new(SESSION_HTTP);
+    bench->front.pause = (struct client_pause){.until_ms = UINT64_MAX, .holds_all = true};
+    post(bench, "/v1/default", "", WRITE_THEN_READ);
+    REQUIRE(bench->node.submitted == 1);
+    EXPECT(bench->node.requests[0].request->pipeline == &bench->session->pipeline);
+    EXPECT(bench->front.clients.count == 0 && bench->front.listeners[0].requests == 0);
+    bench_free(bench);
+}
+
+TEST(the_rest_of_a_batch_is_refused_once_its_keyspace_is_dropped)
+{
+    struct bench *bench = bench_new(SESSION_HTTP);
+    (void)fake_keyspace(&bench->node, 1, "carts");
+    post(bench, "/v1/carts", "", WRITE_THEN_READ);
+    bench->node.keyspace_count--;
+    fake_answer_status(&bench->node, 0, "OK");
+    EXPECT(bench->node.submitted == 1);
+    EXPECT(answered(bench, 200, "{\"status\":404,\"error\":\"no_keyspace\""));
+    bench_free(bench);
+}
+
+TEST(a_read_of_a_missing_key_counts_as_a_miss)
+{
+    struct buf reply = {0};
+    reply_array(&reply, 2);
+    reply_nil(&reply);
+    reply_integer(&reply, 0);
+    const struct hit_count count = command_hits_of(&command_rows[CMD_GET], buf_bytes(&reply));
+    EXPECT(count.hits == 0 && count.misses == 1);
+    buf_deinit(&reply);
 }
 
 TEST(a_batch_counts_as_memory_of_its_client)
@@ -256,6 +290,19 @@ TEST(an_atomic_batch_is_one_transaction)
                     "[{\"status\":404,\"error\":\"no_key\",\"message\":\"there is no such key\","
                     "\"detail\":\"\"},{\"status\":200,\"version\":\"12.0\"}]"));
     buf_deinit(&reply);
+    bench_free(bench);
+}
+
+TEST(two_conditions_on_one_key_are_both_checked)
+{
+    struct bench *bench = bench_new(SESSION_HTTP);
+    post(bench, "/v1/default", "",
+         "{\"atomic\":true,\"operations\":[{\"op\":\"get\",\"key\":\"a\",\"if_match\":\"9.0\"},"
+         "{\"op\":\"delete\",\"key\":\"a\",\"if_none_match\":\"*\"}]}");
+    const struct request *exec = last_request(bench);
+    REQUIRE(exec->a == 2 && bench->front.queued_bytes == 0);
+    EXPECT(transaction_watched(exec, 0).version == 9);
+    EXPECT(transaction_watched(exec, 1).version == VERSION_NONE);
     bench_free(bench);
 }
 
