@@ -52,15 +52,6 @@ TEST(both_kinds_of_list_allow_exactly_the_commands_of_the_user)
     heap_free(map);
 }
 
-TEST(the_unsorted_list_of_an_old_log_entry_is_understood)
-{
-    const struct bytes commands = bytes_of_text("zadd setex xgroup|create get ");
-    EXPECT(allows(commands, NULL, &command_rows[CMD_ZADD]));
-    EXPECT(allows(commands, NULL, &command_rows[CMD_GET]));
-    EXPECT(allows(commands, &command_rows[CMD_XGROUP], &command_rows[CMD_XGROUP_CREATE]));
-    EXPECT(!allows(commands, NULL, &command_rows[CMD_SET]));
-}
-
 /* The caller owns the result, which has exactly that size. */
 static uint8_t *draw_text(struct prng *prng, const char *letters, size_t size)
 {

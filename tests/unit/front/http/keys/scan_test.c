@@ -28,15 +28,21 @@ static void answer_keys(struct bench *bench, const char *cursor, size_t count, s
     buf_deinit(&reply);
 }
 
+/* Whether the last request continues at this short cursor (db/keys/key_cursor.h). */
+static bool asks_from(struct bench *bench, uint64_t cursor)
+{
+    return (uint64_t)last_request(bench)->a == scan_cursor_from_client(cursor);
+}
+
 TEST(a_page_has_keys_and_where_to_go_on)
 {
     struct bench *bench = bench_new(SESSION_HTTP);
-    ask(bench, "GET /v1/default?prefix=a%2A+b&limit=7&cursor=5", NULL);
+    ask(bench, "GET /v1/default?prefix=a%2A+b&limit=7&cursor=26", NULL);
     EXPECT(last_request(bench)->op == OP_SCAN && last_request(bench)->flags == 0);
-    EXPECT(last_request(bench)->a == 5 && last_request(bench)->b == 1000);
+    EXPECT(asks_from(bench, 26) && last_request(bench)->b == 1000);
     EXPECT(bytes_equal(last_request(bench)->args[0], bytes_of_text("a\\* b*")));
-    answer_keys(bench, "99", 2, 0);
-    EXPECT(answered(bench, 200, "\r\n\r\n{\"cursor\":\"99\",\"keys\":[\"k0\",\"k1\"]}\n"));
+    answer_keys(bench, "98", 2, 0);
+    EXPECT(answered(bench, 200, "\r\n\r\n{\"cursor\":\"98\",\"keys\":[\"k0\",\"k1\"]}\n"));
     ask(bench, "GET /v1/default?values=1", NULL);
     EXPECT(last_request(bench)->flags == REQUEST_SCAN_VALUES && last_request(bench)->b == 100);
     answer_keys(bench, "0", 1, 2);
@@ -64,11 +70,11 @@ TEST(a_page_is_empty_only_at_the_end)
     struct bench *bench = bench_new(SESSION_HTTP);
     ask(bench, "GET /v1/default?after=k0&limit=1", NULL);
     EXPECT(last_request(bench)->b == 2);
-    answer_keys(bench, "9", 1, 0);
+    answer_keys(bench, "10", 1, 0);
     session_resume(bench->session);
-    EXPECT(bench->node.submitted == 2 && last_request(bench)->a == 9);
-    answer_keys(bench, "17", 2, 0);
-    EXPECT(answered(bench, 200, "{\"cursor\":\"17\",\"keys\":[\"k1\"]}"));
+    EXPECT(bench->node.submitted == 2 && asks_from(bench, 10));
+    answer_keys(bench, "34", 2, 0);
+    EXPECT(answered(bench, 200, "{\"cursor\":\"34\",\"keys\":[\"k1\"]}"));
     bench_free(bench);
 }
 
@@ -77,7 +83,8 @@ TEST(keys_beyond_the_limit_are_left_for_the_next_page)
     struct bench *bench = bench_new(SESSION_HTTP);
     char wanted[100];
     (void)snprintf(wanted, sizeof wanted, "{\"cursor\":\"%llu\",\"keys\":[\"k0\",\"k1\"]}",
-                   (unsigned long long)scan_place_of(bytes_of_text("k2")));
+                   (unsigned long long)scan_cursor_for_client(SCAN_BY_PLACE,
+                                                              scan_place_of(bytes_of_text("k2"))));
     ask(bench, "GET /v1/default?prefix=k&limit=2", NULL);
     answer_keys(bench, "0", 5, 0);
     EXPECT(answered(bench, 200, wanted));
@@ -89,8 +96,8 @@ TEST(wrong_queries_are_refused)
     struct bench *bench = bench_new(SESSION_HTTP);
     bench->node.map = heap_alloc(sizeof *bench->node.map);
     fake_keyspace(&bench->node, 1, "carts")->engine = CLUSTER_ENGINE_LEADERLESS;
-    static const char *const wrong[] = {"limit=0",   "limit=x",  "cursor=-1",       "prefix=%zz",
-                                        "after=%zz", "values=x", "after=a&cursor=5"};
+    static const char *const wrong[] = {"limit=0",   "limit=x",  "cursor=-1",        "prefix=%zz",
+                                        "after=%zz", "values=x", "after=a&cursor=26"};
     for (size_t i = 0; i < sizeof wrong / sizeof wrong[0]; i++) {
         char line[100];
         (void)snprintf(line, sizeof line, "GET /v1/default?%s", wrong[i]);
@@ -108,22 +115,22 @@ TEST(lines_come_page_by_page_until_there_are_no_more)
     struct bench *bench = bench_new(SESSION_HTTP);
     ask(bench, "GET /v1/default", LINES);
     EXPECT(last_request(bench)->b == 1000);
-    answer_keys(bench, "9", 1, 0);
+    answer_keys(bench, "10", 1, 0);
     EXPECT(bench->node.submitted == 1); /* The loop has its turn first. */
     session_resume(bench->session);
-    EXPECT(bench->node.submitted == 2 && last_request(bench)->a == 9);
+    EXPECT(bench->node.submitted == 2 && asks_from(bench, 10));
     answer_keys(bench, "0", 0, 0);
     EXPECT(answered(bench, 200,
                     "Content-Type: application/x-ndjson\r\nTransfer-Encoding: chunked\r\n"));
     ask(bench, "GET /v1/default?limit=3", LINES);
     EXPECT(last_request(bench)->b == 3);
-    answer_keys(bench, "9", 2, 0);
+    answer_keys(bench, "10", 2, 0);
     session_resume(bench->session);
     EXPECT(last_request(bench)->b == 1000);
-    answer_keys(bench, "17", 1, 0);
+    answer_keys(bench, "34", 1, 0);
     EXPECT(answered(bench, 200,
                     "\r\n\r\n1a\r\n{\"key\":\"k0\"}\n{\"key\":\"k1\"}\n\r\n"
-                    "d\r\n{\"key\":\"k0\"}\n\r\n10\r\n{\"cursor\":\"17\"}\n\r\n0\r\n\r\n"));
+                    "d\r\n{\"key\":\"k0\"}\n\r\n10\r\n{\"cursor\":\"34\"}\n\r\n0\r\n\r\n"));
     bench_free(bench);
 }
 
@@ -133,15 +140,15 @@ TEST(a_client_that_does_not_read_is_sent_no_more)
     struct bench *bench = bench_new(SESSION_HTTP);
     const size_t half = SESSION_OUTPUT_MAX / 2;
     ask(bench, "GET /v1/default?values=1", LINES);
-    answer_keys(bench, "9", 1, half);
-    session_resume(bench->session);
     answer_keys(bench, "10", 1, half);
+    session_resume(bench->session);
+    answer_keys(bench, "18", 1, half);
     EXPECT(bench->node.submitted == 2 && session_is_full(bench->session));
     session_resume(bench->session);
     EXPECT(bench->node.submitted == 2);
     buf_clear(session_output(bench->session));
     session_resume(bench->session);
-    EXPECT(bench->node.submitted == 3 && last_request(bench)->a == 10);
+    EXPECT(bench->node.submitted == 3 && asks_from(bench, 18));
     /* What fails now is said in the last line, with where to go on. */
     struct buf reply = {0};
     reply_error(&reply, "CLUSTERDOWN", "no leader");
@@ -150,7 +157,7 @@ TEST(a_client_that_does_not_read_is_sent_no_more)
     struct buf *output = session_output(bench->session);
     buf_append(output, bytes_of("", 1));
     EXPECT(strstr((const char *)buf_bytes(output).data,
-                  "{\"cursor\":\"10\",\"error\":\"unavailable\"") != NULL);
+                  "{\"cursor\":\"18\",\"error\":\"unavailable\"") != NULL);
     buf_clear(output);
     ask(bench, "GET /v1/default", LINES);
     session_free(bench->session);
