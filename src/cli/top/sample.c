@@ -113,8 +113,6 @@ static void take_shard(struct top_sample *sample, const struct metrics_line *lin
         shard->requests = line->value;
     } else if (bytes_equal(line->name, bytes_of_text("quorate_shard_commit_index"))) {
         shard->commit_at = line->value;
-    } else if (bytes_equal(line->name, bytes_of_text("quorate_shard_applied_index"))) {
-        shard->applied_at = line->value;
     }
 }
 

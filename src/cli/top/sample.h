@@ -17,10 +17,9 @@ struct top_times {
 
 struct top_shard_sample {
     uint32_t id;
-    uint32_t leader;   /* As far as this node knows; 0 = none. */
-    double requests;   /* Total since the node started. */
-    double commit_at;  /* Commit index of the shard's log. */
-    double applied_at; /* Applied index of the shard's log. */
+    uint32_t leader;  /* As far as this node knows; 0 = none. */
+    double requests;  /* Total since the node started. */
+    double commit_at; /* Commit index of the shard's log. */
 };
 
 /* Another node, as seen by the sampled node. A value is -1 if the two share no shard of that

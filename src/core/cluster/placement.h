@@ -25,7 +25,7 @@
  *   ring     n gets `virtual_nodes` arcs of equal length, each cut from the largest arc of the
  *            largest shard, which is minimal up to rounding. Tokens are chosen, not hashed:
  *            hashed tokens would make some shards 50 % larger than others.
- *   mod      Nearly all keys move; placement_moved estimates this in advance.
+ *   mod      Nearly all keys move.
  *
  * These three kinds can remove only their last shard. In rendezvous a shard is identified by its
  * label, not its index, so any shard can be added or removed, and only its own keys move
@@ -151,14 +151,5 @@ void placement_takers(const struct placement *before,
                       uint16_t from,
                       uint16_t to,
                       bool *takes);
-
-/* Computes the millionths of all keys whose shard index differs between two tables of one keyspace.
- * Returns false for ranges, where that depends on the keys, and for rendezvous, where the index
- * does not identify a shard. */
-bool placement_moved(const struct placement *before,
-                     const struct placement *after,
-                     uint32_t *out_millionths);
-/* The fewest millionths of all keys that any even placement must move. */
-uint32_t placement_moved_least(uint16_t shards_before, uint16_t shards_after);
 
 #endif

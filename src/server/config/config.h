@@ -13,16 +13,8 @@
 #include "server/config/options.h"
 #include "server/config/tls_config.h"
 
-/* Exit codes of every command (docs/reference/cli.md). */
-enum exit_code {
-    EXIT_OK = 0,
-    EXIT_ERROR = 1,
-    EXIT_USAGE = 2,
-    EXIT_LOCKED = 3,
-    EXIT_KEY_NOT_FOUND = 4,
-    EXIT_OUTCOME_UNKNOWN = 5,
-    EXIT_CONDITION_FAILED = 6
-};
+/* Exit codes (docs/reference/cli.md). Those of the tools are in enum cli_exit. */
+enum exit_code { EXIT_OK = 0, EXIT_ERROR = 1, EXIT_USAGE = 2, EXIT_LOCKED = 3 };
 
 extern const struct option_table serve_options;
 

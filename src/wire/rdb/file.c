@@ -209,7 +209,6 @@ int rdb_file_next(struct rdb_file *file, struct rdb_record *record)
     if (reader->read == NULL) {
         read_header(file);
     }
-    file->record_offset = file->offset;
     do {
         file->type = (uint8_t)rdb_read_uint(reader, 1);
     } while (reader->err == Q_OK && read_property(file, record));

@@ -63,9 +63,8 @@ struct rdb_file {
     struct rdb_reader source; /* The caller's callbacks. Zero all other fields. */
     /* Outputs. */
     uint32_t version;
-    uint64_t offset;        /* Bytes read so far. */
-    uint64_t record_offset; /* Where the last record began. */
-    uint8_t type;           /* The last record's type or opcode. */
+    uint64_t offset; /* Bytes read so far. */
+    uint8_t type;    /* The last record's type or opcode. */
     enum rdb_fault fault;
     bool has_slots;    /* The file has slot info, as Redis 7.4 and later write in a cluster. */
     bool has_checksum; /* Set at the end; false if the server had `rdbchecksum no`. */

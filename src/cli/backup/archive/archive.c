@@ -116,7 +116,6 @@ static void find_next_base(const struct catalog *catalog, struct archive_plan *p
         if (base->is_full && base->number > plan->base_number && base->time_ms > plan->at_ms &&
             base->time_ms <= catalog_find_span(catalog, base->span)->complete_ms) {
             plan->next_base_ms = base->time_ms;
-            plan->next_base_span = base->span;
         }
     }
 }

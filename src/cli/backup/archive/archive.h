@@ -53,10 +53,9 @@ struct archive_plan {
     uint64_t span;
     uint64_t base_number; /* The number of `base`. */
     uint64_t base_ms;     /* The first time that `base` restores. */
-    /* The first time after `at_ms` that a later full base restores, and that base's span; 0 = none.
+    /* The first time after `at_ms` that a later full base restores; 0 = none.
      * A restore to that time needs neither `base` nor any segment before the later base. */
     uint64_t next_base_ms;
-    uint64_t next_base_span;
     /* A cursor passes a damaged or missing segment if a later one shows that it was empty. */
     bool skips_empty;
 };

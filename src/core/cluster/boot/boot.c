@@ -443,7 +443,6 @@ static void consider_peer_map(struct boot *boot,
     boot->self = self;
     memset(boot->known, 0, sizeof boot->known);
     memcpy(boot->known, map->nonces, map->list.count * sizeof map->nonces[0]);
-    boot->adopted = true;
     boot->state = BOOT_STORING;
     effects->store_map = true;
     effects->log = true;

@@ -144,7 +144,6 @@ struct boot {
     struct boot_config config;  /* With a map: config.list is the map's. */
     struct cluster_genesis map; /* Valid unless BOOT_WAITING. */
     node_id self;               /* Position in the list, from 1. */
-    bool adopted;               /* The map came from a peer. */
 
     uint64_t known[CLUSTER_NODES_MAX];  /* Nonce by id - 1; 0 = not heard yet; own included. */
     uint64_t round;                     /* Changes whenever `known` changes. */

@@ -161,7 +161,7 @@ static void expect_same_plan(struct archive *all, struct archive *kept, uint64_t
     REQUIRE(got.leaderless_ms == wanted.leaderless_ms);
     REQUIRE(got.first_segment == wanted.first_segment && got.end_segment == wanted.end_segment);
     REQUIRE(got.span == wanted.span && got.skips_empty == wanted.skips_empty);
-    REQUIRE(got.next_base_ms == wanted.next_base_ms && got.next_base_span == wanted.next_base_span);
+    REQUIRE(got.next_base_ms == wanted.next_base_ms);
 }
 
 TEST(retention_changes_the_plan_of_no_time_that_is_kept)

@@ -1,6 +1,7 @@
 /* core/cluster/placement: every key has one shard, the tables are even, and what a change moves. */
 #include "base/hash.h"
 #include "harness/cluster_maps.h"
+#include "harness/moved_keys.h"
 #include "harness/test.h"
 
 #include <stdio.h>
