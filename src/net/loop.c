@@ -90,10 +90,21 @@ static void end_turn(uv_prepare_t *prepare)
     arm_timer(loop);
 }
 
+static void no_turn(void *context)
+{
+    (void)context;
+}
+
+static uint64_t no_deadline(void *context)
+{
+    (void)context;
+    return LOOP_NO_DEADLINE;
+}
+
 struct loop *loop_new(const struct loop_owner *owner)
 {
     struct loop *loop = heap_alloc(sizeof *loop);
-    loop->owner = *owner;
+    loop->owner = owner != NULL ? *owner : (struct loop_owner){NULL, no_turn, no_deadline};
     loop->armed_for_ms = LOOP_NO_DEADLINE;
     for (int queue = 0; queue < LOOP_QUEUE_COUNT; queue++) {
         list_init(&loop->marked[queue]);

@@ -43,7 +43,7 @@ struct loop_work {
     void (*flush)(struct loop_work *work);
 };
 
-/* The caller frees the loop with loop_free. */
+/* `owner` is NULL for a loop that only serves its handles. The caller frees it with loop_free. */
 struct loop *loop_new(const struct loop_owner *owner);
 /* Runs the loop until all handles have finished closing, then frees it. Close your own handles
  * first. `loop` may be NULL. */

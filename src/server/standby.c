@@ -75,17 +75,6 @@ static uint64_t now_ms(void *context)
     return clock_monotonic_ms();
 }
 
-static void no_turn(void *context)
-{
-    (void)context;
-}
-
-static uint64_t no_deadline(void *context)
-{
-    (void)context;
-    return LOOP_NO_DEADLINE;
-}
-
 static void on_signal(uv_signal_t *handle, int number)
 {
     struct standby *standby = handle->data;
@@ -104,7 +93,7 @@ static struct standby *open_ports(const struct config *config, const char *messa
     standby->front.is_encrypted = clients_is_encrypted;
     standby->message = message;
     standby->detail = "";
-    standby->loop = loop_new(&(struct loop_owner){standby, no_turn, no_deadline});
+    standby->loop = loop_new(NULL);
     struct config *first = heap_alloc(sizeof *first);
     cell_config_make(config, 0, first);
     struct listener_options options = {.address = first->http[0].listen,

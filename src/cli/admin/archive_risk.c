@@ -79,18 +79,10 @@ size_t archive_risk_count(const json_t *staying, const json_t *leaving)
     return count;
 }
 
-static int64_t process_of(const json_t *node)
-{
-    const int64_t first = cluster_number(node, "first_cell");
-    return first != 0 ? first : cluster_number(node, "number");
-}
-
 /* Appends the node's ranges. Returns false if it does not say which it has. */
 static bool add_ranges(const struct cluster_client *client, const json_t *node, json_t *ranges)
 {
-    char scratch[24];
-    if (member_address(node) == NULL ||
-        strcmp(cluster_field(node, "state", scratch), "unreachable") == 0) {
+    if (member_address(node) == NULL || cluster_field_is(node, "state", "unreachable")) {
         return false;
     }
     struct cluster_client at = cluster_client_at(client, member_address(node));
@@ -106,7 +98,7 @@ static size_t count_shards_at_risk(const struct cluster_client *client, int64_t 
 {
     json_t *status = cluster_fetch_members(client, NULL);
     const json_t *nodes = json_object_get(status, "nodes");
-    const int64_t process = process_of(cluster_node(status, number));
+    const int64_t process = cluster_process_of(cluster_node(status, number));
     json_t *staying = json_array();
     json_t *leaving = json_array();
     bool knows_leaving = true;
@@ -114,11 +106,11 @@ static size_t count_shards_at_risk(const struct cluster_client *client, int64_t 
      * leaving nodes report. */
     for (size_t i = 0; i < json_array_size(nodes); i++) {
         const json_t *node = json_array_get(nodes, i);
-        knows_leaving &= process_of(node) != process || add_ranges(client, node, leaving);
+        knows_leaving &= cluster_process_of(node) != process || add_ranges(client, node, leaving);
     }
     for (size_t i = 0; i < json_array_size(nodes); i++) {
         const json_t *node = json_array_get(nodes, i);
-        if (process_of(node) != process) {
+        if (cluster_process_of(node) != process) {
             /* A node that does not answer adds no ranges. */
             (void)add_ranges(client, node, staying);
         }

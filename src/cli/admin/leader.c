@@ -40,8 +40,7 @@ static json_t *fetch_view(const struct cluster_client *client, const json_t *sta
 {
     const json_t *member = cluster_node(status, node);
     struct cluster_client own = *client;
-    char unused[24];
-    own.http = member != NULL && strcmp(cluster_field(member, "state", unused), "unreachable") != 0
+    own.http = member != NULL && !cluster_field_is(member, "state", "unreachable")
                    ? member_address(member)
                    : NULL;
     json_t *cluster = own.http != NULL ? cluster_fetch(&own, NULL) : NULL;
@@ -132,12 +131,6 @@ enum cli_exit leader_move(const struct leader_request *request)
 
 /* ---- all shards of a node ---- */
 
-static int64_t process_of(const json_t *member)
-{
-    const int64_t first = cluster_number(member, "first_cell");
-    return first != 0 ? first : cluster_number(member, "number");
-}
-
 static void count_leads(const json_t *view, int64_t node, struct lead_count *count)
 {
     for (size_t i = 0; group_at(view, i) != NULL; i++) {
@@ -161,12 +154,12 @@ static bool count_leads_of_process(const struct leader_request *request,
                                    struct lead_count *out_count)
 {
     const json_t *members = json_object_get(status, "nodes");
-    const int64_t process = process_of(cluster_node(status, request->node));
+    const int64_t process = cluster_process_of(cluster_node(status, request->node));
     bool is_known = true;
     *out_count = (struct lead_count){0};
     for (size_t i = 0; i < json_array_size(members); i++) {
         const json_t *member = json_array_get(members, i);
-        if (process_of(member) == process) {
+        if (cluster_process_of(member) == process) {
             json_t *view = fetch_view(&request->client, status, cluster_number(member, "number"));
             is_known = is_known && view != NULL;
             count_leads(view, cluster_number(member, "number"), out_count);

@@ -9,12 +9,6 @@
 #define POLL_MS           250
 #define PROGRESS_EVERY_MS 5000
 
-static bool has_code(const json_t *answer, const char *code)
-{
-    char scratch[24];
-    return strcmp(cluster_field(answer, "error", scratch), code) == 0;
-}
-
 /* A connection failure counts as temporary, because the queried node may itself be restarting. */
 static bool is_temporary(int status)
 {
@@ -56,7 +50,8 @@ static enum cli_exit report(const struct cluster_client *client,
         print_yes(client, node, answer);
         return CLI_OK;
     }
-    if (has_code(answer, "node_needed") || has_code(answer, "no_spare_replica")) {
+    if (cluster_field_is(answer, "error", "node_needed") ||
+        cluster_field_is(answer, "error", "no_spare_replica")) {
         print_no(client, node, answer);
     } else if (status < 0) {
         char scratch[24];

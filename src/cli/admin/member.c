@@ -405,7 +405,7 @@ static bool is_member_already(const struct member_request *request, const json_t
         char scratch[24];
         const json_t *node = json_array_get(nodes, i);
         if (strcmp(cluster_field(node, "address", scratch), request->address) == 0 &&
-            strcmp(cluster_field(node, "state", scratch), "removing") != 0) {
+            !cluster_field_is(node, "state", "removing")) {
             return true;
         }
     }

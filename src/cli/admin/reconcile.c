@@ -25,8 +25,7 @@ static const json_t *nodes_of(const struct reconciler *reconciler)
 
 static bool has_state(const json_t *node, const char *state)
 {
-    char scratch[24];
-    return strcmp(cluster_field(node, "state", scratch), state) == 0;
+    return cluster_field_is(node, "state", state);
 }
 
 static bool is_listed(const struct reconciler *reconciler, const json_t *node)

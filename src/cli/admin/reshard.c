@@ -184,9 +184,8 @@ static json_t *make_body(const struct reshard_request *request, const json_t *ke
 
 static bool may_have_prefixes(const json_t *keyspace)
 {
-    char scratch[24];
-    return strcmp(cluster_field(keyspace, "engine", scratch), "raft") == 0 &&
-           strcmp(cluster_field(keyspace, "placement", scratch), "slots") == 0 &&
+    return cluster_field_is(keyspace, "engine", "raft") &&
+           cluster_field_is(keyspace, "placement", "slots") &&
            json_object_get(keyspace, "cross_shard") == NULL;
 }
 

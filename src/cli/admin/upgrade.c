@@ -84,8 +84,7 @@ static void ask_converting(const struct cluster_client *client, json_t *upgrade)
         json_t *node = json_array_get(nodes, i);
         const json_t *member = cluster_node(status, cluster_number(node, "number"));
         struct cluster_client other = *client;
-        char unused[24];
-        const bool is_up = strcmp(cluster_field(member, "state", unused), "unreachable") != 0;
+        const bool is_up = !cluster_field_is(member, "state", "unreachable");
         other.http = member != NULL && is_up ? member_address(member) : NULL;
         json_t *answer = NULL;
         if (other.http != NULL && cluster_ask(&other, "GET", UPGRADE_PATH, NULL, &answer) == 200) {

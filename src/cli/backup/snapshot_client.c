@@ -192,9 +192,8 @@ bool snapshot_client_reaches(const struct snapshot_client *snapshots, int64_t sh
 
 bool remote_snapshot_needs_share(const json_t *keyspace)
 {
-    char scratch[24];
     return json_is_object(json_object_get(keyspace, "reshard")) &&
-           strcmp(cluster_field(keyspace, "engine", scratch), "leaderless") != 0;
+           !cluster_field_is(keyspace, "engine", "leaderless");
 }
 
 /* Returns whether retrying is pointless, because by the latest map the shard is gone or a reshard
@@ -613,8 +612,7 @@ int remote_snapshot_pause_begin(struct snapshot_client *snapshots,
     (void)snprintf(out_pause->path, sizeof out_pause->path, "%s/%" PRId64, route,
                    cluster_number(answer, "pause"));
     out_pause->map_version = cluster_number(answer, "map_version");
-    char scratch[24];
-    const bool is_busy = strcmp(cluster_field(answer, "error", scratch), "busy") == 0;
+    const bool is_busy = cluster_field_is(answer, "error", "busy");
     json_decref(answer);
     return status == 200 ? Q_OK : status == 404 ? Q_ENOTFOUND : is_busy ? Q_EBUSY : Q_EUNAVAILABLE;
 }

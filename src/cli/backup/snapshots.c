@@ -29,8 +29,7 @@
 
 static bool is_leaderless(const json_t *keyspace)
 {
-    char scratch[24];
-    return strcmp(cluster_field(keyspace, "engine", scratch), "leaderless") == 0;
+    return cluster_field_is(keyspace, "engine", "leaderless");
 }
 
 static bool takes_rows(const struct backup *backup, const json_t *keyspace)

@@ -6,8 +6,7 @@
 
 static bool is_default(const json_t *user)
 {
-    char unused[24];
-    return strcmp(cluster_field(user, "name", unused), "default") == 0;
+    return cluster_field_is(user, "name", "default");
 }
 
 bool backup_users_fetch(const struct cluster_client *client, json_t **out_users)

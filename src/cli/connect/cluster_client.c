@@ -95,6 +95,12 @@ const json_t *cluster_node(const json_t *cluster, int64_t number)
     return NULL;
 }
 
+int64_t cluster_process_of(const json_t *node)
+{
+    const int64_t first = cluster_number(node, "first_cell");
+    return first != 0 ? first : cluster_number(node, "number");
+}
+
 bool cluster_list_has(const json_t *list, int64_t number)
 {
     for (size_t i = 0; i < json_array_size(list); i++) {
@@ -243,9 +249,8 @@ static int call_node(const struct cluster_client *client, struct http_call call,
  * disk answers too, but with "not_ready". */
 static bool is_from_member(int status, const json_t *answer)
 {
-    char unused[24];
     return status >= 0 && status != STATUS_OTHER_CLUSTER &&
-           strcmp(cluster_field(answer, "error", unused), "not_ready") != 0;
+           !cluster_field_is(answer, "error", "not_ready");
 }
 
 /* Sends a GET to one node after another until a member of the cluster answers. Results are as for

@@ -108,6 +108,8 @@ int64_t cluster_number(const json_t *object, const char *name);
 bool cluster_truth(const json_t *object, const char *name);
 /* Returns the node with that number, borrowed, or NULL if it is not a member. */
 const json_t *cluster_node(const json_t *cluster, int64_t number);
+/* Returns the number of the first cell of the process that runs `node`. */
+int64_t cluster_process_of(const json_t *node);
 bool cluster_list_has(const json_t *list, int64_t number);
 
 /* For json_dump_callback: appends to the struct buf at `out`. */

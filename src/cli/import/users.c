@@ -225,21 +225,16 @@ struct importing {
     json_t *result; /* Arrays of names: "imported", "kept" and "refused". */
 };
 
-static bool has_text(const json_t *user, const char *field, const char *text)
-{
-    char scratch[24];
-    return strcmp(cluster_field(user, field, scratch), text) == 0;
-}
-
 /* The user `default` counts as existing only if it has been restricted. */
 static bool exists(const json_t *existing, const char *name)
 {
     for (size_t i = 0; i < json_array_size(existing); i++) {
         const json_t *user = json_array_get(existing, i);
-        if (has_text(user, "name", name)) {
+        if (cluster_field_is(user, "name", name)) {
             return strcmp(name, "default") != 0 || !cluster_truth(user, "enabled") ||
-                   !cluster_truth(user, "nopass") || !has_text(user, "keys", "~*") ||
-                   !has_text(user, "commands", "+@all") || !has_text(user, "channels", "&*") ||
+                   !cluster_truth(user, "nopass") || !cluster_field_is(user, "keys", "~*") ||
+                   !cluster_field_is(user, "commands", "+@all") ||
+                   !cluster_field_is(user, "channels", "&*") ||
                    json_is_array(json_object_get(user, "keyspaces"));
         }
     }

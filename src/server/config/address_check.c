@@ -116,17 +116,6 @@ static void on_answer(void *context, const struct lookup_answer *answer, const c
     }
 }
 
-static void no_turn(void *context)
-{
-    (void)context;
-}
-
-static uint64_t no_deadline(void *context)
-{
-    (void)context;
-    return LOOP_NO_DEADLINE;
-}
-
 static void list_others(const struct node_options *node, struct others *others)
 {
     for (size_t i = 0; i < node->address_count + node->contact_count; i++) {
@@ -142,8 +131,7 @@ static void list_others(const struct node_options *node, struct others *others)
 
 static void resolve_addresses(struct others *others, bool asks_name_server)
 {
-    const struct loop_owner owner = {NULL, no_turn, no_deadline};
-    struct loop *loop = loop_new(&owner);
+    struct loop *loop = loop_new(NULL);
     for (struct other *other = others->all; other < others->all + others->count; other++) {
         if (asks_name_server || address_is_numeric(other->address.host)) {
             other->lookup = lookup_start(loop, &other->address, on_answer, other);

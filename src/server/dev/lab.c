@@ -209,17 +209,6 @@ static uint64_t now_ms(void *context)
     return clock_monotonic_ms();
 }
 
-static void no_turn(void *context)
-{
-    (void)context;
-}
-
-static uint64_t no_deadline(void *context)
-{
-    (void)context;
-    return LOOP_NO_DEADLINE;
-}
-
 /* Answers a container's health check in place of the nodes, any of which the lab may stop. */
 static void take_probe(struct lab *lab)
 {
@@ -242,7 +231,7 @@ struct lab *lab_new(struct dev_layout *layout,
         (struct lab_dialect){{.name = "lab", .serve = serve, .has_login = has_token}, lab};
     lab->env.monotonic_ms = now_ms;
     lab->front.env = &lab->env;
-    lab->loop = loop_new(&(struct loop_owner){lab, no_turn, no_deadline});
+    lab->loop = loop_new(NULL);
     lab->layout = layout;
     json_set_alloc_funcs(heap_alloc_raw, heap_free); /* Sessions set the same allocator later. */
     struct address address = {0};

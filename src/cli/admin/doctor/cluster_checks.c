@@ -246,7 +246,7 @@ static void check_zones(struct doctor *doctor, const json_t *status)
     const json_t *zones = json_object_get(status, "zones");
     for (size_t i = 0; i < json_array_size(zones); i++) {
         const json_t *zone = json_array_get(zones, i);
-        const bool is_harmless = strcmp(cluster_field(zone, "loss", scratch), "nothing") == 0;
+        const bool is_harmless = cluster_field_is(zone, "loss", "nothing");
         doctor_find(doctor, 0, "zones", is_harmless ? DOCTOR_FINE : DOCTOR_WORTH_KNOWING, "%s",
                     cluster_field(zone, "text", scratch));
     }

@@ -15,8 +15,7 @@ void doctor_check_lagging_replicas(const json_t *status, doctor_refill_fn report
         const bool is_lasting = cluster_number(refill, "seconds") >= LASTING_S;
         const bool is_counted_on = !cluster_truth(refill, "new");
         /* The check of a node's space reports a low disk once, and not for each shard. */
-        if ((!has_failed && !is_lasting) ||
-            strcmp(cluster_field(refill, "state", scratch), "disk_low") == 0) {
+        if ((!has_failed && !is_lasting) || cluster_field_is(refill, "state", "disk_low")) {
             continue;
         }
         char text[400];

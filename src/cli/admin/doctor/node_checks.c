@@ -402,8 +402,7 @@ void doctor_check_node(struct doctor *doctor, const json_t *nodes, const json_t 
                     member_address_problem(node));
         return;
     }
-    char scratch[24];
-    const bool is_unheard = strcmp(cluster_field(node, "state", scratch), "unreachable") == 0;
+    const bool is_unheard = cluster_field_is(node, "state", "unreachable");
     const int wait_ms = doctor->client->timeout_ms;
     if (address == NULL ||
         !doctor_page_fetch(is_unheard && wait_ms > UNHEARD_MS ? UNHEARD_MS : wait_ms, address,
@@ -415,7 +414,7 @@ void doctor_check_node(struct doctor *doctor, const json_t *nodes, const json_t 
     if (doctor_bootstrap_is_suspect(text_on(&page))) {
         check_founding(doctor, number, address);
     }
-    const bool is_leaving = strcmp(cluster_field(node, "member", scratch), "removing") == 0;
+    const bool is_leaving = cluster_field_is(node, "member", "removing");
     if ((is_unheard || is_leaving) && !check_identity(doctor, number, address)) {
         buf_deinit(&page.text);
         return;

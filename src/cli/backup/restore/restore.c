@@ -209,8 +209,7 @@ static void select_keyspace(struct restore *restore, const json_t *keyspace, uin
     (void)snprintf(scratch, sizeof scratch, "%u", number);
     cluster_session_select(&restore->session, scratch);
     restore->writer.merges = cluster_field_is(keyspace, "engine", "leaderless");
-    restore->writer.keeps_siblings =
-        strcmp(cluster_field(keyspace, "conflicts", scratch), "siblings") == 0;
+    restore->writer.keeps_siblings = cluster_field_is(keyspace, "conflicts", "siblings");
 }
 
 /* Restores the keyspace's import record, from which `quorate export` knows whether it may overwrite

@@ -93,8 +93,7 @@ bool restore_single_choose(struct restore *restore)
 static bool may_fill_first(struct restore *restore)
 {
     json_t *keyspace = chosen_keyspace(restore);
-    char unused[24];
-    if (strcmp(cluster_field(keyspace, "engine", unused), "leaderless") == 0) {
+    if (cluster_field_is(keyspace, "engine", "leaderless")) {
         cluster_error(&restore->request->client,
                       "%s is keyspace 0, which cannot become leaderless. Nothing was changed: "
                       "choose another name with --as",
