@@ -96,6 +96,24 @@ def batches():
     equal([each["size"] for each in answer["results"][6:200:7]], [*range(1, len(text) + 1)])
 
 
+@case("reads between the writes of a batch see their values and versions, with any engine")
+def interleaved():
+    for name, settings in (("single", {"shards": 1}), ("spread", {"shards": 4}),
+                           ("quorums", {"engine": "leaderless", "level": "quorum"})):
+        equal(http_get(cluster.http(1), "/v1/cluster/keyspaces", method="POST", headers=JSON,
+                       body=json.dumps({"name": name, **settings}))[0] // 100, 2)
+        for node in cluster.all_nodes():
+            wait_until(lambda node=node, name=name: http_get(
+                cluster.http(node), f"/v1/{name}/k", method="PUT", body=b"")[0] == 200, 20, name)
+            pairs = [each for i in range(100) for each in (
+                {"op": "put", "key": f"k{i % 3}", "value": f"{node}/{i}"},
+                {"op": "get", "key": f"k{i % 3}"})]
+            results = json.loads(http_get(cluster.http(node), f"/v1/{name}", method="POST",
+                                          headers=JSON, body=json.dumps(pairs))[2])["results"]
+            equal([(each.get("value"), each.get("version")) for each in results[1::2]],
+                  [(f"{node}/{i}", put["version"]) for i, put in enumerate(results[::2])], name)
+
+
 @case("an atomic batch takes effect as a whole or not at all, and repeated only once")
 def atomic():
     put = [{"op": "put", "key": "{u}a", "value": "1", "if_none_match": "*"},
