@@ -20,7 +20,7 @@ export function worstFindingLeads(): void {
   const nodes = shard.replicas.map((number) => ({ number, state: "up" }));
   const headline = (reported: object) => {
     const status = { verdict: "", nodes, keyspaces: [], shards: [shard], map_group: shard };
-    const { tone, title } = healthOf({ ...status, ...reported } as unknown as Status);
+    const { tone, title } = healthOf({ ...status, may_fail: 0, ...reported } as unknown as Status);
     return [tone, title];
   };
   const unknown = { code: "of_a_later_release", severity: "critical", title: "New", text: "" };
