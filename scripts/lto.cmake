@@ -38,13 +38,14 @@ if(QUORATE_LTO AND CMAKE_C_COMPILER_ID STREQUAL "GNU" AND CMAKE_BUILD_TYPE STREQ
     node/raft/apply/recent_messages.c node/raft/apply/reply_cache.c node/raft/driver/effects.c
     node/raft/driver/messages.c node/raft/eviction/eviction.c node/raft/replica.c
     node/raft/shard_clock.c node/raft/snapshot/receive.c node/router/blocking/blocking.c
-    node/router/dispatch/lifecycle.c node/router/dispatch/redirect.c node/router/dispatch/routing.c
+    node/router/driver/lifecycle.c node/router/dispatch/redirect.c node/router/dispatch/routing.c
     node/router/dispatch/submit.c node/router/engine/*.c node/router/forward/forwarding.c
     node/router/forward/large_replies.c node/router/forward/outcome_lookup.c
     node/router/forward/retry.c node/router/key_stats/hit_counts.c
     node/router/read/async_read.c node/router/read/time_tick.c
     node/router/request/admission.c node/router/request/attached_reads.c
     node/router/request/causality.c node/router/request/completion.c node/router/request/deadlines.c
+    node/router/request/dispatch_queue.c
     node/router/request/keyspaces.c node/router/request/moved_keys.c node/router/request/origin.c
     node/router/request/pipeline*.c node/router/request/request_body.c
     node/router/request/request_state.c node/router/request/requests.c node/router/request/results.c

@@ -60,7 +60,7 @@ FOLDERS = {
     "router": ["router", "router/request", "router/key_stats", "router/forward", "router/write",
                "router/read", "router/long_runs", "router/long_reads", "router/scripts",
                "router/scatter", "router/scan", "router/map", "router/cross_shard",
-               "router/blocking", "router/engine", "router/dispatch"],
+               "router/engine", "router/dispatch", "router/blocking", "router/driver"],
 }
 # Subsystems whose includes, declarations and tables do not follow that order yet.
 ONLY_CALLS_ORDERED = ["router"]

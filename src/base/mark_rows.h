@@ -166,7 +166,6 @@
     X(LOCK_RESERVED, "waiting commands get their turn between two transactions")                   \
     X(LOCK_ABORTED, "a home aborts a transaction whose coordinator is silent")                     \
     X(SCATTERED, "a request goes to several groups")                                               \
-    X(SCATTER_IN_DOUBT, "a write of several groups is not whole")                                  \
     X(SCATTER_REFUSED, "no group did its part of a request")                                       \
     X(SCATTER_TOO_MANY, "there is no room for the parts of a request")                             \
     X(SCAN_WALKS_ON, "a SCAN finds nothing in a group and asks the next")                          \

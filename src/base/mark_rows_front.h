@@ -22,7 +22,6 @@
     X(PRELOAD_OVER_FLUSH, "loaded rows arrive after a flush that followed their snapshot")         \
     X(MIGRATION_AWAITS_SCAN, "a follower delays a deletion until it has read the moved keys")      \
     X(ELSEWHERE_FOLLOWED, "a request follows its key to another shard")                            \
-    X(ELSEWHERE_PARTED, "a request is parted because its keys were")                               \
     X(SLOT_COPY_PAGE_RESENT, "a page is written while its slot is being copied")                   \
     X(SLOT_COPY_GOES_BACK, "a target cannot apply a part of a slot copy yet")                      \
     X(STAGED_COPY_DISCARDED, "a target discards an unfinished slot copy")                          \

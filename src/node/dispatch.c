@@ -207,7 +207,7 @@ static void receive_by_type(struct node *node,
     case PEER_RESUME: rollback_driver_receive_question(node->groups, from, header, r); return;
     case PEER_RESUME_ANSWER: rollback_driver_receive_answer(node->groups, from, r); return;
     case PEER_FORWARD:
-    case PEER_FORWARD_ORDERED: forward_receive(node->router, from, header, r); return;
+    case PEER_FORWARD_ORDERED: requests_receive(node->router, from, header, r); return;
     case PEER_FORWARD_CHECK: forward_check_receive(node->router, from, header, r); return;
     case PEER_PIECE: large_replies_receive(node->router, from, header->via, r); return;
     case PEER_OUTCOMES: outcome_lookup_receive(node->router, from, header, r); return;
@@ -346,6 +346,7 @@ void node_receive(struct node *node, node_id from, uint64_t cluster_id, struct b
     } else {
         receive_by_type(node, from, &header, &r);
     }
+    requests_dispatch(node->router);
     map_note_peer_version(node->control, from, header.map_version);
 }
 

@@ -117,7 +117,7 @@ static void entries_logged(void *owner, struct replica *replica, raft_index firs
 {
     struct node *node = owner;
     async_read_warm_entries(node->router, replica, first, last);
-    blocking_entries_logged(node->router, replica);
+    blocking_entries_logged(node->router, replica, first);
 }
 
 static void entry_suspended(void *owner, struct replica *replica, raft_index index)

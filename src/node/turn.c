@@ -223,10 +223,12 @@ static uint64_t proposal_deadline(struct router *router, struct replica *replica
     return min_u64(expiring_ms, maintenance_ms);
 }
 
-/* Returns whether any replica is "touched", that is, queued because it has work. When the queue is
- * empty, batched appends that are due are released, which queues their leaders again. */
+/* Returns whether any replica is "touched", that is, queued because it has work. Waiting requests
+ * are routed first. When the queue is empty, batched appends that are due are released, which
+ * queues their leaders again. */
 static bool find_work(struct node *node)
 {
+    requests_dispatch(node->router);
     if (!schedule_has_work(node->groups) && !epoch_fence_holds_raft(node->control)) {
         append_batching_release(node->groups);
     }
@@ -254,6 +256,7 @@ static void collect_output(struct node *node)
                                       ? proposal_deadline(node->router, replica)
                                       : UINT64_MAX);
     }
+    requests_dispatch(node->router);
     if (node->ctx->failure == Q_OK) {
         raft_batches_send(node->groups);
     }
@@ -303,6 +306,7 @@ void node_turn(struct node *node)
 {
     scripting_begin_turn(node->router);
     run_turn(node);
+    requests_dispatch(node->router);
     scripting_end_turn(node->router);
     if (node->ctx->failure != Q_OK) {
         policy_failed(node->control);

@@ -11,7 +11,6 @@
 #include "node/router/map/map_change.h"
 #include "node/router/read/async_read.h"
 #include "node/router/request/attached_reads.h"
-#include "node/router/request/dispatcher.h"
 #include "node/router/request/origin.h"
 #include "node/router/request/pipeline_lanes.h"
 #include "node/router/request/requests.h"
@@ -31,8 +30,7 @@ struct router {
     struct node_context *ctx;
     struct links *links;
     struct groups *groups;
-    /* The calls upwards: to the top folder of the router, and to a higher part of the node. */
-    struct dispatcher dispatch;
+    /* The calls upwards, to a higher part of the node. */
     const struct leaderless_ops *leaderless;
     struct leaderless_shards *leaderless_shards;
 
@@ -46,6 +44,8 @@ struct router {
     uint64_t last_request_id;
     uint64_t served_total; /* See struct request_load. */
     struct list deadlines; /* Sorted by deadline. */
+    struct list routing;   /* See dispatch_queue.h. */
+    bool is_dispatching;
     struct list counting;
     struct list assemblies; /* See gather_memory.h. */
     struct async_reads fetching;
@@ -119,14 +119,14 @@ void request_unlink(struct router *router, struct node_request *request);
 /* Moves a request in flight to TRANSACTING, with its body, and from there back to HELD. */
 void request_enter_transaction(struct router *router,
                                struct node_request *request,
-                               struct member *member);
+                               void *member,
+                               request_stop_fn stop);
 void request_leave_transaction(struct router *router, struct node_request *request);
 /* Ends the request with another node's refusal, unless an earlier attempt is in doubt. */
 void request_refuse_remotely(struct router *router,
                              struct node_request *request,
                              struct bytes reply);
 
-/* request/keyspaces.c */
 bool keyspace_is_leaderless(const struct node_context *ctx, keyspace_id id);
 /* The group of an admitted request that concerns only one. */
 group_id keyspace_group_of(const struct node_context *ctx, const struct request *request);
@@ -137,8 +137,6 @@ void request_refuse_unsubmitted(struct node_request *request, const char *prefix
 /* Encodes the request again with its current causal token. */
 void request_encode_token(struct router *router, struct node_request *request);
 bool request_is_write(const struct node_request *request);
-/* Routes the requests of a list again. */
-void requests_route_all(struct router *router, struct list *from);
 /* Whether an entry proposed now will find its keys still in this shard. If not, it may be
  * redirected when it is applied, and a write that followed it would take effect first. */
 bool request_keys_stay(const struct replica *replica);
@@ -221,8 +219,9 @@ void changes_answer_nothing(struct router *router, struct node_request *request)
 bool scatter_submit(struct router *router, struct node_request *whole);
 
 /* scan/key_count.c */
+/* Abandons the count of a request that is COUNTING. */
+void key_count_stop(struct router *router, struct node_request *request);
 void key_count_start(struct router *router, struct replica *replica, struct node_request *request);
-void key_count_stop(struct node_request *request);
 
 /* scan/scan.c */
 /* A decoded SCAN cursor. */
@@ -284,13 +283,17 @@ void request_read_again(struct router *router,
                         struct node_request *request);
 
 /* dispatch/redirect.c */
-/* Handles a redirect reply (ELSEWHERE). */
-void request_redirect(struct router *router,
-                      struct node_request *request,
-                      const struct reply_redirect *elsewhere);
+/* Handles a redirect reply (ELSEWHERE) to an unlisted request. */
+void request_redirect(struct router *router, struct node_request *request, struct bytes reply);
 void redirect_init(struct router *router);
 
 /* dispatch/routing.c */
+/* The checks of router_submit that every request passes. Returns false if it has ended, or has gone
+ * to its feature. */
+bool dispatch_admit(struct router *router, struct node_request *request);
+/* router_submit for a request that never blocks. */
+void dispatch_submit(struct router *router, struct node_request *request);
+bool dispatch_group_gone(struct router *router, group_id group);
 /* Makes the first attempt of a submitted request. */
 void request_first_try(struct router *router, struct node_request *request);
 

@@ -70,6 +70,7 @@ struct router_replica {
     struct list due_reads;
 
     raft_index migration_index; /* Index of the last entry proposed here that migrates keys. */
+    bool has_arriving_keys;     /* An entry with keys from another shard is about to be logged. */
     uint64_t tick_at_ms; /* Earliest next proposal of an entry that only advances shard time. */
     uint64_t read_at_ms; /* Time of the last read that could use a lease. */
     bool missed_lease;   /* Reads that a lease could serve may be in `reading`. */

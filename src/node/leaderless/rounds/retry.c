@@ -451,9 +451,10 @@ static void take_reply(struct retry_state *retry, struct attempt *attempt)
 
 /* ---- the state machine ---- */
 
-static void retry_free(void *parts, struct node_request *whole)
+static void retry_free(struct router *router, struct node_request *whole)
 {
-    struct retry_state *retry = parts;
+    (void)router;
+    struct retry_state *retry = whole->work.state;
     enter_phase(retry, PHASE_DONE);
     request_body_release(whole);
     list_remove(&retry->link);
@@ -473,7 +474,7 @@ static void finish_retry(struct retry_state *retry)
                     "- the write was sent to a replica and may or may not take effect");
     }
     request_move(whole, REQUEST_DONE);
-    retry_free(retry, whole);
+    retry_free(retry->shards->router, whole);
     whole->done(whole, buf_bytes(&reply));
     buf_deinit(&reply);
 }
@@ -535,7 +536,7 @@ void retry_submit(struct leaderless_shards *shards, struct node_request *request
     request->maybe_executed = false;
     request->refused = false;
     request_body_take(request);
-    request_scatter(request, retry, retry_free);
+    request_begin_work(request, REQUEST_SCATTERED, retry, retry_free);
     if (is_write(retry)) {
         begin_write(retry);
     }

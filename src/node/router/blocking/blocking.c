@@ -175,13 +175,12 @@ static bool has_history(const struct waits *waits)
     return waits != NULL && waits->history != NULL;
 }
 
-void blocking_keys_arrive(struct router *router, const struct replica *replica)
+void blocking_entries_logged(struct router *router, const struct replica *replica, raft_index first)
 {
-    stream_history_record(router, replica->group);
-}
-
-void blocking_entries_logged(struct router *router, const struct replica *replica)
-{
+    if (replica->requests->has_arriving_keys) {
+        replica->requests->has_arriving_keys = false;
+        stream_history_record(router, replica->group, first - 1);
+    }
     if (has_history(router->waits)) {
         stream_history_logged(router, replica);
     }
@@ -241,7 +240,7 @@ void blocking_entry_applied(struct router *router, struct replica *replica, raft
 void blocking_replica_changed(struct router *router, struct replica *replica, bool is_leaving)
 {
     if (!is_leaving && replica->raft.hard.term > 1 && replica->group != CLUSTER_GROUP_ROOT) {
-        stream_history_record(router, replica->group);
+        stream_history_record(router, replica->group, UINT64_MAX);
     }
     if (router->waits == NULL) {
         return;

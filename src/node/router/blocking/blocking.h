@@ -15,17 +15,16 @@
 
 /* Takes a blocking request that its keyspace has admitted. The request may be answered at once. */
 void blocking_submit(struct router *router, struct node_request *request);
-/* Implements router_cancel for a request in state REQUEST_BLOCKED. */
-void blocking_cancel(struct router *router, struct node_request *request);
 
 /* Handles PEER_WAIT and PEER_WAIT_REPLY. */
 void blocking_receive(struct router *router,
                       node_id from,
                       const struct peer_header *header,
                       struct reader *r);
-/* Call it before the leader logs keys that migrate from another shard. */
-void blocking_keys_arrive(struct router *router, const struct replica *replica);
-void blocking_entries_logged(struct router *router, const struct replica *replica);
+/* Call it when the replica has logged the entries from `first` on. */
+void blocking_entries_logged(struct router *router,
+                             const struct replica *replica,
+                             raft_index first);
 /* Call it before entry `index` is applied. */
 void blocking_entry_due(struct router *router,
                         struct replica *replica,

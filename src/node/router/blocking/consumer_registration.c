@@ -60,7 +60,7 @@ bool registration_await(struct waiter *waiter, void (*done)(struct waiter *waite
     }
     if (timer_is_set(&registration->timer)) {
         timer_heap_clear(&waits_of(waiter->router)->timers, &registration->timer);
-        waiter->router->dispatch.submit(waiter->router, &registration->request);
+        dispatch_submit(waiter->router, &registration->request);
     }
     registration->done = done;
     return !registration->is_done;
@@ -71,7 +71,7 @@ bool registration_take_timer(struct router *router, struct timer *timer)
     if ((timer->rank & REGISTRATION_RANK) == 0) {
         return false;
     }
-    router->dispatch.submit(router, &LIST_ITEM(timer, struct registration, timer)->request);
+    dispatch_submit(router, &LIST_ITEM(timer, struct registration, timer)->request);
     return true;
 }
 

@@ -2,6 +2,7 @@
 
 #include "base/err.h"
 #include "base/hash.h"
+#include "base/min_max.h"
 #include "base/os/heap.h"
 #include "db/command.h"
 #include "db/machine/notify.h"
@@ -148,7 +149,7 @@ static uint64_t duration_ms(const struct node_context *ctx)
     return ctx->options.request_timeout_ms + waits_silence_ms(ctx);
 }
 
-void stream_history_record(struct router *router, group_id group)
+void stream_history_record(struct router *router, group_id group, raft_index logged)
 {
     const struct replica *replica = groups_replica(router->groups, group);
     if (replica == NULL || replica->raft.role != RAFT_LEADER) {
@@ -163,7 +164,7 @@ void stream_history_record(struct router *router, group_id group)
     struct recording *recording = find_recording(waits->history, group);
     if (recording == NULL) {
         recording = heap_alloc(sizeof *recording);
-        recording->logged = replica->raft.log.last_index;
+        recording->logged = min_u64(logged, replica->raft.log.last_index);
         list_init(&recording->unread);
         hash_table_add(&waits->history->by_group, &recording->entry, group);
     } else {

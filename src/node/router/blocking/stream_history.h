@@ -16,8 +16,9 @@
 #define STREAM_HISTORY_BYTES_MIN ((size_t)512 * 1024)
 
 /* Begins or prolongs a *recording*: the period in which this node, as the group's leader, keeps the
- * added stream entries. */
-void stream_history_record(struct router *router, group_id group);
+ * added stream entries. A new one covers the entries after `logged`, or those that
+ * are still to come if that is UINT64_MAX. */
+void stream_history_record(struct router *router, group_id group, raft_index logged);
 /* Ends the recording of a group that this node no longer leads. */
 void stream_history_end(struct router *router, group_id group);
 /* Ends the recordings that are over by that time. */

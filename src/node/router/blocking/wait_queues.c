@@ -546,7 +546,7 @@ static void begin_capture(const struct replica *replica,
 static void evict_waiter(struct wait_entry *entry)
 {
     if (reads_streams(entry) && !send_captured(entry)) {
-        stream_history_record(entry->session->router, entry->session->group);
+        stream_history_record(entry->session->router, entry->session->group, UINT64_MAX);
     }
     entry_free(entry);
 }

@@ -90,7 +90,7 @@ static void take_message(struct wait_session *session, const struct wait_message
      * session. Keep new stream entries, so that its blocked XREADs miss none while they register
      * again. */
     if (waits_may_be_relayed(session->router, session->origin)) {
-        stream_history_record(session->router, session->group);
+        stream_history_record(session->router, session->group, UINT64_MAX);
     }
     if (message->kind == WAIT_REGISTER) {
         queues_register(session, message);

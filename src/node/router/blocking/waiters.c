@@ -78,7 +78,6 @@ static void detach_waiter(struct waiter *waiter)
     registration_end(waiter);
     timer_heap_clear(&waits->timers, &waiter->timer);
     waits->memory -= memory_of(waiter);
-    waiter->request->waiter = NULL;
     request_move(waiter->request, REQUEST_DONE);
 }
 
@@ -124,9 +123,9 @@ static void refuse_waiter(struct waiter *waiter, const char *prefix, const char 
     request_refuse_unsubmitted(request, prefix, text);
 }
 
-void blocking_cancel(struct router *router, struct node_request *request)
+static void cancel_waiter(struct router *router, struct node_request *request)
 {
-    struct waiter *waiter = request->waiter;
+    struct waiter *waiter = request->work.state;
     Q_CHECK(waiter != NULL && waiter->router == router);
     detach_waiter(waiter);
     waiter_free(waiter);
@@ -134,7 +133,7 @@ void blocking_cancel(struct router *router, struct node_request *request)
 
 bool router_unblock(struct router *router, struct node_request *request, struct bytes reply)
 {
-    struct waiter *waiter = request->state == REQUEST_BLOCKED ? request->waiter : NULL;
+    struct waiter *waiter = request->state == REQUEST_BLOCKED ? request->work.state : NULL;
     if (waiter == NULL || buf_size(&waiter->last_reply) > 0) {
         return false;
     }
@@ -166,7 +165,7 @@ static void send_step(struct waiter *waiter, enum waiter_state state, struct req
     waiter->step.pipeline = waiter->parent == NULL ? waiter->request->pipeline : NULL;
     waiter->step.may_skip_log = waiter->parent == NULL && waiter->request->may_skip_log;
     waiter->step.stamped = waiter->request->stamped != NULL ? on_stamped : NULL;
-    waiter->router->dispatch.submit(waiter->router, &waiter->step);
+    dispatch_submit(waiter->router, &waiter->step);
 }
 
 static void send_attempt(struct waiter *waiter, uint32_t key)
@@ -498,8 +497,7 @@ void blocking_submit(struct router *router, struct node_request *request)
     list_init(&waiter->link);
     hash_link_add(&waits->waiters, &waiter->id_link, waiter->id);
     waits->memory += memory_of(waiter);
-    request->waiter = waiter;
-    request_move(request, REQUEST_BLOCKED);
+    request_begin_work(request, REQUEST_BLOCKED, waiter, cancel_waiter);
     if (!fits) {
         refuse_waiter(waiter, "TOOBIG",
                       "a blocking command may wait for at most 16384 keys of 4 MiB in all");

@@ -110,7 +110,7 @@ static void send(void *context, const struct shard_call *asked, const struct req
     call->request.timeout_ms = asked->timeout_ms;
     call->request.token = asked->token;
     call->request.done = call_done;
-    request_submit(call->router, &call->request, asked->group);
+    request_submit_queued(call->router, &call->request, asked->group);
 }
 
 static bool is_busy(void *context, group_id group)
@@ -529,6 +529,17 @@ static bool may_be_member(const struct node_context *ctx, const struct node_requ
            (request->timeout_ms == 0 || request->timeout_ms >= ctx->options.request_timeout_ms / 2);
 }
 
+static void cancel_transaction(struct router *router, struct node_request *request)
+{
+    struct member *member = request->work.state;
+    request_body_release(request);
+    if (member != NULL) {
+        grouping_cancel(router->cross_shard->grouping, member);
+    } else {
+        coordinator_cancel(router->cross_shard->coordinator, request);
+    }
+}
+
 static bool is_full(const struct cross_shard *cross_shard)
 {
     return coordinator_bytes(cross_shard->coordinator) + grouping_bytes(cross_shard->grouping) >
@@ -556,7 +567,7 @@ void cross_shard_take(struct cross_shard *cross_shard, struct node_request *requ
     if (member == NULL) {
         coordinator_begin(cross_shard->coordinator, &order.order);
     }
-    request_enter_transaction(router, request, member);
+    request_enter_transaction(router, request, member, cancel_transaction);
     request_body_release(request);
 }
 
@@ -574,18 +585,7 @@ Q_NOINLINE void cross_shard_route(struct router *router, struct node_request *re
     } else if (cross_shard_can_take(ctx, request)) {
         cross_shard_take(router->cross_shard, request);
     } else {
-        router->dispatch.regroup(router, request);
-    }
-}
-
-void cross_shard_cancel(struct cross_shard *cross_shard, struct node_request *request)
-{
-    request_move(request, REQUEST_DONE);
-    request_body_release(request);
-    if (request->member != NULL) {
-        grouping_cancel(cross_shard->grouping, request->member);
-    } else {
-        coordinator_cancel(cross_shard->coordinator, request);
+        request_hand_over(router, request, DISPATCH_REGROUP);
     }
 }
 
@@ -623,7 +623,7 @@ static bool peek_follower(void *context, void *owner, struct member_order *out_n
 
 static void take_follower(void *router, void *request, struct member *member)
 {
-    request_enter_transaction(router, request, member);
+    request_enter_transaction(router, request, member, cancel_transaction);
 }
 
 static void give_back_follower(void *router, void *owner, bool may_follow_again)

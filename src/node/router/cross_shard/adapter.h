@@ -30,7 +30,5 @@ bool cross_shard_can_take(const struct node_context *ctx, const struct node_requ
 void cross_shard_take(struct cross_shard *cross_shard, struct node_request *request);
 /* Routes a request of GROUP_SEVERAL. */
 void cross_shard_route(struct router *router, struct node_request *request);
-/* Ends a TRANSACTING request without a reply. */
-void cross_shard_cancel(struct cross_shard *cross_shard, struct node_request *request);
 
 #endif

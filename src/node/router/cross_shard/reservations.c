@@ -204,7 +204,7 @@ static void send_reservation(struct router *router,
     reservation->call.is_part = true;
     reservation->call.done = call_done;
     reservation->call.owner = router;
-    request_submit(router, &reservation->call, reservation->head.home);
+    request_submit_queued(router, &reservation->call, reservation->head.home);
     buf_deinit(&head);
 }
 
@@ -256,7 +256,7 @@ static void update_commands(struct router *router, struct reservation *reservati
             list_append(&granted, &request->link);
         }
     }
-    requests_route_all(router, &granted);
+    requests_reroute_all(router, &granted);
 }
 
 static void advance_reservation(struct router *router, struct reservation *reservation)

@@ -54,7 +54,6 @@ static void split_request(struct router *router, struct node_request *request)
                                            : "the keys of this command" SEPARATED_TEXT);
         return;
     }
-    Q_MARK(ELSEWHERE_PARTED);
     /* The arguments must outlive the request's body. */
     struct payload *payload = payload_ref(request_body_payload(request));
     request_borrow_from(&whole, payload_bytes(payload), router->ctx->args);
@@ -124,19 +123,20 @@ Q_NOINLINE void request_regroup(struct router *router, struct node_request *requ
 
 Q_NOINLINE void request_redirect(struct router *router,
                                  struct node_request *request,
-                                 const struct reply_redirect *elsewhere)
+                                 struct bytes reply)
 {
-    if (elsewhere->cause == REDIRECT_MOVED) {
-        view_learn(&router->ctx->view, request->group, elsewhere->job, elsewhere->passed);
-    } else if (elsewhere->cause == REDIRECT_PAUSED) {
+    struct reply_redirect elsewhere;
+    const bool is_redirect = reply_is_redirect(reply, &elsewhere);
+    Q_CHECK(is_redirect);
+    if (elsewhere.cause == REDIRECT_MOVED) {
+        view_learn(&router->ctx->view, request->group, elsewhere.job, elsewhere.passed);
+    } else if (elsewhere.cause == REDIRECT_PAUSED) {
         request_wait_for_pause(router, request);
     }
-    request_unlink_state(router, request);
-    reservations_join(router, request, elsewhere);
-    if (elsewhere->cause == REDIRECT_SPANS) {
+    reservations_join(router, request, &elsewhere);
+    if (elsewhere.cause == REDIRECT_SPANS) {
         request->group = GROUP_SEVERAL;
     }
-    request->index = 0;
     request->turned_away++;
     if (request->group == GROUP_SEVERAL) {
         cross_shard_route(router, request);
@@ -167,7 +167,7 @@ void redirect_turn(struct router *router)
             router->unsettled_at_ms = request->again_ms;
         }
     }
-    requests_route_all(router, &due);
+    requests_reroute_all(router, &due);
 }
 
 uint64_t redirect_deadline(const struct router *router)

@@ -2,8 +2,8 @@
 #include "base/check.h"
 #include "base/inline.h"
 #include "node/context/context.h"
+#include "node/context/payload.h"
 #include "node/groups/groups.h"
-#include "node/router/blocking/blocking.h"
 #include "node/router/cross_shard/adapter.h"
 #include "node/router/forward/outcome_lookup.h"
 #include "node/router/private.h"
@@ -89,12 +89,67 @@ static bool reads_locally(struct router *router, struct node_request *request)
            engine->try_local_read(engine_state(router, route), route, request);
 }
 
-Q_FLATTEN void request_first_try(struct router *router, struct node_request *request)
+Q_NOINLINE Q_FLATTEN void request_first_try(struct router *router, struct node_request *request)
 {
     if (op_has(request->request.op, COMMAND_OF_REPLICA)) {
         ask_one_replica(router, request);
     } else if (!reads_locally(router, request)) {
         dispatch_to_engine(router, request);
+    }
+}
+
+static void take_step(struct router *router, struct node_request *request)
+{
+    struct payload *redirect = request->routing.redirect;
+    const enum dispatch_step step = request->routing.step;
+    list_remove(&request->link);
+    request_move(request, REQUEST_SUBMITTED);
+    switch (step) {
+    case DISPATCH_START: request_first_try(router, request); break;
+    case DISPATCH_ROUTE: dispatch_to_engine(router, request); break;
+    case DISPATCH_REGROUP: request_regroup(router, request); break;
+    case DISPATCH_REDIRECT: request_redirect(router, request, payload_bytes(redirect)); break;
+    }
+    payload_unref(redirect);
+}
+
+/* A reply's callback may submit another request. The outer call then does all the work, so that the
+ * stack does not grow with the queue. */
+Q_NOINLINE static void empty_queue(struct router *router)
+{
+    if (router->is_dispatching) {
+        return;
+    }
+    router->is_dispatching = true;
+    while (!list_is_empty(&router->routing) && router->ctx->failure == Q_OK) {
+        take_step(router, request_at(router->routing.next));
+    }
+    router->is_dispatching = false;
+}
+
+void requests_dispatch(struct router *router)
+{
+    if (!list_is_empty(&router->routing)) {
+        empty_queue(router);
+    }
+}
+
+Q_FLATTEN void request_submit(struct router *router, struct node_request *request, group_id group)
+{
+    if (request_enter(router, request, group)) {
+        request_first_try(router, request);
+    }
+    requests_dispatch(router);
+}
+
+void requests_receive(struct router *router,
+                      node_id from,
+                      const struct peer_header *header,
+                      struct reader *r)
+{
+    struct node_request *request = forward_receive(router, from, header, r);
+    if (request != NULL) {
+        request_first_try(router, request);
     }
 }
 
@@ -110,11 +165,10 @@ static bool can_leave_group(const struct router *router,
            node_keyspace(router->ctx, request->request.keyspace) == NULL;
 }
 
-bool requests_group_gone(struct router *router, group_id group)
+bool dispatch_group_gone(struct router *router, group_id group)
 {
     struct route *route = groups_route(router->groups, group);
     Q_CHECK(route != NULL && route->replica == NULL && route->is_gone);
-    blocking_group_gone(router, group);
     struct list *link = list_first(&route->router->parked);
     while (link != NULL) {
         request_unlink_state(router, request_at(link));

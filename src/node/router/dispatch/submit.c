@@ -1,12 +1,10 @@
-/* Takes a request from its caller, and gives it to the feature that serves it: scripts, blocking
- * commands, transactions across shards, scans, or a single shard. */
+/* Takes a request from its caller, and gives it to the feature that serves it: scripts,
+ * transactions across shards, scans, or a single shard. */
 #include "base/check.h"
 #include "base/inline.h"
-#include "db/blocking.h"
 #include "db/command.h"
 #include "db/fingerprint.h"
 #include "node/context/context.h"
-#include "node/router/blocking/blocking.h"
 #include "node/router/cross_shard/adapter.h"
 #include "node/router/private.h"
 #include "node/router/request/admission.h"
@@ -53,37 +51,37 @@ Q_NOINLINE static bool fits_in_memory(struct command_memory *memory, struct node
     return false;
 }
 
-Q_NOINLINE Q_FLATTEN void router_submit(struct router *router, struct node_request *request)
+bool dispatch_admit(struct router *router, struct node_request *request)
 {
     if (request->only_group != CLUSTER_GROUP_ROOT) {
         submit_to_one_shard(router, request);
-        return;
+        return false;
     }
     if (request->retry != NULL) {
         router->leaderless->submit_with_retry(router->leaderless_shards, request);
-        return;
+        return false;
     }
-    request->request.follows_version_3 = node_has_version(router->ctx, CLUSTER_VERSION_3);
-    request->request.follows_version_4 = node_has_version(router->ctx, CLUSTER_VERSION_4);
+    request_follow_current_rules(&request->request);
     struct command_memory *memory = &router->ctx->shared.memory;
     if ((memory->limit != 0 && !fits_in_memory(memory, request)) ||
         scripting_submit(router, request)) {
-        return;
+        return false;
     }
     if (request->request.request_id.size > 0 && request->request.op != OP_OUTCOME) {
         request->request.fingerprint = request_fingerprint(&request->request, router->ctx->args);
         request->request.flags |= REQUEST_PACK_ID;
     }
     if (!keyspace_admits(router, request) || !admission_takes_arguments(router->ctx, request)) {
-        return;
+        return false;
     }
     if (--router->key_stats.requests_left == 0) {
         key_stats_sample_request(router, &request->request);
     }
-    if (request->blocked != NULL && request_may_wait(&request->request)) {
-        blocking_submit(router, request);
-        return;
-    }
+    return true;
+}
+
+static void place_request(struct router *router, struct node_request *request)
+{
     const struct request *asked = &request->request;
     group_id group = GROUP_SEVERAL;
     if (names_one_key(asked)) {
@@ -96,4 +94,12 @@ Q_NOINLINE Q_FLATTEN void router_submit(struct router *router, struct node_reque
     }
     request->is_part = false;
     request_submit(router, request, group);
+}
+
+Q_NOINLINE Q_FLATTEN void dispatch_submit(struct router *router, struct node_request *request)
+{
+    if (dispatch_admit(router, request)) {
+        place_request(router, request);
+    }
+    requests_dispatch(router);
 }

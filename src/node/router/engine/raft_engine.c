@@ -10,7 +10,6 @@
 #include "node/links/peers.h"
 #include "node/raft/apply/layout_migration.h"
 #include "node/raft/apply/memory_limits.h"
-#include "node/router/blocking/blocking.h"
 #include "node/router/engine/unlogged_write.h"
 #include "node/router/forward/outcome_lookup.h"
 #include "node/router/forward/slowed_forwards.h"
@@ -65,7 +64,7 @@ Q_FLATTEN Q_NOINLINE static void propose(struct router *router,
         return;
     }
     if (op_takes_keys(request->request.op)) {
-        blocking_keys_arrive(router, replica);
+        replica->requests->has_arriving_keys = true;
         /* Keys that have expired in the source shard must not come back to life here. */
         shard_clock_observe_giver(replica, &request->request);
     }

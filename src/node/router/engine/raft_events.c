@@ -4,7 +4,6 @@
 #include "base/mark.h"
 #include "node/context/context.h"
 #include "node/groups/groups.h"
-#include "node/router/blocking/blocking.h"
 #include "node/router/cross_shard/adapter.h"
 #include "node/router/forward/outcome_lookup.h"
 #include "node/router/private.h"
@@ -103,9 +102,9 @@ void requests_role_changed(struct router *router, struct replica *replica)
 {
     struct route *route = groups_route(router->groups, replica->group);
     Q_MARK_IF(REQUEST_READ_REROUTED, !list_is_empty(&replica->requests->reading));
-    requests_route_all(router, &replica->requests->reading);
-    requests_route_all(router, &replica->requests->due_reads);
-    requests_route_all(router, &route->router->parked);
+    requests_reroute_all(router, &replica->requests->reading);
+    requests_reroute_all(router, &replica->requests->due_reads);
+    requests_reroute_all(router, &route->router->parked);
     if (replica->raft.leader != NODE_NONE) {
         forward_leader_changed(router, route, replica->raft.leader);
     }
@@ -114,9 +113,9 @@ void requests_role_changed(struct router *router, struct replica *replica)
 void requests_on_quarantine(struct router *router, struct replica *replica)
 {
     attached_reads_fail(router, replica);
-    requests_route_all(router, &replica->requests->reading);
-    requests_route_all(router, &replica->requests->ready);
-    requests_route_all(router, &replica->requests->due_reads);
+    requests_reroute_all(router, &replica->requests->reading);
+    requests_reroute_all(router, &replica->requests->ready);
+    requests_reroute_all(router, &replica->requests->due_reads);
     struct list counts;
     list_init(&counts);
     struct list *link = router->counting.next;
@@ -130,7 +129,7 @@ void requests_on_quarantine(struct router *router, struct replica *replica)
     }
     link = list_first(&counts);
     while (link != NULL) {
-        key_count_stop(request_at(link));
+        key_count_stop(router, request_at(link));
         request_unlink_state(router, request_at(link));
         (void)request_divert_read(router, replica, request_at(link));
         link = list_first(&counts);
@@ -150,17 +149,16 @@ void requests_on_snapshot(struct router *router, struct replica *replica, raft_i
     requests_serve_ready(router, replica);
 }
 
-void requests_leave(struct router *router, struct replica *replica)
+void requests_on_leave(struct router *router, struct replica *replica)
 {
     Q_CHECK(list_is_empty(&replica->requests->completing));
-    blocking_replica_changed(router, replica, true);
     attached_reads_fail(router, replica);
     struct list *link = list_first(&replica->requests->proposed);
     while (link != NULL) {
         request_handle_unknown(router, request_at(link));
         link = list_first(&replica->requests->proposed);
     }
-    requests_route_all(router, &replica->requests->reading);
-    requests_route_all(router, &replica->requests->ready);
-    requests_route_all(router, &replica->requests->due_reads);
+    requests_reroute_all(router, &replica->requests->reading);
+    requests_reroute_all(router, &replica->requests->ready);
+    requests_reroute_all(router, &replica->requests->due_reads);
 }

@@ -35,7 +35,7 @@ bool request_divert_read(struct router *router,
                      "the data of this replica were found to differ from the others' and are "
                      "being replaced; ask another node");
     } else {
-        router->dispatch.route(router, request);
+        request_reroute(router, request);
     }
     return true;
 }
@@ -192,7 +192,7 @@ Q_NOINLINE void request_read_local(struct router *router,
         /* A quiesced group sends no heartbeats, so the replica does not know how stale it is. A
          * read through the leader refreshes that on all replicas. */
         Q_MARK(REQUEST_LOCAL_IN_QUIET);
-        router->dispatch.route(router, request);
+        request_reroute(router, request);
     } else if (limit > 0 && age > limit) {
         Q_MARK(REQUEST_LOCAL_TOO_OLD);
         request_fail(router, request, "TRYAGAIN",

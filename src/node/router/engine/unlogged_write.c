@@ -146,7 +146,7 @@ Q_NOINLINE void unlogged_write_serve(struct router *router,
         (request->held_reply == NULL && !test_again(router, replica, request, scratch))) {
         result_release(router, request);
         request->index = 0;
-        router->dispatch.route(router, request);
+        request_reroute(router, request);
         return;
     }
     Q_MARK(UNLOGGED_ANSWERED);

@@ -253,7 +253,8 @@ static void forward_retried(struct router *router, struct node_request *request,
         return;
     }
     if (route->is_gone) {
-        router->dispatch.regroup(router, request); /* The keyspace has other shards now. */
+        /* The keyspace has other shards now. */
+        request_hand_over(router, request, DISPATCH_REGROUP);
         return;
     }
     const bool is_slowed = hint == request->forwarded_to && forward_may_be_slowed(request) &&
@@ -628,10 +629,10 @@ static void refuse_earlier_forwards(struct forwards_taken *taken, uint64_t id)
     }
 }
 
-void forward_receive(struct router *router,
-                     node_id from,
-                     const struct peer_header *header,
-                     struct reader *r)
+struct node_request *forward_receive(struct router *router,
+                                     node_id from,
+                                     const struct peer_header *header,
+                                     struct reader *r)
 {
     const uint64_t id = read_u64(r);
     const uint32_t timeout_ms = read_u32(r);
@@ -643,7 +644,7 @@ void forward_receive(struct router *router,
     const bool is_for_map = group == CLUSTER_GROUP_ROOT && header->type == PEER_FORWARD;
     if (r->failed || header->to_incarnation != router->ctx->identity.incarnation ||
         !forward_is_new(is_for_map ? &peer->map_forwards : &peer->forwards, id)) {
-        return;
+        return NULL;
     }
     struct received_forward *received = heap_alloc(sizeof *received);
     received->predecessor = order.predecessor;
@@ -672,11 +673,11 @@ void forward_receive(struct router *router,
         request_decode(body, &remote->base.request, router->ctx->args) != Q_OK) {
         answer_without_request(router, remote, body);
         heap_free(remote);
-        return;
+        return NULL;
     }
     if (remote->is_ordered && !admit_ordered(router, remote, &order, header->map_version)) {
         heap_free(remote);
-        return;
+        return NULL;
     }
     if (remote->base.request.op == OP_RESOLVE) {
         refuse_earlier_forwards(&peer->forwards, id);
@@ -689,5 +690,5 @@ void forward_receive(struct router *router,
         remote->base.token = &remote->token;
     }
     request_body_copy(&remote->base, body);
-    request_submit(router, &remote->base, group);
+    return request_enter(router, &remote->base, group) ? &remote->base : NULL;
 }

@@ -261,7 +261,7 @@ static void ask_leader(struct inquiry *inquiry)
         .is_part = true,
     };
     inquiry->is_asking = true;
-    request_submit(router, &inquiry->resolve, inquiry->group);
+    request_submit_queued(router, &inquiry->resolve, inquiry->group);
 }
 
 /* ---- asking the replicas ---- */

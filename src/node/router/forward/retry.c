@@ -29,7 +29,7 @@ void request_handle_unknown(struct router *router, struct node_request *request)
         Q_MARK(REQUEST_SECOND_TRY);
         request->maybe_executed = true;
         request_unlink_state(router, request);
-        router->dispatch.route(router, request);
+        request_reroute(router, request);
     } else if (request_has_origin(request)) {
         outcome_lookup_begin(router, request);
     } else if (op_has(request->request.op, COMMAND_REPEATABLE)) {
@@ -48,7 +48,7 @@ void request_retry(struct router *router, struct node_request *request)
         return;
     }
     request->index = 0;
-    router->dispatch.route(router, request);
+    request_reroute(router, request);
 }
 
 Q_NOINLINE void request_park(struct router *router, struct node_request *request)

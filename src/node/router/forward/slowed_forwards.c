@@ -7,18 +7,28 @@
 /* Only this many of the latest forwards are counted. */
 #define COUNTED_MAX 256
 
+static uint64_t bytes_in_flight(const struct route *route)
+{
+    const struct list *all = &route->router->forwarded;
+    struct list *link = all->previous;
+    uint64_t bytes = 0;
+    for (size_t i = 0; i < COUNTED_MAX && link != all; i++, link = link->previous) {
+        bytes += forward_may_be_slowed(request_at(link)) ? request_at(link)->body_size : 0;
+    }
+    return bytes;
+}
+
+static bool exceeds_window(uint64_t window, uint64_t bytes, const struct node_request *request)
+{
+    return window > 0 && bytes > 0 && bytes + request->body_size > window;
+}
+
 bool slowed_forward_waits(const struct router *router,
                           const struct route *route,
                           const struct node_request *request)
 {
     const uint64_t window = write_gate_window(router->groups, route->group);
-    const struct list *all = &route->router->forwarded;
-    struct list *link = all->previous;
-    uint64_t bytes = 0;
-    for (size_t i = 0; window > 0 && i < COUNTED_MAX && link != all; i++, link = link->previous) {
-        bytes += forward_may_be_slowed(request_at(link)) ? request_at(link)->body_size : 0;
-    }
-    return bytes > 0 && bytes + request->body_size > window;
+    return window > 0 && exceeds_window(window, bytes_in_flight(route), request);
 }
 
 void slowed_forward_park(struct router *router, struct route *route, struct node_request *request)
@@ -35,16 +45,17 @@ void slowed_forward_answered(struct router *router, struct route *route)
     }
     write_gate_note_moved(router->groups, route->group);
     struct list *parked = &route->router->parked;
+    const uint64_t window = write_gate_window(router->groups, route->group);
+    uint64_t bytes = list_is_empty(parked) ? 0 : bytes_in_flight(route);
     while (!list_is_empty(parked)) {
         struct node_request *request = request_at(parked->next);
-        if (forward_may_be_slowed(request) && slowed_forward_waits(router, route, request)) {
-            return;
+        if (forward_may_be_slowed(request)) {
+            if (exceeds_window(window, bytes, request)) {
+                return;
+            }
+            bytes += request->body_size;
         }
-        const size_t parked_count = router->parked_count;
         request_unlink_state(router, request);
-        router->dispatch.route(router, request);
-        if (router->parked_count >= parked_count) {
-            return;
-        }
+        request_reroute(router, request);
     }
 }

@@ -84,7 +84,7 @@ static void submit_change(struct map_change *change)
     change->request.timeout_ms = (uint32_t)(change->deadline_ms - router->ctx->now_ms);
     change->request.done = request_done;
     change->request.is_part = false;
-    request_submit(router, &change->request, CLUSTER_GROUP_ROOT);
+    request_submit_queued(router, &change->request, CLUSTER_GROUP_ROOT);
 }
 
 static void retry_change(struct map_change *change)

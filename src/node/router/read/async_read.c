@@ -151,9 +151,9 @@ static void resume_read(struct router *router, struct node_request *request)
     request_unlink_state(router, request);
     if (!request->attempt.was_confirmed) {
         request->index = 0;
-        router->dispatch.first_try(router, request);
+        request_hand_over(router, request, DISPATCH_START);
     } else if (replica == NULL || replica->raft.applied_index < request->index) {
-        router->dispatch.route(router, request);
+        request_reroute(router, request);
     } else {
         request_make_ready(replica, request, request->index);
         replica_touch(replica);

@@ -26,6 +26,8 @@ void request_unlink_state(struct router *router, struct node_request *request)
         request->waits_for_script = false;
         Q_CHECK(router->parked_count > 0);
         router->parked_count--;
+    } else if (request->state == REQUEST_ROUTING) {
+        payload_unref(request->routing.redirect);
     }
     if (request->result_size > 0) {
         result_release(router, request);
@@ -49,9 +51,8 @@ static void uncount_request(struct router *router, const struct node_request *re
 void request_unlink(struct router *router, struct node_request *request)
 {
     if (request->state == REQUEST_COUNTING) {
-        router->dispatch.stop_work(router, request);
-    }
-    if (request->round != NULL) {
+        request->work.stop(router, request);
+    } else if (request->state == REQUEST_COORDINATED) {
         router->leaderless->drop(request);
     }
     request_unlink_state(router, request);
@@ -63,11 +64,11 @@ void request_unlink(struct router *router, struct node_request *request)
 
 void request_enter_transaction(struct router *router,
                                struct node_request *request,
-                               struct member *member)
+                               void *member,
+                               request_stop_fn stop)
 {
     request_unlink_state(router, request);
-    request_move(request, REQUEST_TRANSACTING);
-    request->member = member;
+    request_begin_work(request, REQUEST_TRANSACTING, member, stop);
     list_remove(&request->deadline_link);
     uncount_request(router, request);
 }
@@ -90,7 +91,7 @@ Q_NOINLINE Q_FLATTEN void request_finish(struct router *router,
     struct reply_redirect elsewhere;
     if (outcome == REPLY_OUTCOME_REDIRECT && !request_is_remote(request) &&
         reply_is_redirect(reply, &elsewhere)) {
-        router->dispatch.redirect(router, request, &elsewhere);
+        request_hand_over_redirect(router, request, reply);
         return;
     }
     /* The state machine refused a request id that is too old to be known: it did nothing now, but
@@ -179,11 +180,10 @@ void request_refuse_remotely(struct router *router,
 
 Q_NOINLINE void router_cancel(struct router *router, struct node_request *request)
 {
-    if (request->state == REQUEST_BLOCKED || request->state == REQUEST_TRANSACTING) {
-        router->dispatch.stop_work(router, request);
-    } else if (request->state == REQUEST_SCATTERED) {
+    if (request->state == REQUEST_BLOCKED || request->state == REQUEST_TRANSACTING ||
+        request->state == REQUEST_SCATTERED) {
         request_move(request, REQUEST_DONE);
-        request->cancel_parts(request->parts, request);
+        request->work.stop(router, request);
     } else if (request->state != REQUEST_DONE && request->state != REQUEST_NEW) {
         request_unlink(router, request);
     }

@@ -221,12 +221,12 @@ Q_NOINLINE static void refuse_version(const struct node_context *ctx,
     request_refuse_unsubmitted(request, "ERR", text);
 }
 
-/* The version gate: older nodes could neither read the request nor apply it. */
+/* The version gate: the previous release could neither read the request nor apply it. */
 static bool is_understood(const struct node_context *ctx, struct node_request *request)
 {
     enum op op = OP_NOTHING;
     const uint16_t version = request_cluster_version(&request->request, &op);
-    if (!node_has_version(ctx, version)) {
+    if (version > CLUSTER_VERSION_MIN && !node_has_version(ctx, version)) {
         refuse_version(ctx, request, op, version);
         return false;
     }

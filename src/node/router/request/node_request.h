@@ -15,6 +15,14 @@
 #define REQUEST_INLINE_ARGS  3
 #define REQUEST_INLINE_BYTES 64
 
+/* What dispatch does with a request that is ROUTING. */
+enum dispatch_step {
+    DISPATCH_START,   /* Makes its first attempt. */
+    DISPATCH_ROUTE,   /* Makes another attempt in the same group. */
+    DISPATCH_REGROUP, /* Finds the group that has its keys now. */
+    DISPATCH_REDIRECT /* Follows its reply, which says that its keys have moved or are locked. */
+};
+
 /* One request in flight. The caller owns it and keeps it until `done` or router_cancel. */
 struct node_request {
     struct request request; /* In: its bytes are copied during router_submit (request_body.h). */
@@ -103,14 +111,17 @@ struct node_request {
     bool maybe_executed;    /* An earlier attempt may take effect. */
     bool refused;           /* The request has ended and certainly had no effect. */
     bool is_unlogged;       /* A write that waits or has waited here like a read. */
-    struct round *round;    /* COORDINATED: owned. */
-    void *counting;         /* COUNTING: the count under way. */
     union {
-        void *parts;           /* SCATTERED: the state of the module that runs the parts. */
-        struct member *member; /* TRANSACTING: NULL = it cannot be in a commit group. */
+        struct round *round; /* COORDINATED: owned. */
+        struct {
+            void *state;
+            request_stop_fn stop;
+        } work; /* BLOCKED, SCATTERED, TRANSACTING, COUNTING: see request_begin_work. */
+        struct {
+            enum dispatch_step step;
+            struct payload *redirect; /* One reference to the reply, or NULL. */
+        } routing;                    /* ROUTING */
     };
-    request_cancel_fn cancel_parts; /* SCATTERED: cancels the parts. */
-    struct waiter *waiter;          /* BLOCKED: owned. */
     /* The remaining fields are written before they are read, so they need no zeroing. */
     struct payload *held_reply; /* With is_unlogged: one reference, or NULL. */
     struct bytes inline_args[REQUEST_INLINE_ARGS];

@@ -232,7 +232,7 @@ Q_NOINLINE static void send_barrier(struct router *router, struct pipeline *pipe
                                                .owner = router,
                                                .pipeline = pipeline,
                                                .is_part = true};
-    request_submit(router, pipeline->barrier, group);
+    request_submit_queued(router, pipeline->barrier, group);
 }
 
 Q_NOINLINE static void note_doubt(const struct node_context *ctx,
@@ -340,14 +340,16 @@ static void update_token(struct router *router, struct node_request *request, bo
     }
 }
 
-static void start_held(struct router *router, struct node_request *request)
+/* Returns whether the request may make its first attempt now. */
+static bool release_held(struct router *router, struct node_request *request)
 {
     request_unlink_state(router, request);
     (void)lanes_extend_deadline(router, request);
-    if (may_start(router, request, true)) {
-        update_token(router, request, true);
-        router->dispatch.first_try(router, request);
+    if (!may_start(router, request, true)) {
+        return false;
     }
+    update_token(router, request, true);
+    return true;
 }
 
 /* Returns the group of a held request, updated if keys have moved. Without the update, each request
@@ -360,10 +362,10 @@ static group_id group_of_held(const struct router *router, struct node_request *
     return request->group;
 }
 
-/* Starts the head of a lane, and as many held requests behind it as can follow. Any start may end
+/* Wakes as many held requests behind the head of a lane as can follow it. Any start may end
  * the request at once and call its owner back, so the walk goes through the ready list: a request
  * that is cancelled meanwhile leaves that list. */
-static void start_lane(struct router *router, struct node_request *head)
+static void wake_followers(struct router *router, struct node_request *head)
 {
     struct pipeline *pipeline = head->pipeline;
     const uint32_t window = is_leaderless(router->ctx, head) ? 0 : pipeline->window;
@@ -376,7 +378,6 @@ static void start_lane(struct router *router, struct node_request *head)
         wake_request(router, next);
         next = next->order.next;
     }
-    start_held(router, head);
 }
 
 /* Moves what the lanes can take out of the backlog. */
@@ -404,21 +405,25 @@ void lanes_deinit(struct router *router)
     hash_table_deinit(&router->lanes.tails);
 }
 
-void lanes_turn(struct router *router)
+struct node_request *lanes_next_start(struct router *router)
 {
-    struct list *link = list_first(&router->lanes.ready);
-    while (link != NULL && router->ctx->failure == Q_OK && !router_has_read_enough(router)) {
-        struct node_request *request = LIST_ITEM(link, struct node_request, link);
-        list_remove(link);
+    struct list *ready = &router->lanes.ready;
+    while (!list_is_empty(ready) && router->ctx->failure == Q_OK &&
+           !router_has_read_enough(router)) {
+        struct node_request *request = request_at(ready->next);
+        list_remove(&request->link);
         if (request->order.is_in_backlog) {
             start_backlog(router, request->pipeline);
-        } else if (request->order.previous == NULL) {
-            start_lane(router, request);
-        } else {
-            start_held(router, request);
+            continue;
         }
-        link = list_first(&router->lanes.ready);
+        if (request->order.previous == NULL) {
+            wake_followers(router, request);
+        }
+        if (release_held(router, request)) {
+            return request;
+        }
     }
+    return NULL;
 }
 
 void router_resume_pipeline(struct router *router, struct pipeline *pipeline)
@@ -432,7 +437,7 @@ void router_resume_pipeline(struct router *router, struct pipeline *pipeline)
 
 bool lanes_have_work(const struct router *router)
 {
-    return !list_is_empty(&router->lanes.ready);
+    return !list_is_empty(&router->lanes.ready) || !list_is_empty(&router->routing);
 }
 
 bool lanes_enter(struct router *router, struct node_request *request)

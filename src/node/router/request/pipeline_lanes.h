@@ -16,8 +16,9 @@ struct pipeline_lanes {
 
 void lanes_init(struct router *router);
 void lanes_deinit(struct router *router);
-/* Starts the held requests whose turn has come. */
-void lanes_turn(struct router *router);
+/* Releases the next held request whose turn has come, or returns NULL. The caller must start it
+ * before it asks again, because the one behind it may follow it. */
+struct node_request *lanes_next_start(struct router *router);
 bool lanes_have_work(const struct router *router);
 
 /* Queues a request that was just submitted. Returns true if the caller should start it now; false

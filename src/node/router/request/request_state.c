@@ -19,6 +19,7 @@ static const uint32_t SOURCES[] = {
     [REQUEST_SUBMITTED] = IDLE | IN_FLIGHT,
     [REQUEST_HELD] = IN(SUBMITTED) | IN(TRANSACTING),
     [REQUEST_ATTACHED] = IN(HELD),
+    [REQUEST_ROUTING] = IN(SUBMITTED),
     [REQUEST_PARKED] = IN(SUBMITTED),
     [REQUEST_UNSETTLED] = IN(SUBMITTED),
     [REQUEST_FORWARDED] = IN(SUBMITTED),
@@ -61,11 +62,14 @@ void request_wait(struct node_request *request, enum request_state to, struct li
     list_append(place, &request->link);
 }
 
-void request_scatter(struct node_request *whole, void *parts, request_cancel_fn cancel_parts)
+void request_begin_work(struct node_request *request,
+                        enum request_state to,
+                        void *state,
+                        request_stop_fn stop)
 {
-    request_move(whole, REQUEST_SCATTERED);
-    whole->parts = parts;
-    whole->cancel_parts = cancel_parts;
+    request_move(request, to);
+    request->work.state = state;
+    request->work.stop = stop;
 }
 
 bool request_may_be_logged(const struct node_request *request)
@@ -106,8 +110,8 @@ static void check_request(const struct groups *groups, const struct node_request
     Q_CHECK(!is_in(request, at_origin) || !request_is_remote(request));
     Q_CHECK(request->state != REQUEST_RESOLVING || request_has_origin(request));
     Q_CHECK(request->state != REQUEST_FORWARDED || request->forwarded_to != NODE_NONE);
-    Q_CHECK((request->state == REQUEST_COORDINATED) == (request->round != NULL));
-    Q_CHECK((request->state == REQUEST_COUNTING) == (request->counting != NULL));
+    Q_CHECK(request->state != REQUEST_COORDINATED || request->round != NULL);
+    Q_CHECK(request->state != REQUEST_COUNTING || request->work.state != NULL);
 }
 
 void request_states_check(const struct router *router)

@@ -9,6 +9,7 @@
  *   state        waits for                          entered by            list
  *   HELD         earlier requests of its pipeline   pipeline_lanes.c      lanes.ready, if due
  *   ATTACHED     the next write to be applied       attached_reads_add    attached.all
+ *   ROUTING      dispatch                           dispatch_queue.h      routing
  *   PARKED       a leader or room; nothing was done request_park          shard.parked
  *   UNSETTLED    its keys to move or be unlocked    request_retry_later   unsettled
  *   FORWARDED    the reply of `forwarded_to`        forward_send          shard.forwarded
@@ -42,6 +43,7 @@ enum request_state {
     REQUEST_SUBMITTED,
     REQUEST_HELD,
     REQUEST_ATTACHED,
+    REQUEST_ROUTING,
     REQUEST_PARKED,
     REQUEST_UNSETTLED,
     REQUEST_FORWARDED,
@@ -66,10 +68,14 @@ bool request_move_is_legal(enum request_state from, enum request_state to);
 void request_move(struct node_request *request, enum request_state to);
 /* Like request_move, and also relinks the request before `place`. Pass a list's head to append. */
 void request_wait(struct node_request *request, enum request_state to, struct list *place);
-/* Stops the requests that serve `whole`, which gets no reply. */
-typedef void (*request_cancel_fn)(void *parts, struct node_request *whole);
-/* Moves `whole` to SCATTERED. */
-void request_scatter(struct node_request *whole, void *parts, request_cancel_fn cancel_parts);
+/* Ends a feature's work on a request, without a reply. */
+typedef void (*request_stop_fn)(struct router *router, struct node_request *request);
+/* Moves the request to BLOCKED, SCATTERED, TRANSACTING or COUNTING, in which a feature works on it
+ * and keeps `state` for it. */
+void request_begin_work(struct node_request *request,
+                        enum request_state to,
+                        void *state,
+                        request_stop_fn stop);
 /* Whether the request is a write that may be in a log or get there, and so must not be refused. */
 bool request_may_be_logged(const struct node_request *request);
 /* Asserts the invariants of all requests in flight. They hold between two turns. */

@@ -6,6 +6,7 @@
 #include "base/inline.h"
 #include "base/mark.h"
 #include "node/context/context.h"
+#include "node/context/old_data/old_map.h"
 #include "node/groups/groups.h"
 #include "node/raft/eviction/write_gate.h"
 #include "node/router/private.h"
@@ -116,7 +117,7 @@ static void take_body(struct router *router, struct node_request *request)
     router->request_bytes += request->body_size;
 }
 
-Q_FLATTEN void request_submit(struct router *router, struct node_request *request, group_id group)
+Q_FLATTEN bool request_enter(struct router *router, struct node_request *request, group_id group)
 {
     Q_CHECK(request->done != NULL);
     list_init(&request->link);
@@ -135,9 +136,8 @@ Q_FLATTEN void request_submit(struct router *router, struct node_request *reques
     request->turned_away = 0;
     request->hops = 0;
     request->extended_ms = 0;
-    request->attempt.misses = 0;
+    request->attempt = (struct request_attempt){0};
     request->group = group;
-    request->round = NULL;
     request->version = (struct dot){0};
     request->confirms = 0;
     struct route *route = groups_route(router->groups, group);
@@ -162,12 +162,15 @@ Q_FLATTEN void request_submit(struct router *router, struct node_request *reques
         request_refuse(router, request, "CLUSTERDOWN", router->ctx->failure_text);
     } else if (router->ctx->is_stopped_for_failover) {
         request_refuse(router, request, "CLUSTERDOWN", NODE_STOPPED_TEXT);
+    } else if (router->ctx->has_old_map && !old_map_admits(&request->request)) {
+        request_refuse(router, request, "CLUSTERDOWN", OLD_MAP_TEXT);
     } else if (!request->is_part && is_full(router, request)) {
         Q_MARK(REQUEST_QUEUE_FULL);
         request_refuse(router, request, "BUSY", "too many requests are in flight on this node");
-    } else if (lanes_enter(router, request)) {
-        router->dispatch.first_try(router, request);
+    } else {
+        return lanes_enter(router, request);
     }
+    return false;
 }
 
 Q_NOINLINE void request_refuse_unsubmitted(struct node_request *request,
@@ -211,28 +214,4 @@ void request_make_ready(struct replica *replica, struct node_request *request, r
 bool router_has_read_enough(const struct router *router)
 {
     return router->read_bytes > READ_REPLIES_MAX || router->read_ms > READ_MS_MAX;
-}
-
-void requests_route_all(struct router *router, struct list *from)
-{
-    /* Detach the list first: a request that must wait again goes to the end of the same list. */
-    struct list moved;
-    list_init(&moved);
-    struct list *link = list_first(from);
-    while (link != NULL) {
-        request_unlink_state(router, request_at(link));
-        list_append(&moved, link);
-        link = list_first(from);
-    }
-    link = list_first(&moved);
-    while (link != NULL) {
-        list_remove(link);
-        router->dispatch.route(router, request_at(link));
-        link = list_first(&moved);
-    }
-}
-
-void requests_retry_shard(struct router *router, struct route *route)
-{
-    requests_route_all(router, &route->router->parked);
 }

@@ -6,6 +6,7 @@
 #include "node/links/peer_message.h"
 #include "node/raft/replica.h"
 #include "node/router/request/deadlines.h"
+#include "node/router/request/dispatch_queue.h"
 #include "node/router/request/remote_request.h"
 #include "node/router/router.h"
 
@@ -67,20 +68,20 @@ static inline bool is_long_poll(const struct node_request *request)
 bool write_may_skip_log(const struct node_request *request);
 /* For such a write: whether one of its connection has ever ended with an unknown outcome. */
 bool write_follows_doubt(const struct node_request *request);
-/* Submits a request to one existing group, without the checks of router_submit. */
-void request_submit(struct router *router, struct node_request *request, group_id group);
-/* Routes the parked requests of one shard again. */
-void requests_retry_shard(struct router *router, struct route *route);
+/* Counts a new request for one existing group, and gives it its deadline and its place in its
+ * pipeline. Returns true if the caller must start it; otherwise it is held, or was refused. */
+bool request_enter(struct router *router, struct node_request *request, group_id group);
 /* Whether reads have used up this turn's budget. */
 bool router_has_read_enough(const struct router *router);
 
 /* forward/forwarding.c */
 /* Moves an unlisted request to FORWARDED. Returns false if it cannot be sent now. */
 bool forward_send(struct router *router, struct node_request *request, node_id to);
-void forward_receive(struct router *router,
-                     node_id from,
-                     const struct peer_header *,
-                     struct reader *r);
+/* Returns the forwarded request if the caller must start it, which cannot wait; otherwise NULL. */
+struct node_request *forward_receive(struct router *router,
+                                     node_id from,
+                                     const struct peer_header *,
+                                     struct reader *r);
 /* The request that waits for the reply to that forward; NULL = none does. */
 struct node_request *forward_find(struct router *router, uint64_t id);
 void forward_reply_receive(struct router *router, node_id from, struct reader *r);
@@ -154,6 +155,7 @@ void requests_on_quarantine(struct router *router, struct replica *replica);
  * is unknown. */
 void requests_on_snapshot(struct router *router, struct replica *replica, raft_index index);
 /* Answers or reroutes all requests of a replica that is being removed. */
+void requests_on_leave(struct router *router, struct replica *replica);
 void requests_leave(struct router *router, struct replica *replica);
 
 /* engine/raft_read.c */
@@ -202,6 +204,15 @@ void requests_tick(struct router *router);
 uint64_t requests_deadline(const struct router *router);
 
 /* dispatch/routing.c */
+/* Submits a request to one existing group, without the checks of router_submit. */
+void request_submit(struct router *router, struct node_request *request, group_id group);
+/* Takes the request of a PEER_FORWARD or PEER_FORWARD_ORDERED. */
+void requests_receive(struct router *router,
+                      node_id from,
+                      const struct peer_header *header,
+                      struct reader *r);
+/* Empties the queue of request/dispatch_queue.h. */
+void requests_dispatch(struct router *router);
 /* Routes an unlisted request again. */
 void request_route(struct router *router, struct node_request *request);
 /* Call it when the group has left the map, by a reshard or with its keyspace, and its replica is

@@ -174,21 +174,19 @@ void key_count_begin(struct router *router, struct machine *machine, struct node
     counting->slot = (uint16_t)request->request.a;
     counting->now_ms = machine_expiry_ms(machine);
     slot_ownership_copy(&counting->ownership, &machine->ownership);
-    request->counting = counting;
-    request_wait(request, REQUEST_COUNTING, &router->counting);
+    request_begin_work(request, REQUEST_COUNTING, counting, key_count_stop);
+    list_remove(&request->link);
+    list_append(&router->counting, &request->link);
     bulk_scan_request(counting->scan, 0);
 }
 
-void key_count_stop(struct node_request *request)
+void key_count_stop(struct router *router, struct node_request *request)
 {
-    struct key_count_job *counting = request->counting;
-    if (request->state != REQUEST_COUNTING || counting == NULL) {
-        return;
-    }
+    (void)router;
+    struct key_count_job *counting = request->work.state;
     bulk_scan_cancel(counting->scan);
     counting->view->ops->iterator_free(counting->iterator);
     bulk_scan_free(counting->scan);
     slot_ownership_deinit(&counting->ownership);
     heap_free(counting);
-    request->counting = NULL;
 }

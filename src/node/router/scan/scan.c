@@ -320,7 +320,8 @@ static void ask_group(struct scan *scan)
     Q_CHECK(scan->group_count > 0);
     part->is_open = true;
     scan->open_count++;
-    request_submit(scan->router, &part->base, scan->groups[scan->ask_count++ % scan->group_count]);
+    request_submit_queued(scan->router, &part->base,
+                          scan->groups[scan->ask_count++ % scan->group_count]);
 }
 
 /* The second pass waits for all answers of the first. */
@@ -428,10 +429,10 @@ static void part_done(struct node_request *request, struct bytes reply)
     }
 }
 
-static void cancel_scan(void *scan, struct node_request *whole)
+static void cancel_scan(struct router *router, struct node_request *whole)
 {
-    (void)whole;
-    scan_free(scan);
+    (void)router;
+    scan_free(whole->work.state);
 }
 
 bool scan_submit(struct router *router, struct node_request *whole)
@@ -467,7 +468,7 @@ bool scan_submit(struct router *router, struct node_request *whole)
     const uint32_t timeout_ms =
         whole->timeout_ms > 0 ? whole->timeout_ms : router->ctx->options.request_timeout_ms;
     scan->deadline_ms = router->ctx->env->monotonic_ms(router->ctx->env->context) + timeout_ms;
-    request_scatter(whole, scan, cancel_scan);
+    request_begin_work(whole, REQUEST_SCATTERED, scan, cancel_scan);
     whole->request.args = NULL;
     whole->request.arg_count = 0;
     whole->refused = false;

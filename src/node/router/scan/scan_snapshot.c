@@ -137,7 +137,7 @@ static void ask_shards(struct scan_snapshot *snapshot, const struct node_request
                                               .is_guarded = true,
                                               .done = on_barrier,
                                               .owner = snapshot};
-        request_submit(snapshot->router, &part->barrier, part->group);
+        request_submit_queued(snapshot->router, &part->barrier, part->group);
     }
 }
 

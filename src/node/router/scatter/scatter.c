@@ -235,7 +235,6 @@ static void gather_doubt(const struct scatter *scatter, struct buf *out)
     const struct bytes why = refusal != NULL ? first_item(refusal).bytes : (struct bytes){0};
     name_keys(scatter, OUTCOME_UNKNOWN, unknown, sizeof unknown);
     name_keys(scatter, OUTCOME_REFUSED, refused, sizeof refused);
-    Q_MARK(SCATTER_IN_DOUBT);
     reply_error(
         out, "OUTCOMEUNKNOWN", "- the write of several keys is not whole:%s%s%s%s%s%s%.*s%s%s",
         unknown[0] != '\0' ? " it may or may not take effect for " : "", unknown,
@@ -357,7 +356,7 @@ static void submit_parts(struct scatter *scatter, const struct bytes *args)
             scatter->whole->order.is_queued || scatter->whole->order.is_exempt;
         part->base.done = part_done;
         scatter->open_count++;
-        request_submit(scatter->router, &part->base, part->group);
+        request_submit_queued(scatter->router, &part->base, part->group);
     }
     scatter->is_submitting = false;
     if (scatter->next == scatter->part_count && scatter->open_count == 0 &&
@@ -386,12 +385,11 @@ static void part_done(struct node_request *request, struct bytes reply)
     }
 }
 
-static void cancel_scatter(void *parts, struct node_request *whole)
+static void cancel_scatter(struct router *router, struct node_request *whole)
 {
-    (void)whole;
-    struct scatter *scatter = parts;
+    struct scatter *scatter = whole->work.state;
     for (size_t i = 0; i < scatter->part_count; i++) {
-        router_cancel(scatter->router, &scatter->parts[i].base);
+        router_cancel(router, &scatter->parts[i].base);
     }
     scatter_free(scatter);
 }
@@ -621,7 +619,7 @@ bool scatter_submit(struct router *router, struct node_request *whole)
     }
     Q_MARK(SCATTERED);
     struct bytes *args = deal_args(scatter, &request);
-    request_scatter(whole, scatter, cancel_scatter);
+    request_begin_work(whole, REQUEST_SCATTERED, scatter, cancel_scatter);
     whole->request.args = NULL;
     whole->request.arg_count = 0;
     whole->refused = false;

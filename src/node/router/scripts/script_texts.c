@@ -104,7 +104,8 @@ static void request_text(struct script_texts *texts, struct lookup *lookup, enum
                                           .arg_count = 1},
                               .done = on_fetched,
                               .owner = texts};
-    texts->router->dispatch.submit(texts->router, &lookup->fetch);
+    request_follow_current_rules(&lookup->fetch.request);
+    request_submit_queued(texts->router, &lookup->fetch, CLUSTER_GROUP_ROOT);
 }
 
 void script_texts_turn(struct script_texts *texts)

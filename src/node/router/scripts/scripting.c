@@ -275,7 +275,7 @@ static void submit_libraries(struct router *router, struct node_request *request
     if (is_good) {
         args[0] = buf_bytes(&catalog);
         request->request.args = args;
-        request_submit(router, request, CLUSTER_GROUP_ROOT);
+        request_submit_queued(router, request, CLUSTER_GROUP_ROOT);
     } else {
         request_move(request, REQUEST_DONE);
         request->done(request, buf_bytes(&error));
@@ -299,7 +299,7 @@ Q_NOINLINE static void submit_to_store(struct router *router, struct node_reques
     } else if (op == OP_FUNCTION_STORE) {
         submit_libraries(router, request);
     } else if (op != OP_SCRIPT_STORE || check_compiles(router, request)) {
-        request_submit(router, request, CLUSTER_GROUP_ROOT);
+        request_submit_queued(router, request, CLUSTER_GROUP_ROOT);
     }
 }
 
@@ -311,7 +311,7 @@ bool scripting_submit(struct router *router, struct node_request *request)
     }
     const enum op op = request->request.op;
     if (op == OP_KILL_SCRIPTS) {
-        request_submit(router, request, CLUSTER_GROUP_ROOT);
+        request_submit_queued(router, request, CLUSTER_GROUP_ROOT);
         return true;
     }
     if (!op_is_of_script_registry(op) && !op_is_of_function_store(op)) {

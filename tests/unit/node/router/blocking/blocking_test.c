@@ -478,7 +478,7 @@ TEST(a_memory_budget_limits_the_entries_that_are_kept_for_moving_readers)
     const node_id leader = open_one_shard(&world, 3);
     world.places[leader].node->ctx->options.stream_history_max = 16 * size;
     struct router *router = world.places[leader].node->router;
-    stream_history_record(router, GROUP_FIRST);
+    stream_history_record(router, GROUP_FIRST, UINT64_MAX);
     struct buf line = {0};
     for (int i = 10; i < 40; i++) {
         buf_clear(&line);

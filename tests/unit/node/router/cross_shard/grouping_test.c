@@ -182,7 +182,7 @@ TEST(a_reader_of_two_shards_is_blocked_only_when_both_know_it)
 {
     (void)open_three_shards();
     struct answer *reader = caller_send(&callers[0], "XREAD BLOCK 0 STREAMS {a}s {b}s 0 0");
-    const struct waiter *waiter = reader->request.waiter;
+    const struct waiter *waiter = reader->request.work.state;
     for (int ms = 0; ms < 1000 && !waiter->is_blocked; ms++) {
         world_step(&world);
     }

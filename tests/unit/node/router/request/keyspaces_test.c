@@ -24,6 +24,7 @@ static void bench_open(struct bench *bench)
 {
     *bench = (struct bench){.ctx = heap_alloc(sizeof *bench->ctx)};
     bench->router.ctx = bench->ctx;
+    list_init(&bench->router.routing);
     struct cluster_map *map = heap_alloc(sizeof *map);
     maps_init(map, 3, 0, 3, 3);
     const struct cluster_split splits[] = {maps_split("b"), maps_split("d"), maps_split("m"),

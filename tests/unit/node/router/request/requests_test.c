@@ -45,6 +45,23 @@ static void expect_at_deadline(struct world *world,
 #define NO_LEADER(ms)                                                                              \
     "CLUSTERDOWN no leader confirmed by a majority within " ms " ms; nothing was done"
 
+TEST(any_command_that_is_sent_before_the_cluster_has_formed_runs_once_it_has)
+{
+    struct world world;
+    struct answer set = {0};
+    world_open(&world, 2);
+    world_crash(&world, 2, 0);
+    const struct bytes field[] = {bytes_of_text("h"), bytes_of_text("f"), bytes_of_text("v")};
+    answer_ask(&world, 1, &set, (struct request){.op = OP_HSET, .args = field, .arg_count = 3}, 0);
+    world_run_for(&world, 100);
+    EXPECT(set.count == 0);
+    world_start(&world, 2);
+    answer_wait(&world, &set);
+    EXPECT(set.item.kind == REPLY_INTEGER && set.item.integer == 1);
+    answer_deinit(&set);
+    world_close(&world);
+}
+
 TEST(before_the_cluster_has_formed_a_request_waits_until_its_deadline)
 {
     struct world world;

@@ -2,6 +2,7 @@
  * events that concern several features. */
 #include "base/check.h"
 #include "base/os/heap.h"
+#include "db/blocking.h"
 #include "node/links/peers.h"
 #include "node/router/blocking/blocking.h"
 #include "node/router/cross_shard/adapter.h"
@@ -11,16 +12,6 @@
 #include "node/router/request/admission.h"
 #include "node/router/scripts/scripting.h"
 #include "node/router/state.h"
-static void stop_work(struct router *router, struct node_request *request)
-{
-    if (request->state == REQUEST_BLOCKED) {
-        blocking_cancel(router, request);
-    } else if (request->state == REQUEST_TRANSACTING) {
-        cross_shard_cancel(router->cross_shard, request);
-    } else {
-        key_count_stop(request);
-    }
-}
 
 struct router *router_new(struct node_context *ctx, struct links *links, struct groups *groups)
 {
@@ -28,14 +19,7 @@ struct router *router_new(struct node_context *ctx, struct links *links, struct 
     router->ctx = ctx;
     router->links = links;
     router->groups = groups;
-    router->dispatch = (struct dispatcher){
-        .submit = router_submit,
-        .first_try = request_first_try,
-        .route = request_route,
-        .regroup = request_regroup,
-        .redirect = request_redirect,
-        .stop_work = stop_work,
-    };
+    list_init(&router->routing);
     list_init(&router->deadlines);
     list_init(&router->counting);
     list_init(&router->assemblies);
@@ -75,9 +59,37 @@ void requests_begin_turn(struct router *router)
     router->read_bytes = 0;
     router->read_ms = 0;
     admission_trim_arguments(router->ctx);
-    lanes_turn(router);
+    requests_dispatch(router);
+    struct node_request *held = lanes_next_start(router);
+    while (held != NULL) {
+        request_first_try(router, held);
+        requests_dispatch(router);
+        held = lanes_next_start(router);
+    }
     blocking_serve(router);
     cross_shard_turn(router->cross_shard);
+    requests_dispatch(router);
+}
+
+void router_submit(struct router *router, struct node_request *request)
+{
+    if (request->blocked == NULL || !request_may_wait(&request->request)) {
+        dispatch_submit(router, request);
+    } else if (dispatch_admit(router, request)) {
+        blocking_submit(router, request);
+    }
+}
+
+void requests_leave(struct router *router, struct replica *replica)
+{
+    blocking_replica_changed(router, replica, true);
+    requests_on_leave(router, replica);
+}
+
+bool requests_group_gone(struct router *router, group_id group)
+{
+    blocking_group_gone(router, group);
+    return dispatch_group_gone(router, group);
 }
 
 void requests_check(const struct router *router)

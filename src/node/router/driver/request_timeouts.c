@@ -159,7 +159,8 @@ static void retry_parked(struct router *router)
     for (size_t i = 0; i < groups_route_count(router->groups); i++) {
         const size_t place = (first + i) % groups_route_count(router->groups);
         const bool had_room = results_have_room(router);
-        requests_route_all(router, &groups_route_at(router->groups, place)->router->parked);
+        requests_retry_shard(router, groups_route_at(router->groups, place));
+        requests_dispatch(router);
         if (had_room && !results_have_room(router)) {
             router->first_retried = place + 1;
         }
@@ -170,6 +171,7 @@ void requests_tick(struct router *router)
 {
     forward_check_tick(router);
     outcome_lookup_turn(router);
+    requests_dispatch(router);
     struct list *link = list_first(&router->deadlines);
     while (link != NULL) {
         struct node_request *request = LIST_ITEM(link, struct node_request, deadline_link);
