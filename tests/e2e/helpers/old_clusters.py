@@ -190,9 +190,19 @@ def stored_groups(directory):
     return groups
 
 
+def without_token(value):
+    """A leaderless row (docs/formats/storage.md) without its causal token. A replica that stores a
+    version again drops the dependencies that have become stable."""
+    flags_at = 14 + 8 * (value[1] & 1)
+    token_at = flags_at + 1 + 13 * bool(value[flags_at] & 2)
+    size = (27 + 16 * value[token_at + 1] + 12 * value[token_at + 2]) if value[flags_at] & 1 else 0
+    return (value[:flags_at] + bytes([value[flags_at] & ~1]) + value[flags_at + 1:token_at]
+            + value[token_at + size:])
+
+
 def live_keys(rows):
     """Leaderless replicas forget deleted keys at different times, and have rows of their own."""
-    return {name: value for name, value in rows.items()
+    return {name: without_token(value) for name, value in rows.items()
             if name[0] == SPACE_KEY and value[:1] != b"T"}
 
 
