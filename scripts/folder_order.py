@@ -10,6 +10,8 @@ folder-table        declaring a function pointer whose only target is one of its
 
 A pointer with several targets, or in a struct that is filled in several places, is no dependency.
 Nor is an event that goes to a higher subsystem.
+
+request-part        looking into `of_NAME` of a request outside the router's folder NAME
 """
 import collections
 import re
@@ -29,6 +31,7 @@ STRUCT = re.compile(r"^struct (\w+) \{\n.*?^\};", re.M | re.S)
 POINTER_MEMBER = re.compile(r"\(\*(\w+)\)\(|\b\w+_fn (\w+);")
 ASSIGNMENT = re.compile(r"(?:\.|->)(\w+) =\s+&?(\w+)\s*[,;}]")
 INITIALIZER_TYPE = re.compile(r"struct (\w+)(?:\)| \w+(?:\[\w*\])? =)\s*$")
+REQUEST_PART = re.compile(r"(?:\.|->)of_(\w+)\.")
 MANUAL = "see docs/internals/node.md"
 
 
@@ -159,3 +162,12 @@ class Subsystem:
                             yield (name, line, "folder-table",
                                    f"{member} always calls {function} in {home}, a higher "
                                    f"folder: {MANUAL}")
+
+
+def check_request_parts(codes: dict[str, str], folders: list[str]) -> Iterator[Finding]:
+    for name, code in codes.items():
+        for use in REQUEST_PART.finditer(code):
+            owner = f"router/{use.group(1)}"
+            if owner in folders and folder_of(name) != owner:
+                yield (name, line_at(code, use.start()), "request-part",
+                       f"of_{use.group(1)} belongs to node/{owner}: call a function there")

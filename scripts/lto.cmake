@@ -38,7 +38,7 @@ if(QUORATE_LTO AND CMAKE_C_COMPILER_ID STREQUAL "GNU" AND CMAKE_BUILD_TYPE STREQ
     node/raft/apply/recent_messages.c node/raft/apply/reply_cache.c node/raft/driver/effects.c
     node/raft/driver/messages.c node/raft/eviction/eviction.c node/raft/replica.c
     node/raft/shard_clock.c node/raft/snapshot/receive.c node/router/blocking/blocking.c
-    node/router/driver/lifecycle.c node/router/dispatch/redirect.c node/router/dispatch/routing.c
+    node/router/lifecycle.c node/router/dispatch/redirect.c node/router/dispatch/routing.c
     node/router/dispatch/submit.c node/router/engine/*.c node/router/forward/forwarding.c
     node/router/forward/large_replies.c node/router/forward/outcome_lookup.c
     node/router/forward/retry.c node/router/key_stats/hit_counts.c

@@ -57,15 +57,14 @@ SUBSYSTEMS = ["context", "background", "links", "raft", "router", "leaderless",
 FOLDERS = {
     "raft": ["groups", "raft", "raft/log", "raft/eviction", "raft/checksum", "raft/snapshot",
              "raft/retention", "raft/apply", "raft/inspect", "raft/driver"],
-    "router": ["router", "router/request", "router/key_stats", "router/forward", "router/write",
+    "router": ["router/request", "router/key_stats", "router/forward", "router/write",
                "router/read", "router/long_runs", "router/long_reads", "router/scripts",
                "router/scatter", "router/scan", "router/map", "router/cross_shard",
-               "router/engine", "router/dispatch", "router/blocking", "router/driver"],
+               "router/engine", "router/dispatch", "router/blocking", "router"],
 }
-# Subsystems whose includes, declarations and tables do not follow that order yet.
-ONLY_CALLS_ORDERED = ["router"]
 NODE_API = ("node/parts.h", "node/env.h")
-NODE_INTERNALS = ("node/context/context.h", "node/control/state.h", "node/router/state.h")
+NODE_INTERNALS = ("node/context/context.h", "node/control/state.h",
+                  "node/router/request/router_state.h", "node/router/request/shard_state.h")
 # The pure part of base must not lean on base/os, and neither must the pure rooms.
 NOT_OF_ROOM = {
     "base": ["base/os/"],
@@ -365,7 +364,7 @@ def check_node_calls(texts):
                        f"{call.group(1)} is in {home}: report an event (node/events.c)")
 
 
-def check_folder_order(texts, only_calls):
+def check_folder_order(texts):
     codes = {name: blank(text) for name, text in texts.items()
              if name.startswith("src/") and name.endswith((".c", ".h"))}
     pointers = folder_order.Pointers(codes)
@@ -374,10 +373,10 @@ def check_folder_order(texts, only_calls):
                if subsystem_of(name.removeprefix("src/")) == subsystem}
         folders = folder_order.Subsystem(own, order)
         yield from folders.check_calls()
-        if subsystem not in only_calls:
-            yield from folders.check_includes(texts)
-            yield from folders.check_declarations()
-            yield from folders.check_tables(pointers)
+        yield from folders.check_includes(texts)
+        yield from folders.check_declarations()
+        yield from folders.check_tables(pointers)
+    yield from folder_order.check_request_parts(codes, FOLDERS["router"])
 
 
 def check_draws(texts):
@@ -388,7 +387,7 @@ def check_draws(texts):
         yield name, number, "draw-order", "the compiler orders these draws: use a statement each"
 
 
-def check_tree(root, only_calls=()):
+def check_tree(root):
     texts = {}
     for name, path in files_of(root):
         texts[name] = path.read_bytes().decode("utf-8", errors="replace")
@@ -396,7 +395,7 @@ def check_tree(root, only_calls=()):
             yield name, number, rule, advice
     yield from check_marks(texts)
     yield from check_node_calls(texts)
-    yield from check_folder_order(texts, only_calls)
+    yield from check_folder_order(texts)
     yield from check_draws(texts)
 
 
@@ -476,6 +475,7 @@ PLANTS = [
                       "src/node/raft/driver/c.c": "void c(void)\n{\n    a->run = b;\n}\n"}, None),
     ("folder-table", {"src/node/raft/adapter.h": TABLE, "src/node/raft/log/b.c": FUNCTION_B,
                       "src/node/events.c": ADAPTER % "b" + ENTRY % ("table", "adapter")}, None),
+    ("request-part", {"src/node/router/read/a.c": "int a = b->of_forward.c;\n"}, None),
     ("layer", {"src/compat/a/front/a.c": '#include "compat/a/server/b.h"\n'}, None),
     ("plant", {"src/core/a.c": "int a = Q_PLANT(B01);\n"}, None),
     ("library", {"src/front/a.c": "#include <uv.h>\n"}, None),
@@ -562,7 +562,7 @@ def main(arguments):
         return self_test()
     root = pathlib.Path(arguments[0]) if arguments else pathlib.Path(__file__).parent.parent
     count = 0
-    for name, number, rule, advice in check_tree(root, ONLY_CALLS_ORDERED):
+    for name, number, rule, advice in check_tree(root):
         print(f"{name}:{number}: {rule}: {advice}")
         count += 1
     return 1 if count else 0

@@ -5,28 +5,49 @@
 
 static const struct {
     char prefix[16];
+    size_t size;
     enum reply_outcome outcome;
-} PREFIXES[] = {
-    {"REQIDEXPIRED ", REPLY_OUTCOME_ID_EXPIRED}, {"ELSEWHERE ", REPLY_OUTCOME_REDIRECT},
-    {"OUTCOMEUNKNOWN ", REPLY_OUTCOME_IN_DOUBT}, {"CLUSTERDOWN ", REPLY_OUTCOME_NO_LEADER},
-    {"TRYAGAIN ", REPLY_OUTCOME_TRY_AGAIN},      {"BUSY ", REPLY_OUTCOME_BUSY},
-    {"NOREPLICAS ", REPLY_OUTCOME_REFUSED},      {"CAUSAL ", REPLY_OUTCOME_REFUSED},
-    {"MOVED ", REPLY_OUTCOME_REFUSED},           {"HALTED ", REPLY_OUTCOME_REFUSED},
-    {"NOSPACE ", REPLY_OUTCOME_NO_SPACE},
+} ERRORS[] = {[ERROR_NONE] = {.outcome = REPLY_OUTCOME_DONE},
+              [ERROR_OTHER] = {.outcome = REPLY_OUTCOME_FAILED},
+#define ERROR_ROW(prefix, outcome) {#prefix, sizeof #prefix - 1, REPLY_OUTCOME_##outcome},
+              ERROR_CODES(ERROR_ROW)
+#undef ERROR_ROW
 };
 
-Q_NOINLINE enum reply_outcome reply_outcome_of_error(struct bytes text)
+Q_NOINLINE static enum error_code code_of_text(struct bytes text)
 {
-    for (size_t i = 0; i < sizeof PREFIXES / sizeof PREFIXES[0]; i++) {
-        if (bytes_starts_with(text, PREFIXES[i].prefix)) {
-            return PREFIXES[i].outcome;
+    for (size_t i = ERROR_OTHER + 1; i < sizeof ERRORS / sizeof ERRORS[0]; i++) {
+        const size_t size = ERRORS[i].size;
+        if (text.size > size && text.data[size] == ' ' &&
+            memcmp(text.data, ERRORS[i].prefix, size) == 0) {
+            return (enum error_code)i;
         }
     }
-    return REPLY_OUTCOME_FAILED;
+    return ERROR_OTHER;
+}
+
+enum error_code reply_error_code(struct bytes reply)
+{
+    const bool is_error = reply.size > 0 && reply.data[0] == REPLY_ERROR;
+    return is_error ? code_of_text(reply_error_text(reply)) : ERROR_NONE;
+}
+
+const char *error_prefix(enum error_code error)
+{
+    return ERRORS[error].prefix;
+}
+
+enum reply_outcome error_outcome(enum error_code error)
+{
+    return ERRORS[error].outcome;
 }
 
 enum reply_outcome reply_outcome_of(struct bytes reply)
 {
-    const bool is_error = reply.size > 0 && reply.data[0] == REPLY_ERROR;
-    return is_error ? reply_outcome_of_error(reply_error_text(reply)) : REPLY_OUTCOME_DONE;
+    return error_outcome(reply_error_code(reply));
+}
+
+enum reply_outcome reply_outcome_of_error(struct bytes text)
+{
+    return error_outcome(code_of_text(text));
 }

@@ -1,4 +1,6 @@
 /* Passes messages and connection changes from peers to the part that handles them. */
+#include "node/router/dispatch/dispatch.h"
+
 #include "base/mark.h"
 #include "node/context/context.h"
 #include "node/control/backup/log_feed.h"
@@ -50,9 +52,11 @@
 #include "node/raft/stall_keepalive.h"
 #include "node/router/blocking/blocking.h"
 #include "node/router/forward/forward_check.h"
+#include "node/router/forward/forwarding.h"
 #include "node/router/forward/large_replies.h"
 #include "node/router/forward/outcome_lookup.h"
 #include "node/router/key_stats/hit_counts.h"
+#include "node/router/lifecycle.h"
 #include "node/router/request/requests.h"
 
 /* Records the sender's incarnation. Returns false if the message is from an earlier incarnation. */

@@ -20,8 +20,10 @@
 #include "node/raft/checksum/checksum.h"
 #include "node/raft/driver/driver.h"
 #include "node/raft/snapshot/snapshot.h"
+#include "node/router/lifecycle.h"
 #include "node/router/map/map_change.h"
 #include "node/router/request/requests.h"
+#include "node/router/scan/scan_snapshot.h"
 
 int node_start(const struct node_options *options,
                const struct env *env,

@@ -13,6 +13,7 @@
 #include "node/node.h"
 #include "node/raft/checksum/checksum.h"
 #include "node/raft/rollback_driver.h"
+#include "node/router/read/time_tick.h"
 #include "node/router/request/requests.h"
 
 #include <stdio.h>

@@ -15,6 +15,7 @@
 #include "core/cluster/processes.h"
 #include "node/control/membership/sentinel_master.h"
 #include "node/leaderless/inspect/replica_status.h"
+#include "node/router/forward/forward_check.h"
 #include "server/directory/removed_data.h"
 #include "server/notify.h"
 #include "server/server_private.h"

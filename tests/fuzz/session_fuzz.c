@@ -33,6 +33,7 @@
 #include "node/router/blocking/unblock.h"
 #include "node/router/cross_shard/stats.h"
 #include "node/router/map/map_change.h"
+#include "node/router/scan/scan.h"
 #include "unit/front/fake_assembly.h"
 #include "unit/front/fake_checkpoint.h"
 #include "unit/front/fake_health.h"
@@ -70,7 +71,7 @@ static void answer(struct fake_node *node, size_t index)
     node->open_count--;
     node->open[index] = node->open[node->open_count];
     node->replies[index] = node->replies[node->open_count];
-    request->done(request, buf_bytes(&reply));
+    request_answer(request, reply_error_code(buf_bytes(&reply)), buf_bytes(&reply));
     buf_deinit(&reply);
 }
 
@@ -91,7 +92,7 @@ bool router_unblock(struct router *router, struct node_request *request, struct 
 {
     struct fake_node *node = fake_of(router);
     router_cancel(node->parts.router, request);
-    request->done(request, reply);
+    request_answer(request, reply_error_code(reply), reply);
     return true;
 }
 
@@ -186,26 +187,23 @@ const struct cluster_keyspace *node_keyspace_at(const struct node_context *ctx, 
 
 const char *node_keyspace_missing(const struct node_context *ctx,
                                   keyspace_id id,
-                                  const char **out_prefix)
+                                  enum error_code *out_error)
 {
     (void)ctx;
     (void)id;
-    *out_prefix = "ERR";
+    *out_error = ERROR_ERR;
     return "the keyspace was dropped";
 }
 
 /* The slot rule is the front's part; transactions across shards are the node's. */
-bool keyspace_crosses_shards(const struct node_context *ctx,
-                             const struct cluster_keyspace *keyspace)
+bool keyspace_crosses_shards(const struct cluster_keyspace *keyspace)
 {
-    (void)ctx;
     (void)keyspace;
     return false;
 }
 
-bool keyspace_has_slot_rule(const struct node_context *ctx, const struct cluster_keyspace *keyspace)
+bool keyspace_has_slot_rule(const struct cluster_keyspace *keyspace)
 {
-    (void)ctx;
     return keyspace_has_several_shards(keyspace);
 }
 

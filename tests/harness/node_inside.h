@@ -24,6 +24,6 @@
 #include "node/links/upgrade.h"
 #include "node/node.h"
 #include "node/raft/private.h"
-#include "node/router/private.h"
+#include "node/router/request/router_state.h"
 
 #endif

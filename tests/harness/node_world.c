@@ -5,6 +5,7 @@
 #include "base/os/log.h"
 #include "compat/common/node/policy.h"
 #include "node/raft/log/log_sender.h"
+#include "node/router/lifecycle.h"
 #include "store/wal/history.h"
 
 enum peer_message_type world_message_type(const struct world_message *message)

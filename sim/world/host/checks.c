@@ -8,6 +8,8 @@
 #include "node/control/rebalance/resharding.h"
 #include "node/groups/groups.h"
 #include "node/leaderless/shards.h"
+#include "node/router/engine/raft_engine.h"
+#include "node/router/lifecycle.h"
 #include "node/router/request/requests.h"
 #include "sim/audit/digest.h"
 #include "sim/audit/live_bytes.h"

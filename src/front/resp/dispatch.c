@@ -469,7 +469,8 @@ static bool passes_halt(struct call *call)
          !key_spec_has_keys(&call_row(call)->keys))) {
         return true;
     }
-    resp_print_error_format(call->out, pipeline_halt_prefix(pipeline), PIPELINE_HALTED_TEXT);
+    resp_print_error_format(call->out, error_prefix(pipeline_halt_error(pipeline)),
+                            PIPELINE_HALTED_TEXT);
     return false;
 }
 

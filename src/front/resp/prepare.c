@@ -92,9 +92,9 @@ bool call_find_keyspace(struct call *call)
     const struct node_context *ctx = call->resp->session->front->node->ctx;
     call->keyspace = node_keyspace(ctx, call->resp->keyspace);
     if (call->keyspace == NULL) {
-        const char *prefix = NULL;
-        const char *text = node_keyspace_missing(ctx, call->resp->keyspace, &prefix);
-        resp_print_error_format(call->out, prefix, "%s", text);
+        enum error_code error = ERROR_NONE;
+        const char *text = node_keyspace_missing(ctx, call->resp->keyspace, &error);
+        resp_print_error_format(call->out, error_prefix(error), "%s", text);
         return false;
     }
     call->request.keyspace = call->keyspace->id;
@@ -119,7 +119,7 @@ static bool find_scope(struct call *call, struct call_scope *out_scope)
         .has_newer_replies = session->listener->mode != LISTENER_CLUSTER,
         /* A node without a map has the version 0, which would allow every option. */
         .cluster_version = (uint16_t)max_u64(node_cluster_version(ctx), CLUSTER_VERSION_MIN),
-        .crosses_shards = keyspace_crosses_shards(ctx, call->keyspace)};
+        .crosses_shards = keyspace_crosses_shards(call->keyspace)};
     return true;
 }
 

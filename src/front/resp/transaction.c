@@ -50,9 +50,8 @@ struct slot_check {
 static uint64_t slot_of(const struct call *call, struct bytes key)
 {
     const struct node_context *ctx = call->resp->session->front->node->ctx;
-    return keyspace_has_slot_rule(ctx, call->keyspace)
-               ? node_point_of_key(ctx, call->keyspace->id, key)
-               : 0;
+    return keyspace_has_slot_rule(call->keyspace) ? node_point_of_key(ctx, call->keyspace->id, key)
+                                                  : 0;
 }
 
 static bool check_slot(void *context, struct bytes key)
@@ -442,7 +441,7 @@ static bool reaches_all_keys(struct call *call)
 {
     const struct command *command = call->command;
     if (key_spec_has_keys(&command->keys) || (command->flags & COMMAND_WRITE) == 0 ||
-        !keyspace_has_slot_rule(call->resp->session->front->node->ctx, call->keyspace)) {
+        !keyspace_has_slot_rule(call->keyspace)) {
         return true;
     }
     resp_print_error_format(call->out, "ERR", "'%s' inside MULTI needs a keyspace of one shard",
@@ -646,8 +645,7 @@ void transaction_refuse_arguments(struct call *call)
 static const char *find_obstacle(const struct call *call)
 {
     const struct transaction *transaction = &call->resp->transaction;
-    const struct node_context *ctx = call->resp->session->front->node->ctx;
-    if (transaction->writes_all_keys && keyspace_has_slot_rule(ctx, call->keyspace)) {
+    if (transaction->writes_all_keys && keyspace_has_slot_rule(call->keyspace)) {
         return "the keyspace was resharded, and FLUSHDB inside MULTI needs one shard";
     }
     if (transaction->flushes_all && call->request.request_id.size > 0) {
@@ -679,7 +677,7 @@ bool prepare_exec(struct call *call)
         return false;
     }
     if (transaction->is_spread && call->request.request_id.size > 0 &&
-        !keyspace_crosses_shards(front->node->ctx, call->keyspace)) {
+        !keyspace_crosses_shards(call->keyspace)) {
         /* A request id's outcome is remembered in one hash slot only. */
         resp_print_error_format(call->out, "CROSSSLOT",
                                 "with REQID the keys of a transaction are in one hash slot: give "

@@ -28,6 +28,7 @@
 #include "node/links/peers.h"
 #include "node/raft/liveness.h"
 #include "node/raft/replica.h"
+#include "node/router/lifecycle.h"
 #include "node/router/request/requests.h"
 
 #include <stdio.h>

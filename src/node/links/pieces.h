@@ -36,7 +36,10 @@ struct pieces_path {
     node_id via;        /* Otherwise the node that relays them; NODE_NONE = none. */
 };
 
-/* Identifies a message; its retransmissions have the same name. parts[0] is 0 only for a reply. */
+/* The first part of the name of a forward's reply, which no other message has. */
+#define PIECES_OF_REPLY 0
+
+/* Identifies a message; its retransmissions have the same name. */
 struct pieces_name {
     uint64_t parts[3];
 };

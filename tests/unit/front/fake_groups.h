@@ -12,6 +12,7 @@
 #include "node/control/rebalance/resharding.h"
 #include "node/leaderless/inspect/replica_status.h"
 #include "node/leaderless/storage/conflicts.h"
+#include "node/router/scan/scan.h"
 #include "unit/front/fake_health.h"
 #include "unit/front/fake_masters.h"
 #include "unit/front/fake_node.h" /* First, if somebody includes this one alone. */

@@ -81,25 +81,22 @@ const struct cluster_keyspace *node_keyspace_at(const struct node_context *ctx, 
 
 const char *node_keyspace_missing(const struct node_context *ctx,
                                   keyspace_id id,
-                                  const char **out_prefix)
+                                  enum error_code *out_error)
 {
     (void)ctx;
-    *out_prefix = "ERR";
+    *out_error = ERROR_ERR;
     return id == KEYSPACE_NONE ? "no keyspace 0" : "the keyspace was dropped";
 }
 
 /* The slot rule is the front's part; transactions across shards are the node's. */
-bool keyspace_crosses_shards(const struct node_context *ctx,
-                             const struct cluster_keyspace *keyspace)
+bool keyspace_crosses_shards(const struct cluster_keyspace *keyspace)
 {
-    (void)ctx;
     (void)keyspace;
     return false;
 }
 
-bool keyspace_has_slot_rule(const struct node_context *ctx, const struct cluster_keyspace *keyspace)
+bool keyspace_has_slot_rule(const struct cluster_keyspace *keyspace)
 {
-    (void)ctx;
     return keyspace_has_several_shards(keyspace);
 }
 

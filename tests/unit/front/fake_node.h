@@ -104,7 +104,7 @@ static inline void fake_answer(struct fake_node *node, size_t index, const struc
     struct node_request *request = node->requests[index].request;
     node->requests[index].request = NULL;
     if (request != NULL) {
-        request->done(request, buf_bytes(reply));
+        request_answer(request, reply_error_code(buf_bytes(reply)), buf_bytes(reply));
     }
 }
 
@@ -147,7 +147,7 @@ bool router_unblock(struct router *router, struct node_request *request, struct 
 {
     struct fake_node *node = fake_of(router);
     router_cancel(node->parts.router, request);
-    request->done(request, reply);
+    request_answer(request, reply_error_code(reply), reply);
     return true;
 }
 

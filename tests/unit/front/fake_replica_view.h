@@ -10,9 +10,10 @@
 #include "node/raft/eviction/eviction_stats.h"
 #include "node/raft/inspect/replica_view.h"
 #include "node/raft/inspect/trace.h"
-#include "node/router/diagnosis.h"
 #include "node/router/key_stats/hit_counts.h"
+#include "node/router/key_stats/top_keys.h"
 #include "node/router/read/watch_changes.h"
+#include "node/router/scripts/running_scripts.h"
 
 void node_top_keys(struct router *router, struct top_keys *out)
 {

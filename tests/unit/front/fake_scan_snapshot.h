@@ -3,6 +3,7 @@
 #define Q_TESTS_UNIT_FRONT_FAKE_SCAN_SNAPSHOT_H
 
 #include "base/os/heap.h"
+#include "node/router/router.h"
 #include "node/router/scan/scan_snapshot.h"
 
 struct scan_snapshot {

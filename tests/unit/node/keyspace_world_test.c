@@ -7,6 +7,7 @@
 #include "harness/node_inside.h"
 #include "harness/root_world.h"
 #include "harness/test.h"
+#include "node/router/long_runs/long_runs.h"
 
 #include <stdio.h>
 
@@ -455,7 +456,7 @@ TEST(a_write_across_shards_with_a_request_id_gives_way_and_happens_once)
         answer_ask(&world, 1, &answer, del, 0);
         for (int i = 0; i < PATIENCE_MS && answer.count == 0; i++) {
             root_step(&world);
-            was_long |= !list_is_empty(&world.places[1].node->router->long_runs.all);
+            was_long |= !list_is_empty(&world.places[1].node->router->long_runs->all);
         }
         EXPECT(was_long && answer.item.kind == REPLY_INTEGER && answer.item.integer == KEYS);
     }

@@ -221,8 +221,8 @@ static bool decide_reshard(struct http_change *change,
     http_keyspace_reshard(&change->keyspace, change->http->session->front, map, keyspace,
                           out_command);
     if (keyspace->has_cross_slot && !keyspace_has_several_shards(keyspace) &&
-        !keyspace_crosses_shards(change->http->session->front->node->ctx, keyspace) &&
-        out_command->keyspace.shard_count > 1 && !change->keyspace.is_forced) {
+        !keyspace_crosses_shards(keyspace) && out_command->keyspace.shard_count > 1 &&
+        !change->keyspace.is_forced) {
         refuse_change(
             change, 409, "refused",
             "clients use keys of different hash slots together in this keyspace. With several "

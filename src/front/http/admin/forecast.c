@@ -16,7 +16,7 @@
 #include "front/http/refusal.h"
 #include "node/control/health/placement_view.h"
 #include "node/groups/disk_space.h"
-#include "node/router/diagnosis.h"
+#include "node/router/key_stats/top_keys.h"
 
 /* How long a scan of the keyspace may take. */
 #define MEASURE_MS 30000

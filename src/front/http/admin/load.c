@@ -8,7 +8,8 @@
 #include "front/http/keys/value.h"
 #include "front/stats/slow_entries.h"
 #include "node/groups/disk_space.h"
-#include "node/router/diagnosis.h"
+#include "node/router/key_stats/top_keys.h"
+#include "node/router/scripts/running_scripts.h"
 
 #define RUNNING_SHOWN_MAX 32
 

@@ -84,7 +84,7 @@ static void fail_slot(struct slot *slot)
         reply_error(&reply, "CLUSTERDOWN", CAUSE "nothing was done");
     }
     router_cancel(slot->resp->session->front->node->router, request);
-    request->done(request, buf_bytes(&reply));
+    request_answer(request, reply_error_code(buf_bytes(&reply)), buf_bytes(&reply));
     buf_deinit(&reply);
 }
 

@@ -106,8 +106,7 @@ Q_NOINLINE bool call_redirects(struct call *call)
         return false;
     }
     const struct front *front = call->resp->session->front;
-    if (keyspace_has_several_shards(call->keyspace) &&
-        keyspace_crosses_shards(front->node->ctx, call->keyspace) &&
+    if (keyspace_has_several_shards(call->keyspace) && keyspace_crosses_shards(call->keyspace) &&
         (!is_one_slot || leaves_transaction_slot(call, slot))) {
         return false; /* The keys span shards, so no other node is a better choice. */
     }

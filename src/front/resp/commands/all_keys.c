@@ -13,6 +13,7 @@
 #include "front/resp/task.h"
 #include "node/context/facts.h"
 #include "node/control/health/routing_hints.h"
+#include "node/router/scan/scan.h"
 #include "node/router/scatter/gather_memory.h"
 
 /* Keys examined per request. Other clients are served between requests. */

@@ -18,13 +18,11 @@ static struct session *session_at(struct list *link)
 
 /* Moves a transaction to the swapped keyspace. Its watches fail. It is aborted if its keys, which
  * were checked against the former keyspace's shards, may span shards in the new one. */
-static void move_transaction(const struct node_context *ctx,
-                             struct transaction *transaction,
-                             const struct cluster_keyspace *to)
+static void move_transaction(struct transaction *transaction, const struct cluster_keyspace *to)
 {
     transaction->keyspace = to->id;
     transaction->is_aborted |=
-        transaction->queued_count > 0 && keyspace_has_slot_rule(ctx, to) && transaction->is_spread;
+        transaction->queued_count > 0 && keyspace_has_slot_rule(to) && transaction->is_spread;
     for (size_t i = 0; i < transaction->watch_count; i++) {
         struct writer w = writer_of(transaction->watches[i].version, VERSION_SIZE);
         write_u64(&w, VERSION_OF_NO_KEY);
@@ -54,7 +52,7 @@ Q_NOINLINE static void move_session(const struct front *front, struct resp_sessi
     }
     heir = resp->transaction.has_key ? heir_of(front, resp->transaction.keyspace) : NULL;
     if (heir != NULL) {
-        move_transaction(front->node->ctx, &resp->transaction, heir);
+        move_transaction(&resp->transaction, heir);
     }
     tracking_flush_client(resp);
 }

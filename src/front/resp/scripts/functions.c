@@ -11,7 +11,8 @@
 #include "front/resp/scripts/script_caches.h"
 #include "front/resp/session.h"
 #include "node/links/broadcast.h"
-#include "node/router/diagnosis.h"
+#include "node/router/key_stats/top_keys.h"
+#include "node/router/scripts/running_scripts.h"
 
 #define QUOTED_MAX 128
 

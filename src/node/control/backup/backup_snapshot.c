@@ -21,6 +21,7 @@
 #include "node/raft/checksum/quarantine.h"
 #include "node/raft/replica.h"
 #include "node/raft/snapshot/chunk_reader.h"
+#include "node/router/dispatch/dispatch.h"
 #include "node/router/request/requests.h"
 
 /* Timeout for confirming leadership: shorter than a client's timeout, and long enough for an

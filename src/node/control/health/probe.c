@@ -6,6 +6,7 @@
 #include "node/control/health/availability.h"
 #include "node/control/health/reachability.h"
 #include "node/control/state.h"
+#include "node/router/dispatch/dispatch.h"
 #include "node/router/request/requests.h"
 
 /* A probe uses at most 1/WINDOW_SHARE of the requests that may be in flight. */
@@ -79,8 +80,7 @@ static void classify_error(struct probe_run *run,
         return; /* The shard has been dropped or resharded, or the probe has already failed. */
     }
     const struct bytes error = reply_error_text(reply);
-    const bool is_own =
-        read->forwarded_to == NODE_NONE && reply_outcome_of(reply) != REPLY_OUTCOME_NO_LEADER;
+    const bool is_own = read->forwarded_to == NODE_NONE && read->error != ERROR_CLUSTERDOWN;
     if (run->probe->keyspace != KEYSPACE_NONE || read->group == CLUSTER_GROUP_ROOT || is_own) {
         buf_append(&run->failure, error);
         return;

@@ -22,6 +22,7 @@
 #include "node/raft/driver/driver.h"
 #include "node/raft/replica.h"
 #include "node/raft/rollback_driver.h"
+#include "node/router/lifecycle.h"
 #include "node/router/request/requests.h"
 
 #include <stdio.h>

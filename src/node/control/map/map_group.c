@@ -14,6 +14,7 @@
 #include "node/groups/groups.h"
 #include "node/links/upgrade.h"
 #include "node/raft/replica.h"
+#include "node/router/dispatch/dispatch.h"
 #include "node/router/request/requests.h"
 
 struct map_group {

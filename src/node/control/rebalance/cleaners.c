@@ -6,6 +6,7 @@
 #include "node/control/rebalance/private.h"
 #include "node/control/state.h"
 #include "node/raft/replica.h"
+#include "node/router/dispatch/dispatch.h"
 #include "node/router/request/requests.h"
 
 #define TIMEOUT_MS 2000

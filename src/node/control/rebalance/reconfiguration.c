@@ -19,6 +19,7 @@
 #include "node/links/links.h"
 #include "node/raft/log/archive_holds.h"
 #include "node/raft/replica.h"
+#include "node/router/dispatch/dispatch.h"
 #include "node/router/map/map_change.h"
 #include "node/router/request/requests.h"
 

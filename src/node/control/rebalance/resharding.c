@@ -23,6 +23,7 @@
 #include "node/groups/groups.h"
 #include "node/raft/replica.h"
 #include "node/raft/shard_clock.h"
+#include "node/router/dispatch/dispatch.h"
 #include "node/router/map/map_change.h"
 #include "node/router/request/requests.h"
 

@@ -7,6 +7,7 @@
 #include "node/links/peer_message.h"
 #include "node/links/peers.h"
 #include "node/links/resend.h"
+#include "node/router/forward/forwarding.h"
 #include "node/router/request/requests.h"
 
 /* Target size of a batch. A single hint may exceed it. */

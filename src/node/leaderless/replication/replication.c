@@ -27,6 +27,7 @@
 #include "node/links/peers.h"
 #include "node/links/pieces.h"
 #include "node/links/resend.h"
+#include "node/router/forward/forwarding.h"
 #include "node/router/request/requests.h"
 
 /* Maximum bytes of one range, unless it is a single operation. */

@@ -56,7 +56,7 @@ static void inspect(void *state, struct route *route, struct node_request *reque
     struct stored_version stored;
     const int err = stored_read(&replica->machine, request->request.args[0], &stored);
     if (err != Q_OK) {
-        request_fail(shards->router, request, "ERR", "storage: %s", err_text(err));
+        request_fail(shards->router, request, ERROR_ERR, "storage: %s", err_text(err));
         node_check_read(shards->ctx, err);
         return;
     }
@@ -86,13 +86,25 @@ static enum local_replica local_replica(const struct route *route)
     return !leaderless_has_state(route->leaderless) ? LOCAL_REPLICA_FILLING : LOCAL_REPLICA_WHOLE;
 }
 
+/* A leaderless shard serves all levels in `take`. */
+static bool try_local_read(void *state, struct route *route, struct node_request *request)
+{
+    (void)state;
+    (void)route;
+    (void)request;
+    return false;
+}
+
 static hlc_time stable_time(const struct leaderless_shards *shards)
 {
     return shards->stable.time;
 }
 
 const struct leaderless_ops LEADERLESS_OPS = {
-    .engine = {.take = take, .local_replica = local_replica, .inspect = inspect},
+    .engine = {.take = take,
+               .try_local_read = try_local_read,
+               .local_replica = local_replica,
+               .inspect = inspect},
     .submit_with_retry = retry_submit,
     .expire = round_expire,
     .drop = round_drop,

@@ -358,9 +358,8 @@ static void end_with(struct retry_state *retry, struct attempt *attempt)
 
 static void take_refusal(struct retry_state *retry, struct attempt *attempt)
 {
-    const struct bytes reply = buf_bytes(&attempt->reply);
-    const enum reply_outcome outcome = reply_outcome_of(reply);
-    const bool lags = outcome == REPLY_OUTCOME_TRY_AGAIN || reply_is_error(reply, "CAUSAL");
+    const enum reply_outcome outcome = request_outcome(&attempt->request);
+    const bool lags = outcome == REPLY_OUTCOME_TRY_AGAIN || attempt->request.error == ERROR_CAUSAL;
     const bool is_final = lags ? retry->whole->retry->reports_lag : outcome == REPLY_OUTCOME_FAILED;
     if (is_final && !may_be_written(retry)) {
         end_with(retry, attempt);
@@ -434,7 +433,7 @@ static void take_result(struct retry_state *retry, struct attempt *attempt)
 
 static void take_reply(struct retry_state *retry, struct attempt *attempt)
 {
-    const enum reply_outcome outcome = reply_outcome_of(buf_bytes(&attempt->reply));
+    const enum reply_outcome outcome = request_outcome(&attempt->request);
     request_times_add(&retry->whole->times, &attempt->request.times);
     if (outcome == REPLY_OUTCOME_IN_DOUBT) {
         take_doubt(retry, attempt);
@@ -475,7 +474,7 @@ static void finish_retry(struct retry_state *retry)
     }
     request_move(whole, REQUEST_DONE);
     retry_free(retry->shards->router, whole);
-    whole->done(whole, buf_bytes(&reply));
+    request_answer(whole, reply_error_code(buf_bytes(&reply)), buf_bytes(&reply));
     buf_deinit(&reply);
 }
 

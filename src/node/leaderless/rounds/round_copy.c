@@ -60,12 +60,13 @@ bool round_admit_copy(struct round *round, struct leaderless_replica *replica, h
     struct version current;
     bool is_same = false;
     if (!crdt_store_predict_version(replica, round, &current, &is_same)) {
-        round_refuse(round, "ERR", "the storage failed");
+        round_refuse(round, ERROR_ERR, "the storage failed");
         return false;
     }
     const int order = dot_compare(round->copy.stamp, version_stamp(&current));
     if (order == 0 && round->copy.kind == COPY_ORDERED && !is_same) {
-        round_refuse(round, "ERR", "another write of this key has that stamp; nothing was done");
+        round_refuse(round, ERROR_ERR,
+                     "another write of this key has that stamp; nothing was done");
         return false;
     }
     round->is_superseded = order <= 0;

@@ -136,9 +136,9 @@ static size_t sort_elements(const struct request *request,
     return kept;
 }
 
-static bool refuse_round(struct round *round, const char *prefix, const char *text)
+static bool refuse_round(struct round *round, enum error_code error, const char *text)
 {
-    round_refuse(round, prefix, "%s", text);
+    round_refuse(round, error, "%s", text);
     return false;
 }
 
@@ -150,11 +150,11 @@ static bool add_number(struct round *round,
 {
     const int64_t by = round->request->request.a;
     if (view->kind == CRDT_STRING && !view->is_number) {
-        return refuse_round(round, "ERR", "value is not an integer or out of range");
+        return refuse_round(round, ERROR_ERR, "value is not an integer or out of range");
     }
     if (__builtin_add_overflow(view->number, by, &round->answer) ||
         !crdt_add(held, dot, by, keeps_siblings(round), w)) {
-        return refuse_round(round, "ERR", "increment or decrement would overflow");
+        return refuse_round(round, ERROR_ERR, "increment or decrement would overflow");
     }
     const struct holders holders = leaderless_holders(round->shards, round->request->group);
     const bool are_all_live = holders_live(&holders) == (1u << holders.count) - 1;
@@ -187,12 +187,12 @@ static bool check_size(struct round *round,
     const struct crdt merged = merge_delta(round, held, delta);
     const struct crdt_size after = crdt_size_of(&merged);
     if (after.living > size_max && after.living > crdt_size_of(held).living) {
-        return refuse_round(round, "TOOBIG", too_big);
+        return refuse_round(round, ERROR_TOOBIG, too_big);
     }
     if (after.tombstones > CRDT_TOMBSTONES_SIZE_MAX && merged.bytes.size > held->bytes.size &&
         !round->is_deletion) {
         return refuse_round(
-            round, "TOOBIG",
+            round, ERROR_TOOBIG,
             "the key holds 16 MiB of tombstones, which are kept until every node has "
             "received them; bring back or remove the node that `quorate status` names");
     }
@@ -279,7 +279,7 @@ static bool make_merge_delta(struct round *round,
     struct crdt_view view;
     crdt_view(held, dot.hlc, &view);
     if (view.kind != CRDT_NOTHING && view.kind != kind) {
-        return refuse_round(round, "WRONGTYPE",
+        return refuse_round(round, ERROR_WRONGTYPE,
                             "Operation against a key holding the wrong kind of value");
     }
     return kind == CRDT_STRING ? add_number(round, held, &view, dot, w)
@@ -303,7 +303,7 @@ static bool make_replace_delta(struct round *round,
         crdt_view(&merged, now, &after);
         if (after.sibling_count > before.sibling_count) {
             return refuse_round(
-                round, "ERR",
+                round, ERROR_ERR,
                 "the key has 64 siblings: read them with Q.SIBLINGS, and put one in their "
                 "place with Q.REPLACE");
         }
@@ -321,7 +321,7 @@ bool crdt_store_write(struct round *round,
     struct crdt_store *merging = replica->shards->merging;
     struct crdt held;
     if (!crdt_scratch_predict(replica, round->key, &held)) {
-        return refuse_round(round, "ERR", "the storage failed");
+        return refuse_round(round, ERROR_ERR, "the storage failed");
     }
     /* An element takes up to 21 bytes of overhead in the delta, and at least 4 in the request. */
     const bool is_addition = round->op->merges;

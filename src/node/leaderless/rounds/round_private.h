@@ -110,7 +110,7 @@ void round_reroute(struct round *round);
 /* Ends the round with `reply`, and updates the client's causal token. */
 void round_finish(struct round *round, struct bytes reply);
 /* Ends the round with an error that means nothing was done. */
-void round_refuse(struct round *round, const char *prefix, const char *format, ...)
+void round_refuse(struct round *round, enum error_code error, const char *format, ...)
     __attribute__((format(printf, 3, 4)));
 /* Refuses the round because too few replicas can be reached for its level, and returns true.
  * Returns false instead while a missing replica may only be stalled; the round then tries again. */

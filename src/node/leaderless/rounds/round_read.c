@@ -199,7 +199,7 @@ static void refuse_unsatisfied(struct round *round)
 {
     Q_MARK(LEADERLESS_UNSATISFIED);
     round_refuse(
-        round, "CAUSAL",
+        round, ERROR_CAUSAL,
         "this client has seen writes of node %u that have not come to any replica that can "
         "be reached; ask again later, ask that node, or read with LEVEL one",
         round->read.missing.origin);
@@ -298,7 +298,7 @@ bool round_advance_read(struct round *round)
     case READ_UNSATISFIED: refuse_unsatisfied(round); return true;
     case READ_UNAVAILABLE:
         Q_MARK(LEADERLESS_READ_LATE);
-        round_refuse(round, "NOREPLICAS", "too few replicas have answered in time");
+        round_refuse(round, ERROR_NOREPLICAS, "too few replicas have answered in time");
         return true;
     case READ_WAITS:
     case READ_NEEDS_MAP: return false;

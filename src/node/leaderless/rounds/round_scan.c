@@ -11,6 +11,8 @@
 #include "db/reply.h"
 #include "node/leaderless/private.h"
 #include "node/leaderless/rounds/round_private.h"
+#include "node/router/dispatch/dispatch.h"
+#include "node/router/forward/forwarding.h"
 #include "node/router/request/requests.h"
 #include "node/router/scan/scan_page.h"
 
@@ -204,7 +206,7 @@ bool round_advance_scan(struct round *round, struct leaderless_replica *replica)
         return true;
     }
     if (shards->ctx->now_ms >= request->deadline_ms) {
-        round_refuse(round, "NOREPLICAS", "too few replicas have answered in time");
+        round_refuse(round, ERROR_NOREPLICAS, "too few replicas have answered in time");
         return true;
     }
     if (scan->has_lost_replica) {

@@ -129,7 +129,7 @@ static bool begin_write(struct round *round,
     const enum query_phase_outcome past =
         replica->life.sealed == 0 ? round_run_query(round, replica, holders) : QUERY_PHASE_DONE;
     if (past == QUERY_PHASE_UNAVAILABLE) {
-        round_refuse(round, "NOREPLICAS",
+        round_refuse(round, ERROR_NOREPLICAS,
                      "too few replicas have answered in time; nothing was done");
         *over = true;
     }
@@ -253,7 +253,7 @@ bool round_advance_write(struct round *round)
     case WRITE_UNKNOWN:
         Q_MARK(LEADERLESS_WRITE_UNKNOWN);
         round->request->version = round->write.dot;
-        request_fail(shards->router, round->request, "OUTCOMEUNKNOWN",
+        request_fail(shards->router, round->request, ERROR_OUTCOMEUNKNOWN,
                      ROUND_UNCONFIRMED_TEXT "; it may or may not take effect");
         return true;
     case WRITE_WAITS:

@@ -12,9 +12,12 @@
 #include "node/leaderless/rounds/round_private.h"
 #include "node/leaderless/time/clock_driver.h"
 #include "node/links/peers.h"
+#include "node/router/dispatch/dispatch.h"
 #include "node/router/forward/forward_check.h"
+#include "node/router/forward/forwarding.h"
 #include "node/router/request/admission.h"
 #include "node/router/request/requests.h"
+#include "node/router/scan/key_count.h"
 
 #include <stdarg.h>
 #include <stdio.h>
@@ -145,14 +148,14 @@ void round_finish(struct round *round, struct bytes reply)
     request_finish(shards->router, request, reply);
 }
 
-void round_refuse(struct round *round, const char *prefix, const char *format, ...)
+void round_refuse(struct round *round, enum error_code error, const char *format, ...)
 {
     char text[256];
     va_list arguments;
     va_start(arguments, format);
     (void)vsnprintf(text, sizeof text, format, arguments);
     va_end(arguments);
-    request_refuse(round->shards->router, round->request, prefix, text);
+    request_refuse(round->shards->router, round->request, error, text);
 }
 
 static bool may_be_stalled(const struct round *round, node_id id)
@@ -178,7 +181,7 @@ bool round_refuse_short(struct round *round, const struct holders *holders)
         live += holders->members[i].is_live;
     }
     Q_MARK(LEADERLESS_UNAVAILABLE);
-    round_refuse(round, "NOREPLICAS",
+    round_refuse(round, ERROR_NOREPLICAS,
                  "level %s needs more replicas of the shard than can be reached (%zu of %zu); "
                  "nothing was done",
                  LEVELS[round->level], live, holders->count);
@@ -299,7 +302,7 @@ static bool wait_for_past(struct round *round)
     if (round->shards->ctx->now_ms < round->alone_until_ms) {
         return false;
     }
-    round_refuse(round, "CAUSAL",
+    round_refuse(round, ERROR_CAUSAL,
                  "this client has seen writes that have not come to this replica yet; nothing was "
                  "done, ask again later");
     return true;
@@ -383,7 +386,7 @@ static void take_scan_of_replica(struct leaderless_shards *shards,
         rounds_read_here(replica, request);
     } else if (is_mine || request->forwarded_to != NODE_NONE ||
                !forward_send(shards->router, request, request->only_to)) {
-        request_refuse(shards->router, request, "TRYAGAIN", "the replica has gone");
+        request_refuse(shards->router, request, ERROR_TRYAGAIN, "the replica has gone");
     }
 }
 
@@ -431,7 +434,8 @@ void rounds_take(struct leaderless_shards *shards,
         return;
     }
     if (request->request.op == OP_GET && request->request.level == LEVEL_LOCAL) {
-        request_refuse(shards->router, request, "TRYAGAIN", "this node has no replica that serves");
+        request_refuse(shards->router, request, ERROR_TRYAGAIN,
+                       "this node has no replica that serves");
         return;
     }
     /* Just after a reshard the other replicas are not ready either, and their refusal would cost a
@@ -451,20 +455,20 @@ void round_expire(struct leaderless_shards *shards, struct node_request *request
     if (round->is_begun) {
         advance_round(round); /* Core's round has the same deadline, and ends now. */
     } else if (round->token.map_version > holders.map_version) {
-        round_refuse(round, "TRYAGAIN",
+        round_refuse(round, ERROR_TRYAGAIN,
                      "this node has an older cluster map than the client has met; nothing was "
                      "done");
     } else if (round_replica(round)->life.sealed != 0) {
-        round_refuse(round, "TRYAGAIN",
+        round_refuse(round, ERROR_TRYAGAIN,
                      "the keyspace is about to have other shards, and one of its nodes does not "
                      "answer; nothing was done");
     } else if (!round->is_write && shards->ctx->shared.memory.limit != 0) {
-        round_refuse(round, "BUSY", "other reads held the memory for values for too long");
+        round_refuse(round, ERROR_BUSY, "other reads held the memory for values for too long");
     } else if (round->past_stage == QUERY_ASKING) {
-        round_refuse(round, "NOREPLICAS",
+        round_refuse(round, ERROR_NOREPLICAS,
                      "too few replicas have answered in time; nothing was done");
     } else {
-        round_refuse(round, "TRYAGAIN",
+        round_refuse(round, ERROR_TRYAGAIN,
                      "this node's clock has not passed the times it gave out before its restart; "
                      "nothing was done");
     }

@@ -12,8 +12,8 @@
 #define Q_NODE_LEADERLESS_ROUNDS_ROUNDS_H
 
 #include "node/leaderless/shards.h"
+#include "node/router/request/shard_engine.h"
 #include "node/router/router.h"
-#include "node/router/shard_engine.h"
 
 struct rounds;
 struct round;

@@ -9,6 +9,8 @@
 #include "node/leaderless/shards.h"
 #include "node/leaderless/storage/expired_values.h"
 #include "node/links/peers.h"
+#include "node/router/forward/forwarding.h"
+#include "node/router/read/watch_changes.h"
 #include "node/router/request/requests.h"
 
 /* A source that has owed an answer for this long is given up. This is well above the time that a
@@ -25,8 +27,8 @@ void leaderless_feed_deinit(struct leaderless_replica *replica)
 {
     while (!list_is_empty(&replica->feed.waiting)) {
         request_refuse(replica->shards->router,
-                       LIST_ITEM(replica->feed.waiting.next, struct node_request, link), "TRYAGAIN",
-                       "the replica has gone; ask once more");
+                       LIST_ITEM(replica->feed.waiting.next, struct node_request, link),
+                       ERROR_TRYAGAIN, "the replica has gone; ask once more");
     }
     changes_clear(replica->shards->groups, &replica->feed.changes);
 }

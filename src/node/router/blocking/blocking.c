@@ -12,7 +12,7 @@
 #include "node/router/blocking/stream_history.h"
 #include "node/router/blocking/wait_queues.h"
 #include "node/router/forward/forward_check.h"
-#include "node/router/private.h"
+#include "node/router/request/router_state.h"
 
 /* Limit on the rounds of messages that a node exchanges with itself in one call; the rest waits for
  * the next turn. */

@@ -3,7 +3,8 @@
 #include "base/os/heap.h"
 #include "node/context/context.h"
 #include "node/links/upgrade.h"
-#include "node/router/private.h"
+#include "node/router/dispatch/dispatch.h"
+#include "node/router/request/router_state.h"
 
 /* The most by which the registration of a consumer delays the reply to a timed-out XREADGROUP. */
 #define REGISTRATION_TIMEOUT_MS 1000

@@ -14,7 +14,7 @@
 #include "node/groups/groups.h"
 #include "node/links/upgrade.h"
 #include "node/raft/apply/apply.h"
-#include "node/router/private.h"
+#include "node/router/request/router_state.h"
 
 /* Size of one record in `log_times`: a time u64, and the last index u64 that was logged before that
  * time. */

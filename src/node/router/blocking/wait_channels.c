@@ -13,8 +13,10 @@
 #include "node/links/peers.h"
 #include "node/raft/stall_keepalive.h"
 #include "node/router/blocking/waits.h"
+#include "node/router/dispatch/dispatch.h"
+#include "node/router/forward/forwarding.h"
 #include "node/router/forward/outcome_lookup.h"
-#include "node/router/private.h"
+#include "node/router/request/router_state.h"
 
 /* Pause before a search for the leader, so that a session that fails at once does not keep both
  * nodes busy. */
@@ -150,11 +152,11 @@ static void each_idle_waiter(struct wait_channel *channel, void (*act)(struct wa
 
 static void on_search(struct node_request *search, struct bytes reply)
 {
+    (void)reply;
     struct wait_channel *channel = search->owner;
     channel->is_searching = false;
     const node_id leader = channel_leader_of_read(channel->router, search);
-    if (reply_outcome_of(reply) == REPLY_OUTCOME_DONE && search->group == channel->group &&
-        leader != NODE_NONE) {
+    if (search->error == ERROR_NONE && search->group == channel->group && leader != NODE_NONE) {
         attach_channel(channel, leader);
     } else {
         detach_channel(channel);

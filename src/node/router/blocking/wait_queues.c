@@ -10,7 +10,8 @@
 #include "node/context/payload.h"
 #include "node/groups/groups.h"
 #include "node/router/blocking/stream_history.h"
-#include "node/router/private.h"
+#include "node/router/read/time_tick.h"
+#include "node/router/request/router_state.h"
 
 /* The longest delay of a queue's timer, because the shard's clock can be stepped. */
 #define RECHECK_MS_MAX 10000

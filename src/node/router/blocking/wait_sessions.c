@@ -7,7 +7,7 @@
 #include "node/links/peers.h"
 #include "node/router/blocking/stream_history.h"
 #include "node/router/blocking/wait_queues.h"
-#include "node/router/private.h"
+#include "node/router/request/router_state.h"
 
 static struct wait_session *session_at(struct list *link)
 {

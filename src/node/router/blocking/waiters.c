@@ -18,7 +18,8 @@
 #include "node/router/blocking/consumer_registration.h"
 #include "node/router/blocking/unblock.h"
 #include "node/router/blocking/waits.h"
-#include "node/router/private.h"
+#include "node/router/dispatch/dispatch.h"
+#include "node/router/request/router_state.h"
 
 /* Memory that a key of a waiter takes on the leader, besides its bytes. */
 #define KEY_MEMORY 160
@@ -94,7 +95,7 @@ static void finish_waiter(struct waiter *waiter, struct bytes reply)
 {
     struct node_request *request = waiter->request;
     detach_waiter(waiter);
-    request->done(request, reply);
+    request_answer(request, reply_error_code(reply), reply);
     waiter_free(waiter);
 }
 
@@ -115,12 +116,12 @@ static void time_out(struct waiter *waiter)
     finish_waiter(waiter, bytes_of(&nil, 1));
 }
 
-static void refuse_waiter(struct waiter *waiter, const char *prefix, const char *text)
+static void refuse_waiter(struct waiter *waiter, enum error_code error, const char *text)
 {
     struct node_request *request = waiter->request;
     detach_waiter(waiter);
     waiter_free(waiter);
-    request_refuse_unsubmitted(request, prefix, text);
+    request_refuse_unsubmitted(request, error, text);
 }
 
 static void cancel_waiter(struct router *router, struct node_request *request)
@@ -319,10 +320,9 @@ static void add_children(struct waiter *parent)
 {
     struct router *router = parent->router;
     struct waits *waits = waits_of(router);
-    if (!keyspace_crosses_shards(router->ctx,
-                                 node_keyspace(router->ctx, parent->blocking.command.keyspace))) {
+    if (!keyspace_crosses_shards(node_keyspace(router->ctx, parent->blocking.command.keyspace))) {
         refuse_waiter(
-            parent, "CROSSSLOT",
+            parent, ERROR_CROSSSLOT,
             "the keys of this command have been moved to different shards; nothing was done");
         return;
     }
@@ -356,18 +356,17 @@ static void add_children(struct waiter *parent)
 /* Whether a blocked command should keep waiting after its step has failed for a transient reason. A
  * shard without a leader for a whole request timeout is not such a reason: the client should ask
  * another node. */
-static bool can_outlast(const struct waiter *waiter, struct bytes reply)
+static bool can_outlast(const struct waiter *waiter, const struct node_request *step)
 {
     const struct pipeline *pipeline = waiter->request->pipeline;
     return waiter->is_blocked && !waiter->is_expired && buf_size(&waiter->last_reply) == 0 &&
-           (pipeline == NULL || !pipeline->is_halted) &&
-           reply_outcome_of(reply) == REPLY_OUTCOME_TRY_AGAIN;
+           (pipeline == NULL || !pipeline->is_halted) && step->error == ERROR_TRYAGAIN;
 }
 
-static bool has_lost_group(const struct waiter *waiter, struct bytes reply)
+static bool has_lost_group(const struct waiter *waiter, const struct node_request *step)
 {
     return wait_is_for_group(waiter->blocking.condition.a) && !waiter->is_new &&
-           (reply_is_error(reply, "NOGROUP") || reply_is_error(reply, "WRONGTYPE"));
+           (step->error == ERROR_NOGROUP || step->error == ERROR_WRONGTYPE);
 }
 
 static void take_location(struct waiter *waiter, struct bytes reply)
@@ -440,24 +439,24 @@ static void on_step(struct node_request *step, struct bytes reply)
     struct node_request *request = waiter->request;
     request->group = step->group;
     request->forwarded_to = step->forwarded_to;
-    const bool has_failed = reply_outcome_of(reply) != REPLY_OUTCOME_DONE;
+    const bool has_failed = step->error != ERROR_NONE;
     const bool has_looked = waiter->is_looking;
     waiter->is_looking = false;
     const struct bytes missed = buf_bytes(&waiter->missed);
     if (missed.size > 0 && !blocking_has_entries(reply, missed)) {
         finish_waiter(waiter, missed);
     } else if (waiter->parent != NULL && has_failed && waiter->parent->state != WAITER_TRYING &&
-               !can_outlast(waiter->parent, reply)) {
+               !can_outlast(waiter->parent, step)) {
         interrupt_pipeline(waiter->parent, reply);
     } else if (waiter->parent != NULL
                    ? has_failed
-                   : can_outlast(waiter, reply) && waiter->state == WAITER_LOCATING) {
+                   : can_outlast(waiter, step) && waiter->state == WAITER_LOCATING) {
         put_aside(waiter, PLACE_PAUSE_MS);
-    } else if (can_outlast(waiter, reply)) {
+    } else if (can_outlast(waiter, step)) {
         resume_waiting(waiter);
-    } else if (has_lost_group(waiter, reply)) {
+    } else if (has_lost_group(waiter, step)) {
         refuse_waiter(
-            waiter, "NOGROUP",
+            waiter, ERROR_NOGROUP,
             "the stream key or consumer group this client was blocked on no longer exists");
     } else if (has_failed) {
         finish_waiter(waiter, reply);
@@ -480,7 +479,7 @@ static void on_step(struct node_request *step, struct bytes reply)
 void blocking_submit(struct router *router, struct node_request *request)
 {
     if (request->request.request_id.size > 0) {
-        request_refuse_unsubmitted(request, "ERR",
+        request_refuse_unsubmitted(request, ERROR_ERR,
                                    "a blocking command cannot have a REQID; nothing was done");
         return;
     }
@@ -499,12 +498,12 @@ void blocking_submit(struct router *router, struct node_request *request)
     waits->memory += memory_of(waiter);
     request_begin_work(request, REQUEST_BLOCKED, waiter, cancel_waiter);
     if (!fits) {
-        refuse_waiter(waiter, "TOOBIG",
+        refuse_waiter(waiter, ERROR_TOOBIG,
                       "a blocking command may wait for at most 16384 keys of 4 MiB in all");
         return;
     }
     if (waits->memory > WAITING_BYTES_MAX) {
-        refuse_waiter(waiter, "BUSY", "too many blocking commands are waiting on this node");
+        refuse_waiter(waiter, ERROR_BUSY, "too many blocking commands are waiting on this node");
         return;
     }
     if (waiter->blocking.timeout_ms > 0) {
@@ -589,7 +588,7 @@ void waiter_cut_off(struct waiter *waiter)
     }
     Q_MARK(WAITER_CUT_OFF);
     refuse_waiter(
-        waiter, "CLUSTERDOWN",
+        waiter, ERROR_CLUSTERDOWN,
         "no leader has answered this node while the command was blocked; nothing was done");
 }
 
@@ -650,7 +649,7 @@ void waiters_stop(struct router *router)
     while (waiters->count > 0) {
         struct hash_entry *link = hash_table_next_chain(waiters, &place);
         if (link != NULL) {
-            refuse_waiter(root_of(LIST_ITEM(link, struct waiter, id_link)), "CLUSTERDOWN",
+            refuse_waiter(root_of(LIST_ITEM(link, struct waiter, id_link)), ERROR_CLUSTERDOWN,
                           "this node is stopping; nothing was done");
         } else {
             place = 0; /* The table has shrunk. */

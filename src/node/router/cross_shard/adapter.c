@@ -16,11 +16,14 @@
 #include "node/router/cross_shard/lock_recovery.h"
 #include "node/router/cross_shard/pause.h"
 #include "node/router/forward/outcome_lookup.h"
-#include "node/router/private.h"
+#include "node/router/key_stats/key_stats.h"
 #include "node/router/request/admission.h"
 #include "node/router/request/moved_keys.h"
+#include "node/router/request/origin.h"
 #include "node/router/request/request_body.h"
 #include "node/router/request/restore_guard.h"
+#include "node/router/request/router_state.h"
+#include "node/router/scripts/long_scripts.h"
 #include "node/router/scripts/scripting.h"
 #include "node/router/write/quota.h"
 
@@ -68,10 +71,10 @@ static uint64_t process(void *context)
 
 /* Classifies an error reply. A refusal that comes long before the call's deadline is about the
  * request itself (a full disk, for example), unless the shard no longer exists. */
-static enum call_outcome outcome_of_error(const struct call *call, struct bytes reply)
+static enum call_outcome outcome_of_error(const struct call *call)
 {
     const struct node_context *ctx = call->router->ctx;
-    if (reply_outcome_of(reply) == REPLY_OUTCOME_IN_DOUBT) {
+    if (call->request.error == ERROR_OUTCOMEUNKNOWN) {
         return CALL_IN_DOUBT;
     }
     const bool is_prompt = ctx->now_ms + call->asked.timeout_ms / 2 < call->request.deadline_ms;
@@ -91,7 +94,7 @@ static void call_done(struct node_request *request, struct bytes reply)
         result.answer = answer < ANSWER_MALFORMED ? (enum shard_answer)answer : ANSWER_MALFORMED;
         result.rest = bytes_of(item.bytes.data + 1, item.bytes.size - 1);
     } else {
-        result.outcome = outcome_of_error(call, reply);
+        result.outcome = outcome_of_error(call);
     }
     if (call->asked.done != NULL) {
         call->asked.done(call->asked.owner, call->asked.detail, &result);
@@ -413,7 +416,7 @@ static bool can_run_across(const struct node_context *ctx, const struct request 
                                request->op == flush_op() ||
                                ((flags & COMMAND_IN_MULTI) == 0 && transaction_takes(request->op));
     return is_about_keys && !is_weak_read && !stays_split(request) &&
-           keyspace_crosses_shards(ctx, node_keyspace(ctx, request->keyspace));
+           keyspace_crosses_shards(node_keyspace(ctx, request->keyspace));
 }
 
 /* Whether a request can run only as a transaction, because one shard alone would answer it wrongly
@@ -471,10 +474,11 @@ static void transaction_done(void *owner, const struct transaction_end *end)
     request->version = (struct dot){end->version, ORIGIN_RAFT};
     request->refused =
         is_lost_read || (end->outcome == TRANSACTION_REFUSED && !request->maybe_executed);
-    quota_note_reply(router, request->request.keyspace, reply);
+    const enum error_code code = reply_error_code(reply);
+    quota_note_error(router, request->request.keyspace, code);
     request_body_release(request);
-    lanes_end_transaction(router, request, reply_outcome_of(reply));
-    request->done(request, reply);
+    lanes_end_transaction(router, request, error_outcome(code));
+    request_answer(request, code, reply);
     buf_deinit(&error);
 }
 
@@ -550,15 +554,17 @@ void cross_shard_take(struct cross_shard *cross_shard, struct node_request *requ
 {
     struct router *router = cross_shard->router;
     if (cross_shard->is_stopping) {
-        request_refuse(router, request, "CLUSTERDOWN", "this node is stopping; nothing was done");
+        request_refuse(router, request, ERROR_CLUSTERDOWN,
+                       "this node is stopping; nothing was done");
         return;
     }
     if (is_full(cross_shard)) {
-        request_refuse(router, request, "BUSY", "too many transactions are in flight on this node");
+        request_refuse(router, request, ERROR_BUSY,
+                       "too many transactions are in flight on this node");
         return;
     }
     if (!request_is_well_formed(&request->request, router->ctx->args)) {
-        request_refuse(router, request, "ERR", "this request is malformed; nothing was done");
+        request_refuse(router, request, ERROR_ERR, "this request is malformed; nothing was done");
         return;
     }
     struct member_order order = order_of(router->ctx, request);

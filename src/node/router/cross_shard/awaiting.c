@@ -3,7 +3,8 @@
 #include "base/inline.h"
 #include "db/cross_shard/locks.h"
 #include "node/context/context.h"
-#include "node/router/private.h"
+#include "node/router/forward/forwarding.h"
+#include "node/router/request/router_state.h"
 
 Q_NOINLINE void awaiting_read(struct router *router,
                               struct replica *replica,

@@ -4,7 +4,7 @@
 #include "base/min_max.h"
 #include "core/cluster/slot.h"
 #include "db/cross_shard/participant.h"
-#include "node/router/private.h"
+#include "node/router/request/router_state.h"
 
 /* The key's slot if the key is behind the gate, and otherwise SLOT_COUNT. */
 static uint16_t gated_slot(const struct replica *replica, struct bytes key)
@@ -86,7 +86,7 @@ Q_NOINLINE bool lock_gate_admits(struct router *router,
     const struct request *entry = &request->request;
     if (entry->op == OP_HAND_OVER && request_is_remote(request)) {
         /* The sender has lost the leadership, and does not know of the locks taken since. */
-        request_refuse(router, request, "TRYAGAIN", "the shard has another leader");
+        request_refuse(router, request, ERROR_TRYAGAIN, "the shard has another leader");
         return false;
     }
     if (gate->end == 0 || !op_has(entry->op, COMMAND_LOCKS) || !locks_gated_key(replica, entry)) {

@@ -16,13 +16,6 @@
 struct node_request;
 struct replica;
 
-/* Zeroed = open. */
-struct lock_gate {
-    raft_index last_admitted; /* No later entry locks a key behind the gate. */
-    uint16_t from; /* The gate covers the keys in slots [from, end) that leave the shard. */
-    uint16_t end;
-};
-
 /* Replaces the gate's slots. The shard must take part in a reshard. */
 void lock_gate_close(struct replica *replica, uint16_t from, uint16_t end);
 void lock_gate_open(struct replica *replica);

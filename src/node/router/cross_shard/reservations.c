@@ -8,7 +8,9 @@
 #include "node/links/cluster_clock.h"
 #include "node/router/cross_shard/host.h"
 #include "node/router/forward/outcome_lookup.h"
-#include "node/router/private.h"
+#include "node/router/request/moved_keys.h"
+#include "node/router/request/origin.h"
+#include "node/router/request/router_state.h"
 
 /* A command first retries this often by itself, within 6 ms, which outlasts most locks that have no
  * queue. */
@@ -60,7 +62,7 @@ static void reservation_free(struct reservation *reservation)
 static struct reservation *add_reservation(struct router *router,
                                            const struct node_request *request)
 {
-    struct reservations *all = &router->reservations;
+    struct reservations *all = router->reservations;
     const uint64_t wall_us = cluster_clock_now(router->links) * 1000;
     all->last_number = wall_us > all->last_number ? wall_us : all->last_number + 1;
     all->last_id = all->last_id % (RESERVATION_NONE - 1) + 1;
@@ -90,7 +92,7 @@ static void list_keys(struct router *router,
                       const struct reply_redirect *elsewhere,
                       struct buf *out)
 {
-    struct list *all = &router->reservations.all;
+    struct list *all = &router->reservations->all;
     for (struct list *link = all->next; request->turned_away > 0 && link != all;
          link = link->next) {
         const struct reservation *last = reservation_at(link);
@@ -113,7 +115,7 @@ static struct reservation *find_or_add(struct router *router,
                                        const struct node_request *request,
                                        struct bytes keys)
 {
-    struct list *all = &router->reservations.all;
+    struct list *all = &router->reservations->all;
     size_t count = 0;
     for (struct list *link = all->next; link != all; link = link->next) {
         struct reservation *other = reservation_at(link);
@@ -169,7 +171,7 @@ static void call_done(struct node_request *call, struct bytes reply)
     reservation->has_advanced = answer <= ANSWER_WAIT && ahead < reservation->ahead;
     reservation->ahead = ahead;
     reservation->is_due = true;
-    router->reservations.due_ms = router->ctx->now_ms;
+    router->reservations->due_ms = router->ctx->now_ms;
 }
 
 static void send_reservation(struct router *router,
@@ -278,8 +280,8 @@ static void advance_reservation(struct router *router, struct reservation *reser
         send_reservation(router, reservation, STEP_QUEUED, OP_AWAIT);
     } else if (reservation->answer == ANSWER_OK && is_in_use(router, reservation)) {
         reservation->is_due = true;
-        if (router->reservations.due_ms == UINT64_MAX) {
-            router->reservations.due_ms = router->ctx->now_ms + 1;
+        if (router->reservations->due_ms == UINT64_MAX) {
+            router->reservations->due_ms = router->ctx->now_ms + 1;
         }
     } else {
         send_reservation(router, reservation, STEP_RELEASED, OP_COMMIT);
@@ -288,8 +290,8 @@ static void advance_reservation(struct router *router, struct reservation *reser
 
 Q_NOINLINE void reservations_turn(struct router *router)
 {
-    struct list *all = &router->reservations.all;
-    router->reservations.due_ms = UINT64_MAX;
+    struct list *all = &router->reservations->all;
+    router->reservations->due_ms = UINT64_MAX;
     for (struct list *link = all->next; link != all;) {
         struct reservation *reservation = reservation_at(link);
         link = link->next;
@@ -297,6 +299,13 @@ Q_NOINLINE void reservations_turn(struct router *router)
             advance_reservation(router, reservation);
         }
     }
+}
+
+void reservations_init(struct router *router)
+{
+    router->reservations = heap_alloc(sizeof *router->reservations);
+    list_init(&router->reservations->all);
+    router->reservations->due_ms = UINT64_MAX;
 }
 
 void reservations_deinit(struct reservations *reservations)

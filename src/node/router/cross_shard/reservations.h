@@ -12,14 +12,6 @@
 
 struct reply_redirect;
 
-/* The `reservation` of a request that has met a lock but has no reservation, and so only retries
- * after a delay. */
-#define RESERVATION_NONE UINT32_MAX
-/* A command that waits for its reservation also retries after this long, which costs no log entry.
- * The command may be able to run before the reservation is granted: a read is not blocked by shared
- * locks or by the write pause of a backup. */
-#define RESERVED_RETRY_MS UINT64_C(128)
-
 struct reservations {
     struct list all;
     uint64_t last_number;
@@ -33,6 +25,7 @@ void reservations_join(struct router *router,
                        struct node_request *request,
                        const struct reply_redirect *elsewhere);
 void reservations_turn(struct router *router);
+void reservations_init(struct router *router);
 /* Call it after requests_stop. */
 void reservations_deinit(struct reservations *reservations);
 

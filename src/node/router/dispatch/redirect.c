@@ -14,11 +14,15 @@
 #include "node/context/context.h"
 #include "node/context/payload.h"
 #include "node/router/cross_shard/adapter.h"
-#include "node/router/private.h"
+#include "node/router/cross_shard/reservations.h"
+#include "node/router/dispatch/dispatch.h"
+#include "node/router/forward/forwarding.h"
 #include "node/router/request/moved_keys.h"
 #include "node/router/request/pipeline_lanes.h"
 #include "node/router/request/request_body.h"
 #include "node/router/request/requests.h"
+#include "node/router/request/router_state.h"
+#include "node/router/scatter/scatter.h"
 
 /* How many groups are tried without a delay. */
 #define HOPS_MAX 3
@@ -26,8 +30,6 @@
 void redirect_init(struct router *router)
 {
     list_init(&router->unsettled);
-    list_init(&router->reservations.all);
-    router->reservations.due_ms = UINT64_MAX;
     router->unsettled_at_ms = UINT64_MAX;
 }
 
@@ -49,7 +51,7 @@ static void split_request(struct router *router, struct node_request *request)
 {
     struct request whole = request->request;
     if (!request_splits(&whole)) {
-        request_refuse(router, request, "CROSSSLOT",
+        request_refuse(router, request, ERROR_CROSSSLOT,
                        whole.op == OP_EXEC ? "the keys of this transaction" SEPARATED_TEXT
                                            : "the keys of this command" SEPARATED_TEXT);
         return;
@@ -103,7 +105,7 @@ Q_NOINLINE void request_regroup(struct router *router, struct node_request *requ
     }
     if (is_one && (!finder.has_group || is_scan_without_shard(router->ctx, request))) {
         /* The request named this group, which a reshard has removed. */
-        request_refuse(router, request, "TRYAGAIN",
+        request_refuse(router, request, ERROR_TRYAGAIN,
                        "the keyspace was resharded meanwhile; ask once more");
     } else if (!is_one && request->maybe_executed) {
         request_finish_unknown(router, request);
@@ -115,8 +117,7 @@ Q_NOINLINE void request_regroup(struct router *router, struct node_request *requ
     } else {
         Q_MARK(ELSEWHERE_FOLLOWED);
         request->group = finder.group;
-        request->attempts = 0;
-        request->hops = 0;
+        forward_start_over(request);
         request_route(router, request);
     }
 }
@@ -147,7 +148,7 @@ Q_NOINLINE void request_redirect(struct router *router,
 
 void redirect_turn(struct router *router)
 {
-    if (router->reservations.due_ms <= router->ctx->now_ms) {
+    if (router->reservations->due_ms <= router->ctx->now_ms) {
         reservations_turn(router);
     }
     if (list_is_empty(&router->unsettled) || router->ctx->now_ms < router->unsettled_at_ms) {
@@ -172,7 +173,7 @@ void redirect_turn(struct router *router)
 
 uint64_t redirect_deadline(const struct router *router)
 {
-    const uint64_t due_ms = router->reservations.due_ms;
+    const uint64_t due_ms = router->reservations->due_ms;
     return list_is_empty(&router->unsettled) || due_ms < router->unsettled_at_ms
                ? due_ms
                : router->unsettled_at_ms;

@@ -5,9 +5,13 @@
 #include "node/context/payload.h"
 #include "node/groups/groups.h"
 #include "node/router/cross_shard/adapter.h"
+#include "node/router/dispatch/dispatch.h"
+#include "node/router/engine/raft_engine.h"
+#include "node/router/forward/forwarding.h"
 #include "node/router/forward/outcome_lookup.h"
-#include "node/router/private.h"
 #include "node/router/request/restore_guard.h"
+#include "node/router/request/router_state.h"
+#include "node/router/scripts/long_scripts.h"
 
 static const struct shard_engine *engine_of(const struct router *router, const struct route *route)
 {
@@ -24,7 +28,7 @@ static void dispatch_to_engine(struct router *router, struct node_request *reque
     Q_CHECK(request->link.next == &request->link);
     if (op_has(request->request.op, COMMAND_OF_REPLICA)) {
         /* The request is for one specific replica, so it cannot be retried elsewhere. */
-        request_refuse(router, request, "TRYAGAIN", "the replica has gone, or its keys have");
+        request_refuse(router, request, ERROR_TRYAGAIN, "the replica has gone, or its keys have");
         return;
     }
     if (restore_guard_is_needed(router) && restore_guard_refuses(router, request)) {
@@ -49,7 +53,7 @@ Q_NOINLINE static void ask_one_replica(struct router *router, struct node_reques
 {
     if (request->only_to != NODE_NONE && request->only_to != router->ctx->self) {
         if (!forward_send(router, request, request->only_to)) {
-            request_refuse(router, request, "CLUSTERDOWN", "the node cannot be reached");
+            request_refuse(router, request, ERROR_CLUSTERDOWN, "the node cannot be reached");
         }
         return;
     }
@@ -61,9 +65,9 @@ Q_NOINLINE static void ask_one_replica(struct router *router, struct node_reques
     const enum local_replica here =
         route != NULL ? engine_of(router, route)->local_replica(route) : LOCAL_REPLICA_NONE;
     if (here == LOCAL_REPLICA_NONE) {
-        request_refuse(router, request, "TRYAGAIN", "the node has no replica of the shard yet");
+        request_refuse(router, request, ERROR_TRYAGAIN, "the node has no replica of the shard yet");
     } else if (here == LOCAL_REPLICA_FILLING) {
-        request_refuse(router, request, "TRYAGAIN",
+        request_refuse(router, request, ERROR_TRYAGAIN,
                        "the node's replica of the shard is still filling");
     } else {
         engine_of(router, route)->inspect(engine_state(router, route), route, request);
@@ -84,9 +88,8 @@ static bool reads_locally(struct router *router, struct node_request *request)
     struct route *route = request->request.level == LEVEL_LOCAL && !request_is_write(request)
                               ? groups_route(router->groups, request->group)
                               : NULL;
-    const struct shard_engine *engine = route != NULL ? engine_of(router, route) : NULL;
-    return engine != NULL && engine->try_local_read != NULL &&
-           engine->try_local_read(engine_state(router, route), route, request);
+    return route != NULL &&
+           engine_of(router, route)->try_local_read(engine_state(router, route), route, request);
 }
 
 Q_NOINLINE Q_FLATTEN void request_first_try(struct router *router, struct node_request *request)

@@ -6,9 +6,13 @@
 #include "db/fingerprint.h"
 #include "node/context/context.h"
 #include "node/router/cross_shard/adapter.h"
-#include "node/router/private.h"
+#include "node/router/dispatch/dispatch.h"
+#include "node/router/key_stats/key_stats.h"
 #include "node/router/request/admission.h"
 #include "node/router/request/requests.h"
+#include "node/router/request/router_state.h"
+#include "node/router/scan/scan.h"
+#include "node/router/scatter/scatter.h"
 #include "node/router/scripts/scripting.h"
 
 /* Whether the first argument is the only key, so that the request goes to its shard unchanged. */
@@ -30,7 +34,7 @@ Q_NOINLINE static void submit_to_one_shard(struct router *router, struct node_re
     }
     if (cluster_map_shard(router->ctx->view.map, request->only_group) == NULL) {
         /* The shard's route may still exist, but is about to be freed. */
-        request_refuse_unsubmitted(request, "TRYAGAIN",
+        request_refuse_unsubmitted(request, ERROR_TRYAGAIN,
                                    "the shard has gone: its keyspace was resharded");
         return;
     }
@@ -47,7 +51,7 @@ Q_NOINLINE static bool fits_in_memory(struct command_memory *memory, struct node
     }
     char refusal[METER_REFUSAL_SIZE];
     meter_describe(memory->limit, refusal);
-    request_refuse_unsubmitted(request, "TOOBIG", refusal);
+    request_refuse_unsubmitted(request, ERROR_TOOBIG, refusal);
     return false;
 }
 
@@ -74,7 +78,7 @@ bool dispatch_admit(struct router *router, struct node_request *request)
     if (!keyspace_admits(router, request) || !admission_takes_arguments(router->ctx, request)) {
         return false;
     }
-    if (--router->key_stats.requests_left == 0) {
+    if (--router->key_stats->requests_left == 0) {
         key_stats_sample_request(router, &request->request);
     }
     return true;

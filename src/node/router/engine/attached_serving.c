@@ -5,9 +5,11 @@
 #include "node/context/context.h"
 #include "node/context/payload.h"
 #include "node/raft/apply/apply.h"
+#include "node/router/engine/raft_engine.h"
 #include "node/router/long_reads/long_read.h"
-#include "node/router/private.h"
 #include "node/router/request/attached_reads.h"
+#include "node/router/request/origin.h"
+#include "node/router/request/router_state.h"
 #include "node/router/request/timing.h"
 
 static struct node_request *find_attached(struct router *router,
@@ -76,7 +78,7 @@ bool attached_reads_serve(struct router *router,
     hash_link_remove(&read->id_link);
     request_wait(read, REQUEST_COMPLETING, &replica->requests->completing);
     read->version = (struct dot){replica->machine.met_hlc, ORIGIN_RAFT};
-    read->reply_start = start;
-    read->reply_size = buf_size(replies) - start;
+    read->completing.reply_start = start;
+    read->completing.reply_size = buf_size(replies) - start;
     return router->ctx->failure == Q_OK;
 }

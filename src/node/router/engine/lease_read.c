@@ -6,8 +6,9 @@
 #include "node/groups/groups.h"
 #include "node/raft/liveness.h"
 #include "node/raft/replica.h"
-#include "node/router/private.h"
+#include "node/router/engine/raft_engine.h"
 #include "node/router/request/requests.h"
+#include "node/router/request/router_state.h"
 
 /* Only reads of named keys use a lease. Replica moves and backups ask a majority, so that a wrong
  * clock causes no more than a stale read. Scans and polls rely on the delay of a ReadIndex

@@ -4,9 +4,11 @@
 #include "node/context/context.h"
 #include "node/links/peers.h"
 #include "node/raft/replica.h"
-#include "node/router/private.h"
+#include "node/router/engine/raft_engine.h"
+#include "node/router/key_stats/key_stats.h"
 #include "node/router/request/moved_keys.h"
 #include "node/router/request/requests.h"
+#include "node/router/request/router_state.h"
 
 bool redirect_if_migrated(struct router *router,
                           struct replica *replica,
@@ -44,7 +46,7 @@ bool redirect_delays_scan(struct router *router,
     const struct cluster_keyspace *keyspace =
         node_keyspace(router->ctx, key_stats_keyspace_of(router, replica->group));
     if (request->request.op != OP_SCAN && keyspace != NULL && placement_has_prefixes(keyspace)) {
-        request_refuse(router, request, "ERR", SLOTS_ARE_SPLIT);
+        request_refuse(router, request, ERROR_ERR, SLOTS_ARE_SPLIT);
         return true;
     }
     uint64_t known = router->ctx->view.map->version;

@@ -1,5 +1,7 @@
 /* The router's engine for Raft shards: the leader proposes a write or serves a read, and any other
  * node forwards the request. */
+#include "node/router/engine/raft_engine.h"
+
 #include "base/inline.h"
 #include "base/mark.h"
 #include "db/machine/migration/slot_copy.h"
@@ -10,11 +12,15 @@
 #include "node/links/peers.h"
 #include "node/raft/apply/layout_migration.h"
 #include "node/raft/apply/memory_limits.h"
+#include "node/router/cross_shard/lock_gate.h"
 #include "node/router/engine/unlogged_write.h"
+#include "node/router/forward/forwarding.h"
 #include "node/router/forward/outcome_lookup.h"
 #include "node/router/forward/slowed_forwards.h"
-#include "node/router/private.h"
+#include "node/router/read/watch_changes.h"
 #include "node/router/request/admission.h"
+#include "node/router/request/causality.h"
+#include "node/router/request/router_state.h"
 #include "node/router/scripts/scripting.h"
 #include "node/router/write/proposal.h"
 #include "node/router/write/quota.h"
@@ -38,7 +44,7 @@ static bool fits_in_memory(struct router *router,
     }
     char refusal[METER_REFUSAL_SIZE];
     meter_describe(limit, refusal);
-    request_refuse(router, request, "TOOBIG", refusal);
+    request_refuse(router, request, ERROR_TOOBIG, refusal);
     return false;
 }
 
@@ -49,7 +55,7 @@ Q_FLATTEN Q_NOINLINE static void propose(struct router *router,
     /* A malformed entry would stop every replica. A forwarded request was checked on arrival. */
     if (!request_is_remote(request) &&
         !request_is_well_formed(&request->request, router->ctx->args)) {
-        request_refuse(router, request, "ERR", "this request is malformed; nothing was done");
+        request_refuse(router, request, ERROR_ERR, "this request is malformed; nothing was done");
         return;
     }
     if (!admission_takes_write(router, request) || !quota_admits_write(router, replica, request) ||

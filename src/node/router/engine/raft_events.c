@@ -5,20 +5,25 @@
 #include "node/context/context.h"
 #include "node/groups/groups.h"
 #include "node/router/cross_shard/adapter.h"
+#include "node/router/engine/raft_engine.h"
+#include "node/router/forward/forwarding.h"
 #include "node/router/forward/outcome_lookup.h"
-#include "node/router/private.h"
+#include "node/router/key_stats/key_stats.h"
+#include "node/router/request/router_state.h"
 #include "node/router/request/timing.h"
+#include "node/router/scan/key_count.h"
+#include "node/router/scripts/long_scripts.h"
 
 /* The clock is read once in this many entries of a batch. */
 #define TIMED_ENTRIES 16
 
 void requests_entry_due(struct router *router, const struct replica *replica)
 {
-    if (router->timing.entry_count++ % TIMED_ENTRIES == 0) {
+    if (router->raft_engine->entry_count++ % TIMED_ENTRIES == 0) {
         router->timing.began_ms = router->ctx->env->monotonic_ms(router->ctx->env->context);
     }
     router->timing.work_before = machine_work(&replica->machine);
-    router->timing.written_before = replica->machine.overlay.bytes;
+    router->raft_engine->written_before = replica->machine.overlay.bytes;
 }
 
 /* Records the time and the written bytes of an applied entry. `request` is the entry's request, or
@@ -28,14 +33,14 @@ static void measure_entry(struct router *router,
                           struct node_request *request)
 {
     const size_t bytes = replica->machine.overlay.bytes;
-    const size_t before = router->timing.written_before;
+    const size_t before = router->raft_engine->written_before;
     timing_end_command(router, &replica->machine, request,
-                       request != NULL ? request->reply_size : 0);
-    router->key_stats.written += bytes >= before ? bytes - before : bytes;
+                       request != NULL ? request->completing.reply_size : 0);
+    router->key_stats->written += bytes >= before ? bytes - before : bytes;
     if (bytes == before && request != NULL) {
-        router->effects_in_row[request->request.op] = 0;
+        router->raft_engine->effects_in_row[request->request.op] = 0;
     }
-    if (router->key_stats.written >= WRITE_SAMPLE_BYTES) {
+    if (router->key_stats->written >= WRITE_SAMPLE_BYTES) {
         key_stats_sample_entry(router, &replica->machine);
     }
 }
@@ -55,10 +60,11 @@ void requests_applied(struct router *router,
     while (link != NULL && (request_at(link)->index <= index || request_at(link)->term < term)) {
         struct node_request *request = request_at(link);
         request_wait(request, REQUEST_COMPLETING, &replica->requests->completing);
-        request->reply_start = reply_start;
+        request->completing.reply_start = reply_start;
         /* A write whose entry was overwritten never takes effect. */
         const bool mine = request->index == index && request->term == term;
-        request->reply_size = mine ? replica_batch_replies(replica).size - reply_start : SIZE_MAX;
+        request->completing.reply_size =
+            mine ? replica_batch_replies(replica).size - reply_start : SIZE_MAX;
         request->version = (struct dot){replica->machine.entry_hlc, ORIGIN_RAFT};
         own = mine ? request : own;
         link = list_first(&replica->requests->proposed);
@@ -71,28 +77,29 @@ void requests_entry_suspended(struct router *router, struct replica *replica, ra
     struct list *link = list_first(&replica->requests->proposed);
     const bool is_own = link != NULL && request_at(link)->index == index;
     timing_end_long_command(router, is_own ? request_at(link) : NULL);
-    router->timing.entry_count = 0;
+    router->raft_engine->entry_count = 0;
 }
 
 void requests_deliver(struct router *router, struct replica *replica)
 {
-    router->timing.entry_count = 0;
+    router->raft_engine->entry_count = 0;
     if (replica->machine.meta.layout.lock_rows > 0) {
         cross_shard_watch(router->cross_shard);
     }
     struct list *link = list_first(&replica->requests->completing);
     while (link != NULL) {
         struct node_request *request = request_at(link);
-        if (request->reply_size == SIZE_MAX) {
+        if (request->completing.reply_size == SIZE_MAX) {
             Q_MARK(REQUEST_OVERWRITTEN);
             request_retry(router, request);
         } else if (request->request.op == OP_RESOLVE) {
             outcome_lookup_answer(router, replica, request);
         } else {
             const struct bytes all = replica_batch_replies(replica);
-            Q_CHECK(request->reply_start + request->reply_size <= all.size);
+            Q_CHECK(request->completing.reply_start + request->completing.reply_size <= all.size);
             request_finish(router, request,
-                           bytes_of(all.data + request->reply_start, request->reply_size));
+                           bytes_of(all.data + request->completing.reply_start,
+                                    request->completing.reply_size));
         }
         link = list_first(&replica->requests->completing);
     }

@@ -12,10 +12,18 @@
 #include "node/raft/liveness.h"
 #include "node/raft/replica.h"
 #include "node/router/cross_shard/awaiting.h"
+#include "node/router/engine/raft_engine.h"
 #include "node/router/engine/unlogged_write.h"
+#include "node/router/forward/forwarding.h"
 #include "node/router/long_reads/long_read.h"
-#include "node/router/private.h"
+#include "node/router/read/async_read.h"
+#include "node/router/read/time_tick.h"
+#include "node/router/read/wait_replicas.h"
+#include "node/router/read/watch_changes.h"
+#include "node/router/request/causality.h"
+#include "node/router/request/router_state.h"
 #include "node/router/request/timing.h"
+#include "node/router/scan/key_count.h"
 #include "node/router/scripts/scripting.h"
 
 /* A read with this many arguments gets no first try, which would go through all of them even after
@@ -31,7 +39,7 @@ bool request_divert_read(struct router *router,
     }
     if (request->request.level == LEVEL_LOCAL) {
         Q_MARK(FENCE_READ_REFUSED);
-        request_fail(router, request, "TRYAGAIN",
+        request_fail(router, request, ERROR_TRYAGAIN,
                      "the data of this replica were found to differ from the others' and are "
                      "being replaced; ask another node");
     } else {
@@ -70,7 +78,7 @@ static void read_data(struct router *router,
     const ledger_claim_id claim = ledger_claim_of(CLAIM_READ, request->id);
     uint64_t due_ms = 0;
     async_read_begin_read(router, request);
-    machine->placed = (struct placed_key){asked->args[0], request->key_place};
+    machine->placed = (struct placed_key){asked->args[0], request->of_engine.key_place};
     /* The state machine does not count the rows of a scan as work, so scans are always timed. */
     router->timing.work_before =
         machine_work(machine) - (asked->op == OP_SCAN ? TIMED_WORK_MIN : 0);
@@ -150,7 +158,8 @@ struct read_batch {
 static struct read_batch begin_batch(struct router *router)
 {
     const uint64_t now_ms = router->ctx->env->monotonic_ms(router->ctx->env->context);
-    return (struct read_batch){buf_take_spare(&router->spare_reply), now_ms - router->read_ms};
+    return (struct read_batch){buf_take_spare(&router->raft_engine->spare_reply),
+                               now_ms - router->read_ms};
 }
 
 static void serve_in_batch(struct router *router,
@@ -166,7 +175,7 @@ static void serve_in_batch(struct router *router,
 
 static void end_batch(struct router *router, struct read_batch *batch)
 {
-    buf_leave_spare(&batch->reply, &router->spare_reply, SPARE_REPLY_MAX);
+    buf_leave_spare(&batch->reply, &router->raft_engine->spare_reply, SPARE_REPLY_MAX);
 }
 
 Q_NOINLINE Q_FLATTEN void request_read_again(struct router *router,
@@ -187,7 +196,7 @@ Q_NOINLINE void request_read_local(struct router *router,
     Q_MARK_IF(REPLICA_NEVER_FRESH, age == UINT64_MAX);
     if (replica_is_installing(replica)) {
         Q_MARK(REQUEST_LOCAL_INSTALLING);
-        request_fail(router, request, "TRYAGAIN", "this replica is installing a snapshot");
+        request_fail(router, request, ERROR_TRYAGAIN, "this replica is installing a snapshot");
     } else if (limit > 0 && age > limit && replica->raft.quiet) {
         /* A quiesced group sends no heartbeats, so the replica does not know how stale it is. A
          * read through the leader refreshes that on all replicas. */
@@ -195,7 +204,7 @@ Q_NOINLINE void request_read_local(struct router *router,
         request_reroute(router, request);
     } else if (limit > 0 && age > limit) {
         Q_MARK(REQUEST_LOCAL_TOO_OLD);
-        request_fail(router, request, "TRYAGAIN",
+        request_fail(router, request, ERROR_TRYAGAIN,
                      "local data may be older than MAXSTALE %llu ms; ask another node, raise "
                      "MAXSTALE or use LEVEL linearizable",
                      (unsigned long long)limit);
@@ -301,7 +310,7 @@ static size_t prepare_reads(struct router *router, struct replica *replica)
     }
     machine_prefetch(&replica->machine, keys, count);
     for (size_t i = 0; i < count; i++) {
-        reads[i]->key_place = keys[i].place;
+        reads[i]->of_engine.key_place = keys[i].place;
     }
     return count;
 }
@@ -342,7 +351,7 @@ void requests_continue_reads(struct router *router, struct replica *replica)
 static bool has_waited_enough(struct replica *replica, const struct node_request *request)
 {
     if (request->is_unlogged) {
-        return replica->raft.applied_index >= request->awaited_index;
+        return replica->raft.applied_index >= request->of_engine.awaited_index;
     }
     if (request->request.op == OP_AWAIT) {
         return locks_can_answer(&replica->machine, &request->request);

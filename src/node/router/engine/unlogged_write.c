@@ -7,8 +7,12 @@
 #include "db/machine/no_effect.h"
 #include "db/script/evaluate.h"
 #include "node/context/context.h"
-#include "node/router/private.h"
+#include "node/router/engine/raft_engine.h"
+#include "node/router/forward/forwarding.h"
+#include "node/router/read/async_read.h"
+#include "node/router/request/causality.h"
 #include "node/router/request/results.h"
+#include "node/router/request/router_state.h"
 #include "node/router/request/timing.h"
 
 /* An operation is not tested while this many of its requests in a row have had an effect. */
@@ -52,7 +56,7 @@ static void begin_wait(struct router *router,
     request->is_unlogged = true;
     request->held_reply = reply;
     result_charge(router, request, reply != NULL ? reply->size : 0);
-    request->awaited_index = index;
+    request->of_engine.awaited_index = index;
     request->term = 0;
     request->order.term = replica->raft.hard.term;
     request->order.is_chainable = false;
@@ -73,12 +77,12 @@ Q_NOINLINE static bool try_command(struct router *router,
     const raft_index index = write_follows_doubt(request)
                                  ? raft->log.last_index
                                  : max_u64(raft->commit_index, raft->term_start_index);
-    struct buf reply = buf_take_spare(&router->spare_reply);
+    struct buf reply = buf_take_spare(&router->raft_engine->spare_reply);
     const bool is_final = replica->machine.meta.applied_index >= index && results_have_room(router);
     const bool is_taken = lacks_effect(router, replica, request, is_final, &reply);
     struct payload *held = is_taken && is_final ? payload_copy_of(buf_bytes(&reply)) : NULL;
-    buf_leave_spare(&reply, &router->spare_reply, SPARE_REPLY_MAX);
-    uint8_t *in_row = &router->effects_in_row[request->request.op];
+    buf_leave_spare(&reply, &router->raft_engine->spare_reply, SPARE_REPLY_MAX);
+    uint8_t *in_row = &router->raft_engine->effects_in_row[request->request.op];
     *in_row = is_taken ? 0 : *in_row + 1;
     if (is_taken) {
         begin_wait(router, replica, request, index, held);
@@ -91,7 +95,7 @@ bool unlogged_write_try(struct router *router,
                         struct node_request *request)
 {
     if (!request->is_unlogged) {
-        return router->effects_in_row[request->request.op] < EFFECTS_IN_ROW_MAX &&
+        return router->raft_engine->effects_in_row[request->request.op] < EFFECTS_IN_ROW_MAX &&
                request_may_lack_effect(&request->request) && try_command(router, replica, request);
     }
     Q_MARK(UNLOGGED_STARTS_OVER);
@@ -137,7 +141,7 @@ Q_NOINLINE void unlogged_write_serve(struct router *router,
     const bool still_leads = replica->raft.role == RAFT_LEADER &&
                              replica->raft.hard.term == request->order.term &&
                              !replica->quarantine.is_up;
-    if (still_leads && replica->raft.applied_index < request->awaited_index) {
+    if (still_leads && replica->raft.applied_index < request->of_engine.awaited_index) {
         Q_MARK(UNLOGGED_AWAITS_COMMIT);
         request_wait(request, REQUEST_DUE, &replica->requests->due_reads);
         return;

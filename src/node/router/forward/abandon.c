@@ -3,7 +3,8 @@
 #include "node/context/context.h"
 #include "node/groups/groups.h"
 #include "node/links/peers.h"
-#include "node/router/private.h"
+#include "node/router/forward/forwarding.h"
+#include "node/router/request/router_state.h"
 
 /* Moves the selected forwards of the route to `out`. They are collected before any is handled,
  * because one that is retried may be forwarded again, and would be met a second time. */
@@ -52,7 +53,7 @@ static bool was_sent_over(const struct router *router,
 {
     (void)router;
     const node_id id = *(const node_id *)peer;
-    return request->forwarded_to == id || request->attempt.via == id;
+    return request->forwarded_to == id || request->of_forward.via == id;
 }
 
 /* A request for one node's own data is not affected by a change of leader. */

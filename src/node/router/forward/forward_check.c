@@ -7,9 +7,11 @@
 #include "node/links/peers.h"
 #include "node/links/relay.h"
 #include "node/router/forward/check_message.h"
+#include "node/router/forward/forwarding.h"
 #include "node/router/forward/large_replies.h"
 #include "node/router/forward/outcome_lookup.h"
-#include "node/router/private.h"
+#include "node/router/request/origin.h"
+#include "node/router/request/router_state.h"
 
 #include <stdlib.h>
 
@@ -48,8 +50,8 @@ static void send_check(struct router *router,
 
 void forward_check_arm(struct router *router)
 {
-    if (router->check_at_ms == 0) {
-        router->check_at_ms = router->ctx->now_ms + interval_ms(router->ctx);
+    if (router->forwarding->check_at_ms == 0) {
+        router->forwarding->check_at_ms = router->ctx->now_ms + interval_ms(router->ctx);
     }
 }
 
@@ -289,7 +291,7 @@ static bool is_lost(const struct router *router,
         return false;
     }
     /* A report may overtake the forwards and replies of the other channel. */
-    if (forward_uses_control(router->ctx, request, request->attempt.via) !=
+    if (forward_uses_control(router->ctx, request, request->of_forward.via) !=
         (report->message->kind == CHECK_CONTROL)) {
         return false;
     }
@@ -299,8 +301,9 @@ static bool is_lost(const struct router *router,
         (report->via != NODE_NONE || request_is_write(request))) {
         return false;
     }
-    return request->attempt.via == report->via ? !check_message_lists(report->message, request->id)
-                                               : report->is_chosen && is_repeatable(request);
+    return request->of_forward.via == report->via
+               ? !check_message_lists(report->message, request->id)
+               : report->is_chosen && is_repeatable(request);
 }
 
 static void take_pending(struct router *router,
@@ -360,9 +363,9 @@ static uint64_t waiting_since_ms(const struct node_context *ctx,
                                  const struct peer *peer)
 {
     if (peer == NULL || is_unreachable(ctx, peer)) {
-        return request->attempt.sent_ms;
+        return request->of_forward.sent_ms;
     }
-    const uint64_t delivered_ms = request->attempt.sent_ms + request_transfer_ms(request);
+    const uint64_t delivered_ms = request->of_forward.sent_ms + request_transfer_ms(request);
     const uint64_t arriving_ms = peer->channels.large_frame_at_ms;
     return arriving_ms > delivered_ms ? arriving_ms : delivered_ms;
 }
@@ -429,7 +432,7 @@ static void check_route(struct router *router, struct route *route)
         const struct node_request *request = request_at(link);
         struct peer *peer = links_peer(router->links, request->forwarded_to);
         if (peer == NULL ||
-            router->ctx->now_ms < request->attempt.sent_ms + interval_ms(router->ctx)) {
+            router->ctx->now_ms < request->of_forward.sent_ms + interval_ms(router->ctx)) {
             continue;
         }
         if (route->is_leaderless) {
@@ -437,7 +440,8 @@ static void check_route(struct router *router, struct route *route)
             continue;
         }
         peer->router->path.is_wanted = true;
-        if (peer->id != asked && forward_uses_control(router->ctx, request, request->attempt.via) &&
+        if (peer->id != asked &&
+            forward_uses_control(router->ctx, request, request->of_forward.via) &&
             groups_any_is_active(router->groups)) {
             asked = peer->id;
             send_check(router, asked, NODE_NONE,
@@ -455,10 +459,11 @@ static void check_route(struct router *router, struct route *route)
 
 void forward_check_tick(struct router *router)
 {
-    if (router->check_at_ms == 0 || router->ctx->now_ms < router->check_at_ms) {
+    if (router->forwarding->check_at_ms == 0 ||
+        router->ctx->now_ms < router->forwarding->check_at_ms) {
         return;
     }
-    router->check_at_ms = 0;
+    router->forwarding->check_at_ms = 0;
     for (size_t i = 0; i < groups_route_count(router->groups); i++) {
         check_route(router, groups_route_at(router->groups, i));
     }

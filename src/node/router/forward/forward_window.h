@@ -2,7 +2,7 @@
 #ifndef Q_NODE_ROUTER_FORWARD_FORWARD_WINDOW_H
 #define Q_NODE_ROUTER_FORWARD_FORWARD_WINDOW_H
 
-#include "node/router/state.h"
+#include "node/router/request/shard_state.h"
 
 static inline bool bit_is_set(const uint64_t *window, uint64_t id)
 {

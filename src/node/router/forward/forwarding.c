@@ -14,6 +14,8 @@
  * node/router/forward/forward_check.h notices forwards that get no answer, and
  * node/router/forward/outcome_lookup.h finds out what became of such a write.
  */
+#include "node/router/forward/forwarding.h"
+
 #include "base/inline.h"
 #include "base/mark.h"
 #include "base/os/heap.h"
@@ -35,11 +37,13 @@
 #include "node/router/forward/outcome_lookup.h"
 #include "node/router/forward/read_order.h"
 #include "node/router/forward/slowed_forwards.h"
-#include "node/router/private.h"
+#include "node/router/request/causality.h"
+#include "node/router/request/origin.h"
 #include "node/router/request/pipeline_lanes.h"
 #include "node/router/request/request_body.h"
 #include "node/router/request/requests.h"
 #include "node/router/request/restore_guard.h"
+#include "node/router/request/router_state.h"
 
 /* The leader gives up a little earlier, so that its answer arrives before the asker's deadline. */
 #define FORWARD_MARGIN_PERCENT 90
@@ -93,11 +97,32 @@ static struct buf *begin_message(struct router *router,
                : relay_send_begin(router->links, to, via, type);
 }
 
+void forwarding_init(struct router *router)
+{
+    router->forwarding = heap_alloc(sizeof *router->forwarding);
+    router->forwarding->by_id.buckets_min = REQUEST_BUCKETS_MIN;
+    list_init(&router->forwarding->deferred_reads);
+    list_init(&router->forwarding->inquiries);
+}
+
+void forwarding_deinit(struct router *router)
+{
+    large_replies_deinit(router);
+    hash_table_deinit(&router->forwarding->by_id);
+    heap_free(router->forwarding);
+}
+
 /* ---- the asking side ---- */
 
 bool route_knows_leader(const struct route *route)
 {
     return route->replica != NULL && route->replica->raft.leader != NODE_NONE;
+}
+
+void forward_start_over(struct node_request *request)
+{
+    request->attempts = 0;
+    request->of_forward.hops = 0;
 }
 
 raft_term forward_term(const struct router *router, group_id group)
@@ -146,7 +171,7 @@ static void write_order(struct router *router,
     write_u64(w, previous != NULL ? previous->id : skip_flags(router, request, to));
     const uint64_t stream = (request->pipeline->id * 7 + request->group) % FORWARD_STREAMS;
     const bool has_reads = is_write && attached_reads_add(router, request);
-    const bool has_waited = is_write && request->attempt.sent_ms != 0;
+    const bool has_waited = is_write && request->of_forward.sent_ms != 0;
     write_u8(w, (uint8_t)(stream | (has_reads ? STREAM_HAS_READS : 0) |
                           (has_waited ? STREAM_HAS_WAITED : 0)));
     if (has_waited) {
@@ -209,10 +234,10 @@ Q_NOINLINE bool forward_send(struct router *router, struct node_request *request
                  &groups_route(router->groups, request->group)->router->forwarded);
     request->forwarded_to = to;
     outcome_lookup_note_attempt(router, groups_route(router->groups, request->group), request);
-    request->attempt.via = via;
+    request->of_forward.via = via;
     forward_check_arm(router);
     peer->asked_at_ms = peer->asked_at_ms != 0 ? peer->asked_at_ms : router->ctx->now_ms;
-    hash_link_add(&router->forwarded, &request->id_link, request->id);
+    hash_link_add(&router->forwarding->by_id, &request->id_link, request->id);
     router->ctx->counters.forwarded_total++;
     if (request_is_write(request)) {
         group_commit_note_write(router->groups);
@@ -222,7 +247,7 @@ Q_NOINLINE bool forward_send(struct router *router, struct node_request *request
 
 struct node_request *forward_find(struct router *router, uint64_t id)
 {
-    for (struct hash_entry *link = hash_table_chain(&router->forwarded, id); link != NULL;
+    for (struct hash_entry *link = hash_table_chain(&router->forwarding->by_id, id); link != NULL;
          link = link->next) {
         struct node_request *request = LIST_ITEM(link, struct node_request, id_link);
         if (request->id == id) {
@@ -260,14 +285,14 @@ static void forward_retried(struct router *router, struct node_request *request,
     const bool is_slowed = hint == request->forwarded_to && forward_may_be_slowed(request) &&
                            write_gate_is_delaying(router->groups, request->group);
     /* The limit stops a loop between two nodes that name each other as leader. */
-    if (is_useful && !is_slowed && request->hops < HOPS_MAX) {
-        request->hops++;
+    if (is_useful && !is_slowed && request->of_forward.hops < HOPS_MAX) {
+        request->of_forward.hops++;
         if (forward_send(router, request, hint)) {
             Q_MARK(FORWARD_HINTED);
             return;
         }
     }
-    request->hops = 0;
+    request->of_forward.hops = 0;
     if (forward_may_be_slowed(request)) {
         slowed_forward_park(router, route, request);
     } else {
@@ -286,7 +311,7 @@ static void take_term(struct router *router, struct node_request *request, struc
         outcome_lookup_note_committed(router, request->group, read_u64(r));
     }
     if (is_current && request_is_write(request) && term > request->order.term) {
-        request->hops = 0; /* Terms only grow: this cannot loop. */
+        request->of_forward.hops = 0; /* Terms only grow: this cannot loop. */
     }
     request->may_skip_log &= term != request->order.term; /* It starts over only once. */
     forward_retried(router, request, is_current ? request->forwarded_to : NODE_NONE);
@@ -319,7 +344,7 @@ static bool take_token(struct router *router,
 static bool is_past_leaders_deadline(const struct node_context *ctx,
                                      const struct node_request *request)
 {
-    const uint64_t sent_ms = request->attempt.sent_ms;
+    const uint64_t sent_ms = request->of_forward.sent_ms;
     return ctx->now_ms >= sent_ms + (request->deadline_ms - sent_ms) * FORWARD_MARGIN_PERCENT / 100;
 }
 

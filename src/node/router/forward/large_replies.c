@@ -7,7 +7,8 @@
 #include "node/links/peers.h"
 #include "node/links/pieces.h"
 #include "node/raft/apply/memory_limits.h"
-#include "node/router/private.h"
+#include "node/router/forward/forwarding.h"
+#include "node/router/request/router_state.h"
 
 /* Room for the id, times, status, version and token that precede a reply. */
 #define REPLY_HEAD_MAX (64 + TOKEN_SIZE_MAX)
@@ -37,12 +38,12 @@ static void defer_read(struct router *router, const struct remote_request *remot
     read->remote.origin_id = remote->origin_id;
     read->check_at_ms = router->ctx->now_ms + POLL_MS;
     read->until_ms = router->ctx->now_ms + router->ctx->options.request_timeout_ms;
-    list_append(&router->deferred_reads, &read->link);
+    list_append(&router->forwarding->deferred_reads, &read->link);
 }
 
 static void release_read(struct router *router, struct deferred_read *read)
 {
-    struct list *all = &router->deferred_reads;
+    struct list *all = &router->forwarding->deferred_reads;
     for (struct list *link = all->next; link != all; link = link->next) {
         if (deferred_at(link)->remote.origin == read->remote.origin) {
             deferred_at(link)->check_at_ms = router->ctx->now_ms + RETURN_MS;
@@ -102,7 +103,8 @@ struct buf *large_reply_begin(struct router *router,
     const struct pieces_path path = {.is_leaderless =
                                          group_is_leaderless(router->groups, remote->base.group),
                                      .via = remote->via};
-    const struct pieces_name name = {{0, remote->origin_incarnation, remote->origin_id}};
+    const struct pieces_name name = {
+        {PIECES_OF_REPLY, remote->origin_incarnation, remote->origin_id}};
     struct buf *out = pieces_begin(router->links, remote->origin, path, PEER_FORWARD_REPLY, name,
                                    REPLY_HEAD_MAX + size);
     if (out == NULL && !request_is_write(&remote->base)) {
@@ -115,11 +117,11 @@ void large_replies_list(const struct router *router, const struct peer *origin, 
 {
     struct pieces_name name;
     for (size_t i = 0; pieces_queued_at(router->links, origin->id, i, &name); i++) {
-        if (name.parts[0] == 0 && name.parts[1] == origin->incarnation) {
+        if (name.parts[0] == PIECES_OF_REPLY && name.parts[1] == origin->incarnation) {
             buf_append(ids, bytes_of(&name.parts[2], sizeof(uint64_t)));
         }
     }
-    const struct list *all = &router->deferred_reads;
+    const struct list *all = &router->forwarding->deferred_reads;
     for (struct list *link = all->next; link != all; link = link->next) {
         const struct remote_request *remote = &deferred_at(link)->remote;
         if (remote->origin == origin->id && remote->origin_incarnation == origin->incarnation) {
@@ -131,8 +133,8 @@ void large_replies_list(const struct router *router, const struct peer *origin, 
 void large_replies_turn(struct router *router)
 {
     const uint64_t now_ms = router->ctx->now_ms;
-    struct list *link = router->deferred_reads.next;
-    while (link != &router->deferred_reads) {
+    struct list *link = router->forwarding->deferred_reads.next;
+    while (link != &router->forwarding->deferred_reads) {
         struct deferred_read *read = deferred_at(link);
         struct pieces_name first;
         link = link->next;
@@ -148,7 +150,7 @@ void large_replies_turn(struct router *router)
 uint64_t large_replies_deadline(const struct router *router)
 {
     uint64_t at_ms = UINT64_MAX;
-    const struct list *all = &router->deferred_reads;
+    const struct list *all = &router->forwarding->deferred_reads;
     for (struct list *link = all->next; link != all; link = link->next) {
         at_ms = min_u64(at_ms, deferred_at(link)->check_at_ms);
     }
@@ -157,8 +159,8 @@ uint64_t large_replies_deadline(const struct router *router)
 
 void large_replies_deinit(struct router *router)
 {
-    struct list *link = router->deferred_reads.next;
-    while (link != &router->deferred_reads) {
+    struct list *link = router->forwarding->deferred_reads.next;
+    while (link != &router->forwarding->deferred_reads) {
         struct deferred_read *read = deferred_at(link);
         link = link->next;
         heap_free(read);

@@ -9,8 +9,10 @@
 #include "node/context/payload.h"
 #include "node/groups/groups.h"
 #include "node/links/peers.h"
+#include "node/router/forward/forwarding.h"
 #include "node/router/forward/outcome_message.h"
-#include "node/router/private.h"
+#include "node/router/request/origin.h"
+#include "node/router/request/router_state.h"
 
 #include <stdlib.h>
 
@@ -47,8 +49,10 @@ void outcome_lookup_note_attempt(const struct router *router,
                                  struct node_request *request)
 {
     const hlc_time here = route->replica != NULL ? route->replica->machine.meta.shard_time : 0;
-    request->attempt = (struct request_attempt){
+    request->of_read = (struct read_attempt){0};
+    request->of_forward = (struct forward_attempt){
         .sent_ms = router->ctx->now_ms,
+        .hops = request->of_forward.hops,
         .after = here > route->router->committed_time ? here : route->router->committed_time};
 }
 
@@ -78,7 +82,7 @@ bool outcome_lookup_lacks_recent_commit(const struct router *router, group_id gr
 
 static struct inquiry *find_inquiry(const struct router *router, group_id group)
 {
-    const struct list *all = &router->inquiries;
+    const struct list *all = &router->forwarding->inquiries;
     for (struct list *link = all->next; link != all; link = link->next) {
         struct inquiry *inquiry = LIST_ITEM(link, struct inquiry, link);
         if (inquiry->group == group) {
@@ -108,7 +112,7 @@ static void recall_from_gone(struct inquiry *inquiry, struct node_request *reque
         request_finish_unknown(inquiry->router, request);
         return;
     }
-    request->attempt.resolved = OUTCOME_SHARD_GONE;
+    request->of_forward.resolved = OUTCOME_SHARD_GONE;
     move_to(&inquiry->recalling, request);
 }
 
@@ -130,7 +134,7 @@ void outcome_lookup_begin(struct router *router, struct node_request *request)
         list_init(&inquiry->waiting);
         list_init(&inquiry->asked);
         list_init(&inquiry->recalling);
-        list_append(&router->inquiries, &inquiry->link);
+        list_append(&router->forwarding->inquiries, &inquiry->link);
     }
     request_move(request, REQUEST_RESOLVING);
     request->order.is_chainable = false;
@@ -197,7 +201,7 @@ static void on_outcomes(struct node_request *resolve, struct bytes reply)
         /* Some writes have been answered or cancelled meanwhile. */
         struct node_request *request = request_at(inquiry->asked.next);
         if (request->request.origin.sequence == outcome.sequence) {
-            request->attempt.resolved = resolve->version.hlc;
+            request->of_forward.resolved = resolve->version.hlc;
             take_outcome(inquiry, request, outcome);
         }
     }
@@ -240,7 +244,7 @@ static void ask_leader(struct inquiry *inquiry)
     for (size_t i = 0; i < count; i++) {
         move_to(&inquiry->asked, batch[i]);
         buf_append_uint(&inquiry->questions, batch[i]->request.origin.sequence, 8);
-        buf_append_uint(&inquiry->questions, batch[i]->attempt.after, 8);
+        buf_append_uint(&inquiry->questions, batch[i]->of_forward.after, 8);
     }
     const keyspace_id keyspace = batch[0]->request.keyspace;
     heap_free(batch);
@@ -281,10 +285,10 @@ static void take_recalled(struct inquiry *inquiry, struct reply_lookup *rows, si
         struct node_request *request = request_at(due.next);
         const struct reply_lookup *row =
             reply_lookup_of(request->request.origin.sequence, rows, count);
-        const bool is_told = row != NULL && row->resolved == request->attempt.resolved &&
+        const bool is_told = row != NULL && row->resolved == request->of_forward.resolved &&
                              row->kind != OUTCOME_FORGOTTEN;
         if (row != NULL && row->kind == OUTCOME_ABSENT) {
-            request->attempt.after = max_u64(request->attempt.after, row->resolved);
+            request->of_forward.after = max_u64(request->of_forward.after, row->resolved);
         }
         Q_MARK_IF(RESOLVED_BY_REPLICA, is_told);
         take_outcome(inquiry, request,
@@ -309,8 +313,8 @@ static void recall_outcomes(struct inquiry *inquiry)
     question.rows = heap_alloc_raw(question.row_count * sizeof *question.rows);
     for (size_t i = 0; i < question.row_count; i++) {
         question.rows[i] = (struct reply_lookup){.sequence = batch[i]->request.origin.sequence,
-                                                 .after = batch[i]->attempt.after,
-                                                 .resolved = batch[i]->attempt.resolved};
+                                                 .after = batch[i]->of_forward.after,
+                                                 .resolved = batch[i]->of_forward.resolved};
     }
     heap_free(batch);
     inquiry->recall_at_ms = router->ctx->now_ms + RECALL_EVERY_MS;
@@ -409,7 +413,7 @@ static uint64_t recall_at_ms(const struct inquiry *inquiry)
 void outcome_lookup_turn(struct router *router)
 {
     reply_cache_expire(router->groups, router->ctx->now_ms);
-    struct list *all = &router->inquiries;
+    struct list *all = &router->forwarding->inquiries;
     for (struct list *link = all->next; link != all;) {
         struct inquiry *inquiry = LIST_ITEM(link, struct inquiry, link);
         link = link->next;
@@ -427,7 +431,7 @@ void outcome_lookup_turn(struct router *router)
 uint64_t outcome_lookup_deadline(const struct router *router)
 {
     uint64_t at_ms = reply_cache_deadline(router->groups);
-    const struct list *all = &router->inquiries;
+    const struct list *all = &router->forwarding->inquiries;
     for (struct list *link = all->next; link != all; link = link->next) {
         const struct inquiry *inquiry = LIST_ITEM(link, struct inquiry, link);
         at_ms = ask_at_ms(inquiry) < at_ms ? ask_at_ms(inquiry) : at_ms;
@@ -438,8 +442,8 @@ uint64_t outcome_lookup_deadline(const struct router *router)
 
 void outcome_lookup_deinit(struct router *router)
 {
-    while (!list_is_empty(&router->inquiries)) {
-        inquiry_free(LIST_ITEM(router->inquiries.next, struct inquiry, link));
+    while (!list_is_empty(&router->forwarding->inquiries)) {
+        inquiry_free(LIST_ITEM(router->forwarding->inquiries.next, struct inquiry, link));
     }
 }
 

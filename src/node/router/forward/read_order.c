@@ -2,7 +2,7 @@
 
 #include "node/links/peers.h"
 #include "node/router/forward/forward_window.h"
-#include "node/router/private.h"
+#include "node/router/request/router_state.h"
 
 bool read_order_follows_read(const struct router *router, const struct node_request *read)
 {

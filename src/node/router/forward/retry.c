@@ -7,10 +7,12 @@
 #include "node/context/context.h"
 #include "node/groups/groups.h"
 #include "node/router/forward/forward_check.h"
+#include "node/router/forward/forwarding.h"
 #include "node/router/forward/outcome_lookup.h"
-#include "node/router/private.h"
+#include "node/router/request/origin.h"
 #include "node/router/request/pipeline_lanes.h"
 #include "node/router/request/requests.h"
+#include "node/router/request/router_state.h"
 #include "node/router/request/timing.h"
 
 bool request_is_retryable(const struct node_request *request)

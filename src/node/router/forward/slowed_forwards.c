@@ -1,8 +1,9 @@
 #include "node/router/forward/slowed_forwards.h"
 
 #include "node/raft/eviction/write_gate.h"
-#include "node/router/private.h"
+#include "node/router/forward/forwarding.h"
 #include "node/router/request/requests.h"
+#include "node/router/request/router_state.h"
 
 /* Only this many of the latest forwards are counted. */
 #define COUNTED_MAX 256

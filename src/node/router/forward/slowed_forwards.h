@@ -5,7 +5,7 @@
 #ifndef Q_NODE_ROUTER_FORWARD_SLOWED_FORWARDS_H
 #define Q_NODE_ROUTER_FORWARD_SLOWED_FORWARDS_H
 
-#include "node/router/router.h"
+#include "node/router/request/node_request.h"
 
 /* Smaller requests are not limited. */
 #define SLOWED_FORWARD_SIZE_MIN ((size_t)4096)

@@ -5,8 +5,8 @@
 #include "node/context/context.h"
 #include "node/links/peers.h"
 #include "node/router/key_stats/hit_report.h"
-#include "node/router/private.h"
 #include "node/router/request/keyspaces.h"
+#include "node/router/request/router_state.h"
 
 #define REPORT_AFTER_MS 1000
 
@@ -23,7 +23,7 @@ static size_t place_of(const struct hit_counts *counts, keyspace_id id)
 /* Adds a keyspace of the map, after removing those that have left it. */
 Q_NOINLINE static struct keyspace_hits *add_keyspace(struct router *router, keyspace_id id)
 {
-    struct hit_counts *counts = &router->hit_counts;
+    struct hit_counts *counts = router->hit_counts;
     size_t kept = 0;
     for (size_t i = 0; i < counts->keyspace_count; i++) {
         if (cluster_map_keyspace(router->ctx->view.map, counts->keyspaces[i].id) != NULL) {
@@ -39,7 +39,7 @@ Q_NOINLINE static struct keyspace_hits *add_keyspace(struct router *router, keys
 /* Returns NULL if the map lacks the keyspace. */
 static struct keyspace_hits *find_or_add(struct router *router, keyspace_id id)
 {
-    struct hit_counts *counts = &router->hit_counts;
+    struct hit_counts *counts = router->hit_counts;
     const struct cluster_keyspace *keyspace = node_keyspace(router->ctx, id);
     if (keyspace == NULL) {
         return NULL;
@@ -57,21 +57,21 @@ void hit_counts_add(struct router *router, keyspace_id id, struct hit_count more
     }
     keyspace->own.hits += more.hits;
     keyspace->own.misses += more.misses;
-    if (router->hit_counts.report_at_ms == 0) {
-        router->hit_counts.report_at_ms = router->ctx->now_ms + REPORT_AFTER_MS;
+    if (router->hit_counts->report_at_ms == 0) {
+        router->hit_counts->report_at_ms = router->ctx->now_ms + REPORT_AFTER_MS;
     }
 }
 
 struct keyspace_hits hit_counts_of(const struct router *router, keyspace_id id)
 {
-    const struct hit_counts *counts = &router->hit_counts;
+    const struct hit_counts *counts = router->hit_counts;
     const size_t place = place_of(counts, id);
     return place < counts->keyspace_count ? counts->keyspaces[place] : (struct keyspace_hits){0};
 }
 
 Q_NOINLINE static void send_report(struct router *router)
 {
-    struct hit_counts *counts = &router->hit_counts;
+    struct hit_counts *counts = router->hit_counts;
     struct buf *body = &router->ctx->scratch;
     buf_clear(body);
     buf_append_uint(body, router->ctx->now_ms, 8);
@@ -97,7 +97,7 @@ void hit_counts_tick(struct router *router)
 
 uint64_t hit_counts_deadline(const struct router *router)
 {
-    return router->hit_counts.report_at_ms != 0 ? router->hit_counts.report_at_ms : UINT64_MAX;
+    return router->hit_counts->report_at_ms != 0 ? router->hit_counts->report_at_ms : UINT64_MAX;
 }
 
 void hit_counts_receive(struct router *router, node_id from, uint64_t incarnation, struct reader *r)

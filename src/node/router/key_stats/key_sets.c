@@ -5,7 +5,7 @@
 #include "db/transaction.h"
 #include "node/context/context.h"
 #include "node/router/key_stats/key_stats.h"
-#include "node/router/private.h"
+#include "node/router/request/router_state.h"
 
 #define WINDOW_MS ((uint64_t)10 * 60 * 1000)
 /* Further keys of a request are left out. */
@@ -27,7 +27,7 @@ struct key_sets {
 
 static struct sampled_set *open_set(struct router *router)
 {
-    struct key_stats *stats = &router->key_stats;
+    struct key_stats *stats = router->key_stats;
     if (stats->sets == NULL) {
         stats->sets = heap_alloc(sizeof *stats->sets);
     }
@@ -87,7 +87,7 @@ void key_sets_sample_script(struct router *router,
                             const struct request *request,
                             struct evaluation *evaluation)
 {
-    router->key_stats.scripts_left = key_stats_draw_distance(&router->key_stats);
+    router->key_stats->scripts_left = key_stats_draw_distance(router->key_stats);
     if (is_sampled_while_running(request)) {
         evaluation->note_key = add_key;
         evaluation->note_context = open_set(router);
@@ -97,13 +97,13 @@ void key_sets_sample_script(struct router *router,
 
 void key_sets_end_sample(struct router *router, keyspace_id keyspace)
 {
-    struct key_sets *sets = router->key_stats.sets;
+    struct key_sets *sets = router->key_stats->sets;
     const struct sampled_set oldest = sets->ring[sets->next];
     if (sets->open.count < 2) {
         return;
     }
     if (oldest.count > 0) {
-        router->key_stats.sets_since_ms = oldest.at_ms;
+        router->key_stats->sets_since_ms = oldest.at_ms;
     }
     sets->open.at_ms = router->ctx->now_ms;
     sets->open.keyspace = keyspace;
@@ -114,7 +114,7 @@ void key_sets_end_sample(struct router *router, keyspace_id keyspace)
 
 void node_key_sets(const struct router *router, keyspace_id keyspace, struct key_set_samples *out)
 {
-    const struct key_stats *stats = &router->key_stats;
+    const struct key_stats *stats = router->key_stats;
     const uint64_t now_ms = router->ctx->env->monotonic_ms(router->ctx->env->context);
     const uint64_t known_ms = now_ms - stats->sets_since_ms;
     *out = (struct key_set_samples){.requests_each = SAMPLE_EVERY,

@@ -1,5 +1,5 @@
 /* Samples the keys that a node's requests use, conflict on and write, and searches for its largest
- * keys. node_top_keys (node/router/diagnosis.h) reports the results. */
+ * keys. node_top_keys (node/router/key_stats/top_keys.h) reports the results. */
 #ifndef Q_NODE_ROUTER_KEY_STATS_KEY_STATS_H
 #define Q_NODE_ROUTER_KEY_STATS_KEY_STATS_H
 
@@ -31,7 +31,7 @@ struct key_stats {
 
 /* key_stats.c */
 void key_stats_init(struct router *router);
-void key_stats_deinit(struct key_stats *stats);
+void key_stats_deinit(struct router *router);
 uint64_t key_stats_draw_distance(struct key_stats *stats);
 /* Samples an admitted request. Call it when `requests_left` has reached 0. */
 void key_stats_sample_request(struct router *router, const struct request *request);

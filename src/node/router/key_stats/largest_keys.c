@@ -8,7 +8,8 @@
 #include "db/types/type.h"
 #include "node/context/context.h"
 #include "node/groups/groups.h"
-#include "node/router/private.h"
+#include "node/router/key_stats/key_stats.h"
+#include "node/router/request/router_state.h"
 
 #define WANTED_MS  60000
 #define REFRESH_MS 2000
@@ -93,7 +94,7 @@ static uint64_t estimate_collection(struct router *router,
                                     struct replica *replica,
                                     struct bytes key)
 {
-    struct buf *reply = &router->key_stats.largest->reply;
+    struct buf *reply = &router->key_stats->largest->reply;
     const struct request request = {
         .op = OP_MEMORY, .level = LEVEL_LOCAL, .a = SIZE_SAMPLES, .args = &key, .arg_count = 1};
     buf_clear(reply);
@@ -173,7 +174,7 @@ static const struct cluster_shard *next_shard(const struct router *router, group
 /* Scans a shard until `until_ms`. Returns true at the end of the shard. */
 static bool scan_shard(struct router *router, const struct cluster_shard *shard, uint64_t until_ms)
 {
-    struct largest_keys *largest = router->key_stats.largest;
+    struct largest_keys *largest = router->key_stats->largest;
     struct engine *engine = router->ctx->engine;
     struct storage_key bound;
     if (shard->group != largest->group || buf_size(&largest->cursor) == 0) {
@@ -265,7 +266,7 @@ void largest_keys_free(struct largest_keys *largest)
 
 void largest_keys_ask(struct router *router, struct top_keys *out)
 {
-    struct key_stats *stats = &router->key_stats;
+    struct key_stats *stats = router->key_stats;
     const uint64_t now_ms = router->ctx->now_ms;
     if (stats->largest == NULL) {
         stats->largest = heap_alloc(sizeof *stats->largest);
@@ -289,7 +290,7 @@ void largest_keys_ask(struct router *router, struct top_keys *out)
 
 void largest_keys_turn(struct router *router)
 {
-    struct largest_keys *largest = router->key_stats.largest;
+    struct largest_keys *largest = router->key_stats->largest;
     if (router->ctx->now_ms < largest_keys_deadline(router)) {
         return;
     }
@@ -314,7 +315,7 @@ void largest_keys_turn(struct router *router)
 
 uint64_t largest_keys_deadline(const struct router *router)
 {
-    const struct largest_keys *largest = router->key_stats.largest;
+    const struct largest_keys *largest = router->key_stats->largest;
     const bool has_work = largest != NULL && router->ctx->now_ms < largest->wanted_until_ms &&
                           (largest->is_scanning || buf_size(&largest->candidates) > 0);
     return has_work ? largest->step_at_ms : UINT64_MAX;

@@ -6,7 +6,7 @@
 #ifndef Q_NODE_ROUTER_KEY_STATS_SKETCH_H
 #define Q_NODE_ROUTER_KEY_STATS_SKETCH_H
 
-#include "node/router/diagnosis.h"
+#include "node/router/key_stats/top_keys.h"
 
 #define SKETCH_KEY_BYTES_MAX ((size_t)256 * 1024)
 

@@ -4,8 +4,8 @@
 #include "base/os/heap.h"
 #include "node/context/context.h"
 #include "node/router/long_reads/read_snapshot.h"
-#include "node/router/private.h"
 #include "node/router/request/attached_reads.h"
+#include "node/router/request/router_state.h"
 
 struct long_read {
     struct long_run run;

@@ -5,7 +5,8 @@
 #include "db/eviction/accesses.h"
 #include "db/machine/layers/pinned_engine.h"
 #include "node/context/context.h"
-#include "node/router/private.h"
+#include "node/router/read/time_tick.h"
+#include "node/router/request/router_state.h"
 
 void read_snapshot_init(struct read_snapshot *snapshot, struct long_run *run, bool is_attached)
 {

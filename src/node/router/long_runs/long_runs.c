@@ -9,9 +9,10 @@
 #include "node/context/payload.h"
 #include "node/groups/groups.h"
 #include "node/raft/stall_keepalive.h"
+#include "node/router/forward/forwarding.h"
 #include "node/router/forward/read_order.h"
-#include "node/router/private.h"
 #include "node/router/request/request_body.h"
+#include "node/router/request/router_state.h"
 
 /* A slice is as long as the node's other work since the last one, within these bounds. */
 #define SLICE_MS_MIN 2
@@ -45,7 +46,7 @@ static void run_slice(struct long_run *run, uint64_t ms)
     if (!run->kind->begin_slice(run, ms)) {
         return;
     }
-    run->slice_number = ++run->router->long_runs.slice_count;
+    run->slice_number = ++run->router->long_runs->slice_count;
     const uint64_t began_ms = read_clock(run->router);
     if (fiber_resume(&run->fiber, run_fiber, run)) {
         end_evaluation(run);
@@ -69,7 +70,8 @@ void long_run_add(struct router *router,
     run->payload = payload;
     run->began_ms = router->ctx->now_ms;
     list_init(&run->waiter);
-    list_append(&router->long_runs.all, &run->link);
+    list_append(&router->long_runs->all, &run->link);
+    router->long_run_count++;
 }
 
 void long_run_add_request(struct router *router,
@@ -107,6 +109,7 @@ void long_run_free(struct long_run *run)
         end_evaluation(run);
     }
     list_remove(&run->link);
+    run->router->long_run_count--;
     run->kind->release(run);
     struct node_request *request = long_run_waiter(run);
     if (request != NULL) {
@@ -135,13 +138,14 @@ bool long_run_has_sound_replica(const struct long_run *run)
 
 void long_runs_init(struct router *router)
 {
-    list_init(&router->long_runs.all);
+    router->long_runs = heap_alloc(sizeof *router->long_runs);
+    list_init(&router->long_runs->all);
 }
 
-void long_runs_deinit(struct router *router)
+void long_runs_stop(struct router *router)
 {
-    while (!list_is_empty(&router->long_runs.all)) {
-        long_run_free(long_run_at(router->long_runs.all.next));
+    while (!list_is_empty(&router->long_runs->all)) {
+        long_run_free(long_run_at(router->long_runs->all.next));
     }
 }
 
@@ -229,7 +233,7 @@ static uint64_t slice_ms(const struct long_runs *runs, uint64_t now_ms)
 
 static void announce_if_busy(struct router *router)
 {
-    const struct list *all = &router->long_runs.all;
+    const struct list *all = &router->long_runs->all;
     for (struct list *link = all->next; link != all; link = link->next) {
         const struct long_run *run = long_run_at(link);
         if (run->has_script || router->ctx->now_ms >= run->began_ms + COMMAND_BUSY_MS) {
@@ -241,7 +245,7 @@ static void announce_if_busy(struct router *router)
 
 void long_runs_turn(struct router *router)
 {
-    struct long_runs *runs = &router->long_runs;
+    struct long_runs *runs = router->long_runs;
     if (router->ctx->now_ms < long_runs_deadline(router) || router->ctx->failure != Q_OK) {
         return;
     }
@@ -262,6 +266,6 @@ void long_runs_turn(struct router *router)
 
 uint64_t long_runs_deadline(const struct router *router)
 {
-    const struct long_runs *runs = &router->long_runs;
+    const struct long_runs *runs = router->long_runs;
     return list_is_empty(&runs->all) ? UINT64_MAX : runs->slice_at_ms;
 }

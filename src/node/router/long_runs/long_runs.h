@@ -8,7 +8,7 @@
 
 #include "base/os/fiber.h"
 #include "base/resources/ledger.h"
-#include "node/router/router.h"
+#include "node/router/request/node_request.h"
 
 struct long_run;
 struct replica;
@@ -69,7 +69,7 @@ static inline struct long_run *long_run_at(struct list *link)
 
 void long_runs_init(struct router *router);
 /* Call it after all requests have ended. */
-void long_runs_deinit(struct router *router);
+void long_runs_stop(struct router *router);
 void long_runs_turn(struct router *router);
 uint64_t long_runs_deadline(const struct router *router);
 

@@ -2,8 +2,9 @@
  * `quorate reshard` can warn. No request waits for it: after a failure the next such operation
  * causes another try. */
 #include "node/context/context.h"
-#include "node/router/private.h"
+#include "node/router/map/private.h"
 #include "node/router/request/keyspaces.h"
+#include "node/router/request/router_state.h"
 
 static void ignore_result(struct map_change *change)
 {
@@ -12,7 +13,7 @@ static void ignore_result(struct map_change *change)
 
 void cross_slot_turn(struct router *router)
 {
-    struct map_change *change = &router->cross_slot_change;
+    struct map_change *change = &router->map_changes->cross_slot;
     const keyspace_id id =
         change->router == NULL ? keyspace_take_cross_slot(router) : KEYSPACE_NONE;
     const struct cluster_keyspace *keyspace =

@@ -3,11 +3,13 @@
 #include "base/check.h"
 #include "base/err.h"
 #include "base/mark.h"
+#include "base/os/heap.h"
 #include "db/reply.h"
 #include "node/context/context.h"
 #include "node/groups/groups.h"
-#include "node/router/private.h"
+#include "node/router/map/private.h"
 #include "node/router/request/requests.h"
+#include "node/router/request/router_state.h"
 
 #include <stdio.h>
 
@@ -91,10 +93,10 @@ static void retry_change(struct map_change *change)
 {
     struct router *router = change->router;
     Q_MARK(MAP_CHANGE_AGAIN);
-    if (list_is_empty(&router->map_retries)) {
-        router->map_retry_at_ms = router->ctx->now_ms + AGAIN_MS;
+    if (list_is_empty(&router->map_changes->retries)) {
+        router->map_changes->retry_at_ms = router->ctx->now_ms + AGAIN_MS;
     }
-    list_append(&router->map_retries, &change->link);
+    list_append(&router->map_changes->retries, &change->link);
 }
 
 static void take_answer(struct map_change *change, struct reader *r)
@@ -144,7 +146,7 @@ static void request_done(struct node_request *request, struct bytes reply)
         refuse_change(change, Q_EINVAL, text);
     } else {
         /* OUTCOMEUNKNOWN, or an error after which nothing was done: CLUSTERDOWN, BUSY, TRYAGAIN. */
-        change->in_doubt |= reply_outcome_of(reply) == REPLY_OUTCOME_IN_DOUBT;
+        change->in_doubt |= request->error == ERROR_OUTCOMEUNKNOWN;
         if (ctx->failure == Q_OK && ctx->now_ms + AGAIN_MS < change->deadline_ms) {
             retry_change(change);
         } else {
@@ -206,20 +208,27 @@ void router_change_map_cancel(struct router *router, struct map_change *change)
 
 /* ---- the node's turn ---- */
 
+void map_changes_init(struct router *router)
+{
+    router->map_changes = heap_alloc(sizeof *router->map_changes);
+    list_init(&router->map_changes->retries);
+}
+
 void map_change_turn(struct router *router)
 {
     cross_slot_turn(router);
-    if (list_is_empty(&router->map_retries) || router->ctx->now_ms < router->map_retry_at_ms) {
+    if (list_is_empty(&router->map_changes->retries) ||
+        router->ctx->now_ms < router->map_changes->retry_at_ms) {
         return;
     }
     /* Detach the list first: changes that fail again wait for a later turn. */
     struct list due;
     list_init(&due);
-    struct list *link = list_first(&router->map_retries);
+    struct list *link = list_first(&router->map_changes->retries);
     while (link != NULL) {
         list_remove(link);
         list_append(&due, link);
-        link = list_first(&router->map_retries);
+        link = list_first(&router->map_changes->retries);
     }
     link = list_first(&due);
     while (link != NULL) {
@@ -236,14 +245,15 @@ void map_change_turn(struct router *router)
 
 uint64_t map_change_deadline(const struct router *router)
 {
-    return list_is_empty(&router->map_retries) ? UINT64_MAX : router->map_retry_at_ms;
+    return list_is_empty(&router->map_changes->retries) ? UINT64_MAX
+                                                        : router->map_changes->retry_at_ms;
 }
 
 void map_change_stop(struct router *router)
 {
-    struct list *link = list_first(&router->map_retries);
+    struct list *link = list_first(&router->map_changes->retries);
     while (link != NULL) {
         abandon_change(LIST_ITEM(link, struct map_change, link));
-        link = list_first(&router->map_retries);
+        link = list_first(&router->map_changes->retries);
     }
 }

@@ -12,7 +12,7 @@
 #include "base/os/buf.h"
 #include "core/cluster/change/change.h"
 #include "core/cluster/replication.h"
-#include "node/router/router.h"
+#include "node/router/request/node_request.h"
 
 /* The default and the maximum timeout of a change. */
 #define MAP_CHANGE_MS_MAX 4800
@@ -38,7 +38,7 @@ struct map_change {
     /* Private. */
     struct router *router;
     struct node_request request;
-    struct list link; /* In router->map_retries, between attempts. */
+    struct list link; /* In the list of retries, between attempts. */
     struct buf command;
     uint64_t deadline_ms;
     uint32_t timeout_ms;
@@ -57,6 +57,7 @@ void router_change_map_cancel(struct router *router, struct map_change *change);
 
 /* ---- called by the node ---- */
 
+void map_changes_init(struct router *router);
 /* Retries the changes that are due. */
 void map_change_turn(struct router *router);
 uint64_t map_change_deadline(const struct router *router);

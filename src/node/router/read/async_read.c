@@ -10,8 +10,8 @@
 #include "node/context/payload.h"
 #include "node/groups/groups.h"
 #include "node/raft/replica.h"
-#include "node/router/private.h"
 #include "node/router/read/delete_prefetch.h"
+#include "node/router/request/router_state.h"
 
 /* Limit on the bytes of all fetches under way. Beyond it, reads block the loop, which holds clients
  * back. */
@@ -38,7 +38,7 @@ struct job {
 
 static bool has_room(const struct router *router)
 {
-    return router->ctx->env->fetcher != NULL && router->fetching.size < JOBS_SIZE_MAX;
+    return router->ctx->env->fetcher != NULL && router->fetching->size < JOBS_SIZE_MAX;
 }
 
 static bool is_worth_warming(const struct router *router)
@@ -56,7 +56,7 @@ Q_NOINLINE static struct job *start_job(struct router *router,
                                         const struct engine_miss *miss,
                                         size_t ahead)
 {
-    struct async_reads *fetching = &router->fetching;
+    struct async_reads *fetching = router->fetching;
     const size_t size = sizeof(struct job) + miss->key.size + miss->to.size;
     struct job *job = heap_alloc(size);
     job->size = size;
@@ -77,7 +77,7 @@ Q_NOINLINE static struct job *start_job(struct router *router,
 static void free_job(struct router *router, struct job *job)
 {
     Q_CHECK(list_is_empty(&job->reads));
-    router->fetching.size -= job->size;
+    router->fetching->size -= job->size;
     list_remove(&job->link);
     list_remove(&job->fetch.link); /* A stopped fetcher may still have it in a list. */
     heap_free(job);
@@ -130,16 +130,16 @@ Q_NOINLINE static struct job *warm_keys(struct warming warming, const struct req
 static size_t ahead_of(const struct node_request *request, const struct engine_miss *miss)
 {
     const unsigned search = miss->is_scan ? 0 : SEARCH_MISSES;
-    if (request->attempt.misses < search) {
+    if (request->of_read.misses < search) {
         return 0;
     }
-    const unsigned doublings = request->attempt.misses - search;
+    const unsigned doublings = request->of_read.misses - search;
     return AHEAD_MIN << (doublings < AHEAD_DOUBLINGS ? doublings : AHEAD_DOUBLINGS);
 }
 
 static void wait_before(struct list *place, struct node_request *request)
 {
-    request->attempt.was_confirmed = request->state != REQUEST_SUBMITTED;
+    request->of_read.was_confirmed = request->state != REQUEST_SUBMITTED;
     request_wait(request, REQUEST_FETCHING, place);
 }
 
@@ -149,7 +149,7 @@ static void resume_read(struct router *router, struct node_request *request)
 {
     struct replica *replica = groups_replica(router->groups, request->group);
     request_unlink_state(router, request);
-    if (!request->attempt.was_confirmed) {
+    if (!request->of_read.was_confirmed) {
         request->index = 0;
         request_hand_over(router, request, DISPATCH_START);
     } else if (replica == NULL || replica->raft.applied_index < request->index) {
@@ -164,13 +164,14 @@ static void resume_read(struct router *router, struct node_request *request)
 
 void async_read_init(struct router *router)
 {
-    list_init(&router->fetching.jobs);
-    list_init(&router->fetching.for_memory);
+    router->fetching = heap_alloc(sizeof *router->fetching);
+    list_init(&router->fetching->jobs);
+    list_init(&router->fetching->for_memory);
 }
 
 void async_read_deinit(struct router *router)
 {
-    struct list *jobs = &router->fetching.jobs;
+    struct list *jobs = &router->fetching->jobs;
     while (!list_is_empty(jobs)) {
         free_job(router, LIST_ITEM(jobs->next, struct job, link));
     }
@@ -186,8 +187,8 @@ bool async_read_follows(struct router *router,
         return false;
     }
     Q_MARK(FETCH_FOLLOWED);
-    if (request->attempt.misses == 0 && is_worth_warming(router)) {
-        request->attempt.misses++;
+    if (request->of_read.misses == 0 && is_worth_warming(router)) {
+        request->of_read.misses++;
         (void)warm_keys((struct warming){router, request->group, NULL}, &request->request);
     }
     request->index = replica->raft.applied_index;
@@ -197,8 +198,8 @@ bool async_read_follows(struct router *router,
 
 void async_read_begin_read(struct router *router, const struct node_request *request)
 {
-    struct async_reads *fetching = &router->fetching;
-    fetching->is_trying = has_room(router) && request->attempt.misses < MISSES_MAX;
+    struct async_reads *fetching = router->fetching;
+    fetching->is_trying = has_room(router) && request->of_read.misses < MISSES_MAX;
     if (fetching->is_trying) {
         router->ctx->env->fetcher->begin_try(router->ctx->env->fetcher->context);
     }
@@ -206,8 +207,8 @@ void async_read_begin_read(struct router *router, const struct node_request *req
 
 static bool has_missed(struct router *router, struct engine_miss *out_miss)
 {
-    const bool has_tried = router->fetching.is_trying;
-    router->fetching.is_trying = false;
+    const bool has_tried = router->fetching->is_trying;
+    router->fetching->is_trying = false;
     return has_tried &&
            router->ctx->env->fetcher->end_try(router->ctx->env->fetcher->context, out_miss);
 }
@@ -228,7 +229,7 @@ bool async_read_end_read(struct router *router,
     }
     Q_MARK_IF(FETCH_FOR_SCAN, miss.is_scan);
     struct job *job = start_job(router, &miss, ahead_of(request, &miss));
-    if (request->attempt.misses++ == 0) {
+    if (request->of_read.misses++ == 0) {
         job = warm_keys((struct warming){router, request->group, job}, &request->request);
     }
     request->index = replica->raft.applied_index;
@@ -245,16 +246,16 @@ Q_NOINLINE bool async_read_awaits_memory(struct router *router,
         ledger_release(router->ctx->ledger, ledger_claim_of(CLAIM_READ, request->id));
         return false;
     }
-    request->attempt.misses = MISSES_OF_CLAIM;
+    request->of_read.misses = MISSES_OF_CLAIM;
     request->index = replica->raft.applied_index;
-    wait_before(&router->fetching.for_memory, request);
+    wait_before(&router->fetching->for_memory, request);
     return true;
 }
 
 void async_read_poll_memory(struct router *router)
 {
     struct memory_ledger *ledger = router->ctx->ledger;
-    struct list *all = &router->fetching.for_memory;
+    struct list *all = &router->fetching->for_memory;
     struct list due;
     list_init(&due);
     size_t vacancies = LEDGER_CLAIMS_MAX - ledger->claim_count;
@@ -263,7 +264,7 @@ void async_read_poll_memory(struct router *router)
         struct node_request *request = request_at(link);
         const ledger_claim_id claim = ledger_claim_of(CLAIM_READ, request->id);
         link = link->next;
-        if (request->attempt.misses == MISSES_OF_CLAIM) {
+        if (request->of_read.misses == MISSES_OF_CLAIM) {
             const bool is_granted = ledger_renew(ledger, claim);
             /* A read that found the ledger's queue full makes its claim again. */
             const bool asks_again =
@@ -283,7 +284,7 @@ void async_read_poll_memory(struct router *router)
 
 bool async_read_awaits_key(struct router *router, struct node_request *request)
 {
-    if (request->attempt.misses > 0 || request->state != REQUEST_SUBMITTED ||
+    if (request->of_read.misses > 0 || request->state != REQUEST_SUBMITTED ||
         request_is_write(request) || !is_worth_warming(router) ||
         groups_leaderless(router->groups, request->group) == NULL) {
         return false;
@@ -292,7 +293,7 @@ bool async_read_awaits_key(struct router *router, struct node_request *request)
     if (job == NULL) {
         return false;
     }
-    request->attempt.misses++;
+    request->of_read.misses++;
     wait_before(&job->reads, request);
     return true;
 }
@@ -327,12 +328,12 @@ void router_fetched(struct router *router, struct fetch *fetch)
     while (!list_is_empty(&job->reads)) {
         struct node_request *request = LIST_ITEM(job->reads.next, struct node_request, link);
         if (fetch->has_failed) {
-            request->attempt.misses = MISSES_MAX; /* Read directly, which reports any error. */
+            request->of_read.misses = MISSES_MAX; /* Read directly, which reports any error. */
         }
         if (router->ctx->failure == Q_OK) {
             resume_read(router, request);
         } else {
-            request_refuse(router, request, "CLUSTERDOWN", router->ctx->failure_text);
+            request_refuse(router, request, ERROR_CLUSTERDOWN, router->ctx->failure_text);
         }
     }
     free_job(router, job);
@@ -340,5 +341,5 @@ void router_fetched(struct router *router, struct fetch *fetch)
 
 uint64_t node_fetches_total(const struct router *router)
 {
-    return router->fetching.fetches_total;
+    return router->fetching->fetches_total;
 }

@@ -9,7 +9,7 @@
 #define Q_NODE_ROUTER_READ_ASYNC_READ_H
 
 #include "node/env.h"
-#include "node/router/router.h"
+#include "node/router/request/node_request.h"
 
 struct replica;
 

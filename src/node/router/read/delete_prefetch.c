@@ -8,7 +8,7 @@
 #include "node/background/bulk_scan.h"
 #include "node/context/context.h"
 #include "node/raft/replica.h"
-#include "node/router/private.h"
+#include "node/router/request/router_state.h"
 
 /* The most bytes that one OP_CLEAN visits. The scan stays between one and two slices ahead of the
  * deletion. */

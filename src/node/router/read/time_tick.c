@@ -6,14 +6,16 @@
  * far, the leader proposes an entry that does nothing else. Reads never hide a key by the clock
  * alone: a key that one leader hides, another leader could show again.
  */
+#include "node/router/read/time_tick.h"
+
 #include "base/mark.h"
 #include "core/hlc/hlc.h"
 #include "node/context/context.h"
 #include "node/links/cluster_clock.h"
 #include "node/raft/replica.h"
 #include "node/raft/shard_clock.h"
-#include "node/router/private.h"
 #include "node/router/request/requests.h"
+#include "node/router/request/router_state.h"
 
 #define TICK_EVERY_MS 100
 

@@ -1,11 +1,13 @@
 /* WAIT: counts the followers that have everything the leader had committed when it was asked. */
+#include "node/router/read/wait_replicas.h"
+
 #include "base/mark.h"
 #include "db/reply.h"
 #include "node/context/context.h"
 #include "node/groups/groups.h"
 #include "node/raft/replica.h"
-#include "node/router/private.h"
 #include "node/router/request/requests.h"
+#include "node/router/request/router_state.h"
 
 static int64_t count_others(const struct replica *replica, raft_index index)
 {

@@ -8,8 +8,8 @@
 #include "node/links/peers.h"
 #include "node/raft/apply/recent_messages.h"
 #include "node/raft/replica.h"
-#include "node/router/private.h"
 #include "node/router/request/requests.h"
+#include "node/router/request/router_state.h"
 
 static uint64_t silence_max_ms(const struct node_context *ctx)
 {

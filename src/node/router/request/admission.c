@@ -8,7 +8,7 @@
 #include "node/context/context.h"
 #include "node/context/log_memory.h"
 #include "node/groups/disk_space.h"
-#include "node/router/private.h"
+#include "node/router/request/router_state.h"
 
 #include <stdio.h>
 
@@ -30,12 +30,12 @@ Q_NOINLINE static bool takes_many_arguments(struct node_context *ctx, struct nod
         (void)snprintf(text, sizeof text,
                        "within this node's memory budget a command may have at most %zu arguments",
                        affordable > REQUEST_ARGS_FEW ? affordable : REQUEST_ARGS_FEW);
-        request_refuse_unsubmitted(request, "TOOBIG", text);
+        request_refuse_unsubmitted(request, ERROR_TOOBIG, text);
         return false;
     }
     if (keyspace_is_leaderless(ctx, request->request.keyspace)) {
         request_refuse_unsubmitted(
-            request, "TOOBIG",
+            request, ERROR_TOOBIG,
             "in a leaderless keyspace a command may have at most 65536 arguments");
         return false;
     }
@@ -97,7 +97,7 @@ static bool has_space_in(struct router *router, struct node_request *request, gr
         return true;
     }
     disk_space_count_refusal(router->groups);
-    request_refuse(router, request, "NOSPACE", why);
+    request_refuse(router, request, ERROR_NOSPACE, why);
     return false;
 }
 
@@ -131,7 +131,7 @@ bool admission_expects_space(struct router *router, struct node_request *request
 bool admission_takes_write(struct router *router, struct node_request *request)
 {
     if (router->ctx->has_split_brain && request_is_client_write(request)) {
-        request_refuse(router, request, "CLUSTERDOWN",
+        request_refuse(router, request, ERROR_CLUSTERDOWN,
                        "split brain: another cluster has the same nodes, so this one refuses "
                        "writes; nothing was done; see `quorate split-brain status`");
         return false;
@@ -141,7 +141,7 @@ bool admission_takes_write(struct router *router, struct node_request *request)
     }
     if (request->group != CLUSTER_GROUP_ROOT && op_adds_data(request->request.op) &&
         is_overloaded(router)) {
-        request_refuse(router, request, "BUSY",
+        request_refuse(router, request, ERROR_BUSY,
                        "writes arrive faster than they can be stored; nothing was done");
         return false;
     }

@@ -4,7 +4,7 @@
 #ifndef Q_NODE_ROUTER_REQUEST_ADMISSION_H
 #define Q_NODE_ROUTER_REQUEST_ADMISSION_H
 
-#include "node/router/router.h"
+#include "node/router/request/node_request.h"
 
 /* False for internal entries that only maintain the shard. */
 bool request_is_client_write(const struct node_request *request);

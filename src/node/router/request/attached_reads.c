@@ -6,7 +6,8 @@
 #include "node/context/context.h"
 #include "node/groups/groups.h"
 #include "node/links/peers.h"
-#include "node/router/private.h"
+#include "node/router/request/origin.h"
+#include "node/router/request/router_state.h"
 
 void attached_reads_init(struct router *router)
 {
@@ -54,8 +55,7 @@ Q_NOINLINE bool attached_reads_fit(const struct router *router, const struct nod
     }
     /* A long attached read keeps its snapshot while it waits. So while snapshots fill the memory,
      * writes wait for the reads before them. */
-    if (!list_is_empty(&router->long_runs.all) &&
-        engine_is_full_of_snapshots(router->ctx->engine)) {
+    if (router->long_run_count > 0 && engine_is_full_of_snapshots(router->ctx->engine)) {
         Q_MARK(ATTACHING_AWAITS_SNAPSHOTS);
         return false;
     }
@@ -121,7 +121,7 @@ struct node_request *attached_reads_release(struct router *router, const struct 
 
 void attached_reads_refuse(struct router *router, struct node_request *read)
 {
-    request_refuse(router, read, "TRYAGAIN", ATTACHED_READ_LOST_TEXT);
+    request_refuse(router, read, ERROR_TRYAGAIN, ATTACHED_READ_LOST_TEXT);
 }
 
 void attached_reads_fail(struct router *router, struct replica *replica)

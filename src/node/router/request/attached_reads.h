@@ -10,7 +10,7 @@
 #define Q_NODE_ROUTER_REQUEST_ATTACHED_READS_H
 
 #include "node/raft/replica.h"
-#include "node/router/router.h"
+#include "node/router/request/node_request.h"
 
 /* An attached read names its write's entry in `term` and `index`. For a forwarded write these are
  * not known, so `term` is TERM_OF_FORWARD and `index` is the sequence number of the write's

@@ -8,12 +8,14 @@
  * A reshard breaks that rule: a lagging replica may have an old value of a key that has left and
  * come back. So a replica answers only if a leader has told it the shard's time since the reshard.
  */
+#include "node/router/request/causality.h"
+
 #include "base/mark.h"
 #include "node/context/context.h"
 #include "node/groups/groups.h"
 #include "node/raft/replica.h"
-#include "node/router/private.h"
 #include "node/router/request/requests.h"
+#include "node/router/request/router_state.h"
 
 static const struct cluster_keyspace *keyspace_of(const struct node_context *ctx, group_id group)
 {
@@ -38,7 +40,7 @@ struct bytes causality_to_send(const struct router *router,
         return request->request.token;
     }
     if (!of->is_bound && of->seen == 0) {
-        return bytes_of(memory, 0); /* For a leaderless shard, request_submit sets is_bound. */
+        return bytes_of(memory, 0); /* For a leaderless shard, request_enter sets is_bound. */
     }
     struct writer w = writer_of(memory, TOKEN_SIZE_MAX);
     if (group_is_leaderless(router->groups, request->group)) {
@@ -112,15 +114,16 @@ void causality_ask_leader(const struct node_context *ctx, struct node_request *r
 {
     const struct cluster_keyspace *keyspace =
         is_causal_read(request) ? keyspace_of(ctx, request->group) : NULL;
-    request->confirms = keyspace != NULL && keyspace->next_count == 0 ? keyspace->changed : 0;
+    request->of_request.confirms =
+        keyspace != NULL && keyspace->next_count == 0 ? keyspace->changed : 0;
 }
 
 void causality_confirmed(struct router *router, const struct node_request *request, hlc_time time)
 {
     struct replica *replica =
-        request->confirms > 0 ? groups_replica(router->groups, request->group) : NULL;
-    if (replica != NULL && request->confirms > replica->requests->confirmed_for) {
-        replica->requests->confirmed_for = request->confirms;
+        request->of_request.confirms > 0 ? groups_replica(router->groups, request->group) : NULL;
+    if (replica != NULL && request->of_request.confirms > replica->requests->confirmed_for) {
+        replica->requests->confirmed_for = request->of_request.confirms;
         replica->requests->confirmed_time = time;
     }
 }

@@ -9,11 +9,12 @@
 #include "db/reply.h"
 #include "node/context/context.h"
 #include "node/context/payload.h"
-#include "node/router/private.h"
+#include "node/router/request/causality.h"
 #include "node/router/request/pipeline_lanes.h"
 #include "node/router/request/request_body.h"
 #include "node/router/request/requests.h"
 #include "node/router/request/results.h"
+#include "node/router/request/router_state.h"
 #include "node/router/request/timing.h"
 
 #include <stdarg.h>
@@ -29,7 +30,7 @@ void request_unlink_state(struct router *router, struct node_request *request)
     } else if (request->state == REQUEST_ROUTING) {
         payload_unref(request->routing.redirect);
     }
-    if (request->result_size > 0) {
+    if (request->of_request.result_size > 0) {
         result_release(router, request);
     }
     request_move(request, REQUEST_SUBMITTED);
@@ -82,12 +83,13 @@ void request_leave_transaction(struct router *router, struct node_request *reque
     router->request_count++;
 }
 
-Q_NOINLINE Q_FLATTEN void request_finish(struct router *router,
-                                         struct node_request *request,
-                                         struct bytes reply)
+Q_NOINLINE Q_FLATTEN static void end_request(struct router *router,
+                                             struct node_request *request,
+                                             enum error_code error,
+                                             struct bytes reply)
 {
     Q_CHECK(request->state != REQUEST_DONE);
-    const enum reply_outcome outcome = reply_outcome_of(reply);
+    const enum reply_outcome outcome = error_outcome(error);
     struct reply_redirect elsewhere;
     if (outcome == REPLY_OUTCOME_REDIRECT && !request_is_remote(request) &&
         reply_is_redirect(reply, &elsewhere)) {
@@ -110,12 +112,17 @@ Q_NOINLINE Q_FLATTEN void request_finish(struct router *router,
     }
     request_unlink(router, request);
     lanes_leave(router, request);
-    request->done(request, reply);
+    request_answer(request, error, reply);
+}
+
+void request_finish(struct router *router, struct node_request *request, struct bytes reply)
+{
+    end_request(router, request, reply_error_code(reply), reply);
 }
 
 void request_fail(struct router *router,
                   struct node_request *request,
-                  const char *prefix,
+                  enum error_code error,
                   const char *format,
                   ...)
 {
@@ -125,8 +132,8 @@ void request_fail(struct router *router,
     (void)vsnprintf(text, sizeof text, format, arguments);
     va_end(arguments);
     struct buf reply = {0};
-    reply_error(&reply, prefix, "%s", text);
-    request_finish(router, request, buf_bytes(&reply));
+    reply_error(&reply, error_prefix(error), "%s", text);
+    end_request(router, request, error, buf_bytes(&reply));
     buf_deinit(&reply);
 }
 
@@ -134,11 +141,11 @@ Q_NOINLINE void request_finish_unknown(struct router *router, struct node_reques
 {
     Q_MARK(REQUEST_IN_DOUBT);
     if (request->index > 0 && request->term > 0) {
-        request_fail(router, request, "OUTCOMEUNKNOWN",
+        request_fail(router, request, ERROR_OUTCOMEUNKNOWN,
                      "%u.%llu.%llu the write may or may not take effect", request->group,
                      (unsigned long long)request->term, (unsigned long long)request->index);
     } else {
-        request_fail(router, request, "OUTCOMEUNKNOWN",
+        request_fail(router, request, ERROR_OUTCOMEUNKNOWN,
                      "- the write was sent to the leader and may or may not take effect");
     }
 }
@@ -146,7 +153,7 @@ Q_NOINLINE void request_finish_unknown(struct router *router, struct node_reques
 /* After an attempt in doubt, a refusal would wrongly promise that the write had no effect. */
 Q_NOINLINE void request_refuse(struct router *router,
                                struct node_request *request,
-                               const char *prefix,
+                               enum error_code error,
                                const char *text)
 {
     if (request->maybe_executed || request->state == REQUEST_RESOLVING) {
@@ -156,12 +163,12 @@ Q_NOINLINE void request_refuse(struct router *router,
     }
     request->refused = true;
     lanes_release_reads(router, request);
-    request_fail(router, request, prefix, "%s", text);
+    request_fail(router, request, error, "%s", text);
 }
 
 void request_refuse_gone(struct router *router, struct node_request *request)
 {
-    request_refuse(router, request, "ERR", "the keyspace was dropped; nothing was done");
+    request_refuse(router, request, ERROR_ERR, "the keyspace was dropped; nothing was done");
 }
 
 void request_refuse_remotely(struct router *router,

@@ -2,7 +2,7 @@
 
 #include "db/script/lua/sandbox.h"
 #include "node/context/context.h"
-#include "node/router/private.h"
+#include "node/router/request/router_state.h"
 
 #define EXTENSION_MS 1000
 /* A lock queue that keeps moving may extend a deadline by up to this many request timeouts. */

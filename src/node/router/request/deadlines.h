@@ -3,7 +3,7 @@
 #ifndef Q_NODE_ROUTER_REQUEST_DEADLINES_H
 #define Q_NODE_ROUTER_REQUEST_DEADLINES_H
 
-#include "node/router/router.h"
+#include "node/router/request/node_request.h"
 
 /* The time that a request is allowed for its size: a second for each 2 MiB. At 100 Mbit/s that
  * covers a forward, and a leader that shares its link between four followers. */

@@ -6,9 +6,9 @@
 #include "db/reply.h"
 #include "db/transaction.h"
 #include "node/context/context.h"
-#include "node/router/private.h"
 #include "node/router/request/requests.h"
 #include "node/router/request/restore_guard.h"
+#include "node/router/request/router_state.h"
 
 #include <stdio.h>
 
@@ -67,13 +67,13 @@ const struct cluster_keyspace *node_keyspace_at(const struct node_context *ctx, 
 
 const char *node_keyspace_missing(const struct node_context *ctx,
                                   keyspace_id id,
-                                  const char **out_prefix)
+                                  enum error_code *out_error)
 {
     if (!ctx->booted && ctx->view.map->keyspace_count == 0) {
-        *out_prefix = "CLUSTERDOWN";
+        *out_error = ERROR_CLUSTERDOWN;
         return "this node is not a member of a cluster yet; see /status";
     }
-    *out_prefix = "ERR";
+    *out_error = ERROR_ERR;
     return id == KEYSPACE_NONE
                ? "there is no keyspace of number 0; SELECT another one: `quorate keyspace list` "
                  "shows them"
@@ -98,17 +98,15 @@ group_id node_group_of_slot(const struct node_context *ctx, keyspace_id keyspace
     return view_group_of_slot(&ctx->view, keyspace, slot);
 }
 
-bool keyspace_crosses_shards(const struct node_context *ctx,
-                             const struct cluster_keyspace *keyspace)
+bool keyspace_crosses_shards(const struct cluster_keyspace *keyspace)
 {
-    (void)ctx;
     return keyspace != NULL && keyspace->engine == CLUSTER_ENGINE_RAFT &&
            !keyspace->refuses_cross_shard;
 }
 
-bool keyspace_has_slot_rule(const struct node_context *ctx, const struct cluster_keyspace *keyspace)
+bool keyspace_has_slot_rule(const struct cluster_keyspace *keyspace)
 {
-    return keyspace_has_several_shards(keyspace) && !keyspace_crosses_shards(ctx, keyspace);
+    return keyspace_has_several_shards(keyspace) && !keyspace_crosses_shards(keyspace);
 }
 
 uint64_t node_point_of_key(const struct node_context *ctx, keyspace_id keyspace, struct bytes key)
@@ -152,15 +150,15 @@ static void watch_for_cross_slot(struct router *router,
 Q_NOINLINE static bool answer_nothing(const struct node_context *ctx, struct node_request *request)
 {
     if (!ctx->booted) {
-        const char *prefix = NULL;
-        const char *text = node_keyspace_missing(ctx, KEYSPACE_NONE, &prefix);
-        request_refuse_unsubmitted(request, prefix, text);
+        enum error_code error = ERROR_NONE;
+        const char *text = node_keyspace_missing(ctx, KEYSPACE_NONE, &error);
+        request_refuse_unsubmitted(request, error, text);
         return false;
     }
     struct buf reply = {0};
     reply_status(&reply, "OK");
     request_move(request, REQUEST_DONE);
-    request->done(request, buf_bytes(&reply));
+    request_answer(request, ERROR_NONE, buf_bytes(&reply));
     buf_deinit(&reply);
     return false;
 }
@@ -210,7 +208,7 @@ Q_NOINLINE static void refuse_version(const struct node_context *ctx,
                                       uint16_t version)
 {
     if (!ctx->booted) {
-        request_refuse_unsubmitted(request, "CLUSTERDOWN",
+        request_refuse_unsubmitted(request, ERROR_CLUSTERDOWN,
                                    "the cluster has not formed yet; see /status");
         return;
     }
@@ -218,7 +216,7 @@ Q_NOINLINE static void refuse_version(const struct node_context *ctx,
     (void)snprintf(text, sizeof text,
                    "%s needs cluster version %u: run `quorate upgrade finalize` first",
                    op_infos[op].name, (unsigned)version);
-    request_refuse_unsubmitted(request, "ERR", text);
+    request_refuse_unsubmitted(request, ERROR_ERR, text);
 }
 
 /* The version gate: the previous release could neither read the request nor apply it. */
@@ -241,9 +239,9 @@ bool keyspace_admits(struct router *router, struct node_request *request)
     }
     const struct cluster_keyspace *keyspace = node_keyspace(router->ctx, request->request.keyspace);
     if (keyspace == NULL) {
-        const char *prefix = NULL;
-        const char *text = node_keyspace_missing(router->ctx, request->request.keyspace, &prefix);
-        request_refuse_unsubmitted(request, prefix, text);
+        enum error_code error = ERROR_NONE;
+        const char *text = node_keyspace_missing(router->ctx, request->request.keyspace, &error);
+        request_refuse_unsubmitted(request, error, text);
         return false;
     }
     request->is_guarded = !request->is_of_restore;
@@ -252,12 +250,12 @@ bool keyspace_admits(struct router *router, struct node_request *request)
     }
     const char *why = why_not(keyspace, &request->request);
     if (why != NULL) {
-        request_refuse_unsubmitted(request, "ERR", why);
+        request_refuse_unsubmitted(request, ERROR_ERR, why);
         return false;
     }
     if (op_has(op, COMMAND_OF_SLOT) && !placement_has_whole_slots(keyspace)) {
         request_refuse_unsubmitted(
-            request, "ERR",
+            request, ERROR_ERR,
             placement_has_prefixes(keyspace)
                 ? SLOTS_ARE_SPLIT
                 : "this keyspace is not placed by hash slots: ask for a keyspace "

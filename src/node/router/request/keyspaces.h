@@ -9,6 +9,7 @@
 #include "base/bytes.h"
 #include "core/cluster/map.h"
 #include "core/cluster/restore_mark.h"
+#include "db/reply_outcome.h"
 #include "node/parts.h"
 
 /* Lookups return NULL if there is no such keyspace. KEYSPACE_NONE means keyspace 0, a connection's
@@ -26,10 +27,10 @@ const struct cluster_keyspace *node_keyspace_by_name(const struct node_context *
 size_t node_keyspace_count(const struct node_context *ctx);
 const struct cluster_keyspace *node_keyspace_at(const struct node_context *ctx, size_t place);
 
-/* The error text and prefix for a missing keyspace. Both are static. */
+/* The error for a missing keyspace, and its static text. */
 const char *node_keyspace_missing(const struct node_context *ctx,
                                   keyspace_id id,
-                                  const char **out_prefix);
+                                  enum error_code *out_error);
 
 /* The group that has the key. The keyspace must exist. */
 group_id node_group_of_key(const struct node_context *ctx, keyspace_id keyspace, struct bytes key);
@@ -48,22 +49,31 @@ static inline bool keyspace_has_several_shards(const struct cluster_keyspace *ke
 }
 
 /* Whether the keyspace supports transactions across shards. `keyspace` may be NULL. */
-bool keyspace_crosses_shards(const struct node_context *ctx,
-                             const struct cluster_keyspace *keyspace);
+bool keyspace_crosses_shards(const struct cluster_keyspace *keyspace);
 /* Whether the keys of an atomic operation must be in one slot. */
-bool keyspace_has_slot_rule(const struct node_context *ctx,
-                            const struct cluster_keyspace *keyspace);
+bool keyspace_has_slot_rule(const struct cluster_keyspace *keyspace);
 
 /* A value for the field `a` of OP_DBSIZE, in a Raft keyspace. The reply is
  * then [keys, keys that will expire], or TRYAGAIN if counting would take a scan. */
 #define DBSIZE_AT_ONCE 1
+/* A value for the field `a` of OP_DBSIZE, in a Raft keyspace at cluster version 8. The reply is
+ * then [live bytes, those of keys with a TTL], as an eviction policy would count them. It takes a
+ * scan. */
+#define DBSIZE_LIVE_BYTES 2
 
 /* keyspace_note_cross_slot notes that an atomic operation has used keys of several slots.
  * node/router/map/cross_slot.c takes the note with keyspace_take_cross_slot (KEYSPACE_NONE = there
  * is none), and records it in the map. */
 void keyspace_note_cross_slot(struct router *router, keyspace_id id);
 keyspace_id keyspace_take_cross_slot(struct router *router);
-/* A SCAN cursor at a random position. The keyspace must exist. */
-int64_t node_random_cursor(const struct node_context *ctx, keyspace_id keyspace, uint64_t random);
+
+struct node_request;
+struct request;
+
+/* Returns false, after refusing the request, if its keyspace is missing or does not support it. */
+bool keyspace_admits(struct router *router, struct node_request *request);
+bool keyspace_is_leaderless(const struct node_context *ctx, keyspace_id id);
+/* The group of an admitted request that concerns only one. */
+group_id keyspace_group_of(const struct node_context *ctx, const struct request *request);
 
 #endif

@@ -3,7 +3,7 @@
 #include "base/inline.h"
 #include "db/transaction.h"
 #include "node/context/context.h"
-#include "node/router/private.h"
+#include "node/router/request/router_state.h"
 
 /* The retry delay starts at 2 ms and doubles up to 64 ms. */
 #define DOUBLINGS_MAX 6

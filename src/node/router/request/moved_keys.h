@@ -3,7 +3,15 @@
 #ifndef Q_NODE_ROUTER_REQUEST_MOVED_KEYS_H
 #define Q_NODE_ROUTER_REQUEST_MOVED_KEYS_H
 
-#include "node/router/router.h"
+#include "node/router/request/node_request.h"
+
+/* The `reservation` of a request that has met a lock but has no reservation, and so only retries
+ * after a delay. */
+#define RESERVATION_NONE UINT32_MAX
+/* A command that waits for its reservation also retries after this long, which costs no log entry.
+ * The command may be able to run before the reservation is granted: a read is not blocked by shared
+ * locks or by the write pause of a backup. */
+#define RESERVED_RETRY_MS UINT64_C(128)
 
 /* Finds the group that has the keys of a request. */
 struct group_finder {

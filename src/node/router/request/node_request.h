@@ -7,8 +7,8 @@
 #include "base/list.h"
 #include "core/leaderless/token.h"
 #include "db/request.h"
-#include "node/router/request/attempt.h"
 #include "node/router/request/pipeline.h"
+#include "node/router/request/request_parts.h"
 #include "node/router/request/request_state.h"
 #include "node/router/request/request_times.h"
 
@@ -32,7 +32,8 @@ struct node_request {
     /* In: called exactly once, maybe from within router_submit; `reply` (db/reply.h) is borrowed
      * during the call. */
     void (*done)(struct node_request *request, struct bytes reply);
-    void *owner; /* In: for the caller. */
+    enum error_code error; /* Out: that of the reply, which need not be searched for it. */
+    void *owner;           /* In: for the caller. */
     /* In: the caller has just submitted another request, whose reading of the clock also serves for
      * this request's deadline. */
     bool shares_clock;
@@ -69,64 +70,83 @@ struct node_request {
     const struct retry_policy *retry;
     struct request_times times; /* Out: the node adds to it. */
 
-    /* The remaining fields are private to the node. Capitals name states (request_state.h). */
+    /* The remaining fields are private to the node. First those that several folders share. */
     struct list link;          /* In the list of its state. */
     struct list deadline_link; /* In router->deadlines. */
-    struct hash_link id_link;  /* In router->forwarded, or in the table of attached reads. */
+    struct hash_link id_link;  /* In the table of forwards, or in that of attached reads. */
     struct pipeline_place order;
-    struct request_attempt attempt;
     enum request_state state; /* Changed by request_move alone. */
+    group_id group;           /* The shard that the request is routed to. */
     uint64_t id;
     uint64_t deadline_ms;
-    group_id group;          /* The shard that the request is routed to. */
-    uint32_t reservation;    /* UNSETTLED: cross_shard/reservations.h; 0 = it has met no lock. */
     struct payload *payload; /* One reference. NULL only for a small read (request_body.h). */
     size_t body_size;        /* The request's share of router->request_bytes. */
-    uint64_t key_place;      /* Cached position of a read's key in storage; 0 = not computed. */
     struct bytes *heap_args; /* Owned: request.args, unless they fit in `inline_args`. */
     raft_index index;
     raft_term term;
-    uint64_t read_context;
-    uint64_t confirms;    /* Causal read: the keyspace's version when the leader was asked. */
-    uint32_t attempts;    /* How often it was sent to a guessed replica. */
-    uint32_t turned_away; /* Rejections because keys had moved or were locked. */
-    uint64_t again_ms;    /* UNSETTLED: time of the next try. */
-    uint64_t read_now_ms; /* The leader's clock at the first try of a read; 0 = none. */
+    uint64_t read_now_ms;  /* The leader's clock at the first try of a read; 0 = none. */
+    uint32_t attempts;     /* How often it was sent to a guessed replica. */
+    uint32_t turned_away;  /* Rejections because keys had moved or were locked. */
+    uint32_t reservation;  /* See cross_shard/reservations.h; 0 = it has met no lock. */
+    uint32_t extended_ms;  /* Added to the deadline for a stalled node or a paused shard. */
+    node_id forwarded_to;  /* The last recipient, or NODE_NONE. Callers may read it. */
+    node_id only_to;       /* The node to inspect, or the leaderless replica to try first. */
+    bool waits_for_script; /* It is parked because a script holds it up. */
+    bool is_part;          /* Part of an admitted request, so exempt from the limits. */
+    bool is_guarded;       /* An unfinished restore refuses it (restore_guard.h). */
+    bool is_remote;        /* Another node has forwarded it: it is a struct remote_request. */
+    bool maybe_executed;   /* An earlier attempt may take effect. */
+    bool refused;          /* The request has ended and certainly had no effect. */
+    bool is_unlogged;      /* A write that waits or has waited here like a read. */
+
+    /* Only the router's folder NAME may look into `of_NAME` (scripts/tidy.py). */
+    struct request_accounts of_request;
+    struct forward_attempt of_forward;
+    struct read_attempt of_read;
+    struct engine_attempt of_engine;
+
+    /* What the request keeps while it is in one state (request_state.h). */
     union {
-        uint64_t due_ms;          /* DUE: the shard time that a read waits for. */
-        raft_index awaited_index; /* With is_unlogged: the last entry that the reply depends on. */
-    };
-    node_id forwarded_to;   /* The last recipient, or NODE_NONE. Callers may read it. */
-    size_t reply_start;     /* COMPLETING: offset in replica_batch_replies. */
-    size_t reply_size;      /* COMPLETING: SIZE_MAX = the entry was overwritten. */
-    uint32_t hops;          /* Consecutive leader hints followed. */
-    uint32_t extended_ms;   /* Added to the deadline for a stalled node or a paused shard. */
-    uint32_t result_size;   /* The request's share of router->result_bytes. */
-    uint32_t charged_at_ms; /* When waiting time was last accounted (timing.h). */
-    bool waits_for_script;  /* PARKED because a script holds it up. */
-    bool is_part;           /* Part of an admitted request, so exempt from the limits. */
-    bool is_guarded;        /* An unfinished restore refuses it (restore_guard.h). */
-    bool is_remote;         /* Another node has forwarded it: it is a struct remote_request. */
-    node_id only_to;        /* The node to inspect, or the leaderless replica to try first. */
-    bool maybe_executed;    /* An earlier attempt may take effect. */
-    bool refused;           /* The request has ended and certainly had no effect. */
-    bool is_unlogged;       /* A write that waits or has waited here like a read. */
-    union {
-        struct round *round; /* COORDINATED: owned. */
-        struct {
-            void *state;
-            request_stop_fn stop;
-        } work; /* BLOCKED, SCATTERED, TRANSACTING, COUNTING: see request_begin_work. */
         struct {
             enum dispatch_step step;
             struct payload *redirect; /* One reference to the reply, or NULL. */
         } routing;                    /* ROUTING */
+        uint64_t again_ms;            /* UNSETTLED: time of the next try. */
+        struct {
+            size_t reply_start; /* Offset in replica_batch_replies. */
+            size_t reply_size;  /* SIZE_MAX = the entry was overwritten. */
+        } completing;           /* COMPLETING */
+        uint64_t read_context;  /* READING */
+        uint64_t due_ms;        /* DUE: the shard time that a read waits for. */
+        struct round *round;    /* COORDINATED: owned. */
+        struct {
+            void *state;
+            request_stop_fn stop;
+        } work; /* BLOCKED, SCATTERED, TRANSACTING, COUNTING: see request_begin_work. */
     };
+
     /* The remaining fields are written before they are read, so they need no zeroing. */
     struct payload *held_reply; /* With is_unlogged: one reference, or NULL. */
     struct bytes inline_args[REQUEST_INLINE_ARGS];
     uint8_t inline_bytes[REQUEST_INLINE_BYTES]; /* The arguments of a small read. */
 };
+
+/* Abandons the request: `done` will not be called. A write may still take effect. */
+void router_cancel(struct router *router, struct node_request *request);
+
+static inline enum reply_outcome request_outcome(const struct node_request *request)
+{
+    return error_outcome(request->error);
+}
+
+/* Gives a request that has ended its reply. */
+static inline void request_answer(struct node_request *request,
+                                  enum error_code error,
+                                  struct bytes reply)
+{
+    request->error = error;
+    request->done(request, reply);
+}
 
 /* Like assigning {.request = *asked}, but cheaper. */
 static inline void node_request_init(struct node_request *request, const struct request *asked)

@@ -2,7 +2,7 @@
 
 #include "node/context/context.h"
 #include "node/groups/groups.h"
-#include "node/router/private.h"
+#include "node/router/request/router_state.h"
 
 uint64_t origin_process_of(node_id id, uint64_t incarnation)
 {

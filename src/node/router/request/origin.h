@@ -4,7 +4,7 @@
 #ifndef Q_NODE_ROUTER_REQUEST_ORIGIN_H
 #define Q_NODE_ROUTER_REQUEST_ORIGIN_H
 
-#include "node/router/router.h"
+#include "node/router/request/node_request.h"
 
 /* The number that names one incarnation of a node in origins. */
 uint64_t origin_process_of(node_id id, uint64_t incarnation);

@@ -2,7 +2,7 @@
 
 #include "base/check.h"
 #include "base/os/heap.h"
-#include "node/router/router.h"
+#include "node/router/request/requests.h"
 
 void pipeline_deinit(struct pipeline *pipeline)
 {
@@ -33,9 +33,9 @@ void pipeline_resume(struct pipeline *pipeline, enum on_error on_error)
     pipeline->is_halted = false;
 }
 
-const char *pipeline_halt_prefix(const struct pipeline *pipeline)
+enum error_code pipeline_halt_error(const struct pipeline *pipeline)
 {
-    return reply_outcome_is_transient(pipeline->halt_cause) ? "TRYAGAIN" : "HALTED";
+    return reply_outcome_is_transient(pipeline->halt_cause) ? ERROR_TRYAGAIN : ERROR_HALTED;
 }
 
 keyspace_id pipeline_single_lane(enum op op, const struct cluster_keyspace *keyspace)

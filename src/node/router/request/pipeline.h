@@ -112,10 +112,12 @@ void pipeline_deinit(struct pipeline *pipeline);
 /* Records that a command of the connection was refused or has an unknown outcome, in the node or in
  * the front end. This may halt the pipeline. */
 void pipeline_note_outcome(struct pipeline *pipeline, enum reply_outcome outcome);
+/* Call it when the pipeline's announcing_count has fallen to 0. */
+void router_resume_pipeline(struct router *router, struct pipeline *pipeline);
 /* Accepts requests again after a halt. `on_error` sets which errors halt the pipeline next. */
 void pipeline_resume(struct pipeline *pipeline, enum on_error on_error);
-/* The error prefix for the requests of a halted pipeline. */
-const char *pipeline_halt_prefix(const struct pipeline *pipeline);
+/* The error for the requests of a halted pipeline. */
+enum error_code pipeline_halt_error(const struct pipeline *pipeline);
 /* Returns the keyspace's id if all requests like `op` share one lane, and so may be in flight
  * together. That holds for reads and writes of named keys in a keyspace of a single Raft shard.
  * Otherwise returns KEYSPACE_NONE. `keyspace` may be NULL. */

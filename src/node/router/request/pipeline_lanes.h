@@ -5,7 +5,7 @@
 #ifndef Q_NODE_ROUTER_REQUEST_PIPELINE_LANES_H
 #define Q_NODE_ROUTER_REQUEST_PIPELINE_LANES_H
 
-#include "node/router/router.h"
+#include "node/router/request/node_request.h"
 
 /* The lanes of all connections of a node. */
 struct pipeline_lanes {

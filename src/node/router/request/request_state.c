@@ -3,7 +3,8 @@
 #include "base/check.h"
 #include "node/context/context.h"
 #include "node/groups/groups.h"
-#include "node/router/private.h"
+#include "node/router/request/origin.h"
+#include "node/router/request/router_state.h"
 
 #define IN(state) (1U << REQUEST_##state)
 
@@ -101,7 +102,7 @@ static void check_request(const struct groups *groups, const struct node_request
     Q_CHECK(!is_in(request, request_is_write(request) ? of_reads & ~of_unlogged : of_writes));
     Q_CHECK(!is_in(request, of_unlogged) || !request->order.is_chainable);
     Q_CHECK(!request->is_unlogged || request->held_reply == NULL ||
-            request->held_reply->size == request->result_size);
+            request->held_reply->size == request->of_request.result_size);
     const uint32_t at_replica = IN(ATTACHED) | IN(PROPOSED) | IN(READING) | IN(READY);
     Q_CHECK(!is_in(request, at_replica) || groups_replica(groups, request->group) != NULL);
     /* Only the client's node orders a request, forwards it and looks for its keys. */
@@ -130,7 +131,7 @@ void request_states_check(const struct router *router)
         deadline_ms = request->deadline_ms;
         count++;
         bytes += request->body_size;
-        result_bytes += request->result_size;
+        result_bytes += request->of_request.result_size;
         parked_count += request->state == REQUEST_PARKED;
         poll_count += is_long_poll(request);
     }

@@ -7,7 +7,7 @@
  * docs/internals/request-path.md has the diagram.
  *
  *   state        waits for                          entered by            list
- *   HELD         earlier requests of its pipeline   pipeline_lanes.c      lanes.ready, if due
+ *   HELD         earlier requests of its pipeline   pipeline_start.c      lanes.ready, if due
  *   ATTACHED     the next write to be applied       attached_reads_add    attached.all
  *   ROUTING      dispatch                           dispatch_queue.h      routing
  *   PARKED       a leader or room; nothing was done request_park          shard.parked

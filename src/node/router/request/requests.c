@@ -9,8 +9,10 @@
 #include "node/context/old_data/old_map.h"
 #include "node/groups/groups.h"
 #include "node/raft/eviction/write_gate.h"
-#include "node/router/private.h"
+#include "node/router/request/causality.h"
+#include "node/router/request/origin.h"
 #include "node/router/request/request_body.h"
+#include "node/router/request/router_state.h"
 #include "node/router/request/timing.h"
 
 bool request_is_write(const struct node_request *request)
@@ -124,22 +126,20 @@ Q_FLATTEN bool request_enter(struct router *router, struct node_request *request
     list_init(&request->deadline_link);
     request->id_link.table = NULL;
     request->id = ++router->last_request_id;
-    request->result_size = 0;
     request->index = 0;
     request->term = 0;
     request->read_now_ms = 0;
-    request->key_place = 0;
     request->forwarded_to = NODE_NONE;
     request->maybe_executed = false;
     request->refused = false;
     request->attempts = 0;
     request->turned_away = 0;
-    request->hops = 0;
     request->extended_ms = 0;
-    request->attempt = (struct request_attempt){0};
+    request->of_forward = (struct forward_attempt){0};
+    request->of_read = (struct read_attempt){0};
+    request->of_engine = (struct engine_attempt){0};
     request->group = group;
     request->version = (struct dot){0};
-    request->confirms = 0;
     struct route *route = groups_route(router->groups, group);
     if (request->token != NULL &&
         (request->request.level == LEVEL_CAUSAL || (route != NULL && route->is_leaderless))) {
@@ -149,7 +149,7 @@ Q_FLATTEN bool request_enter(struct router *router, struct node_request *request
         router->ctx->now_ms = router->ctx->env->monotonic_ms(router->ctx->env->context);
     }
     request->shares_clock = false;
-    request->charged_at_ms = timing_wait_clock(router);
+    request->of_request = (struct request_accounts){.charged_at_ms = timing_wait_clock(router)};
     const uint32_t timeout =
         request->timeout_ms > 0 ? request->timeout_ms : router->ctx->options.request_timeout_ms;
     request_move(request, REQUEST_SUBMITTED);
@@ -159,14 +159,14 @@ Q_FLATTEN bool request_enter(struct router *router, struct node_request *request
         route->requests++;
     }
     if (router->ctx->failure != Q_OK) {
-        request_refuse(router, request, "CLUSTERDOWN", router->ctx->failure_text);
+        request_refuse(router, request, ERROR_CLUSTERDOWN, router->ctx->failure_text);
     } else if (router->ctx->is_stopped_for_failover) {
-        request_refuse(router, request, "CLUSTERDOWN", NODE_STOPPED_TEXT);
+        request_refuse(router, request, ERROR_CLUSTERDOWN, NODE_STOPPED_TEXT);
     } else if (router->ctx->has_old_map && !old_map_admits(&request->request)) {
-        request_refuse(router, request, "CLUSTERDOWN", OLD_MAP_TEXT);
+        request_refuse(router, request, ERROR_CLUSTERDOWN, OLD_MAP_TEXT);
     } else if (!request->is_part && is_full(router, request)) {
         Q_MARK(REQUEST_QUEUE_FULL);
-        request_refuse(router, request, "BUSY", "too many requests are in flight on this node");
+        request_refuse(router, request, ERROR_BUSY, "too many requests are in flight on this node");
     } else {
         return lanes_enter(router, request);
     }
@@ -174,18 +174,18 @@ Q_FLATTEN bool request_enter(struct router *router, struct node_request *request
 }
 
 Q_NOINLINE void request_refuse_unsubmitted(struct node_request *request,
-                                           const char *prefix,
+                                           enum error_code error,
                                            const char *text)
 {
     struct buf reply = {0};
-    reply_error(&reply, prefix, "%s", text);
+    reply_error(&reply, error_prefix(error), "%s", text);
     request_move(request, REQUEST_DONE);
     request->refused = true;
     request->forwarded_to = NODE_NONE;
     if (request->pipeline != NULL) {
-        pipeline_note_outcome(request->pipeline, reply_outcome_of(buf_bytes(&reply)));
+        pipeline_note_outcome(request->pipeline, error_outcome(error));
     }
-    request->done(request, buf_bytes(&reply));
+    request_answer(request, error, buf_bytes(&reply));
     buf_deinit(&reply);
 }
 

@@ -33,9 +33,9 @@ bool restore_guard_refuses(struct router *router, struct node_request *request)
         return false;
     }
     if (request->state == REQUEST_SUBMITTED) {
-        request_refuse(router, request, "LOADING", text);
+        request_refuse(router, request, ERROR_LOADING, text);
     } else {
-        request_refuse_unsubmitted(request, "LOADING", text);
+        request_refuse_unsubmitted(request, ERROR_LOADING, text);
     }
     return true;
 }

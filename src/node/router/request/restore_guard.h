@@ -9,7 +9,7 @@
 
 #include "core/cluster/restore_mark.h"
 #include "node/context/context.h"
-#include "node/router/private.h"
+#include "node/router/request/router_state.h"
 
 /* Whether the map may have a mark. The other functions need only be called then. */
 static inline bool restore_guard_is_needed(const struct router *router)

@@ -1,7 +1,7 @@
 #include "node/router/request/results.h"
 
 #include "node/context/context.h"
-#include "node/router/private.h"
+#include "node/router/request/router_state.h"
 
 bool results_have_room(const struct router *router)
 {
@@ -16,8 +16,8 @@ bool results_admit_script(const struct router *router, const struct node_request
 
 void result_charge(struct router *router, struct node_request *request, size_t size)
 {
-    router->result_bytes = router->result_bytes - request->result_size + size;
-    request->result_size = (uint32_t)size;
+    router->result_bytes = router->result_bytes - request->of_request.result_size + size;
+    request->of_request.result_size = (uint32_t)size;
 }
 
 void result_release(struct router *router, struct node_request *request)

@@ -3,11 +3,11 @@
 void timing_charge(const struct router *router, struct node_request *request, enum time_cause cause)
 {
     const uint32_t now_ms = timing_wait_clock(router);
-    const int32_t waited_ms = (int32_t)(now_ms - request->charged_at_ms);
+    const int32_t waited_ms = (int32_t)(now_ms - request->of_request.charged_at_ms);
     if (cause != TIME_CAUSE_COUNT && waited_ms > 0) {
         request->times.ms[cause] += (uint32_t)waited_ms;
     }
-    request->charged_at_ms = now_ms;
+    request->of_request.charged_at_ms = now_ms;
 }
 
 enum time_cause timing_cause_of(const struct node_request *request)

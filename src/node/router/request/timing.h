@@ -9,7 +9,7 @@
 #define Q_NODE_ROUTER_REQUEST_TIMING_H
 
 #include "node/context/context.h"
-#include "node/router/private.h"
+#include "node/router/request/router_state.h"
 
 /* A command is timed if its machine_work is at least this. */
 #define TIMED_WORK_MIN ((int64_t)16 * 1024)
@@ -27,7 +27,7 @@ enum time_cause timing_cause_of(const struct node_request *request);
 
 static inline void timing_leave_state(const struct router *router, struct node_request *request)
 {
-    if (request->charged_at_ms != timing_wait_clock(router)) {
+    if (request->of_request.charged_at_ms != timing_wait_clock(router)) {
         timing_charge(router, request, timing_cause_of(request));
     }
 }

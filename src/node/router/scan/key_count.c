@@ -4,6 +4,8 @@
  * a slot or a leaderless shard, a background scan counts the keys in a snapshot of the engine,
  * outside the event loop. A client waits for the scan, so its slices are not rate-limited.
  */
+#include "node/router/scan/key_count.h"
+
 #include "base/inline.h"
 #include "base/mark.h"
 #include "base/min_max.h"
@@ -12,9 +14,10 @@
 #include "node/background/bulk_scan.h"
 #include "node/context/context.h"
 #include "node/raft/replica.h"
-#include "node/router/diagnosis.h"
-#include "node/router/private.h"
+#include "node/router/key_stats/top_keys.h"
+#include "node/router/read/time_tick.h"
 #include "node/router/request/requests.h"
+#include "node/router/request/router_state.h"
 
 /* One slice ends after this many keys, or this many bytes of their rows. */
 #define SLICE_KEYS 20000
@@ -99,7 +102,7 @@ static void on_slice_counted(void *owner, int err)
 {
     struct key_count_job *counting = owner;
     if (err != Q_OK) {
-        request_fail(counting->router, counting->request, "ERR", "storage: %s", err_text(err));
+        request_fail(counting->router, counting->request, ERROR_ERR, "storage: %s", err_text(err));
     } else if (counting->is_done) {
         struct buf reply = {0};
         if (counting->is_of_bytes) {
@@ -131,7 +134,7 @@ static bool answer_at_once(struct router *router,
     if (!machine_count_keys(&replica->machine, &keys, &expiring) &&
         (!wants_both || machine_find_any_key(&replica->machine) != Q_ENOTFOUND)) {
         if (wants_both) {
-            request_fail(router, request, "TRYAGAIN", "the keys are not counted yet");
+            request_fail(router, request, ERROR_TRYAGAIN, "the keys are not counted yet");
         }
         return wants_both;
     }

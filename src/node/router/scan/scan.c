@@ -12,6 +12,8 @@
  * A page counts only if the keyspace has not changed meanwhile; otherwise it is read again. A shard
  * that knows of a newer reshard than this node does not answer (node/router/dispatch/redirect.c).
  */
+#include "node/router/scan/scan.h"
+
 #include "base/check.h"
 #include "base/mark.h"
 #include "base/os/heap.h"
@@ -20,8 +22,8 @@
 #include "db/reply.h"
 #include "node/context/context.h"
 #include "node/groups/groups.h"
-#include "node/router/private.h"
 #include "node/router/request/requests.h"
+#include "node/router/request/router_state.h"
 #include "node/router/scan/scan_cursor.h"
 #include "node/router/scan/scan_page.h"
 
@@ -157,7 +159,7 @@ static void scan_end(struct scan *scan, struct buf *reply)
     struct buf taken = for_client(scan, reply);
     scan_free(scan);
     request_move(whole, REQUEST_DONE);
-    whole->done(whole, buf_bytes(&taken));
+    request_answer(whole, reply_error_code(buf_bytes(&taken)), buf_bytes(&taken));
     buf_deinit(&taken);
 }
 
@@ -250,9 +252,9 @@ static void begin_page(struct scan *scan)
     drop_page(scan);
     scan->ask_total = 0;
     if (keyspace == NULL) {
-        const char *prefix = NULL;
-        const char *text = node_keyspace_missing(ctx, scan->request.keyspace, &prefix);
-        reply_error(&scan->reply, prefix, "%s", text);
+        enum error_code error = ERROR_NONE;
+        const char *text = node_keyspace_missing(ctx, scan->request.keyspace, &error);
+        reply_error(&scan->reply, error_prefix(error), "%s", text);
         return;
     }
     scan->changed = keyspace->changed;

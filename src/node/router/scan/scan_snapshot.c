@@ -7,8 +7,9 @@
 #include "node/context/context.h"
 #include "node/groups/groups.h"
 #include "node/raft/replica.h"
-#include "node/router/private.h"
 #include "node/router/request/requests.h"
+#include "node/router/request/router_state.h"
+#include "node/router/scan/scan.h"
 #include "node/router/scan/scan_cursor.h"
 #include "node/router/scan/scan_page.h"
 
@@ -25,9 +26,15 @@ struct part {
     uint64_t job;     /* The shard's last reshard in the snapshot. */
 };
 
+/* The snapshots that are held, or about to be taken. */
+struct scan_snapshots {
+    struct list all;
+    size_t count;
+};
+
 struct scan_snapshot {
     struct router *router; /* Borrowed; NULL = released. */
-    struct list link;      /* In router->scan_snapshots until released. */
+    struct list link;      /* In router->scan_snapshots->all until released. */
     keyspace_id keyspace;
     uint64_t changed;   /* The keyspace's version at the start. */
     struct part *parts; /* Owned: one for each shard. */
@@ -65,7 +72,7 @@ static void release_snapshot(struct scan_snapshot *snapshot)
         router->ctx->engine->ops->snapshot_free(router->ctx->engine, snapshot->state);
     }
     list_remove(&snapshot->link);
-    router->scan_snapshot_count--;
+    router->scan_snapshots->count--;
     snapshot->state = NULL;
     snapshot->router = NULL;
 }
@@ -168,7 +175,7 @@ struct scan_snapshot *scan_snapshot_new(struct router *router, const struct node
         reply_error(&snapshot->error, "LOADING", "%s", unfinished);
         return snapshot;
     }
-    if (router->scan_snapshot_count >= SCAN_SNAPSHOTS_MAX) {
+    if (router->scan_snapshots->count >= SCAN_SNAPSHOTS_MAX) {
         reply_error(&snapshot->error, "BUSY",
                     "this node holds %d snapshots for scans; wait for one to end, or ask another",
                     SCAN_SNAPSHOTS_MAX);
@@ -176,8 +183,8 @@ struct scan_snapshot *scan_snapshot_new(struct router *router, const struct node
     }
     snapshot->router = router;
     list_init(&snapshot->link);
-    list_append(&router->scan_snapshots, &snapshot->link);
-    router->scan_snapshot_count++;
+    list_append(&router->scan_snapshots->all, &snapshot->link);
+    router->scan_snapshots->count++;
     find_shards(snapshot, keyspace);
     if (check_shards(snapshot)) {
         ask_shards(snapshot, like);
@@ -331,10 +338,16 @@ void scan_snapshot_free(struct scan_snapshot *snapshot)
 
 /* ---- the turn ---- */
 
+void scan_snapshots_init(struct router *router)
+{
+    router->scan_snapshots = heap_alloc(sizeof *router->scan_snapshots);
+    list_init(&router->scan_snapshots->all);
+}
+
 void scan_snapshots_turn(struct router *router)
 {
-    struct list *link = router->scan_snapshots.next;
-    while (link != &router->scan_snapshots) {
+    struct list *link = router->scan_snapshots->all.next;
+    while (link != &router->scan_snapshots->all) {
         struct scan_snapshot *snapshot = LIST_ITEM(link, struct scan_snapshot, link);
         link = link->next;
         if (snapshot->state == NULL && check_shards(snapshot)) {
@@ -353,7 +366,7 @@ void scan_snapshots_turn(struct router *router)
 uint64_t scan_snapshots_deadline(const struct router *router)
 {
     uint64_t at = UINT64_MAX;
-    const struct list *all = &router->scan_snapshots;
+    const struct list *all = &router->scan_snapshots->all;
     for (struct list *link = all->next; link != all; link = link->next) {
         const struct scan_snapshot *snapshot = LIST_ITEM(link, struct scan_snapshot, link);
         const uint64_t due =
@@ -365,9 +378,9 @@ uint64_t scan_snapshots_deadline(const struct router *router)
 
 void scan_snapshots_stop(struct router *router)
 {
-    while (router->scan_snapshot_count > 0) {
+    while (router->scan_snapshots->count > 0) {
         struct scan_snapshot *snapshot =
-            LIST_ITEM(router->scan_snapshots.next, struct scan_snapshot, link);
+            LIST_ITEM(router->scan_snapshots->all.next, struct scan_snapshot, link);
         fail_scan(snapshot, "this node is stopping; start again at another node");
         serve_page(snapshot);
     }

@@ -13,7 +13,7 @@
 #ifndef Q_NODE_ROUTER_SCAN_SCAN_SNAPSHOT_H
 #define Q_NODE_ROUTER_SCAN_SCAN_SNAPSHOT_H
 
-#include "node/router/router.h"
+#include "node/router/request/node_request.h"
 
 /* Per node. Each snapshot may pin as much memory as the whole write-back cache. */
 #define SCAN_SNAPSHOTS_MAX 4
@@ -30,5 +30,10 @@ struct scan_snapshot *scan_snapshot_new(struct router *router, const struct node
 void scan_snapshot_read(struct scan_snapshot *snapshot, struct node_request *page);
 /* Frees the snapshot. A page request that is waiting gets no answer. */
 void scan_snapshot_free(struct scan_snapshot *snapshot);
+
+void scan_snapshots_init(struct router *router);
+void scan_snapshots_turn(struct router *router);
+uint64_t scan_snapshots_deadline(const struct router *router);
+void scan_snapshots_stop(struct router *router);
 
 #endif

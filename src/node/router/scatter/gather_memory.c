@@ -1,11 +1,16 @@
 #include "node/router/scatter/gather_memory.h"
 
+#include "base/os/heap.h"
 #include "db/machine/memory/meter.h"
 #include "node/context/context.h"
-#include "node/router/private.h"
+#include "node/router/request/router_state.h"
 
 /* Any number of replies may grow to 1/SMALL_PART of the ledger's room for a command. */
 #define SMALL_PART 64
+
+struct assemblies {
+    struct list all;
+};
 
 static struct gather_memory *assembly_at(struct list *link)
 {
@@ -16,14 +21,14 @@ static void enlist_gather(struct router *router, struct gather_memory *assembly)
 {
     if (assembly->claim == 0) {
         assembly->claim = ledger_claim_of(CLAIM_GATHERING, ++router->last_request_id);
-        list_append(&router->assemblies, &assembly->link);
+        list_append(&router->assemblies->all, &assembly->link);
     }
 }
 
 /* Returns the one reply that may grow beyond the small size, or NULL. */
 static const struct gather_memory *first_growing(const struct router *router)
 {
-    for (struct list *link = router->assemblies.next; link != &router->assemblies;
+    for (struct list *link = router->assemblies->all.next; link != &router->assemblies->all;
          link = link->next) {
         if (assembly_at(link)->is_growing) {
             return assembly_at(link);
@@ -36,7 +41,7 @@ static const struct gather_memory *first_growing(const struct router *router)
 static struct gather_memory *first_due(struct router *router)
 {
     const struct gather_memory *growing = first_growing(router);
-    for (struct list *link = router->assemblies.next; link != &router->assemblies;
+    for (struct list *link = router->assemblies->all.next; link != &router->assemblies->all;
          link = link->next) {
         struct gather_memory *assembly = assembly_at(link);
         if (assembly->is_waiting && (!assembly->is_growing || assembly == growing) &&
@@ -107,17 +112,23 @@ void gather_memory_poll(struct router *router)
 
 bool gather_memory_is_used(const struct router *router)
 {
-    return !list_is_empty(&router->assemblies);
+    return !list_is_empty(&router->assemblies->all);
 }
 
 void gather_memory_stop(struct router *router)
 {
-    while (!list_is_empty(&router->assemblies)) {
-        struct gather_memory *assembly = assembly_at(router->assemblies.next);
+    while (!list_is_empty(&router->assemblies->all)) {
+        struct gather_memory *assembly = assembly_at(router->assemblies->all.next);
         gather_memory_end(router, assembly);
         assembly->is_exempt = true;
         if (assembly->is_waiting) {
             resume(assembly);
         }
     }
+}
+
+void gather_memory_init(struct router *router)
+{
+    router->assemblies = heap_alloc(sizeof *router->assemblies);
+    list_init(&router->assemblies->all);
 }

@@ -48,5 +48,6 @@ void gather_memory_poll(struct router *router);
 bool gather_memory_is_used(const struct router *router);
 /* Resumes all waiting replies, at shutdown. */
 void gather_memory_stop(struct router *router);
+void gather_memory_init(struct router *router);
 
 #endif

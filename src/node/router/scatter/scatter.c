@@ -16,6 +16,8 @@
  * If some parts of a write were done or are in doubt, and not all succeeded, the reply is
  * OUTCOMEUNKNOWN and names the keys. Only if no part was done does it repeat a part's error.
  */
+#include "node/router/scatter/scatter.h"
+
 #include "base/check.h"
 #include "base/mark.h"
 #include "base/os/heap.h"
@@ -27,9 +29,9 @@
 #include "db/types/key/flush.h"
 #include "node/context/context.h"
 #include "node/groups/groups.h"
-#include "node/router/private.h"
 #include "node/router/request/pipeline_lanes.h"
 #include "node/router/request/requests.h"
+#include "node/router/request/router_state.h"
 #include "node/router/scatter/gather_memory.h"
 
 #include <stdio.h>
@@ -110,7 +112,7 @@ static struct reply_item first_item(const struct part *part)
 
 static enum outcome outcome_of(const struct part *part)
 {
-    const enum reply_outcome outcome = reply_outcome_of(buf_bytes(&part->reply));
+    const enum reply_outcome outcome = request_outcome(&part->base);
     if (outcome == REPLY_OUTCOME_DONE) {
         return OUTCOME_DONE;
     }
@@ -312,7 +314,7 @@ static void gather_replies(struct scatter *scatter)
     request_move(whole, REQUEST_DONE);
     lanes_leave(scatter->router, whole);
     scatter_free(scatter);
-    whole->done(whole, buf_bytes(&reply));
+    request_answer(whole, reply_error_code(buf_bytes(&reply)), buf_bytes(&reply));
     buf_deinit(&reply);
 }
 
@@ -375,6 +377,7 @@ static void part_done(struct node_request *request, struct bytes reply)
     const uint64_t in_parts = scatter->value_bytes / (1 + METER_REPLY_COPIES);
     if (!meter_affords(memory, scatter->value_bytes, in_parts)) {
         meter_refuse(&part->reply, memory->limit);
+        request->error = ERROR_TOOBIG;
     } else {
         buf_append(&part->reply, reply);
     }
@@ -614,7 +617,8 @@ bool scatter_submit(struct router *router, struct node_request *whole)
         scatter_free(scatter);
         Q_MARK(SCATTER_TOO_MANY);
         lanes_leave(router, whole);
-        request_refuse_unsubmitted(whole, "BUSY", "too many requests are in flight on this node");
+        request_refuse_unsubmitted(whole, ERROR_BUSY,
+                                   "too many requests are in flight on this node");
         return true;
     }
     Q_MARK(SCATTERED);

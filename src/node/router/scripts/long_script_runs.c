@@ -6,8 +6,9 @@
 #include "node/context/payload.h"
 #include "node/raft/apply/recent_messages.h"
 #include "node/raft/apply/speculation.h"
-#include "node/router/private.h"
+#include "node/router/request/router_state.h"
 #include "node/router/scripts/long_script_private.h"
+#include "node/router/write/proposal.h"
 
 /* Pause before the next long script, so that the forwarded writes that this one has sent back can
  * arrive again. */

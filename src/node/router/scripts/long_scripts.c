@@ -3,11 +3,13 @@
 #include "base/hash.h"
 #include "base/mark.h"
 #include "base/min_max.h"
+#include "base/os/heap.h"
 #include "db/transaction.h"
 #include "node/context/context.h"
-#include "node/router/diagnosis.h"
-#include "node/router/private.h"
+#include "node/router/key_stats/top_keys.h"
+#include "node/router/request/router_state.h"
 #include "node/router/scripts/long_script_private.h"
+#include "node/router/scripts/running_scripts.h"
 
 #define DIRECT_MS 100
 /* All scripts but one hold at most 1/MEMORY_SHARE of the memory limit. */
@@ -43,15 +45,15 @@ static uint64_t name_of(const struct request *request)
 
 void long_scripts_remember(struct router *router, const struct request *request)
 {
-    router->long_scripts.last_name = name_of(request);
+    router->long_scripts->last_name = name_of(request);
 }
 
 struct script_slice long_scripts_direct_slice(const struct router *router,
                                               const struct request *request,
                                               ledger_claim_id claim)
 {
-    const struct long_scripts *scripts = &router->long_scripts;
-    const bool is_known_long = scripts->last_name != 0 && list_is_empty(&router->long_runs.all) &&
+    const struct long_scripts *scripts = router->long_scripts;
+    const bool is_known_long = scripts->last_name != 0 && list_is_empty(&router->long_runs->all) &&
                                scripts->last_name == name_of(request);
     return (struct script_slice){.until_ms = is_known_long ? 0 : DIRECT_MS,
                                  .until_steps = steps_in(router, DIRECT_MS),
@@ -85,14 +87,14 @@ static bool give_memory(struct long_script *script)
     }
     script->wanted_memory = 0;
     script->slice.memory = large_memory(router, script->run.claim);
-    router->long_scripts.large = script;
+    router->long_scripts->large = script;
     return true;
 }
 
 bool long_script_may_continue(struct long_run *run)
 {
     const struct long_script *script = long_script_of(run);
-    const struct long_script *large = run->router->long_scripts.large;
+    const struct long_script *large = run->router->long_scripts->large;
     struct memory_ledger *ledger = run->router->ctx->ledger;
     if (script->wanted_memory == 0) {
         (void)ledger_renew(ledger, run->claim); /* It may have no claim. */
@@ -121,7 +123,7 @@ void long_script_end_evaluation(struct long_run *run)
 {
     struct long_script *script = long_script_of(run);
     struct router *router = run->router;
-    struct long_scripts *scripts = &router->long_scripts;
+    struct long_scripts *scripts = router->long_scripts;
     if (script->workspace == NULL) {
         ledger_release(router->ctx->ledger, run->claim);
     }
@@ -192,12 +194,13 @@ void long_script_deinit(struct long_script *script)
 
 void long_scripts_init(struct router *router)
 {
-    list_init(&router->long_scripts.kills);
+    router->long_scripts = heap_alloc(sizeof *router->long_scripts);
+    list_init(&router->long_scripts->kills);
 }
 
 size_t node_running_scripts(const struct router *router, struct running_script *out, size_t room)
 {
-    const struct list *all = &router->long_runs.all;
+    const struct list *all = &router->long_runs->all;
     size_t count = 0;
     for (struct list *link = all->next; link != all && count < room; link = link->next) {
         const struct long_script *script = long_script_at(link);

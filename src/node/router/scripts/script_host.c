@@ -12,8 +12,8 @@
 #include "node/raft/apply/memory_limits.h"
 #include "node/raft/apply/speculation.h"
 #include "node/raft/eviction/write_gate.h"
-#include "node/router/private.h"
 #include "node/router/request/admission.h"
+#include "node/router/request/router_state.h"
 
 #define LOG_TEXT_MAX ((size_t)512)
 
@@ -22,7 +22,7 @@ static bool are_together(void *context, struct bytes key, struct bytes other)
     const struct script_context *asking = context;
     const struct node_context *ctx = asking->router->ctx;
     return asking->keyspace != KEYSPACE_NONE &&
-           (!keyspace_has_slot_rule(ctx, node_keyspace(ctx, asking->keyspace)) ||
+           (!keyspace_has_slot_rule(node_keyspace(ctx, asking->keyspace)) ||
             node_point_of_key(ctx, asking->keyspace, key) ==
                 node_point_of_key(ctx, asking->keyspace, other));
 }

@@ -1,6 +1,6 @@
 /* OP_KILL_SCRIPTS: ends the long scripts of this node, and answers when one has certainly ended. */
 #include "base/mark.h"
-#include "node/router/private.h"
+#include "node/router/request/router_state.h"
 #include "node/router/scripts/long_script_private.h"
 
 static bool names_keyspace(const struct node_request *kill, const struct long_script *script)
@@ -21,7 +21,7 @@ static bool covers_script(const struct node_request *kill, const struct long_scr
 
 static bool has_victim(const struct router *router, const struct node_request *kill)
 {
-    const struct list *all = &router->long_runs.all;
+    const struct list *all = &router->long_runs->all;
     for (struct list *link = all->next; link != all; link = link->next) {
         const struct long_script *script = long_script_at(link);
         if (script != NULL && script->is_killed && covers_script(kill, script)) {
@@ -42,7 +42,7 @@ static void answer_kill(struct router *router, struct node_request *kill, enum k
 
 void long_script_settle_kills(struct long_script *script, enum kill_result result)
 {
-    struct long_scripts *scripts = &script->run.router->long_scripts;
+    struct long_scripts *scripts = script->run.router->long_scripts;
     if (!script->is_killed) {
         return;
     }
@@ -61,9 +61,9 @@ void long_script_settle_kills(struct long_script *script, enum kill_result resul
 
 void long_scripts_kill(struct router *router, struct node_request *request)
 {
-    struct long_scripts *scripts = &router->long_scripts;
+    struct long_scripts *scripts = router->long_scripts;
     enum kill_result result = KILL_FOUND_NONE;
-    const struct list *all = &router->long_runs.all;
+    const struct list *all = &router->long_runs->all;
     for (struct list *link = all->next; link != all; link = link->next) {
         struct long_script *script = long_script_at(link);
         if (script == NULL) {

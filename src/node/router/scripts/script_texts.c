@@ -8,8 +8,8 @@
 #include "db/script/registry.h"
 #include "db/transaction.h"
 #include "node/context/context.h"
-#include "node/router/private.h"
 #include "node/router/request/requests.h"
+#include "node/router/request/router_state.h"
 
 #define LOOKUPS_MAX 256
 /* How long the result "not in the registry" is kept for the request that asked. */

@@ -15,10 +15,15 @@
 #include "node/raft/apply/recent_messages.h"
 #include "node/raft/apply/speculation.h"
 #include "node/raft/stall_keepalive.h"
-#include "node/router/private.h"
+#include "node/router/forward/forwarding.h"
+#include "node/router/key_stats/key_stats.h"
+#include "node/router/read/async_read.h"
+#include "node/router/read/time_tick.h"
 #include "node/router/request/admission.h"
 #include "node/router/request/results.h"
+#include "node/router/request/router_state.h"
 #include "node/router/request/timing.h"
+#include "node/router/scripts/long_scripts.h"
 #include "node/router/scripts/script_texts.h"
 #include "node/router/write/quota.h"
 
@@ -217,7 +222,7 @@ static bool check_compiles(struct router *router, struct node_request *request)
     note_usage(router, &usage);
     if (!is_good) {
         request_move(request, REQUEST_DONE);
-        request->done(request, buf_bytes(&error));
+        request_answer(request, reply_error_code(buf_bytes(&error)), buf_bytes(&error));
     }
     buf_deinit(&error);
     return is_good;
@@ -278,7 +283,7 @@ static void submit_libraries(struct router *router, struct node_request *request
         request_submit_queued(router, request, CLUSTER_GROUP_ROOT);
     } else {
         request_move(request, REQUEST_DONE);
-        request->done(request, buf_bytes(&error));
+        request_answer(request, reply_error_code(buf_bytes(&error)), buf_bytes(&error));
     }
     note_usage(router, &usage);
     buf_deinit(&error);
@@ -292,9 +297,9 @@ Q_NOINLINE static void submit_to_store(struct router *router, struct node_reques
     const enum op op = request->request.op;
     request->is_part = false;
     if (router->ctx->options.scripts_off && !op_has(op, COMMAND_RUNS_NO_LUA)) {
-        request_refuse_unsubmitted(request, "ERR", OFF_TEXT);
+        request_refuse_unsubmitted(request, ERROR_ERR, OFF_TEXT);
     } else if (!router->ctx->booted) {
-        request_refuse_unsubmitted(request, "CLUSTERDOWN",
+        request_refuse_unsubmitted(request, ERROR_CLUSTERDOWN,
                                    "the cluster has not formed yet; see /status");
     } else if (op == OP_FUNCTION_STORE) {
         submit_libraries(router, request);
@@ -306,7 +311,7 @@ Q_NOINLINE static void submit_to_store(struct router *router, struct node_reques
 bool scripting_submit(struct router *router, struct node_request *request)
 {
     if (router->ctx->options.scripts_off && request_runs_lua(&request->request)) {
-        request_refuse_unsubmitted(request, "ERR", OFF_TEXT);
+        request_refuse_unsubmitted(request, ERROR_ERR, OFF_TEXT);
         return true;
     }
     const enum op op = request->request.op;
@@ -331,7 +336,7 @@ static bool may_run(struct router *router,
         return true;
     }
     if (router->ctx->options.scripts_off && request_runs_lua(decoded)) {
-        request_refuse(router, request, "ERR",
+        request_refuse(router, request, ERROR_ERR,
                        "scripts are switched off on the shard's leader (setting `scripts`)");
         return false;
     }
@@ -411,7 +416,7 @@ static void sample_keys(struct router *router,
                         const struct request *request,
                         struct evaluation *evaluation)
 {
-    if (--router->key_stats.scripts_left == 0) {
+    if (--router->key_stats->scripts_left == 0) {
         key_sets_sample_script(router, request, evaluation);
     }
 }
@@ -451,7 +456,7 @@ static void fail_write(struct router *router, struct node_request *request, int 
     if (err == Q_ECORRUPT && request_is_remote(request)) {
         forward_reply_retry(router, request); /* This node stops; the next leader can run it. */
     } else {
-        request_refuse(router, request, "ERR",
+        request_refuse(router, request, ERROR_ERR,
                        err == Q_OK ? "this request is malformed; nothing was done"
                                    : "storage: a read failed; nothing was done");
     }
@@ -464,7 +469,7 @@ static void note_conclusion(struct router *router, const struct evaluation *eval
     script_note_keys(router, evaluation);
     if (evaluation->host->is_out_of_memory) {
         const struct script_context *asking = evaluation->host->context;
-        quota_note_reply(router, asking->keyspace, buf_bytes(&evaluation->reply));
+        quota_note_error(router, asking->keyspace, reply_error_code(buf_bytes(&evaluation->reply)));
     }
 }
 

@@ -7,8 +7,9 @@
 #include "db/cross_shard/locks.h"
 #include "db/machine/request_ids/id_window.h"
 #include "node/context/context.h"
-#include "node/router/private.h"
+#include "node/router/forward/forwarding.h"
 #include "node/router/request/results.h"
+#include "node/router/request/router_state.h"
 
 /* Inserts a request into the list of proposed writes, which is sorted by index. The right place is
  * nearly always the end. */
@@ -70,7 +71,7 @@ void request_turn_down(struct router *router,
         (forward_is_ordered(request) ? forward_reply_retry : request_park)(router, request);
         return;
     }
-    request_refuse(router, request, "BUSY", "too many writes are waiting to be committed");
+    request_refuse(router, request, ERROR_BUSY, "too many writes are waiting to be committed");
 }
 
 bool request_append(struct router *router,

@@ -6,8 +6,9 @@
 #include "db/parse.h"
 #include "node/context/context.h"
 #include "node/raft/eviction/write_gate.h"
-#include "node/router/private.h"
+#include "node/router/forward/forwarding.h"
 #include "node/router/request/admission.h"
+#include "node/router/request/router_state.h"
 
 /* From this size on, a transaction's decision waits for evictions, for at most this long. */
 #define DECISION_LARGE   ((size_t)4096)
@@ -38,7 +39,7 @@ static bool takes_write_out_of_memory(struct router *router,
         delay_write(router, request); /* That write may be a deletion that makes room. */
     } else {
         write_gate_count_refusal(router->groups, keyspace);
-        request_refuse(router, request, "OOM", OUT_OF_MEMORY_TEXT);
+        request_refuse(router, request, ERROR_OOM, OUT_OF_MEMORY_TEXT);
     }
     return false;
 }
@@ -84,9 +85,9 @@ bool quota_admits_write(struct router *router,
            fits_quota(router, replica, request);
 }
 
-void quota_note_reply(struct router *router, keyspace_id keyspace, struct bytes reply)
+void quota_note_error(struct router *router, keyspace_id keyspace, enum error_code error)
 {
-    if (reply_is_error(reply, "OOM") && write_gate_is_out_of_memory(router->groups, keyspace)) {
+    if (error == ERROR_OOM && write_gate_is_out_of_memory(router->groups, keyspace)) {
         write_gate_count_refusal(router->groups, keyspace);
     }
 }

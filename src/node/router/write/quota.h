@@ -3,7 +3,7 @@
 #ifndef Q_NODE_ROUTER_WRITE_QUOTA_H
 #define Q_NODE_ROUTER_WRITE_QUOTA_H
 
-#include "node/router/router.h"
+#include "node/router/request/node_request.h"
 
 struct replica;
 
@@ -13,6 +13,6 @@ bool quota_admits_write(struct router *router,
                         struct replica *replica,
                         struct node_request *request);
 /* Counts the reply of a script, or of a transaction across shards, if it is such an OOM. */
-void quota_note_reply(struct router *router, keyspace_id keyspace, struct bytes reply);
+void quota_note_error(struct router *router, keyspace_id keyspace, enum error_code error);
 
 #endif

@@ -5,6 +5,7 @@
 #include "harness/node_inside.h"
 #include "harness/node_world.h"
 #include "harness/test.h"
+#include "node/router/scan/scan.h"
 
 #define GROUPS 4
 

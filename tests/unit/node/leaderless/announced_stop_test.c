@@ -1,6 +1,7 @@
 /* A node without a replica turns to another coordinator when its own announces a stop. */
 #include "harness/loose_world.h"
 #include "harness/node_inside.h"
+#include "node/router/forward/forward_check.h"
 
 static node_id coordinator;
 

@@ -5,7 +5,7 @@
 #include "node/router/blocking/stream_history.h"
 #include "node/router/blocking/unblock.h"
 #include "node/router/blocking/waits.h"
-#include "node/router/state.h"
+#include "node/router/request/shard_state.h"
 #include "unit/node/router/caller.h"
 
 #define CALLERS 6

@@ -3,7 +3,9 @@
 #include "harness/root_world.h"
 #include "node/router/blocking/waits.h"
 #include "node/router/cross_shard/stats.h"
-#include "node/router/private.h"
+#include "node/router/dispatch/dispatch.h"
+#include "node/router/lifecycle.h"
+#include "node/router/request/router_state.h"
 #include "unit/node/router/caller.h"
 
 #define CALLER_COUNT 4

@@ -2,8 +2,9 @@
 #include "db/script/evaluate.h"
 #include "harness/root_world.h"
 #include "node/router/cross_shard/pause.h"
+#include "node/router/cross_shard/reservations.h"
 #include "node/router/cross_shard/stats.h"
-#include "node/router/private.h"
+#include "node/router/request/router_state.h"
 #include "unit/node/router/caller.h"
 
 #include <stdio.h>
@@ -278,7 +279,7 @@ TEST(a_pipeline_on_a_key_that_transactions_keep_locked_queues_once_and_keeps_its
             EXPECT(caller.answers[i].item.integer ==
                    ((int64_t)id - 1) * CALLER_COMMANDS_MAX + i + 1);
         }
-        EXPECT(world.places[id].node->router->reservations.last_id == 1);
+        EXPECT(world.places[id].node->router->reservations->last_id == 1);
         caller_close(&caller);
     }
     close_loopers(6);

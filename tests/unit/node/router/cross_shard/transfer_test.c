@@ -1,7 +1,7 @@
 /* The size of the parts in which a large collection is copied to another shard. */
 #include "base/min_max.h"
 #include "harness/root_world.h"
-#include "node/router/private.h"
+#include "node/router/request/router_state.h"
 #include "unit/node/router/caller.h"
 
 #define ELEMENT_SIZE 32000

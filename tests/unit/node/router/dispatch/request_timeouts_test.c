@@ -133,7 +133,7 @@ static bool repeats_stalled_read(enum sign sign)
     (void)open_with_sign(sign);
     runner = (struct caller){.world = &world, .node = outsider};
     const struct answer *get = caller_send(&runner, "GET ready");
-    const uint64_t sent_ms = get->request.attempt.sent_ms;
+    const uint64_t sent_ms = get->request.of_forward.sent_ms;
     const uint64_t until_ms = world.now_ms + 1100;
     while (world.now_ms + 1 < until_ms) {
         for (struct list *link = world.queue.next; link != &world.queue; link = link->next) {
@@ -144,7 +144,7 @@ static bool repeats_stalled_read(enum sign sign)
     }
     REQUIRE(get->count == 0);
     const bool is_repeated =
-        get->request.state != REQUEST_FORWARDED || get->request.attempt.sent_ms != sent_ms;
+        get->request.state != REQUEST_FORWARDED || get->request.of_forward.sent_ms != sent_ms;
     REQUIRE(answer_says(&world, get, "1"));
     close_all();
     return is_repeated;

@@ -174,7 +174,7 @@ static void remember_earlier_attempt(struct replica *replica, const struct node_
     struct buf reply = {0};
     reply_redirect(&reply, (struct reply_redirect){.job = 1});
     const struct raft_entry entry = {.kind = RAFT_ENTRY_COMMAND,
-                                     .hlc = write->attempt.after + 1,
+                                     .hlc = write->of_forward.after + 1,
                                      .payload = payload_bytes(write->payload)};
     reply_cache_note(replica, replica->reply_cache.last + 1, &entry, 0, buf_bytes(&reply));
     replica->reply_cache.last--;
@@ -195,7 +195,7 @@ TEST(a_replica_that_has_only_an_earlier_attempt_does_not_make_a_write_run_twice)
     forget_replies_except_at(caller.node);
     world.judge = only_lag;
     world_run_for(&world, world.options.election_max_ms);
-    EXPECT(lost->request.state == REQUEST_RESOLVING && lost->request.attempt.resolved != 0);
+    EXPECT(lost->request.state == REQUEST_RESOLVING && lost->request.of_forward.resolved != 0);
     world.judge = NULL;
     EXPECT(answer_says(&world, lost, "2"));
     EXPECT(node_says(&world, leader, "GET n", "2"));

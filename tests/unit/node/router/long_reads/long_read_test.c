@@ -5,7 +5,8 @@
 #include "harness/root_world.h"
 #include "node/links/pieces.h"
 #include "node/raft/apply/apply.h"
-#include "node/router/private.h"
+#include "node/router/long_runs/long_runs.h"
+#include "node/router/request/router_state.h"
 #include "unit/node/router/caller.h"
 
 #define ELEMENTS    6000
@@ -77,7 +78,7 @@ static void await_running(const struct answer *answer)
 
 static bool has_long_runs(node_id id)
 {
-    return !list_is_empty(&world.places[id].node->router->long_runs.all);
+    return !list_is_empty(&world.places[id].node->router->long_runs->all);
 }
 
 TEST(a_long_read_sees_its_first_state_while_the_key_is_read_changed_and_flushed)
@@ -261,7 +262,7 @@ TEST(a_forwarded_long_read_delays_no_pipeline_of_another_connection)
 /* While the node gives no slices, its long reads stay queued. */
 static void stop_slices(node_id id, bool is_stopped)
 {
-    world.places[id].node->router->long_runs.slice_at_ms = is_stopped ? UINT64_MAX : 0;
+    world.places[id].node->router->long_runs->slice_at_ms = is_stopped ? UINT64_MAX : 0;
 }
 
 static void split_shard(void)
@@ -295,7 +296,7 @@ TEST(queued_long_reads_are_rerouted_by_a_reshard)
     REQUIRE(node_says(&world, leader, "LPUSH list e", "6001") && has_long_runs(leader));
     stop_slices(leader, false);
     world_step(&world);
-    const struct list *runs = &node->router->long_runs.all;
+    const struct list *runs = &node->router->long_runs->all;
     EXPECT(list_is_empty(runs) || long_run_at(runs->next)->began_ms > queued_ms);
     EXPECT(answer_says(&world, &first.answers[0], LAST_INDEX));
     EXPECT(answer_says(&world, &second.answers[0], "6000"));

@@ -1,4 +1,5 @@
 /* Reads between the writes of a pipeline: they hold up nothing, and see exactly their place. */
+#include "node/router/engine/raft_engine.h"
 #include "unit/node/router/caller.h"
 
 static const char *const COMMANDS[] = {"SET k 1",  "GET k", "INCR k", "GET k",

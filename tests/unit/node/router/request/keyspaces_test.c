@@ -5,7 +5,8 @@
 #include "harness/cluster_maps.h"
 #include "harness/node_inside.h"
 #include "harness/test.h"
-#include "node/router/private.h"
+#include "node/router/request/router_state.h"
+#include "node/router/scan/scan.h"
 
 #include <stdio.h>
 

@@ -1,17 +1,30 @@
 /* Allocates and frees the router and its state of peers, shards and replicas, and passes on the
  * events that concern several features. */
+#include "node/router/lifecycle.h"
+
 #include "base/check.h"
 #include "base/os/heap.h"
 #include "db/blocking.h"
 #include "node/links/peers.h"
 #include "node/router/blocking/blocking.h"
 #include "node/router/cross_shard/adapter.h"
+#include "node/router/cross_shard/reservations.h"
+#include "node/router/dispatch/dispatch.h"
+#include "node/router/engine/raft_engine.h"
+#include "node/router/forward/forwarding.h"
 #include "node/router/forward/large_replies.h"
-#include "node/router/private.h"
+#include "node/router/key_stats/key_stats.h"
+#include "node/router/long_runs/long_runs.h"
+#include "node/router/map/map_change.h"
+#include "node/router/read/async_read.h"
 #include "node/router/read/delete_prefetch.h"
 #include "node/router/request/admission.h"
+#include "node/router/request/router_state.h"
+#include "node/router/request/shard_state.h"
+#include "node/router/scan/scan_snapshot.h"
+#include "node/router/scatter/gather_memory.h"
+#include "node/router/scripts/long_scripts.h"
 #include "node/router/scripts/scripting.h"
-#include "node/router/state.h"
 
 struct router *router_new(struct node_context *ctx, struct links *links, struct groups *groups)
 {
@@ -22,11 +35,6 @@ struct router *router_new(struct node_context *ctx, struct links *links, struct 
     list_init(&router->routing);
     list_init(&router->deadlines);
     list_init(&router->counting);
-    list_init(&router->assemblies);
-    list_init(&router->scan_snapshots);
-    list_init(&router->inquiries);
-    list_init(&router->deferred_reads);
-    router->forwarded.buckets_min = REQUEST_BUCKETS_MIN;
     lanes_init(router);
     attached_reads_init(router);
     redirect_init(router);
@@ -34,7 +42,12 @@ struct router *router_new(struct node_context *ctx, struct links *links, struct 
     long_runs_init(router);
     long_scripts_init(router);
     key_stats_init(router);
-    list_init(&router->map_retries);
+    forwarding_init(router);
+    gather_memory_init(router);
+    scan_snapshots_init(router);
+    map_changes_init(router);
+    reservations_init(router);
+    router->raft_engine = heap_alloc(sizeof *router->raft_engine);
     router->cross_shard = cross_shard_new(router);
     return router;
 }
@@ -42,15 +55,22 @@ struct router *router_new(struct node_context *ctx, struct links *links, struct 
 void router_free(struct router *router)
 {
     cross_shard_free(router->cross_shard);
-    reservations_deinit(&router->reservations);
-    large_replies_deinit(router);
+    reservations_deinit(router->reservations);
+    forwarding_deinit(router);
     lanes_deinit(router);
     attached_reads_deinit(router);
     async_read_deinit(router);
-    key_stats_deinit(&router->key_stats);
+    key_stats_deinit(router);
     scripting_free(router->scripting);
-    buf_deinit(&router->spare_reply);
-    hash_table_deinit(&router->forwarded);
+    buf_deinit(&router->raft_engine->spare_reply);
+    heap_free(router->fetching);
+    heap_free(router->long_runs);
+    heap_free(router->long_scripts);
+    heap_free(router->assemblies);
+    heap_free(router->scan_snapshots);
+    heap_free(router->map_changes);
+    heap_free(router->reservations);
+    heap_free(router->raft_engine);
     heap_free(router);
 }
 

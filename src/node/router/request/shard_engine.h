@@ -4,8 +4,8 @@
  * An engine gets a request that is in no list but the router's `deadlines`, and ends it with
  * request_finish or request_refuse, now or later.
  */
-#ifndef Q_NODE_ROUTER_SHARD_ENGINE_H
-#define Q_NODE_ROUTER_SHARD_ENGINE_H
+#ifndef Q_NODE_ROUTER_REQUEST_SHARD_ENGINE_H
+#define Q_NODE_ROUTER_REQUEST_SHARD_ENGINE_H
 
 #include "node/router/request/requests.h"
 
@@ -18,16 +18,12 @@ enum local_replica {
 struct shard_engine {
     /* Serves the request here, forwards it to a node that can, or parks it until one is known. */
     void (*take)(void *state, struct route *route, struct node_request *request);
-    /* Takes the first attempt of a `local` read, or returns false to leave it to `take`. May be
-     * NULL. */
+    /* Takes the first attempt of a `local` read, or returns false to leave it to `take`. */
     bool (*try_local_read)(void *state, struct route *route, struct node_request *request);
     enum local_replica (*local_replica)(const struct route *route);
     /* Answers OP_INSPECT from the local replica, which is whole. */
     void (*inspect)(void *state, struct route *route, struct node_request *request);
 };
-
-/* The engine for Raft shards. Its `state` argument is the struct router. */
-extern const struct shard_engine RAFT_ENGINE;
 
 /* The leaderless engine's operations. The router calls them through this table, because that engine
  * is a higher part of the node. */
@@ -47,8 +43,5 @@ struct leaderless_ops {
     /* Returns the time up to which every replica has all writes. */
     hlc_time (*stable_time)(const struct leaderless_shards *leaderless);
 };
-void router_set_leaderless(struct router *router,
-                           const struct leaderless_ops *ops,
-                           struct leaderless_shards *leaderless);
 
 #endif

@@ -1,12 +1,11 @@
 /* The router's state of each peer, shard and local Raft replica. */
-#ifndef Q_NODE_ROUTER_STATE_H
-#define Q_NODE_ROUTER_STATE_H
+#ifndef Q_NODE_ROUTER_REQUEST_SHARD_STATE_H
+#define Q_NODE_ROUTER_REQUEST_SHARD_STATE_H
 
 #include "base/ids.h"
 #include "base/list.h"
 #include "core/hlc/hlc.h"
 #include "core/raft/raft.h"
-#include "node/router/cross_shard/lock_gate.h"
 
 /* Ids remembered per peer, to recognise a repeated FORWARD. */
 #define FORWARD_WINDOW 16384
@@ -59,6 +58,13 @@ struct router_shard {
     hlc_time committed_time;
     uint64_t committed_at_ms;       /* When a leader last said so. */
     uint64_t committed_map_version; /* The version of this node's map at that time. */
+};
+
+/* See cross_shard/lock_gate.h. Zeroed = open. */
+struct lock_gate {
+    raft_index last_admitted; /* No later entry locks a key behind the gate. */
+    uint16_t from; /* The gate covers the keys in slots [from, end) that leave the shard. */
+    uint16_t end;
 };
 
 struct router_replica {

@@ -9,12 +9,18 @@
 #include "node/router/cross_shard/adapter.h"
 #include "node/router/cross_shard/awaiting.h"
 #include "node/router/cross_shard/host.h"
+#include "node/router/dispatch/dispatch.h"
 #include "node/router/forward/forward_check.h"
+#include "node/router/forward/forwarding.h"
 #include "node/router/forward/outcome_lookup.h"
-#include "node/router/private.h"
+#include "node/router/lifecycle.h"
+#include "node/router/long_runs/long_runs.h"
+#include "node/router/read/wait_replicas.h"
+#include "node/router/read/watch_changes.h"
 #include "node/router/request/pipeline_lanes.h"
 #include "node/router/request/requests.h"
 #include "node/router/request/results.h"
+#include "node/router/request/router_state.h"
 #include "node/router/scatter/gather_memory.h"
 
 #include <stdio.h>
@@ -106,47 +112,47 @@ static void expire(struct router *router, struct node_request *request)
         Q_MARK(REQUEST_EXPIRED_IN_DOUBT);
         request_finish_unknown(router, request);
     } else if (op_has(request->request.op, COMMAND_OF_REPLICA)) {
-        request_refuse(router, request, "CLUSTERDOWN", "the node did not answer in time");
+        request_refuse(router, request, ERROR_CLUSTERDOWN, "the node did not answer in time");
     } else if (request->state == REQUEST_HELD &&
                keyspace_is_leaderless(router->ctx, request->request.keyspace)) {
-        request_refuse(router, request, "TRYAGAIN",
+        request_refuse(router, request, ERROR_TRYAGAIN,
                        "an earlier command of this connection did not end in time; nothing was "
                        "done");
     } else if (request->state == REQUEST_FETCHING) {
         request_refuse(
-            router, request, "TRYAGAIN",
+            router, request, ERROR_TRYAGAIN,
             "reading from the disk took longer than the request may, or waiting for memory did");
     } else if (request->state == REQUEST_RUNNING) {
-        request_refuse(router, request, "TRYAGAIN", overrun_text(request));
+        request_refuse(router, request, ERROR_TRYAGAIN, overrun_text(request));
     } else if (request->state == REQUEST_COUNTING) {
-        request_refuse(router, request, "TRYAGAIN",
+        request_refuse(router, request, ERROR_TRYAGAIN,
                        "counting the keys took longer than the request may");
     } else if (request->state == REQUEST_UNSETTLED && request->turned_away > 0 &&
                request->reservation != 0) {
-        request_refuse(router, request, "TRYAGAIN", CONTENTION_TEXT "; nothing was done");
+        request_refuse(router, request, ERROR_TRYAGAIN, CONTENTION_TEXT "; nothing was done");
     } else if (request->state == REQUEST_UNSETTLED && router->ctx->booted) {
-        request_refuse(router, request, "TRYAGAIN",
+        request_refuse(router, request, ERROR_TRYAGAIN,
                        "the keys are on their way to another shard, and a shard does not answer; "
                        "nothing was done");
     } else if (request->request.level == LEVEL_CAUSAL && !request_is_write(request) &&
                groups_replica(router->groups, request->group) != NULL) {
         Q_MARK(CAUSALITY_UNSATISFIED);
-        request_refuse(router, request, "CAUSAL",
+        request_refuse(router, request, ERROR_CAUSAL,
                        "this client has seen more of the shard than the replica here has, and no "
                        "leader can be reached; ask again later, another node, or with LEVEL local");
     } else if (!router->ctx->booted) {
         Q_MARK(REQUEST_EXPIRED_UNBOOTED);
-        request_refuse(router, request, "CLUSTERDOWN",
+        request_refuse(router, request, ERROR_CLUSTERDOWN,
                        "the cluster has not formed yet; see /status");
     } else if (is_behind_busy_leader(router, request)) {
-        request_refuse(router, request, "TRYAGAIN", BUSY_SHARD_TEXT "; nothing was done");
+        request_refuse(router, request, ERROR_TRYAGAIN, BUSY_SHARD_TEXT "; nothing was done");
     } else if (request_is_write(request) &&
                write_gate_is_delaying(router->groups, request->group)) {
-        request_refuse(router, request, "BUSY",
+        request_refuse(router, request, ERROR_BUSY,
                        "writes arrive faster than keys can be evicted; nothing was done");
     } else {
         Q_MARK(REQUEST_EXPIRED_WAITING);
-        request_refuse(router, request, "CLUSTERDOWN", text);
+        request_refuse(router, request, ERROR_CLUSTERDOWN, text);
     }
 }
 
@@ -191,7 +197,7 @@ void requests_refuse_all(struct router *router, const char *text)
 {
     struct list *link = list_first(&router->deadlines);
     while (link != NULL) {
-        request_refuse(router, LIST_ITEM(link, struct node_request, deadline_link), "TRYAGAIN",
+        request_refuse(router, LIST_ITEM(link, struct node_request, deadline_link), ERROR_TRYAGAIN,
                        text);
         link = list_first(&router->deadlines);
     }
@@ -210,14 +216,14 @@ void requests_stop(struct router *router)
                    !group_is_leaderless(router->groups, request->group)) {
             forward_reply_retry(router, request); /* Another replica will serve it. */
         } else {
-            request_refuse(router, request, "CLUSTERDOWN",
+            request_refuse(router, request, ERROR_CLUSTERDOWN,
                            "this node is stopping; nothing was done");
         }
         link = list_first(&router->deadlines);
     }
     gather_memory_stop(router);
     cross_shard_stop(router->cross_shard);
-    long_runs_deinit(router);
+    long_runs_stop(router);
     outcome_lookup_deinit(router);
     blocking_stop(router);
 }
@@ -228,7 +234,7 @@ uint64_t requests_deadline(const struct router *router)
     if (!list_is_empty(&router->deadlines)) {
         const uint64_t first_ms =
             LIST_ITEM(router->deadlines.next, struct node_request, deadline_link)->deadline_ms;
-        const uint64_t check_ms = router->check_at_ms;
+        const uint64_t check_ms = router->forwarding->check_at_ms;
         at_ms = first_ms < at_ms ? first_ms : at_ms;
         at_ms = check_ms != 0 && check_ms < at_ms ? check_ms : at_ms;
     }

@@ -1,7 +1,7 @@
-/* Reports the router's notable keys and running scripts to an operator. All bytes are borrowed
- * until the next event or turn. */
-#ifndef Q_NODE_ROUTER_DIAGNOSIS_H
-#define Q_NODE_ROUTER_DIAGNOSIS_H
+/* Reports the router's notable keys to an operator. All bytes are borrowed until the next event or
+ * turn. */
+#ifndef Q_NODE_ROUTER_KEY_STATS_TOP_KEYS_H
+#define Q_NODE_ROUTER_KEY_STATS_TOP_KEYS_H
 
 #include "base/bytes.h"
 #include "core/cluster/map.h"
@@ -33,11 +33,6 @@ struct top_keys {
 /* Fills in the rankings. Also starts the search for the largest keys, or keeps it going. */
 void node_top_keys(struct router *router, struct top_keys *out);
 
-/* A value for the field `a` of OP_DBSIZE, in a Raft keyspace at cluster version 8. The reply is
- * then [live bytes, those of keys with a TTL], as an eviction policy would count them. It takes a
- * scan. */
-#define DBSIZE_LIVE_BYTES 2
-
 #define KEY_SETS_MAX 256
 
 /* Sampled requests that used several keys together. */
@@ -49,16 +44,5 @@ struct key_set_samples {
 };
 
 void node_key_sets(const struct router *router, keyspace_id keyspace, struct key_set_samples *out);
-
-struct running_script {
-    keyspace_id keyspace;
-    bool is_function;
-    struct bytes name; /* The script's SHA-1, or the function's name. */
-    struct bytes key;  /* The first declared key; may be empty. */
-    uint64_t ms;
-};
-
-/* Lists the long-running scripts, oldest first. Returns their number, at most `room`. */
-size_t node_running_scripts(const struct router *router, struct running_script *out, size_t room);
 
 #endif

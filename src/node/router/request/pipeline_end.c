@@ -1,0 +1,98 @@
+/* Handles the end of a request in a lane: drops a read's reply that came out of order, and records
+ * what the outcome means for the connection. Also lends held requests to a transaction. */
+#include "base/inline.h"
+#include "node/context/context.h"
+#include "node/router/request/pipeline_private.h"
+
+Q_NOINLINE static void note_error(const struct node_context *ctx,
+                                  const struct node_request *request,
+                                  enum reply_outcome outcome)
+{
+    /* The error of a write that has run, such as WRONGTYPE, is stored under its request id. */
+    if (outcome != REPLY_OUTCOME_FAILED || request->refused) {
+        pipeline_note_outcome(request->pipeline, outcome);
+    }
+    if (outcome == REPLY_OUTCOME_IN_DOUBT) {
+        barrier_note_doubt(ctx, request);
+    }
+}
+
+static void note_outcome(struct node_context *ctx,
+                         const struct node_request *request,
+                         enum reply_outcome outcome)
+{
+    struct pipeline *pipeline = request->pipeline;
+    const struct node_request *next = request->order.next;
+    if (outcome != REPLY_OUTCOME_DONE) {
+        note_error(ctx, request, outcome);
+    }
+    if (reply_outcome_is_transient(outcome)) {
+        return;
+    }
+    if (request->state == REQUEST_TRANSACTING || (next != NULL && next->state == REQUEST_HELD)) {
+        pipeline->progress_ms = ctx->now_ms;
+    }
+    if (pipeline->keeps_writes && request_is_write(request)) {
+        pipeline_note_write(pipeline, request);
+    }
+}
+
+bool lanes_accept_reply(struct router *router,
+                        struct node_request *request,
+                        enum reply_outcome outcome)
+{
+    struct pipeline *pipeline = request->pipeline;
+    const struct pipeline_place *place = &request->order;
+    if (pipeline == NULL || request == pipeline->barrier) {
+        return true;
+    }
+    const bool is_early =
+        place->previous != NULL || place->is_stale || (place->is_queued && pipeline->is_halted);
+    if (is_early && !request_is_write(request) && !request->refused && place->carrier == 0 &&
+        !reply_outcome_is_transient(outcome)) {
+        request_unlink_state(router, request);
+        if (!lanes_take_back(router, request)) {
+            request_move(request, REQUEST_HELD);
+            lanes_wake(router, request);
+        }
+        return false;
+    }
+    note_outcome(router->ctx, request, outcome);
+    return true;
+}
+
+void lanes_end_transaction(struct router *router,
+                           struct node_request *request,
+                           enum reply_outcome outcome)
+{
+    if (request->pipeline != NULL) {
+        note_outcome(router->ctx, request, outcome);
+    }
+    request_move(request, REQUEST_DONE);
+    lanes_leave(router, request);
+}
+
+struct node_request *lanes_successor(const struct node_request *request)
+{
+    struct pipeline *pipeline = request->pipeline;
+    const struct pipeline_place *place = &request->order;
+    struct node_request *next = place->next;
+    if (place->is_in_backlog && place->link.next != &pipeline->backlog) {
+        next = LIST_ITEM(place->link.next, struct node_request, order.link);
+    } else if (place->is_queued && next == NULL && pipeline->only_lane == place->lane) {
+        next = lanes_backlog_first(pipeline);
+    }
+    const bool is_free = next != NULL && next->state == REQUEST_HELD && next->order.carrier == 0;
+    return is_free && !pipeline->is_halted && buf_size(&pipeline->doubts) == 0 ? next : NULL;
+}
+
+void lanes_hold_again(struct router *router, struct node_request *request)
+{
+    struct pipeline *pipeline = request->pipeline;
+    request_leave_transaction(router, request);
+    if (request->order.is_queued
+            ? request->order.previous == NULL
+            : pipeline->queued_count == 0 && lanes_backlog_first(pipeline) == request) {
+        lanes_wake(router, request); /* The requests before it were cancelled. */
+    }
+}
