@@ -316,7 +316,7 @@ static void on_answer(struct node_request *request, struct bytes reply)
     /* An immediate refusal, as from a node that is stopping, counts as an error: a lost poll is
      * repeated, and that would never end. */
     const bool has_waited = clock_ms(poll->hub) > poll->asked_at_ms;
-    poll->is_lost = has_waited && (reply_outcome_of(reply) == REPLY_OUTCOME_NO_LEADER ||
+    poll->is_lost = has_waited && (request_outcome(request) == REPLY_OUTCOME_NO_LEADER ||
                                    node_shard_contact(router, poll->group) == SHARD_CUT_OFF);
     if (poll->is_gone || poll->is_lost) {
         /* The feeds must look for the new shards, or wait for an election with reads of their

@@ -226,7 +226,7 @@ static void on_reply(struct node_request *request, struct bytes reply)
     struct reader r = reader_of(reply);
     struct reply_item item = {.kind = REPLY_ERROR};
     (void)reply_read(&r, &item);
-    if (work_of(http)->op == OP_GET && reply_is_error(reply, "WRONGTYPE")) {
+    if (work_of(http)->op == OP_GET && request->error == ERROR_WRONGTYPE) {
         fail_work(http, 409, NOT_TEXT);
     } else if (item.kind == REPLY_ERROR) {
         on_failure(http);

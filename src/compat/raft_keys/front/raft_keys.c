@@ -80,17 +80,17 @@ static void explain_outage(const struct node *node, struct buf *out)
 
 /* Errors other than a wrong type or size pass when the nodes or the disk recover, so they are
  * 503. */
-static void answer_error(struct http_session *http, struct bytes reply, struct bytes text)
+static void answer_error(struct http_session *http, enum error_code error, struct bytes text)
 {
     int status = 503;
-    if (reply_is_error(reply, "WRONGTYPE")) {
+    if (error == ERROR_WRONGTYPE) {
         status = 409;
-    } else if (reply_is_error(reply, "TOOBIG")) {
+    } else if (error == ERROR_TOOBIG) {
         status = 413;
     }
     struct buf body = {0};
     buf_append(&body, text);
-    if (reply_is_error(reply, "CLUSTERDOWN")) {
+    if (error == ERROR_CLUSTERDOWN) {
         explain_outage(http->session->front->node, &body);
     }
     http_answer_as(http, status, TEXT, buf_bytes(&body));
@@ -127,7 +127,7 @@ static void on_list(struct node_request *request, struct bytes reply)
     } else if (item.kind == REPLY_NIL) {
         answer_empty(http, 404);
     } else {
-        answer_error(http, reply, item.bytes);
+        answer_error(http, request->error, item.bytes);
     }
     session_wake(http->session);
 }
@@ -139,7 +139,7 @@ static void on_written(struct node_request *request, struct bytes reply)
     struct reply_item item = {.kind = REPLY_ERROR};
     (void)reply_read(&r, &item);
     if (item.kind == REPLY_ERROR) {
-        answer_error(http, reply, item.bytes);
+        answer_error(http, request->error, item.bytes);
     } else {
         answer_empty(http, 204);
     }
@@ -201,7 +201,7 @@ static void on_quorum(struct node_request *request, struct bytes reply)
         return;
     }
     buf_deinit(&http->kept);
-    answer_error(http, reply, item.bytes);
+    answer_error(http, request->error, item.bytes);
     session_wake(http->session);
 }
 

@@ -124,9 +124,9 @@ static void resume_listing(struct ring_session *ring)
     session_wake(ring->session);
 }
 
-static void abort_listing(struct ring_session *ring, struct bytes reply)
+static void abort_listing(struct ring_session *ring, enum error_code error)
 {
-    fail_listing(ring, reply_is_error(reply, "TOOBIG") ? TOO_MUCH : NOT_ENOUGH);
+    fail_listing(ring, error == ERROR_TOOBIG ? TOO_MUCH : NOT_ENOUGH);
     session_wake(ring->session);
 }
 
@@ -145,7 +145,7 @@ static void on_values(struct node_request *request, struct bytes reply)
     struct reply_item item = {.kind = REPLY_ERROR};
     (void)reply_read(&r, &item);
     if (item.kind == REPLY_ERROR && is_info) {
-        abort_listing(ring, reply);
+        abort_listing(ring, request->error);
         return;
     }
     /* resendHints ignores errors: an unreachable server is sent what it lacks when it returns. */
@@ -231,7 +231,7 @@ static void on_keys(struct node_request *request, struct bytes reply)
     struct reply_item item = {.kind = REPLY_ERROR};
     if (!reply_read(&r, &item) || item.kind != REPLY_ARRAY || !reply_read(&r, &item) ||
         !bytes_to_int64(item.bytes, &ring->cursor) || !reply_read(&r, &item)) {
-        abort_listing(ring, reply);
+        abort_listing(ring, request->error);
         return;
     }
     while (reply_read(&r, &item)) {

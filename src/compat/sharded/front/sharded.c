@@ -156,13 +156,13 @@ static void answer_too_large(struct http_session *http)
 }
 
 /* TRYAGAIN: the replica cannot take writes for a moment, after a start or in a reshard. */
-static void answer_failure(struct http_session *http, struct bytes reply)
+static void answer_failure(struct http_session *http, enum error_code error)
 {
-    if (reply_is_error(reply, "TOOBIG")) {
+    if (error == ERROR_TOOBIG) {
         answer_too_large(http);
-    } else if (http->node_request.request.op == OP_GET && reply_is_error(reply, "WRONGTYPE")) {
+    } else if (http->node_request.request.op == OP_GET && error == ERROR_WRONGTYPE) {
         sharded_answer_error(http, 409, NOT_TEXT);
-    } else if (reply_is_error(reply, "CAUSAL") || reply_is_error(reply, "TRYAGAIN")) {
+    } else if (error == ERROR_CAUSAL || error == ERROR_TRYAGAIN) {
         sharded_answer_error(http, 503, NOT_SATISFIED);
     } else {
         sharded_answer_error(http, 503, CANNOT_FORWARD);
@@ -177,7 +177,7 @@ static void on_reply(struct node_request *request, struct bytes reply)
     struct reply_item item = {.kind = REPLY_ERROR};
     (void)reply_read(&r, &item);
     if (item.kind == REPLY_ERROR) {
-        answer_failure(http, reply);
+        answer_failure(http, request->error);
     } else if (op == OP_SET) {
         sharded_answer(http, item.integer > 0 ? 200 : 201,
                        make_done(http, item.integer > 0 ? "replaced" : "created", false));

@@ -231,11 +231,11 @@ static void after_error(struct transfer *transfer, struct bytes answer, struct b
 {
     const struct bytes text = reply_error_text(answer);
     const uint64_t now_ms = transfer->env->monotonic_ms(transfer->env->context);
-    const enum reply_outcome outcome = reply_outcome_of(answer);
+    const enum reply_outcome outcome = request_outcome(&transfer->request);
     transfer->is_in_doubt |= outcome == REPLY_OUTCOME_IN_DOUBT;
     if (must_repeat(transfer, outcome) && now_ms < transfer->began_ms + REPEAT_FOR_MS) {
         transfer->repeat_at_ms = now_ms + REPEAT_EVERY_MS;
-    } else if (transfer->stage == STAGE_WRITE && reply_is_error(answer, "BUSYKEY")) {
+    } else if (transfer->stage == STAGE_WRITE && transfer->request.error == ERROR_BUSYKEY) {
         resp_print_integer(out, 0);
     } else if (transfer->stage == STAGE_READ ||
                (transfer->stage == STAGE_WRITE && (!transfer->moves || !transfer->is_in_doubt))) {
