@@ -175,6 +175,7 @@ static void retry_parked(struct router *router)
 
 void requests_tick(struct router *router)
 {
+    requests_dispatch(router); /* The check must see the requests that end up parked. */
     forward_check_tick(router);
     outcome_lookup_turn(router);
     requests_dispatch(router);

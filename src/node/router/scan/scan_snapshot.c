@@ -314,7 +314,7 @@ static void serve_page(struct scan_snapshot *snapshot)
         buf_append(&reply, buf_bytes(&snapshot->error));
     }
     snapshot->page = NULL;
-    page->done(page, buf_bytes(&reply));
+    request_answer(page, reply_error_code(buf_bytes(&reply)), buf_bytes(&reply));
     buf_deinit(&reply);
 }
 
