@@ -5,6 +5,8 @@
 #include "base/os/heap.h"
 #include "base/text/hex.h"
 #include "cli/text/text_file.h"
+#include "core/cluster/version.h"
+#include "node/context/data_version.h"
 #include "node/offline/recover/proof.h"
 #include "server/directory/data_directory.h"
 
@@ -104,6 +106,13 @@ static bool has_staged_snapshot(const char *directory)
     return access(path, F_OK) == 0;
 }
 
+/* A node with such a directory would wait for its lost peers (server/old_data/wait.h). */
+static bool is_old(struct files *files)
+{
+    uint16_t version = 0;
+    return data_version_load(files, &version) == Q_OK && version < CLUSTER_VERSION_MIN;
+}
+
 static enum cli_exit add_survey(struct recover_case *all,
                                 const struct recover_survey *survey,
                                 const char *directory)
@@ -155,9 +164,10 @@ enum cli_exit recover_add_directory(struct recover_case *all, const char *path)
         }
     } else if (has_staged_snapshot(directory.path)) {
         cluster_error(all->client,
-                      "%s: its node was about to install a snapshot. Start it once as usual, "
+                      "%s: its node was about to install a snapshot. Start it once %s, "
                       "alone, which ends that, stop it, and try again",
-                      directory.path);
+                      directory.path,
+                      is_old(directory.disk.files) ? "with --upgrade-without all" : "as usual");
     } else {
         cluster_error(all->client, "%s: %s", directory.path, error);
     }

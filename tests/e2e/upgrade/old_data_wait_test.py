@@ -226,6 +226,41 @@ def recovery():
         equal(version_at(cluster.http(1)), OLDEST)
 
 
+@case("a recovery that 0.7.0 began on an old directory is finished, which ends the way back")
+def interrupted_recovery():
+    with Old("0.3.0", "script-numbers") as cluster:
+        cluster.run_released()
+        wait_for(lambda: resp(cluster.resp(1), "SET", "key", "kept") == "OK", "a write")
+        equal(resp(cluster.resp(1), "Q.WITH", "LEVEL", "linearizable", "GET", "key"), b"kept")
+        cluster.stop_all()
+        directory, plan = cluster.data_directory(1), cluster.directory / "plan.json"
+        recover = [released.program(), "recover"]
+        plan.write_text(run([*recover, "plan", "--data-dir", directory, "-o", "json"], LIMIT_S)[1])
+        (directory / "map.new").mkdir()
+        contains(run([*recover, "apply", "--data-dir", directory, plan], LIMIT_S)[2],
+                 "apply the same plan again")
+        (directory / "map.new").rmdir()
+        code, _, errors = cluster.run_recover("apply", 1, plan)
+        equal((code, data_version(directory)), (0, OLDEST), errors)
+        cluster.start(1)
+        cluster.wait_ready([1])
+        equal(resp(cluster.resp(1), "GET", "key"), b"kept")
+
+
+@case("recover says how an old directory installs its staged snapshot without its peers")
+def recovery_with_staged_snapshot():
+    with Old("0.1.0", "snapshot-install") as cluster:
+        code, _, errors = cluster.run_recover("plan", 3)
+        expect(code == 1 and "--upgrade-without all" in errors, errors)
+        process = cluster.start(3, upgrade_without="all")
+        wait_for(lambda: "event=serving" in process.stderr(), "the snapshot is installed")
+        equal(process.stop(), 0)
+        cluster.recover_alone(3)
+        cluster.start(3)
+        cluster.wait_ready([3])
+        equal(version_at(cluster.http(3)), OLDEST)
+
+
 @case("founders of two releases form no cluster, and the newer one says why")
 def mixed_founders():
     with released.Mixed(2) as cluster:

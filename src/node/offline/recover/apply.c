@@ -388,6 +388,14 @@ static int delete_rows(const struct recover_job *rescue, struct node_context *ct
     return err == Q_OK ? ctx->engine->ops->flush(ctx->engine, true) : err;
 }
 
+/* No older release may open what the recovery writes. The survivors are all stopped, so they need
+ * not wait for each other as other members with old data do. */
+static int shut_out_old_releases(const struct recover_job *rescue)
+{
+    const int err = data_version_raise(rescue->disk->files, CLUSTER_VERSION_MIN);
+    return err == Q_OK ? Q_OK : set_error(rescue, "writing the file " DATA_VERSION_PATH, err);
+}
+
 static int begin_recovery(const struct recover_job *rescue, const struct node *node)
 {
     if (!recover_is_as_surveyed(node, rescue->survey)) {
@@ -396,11 +404,9 @@ static int begin_recovery(const struct recover_job *rescue, const struct node *n
                        "stop it, and make a new plan from all directories");
         return Q_ESTALE;
     }
-    /* No older release may open what the recovery writes. The survivors are all stopped, so they
-     * need not wait for each other as other members with old data do. */
-    int err = data_version_raise(rescue->disk->files, CLUSTER_VERSION_MIN);
+    int err = shut_out_old_releases(rescue);
     if (err != Q_OK) {
-        return set_error(rescue, "writing the file " DATA_VERSION_PATH, err);
+        return err;
     }
     err = keep_copies(rescue);
     if (err != Q_OK) {
@@ -505,6 +511,9 @@ int recover_apply(const struct recover_disk *disk,
         return Q_EINVAL;
     }
     err = load_order(&rescue);
+    if (err == Q_OK && rescue.has_begun) {
+        err = shut_out_old_releases(&rescue); /* One of them may have made the earlier try. */
+    }
     if (err != Q_OK) {
         return err;
     }
