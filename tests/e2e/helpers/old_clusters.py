@@ -4,6 +4,7 @@ import concurrent.futures
 import json
 import re
 import signal
+import struct
 import sys
 import tarfile
 import threading
@@ -190,20 +191,39 @@ def stored_groups(directory):
     return groups
 
 
-def without_token(value):
-    """A leaderless row (docs/formats/storage.md) without its causal token. A replica that stores a
-    version again drops the dependencies that have become stable."""
+def split_token(value):
+    """Returns a leaderless row (docs/formats/storage.md) without its causal token, and the token's
+    floor and entries, or None. The last number of an entry is its time."""
     flags_at = 14 + 8 * (value[1] & 1)
+    if not value[flags_at] & 1:
+        return value, None
     token_at = flags_at + 1 + 13 * bool(value[flags_at] & 2)
-    size = (27 + 16 * value[token_at + 1] + 12 * value[token_at + 2]) if value[flags_at] & 1 else 0
+    _, exact_count, others_count, _, floor, _ = struct.unpack_from("<BBBQQQ", value, token_at)
+    exact_at = token_at + 27
+    others_at = exact_at + 16 * exact_count
+    end = others_at + 12 * others_count
+    entries = [*struct.iter_unpack("<IIQ", value[exact_at:others_at]),
+               *struct.iter_unpack("<IQ", value[others_at:end])]
     return (value[:flags_at] + bytes([value[flags_at] & ~1]) + value[flags_at + 1:token_at]
-            + value[token_at + size:])
+            + value[end:]), (floor, entries)
 
 
-def live_keys(rows):
+def is_same_version(values):
+    """Whether the replicas' rows of one key agree. A replica drops the dependencies that are stable
+    when it stores the row, so tokens are compared above their highest floor, and may be absent."""
+    rows, tokens = zip(*map(split_token, values))
+    tokens = [token for token in tokens if token]
+    stable = max((floor for floor, _ in tokens), default=0)
+    unstable = {tuple(one for one in entries if one[-1] > stable) for _, entries in tokens}
+    return len(set(rows)) == 1 and len(unstable) <= 1
+
+
+def differing_keys(replicas):
     """Leaderless replicas forget deleted keys at different times, and have rows of their own."""
-    return {name: without_token(value) for name, value in rows.items()
-            if name[0] == SPACE_KEY and value[:1] != b"T"}
+    live = [{name: value for name, value in rows.items()
+             if name[0] == SPACE_KEY and value[:1] != b"T"} for rows in replicas]
+    return {name for name in set().union(*live) if not all(name in rows for rows in live)
+            or not is_same_version([rows[name] for rows in live])}
 
 
 def unfinished_work(directories, layout):
@@ -218,9 +238,10 @@ def unfinished_work(directories, layout):
             if not all(META in rows for rows in replicas):
                 return f"a replica of group {shard['id']} has applied nothing yet"
             is_level = len({rows.pop(META)[:8] for rows in replicas}) == 1
+            differing = {name for rows in replicas
+                         for name, _ in rows.items() ^ replicas[0].items()}
         else:
-            replicas = list(map(live_keys, replicas))
-        differing = {name for rows in replicas for name, _ in rows.items() ^ replicas[0].items()}
+            differing = differing_keys(replicas)
         if differing:
             text = f"{len(differing)} rows of group {shard['id']} differ, such as {min(differing)}"
             expect(not is_level, text)

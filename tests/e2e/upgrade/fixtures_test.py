@@ -5,7 +5,8 @@ import signal
 import tarfile
 
 import e2e_path  # noqa: F401
-from harness import QUORATE, Serve, case, contains, equal, expect, http_get, main, run, wait_until
+from harness import (QUORATE, Serve, case, contains, equal, expect, http_get, main, run,
+                     settled, wait_until)
 from helpers import (released, released_0_2, released_0_3, released_0_4, released_0_5, released_0_6,
                      released_0_7)
 from helpers.archiver import Archiver, url_of
@@ -32,8 +33,23 @@ def check_incremental(server, directory):
     quorate(server, "backup", server.directory / "next", "--verify")
 
 
+def collection_sizes(server):
+    """They tell the layouts apart: a small tree is one row."""
+    return [settled(server.resp(1), "MEMORY", "USAGE", f"{generation}:{name}")
+            for generation in released.GENERATIONS for name in ("list", "hash", "set")]
+
+
+def sizes_before_conversion():
+    """The previous release converts nothing until it is finalized."""
+    with released.Mixed(1) as server:
+        unpack("0.1.0", "data", server.directory).rename(server.data_directory(1))
+        server.start_all_released()
+        return collection_sizes(server)
+
+
 @case("a data directory of 0.1.0 opens with all its data, before and after finalizing")
 def data_directory():
+    before = sizes_before_conversion()
     with released.Mixed(1) as server:
         unpack("0.1.0", "data", server.directory).rename(server.data_directory(1))
         server.start_all()
@@ -44,6 +60,8 @@ def data_directory():
         wait_until(lambda: "event=conversion_done" in server.processes[1].stderr()
                    and json.loads(run(status)[1])["nodes"][0]["converting"] == 0, 60,
                    "the conversion is done")
+        after = collection_sizes(server)
+        expect(all(new < old for new, old in zip(after, before)), (after, before))
         contains(http_get(server.http(1), "/metrics")[2], "\nquorate_converting_shards 0\n")
         released.check(server.resp(1))
         quorate(server, "upgrade", "finalize")

@@ -155,6 +155,27 @@ TEST(a_command_that_stalls_the_engine_with_its_own_result_keeps_its_time)
     world_close(&world);
 }
 
+TEST(a_write_waits_while_a_leadership_transfer_keeps_a_new_memory_limit_out_of_the_log)
+{
+    const node_id leader = open_one_shard(&world, 3);
+    const node_id target = node_beside(&world, leader, true);
+    struct replica *shard = shard_at(&world, leader);
+    isolate(&world, target, true);
+    REQUIRE(raft_transfer(&shard->raft, world.now_ms, target) == Q_OK);
+    shard->ctx->shared.memory.limit = 8 * MIB;
+    shard->groups->memory_limits.changes++;
+    const raft_index last_index = shard->raft.log.last_index;
+    struct caller caller = {.world = &world, .node = leader};
+    const struct answer *write = caller_send(&caller, "SET key value");
+    world_run_for(&world, 10);
+    EXPECT(write->count == 0 && shard->raft.log.last_index == last_index);
+    /* The transfer fails, because its target is cut off. */
+    EXPECT(answer_says(&world, write, "OK"));
+    EXPECT(shard->machine.meta.layout.memory_limit == 8 * MIB);
+    caller_close(&caller);
+    world_close(&world);
+}
+
 static const struct engine_ops *plain_ops;
 
 static int get_slowly(struct engine *engine, struct bytes key, struct engine_value *out_value)
