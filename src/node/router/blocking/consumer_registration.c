@@ -56,15 +56,16 @@ bool registration_await(struct waiter *waiter, void (*done)(struct waiter *waite
 {
     registration_schedule(waiter);
     struct registration *registration = waiter->registration;
-    if (registration == NULL) {
+    if (registration == NULL || registration->is_done) {
         return false;
     }
+    registration->done = done;
     if (timer_is_set(&registration->timer)) {
         timer_heap_clear(&waits_of(waiter->router)->timers, &registration->timer);
+        /* Last, because it also dispatches queued requests, whose replies may free the waiter. */
         dispatch_submit(waiter->router, &registration->request);
     }
-    registration->done = done;
-    return !registration->is_done;
+    return true;
 }
 
 bool registration_take_timer(struct router *router, struct timer *timer)

@@ -10,8 +10,8 @@
 size_t registration_memory(const struct waiter *waiter);
 /* Schedules the registration. Does nothing for other commands, or if it is already scheduled. */
 void registration_schedule(struct waiter *waiter);
-/* Sends the registration without delay. Returns true if it is under way; `done` is then called at
- * its end. */
+/* Sends the registration without delay. Returns false if there is none to wait for. Otherwise
+ * `done` is called at its end, maybe from within this call. */
 bool registration_await(struct waiter *waiter, void (*done)(struct waiter *waiter));
 /* Handles a due timer of waits->timers. Returns false if the timer is not a registration's. */
 bool registration_take_timer(struct router *router, struct timer *timer);
