@@ -11,7 +11,6 @@
 #include "node/router/key_stats/key_stats.h"
 #include "node/router/request/router_state.h"
 #include "node/router/request/timing.h"
-#include "node/router/scan/key_count.h"
 #include "node/router/scripts/long_scripts.h"
 
 /* The clock is read once in this many entries of a batch. */
@@ -136,7 +135,6 @@ void requests_on_quarantine(struct router *router, struct replica *replica)
     }
     link = list_first(&counts);
     while (link != NULL) {
-        key_count_stop(router, request_at(link));
         request_unlink_state(router, request_at(link));
         (void)request_divert_read(router, replica, request_at(link));
         link = list_first(&counts);

@@ -29,6 +29,10 @@ void request_unlink_state(struct router *router, struct node_request *request)
         router->parked_count--;
     } else if (request->state == REQUEST_ROUTING) {
         payload_unref(request->routing.redirect);
+    } else if (request->state == REQUEST_COUNTING) {
+        request->work.stop(router, request);
+    } else if (request->state == REQUEST_COORDINATED) {
+        router->leaderless->drop(request);
     }
     if (request->of_request.result_size > 0) {
         result_release(router, request);
@@ -51,11 +55,6 @@ static void uncount_request(struct router *router, const struct node_request *re
 
 void request_unlink(struct router *router, struct node_request *request)
 {
-    if (request->state == REQUEST_COUNTING) {
-        request->work.stop(router, request);
-    } else if (request->state == REQUEST_COORDINATED) {
-        router->leaderless->drop(request);
-    }
     request_unlink_state(router, request);
     list_remove(&request->deadline_link);
     uncount_request(router, request);

@@ -163,6 +163,17 @@ Q_NOINLINE void key_count_start(struct router *router,
     }
 }
 
+static void key_count_stop(struct router *router, struct node_request *request)
+{
+    (void)router;
+    struct key_count_job *counting = request->work.state;
+    bulk_scan_cancel(counting->scan);
+    counting->view->ops->iterator_free(counting->iterator);
+    bulk_scan_free(counting->scan);
+    slot_ownership_deinit(&counting->ownership);
+    heap_free(counting);
+}
+
 void key_count_begin(struct router *router, struct machine *machine, struct node_request *request)
 {
     static const struct bulk_scan_ops ops = {.read = count_slice, .end = on_slice_counted};
@@ -181,15 +192,4 @@ void key_count_begin(struct router *router, struct machine *machine, struct node
     list_remove(&request->link);
     list_append(&router->counting, &request->link);
     bulk_scan_request(counting->scan, 0);
-}
-
-void key_count_stop(struct router *router, struct node_request *request)
-{
-    (void)router;
-    struct key_count_job *counting = request->work.state;
-    bulk_scan_cancel(counting->scan);
-    counting->view->ops->iterator_free(counting->iterator);
-    bulk_scan_free(counting->scan);
-    slot_ownership_deinit(&counting->ownership);
-    heap_free(counting);
 }

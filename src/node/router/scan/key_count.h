@@ -6,8 +6,6 @@
 
 /* Starts counting the keys that exist now and have not expired by shard time. */
 void key_count_begin(struct router *router, struct machine *machine, struct node_request *request);
-/* Abandons the count of a request that is COUNTING. */
-void key_count_stop(struct router *router, struct node_request *request);
 void key_count_start(struct router *router, struct replica *replica, struct node_request *request);
 
 #endif

@@ -82,3 +82,26 @@ TEST(the_empty_key_is_absent_at_every_level_and_node)
     }
     loose_close();
 }
+
+TEST(a_read_whose_pipeline_halts_during_its_round_is_refused_once_and_leaves_no_round)
+{
+    const struct bytes key = bytes_of_text("k");
+    struct pipeline pipeline = {.on_error = ON_ERROR_HALT};
+    struct answer read = {.request.pipeline = &pipeline};
+    loose_open(3, 3, 1);
+    loose_set(1, LEVEL_ALL, "k", "v");
+    answer_ask(
+        &world, 1, &read,
+        (struct request){
+            .op = OP_GET, .keyspace = loose, .level = LEVEL_QUORUM, .args = &key, .arg_count = 1},
+        0);
+    REQUIRE(read.request.state == REQUEST_COORDINATED);
+    pipeline_note_outcome(&pipeline, REPLY_OUTCOME_TRY_AGAIN);
+    answer_wait(&world, &read);
+    EXPECT(read.request.round == NULL);
+    root_run_for(&world, 1000);
+    EXPECT(answer_starts(&read, "TRYAGAIN an earlier command"));
+    answer_deinit(&read);
+    pipeline_deinit(&pipeline);
+    loose_close();
+}
