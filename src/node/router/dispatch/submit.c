@@ -102,8 +102,11 @@ static void place_request(struct router *router, struct node_request *request)
 
 Q_NOINLINE Q_FLATTEN void dispatch_submit(struct router *router, struct node_request *request)
 {
+    const bool was_empty = list_is_empty(&router->routing);
     if (dispatch_admit(router, request)) {
         place_request(router, request);
     }
-    requests_dispatch(router);
+    if (was_empty) {
+        requests_dispatch(router);
+    }
 }

@@ -4,7 +4,10 @@
  * A feature hands a request back when its leader has changed or its keys have moved, and hands over
  * the requests that it makes itself. The request is then ROUTING. Dispatch empties the queue, in
  * order, after each submission and message and at several points of a turn. So a request waits for
- * no timer and no other turn, and nothing is routed from within these functions. */
+ * no timer and no other turn, and nothing is routed from within these functions.
+ *
+ * A submission empties the queue only if it found it empty, so that its caller sees no callback but
+ * those that its own request causes. */
 #ifndef Q_NODE_ROUTER_REQUEST_DISPATCH_QUEUE_H
 #define Q_NODE_ROUTER_REQUEST_DISPATCH_QUEUE_H
 
