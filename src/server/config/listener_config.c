@@ -79,62 +79,78 @@ static bool read_permissions(const char *text, uint16_t *out_mode)
     return true;
 }
 
+enum part {
+    PART_NAME,
+    PART_LISTEN,
+    PART_ADVERTISE,
+    PART_PUBLISHED,
+    PART_MOVED,
+    PART_MODE,
+    PART_MASTER,
+    PART_HELLO,
+    PART_UNIX,
+    PART_UNIX_MODE,
+    PART_TRAILING,
+    PART_COUNT
+};
+
+static const struct {
+    const char *key;
+    const char *rule; /* The error for a part that is repeated or malformed. */
+} PARTS[PART_COUNT] = {
+    [PART_NAME] = {"name", "name: once, 1 to 31 of a-z 0-9 -, and not 'peer'"},
+    [PART_LISTEN] = {"listen", "listen: once, an address HOST:PORT"},
+    [PART_ADVERTISE] = {"advertise", "advertise: once, the HOST:PORT by which clients reach it; "
+                                     "not 0.0.0.0, not port 0"},
+    [PART_PUBLISHED] = {"published", "published: once, the HOST:PORT by which browsers reach it; "
+                                     "not 0.0.0.0, not port 0"},
+    [PART_MOVED] = {"moved", "moved: once, one of auto|always|never"},
+    [PART_MODE] = {"mode", "mode: once, one of cluster|standalone|sentinel|redis-cluster"},
+    [PART_MASTER] = {"master", "master: once, the name of another listener"},
+    [PART_HELLO] = {"hello", "hello: once, one of quorate|redis"},
+    [PART_UNIX] = {"unix", "unix: once, an absolute path of at most 107 bytes"},
+    [PART_UNIX_MODE] = {"unix-mode", "unix-mode: once, octal permissions such as 660"},
+    [PART_TRAILING] = {"trailing-options", "trailing-options: once, one of on|off"},
+};
+
 /* One parsed --listener entry. An empty name was not given. */
 struct entry {
     char name[LISTENER_NAME_SIZE];
     char master[LISTENER_NAME_SIZE];
     struct listener_config config;
     struct address published;
-    bool has_published;
-    bool has_listen;
-    bool has_advertise;
-    bool has_moved;
-    bool has_trailing;
-    bool has_mode;
-    bool has_hello;
-    bool has_unix_mode;
+    bool has[PART_COUNT];
 };
 
-static bool take_extra_part(const struct reading *reading,
-                            const char *key,
-                            const char *value,
-                            struct entry *entry)
+/* Returns false if the value is malformed; the entry is then of no use. */
+static bool read_part(enum part part, const char *value, struct entry *entry)
 {
     struct listener_config *config = &entry->config;
-    if (strcmp(key, "hello") == 0) {
+    switch (part) {
+    case PART_NAME:
+        bytes_to_text(bytes_of_text(value), entry->name, sizeof entry->name);
+        return is_name(value) && strcmp(value, "peer") != 0;
+    case PART_LISTEN: return address_read(bytes_of_text(value), PORT_RESP, &config->listen) == NULL;
+    case PART_ADVERTISE: return read_advertised(value, &config->advertise);
+    case PART_PUBLISHED: return read_advertised(value, &entry->published);
+    case PART_MOVED: return read_moved(value, &config->moved);
+    case PART_MODE: return read_mode(value, &config->mode);
+    case PART_MASTER:
+        bytes_to_text(bytes_of_text(value), entry->master, sizeof entry->master);
+        return is_name(value);
+    case PART_HELLO:
         config->names_redis = strcmp(value, "redis") == 0;
-        if (entry->has_hello || !(config->names_redis || strcmp(value, "quorate") == 0)) {
-            return fail(reading, "hello: once, one of quorate|redis");
-        }
-        entry->has_hello = true;
-        return true;
+        return config->names_redis || strcmp(value, "quorate") == 0;
+    case PART_UNIX:
+        bytes_to_text(bytes_of_text(value), config->unix_path, sizeof config->unix_path);
+        return value[0] == '/' && strlen(value) < UNIX_PATH_SIZE_MAX;
+    case PART_UNIX_MODE: return read_permissions(value, &config->unix_mode);
+    case PART_TRAILING:
+        config->ignores_trailing = strcmp(value, "off") == 0;
+        return config->ignores_trailing || strcmp(value, "on") == 0;
+    case PART_COUNT: break;
     }
-    if (strcmp(key, "unix") == 0) {
-        if (config->unix_path[0] != '\0' || value[0] != '/' ||
-            strlen(value) >= UNIX_PATH_SIZE_MAX) {
-            return fail(reading, "unix: once, an absolute path of at most 107 bytes");
-        }
-        memcpy(config->unix_path, value, strlen(value) + 1);
-        return true;
-    }
-    if (strcmp(key, "unix-mode") == 0) {
-        if (entry->has_unix_mode || !read_permissions(value, &config->unix_mode)) {
-            return fail(reading, "unix-mode: once, octal permissions such as 660");
-        }
-        entry->has_unix_mode = true;
-        return true;
-    }
-    if (strcmp(key, "published") == 0) {
-        if (entry->has_published || !read_advertised(value, &entry->published)) {
-            return fail(reading, "published: once, the HOST:PORT by which browsers reach it; not "
-                                 "0.0.0.0, not port 0");
-        }
-        entry->has_published = true;
-        return true;
-    }
-    return fail(reading, "its parts are name=, listen=, advertise=, published=, moved=, mode=, "
-                         "master=, hello=, unix=, unix-mode= and trailing-options=, with commas "
-                         "between");
+    return false;
 }
 
 static bool take_part(const struct reading *reading,
@@ -142,60 +158,20 @@ static bool take_part(const struct reading *reading,
                       const char *value,
                       struct entry *entry)
 {
-    struct listener_config *config = &entry->config;
-    if (strcmp(key, "name") == 0) {
-        if (entry->name[0] != '\0' || !is_name(value) || strcmp(value, "peer") == 0) {
-            return fail(reading, "name: once, 1 to 31 of a-z 0-9 -, and not 'peer'");
-        }
-        (void)snprintf(entry->name, sizeof entry->name, "%s", value);
-        return true;
+    enum part part = 0;
+    while (part < PART_COUNT && strcmp(key, PARTS[part].key) != 0) {
+        part++;
     }
-    if (strcmp(key, "listen") == 0) {
-        if (entry->has_listen ||
-            address_read(bytes_of_text(value), PORT_RESP, &config->listen) != NULL) {
-            return fail(reading, "listen: once, an address HOST:PORT");
-        }
-        entry->has_listen = true;
-        return true;
+    if (part == PART_COUNT) {
+        return fail(reading, "its parts are name=, listen=, advertise=, published=, moved=, mode=, "
+                             "master=, hello=, unix=, unix-mode= and trailing-options=, with "
+                             "commas between");
     }
-    if (strcmp(key, "advertise") == 0) {
-        if (entry->has_advertise || !read_advertised(value, &config->advertise)) {
-            return fail(reading, "advertise: once, the HOST:PORT by which clients reach it; not "
-                                 "0.0.0.0, not port 0");
-        }
-        entry->has_advertise = true;
-        return true;
+    if (entry->has[part] || !read_part(part, value, entry)) {
+        return fail(reading, PARTS[part].rule);
     }
-    if (strcmp(key, "moved") == 0) {
-        if (entry->has_moved || !read_moved(value, &config->moved)) {
-            return fail(reading, "moved: once, one of auto|always|never");
-        }
-        entry->has_moved = true;
-        return true;
-    }
-    if (strcmp(key, "trailing-options") == 0) {
-        config->ignores_trailing = strcmp(value, "off") == 0;
-        if (entry->has_trailing || !(config->ignores_trailing || strcmp(value, "on") == 0)) {
-            return fail(reading, "trailing-options: once, one of on|off");
-        }
-        entry->has_trailing = true;
-        return true;
-    }
-    if (strcmp(key, "mode") == 0) {
-        if (entry->has_mode || !read_mode(value, &config->mode)) {
-            return fail(reading, "mode: once, one of cluster|standalone|sentinel|redis-cluster");
-        }
-        entry->has_mode = true;
-        return true;
-    }
-    if (strcmp(key, "master") == 0) {
-        if (entry->master[0] != '\0' || !is_name(value)) {
-            return fail(reading, "master: once, the name of another listener");
-        }
-        (void)snprintf(entry->master, sizeof entry->master, "%s", value);
-        return true;
-    }
-    return take_extra_part(reading, key, value, entry);
+    entry->has[part] = true;
+    return true;
 }
 
 /* Parses "key=value,key=value", splitting `text` in place. */
@@ -223,10 +199,10 @@ static bool read_entry(const struct reading *reading, char *text, struct entry *
     if (entry->config.mode == LISTENER_STANDALONE && entry->config.moved == MOVED_ALWAYS) {
         return fail(reading, "mode=standalone never answers MOVED: leave moved=always out");
     }
-    if (entry->config.mode == LISTENER_REDIS_CLUSTER && !entry->has_moved) {
+    if (entry->config.mode == LISTENER_REDIS_CLUSTER && !entry->has[PART_MOVED]) {
         entry->config.moved = MOVED_ALWAYS;
     }
-    if (entry->has_unix_mode && entry->config.unix_path[0] == '\0') {
+    if (entry->has[PART_UNIX_MODE] && entry->config.unix_path[0] == '\0') {
         return fail(reading, "unix-mode= needs unix=");
     }
     if (entry->master[0] != '\0' && entry->config.mode != LISTENER_SENTINEL) {
@@ -261,9 +237,9 @@ static bool add_http(const struct reading *reading,
     if (list->named_http) {
         return fail(reading, "two listeners have this name");
     }
-    if (!(entry->has_advertise || entry->has_published) || entry->has_listen || entry->has_moved ||
-        entry->has_mode || entry->has_trailing || entry->has_hello ||
-        entry->config.unix_path[0] != '\0') {
+    if (!(entry->has[PART_ADVERTISE] || entry->has[PART_PUBLISHED]) || entry->has[PART_LISTEN] ||
+        entry->has[PART_MOVED] || entry->has[PART_MODE] || entry->has[PART_TRAILING] ||
+        entry->has[PART_HELLO] || entry->config.unix_path[0] != '\0') {
         return fail(
             reading,
             "the listener 'http' is the one of --http, and takes only advertise= and published=");
@@ -280,7 +256,7 @@ static bool add_entry(const struct reading *reading,
     if (strcmp(entry->name, LISTENER_HTTP) == 0) {
         return add_http(reading, entry, list);
     }
-    if (entry->has_published) {
+    if (entry->has[PART_PUBLISHED]) {
         return fail(reading, "published= needs name=http; for Redis clients, add a listener that "
                              "has the published address in advertise=");
     }
@@ -288,7 +264,7 @@ static bool add_entry(const struct reading *reading,
         if (list->named_default) {
             return fail(reading, "two listeners have this name");
         }
-        if (entry->has_listen) {
+        if (entry->has[PART_LISTEN]) {
             return fail(reading, "the listener 'client' is the one of --listen; give its address "
                                  "there and leave listen= out here");
         }
@@ -297,10 +273,10 @@ static bool add_entry(const struct reading *reading,
         list->items[0] = entry->config;
         list->items[0].listen = listen;
         memcpy(list->items[0].name, entry->name, sizeof entry->name);
-        list->told[0] = entry->has_advertise;
+        list->told[0] = entry->has[PART_ADVERTISE];
         return true;
     }
-    if (!entry->has_listen) {
+    if (!entry->has[PART_LISTEN]) {
         return fail(reading, "it needs a listen=HOST:PORT");
     }
     for (size_t i = 0; i < list->count; i++) {
@@ -318,7 +294,7 @@ static bool add_entry(const struct reading *reading,
     *item = entry->config;
     (void)snprintf(item->name, sizeof item->name, "%s", entry->name);
     memcpy(list->masters[list->count], entry->master, sizeof entry->master);
-    list->told[list->count++] = entry->has_advertise;
+    list->told[list->count++] = entry->has[PART_ADVERTISE];
     return true;
 }
 
