@@ -94,7 +94,8 @@ static int print_help(const struct program_command *command, char *subcommand)
     char help[] = "--help";
     char *const words[] = {subcommand, help, NULL};
     const bool has_subcommand = subcommand != NULL && command->subcommands != NULL;
-    return has_subcommand ? command->run(2, words, environ) : command->run(1, words + 1, environ);
+    return has_subcommand ? program_command_run(command, 2, words, environ)
+                          : program_command_run(command, 1, words + 1, environ);
 }
 
 static bool is_help(const char *word)
@@ -130,5 +131,5 @@ int main(int argc, char **argv)
     if (command == NULL) {
         return refuse_command(is_about ? argv[2] : name);
     }
-    return command->run(argc - 2, argv + 2, environ);
+    return program_command_run(command, argc - 2, argv + 2, environ);
 }

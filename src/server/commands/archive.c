@@ -4,7 +4,7 @@
 #include "cli/backup/archive/archiver/health.h"
 #include "cli/backup/archive/inspect.h"
 #include "cli/backup/archive/writer.h"
-#include "server/commands/commands.h"
+#include "server/commands/cluster_options.h"
 #include "server/commands/storage_options.h"
 
 #define MINUTE_MS   (UINT64_C(60) * 1000)
@@ -130,8 +130,7 @@ static enum cli_exit run_on_store(const struct options *options,
         .reread_rate = options_is_set(options, "reread-rate")
                            ? options_number(options, "reread-rate")
                            : REREAD_RATE,
-        .health_file =
-            options_is_set(options, "health-file") ? options_text(options, "health-file") : NULL,
+        .health_file = options_text_or_null(options, "health-file"),
         .leaderless_interval_ms = duration_ms(options, "leaderless-interval-s", HOUR_MS)};
     return archiver_run(request, store, &settings);
 }

@@ -75,7 +75,7 @@ static const struct option_spec restore_specs[] = {
 
 #define COUNT(specs) (sizeof(specs) / sizeof(specs)[0])
 
-const struct option_table backup_options = {
+static const struct option_table backup_options = {
     .command = "backup",
     .purpose = "Copies keyspaces into a new directory while the cluster serves.",
     .examples = "  quorate backup /backups/monday\n"
@@ -84,13 +84,12 @@ const struct option_table backup_options = {
                 "  quorate backup /backups/archive --follow\n",
     .specs = backup_specs,
     .count = COUNT(backup_specs),
-    .flags_only = true,
     .operands = "DIR",
     .operands_min = 1,
     .operands_max = 1,
 };
 
-const struct option_table restore_options = {
+static const struct option_table restore_options = {
     .command = "restore",
     .purpose = "Fills a new cluster, or one keyspace, from a backup, and compares the two.",
     .examples = "  quorate restore /backups/monday --url http://db1\n"
@@ -99,16 +98,10 @@ const struct option_table restore_options = {
                 "  quorate restore /backups/monday --verify-only\n",
     .specs = restore_specs,
     .count = COUNT(restore_specs),
-    .flags_only = true,
     .operands = "DIR",
     .operands_min = 1,
     .operands_max = 1,
 };
-
-static const char *text_or_null(const struct options *options, const char *name)
-{
-    return options_is_set(options, name) ? options_text(options, name) : NULL;
-}
 
 static enum cli_exit run_backup(const struct options *options, const struct cluster_client *client)
 {
@@ -139,7 +132,7 @@ static enum cli_exit run_backup(const struct options *options, const struct clus
     const struct backup_request request = {.client = *client,
                                            .directory = options->operands[0],
                                            .storage = storage_options_read(options),
-                                           .since = text_or_null(options, "since"),
+                                           .since = options_text_or_null(options, "since"),
                                            .skips_users = options_switch(options, "no-users"),
                                            .keyspace = name[0] != '\0' ? name : NULL};
     return keeps ? backup_series_add(&request, options_number(options, "keep"))
@@ -251,11 +244,10 @@ static enum cli_exit restore_any(const struct options *options,
         .scratch_parent = scratch_parent(options),
         .out_compared = out_compared};
     bool is_base = false;
-    enum cli_exit code =
-        strcmp(options_origin(options, "at"), "default") != 0 || has_span || archive_exists(store)
-            ? restore_at(request, store, &at)
-            : restore_run(request, &is_base);
-    code = is_base ? restore_base(request, &at) : code;
+    enum cli_exit code = options_is_given(options, "at") || has_span || archive_exists(store)
+                             ? restore_at(request, store, &at)
+                             : restore_run(request, &is_base);
+    code = is_base ? restore_at(request, NULL, &at) : code;
     object_store_close(store);
     return code;
 }
@@ -266,7 +258,7 @@ static enum cli_exit report_restore(const struct options *options,
                                     enum cli_exit code,
                                     const struct source_result *compared)
 {
-    const char *metrics = text_or_null(options, "metrics-file");
+    const char *metrics = options_text_or_null(options, "metrics-file");
     return metrics == NULL || source_report_metrics(client, metrics, code == CLI_OK, compared)
                ? code
                : CLI_ERROR;
@@ -297,8 +289,8 @@ static enum cli_exit run_restore(const struct options *options, const struct clu
         .shards =
             options_is_set(options, "shards") ? (int64_t)options_number(options, "shards") : 0,
         .rf = options_text(options, "rf"),
-        .keyspace = text_or_null(options, "keyspace"),
-        .name = text_or_null(options, "as"),
+        .keyspace = options_text_or_null(options, "keyspace"),
+        .name = options_text_or_null(options, "as"),
         .is_in_place = options_switch(options, "in-place"),
         .shifts_deadlines = options_switch(options, "shift-deadlines"),
         .skips_users = options_switch(options, "no-users"),
@@ -316,14 +308,7 @@ static enum cli_exit run_restore(const struct options *options, const struct clu
     return report_restore(options, client, code, &compared);
 }
 
-int backup_main(int argc, char *const *argv, char *const *environment)
-{
-    const struct subcommand command = {"backup", &backup_options, run_backup};
-    return subcommand_run_unlocated(&command, argc, argv, environment);
-}
-
-int restore_main(int argc, char *const *argv, char *const *environment)
-{
-    const struct subcommand command = {"restore", &restore_options, run_restore};
-    return subcommand_run_unlocated(&command, argc, argv, environment);
-}
+const struct subcommand backup_command = {"backup", &backup_options, .run = run_backup,
+                                          .is_unlocated = true};
+const struct subcommand restore_command = {"restore", &restore_options, .run = run_restore,
+                                           .is_unlocated = true};

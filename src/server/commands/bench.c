@@ -58,7 +58,6 @@ const struct option_table bench_options = {
                 "  quorate bench replicas --help\n",
     .specs = specs,
     .count = sizeof specs / sizeof specs[0],
-    .flags_only = true,
 };
 
 static struct load_plan plan_of(const struct options *options, const struct load_protocol *protocol)

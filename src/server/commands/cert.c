@@ -38,7 +38,6 @@ static const struct option_table ca_options = {
     .examples = "  quorate cert ca --dir certs\n",
     .specs = ca_specs,
     .count = sizeof ca_specs / sizeof ca_specs[0],
-    .flags_only = true,
 };
 
 static const struct option_table node_options = {
@@ -47,7 +46,6 @@ static const struct option_table node_options = {
     .examples = "  quorate cert node db1 db1.example.com 10.0.0.1 --dir certs\n",
     .specs = leaf_specs,
     .count = sizeof leaf_specs / sizeof leaf_specs[0],
-    .flags_only = true,
     .operands = "NAME [HOST...]",
     .operands_min = 1,
     .operands_max = OPTION_OPERANDS_MAX,
@@ -59,7 +57,6 @@ static const struct option_table client_options = {
     .examples = "  quorate cert client billing --dir certs\n",
     .specs = leaf_specs,
     .count = sizeof leaf_specs / sizeof leaf_specs[0],
-    .flags_only = true,
     .operands = "NAME",
     .operands_min = 1,
     .operands_max = 1,
@@ -71,7 +68,6 @@ static const struct option_table show_options = {
     .examples = "  quorate cert show certs/db1.crt\n",
     .specs = show_specs,
     .count = sizeof show_specs / sizeof show_specs[0],
-    .flags_only = true,
     .operands = "FILE",
     .operands_min = 1,
     .operands_max = 1,
@@ -122,10 +118,10 @@ static enum cli_exit run_show(const struct options *options, const struct cluste
 }
 
 static const struct subcommand subcommands[] = {
-    {"ca", &ca_options, run_ca},
-    {"node", &node_options, run_node},
-    {"client", &client_options, run_client},
-    {"show", &show_options, run_show},
+    {"ca", &ca_options, .run = run_ca},
+    {"node", &node_options, .run = run_node},
+    {"client", &client_options, .run = run_client},
+    {"show", &show_options, .run = run_show},
 };
 
 const struct subcommands cert_command = {
@@ -134,8 +130,3 @@ const struct subcommands cert_command = {
     .subcommands = subcommands,
     .count = sizeof subcommands / sizeof subcommands[0],
 };
-
-int cert_main(int argc, char *const *argv, char *const *environment)
-{
-    return subcommand_run(&cert_command, argc, argv, environment);
-}

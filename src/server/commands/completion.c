@@ -3,7 +3,6 @@
 #include "server/commands/command_table.h"
 #include "server/commands/commands.h"
 #include "server/config/config.h"
-#include "server/config/options_private.h"
 
 #include <stdio.h>
 #include <string.h>
@@ -13,7 +12,6 @@ const struct option_table completion_options = {
     .purpose = "Prints a script that makes the shell complete commands, flags and their values.",
     .examples = "  source <(quorate completion bash)   # or zsh; in ~/.bashrc, ~/.zshrc\n"
                 "  quorate completion fish > ~/.config/fish/completions/quorate.fish\n",
-    .flags_only = true,
     .operands = "bash|zsh|fish",
     .operands_min = 1,
     .operands_max = 1,

@@ -5,7 +5,7 @@
 
 static const struct option_spec specs[] = {SUBCOMMAND_OPTIONS};
 
-const struct option_table doctor_options = {
+static const struct option_table doctor_options = {
     .command = "doctor",
     .purpose =
         "Checks every node's disk, clock, files and replicas. Exits 1 if it finds a problem.",
@@ -13,7 +13,6 @@ const struct option_table doctor_options = {
                 "  quorate doctor --http 10.0.0.2:7481 -o json\n",
     .specs = specs,
     .count = sizeof specs / sizeof specs[0],
-    .flags_only = true,
 };
 
 static enum cli_exit run(const struct options *options, const struct cluster_client *client)
@@ -22,8 +21,4 @@ static enum cli_exit run(const struct options *options, const struct cluster_cli
     return doctor_run(client);
 }
 
-int doctor_main(int argc, char *const *argv, char *const *environment)
-{
-    const struct subcommand command = {.name = "doctor", .table = &doctor_options, .run = run};
-    return subcommand_run_one(&command, argc, argv, environment);
-}
+const struct subcommand doctor_command = {"doctor", &doctor_options, .run = run};

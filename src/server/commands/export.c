@@ -1,6 +1,7 @@
-#include "server/commands/export.h"
-
+/* `quorate export ...`: flags. The work is done in cli/export. */
 #include "cli/export/export.h"
+
+#include "server/commands/commands.h"
 #include "server/commands/redis_peer_options.h"
 #include "server/commands/storage_options.h"
 
@@ -47,7 +48,6 @@ static const struct option_table rdb_options = {
                 "  quorate export rdb dump.rdb --all --backup /backups/monday --server redis-6.2\n",
     .specs = rdb_specs,
     .count = sizeof rdb_specs / sizeof rdb_specs[0],
-    .flags_only = true,
     .operands = "FILE|-",
     .operands_min = 1,
     .operands_max = 1,
@@ -60,7 +60,6 @@ static const struct option_table redis_options = {
                 "  quorate export redis redis://10.0.0.9/2 --keyspace carts\n",
     .specs = redis_specs,
     .count = sizeof redis_specs / sizeof redis_specs[0],
-    .flags_only = true,
     .operands = "URL",
     .operands_min = 1,
     .operands_max = 1,
@@ -82,7 +81,7 @@ static enum cli_exit read_request(const struct options *options,
     }
     *out_request = (struct export_request){
         .client = *client,
-        .backup = has_backup ? options_text(options, "backup") : NULL,
+        .backup = options_text_or_null(options, "backup"),
         .storage = storage_options_read(options),
         .keyspace = is_all ? NULL : options_text(options, "keyspace"),
         .database = has_database ? (int64_t)options_number(options, "db") : -1,
@@ -143,8 +142,8 @@ static enum cli_exit run_redis(const struct options *options, const struct clust
 }
 
 static const struct subcommand subcommands[] = {
-    {"rdb", &rdb_options, run_rdb},
-    {"redis", &redis_options, run_redis},
+    {"rdb", &rdb_options, .run = run_rdb, .is_unlocated = true},
+    {"redis", &redis_options, .run = run_redis, .is_unlocated = true},
 };
 
 const struct subcommands export_command = {
@@ -152,10 +151,4 @@ const struct subcommands export_command = {
     .purpose = "Writes keyspaces of a cluster or a backup for Redis or Valkey.",
     .subcommands = subcommands,
     .count = sizeof subcommands / sizeof subcommands[0],
-    .is_unlocated = true,
 };
-
-int export_main(int argc, char *const *argv, char *const *environment)
-{
-    return subcommand_run(&export_command, argc, argv, environment);
-}

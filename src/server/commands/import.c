@@ -6,8 +6,6 @@
 #include "cli/import/etcd.h"
 #include "cli/import/redis/source.h"
 #include "server/commands/commands.h"
-#include "server/commands/import_rdb.h"
-#include "server/commands/import_users.h"
 #include "server/commands/redis_peer_options.h"
 
 /* clang-format off */
@@ -17,10 +15,7 @@
     {"replace", OPTION_SWITCH, false, "false", "overwrite existing keys", 0, 0, NULL},             \
     {"skip", OPTION_SWITCH, false, "false", "keep existing keys", 0, 0, NULL},                     \
     {"verify-only", OPTION_SWITCH, false, "false", "compare, and write nothing", 0, 0, NULL},      \
-    {"output", OPTION_CHOICE, false, "table", "output format, also -o", 0, 0,                      \
-     "table|json|plain"},                                                                          \
-    {"timeout-ms", OPTION_NUMBER, false, "15000", "how long to wait for each answer", 1, 600000,   \
-     NULL}
+    ANSWER_OPTIONS
 /* clang-format on */
 
 static const struct option_spec redis_specs[] = {
@@ -67,7 +62,6 @@ static const struct option_table redis_options = {
                 "  quorate import redis redis://10.0.0.9/2 --keyspace carts --replace\n",
     .specs = redis_specs,
     .count = sizeof redis_specs / sizeof redis_specs[0],
-    .flags_only = true,
     .operands = "URL",
     .operands_min = 1,
     .operands_max = 1,
@@ -80,7 +74,6 @@ static const struct option_table etcd_options = {
                 "  etcdctl get \"\" --prefix -w json | quorate import etcd -\n",
     .specs = etcd_specs,
     .count = sizeof etcd_specs / sizeof etcd_specs[0],
-    .flags_only = true,
     .operands = "FILE|-",
     .operands_min = 1,
     .operands_max = 1,
@@ -303,10 +296,11 @@ static enum cli_exit run_etcd(const struct options *options, const struct cluste
 }
 
 static const struct subcommand subcommands[] = {
-    {"redis", &redis_options, run_redis},
-    {"rdb", &import_rdb_options, import_rdb_command},
-    {"users", &import_users_options, import_users_command},
-    {"etcd", &etcd_options, run_etcd},
+    /* `redis --check` needs no cluster. */
+    {"redis", &redis_options, .run = run_redis, .is_unlocated = true},
+    {"rdb", &import_rdb_options, .run = import_rdb_command, .is_unlocated = true},
+    {"users", &import_users_options, .run = import_users_command, .is_unlocated = true},
+    {"etcd", &etcd_options, .run = run_etcd, .is_unlocated = true},
 };
 
 const struct subcommands import_command = {
@@ -314,10 +308,4 @@ const struct subcommands import_command = {
     .purpose = "Brings keys of another store into a keyspace, and compares the two.",
     .subcommands = subcommands,
     .count = sizeof subcommands / sizeof subcommands[0],
-    .is_unlocated = true, /* `redis --check` needs no cluster. */
 };
-
-int import_main(int argc, char *const *argv, char *const *environment)
-{
-    return subcommand_run(&import_command, argc, argv, environment);
-}

@@ -1,8 +1,8 @@
-#include "server/commands/import_rdb.h"
-
+/* `quorate import rdb`: flags. The work is done in cli/rdb. */
 #include "cli/connect/resp_info.h"
 #include "cli/rdb/import.h"
 #include "core/cluster/slot.h"
+#include "server/commands/commands.h"
 
 static const struct option_spec specs[] = {
     RESP_CLUSTER_OPTIONS,
@@ -31,7 +31,6 @@ const struct option_table import_rdb_options = {
                 "  gzip -dc dump.rdb.gz | quorate import rdb - --db 2 --keyspace carts\n",
     .specs = specs,
     .count = sizeof specs / sizeof specs[0],
-    .flags_only = true,
     .operands = "FILE|-",
     .operands_min = 1,
     .operands_max = 1,

@@ -1,6 +1,6 @@
-#include "server/commands/import_users.h"
-
+/* `quorate import users`: flags. The work is done in cli/import. */
 #include "cli/import/users.h"
+#include "server/commands/commands.h"
 #include "server/commands/redis_peer_options.h"
 
 static const struct option_spec specs[] = {
@@ -16,7 +16,6 @@ const struct option_table import_users_options = {
                 "  quorate import users redis://10.0.0.9\n",
     .specs = specs,
     .count = sizeof specs / sizeof specs[0],
-    .flags_only = true,
     .operands = "FILE|URL",
     .operands_min = 1,
     .operands_max = 1,

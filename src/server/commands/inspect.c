@@ -20,7 +20,6 @@ static const struct option_table key_options = {
                 "  quorate inspect key cart:7 --keyspace carts -o json\n",
     .specs = key_specs,
     .count = sizeof key_specs / sizeof key_specs[0],
-    .flags_only = true,
     .operands = "KEY",
     .operands_min = 1,
     .operands_max = 1,
@@ -47,7 +46,6 @@ static const struct option_table conflict_options = {
                 "  quorate inspect conflicts --http 10.0.0.2:7481 -o json\n",
     .specs = conflict_specs,
     .count = sizeof conflict_specs / sizeof conflict_specs[0],
-    .flags_only = true,
 };
 
 static enum cli_exit run_conflicts(const struct options *options,
@@ -58,8 +56,8 @@ static enum cli_exit run_conflicts(const struct options *options,
 }
 
 static const struct subcommand subcommands[] = {
-    {"key", &key_options, run_key},
-    {"conflicts", &conflict_options, run_conflicts},
+    {"key", &key_options, .run = run_key},
+    {"conflicts", &conflict_options, .run = run_conflicts},
 };
 
 const struct subcommands inspect_command = {
@@ -83,7 +81,6 @@ const struct option_table inspect_ring_options = {
                 "  quorate inspect --profile ring other/nodes.txt\n",
     .specs = ring_specs,
     .count = sizeof ring_specs / sizeof ring_specs[0],
-    .flags_only = true,
     .operands = "[" RING_NODES_FILE "]",
     .operands_max = 1,
 };
@@ -100,7 +97,7 @@ static enum cli_exit run_ring(const struct options *options, const struct cluste
     return ring_inspect(&servers, client->timeout_ms, client->out, client->errors);
 }
 
-static const struct subcommand ring_command = {"", &inspect_ring_options, run_ring};
+static const struct subcommand ring_command = {"", &inspect_ring_options, .run = run_ring};
 
 int inspect_main(int argc, char *const *argv, char *const *environment)
 {

@@ -22,6 +22,8 @@
     {"timeout-ms", OPTION_NUMBER, false, "15000", "how long to wait for an answer", 1, 600000, NULL}
 /* clang-format on */
 
+static const struct option_spec verb_specs[] = {VERB_OPTIONS};
+
 static struct key_command verb_of(const struct options *options,
                                   const struct cluster_client *client)
 {
@@ -62,16 +64,13 @@ static bool take_value(const struct options *options,
 
 /* ---- get ---- */
 
-static const struct option_spec get_specs[] = {VERB_OPTIONS};
-
-const struct option_table get_options = {
+static const struct option_table get_options = {
     .command = "get",
     .purpose = "Prints the value of a key. Exits 4 if the key does not exist.",
     .examples = "  quorate get cart:7\n"
                 "  quorate get picture -o plain > picture.png\n",
-    .specs = get_specs,
-    .count = sizeof get_specs / sizeof get_specs[0],
-    .flags_only = true,
+    .specs = verb_specs,
+    .count = sizeof verb_specs / sizeof verb_specs[0],
     .operands = "KEY",
     .operands_min = 1,
     .operands_max = 1,
@@ -96,7 +95,7 @@ static const struct option_spec put_specs[] = {
      EXPIRES_MS_MAX, NULL},
 };
 
-const struct option_table put_options = {
+static const struct option_table put_options = {
     .command = "put",
     .purpose = "Sets a key. Exits 6, with nothing written, if a condition does not hold.",
     .examples = "  quorate put cart:7 '3 apples'\n"
@@ -105,7 +104,6 @@ const struct option_table put_options = {
                 "  quorate put lock:7 me --if-new --expires-ms 30000\n",
     .specs = put_specs,
     .count = sizeof put_specs / sizeof put_specs[0],
-    .flags_only = true,
     .operands = "KEY VALUE|-",
     .operands_min = 2,
     .operands_max = 2,
@@ -116,7 +114,7 @@ static enum cli_exit run_put(const struct options *options, const struct cluster
     struct buf in = {0};
     const struct key_command verb = verb_of(options, client);
     /* An empty --if-value counts as given. */
-    const bool has_expected = strcmp(options_origin(options, "if-value"), "default") != 0;
+    const bool has_expected = options_is_given(options, "if-value");
     const struct key_command_terms terms = {
         .only_new = options_switch(options, "if-new"),
         .only_there = options_switch(options, "if-there"),
@@ -133,16 +131,13 @@ static enum cli_exit run_put(const struct options *options, const struct cluster
 
 /* ---- append ---- */
 
-static const struct option_spec append_specs[] = {VERB_OPTIONS};
-
-const struct option_table append_options = {
+static const struct option_table append_options = {
     .command = "append",
     .purpose = "Appends to the value of a key, and prints its new length.",
     .examples = "  quorate append log 'one more line'\n"
                 "  date | quorate append log -\n",
-    .specs = append_specs,
-    .count = sizeof append_specs / sizeof append_specs[0],
-    .flags_only = true,
+    .specs = verb_specs,
+    .count = sizeof verb_specs / sizeof verb_specs[0],
     .operands = "KEY VALUE|-",
     .operands_min = 2,
     .operands_max = 2,
@@ -163,15 +158,12 @@ static enum cli_exit run_append(const struct options *options, const struct clus
 
 /* ---- delete ---- */
 
-static const struct option_spec delete_specs[] = {VERB_OPTIONS};
-
-const struct option_table delete_options = {
+static const struct option_table delete_options = {
     .command = "delete",
     .purpose = "Deletes keys, and prints how many existed. Exits 4 if none did.",
     .examples = "  quorate delete cart:7 cart:8\n",
-    .specs = delete_specs,
-    .count = sizeof delete_specs / sizeof delete_specs[0],
-    .flags_only = true,
+    .specs = verb_specs,
+    .count = sizeof verb_specs / sizeof verb_specs[0],
     .operands = "KEY...",
     .operands_min = 1,
     .operands_max = OPTION_OPERANDS_MAX,
@@ -185,16 +177,13 @@ static enum cli_exit run_delete(const struct options *options, const struct clus
 
 /* ---- scan ---- */
 
-static const struct option_spec scan_specs[] = {VERB_OPTIONS};
-
-const struct option_table scan_options = {
+static const struct option_table scan_options = {
     .command = "scan",
     .purpose = "Prints the keys that begin with PREFIX, or all, in no order.",
     .examples = "  quorate scan cart:\n"
                 "  quorate scan | wc -l\n",
-    .specs = scan_specs,
-    .count = sizeof scan_specs / sizeof scan_specs[0],
-    .flags_only = true,
+    .specs = verb_specs,
+    .count = sizeof verb_specs / sizeof verb_specs[0],
     .operands = "[PREFIX]",
     .operands_max = 1,
 };
@@ -206,39 +195,10 @@ static enum cli_exit run_scan(const struct options *options, const struct cluste
                             bytes_of_text(options->operand_count > 0 ? options->operands[0] : ""));
 }
 
-/* ---- entry points ---- */
+/* ---- the commands ---- */
 
-static int run_verb(const struct option_table *table,
-                    enum cli_exit (*run)(const struct options *, const struct cluster_client *),
-                    int argc,
-                    char *const *argv,
-                    char *const *environment)
-{
-    const struct subcommand command = {.name = "", .table = table, .run = run};
-    return subcommand_run_one(&command, argc, argv, environment);
-}
-
-int get_main(int argc, char *const *argv, char *const *environment)
-{
-    return run_verb(&get_options, run_get, argc, argv, environment);
-}
-
-int put_main(int argc, char *const *argv, char *const *environment)
-{
-    return run_verb(&put_options, run_put, argc, argv, environment);
-}
-
-int append_main(int argc, char *const *argv, char *const *environment)
-{
-    return run_verb(&append_options, run_append, argc, argv, environment);
-}
-
-int delete_main(int argc, char *const *argv, char *const *environment)
-{
-    return run_verb(&delete_options, run_delete, argc, argv, environment);
-}
-
-int scan_main(int argc, char *const *argv, char *const *environment)
-{
-    return run_verb(&scan_options, run_scan, argc, argv, environment);
-}
+const struct subcommand get_command = {"get", &get_options, .run = run_get};
+const struct subcommand put_command = {"put", &put_options, .run = run_put};
+const struct subcommand append_command = {"append", &append_options, .run = run_append};
+const struct subcommand delete_command = {"delete", &delete_options, .run = run_delete};
+const struct subcommand scan_command = {"scan", &scan_options, .run = run_scan};

@@ -9,43 +9,36 @@
 #include <string.h>
 
 #define LEVELS "linearizable|local|one|causal|quorum|all"
-#define ORDER_OPTION                                                                               \
-    {                                                                                              \
-        "order", OPTION_CHOICE, false, "",                                                         \
-            "partial keeps a connection's commands in order per shard (Raft) or per key "          \
-            "(leaderless); full does so across all keys",                                          \
-            0, 0, "partial|full"                                                                   \
-    }
-#define CROSS_SHARD_OPTION                                                                         \
-    {                                                                                              \
-        "cross-shard", OPTION_CHOICE, false, "",                                                   \
-            "refuse: with several shards, keys that are used together must share a hash slot", 0,  \
-            0, "allow|refuse"                                                                      \
-    }
-#define LEADER_ZONE_OPTION                                                                         \
-    {                                                                                              \
-        "leader-zone", OPTION_TEXT, false, "", "the zone that its leaders should be in, or none",  \
-            0, 0, NULL                                                                             \
-    }
-#define SPAN_ZONES_OPTION                                                                          \
-    {                                                                                              \
-        "span-zones", OPTION_SWITCH, false, "false",                                               \
-            "require that every majority has replicas in two zones; =false undoes it", 0, 0, NULL  \
-    }
-#define QUOTA_OPTION                                                                               \
-    {                                                                                              \
-        "quota", OPTION_SIZE, false, "",                                                           \
-            "stored size from which writes that add data are refused; with --eviction, the size "  \
-            "of keys and values to keep; 0: none",                                                 \
-            0, UINT64_C(1) << 50, NULL                                                             \
-    }
-#define EVICTION_OPTION                                                                            \
-    {                                                                                              \
-        "eviction", OPTION_CHOICE, false, "",                                                      \
-            "which keys a raft keyspace deletes to stay within its quota", 0, 0,                   \
-            "noeviction|allkeys-lru|allkeys-lfu|allkeys-random|volatile-lru|volatile-lfu|"         \
-            "volatile-random|volatile-ttl"                                                         \
-    }
+
+/* The flags that `create` and `alter` have in common, besides --rf and --shards. */
+/* clang-format off */
+#define SETTING_OPTIONS                                                                            \
+    {"number", OPTION_TEXT, false, "", "database number for SELECT: 0 to 9999, or none", 0, 0,     \
+     NULL},                                                                                        \
+    {"level", OPTION_CHOICE, false, "", "consistency level of requests that do not choose one", 0, \
+     0, LEVELS},                                                                                   \
+    {"floor", OPTION_CHOICE, false, "", "the weakest level that a request may ask for", 0, 0,      \
+     LEVELS},                                                                                      \
+    {"order", OPTION_CHOICE, false, "",                                                            \
+     "partial keeps a connection's commands in order per shard (Raft) or per key (leaderless); "   \
+     "full does so across all keys", 0, 0, "partial|full"},                                        \
+    {"cross-shard", OPTION_CHOICE, false, "",                                                      \
+     "refuse: with several shards, keys that are used together must share a hash slot", 0, 0,      \
+     "allow|refuse"},                                                                              \
+    {"quota", OPTION_SIZE, false, "",                                                              \
+     "stored size from which writes that add data are refused; with --eviction, the size of keys " \
+     "and values to keep; 0: none", 0, UINT64_C(1) << 50, NULL},                                   \
+    {"eviction", OPTION_CHOICE, false, "",                                                         \
+     "which keys a raft keyspace deletes to stay within its quota", 0, 0,                          \
+     "noeviction|allkeys-lru|allkeys-lfu|allkeys-random|volatile-lru|volatile-lfu|"                \
+     "volatile-random|volatile-ttl"},                                                              \
+    {"leader-zone", OPTION_TEXT, false, "", "the zone that its leaders should be in, or none", 0,  \
+     0, NULL},                                                                                     \
+    {"span-zones", OPTION_SWITCH, false, "false",                                                  \
+     "require that every majority has replicas in two zones; =false undoes it", 0, 0, NULL},       \
+    {"value-size-max", OPTION_SIZE, false, "", "largest value that the keyspace accepts", 1,       \
+     16777216, NULL}
+/* clang-format on */
 
 static const struct option_spec list_specs[] = {SUBCOMMAND_OPTIONS};
 
@@ -64,20 +57,7 @@ static const struct option_spec create_specs[] = {
      "slots|ring|mod|ranges|full|rendezvous"},
     {"virtual-nodes", OPTION_NUMBER, false, "",
      "tokens per shard, with --placement ring (default 64)", 1, 1024, NULL},
-    {"number", OPTION_TEXT, false, "", "database number for SELECT: 0 to 9999, or none", 0, 0,
-     NULL},
-    {"level", OPTION_CHOICE, false, "", "consistency level of requests that do not choose one", 0,
-     0, LEVELS},
-    {"floor", OPTION_CHOICE, false, "", "the weakest level that a request may ask for", 0, 0,
-     LEVELS},
-    ORDER_OPTION,
-    CROSS_SHARD_OPTION,
-    QUOTA_OPTION,
-    EVICTION_OPTION,
-    LEADER_ZONE_OPTION,
-    SPAN_ZONES_OPTION,
-    {"value-size-max", OPTION_SIZE, false, "", "largest value that the keyspace accepts", 1,
-     16777216, NULL},
+    SETTING_OPTIONS,
     {"split", OPTION_TEXTS, false, "",
      "with --placement ranges, a key at which a new shard begins; repeat in ascending order", 0, 0,
      NULL},
@@ -87,20 +67,7 @@ static const struct option_spec alter_specs[] = {
     SUBCOMMAND_OPTIONS,
     {"rf", OPTION_TEXT, false, "", "replicas of each shard, 1 to 7, or all", 0, 0, NULL},
     {"shards", OPTION_NUMBER, false, "", "number of shards", 1, 4096, NULL},
-    {"number", OPTION_TEXT, false, "", "database number for SELECT: 0 to 9999, or none", 0, 0,
-     NULL},
-    {"level", OPTION_CHOICE, false, "", "consistency level of requests that do not choose one", 0,
-     0, LEVELS},
-    {"floor", OPTION_CHOICE, false, "", "the weakest level that a request may ask for", 0, 0,
-     LEVELS},
-    ORDER_OPTION,
-    CROSS_SHARD_OPTION,
-    QUOTA_OPTION,
-    EVICTION_OPTION,
-    LEADER_ZONE_OPTION,
-    SPAN_ZONES_OPTION,
-    {"value-size-max", OPTION_SIZE, false, "", "largest value that the keyspace accepts", 1,
-     16777216, NULL},
+    SETTING_OPTIONS,
     {"script-numbers", OPTION_CHOICE, false, "",
      "how scripts turn numbers into text; legacy makes 19.989999999999998 of 19.99", 0, 0,
      "shortest|legacy"},
@@ -119,7 +86,6 @@ static const struct option_table list_options = {
     .examples = "  quorate keyspace list\n",
     .specs = list_specs,
     .count = COUNT(list_specs),
-    .flags_only = true,
 };
 
 static const struct option_table create_options = {
@@ -131,7 +97,6 @@ static const struct option_table create_options = {
                 "  quorate keyspace create cache --number 2 --quota 1G --eviction allkeys-lru\n",
     .specs = create_specs,
     .count = COUNT(create_specs),
-    .flags_only = true,
     .operands = "NAME",
     .operands_min = 1,
     .operands_max = 1,
@@ -143,7 +108,6 @@ static const struct option_table alter_options = {
     .examples = "  quorate keyspace alter carts --rf all --floor linearizable\n",
     .specs = alter_specs,
     .count = COUNT(alter_specs),
-    .flags_only = true,
     .operands = "NAME",
     .operands_min = 1,
     .operands_max = 1,
@@ -155,7 +119,6 @@ static const struct option_table drop_options = {
     .examples = "  quorate keyspace drop carts --force\n",
     .specs = drop_specs,
     .count = COUNT(drop_specs),
-    .flags_only = true,
     .operands = "NAME",
     .operands_min = 1,
     .operands_max = 1,
@@ -226,7 +189,7 @@ static json_t *make_body(const struct options *options)
     set_number(body, "value_size_max", options, "value-size-max");
     set_number(body, "quota", options, "quota");
     set_text(body, "eviction", options, "eviction");
-    if (strcmp(options_origin(options, "span-zones"), "default") != 0) {
+    if (options_is_given(options, "span-zones")) {
         (void)json_object_set_new(body, "span_zones",
                                   json_boolean(options_switch(options, "span-zones")));
     }
@@ -241,16 +204,7 @@ static json_t *make_body(const struct options *options)
 
 static void set_splits(json_t *body, const struct options *options)
 {
-    const char *text = NULL;
-    size_t size = 0;
-    json_t *splits = json_array();
-    while (options_texts(options, "split", json_array_size(splits), &text, &size)) {
-        json_t *split = json_stringn(text, size);
-        if (split == NULL) {
-            split = json_null(); /* Not UTF-8; the node rejects null and explains why. */
-        }
-        (void)json_array_append_new(splits, split);
-    }
+    json_t *splits = subcommand_list_texts(options, "split");
     if (json_array_size(splits) > 0) {
         (void)json_object_set(body, "splits", splits);
     }
@@ -312,10 +266,10 @@ static enum cli_exit run_drop(const struct options *options, const struct cluste
 }
 
 static const struct subcommand subcommands[] = {
-    {"list", &list_options, run_list},
-    {"create", &create_options, run_create},
-    {"alter", &alter_options, run_alter},
-    {"drop", &drop_options, run_drop},
+    {"list", &list_options, .run = run_list},
+    {"create", &create_options, .run = run_create},
+    {"alter", &alter_options, .run = run_alter},
+    {"drop", &drop_options, .run = run_drop},
 };
 
 const struct subcommands keyspace_command = {
@@ -324,8 +278,3 @@ const struct subcommands keyspace_command = {
     .subcommands = subcommands,
     .count = COUNT(subcommands),
 };
-
-int keyspace_main(int argc, char *const *argv, char *const *environment)
-{
-    return subcommand_run(&keyspace_command, argc, argv, environment);
-}

@@ -20,7 +20,6 @@ static const struct option_table move_options = {
                 "  quorate leader move 1 --undo\n",
     .specs = specs,
     .count = sizeof specs / sizeof specs[0],
-    .flags_only = true,
     .operands = "SHARD [NODE]",
     .operands_min = 1,
     .operands_max = 2,
@@ -33,7 +32,6 @@ static const struct option_table evict_options = {
                 "  quorate leader evict 3 --undo\n",
     .specs = specs,
     .count = sizeof specs / sizeof specs[0],
-    .flags_only = true,
     .operands = "NODE",
     .operands_min = 1,
     .operands_max = 1,
@@ -84,8 +82,8 @@ static enum cli_exit run_evict(const struct options *options, const struct clust
 }
 
 static const struct subcommand subcommands[] = {
-    {"move", &move_options, run_move},
-    {"evict", &evict_options, run_evict},
+    {"move", &move_options, .run = run_move},
+    {"evict", &evict_options, .run = run_evict},
 };
 
 const struct subcommands leader_command = {
@@ -94,8 +92,3 @@ const struct subcommands leader_command = {
     .subcommands = subcommands,
     .count = sizeof subcommands / sizeof subcommands[0],
 };
-
-int leader_main(int argc, char *const *argv, char *const *environment)
-{
-    return subcommand_run(&leader_command, argc, argv, environment);
-}

@@ -10,7 +10,6 @@ const struct option_table manual_options = {
     .command = "manual",
     .purpose = "Prints the manual page, which `make install` puts in its place.",
     .examples = "  quorate manual | man -l -\n",
-    .flags_only = true,
 };
 
 /* Prints `text` escaped for roff: a dot or apostrophe at the start of a line, backslashes and

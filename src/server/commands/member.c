@@ -27,8 +27,7 @@
     }
 
 static const struct option_spec list_specs[] = {SUBCOMMAND_OPTIONS};
-static const struct option_spec add_specs[] = {SUBCOMMAND_OPTIONS, NO_WAIT, WAIT_S, FORCE};
-static const struct option_spec leave_specs[] = {SUBCOMMAND_OPTIONS, NO_WAIT, WAIT_S, FORCE};
+static const struct option_spec change_specs[] = {SUBCOMMAND_OPTIONS, NO_WAIT, WAIT_S, FORCE};
 static const struct option_spec drain_specs[] = {
     SUBCOMMAND_OPTIONS,
     NO_WAIT,
@@ -60,16 +59,14 @@ static const struct option_table list_options = {
                 "  quorate member list --http 127.0.0.1:7491 -o json\n",
     .specs = list_specs,
     .count = COUNT(list_specs),
-    .flags_only = true,
 };
 
 static const struct option_table add_options = {
     .command = "member add",
     .purpose = "Invites the node that waits at a peer address to join.",
     .examples = "  quorate member add 10.0.0.4:7482   # there: quorate serve --await-invite ...\n",
-    .specs = add_specs,
-    .count = COUNT(add_specs),
-    .flags_only = true,
+    .specs = change_specs,
+    .count = COUNT(change_specs),
     .operands = "HOST:PORT",
     .operands_min = 1,
     .operands_max = 1,
@@ -80,9 +77,8 @@ static const struct option_table remove_options = {
     .purpose = "Moves a node's replicas to the other nodes, and removes it permanently.",
     .examples = "  quorate member remove 3\n"
                 "  quorate member remove 3 --no-wait\n",
-    .specs = leave_specs,
-    .count = COUNT(leave_specs),
-    .flags_only = true,
+    .specs = change_specs,
+    .count = COUNT(change_specs),
     .operands = "N",
     .operands_min = 1,
     .operands_max = 1,
@@ -92,9 +88,8 @@ static const struct option_table replace_options = {
     .command = "member replace",
     .purpose = "Moves all replicas of a live or dead node to a new node.",
     .examples = "  quorate member replace 2 10.0.0.5:7482\n",
-    .specs = leave_specs,
-    .count = COUNT(leave_specs),
-    .flags_only = true,
+    .specs = change_specs,
+    .count = COUNT(change_specs),
     .operands = "N HOST:PORT",
     .operands_min = 2,
     .operands_max = 2,
@@ -107,7 +102,6 @@ static const struct option_table drain_options = {
                 "  quorate member drain 3 --undo\n",
     .specs = drain_specs,
     .count = COUNT(drain_specs),
-    .flags_only = true,
     .operands = "N",
     .operands_min = 1,
     .operands_max = 1,
@@ -120,7 +114,6 @@ static const struct option_table reconcile_options = {
                 "  quorate member reconcile db1 db2 db3\n",
     .specs = reconcile_specs,
     .count = COUNT(reconcile_specs),
-    .flags_only = true,
     .operands = "HOST:PORT...",
     .operands_min = 1,
     .operands_max = OPTION_OPERANDS_MAX,
@@ -133,7 +126,6 @@ static const struct option_table may_stop_options = {
                 "  quorate member may-stop self --wait-s 600   # the node that is asked\n",
     .specs = may_stop_specs,
     .count = COUNT(may_stop_specs),
-    .flags_only = true,
     .operands = "N",
     .operands_min = 1,
     .operands_max = 1,
@@ -246,13 +238,14 @@ static enum cli_exit run_may_stop(const struct options *options,
 }
 
 static const struct subcommand subcommands[] = {
-    {"list", &list_options, run_list},
-    {"add", &add_options, run_add},
-    {"drain", &drain_options, run_drain},
-    {"replace", &replace_options, run_replace},
-    {"remove", &remove_options, run_remove},
-    {"may-stop", &may_stop_options, run_may_stop},
-    {"reconcile", &reconcile_options, run_reconcile},
+    {"list", &list_options, .run = run_list},
+    {"add", &add_options, .run = run_add},
+    {"drain", &drain_options, .run = run_drain},
+    {"replace", &replace_options, .run = run_replace},
+    {"remove", &remove_options, .run = run_remove},
+    {"may-stop", &may_stop_options, .run = run_may_stop},
+    /* It locates the cluster itself, because it keeps trying until a node answers. */
+    {"reconcile", &reconcile_options, .run = run_reconcile, .is_unlocated = true},
 };
 
 const struct subcommands member_command = {
@@ -261,11 +254,3 @@ const struct subcommands member_command = {
     .subcommands = subcommands,
     .count = COUNT(subcommands),
 };
-
-int member_main(int argc, char *const *argv, char *const *environment)
-{
-    struct subcommands commands = member_command;
-    /* `reconcile` locates the cluster itself, because it keeps trying until a node answers. */
-    commands.is_unlocated = argc > 0 && strcmp(argv[0], "reconcile") == 0;
-    return subcommand_run(&commands, argc, argv, environment);
-}

@@ -30,7 +30,6 @@ const struct option_table probe_options = {
                 "  quorate probe --may-stop --wait-s 300\n",
     .specs = specs,
     .count = sizeof specs / sizeof specs[0],
-    .flags_only = true,
 };
 
 static int fail(int code, const char *reason)

@@ -2,7 +2,6 @@
  * are really lost. */
 #include "server/recover/recover.h"
 
-#include "base/check.h"
 #include "base/err.h"
 #include "base/os/buf.h"
 #include "cli/connect/cli_tls.h"
@@ -11,7 +10,6 @@
 #include "server/recover/address_probe.h"
 #include "server/recover/zone.h"
 
-#include <string.h>
 #include <sys/random.h>
 #include <sys/stat.h>
 
@@ -80,7 +78,6 @@ static const struct option_table plan_options = {
                 "  quorate recover plan a.json b.json -o json > plan.json\n",
     .specs = plan_specs,
     .count = COUNT(plan_specs),
-    .flags_only = true,
     .operands = "[REPORT...]",
     .operands_max = OPTION_OPERANDS_MAX,
 };
@@ -91,7 +88,6 @@ static const struct option_table apply_options = {
     .examples = "  quorate recover apply --data-dir /var/lib/quorate plan.json\n",
     .specs = apply_specs,
     .count = COUNT(apply_specs),
-    .flags_only = true,
     .operands = "PLAN",
     .operands_min = 1,
     .operands_max = 1,
@@ -103,7 +99,6 @@ static const struct option_table zone_options = {
     .examples = "  quorate recover zone west --url db1.east  # west is the zone that is lost\n",
     .specs = zone_specs,
     .count = COUNT(zone_specs),
-    .flags_only = true,
     .operands = "LOST-ZONE",
     .operands_min = 1,
     .operands_max = 1,
@@ -413,9 +408,9 @@ static enum cli_exit run_zone(const struct options *options, const struct cluste
 }
 
 static const struct subcommand subcommands[] = {
-    {"plan", &plan_options, run_plan},
-    {"apply", &apply_options, run_apply},
-    {"zone", &zone_options, run_zone},
+    {"plan", &plan_options, .run = run_plan},
+    {"apply", &apply_options, .run = run_apply},
+    {"zone", &zone_options, .run = run_zone},
 };
 
 const struct subcommands recover_command = {

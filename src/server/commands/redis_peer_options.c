@@ -9,7 +9,7 @@ static const char *tls_path(const struct options *options, const char *role, con
 {
     char name[40];
     (void)snprintf(name, sizeof name, "%s-tls-%s", role, part);
-    return options_is_set(options, name) ? options_text(options, name) : NULL;
+    return options_text_or_null(options, name);
 }
 
 /* Sets the user and password. A flag overrides the URL, and the URL overrides the environment.

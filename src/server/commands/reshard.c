@@ -24,7 +24,7 @@ static const struct option_spec specs[] = {
     {"detach", OPTION_SWITCH, false, "false", "the same as --no-wait", 0, 0, NULL},
 };
 
-const struct option_table reshard_options = {
+static const struct option_table reshard_options = {
     .command = "reshard",
     .purpose = "Changes the number of shards of a keyspace while it is in use.",
     .examples = "  quorate reshard default --shards 32\n"
@@ -33,25 +33,10 @@ const struct option_table reshard_options = {
                 "  quorate reshard default --cancel\n",
     .specs = specs,
     .count = sizeof specs / sizeof specs[0],
-    .flags_only = true,
     .operands = "KEYSPACE",
     .operands_min = 1,
     .operands_max = 1,
 };
-
-/* The caller owns the result. */
-static json_t *list_of(const struct options *options, const char *name)
-{
-    json_t *list = json_array();
-    const char *text = NULL;
-    size_t size = 0;
-    while (options_texts(options, name, json_array_size(list), &text, &size)) {
-        json_t *item = json_stringn(text, size);
-        /* Text that is not UTF-8 becomes null, which the node rejects with an explanation. */
-        (void)json_array_append_new(list, item != NULL ? item : json_null());
-    }
-    return list;
-}
 
 static enum cli_exit run(const struct options *options, const struct cluster_client *client)
 {
@@ -59,17 +44,17 @@ static enum cli_exit run(const struct options *options, const struct cluster_cli
     if (!cluster_keyspace_name(client, options->operands[0], name)) {
         return CLI_ERROR;
     }
-    struct reshard_request request = {.client = *client,
-                                      .keyspace = name,
-                                      .splits = list_of(options, "split"),
-                                      .prefixes = list_of(options, "prefix"),
-                                      .dropped_prefixes = list_of(options, "drop-prefix"),
-                                      .has_forecast = !options_switch(options, "cancel"),
-                                      .is_dry = options_switch(options, "dry-run"),
-                                      .is_cancelled = options_switch(options, "cancel"),
-                                      .is_forced = options_switch(options, "force"),
-                                      .is_detached = options_switch(options, "detach") ||
-                                                     options_switch(options, "no-wait")};
+    struct reshard_request request = {
+        .client = *client,
+        .keyspace = name,
+        .splits = subcommand_list_texts(options, "split"),
+        .prefixes = subcommand_list_texts(options, "prefix"),
+        .dropped_prefixes = subcommand_list_texts(options, "drop-prefix"),
+        .has_forecast = !options_switch(options, "cancel"),
+        .is_dry = options_switch(options, "dry-run"),
+        .is_cancelled = options_switch(options, "cancel"),
+        .is_forced = options_switch(options, "force"),
+        .is_detached = options_switch(options, "detach") || options_switch(options, "no-wait")};
     if (options_is_set(options, "shards")) {
         request.shards = (int64_t)options_number(options, "shards");
     }
@@ -80,8 +65,4 @@ static enum cli_exit run(const struct options *options, const struct cluster_cli
     return result;
 }
 
-int reshard_main(int argc, char *const *argv, char *const *environment)
-{
-    const struct subcommand command = {.name = "reshard", .table = &reshard_options, .run = run};
-    return subcommand_run_one(&command, argc, argv, environment);
-}
+const struct subcommand reshard_command = {"reshard", &reshard_options, .run = run};

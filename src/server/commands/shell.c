@@ -45,7 +45,6 @@ const struct option_table shell_options = {
                 "  echo 'fail 0' | quorate shell --profile replicas --token secret\n",
     .specs = specs,
     .count = sizeof specs / sizeof specs[0],
-    .flags_only = true,
     .operands = "[URL]",
     .operands_max = 1,
 };

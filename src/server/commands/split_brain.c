@@ -11,7 +11,6 @@ static const struct option_table foreign_options = {
     .examples = "  quorate split-brain status\n",
     .specs = specs,
     .count = sizeof specs / sizeof specs[0],
-    .flags_only = true,
 };
 
 static const struct option_table keep_options = {
@@ -21,7 +20,6 @@ static const struct option_table keep_options = {
     .examples = "  quorate split-brain keep 6f1c0a52d3b9e874 --url db1\n",
     .specs = specs,
     .count = sizeof specs / sizeof specs[0],
-    .flags_only = true,
     .operands = "CLUSTER-ID",
     .operands_min = 1,
     .operands_max = 1,
@@ -39,8 +37,8 @@ static enum cli_exit run_keep(const struct options *options, const struct cluste
 }
 
 static const struct subcommand subcommands[] = {
-    {"status", &foreign_options, run_status},
-    {"keep", &keep_options, run_keep},
+    {"status", &foreign_options, .run = run_status},
+    {"keep", &keep_options, .run = run_keep},
 };
 
 const struct subcommands split_brain_command = {
@@ -49,8 +47,3 @@ const struct subcommands split_brain_command = {
     .subcommands = subcommands,
     .count = sizeof subcommands / sizeof subcommands[0],
 };
-
-int split_brain_main(int argc, char *const *argv, char *const *environment)
-{
-    return subcommand_run(&split_brain_command, argc, argv, environment);
-}

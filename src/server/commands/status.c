@@ -10,14 +10,13 @@ static const struct option_spec specs[] = {
      NULL},
 };
 
-const struct option_table status_options = {
+static const struct option_table status_options = {
     .command = "status",
     .purpose = "Shows the nodes, the leaders of shards, and the progress of replicas.",
     .examples = "  quorate status\n"
                 "  quorate status --url http://db1,db2,db3 -o json\n",
     .specs = specs,
     .count = sizeof specs / sizeof specs[0],
-    .flags_only = true,
 };
 
 static enum cli_exit run(const struct options *options, const struct cluster_client *client)
@@ -26,8 +25,4 @@ static enum cli_exit run(const struct options *options, const struct cluster_cli
     return status_run(client);
 }
 
-int status_main(int argc, char *const *argv, char *const *environment)
-{
-    const struct subcommand command = {.name = "status", .table = &status_options, .run = run};
-    return subcommand_run_one(&command, argc, argv, environment);
-}
+const struct subcommand status_command = {"status", &status_options, .run = run};

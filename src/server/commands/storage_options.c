@@ -4,8 +4,7 @@
  * variable must not get an unencrypted backup, or send it to another server. */
 static const char *given_text(const struct options *options, const char *name)
 {
-    return strcmp(options_origin(options, name), "default") != 0 ? options_text(options, name)
-                                                                 : NULL;
+    return options_is_given(options, name) ? options_text(options, name) : NULL;
 }
 
 struct object_store_options storage_options_read(const struct options *options)

@@ -25,7 +25,7 @@ static void print_usage(const struct subcommands *commands, FILE *out)
     }
 }
 
-static int run_with(const struct subcommand *command, struct options *options, bool locates)
+static int run_with(const struct subcommand *command, struct options *options)
 {
     const bool has_cluster = options_find(command->table, "url") != NULL;
     struct locator *locator = has_cluster ? cluster_options_read(options, NULL) : NULL;
@@ -46,25 +46,11 @@ static int run_with(const struct subcommand *command, struct options *options, b
         .out = stdout,
         .errors = stderr,
     };
-    const bool can_run = !has_cluster || !locates || cluster_options_locate(options, locator);
+    const bool can_run =
+        !has_cluster || command->is_unlocated || cluster_options_locate(options, locator);
     const int code = can_run ? (int)command->run(options, &client) : EXIT_ERROR;
     heap_free(locator);
     return fflush(stdout) != 0 || ferror(stdout) != 0 ? EXIT_ERROR : code;
-}
-
-static int run_one(const struct subcommand *command,
-                   int argc,
-                   char *const *argv,
-                   char *const *environment,
-                   bool locates)
-{
-    struct options options;
-    int code = EXIT_OK;
-    if (options_begin(&options, command->table, argc, argv, environment, &code)) {
-        code = run_with(command, &options, locates);
-    }
-    options_deinit(&options);
-    return code;
 }
 
 int subcommand_run_one(const struct subcommand *command,
@@ -72,15 +58,13 @@ int subcommand_run_one(const struct subcommand *command,
                        char *const *argv,
                        char *const *environment)
 {
-    return run_one(command, argc, argv, environment, true);
-}
-
-int subcommand_run_unlocated(const struct subcommand *command,
-                             int argc,
-                             char *const *argv,
-                             char *const *environment)
-{
-    return run_one(command, argc, argv, environment, false);
+    struct options options;
+    int code = EXIT_OK;
+    if (options_begin(&options, command->table, argc, argv, environment, &code)) {
+        code = run_with(command, &options);
+    }
+    options_deinit(&options);
+    return code;
 }
 
 int subcommand_run(const struct subcommands *commands,
@@ -101,8 +85,7 @@ int subcommand_run(const struct subcommands *commands,
     for (size_t i = 0; i < commands->count; i++) {
         suggestion_offer(&suggestion, commands->subcommands[i].name);
         if (strcmp(commands->subcommands[i].name, name) == 0) {
-            return run_one(&commands->subcommands[i], argc - 1, argv + 1, environment,
-                           !commands->is_unlocated);
+            return subcommand_run_one(&commands->subcommands[i], argc - 1, argv + 1, environment);
         }
     }
     suggestion_offer(&suggestion, "--help");
@@ -111,4 +94,16 @@ int subcommand_run(const struct subcommands *commands,
                   "quorate %s: unknown command '%.100s'%s; `quorate %s --help` lists them\n",
                   commands->name, name, suggestion.text, commands->name);
     return EXIT_USAGE;
+}
+
+json_t *subcommand_list_texts(const struct options *options, const char *name)
+{
+    json_t *list = json_array();
+    const char *text = NULL;
+    size_t size = 0;
+    while (options_texts(options, name, json_array_size(list), &text, &size)) {
+        json_t *item = json_stringn(text, size);
+        (void)json_array_append_new(list, item != NULL ? item : json_null());
+    }
+    return list;
 }

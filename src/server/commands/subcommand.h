@@ -10,6 +10,7 @@ struct subcommand {
     const char *name;                 /* "drain" */
     const struct option_table *table; /* Its `command` field has both words. */
     enum cli_exit (*run)(const struct options *options, const struct cluster_client *client);
+    bool is_unlocated; /* `run` calls cluster_options_locate itself if it needs a node. */
 };
 
 struct subcommands {
@@ -17,7 +18,6 @@ struct subcommands {
     const char *purpose;
     const struct subcommand *subcommands;
     size_t count;
-    bool is_unlocated; /* Run each like subcommand_run_unlocated. */
 };
 
 /* argv begins with the second word. Returns the exit code. */
@@ -27,19 +27,16 @@ int subcommand_run(const struct subcommands *commands,
                    char *const *environment);
 
 /* Runs one command, which may also be a single word; `argv` starts after it. If the command has
- * CLUSTER_OPTIONS, a node is chosen first. Its address is in client->locator, and also in
- * client->http if the command has --http. */
+ * CLUSTER_OPTIONS and is not `is_unlocated`, a node is chosen first. Its address is in
+ * client->locator, and also in client->http if the command has --http. */
 int subcommand_run_one(const struct subcommand *command,
                        int argc,
                        char *const *argv,
                        char *const *environment);
 
-/* Like subcommand_run_one, but the command calls cluster_options_locate itself if it needs a
- * node. */
-int subcommand_run_unlocated(const struct subcommand *command,
-                             int argc,
-                             char *const *argv,
-                             char *const *environment);
+/* Returns the texts of an OPTION_TEXTS as an array, which the caller owns. A text that is not UTF-8
+ * becomes null, which the node refuses with an explanation. */
+json_t *subcommand_list_texts(const struct options *options, const char *name);
 
 /* The flags of subcommands that query a node. Other subcommands have at least "output" and
  * "timeout-ms". */

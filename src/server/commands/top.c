@@ -15,7 +15,7 @@ static const struct option_spec specs[] = {
     {"timeout-ms", OPTION_NUMBER, false, "1000", "how long to wait for a node", 1, 600000, NULL},
 };
 
-const struct option_table top_options = {
+static const struct option_table top_options = {
     .command = "top",
     .purpose = "Shows a live view of the nodes, their latency and the busiest shards.",
     .examples = "  quorate top\n"
@@ -23,7 +23,6 @@ const struct option_table top_options = {
                 "  quorate top --http 10.0.0.2:7481 --once -o json\n",
     .specs = specs,
     .count = sizeof specs / sizeof specs[0],
-    .flags_only = true,
 };
 
 static enum top_view view_named(const char *name)
@@ -43,8 +42,4 @@ static enum cli_exit run(const struct options *options, const struct cluster_cli
     return top_run(&request);
 }
 
-int top_main(int argc, char *const *argv, char *const *environment)
-{
-    const struct subcommand command = {.name = "top", .table = &top_options, .run = run};
-    return subcommand_run_one(&command, argc, argv, environment);
-}
+const struct subcommand top_command = {"top", &top_options, .run = run};

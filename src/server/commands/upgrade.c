@@ -18,7 +18,6 @@ static const struct option_table upgrade_status_options = {
     .examples = "  quorate upgrade status\n",
     .specs = specs,
     .count = sizeof specs / sizeof specs[0],
-    .flags_only = true,
 };
 
 static const struct option_table finalize_options = {
@@ -27,7 +26,6 @@ static const struct option_table finalize_options = {
     .examples = "  quorate upgrade finalize\n  quorate upgrade finalize --keep-rf cache\n",
     .specs = finalize_specs,
     .count = sizeof finalize_specs / sizeof finalize_specs[0],
-    .flags_only = true,
 };
 
 /* These commands are the way out for a cluster that the other tools refuse. */
@@ -48,14 +46,7 @@ static enum cli_exit run_status(const struct options *options, const struct clus
 static enum cli_exit run_finalize(const struct options *options,
                                   const struct cluster_client *client)
 {
-    const char *text = NULL;
-    size_t size = 0;
-    json_t *kept = json_array();
-    while (options_texts(options, "keep-rf", json_array_size(kept), &text, &size)) {
-        json_t *name = json_stringn(text, size);
-        /* The node refuses a null, which stands for a name that is not UTF-8. */
-        (void)json_array_append_new(kept, name != NULL ? name : json_null());
-    }
+    json_t *kept = subcommand_list_texts(options, "keep-rf");
     const struct cluster_client lenient = accept_old_cluster(client);
     const enum cli_exit code = upgrade_finalize(&lenient, kept);
     json_decref(kept);
@@ -63,8 +54,8 @@ static enum cli_exit run_finalize(const struct options *options,
 }
 
 static const struct subcommand subcommands[] = {
-    {"status", &upgrade_status_options, run_status},
-    {"finalize", &finalize_options, run_finalize},
+    {"status", &upgrade_status_options, .run = run_status},
+    {"finalize", &finalize_options, .run = run_finalize},
 };
 
 const struct subcommands upgrade_command = {
@@ -73,8 +64,3 @@ const struct subcommands upgrade_command = {
     .subcommands = subcommands,
     .count = sizeof subcommands / sizeof subcommands[0],
 };
-
-int upgrade_main(int argc, char *const *argv, char *const *environment)
-{
-    return subcommand_run(&upgrade_command, argc, argv, environment);
-}

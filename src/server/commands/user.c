@@ -20,7 +20,6 @@ static const struct option_table list_options = {
     .examples = "  quorate user list\n",
     .specs = plain_specs,
     .count = COUNT(plain_specs),
-    .flags_only = true,
 };
 
 static const struct option_table set_options = {
@@ -32,7 +31,6 @@ static const struct option_table set_options = {
                 "  quorate user set default off\n",
     .specs = set_specs,
     .count = COUNT(set_specs),
-    .flags_only = true,
     .operands = "NAME [RULES...]",
     .operands_min = 1,
     .operands_max = OPTION_OPERANDS_MAX,
@@ -44,7 +42,6 @@ static const struct option_table user_delete_options = {
     .examples = "  quorate user delete shop\n",
     .specs = plain_specs,
     .count = COUNT(plain_specs),
-    .flags_only = true,
     .operands = "NAME",
     .operands_min = 1,
     .operands_max = 1,
@@ -82,9 +79,9 @@ static enum cli_exit run_delete(const struct options *options, const struct clus
 }
 
 static const struct subcommand subcommands[] = {
-    {"list", &list_options, run_list},
-    {"set", &set_options, run_set},
-    {"delete", &user_delete_options, run_delete},
+    {"list", &list_options, .run = run_list},
+    {"set", &set_options, .run = run_set},
+    {"delete", &user_delete_options, .run = run_delete},
 };
 
 const struct subcommands user_command = {
@@ -93,8 +90,3 @@ const struct subcommands user_command = {
     .subcommands = subcommands,
     .count = COUNT(subcommands),
 };
-
-int user_main(int argc, char *const *argv, char *const *environment)
-{
-    return subcommand_run(&user_command, argc, argv, environment);
-}

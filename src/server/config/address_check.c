@@ -209,8 +209,8 @@ static bool check_peer(struct options *options,
     if (!suspect(config, &self, suspicion)) {
         return true;
     }
-    const bool is_meant = strcmp(options_origin(options, "peer"), "default") != 0 &&
-                          address_names_loopback(config->peer.host);
+    const bool is_meant =
+        options_is_given(options, "peer") && address_names_loopback(config->peer.host);
     const bool has_name = !address_names_loopback(self.host);
     struct others others = {0};
     list_others(&config->node, &others);

@@ -1,5 +1,7 @@
 #include "server/config/cell_config.h"
 
+#include "base/min_max.h"
+
 #include <stdio.h>
 #include <string.h>
 
@@ -14,11 +16,6 @@ static void shift(const struct config *process, size_t cell, struct address *add
     }
 }
 
-static size_t larger(size_t a, size_t b)
-{
-    return a > b ? a : b;
-}
-
 static struct address own_address(const struct config *process)
 {
     struct address own = {0};
@@ -28,15 +25,15 @@ static struct address own_address(const struct config *process)
 
 static size_t highest_port(const struct config *process)
 {
-    size_t port = larger(process->peer.port, own_address(process).port);
+    size_t port = max_u64(process->peer.port, own_address(process).port);
     for (size_t i = 0; i < process->listener_count; i++) {
-        port = larger(port, process->listeners[i].listen.port);
-        port = larger(port, process->listeners[i].advertise.port);
+        port = max_u64(port, process->listeners[i].listen.port);
+        port = max_u64(port, process->listeners[i].advertise.port);
     }
     for (size_t i = 0; i < process->http_count; i++) {
-        port = larger(port, process->http[i].listen.port);
-        port = larger(port, process->http[i].advertise.port);
-        port = larger(port, process->http[i].published.port);
+        port = max_u64(port, process->http[i].listen.port);
+        port = max_u64(port, process->http[i].advertise.port);
+        port = max_u64(port, process->http[i].published.port);
     }
     return port;
 }
@@ -70,14 +67,14 @@ bool cell_config_check(const struct config *process, char *error, size_t error_s
 static void divide_budgets(struct config *config)
 {
     const size_t count = config->cell_count;
-    config->connections_max = larger(config->connections_max / count, 1);
+    config->connections_max = max_u64(config->connections_max / count, 1);
     memory_budget_divide(&config->memory, count);
     config->client_memory_max /= count;
-    config->table_memory = larger(config->table_memory / count, BUDGET_MIN);
-    config->memory.rows = larger(config->memory.rows, config->table_memory);
+    config->table_memory = max_u64(config->table_memory / count, BUDGET_MIN);
+    config->memory.rows = max_u64(config->memory.rows, config->table_memory);
     config->node.log_retain_min /= count;
-    config->node.log_keep_bytes = larger(config->node.log_keep_bytes / count, BUDGET_MIN);
-    config->node.parked_max = larger(config->node.parked_max / count, 1);
+    config->node.log_keep_bytes = max_u64(config->node.log_keep_bytes / count, BUDGET_MIN);
+    config->node.parked_max = max_u64(config->node.parked_max / count, 1);
 }
 
 /* Fills the address list of a cell other than the first. Such a cell never founds a cluster, and

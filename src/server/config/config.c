@@ -233,7 +233,7 @@ static bool read_listeners(const struct options *options,
     struct address default_listen;
     struct http_addresses http = {0};
     (void)address_parse(config->node.self, &own); /* Validated by read_cluster. */
-    config->has_default_shards = strcmp(options_origin(options, "shards"), "default") == 0;
+    config->has_default_shards = !options_is_given(options, "shards");
     if (!check_exposure(options, "listen", &default_listen, error, size) ||
         !listeners_from_options(options, own.host, config->listeners, &config->listener_count,
                                 &http, (struct option_error){error, size})) {
@@ -357,7 +357,7 @@ static void read_founding(const struct options *options, struct node_options *no
 {
     struct address self;
     const bool is_local = address_parse(node->self, &self) && address_names_loopback(self.host);
-    const bool is_default = strcmp(options_origin(options, "founding-wait-ms"), "default") == 0;
+    const bool is_default = !options_is_given(options, "founding-wait-ms");
     node->founding_wait_ms = is_local && is_default
                                  ? FOUNDING_WAIT_LOOPBACK_MS
                                  : (uint32_t)options_number(options, "founding-wait-ms");
@@ -469,7 +469,7 @@ bool config_from_options(struct options *options,
     if (!profile_apply(options, &profile, &start, error, error_size)) {
         return false;
     }
-    const bool is_log_limited = strcmp(options_origin(options, "log-keep-bytes"), "default") != 0;
+    const bool is_log_limited = options_is_given(options, "log-keep-bytes");
     config.node.log_retain_min = is_log_limited ? 0 : LOG_RETAIN_MIN;
     if (!memory_budget_plan(options, cgroup_memory_limit(""), &config.memory, error, error_size)) {
         return false;

@@ -111,7 +111,7 @@ static bool apply_share(struct options *options,
                         struct setting_share share,
                         struct option_error error)
 {
-    if (!options_is_default(options, options_find(options->table, share.name))) {
+    if (options_is_given(options, share.name)) {
         return true;
     }
     const uint64_t usual = options_number(options, share.name);
@@ -183,8 +183,7 @@ bool memory_budget_plan(struct options *options,
     const uint64_t size = budget_size(options, cgroup_limit);
     const uint64_t split = options_number(options, "memory-split");
     const uint64_t cells = options_number(options, "cells");
-    const bool is_table_set =
-        !options_is_default(options, options_find(options->table, "table-memory"));
+    const bool is_table_set = options_is_given(options, "table-memory");
     if (size == 0) {
         *out_budget = (struct memory_budget){.source = "none",
                                              .split = split,

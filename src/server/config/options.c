@@ -422,7 +422,7 @@ bool options_load(struct options *options,
                        options->table->command);
         return false;
     }
-    if (options->wants_help || options->table->flags_only) {
+    if (options->wants_help || !options->table->has_settings) {
         return true;
     }
     if (!load_environment(options, environment, where)) {
@@ -445,6 +445,16 @@ const char *options_origin(const struct options *options, const char *name)
 bool options_is_set(const struct options *options, const char *name)
 {
     return options_text(options, name)[0] != '\0';
+}
+
+bool options_is_given(const struct options *options, const char *name)
+{
+    return strcmp(options_origin(options, name), "default") != 0;
+}
+
+const char *options_text_or_null(const struct options *options, const char *name)
+{
+    return options_is_set(options, name) ? options_text(options, name) : NULL;
 }
 
 const char *options_variable(const struct options *options, const char *name)

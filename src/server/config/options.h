@@ -63,7 +63,7 @@ struct option_table {
     size_t count;
     const struct option_group *groups; /* NULL = one list without headings. */
     size_t group_count;
-    bool flags_only;      /* No environment, no file. */
+    bool has_settings;    /* Besides flags, it reads the environment and a file. */
     const char *operands; /* As the usage line has them: "N HOST:PORT", "[stop]"; NULL = none. */
     size_t operands_min;
     size_t operands_max; /* At most OPTION_OPERANDS_MAX. */
@@ -126,6 +126,10 @@ const char *options_origin(const struct options *options, const char *name);
 /* True if the value is not empty, whether given or default. Check this before options_number if the
  * setting has no default. */
 bool options_is_set(const struct options *options, const char *name);
+/* True if the value has another origin than the default, even if it is empty or equal to that. */
+bool options_is_given(const struct options *options, const char *name);
+/* Like options_text, but NULL for an empty value. */
+const char *options_text_or_null(const struct options *options, const char *name);
 uint64_t options_number(const struct options *options, const char *name);
 /* Returns the percentage of an OPTION_MEMORY, or 0 if the value is a size. */
 uint64_t options_percent(const struct options *options, const char *name);

@@ -78,7 +78,7 @@ static const char *placeholder(const struct option_spec *spec)
 /* A switch that is off shows no default, unless it is a setting that a file can hold. */
 static bool shows_default(const struct option_table *table, const struct option_spec *spec)
 {
-    if (spec->kind == OPTION_SWITCH && (table->flags_only || spec->not_in_file)) {
+    if (spec->kind == OPTION_SWITCH && (!table->has_settings || spec->not_in_file)) {
         return strcmp(spec->fallback, "true") == 0;
     }
     return spec->fallback[0] != '\0';
@@ -139,7 +139,7 @@ void options_print_help(const struct option_table *table, FILE *out)
     }
     (void)fprintf(out, " [flags]%s\n", table->rest != NULL ? " [-- flags of serve]" : "");
     print_paragraph(table->purpose, out);
-    if (!table->flags_only) {
+    if (table->has_settings) {
         print_paragraph("A setting such as --heartbeat-ms can also be given in the environment "
                         "(QUORATE_HEARTBEAT_MS=50) or in the file of --config (heartbeat-ms = 50). "
                         "Flags override the environment, which overrides the file. To turn a "

@@ -218,7 +218,7 @@ struct page {
 /* Whether the last section has the same flag, as `keyspace create` has those of `alter`. */
 static bool is_repeated(const struct page *page, const struct option_spec *spec)
 {
-    if (page->previous == NULL || !page->previous->flags_only || is_shared(spec)) {
+    if (page->previous == NULL || page->previous->has_settings || is_shared(spec)) {
         return false;
     }
     for (size_t i = 0; i < page->previous->count; i++) {
@@ -273,7 +273,7 @@ static void write_table(void *context, const struct option_table *table)
         }
         if (!is_shared(spec) && !is_repeated(page, spec)) {
             (void)fputs(row_count++ == 0 ? "\n" : "", out);
-            write_row(spec, !table->flags_only, out);
+            write_row(spec, table->has_settings, out);
         }
     }
     page->previous = table;

@@ -3,7 +3,6 @@
 #include "compat/common/server/profile.h"
 #include "compat/replicas/front/replicas.h"
 #include "core/cluster/map.h"
-#include "server/config/cell_config.h"
 #include "server/config/config.h"
 #include "server/config/redis_settings.h"
 
@@ -300,6 +299,7 @@ const struct option_table serve_options = {
     .group_count = sizeof groups / sizeof groups[0],
     .specs = specs,
     .count = sizeof specs / sizeof specs[0],
+    .has_settings = true,
     .operands = "[arguments of a profile]",
     .operands_max = 1 + NODES_MAX,
     .redis_advice = redis_setting_advice,

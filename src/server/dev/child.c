@@ -8,6 +8,7 @@
 
 #include <errno.h>
 #include <fcntl.h>
+#include <ftw.h>
 #include <libgen.h>
 #include <poll.h>
 #include <signal.h>
@@ -140,6 +141,19 @@ bool dev_replace_file(const char *path, const char *text, bool is_durable)
         write(fd, text, strlen(text)) == (ssize_t)strlen(text) && (!is_durable || fsync(fd) == 0);
     return close(fd) == 0 && is_written && rename(fresh, path) == 0 &&
            (!is_durable || sync_parent(path));
+}
+
+static int remove_one(const char *path, const struct stat *status, int kind, struct FTW *walk)
+{
+    (void)status;
+    (void)kind;
+    (void)walk;
+    return remove(path);
+}
+
+bool dev_remove_tree(const char *path)
+{
+    return nftw(path, remove_one, 16, FTW_DEPTH | FTW_PHYS) == 0;
 }
 
 static void path_in(const struct dev_child *child, const char *name, char out[PATH_MAX])

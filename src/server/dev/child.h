@@ -94,6 +94,8 @@ uint16_t dev_child_await_ports(const struct dev_child *child, uint64_t until_ms)
 uint16_t dev_child_await_profile_ports(const struct dev_child *child, uint64_t until_ms);
 /* Replaces a file atomically, with one that only its owner can read. False: see errno. */
 bool dev_replace_file(const char *path, const char *text, bool is_durable);
+/* Deletes a directory with its contents, and stops at the first failure. False: see errno. */
+bool dev_remove_tree(const char *path);
 /* Starts the child process and writes DIR/pid. The child ends when this process does. */
 bool dev_child_start(struct dev_child *child,
                      const struct dev_launch *launch,

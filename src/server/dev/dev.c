@@ -20,7 +20,6 @@
 
 #include <errno.h>
 #include <fcntl.h>
-#include <ftw.h>
 #include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -85,7 +84,6 @@ const struct option_table dev_options = {
                 "  quorate dev start 2\n",
     .specs = specs,
     .count = sizeof specs / sizeof specs[0],
-    .flags_only = true,
     .operands = "[stop | stop|kill|start N...]",
     .operands_max = 1 + NODES_MAX,
     .rest = "flags of serve",
@@ -120,7 +118,7 @@ static bool print_error(const char *what, const char *path)
 static bool choose_directory(struct dev *dev, const struct options *options, bool may_make)
 {
     const char *wanted = options_text(options, "dir");
-    if (dev->throws_away && strcmp(options_origin(options, "dir"), "default") == 0) {
+    if (dev->throws_away && !options_is_given(options, "dir")) {
         (void)snprintf(dev->directory, sizeof dev->directory, "/tmp/quorate-dev-XXXXXX");
         return mkdtemp(dev->directory) != NULL || print_error("make", dev->directory);
     }
@@ -236,7 +234,7 @@ static bool can_open_redis_cluster(const struct dev *dev)
 static bool plan_layout(struct dev *dev, const struct options *options)
 {
     char error[800];
-    const bool is_base_fixed = strcmp(options_origin(options, "base-port"), "default") != 0;
+    const bool is_base_fixed = options_is_given(options, "base-port");
     if (!dev_layout_init(&dev->layout, options, dev->directory, error, sizeof error) ||
         !dev_layout_claim_ports(&dev->layout, is_base_fixed, error, sizeof error)) {
         (void)fprintf(stderr, "quorate dev: %s\n", error);
@@ -558,21 +556,13 @@ static void stop_children(struct dev *dev, const sigset_t *signals)
     }
 }
 
-static int remove_one(const char *path, const struct stat *status, int kind, struct FTW *walk)
-{
-    (void)status;
-    (void)kind;
-    (void)walk;
-    return remove(path);
-}
-
 /* Removes only what this run has made: the nodes' directories, and the top directory if it is then
  * empty. */
 static void remove_directories(const struct dev *dev)
 {
     char path[PATH_MAX];
     path_in(dev, "nodes", path);
-    if (nftw(path, remove_one, 16, FTW_DEPTH | FTW_PHYS) != 0) {
+    if (!dev_remove_tree(path)) {
         (void)print_error("remove", path);
     }
     if (dev->launch.certs != NULL && !dev->had_certs) {
@@ -763,8 +753,8 @@ int dev_main(int argc, char *const *argv, char *const *environment)
         goto out;
     }
     struct dev dev = {
-        .is_default_directory = strcmp(options_origin(&options, "dir"), "default") == 0 &&
-                                !options_switch(&options, "throw-away"),
+        .is_default_directory =
+            !options_is_given(&options, "dir") && !options_switch(&options, "throw-away"),
         .throws_away = options_switch(&options, "throw-away"),
         .restarts = !options_switch(&options, "no-restart"),
         .lock_fd = -1,

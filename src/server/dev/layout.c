@@ -42,7 +42,7 @@ static const struct dev_profile *find_profile(const char *name)
 /* Returns 0 for a flag that the user did not give. */
 static unsigned given_number(const struct options *options, const char *name)
 {
-    const bool is_given = strcmp(options_origin(options, name), "default") != 0;
+    const bool is_given = options_is_given(options, name);
     return is_given ? (unsigned)options_number(options, name) : 0;
 }
 

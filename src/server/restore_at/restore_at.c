@@ -4,7 +4,6 @@
 #include "base/hash.h"
 #include "cli/backup/archive/bases.h"
 #include "cli/backup/archive/end.h"
-#include "cli/backup/archive/restorable.h"
 #include "cli/backup/folder.h"
 #include "cli/backup/format/shard_reader.h"
 #include "cli/backup/unfinished.h"
@@ -403,10 +402,9 @@ static bool prepare_base(struct archive_restore *restore)
     return replay_wanted(restore);
 }
 
-/* `store` is NULL for a base alone. */
-static enum cli_exit restore_replayed(const struct restore_request *request,
-                                      struct object_store *store,
-                                      const struct restore_at_options *options)
+enum cli_exit restore_at(const struct restore_request *request,
+                         struct object_store *store,
+                         const struct restore_at_options *options)
 {
     if (!restore_target_is_usable(request)) {
         return CLI_ERROR;
@@ -449,17 +447,4 @@ static enum cli_exit restore_replayed(const struct restore_request *request,
     json_decref(restore.source.manifest);
     json_decref(restore.source.report);
     return code;
-}
-
-enum cli_exit restore_at(const struct restore_request *request,
-                         struct object_store *store,
-                         const struct restore_at_options *options)
-{
-    return restore_replayed(request, store, options);
-}
-
-enum cli_exit restore_base(const struct restore_request *request,
-                           const struct restore_at_options *options)
-{
-    return restore_replayed(request, NULL, options);
 }

@@ -15,13 +15,10 @@ struct restore_at_options {
     struct source_result *out_compared; /* Written if the replay has succeeded. */
 };
 
-/* `store` holds an archive. */
+/* `store` holds an archive. If it is NULL, this restores from one full backup (base) of an archive,
+ * whose folder is request->directory; nothing else of the archive is needed then. */
 enum cli_exit restore_at(const struct restore_request *request,
                          struct object_store *store,
                          const struct restore_at_options *options);
-/* Restores from one full backup (base) of an archive, whose folder is request->directory. Nothing
- * else of the archive is needed. */
-enum cli_exit restore_base(const struct restore_request *request,
-                           const struct restore_at_options *options);
 
 #endif

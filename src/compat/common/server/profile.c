@@ -27,7 +27,7 @@ static const struct profile *find_meant(const struct options *options)
 {
     static const char *const OWN_WORDS[] = {"listen", "peer", "cluster", "join", "await-invite"};
     for (size_t i = 0; i < sizeof OWN_WORDS / sizeof OWN_WORDS[0]; i++) {
-        if (strcmp(options_origin(options, OWN_WORDS[i]), "default") != 0) {
+        if (options_is_given(options, OWN_WORDS[i])) {
             return NULL;
         }
     }

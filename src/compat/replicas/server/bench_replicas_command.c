@@ -3,10 +3,10 @@
 #include "compat/replicas/front/replicas.h"
 #include "server/commands/commands.h"
 #include "server/config/config.h"
+#include "server/dev/child.h"
 #include "server/program.h"
 
 #include <fcntl.h>
-#include <ftw.h>
 #include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -34,16 +34,7 @@ static const struct option_table table = {
                 "  quorate bench replicas --keys 100000\n",
     .specs = specs,
     .count = sizeof specs / sizeof specs[0],
-    .flags_only = true,
 };
-
-static int remove_one(const char *path, const struct stat *status, int kind, struct FTW *walk)
-{
-    (void)status;
-    (void)kind;
-    (void)walk;
-    return remove(path);
-}
 
 /* Runs in the child: executes the server, which gets SIGTERM when the parent exits. */
 static _Noreturn void become_server(const char *port, const char *directory, pid_t parent)
@@ -106,7 +97,7 @@ static int run_bench(const struct options *options)
         (void)fprintf(stderr, "quorate bench: its cluster does not start; see %s/log\n", directory);
         return EXIT_ERROR;
     }
-    (void)nftw(directory, remove_one, 16, FTW_DEPTH | FTW_PHYS);
+    (void)dev_remove_tree(directory);
     return code;
 }
 

@@ -189,8 +189,7 @@ static char **make_flags(const struct options *options, size_t *out_count)
     for (size_t i = 0; i < table->count; i++) {
         const char *name = table->specs[i].name;
         if (table->specs[i].not_in_file || !options_is_set(options, name) ||
-            strcmp(options_origin(options, name), "default") == 0 ||
-            is_among(name, OWN, sizeof OWN / sizeof OWN[0]) ||
+            !options_is_given(options, name) || is_among(name, OWN, sizeof OWN / sizeof OWN[0]) ||
             is_among(name, PLACES, sizeof PLACES / sizeof PLACES[0])) {
             continue;
         }
