@@ -16,14 +16,13 @@
 #include "db/machine/memory/meter.h"
 #include "front/acl/directory.h"
 #include "front/broadcast_receiver.h"
+#include "front/force_single_node.h"
 #include "front/http/overflow.h"
 #include "front/session/turn.h"
 #include "front/stats/history.h"
 #include "node/background/pacer.h"
 #include "node/context/apply_timer.h"
 #include "node/control/map/removal.h"
-#include "node/control/membership/join/joining.h"
-#include "node/control/membership/split_brain.h"
 #include "node/control/rebalance/slow_disk.h"
 #include "node/offline/failover/survivor.h"
 #include "node/raft/inspect/trace.h"
@@ -45,7 +44,7 @@
 #include <sys/resource.h>
 #include <unistd.h>
 
-static uint64_t monotonic_ms(void *context)
+uint64_t server_monotonic_ms(void *context)
 {
     (void)context;
     return clock_monotonic_ms();
@@ -221,13 +220,11 @@ static uint64_t next_deadline(void *context)
     if (server->node == NULL) {
         return LOOP_NO_DEADLINE;
     }
-    const uint64_t inner_ms = node_next_deadline(server->node);
-    const uint64_t front_ms = front_deadline(&server->front);
-    const uint64_t node_ms = inner_ms < front_ms ? inner_ms : front_ms;
-    const uint64_t stop_ms = server_stop_deadline(server);
-    const uint64_t alone_ms = server_alone_deadline(server);
-    const uint64_t own_ms = min_u64(min_u64(stop_ms, alone_ms), row_limit_deadline(server));
-    const uint64_t at_ms = node_ms < own_ms ? node_ms : own_ms;
+    const uint64_t node_ms =
+        min_u64(node_next_deadline(server->node), front_deadline(&server->front));
+    const uint64_t stop_ms =
+        min_u64(server_stop_deadline(server), force_single_node_deadline(&server->front));
+    const uint64_t at_ms = min_u64(min_u64(node_ms, stop_ms), row_limit_deadline(server));
     server_expect_turn(server, at_ms);
     return at_ms;
 }
@@ -433,7 +430,7 @@ int server_start_node(struct server *server, char *error, size_t error_size)
         .engine = server->write_cache,
         .cache_loader = cache_loader_new(server->write_cache, rocks_measure_rows),
         .fetcher = fetch_threads_fetcher(server->fetch_threads),
-        .monotonic_ms = monotonic_ms,
+        .monotonic_ms = server_monotonic_ms,
         .wall_ms = wall_ms,
         .cpu_ms = cpu_ms,
         .peer_begin = server_peer_begin,

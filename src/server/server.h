@@ -51,4 +51,7 @@ void server_run(struct server *server);
 /* Makes all data durable and frees the server. NULL is fine. */
 void server_free(struct server *server);
 
+/* The system's clock, for `monotonic_ms` of an environment. `context` is ignored. */
+uint64_t server_monotonic_ms(void *context);
+
 #endif

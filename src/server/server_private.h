@@ -188,7 +188,6 @@ void server_check_directory(const struct server *server);
 /* recover/force_single_node.c: once per turn, carries out the request in
  * front.force_single_node. */
 void server_force_single_node(struct server *server);
-uint64_t server_alone_deadline(const struct server *server);
 
 /* server.c: raises the limit of open files as far as possible, and returns how many of the `wanted`
  * clients fit within it. */

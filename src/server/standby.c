@@ -69,12 +69,6 @@ static void *on_opened(void *context, struct connection *connection, const char 
     return session;
 }
 
-static uint64_t now_ms(void *context)
-{
-    (void)context;
-    return clock_monotonic_ms();
-}
-
 static void on_signal(uv_signal_t *handle, int number)
 {
     struct standby *standby = handle->data;
@@ -87,7 +81,7 @@ static struct standby *open_ports(const struct config *config, const char *messa
     struct standby *standby = heap_alloc(sizeof *standby);
     standby->dialect =
         (struct http_dialect){.name = "standby", .serve = serve, .has_login = has_login};
-    standby->env.monotonic_ms = now_ms;
+    standby->env.monotonic_ms = server_monotonic_ms;
     standby->front.env = &standby->env;
     standby->front.http_hosts = config->http_hosts;
     standby->front.is_encrypted = clients_is_encrypted;

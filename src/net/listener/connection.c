@@ -51,13 +51,9 @@ bool connection_has_stalled_for(const struct connection *connection, uint64_t ms
 
 bool connection_has_unread_input(const struct connection *connection)
 {
-    uv_os_fd_t fd = -1;
     int size = 0;
-    if (handshake_is_queued(connection)) {
-        return true;
-    }
-    return uv_fileno((const uv_handle_t *)&connection->socket, &fd) == 0 &&
-           ioctl(fd, FIONREAD, &size) == 0 && size > 0;
+    return handshake_is_queued(connection) ||
+           (ioctl(connection_descriptor(connection), FIONREAD, &size) == 0 && size > 0);
 }
 
 uint64_t connection_active_ms(const struct connection *connection)
@@ -519,10 +515,10 @@ static bool is_broken(const struct connection *connection)
 {
     int error = 0;
     socklen_t size = sizeof error;
-    uv_os_fd_t fd = -1;
     return !connection->is_reading && !connection->is_writing &&
-           uv_fileno((const uv_handle_t *)&connection->socket, &fd) == 0 &&
-           getsockopt(fd, SOL_SOCKET, SO_ERROR, &error, &size) == 0 && error != 0;
+           getsockopt(connection_descriptor(connection), SOL_SOCKET, SO_ERROR, &error, &size) ==
+               0 &&
+           error != 0;
 }
 
 bool connection_has_ended(const struct connection *connection)
@@ -624,12 +620,10 @@ void connection_check_time(struct connection *connection, uint64_t now_ms)
 static void set_options(struct connection *connection)
 {
     const int unsent_max = UNSENT_MAX;
-    uv_os_fd_t fd = -1;
     (void)uv_tcp_nodelay(&connection->socket, 1);
     (void)uv_tcp_keepalive(&connection->socket, 1, limits_of(connection)->keepalive_s);
-    if (uv_fileno((const uv_handle_t *)&connection->socket, &fd) == 0) {
-        (void)setsockopt(fd, IPPROTO_TCP, TCP_NOTSENT_LOWAT, &unsent_max, sizeof unsent_max);
-    }
+    (void)setsockopt(connection_descriptor(connection), IPPROTO_TCP, TCP_NOTSENT_LOWAT, &unsent_max,
+                     sizeof unsent_max);
 }
 
 void connection_dismiss(struct connection *connection, struct bytes last_words)

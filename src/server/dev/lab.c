@@ -1,7 +1,6 @@
 #include "server/dev/lab.h"
 
 #include "base/err.h"
-#include "base/os/clock.h"
 #include "base/os/heap.h"
 #include "front/http/answer.h"
 #include "front/http/keys/options.h"
@@ -203,12 +202,6 @@ static void *on_opened(void *context, struct connection *connection, const char 
     return session;
 }
 
-static uint64_t now_ms(void *context)
-{
-    (void)context;
-    return clock_monotonic_ms();
-}
-
 /* Answers a container's health check in place of the nodes, any of which the lab may stop. */
 static void take_probe(struct lab *lab)
 {
@@ -229,7 +222,7 @@ struct lab *lab_new(struct dev_layout *layout,
     struct lab *lab = heap_alloc(sizeof *lab);
     lab->dialect =
         (struct lab_dialect){{.name = "lab", .serve = serve, .has_login = has_token}, lab};
-    lab->env.monotonic_ms = now_ms;
+    lab->env.monotonic_ms = server_monotonic_ms;
     lab->front.env = &lab->env;
     lab->loop = loop_new(NULL);
     lab->layout = layout;

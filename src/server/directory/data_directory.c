@@ -12,7 +12,6 @@
 #include <signal.h>
 #include <stdbool.h>
 #include <stdio.h>
-#include <stdlib.h>
 #include <string.h>
 #include <sys/file.h>
 #include <sys/stat.h>
@@ -129,21 +128,31 @@ static void name_holder(int fd, const char *path, char *error, size_t size)
             : "");
 }
 
+/* Locks the open lock file, and closes it on failure. */
+static int lock_or_close(int fd, const char *path, char *error, size_t size)
+{
+    if (flock(fd, LOCK_EX | LOCK_NB) == 0) {
+        return Q_OK;
+    }
+    int result = Q_ELOCKED;
+    if (errno == EWOULDBLOCK) {
+        name_holder(fd, path, error, size);
+    } else {
+        result = set_error("lock data directory", path, error, size);
+    }
+    (void)close(fd);
+    return result;
+}
+
 static int take_lock(int directory_fd, const char *path, int *out_fd, char *error, size_t size)
 {
     const int fd = openat(directory_fd, LOCK_NAME, O_RDWR | O_CREAT | O_CLOEXEC | O_NOFOLLOW, 0600);
     if (fd < 0) {
         return set_error("write into data directory", path, error, size);
     }
-    if (flock(fd, LOCK_EX | LOCK_NB) != 0) {
-        int result = Q_ELOCKED;
-        if (errno == EWOULDBLOCK) {
-            name_holder(fd, path, error, size);
-        } else {
-            result = set_error("lock data directory", path, error, size);
-        }
-        (void)close(fd);
-        return result;
+    const int locked = lock_or_close(fd, path, error, size);
+    if (locked != Q_OK) {
+        return locked;
     }
     char holder[32];
     const int length = snprintf(holder, sizeof holder, "%ld\n", (long)getpid());
@@ -293,17 +302,7 @@ static int lock_for_inspection(
         return errno == ENOENT ? Q_OK
                                : set_error("open the lock of data directory", path, error, size);
     }
-    if (flock(*out_fd, LOCK_EX | LOCK_NB) == 0) {
-        return Q_OK;
-    }
-    int result = Q_ELOCKED;
-    if (errno == EWOULDBLOCK) {
-        name_holder(*out_fd, path, error, size);
-    } else {
-        result = set_error("lock data directory", path, error, size);
-    }
-    (void)close(*out_fd);
-    return result;
+    return lock_or_close(*out_fd, path, error, size);
 }
 
 int data_directory_inspect(const char *path,

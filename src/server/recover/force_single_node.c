@@ -10,8 +10,6 @@
 #include <stdio.h>
 #include <unistd.h>
 
-#define EXIT_ERROR 1
-
 /* Reads the state as `quorate recover plan` does. */
 static int decide_from_disk(struct server *server, char *error, size_t error_size)
 {
@@ -52,9 +50,4 @@ void server_force_single_node(struct server *server)
         force_single_node_turn(&server->front) && !worker_is_busy(server->log_thread)) {
         force_single_node_restarted(&server->front, become_alone(server));
     }
-}
-
-uint64_t server_alone_deadline(const struct server *server)
-{
-    return force_single_node_deadline(&server->front);
 }

@@ -1,5 +1,4 @@
 /* Metrics of the process, under the names that all exporters use. */
-#include "base/min_max.h"
 #include "front/stats/metrics.h"
 #include "node/background/bulk_scan.h"
 #include "node/background/preload.h"
@@ -12,7 +11,6 @@
 #include <dirent.h>
 #include <inttypes.h>
 #include <math.h>
-#include <stdio.h>
 #include <sys/resource.h>
 #include <unistd.h>
 

@@ -5,7 +5,6 @@
 
 #include <openssl/evp.h>
 #include <openssl/hmac.h>
-#include <stdio.h>
 #include <sys/random.h>
 
 /* Fills `out` with random bytes. Cannot fail, because a node does not start without getrandom. */

@@ -4,7 +4,6 @@
 #include "base/os/log.h"
 #include "node/context/context.h"
 #include "node/context/whole_file.h"
-#include "node/control/health/local_status.h"
 
 #include <stdio.h>
 

@@ -11,14 +11,12 @@
 #include "node/context/context.h"
 #include "node/context/whole_file.h"
 #include "node/control/health/local_status.h"
-#include "node/control/lifecycle/lifecycle.h"
 #include "node/control/map/map_exchange.h"
 #include "node/control/map/map_group.h"
 #include "node/control/membership/join/joining.h"
 #include "node/control/state.h"
 #include "node/groups/groups.h"
 #include "node/links/peers.h"
-#include "node/raft/replica.h"
 
 #include <stdio.h>
 

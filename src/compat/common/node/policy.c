@@ -1,5 +1,6 @@
 #include "compat/common/node/policy.h"
 
+#include "base/min_max.h"
 #include "base/os/heap.h"
 #include "compat/common/node/manual_placement.h"
 #include "compat/common/node/map_rebuild.h"
@@ -44,10 +45,8 @@ static uint64_t deadline(const struct control *control)
     if (!control->ctx->booted) {
         return seating_ms;
     }
-    const uint64_t keyspace_ms = own_keyspace_deadline(control);
-    const uint64_t rebuild_ms = map_rebuild_deadline(control);
-    const uint64_t at_ms = keyspace_ms < rebuild_ms ? keyspace_ms : rebuild_ms;
-    return seating_ms < at_ms ? seating_ms : at_ms;
+    return min_u64(seating_ms,
+                   min_u64(own_keyspace_deadline(control), map_rebuild_deadline(control)));
 }
 
 static const struct node_set *promise(const struct control *control)

@@ -63,9 +63,8 @@ static bool call_or_fail(
 
 static bool set_strategy(const struct bench *bench, const struct scenario *scenario)
 {
-    json_t *body = json_object();
-    (void)json_object_set_new(body, "strategy", json_string(scenario->strategy));
-    (void)json_object_set_new(body, "replication_factor", json_integer(scenario->factor));
+    json_t *body = json_pack("{s:s,s:i}", "strategy", scenario->strategy, "replication_factor",
+                             scenario->factor);
     return call_or_fail(bench, "POST", "/set_replication_strategy", body, -1);
 }
 
@@ -76,9 +75,7 @@ static bool write_keys(const struct bench *bench, const char *run, size_t keys)
     for (size_t i = 0; i < keys && is_fine; i++) {
         char name[80];
         (void)snprintf(name, sizeof name, "%s_%zu_%zu", run, keys, i);
-        json_t *body = json_object();
-        (void)json_object_set_new(body, "key", json_string(name));
-        (void)json_object_set_new(body, "value", json_integer((json_int_t)i));
+        json_t *body = json_pack("{s:s,s:I}", "key", name, "value", (json_int_t)i);
         is_fine = call_or_fail(bench, "POST", "/write", body, -1);
     }
     return is_fine;

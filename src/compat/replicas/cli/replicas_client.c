@@ -5,8 +5,6 @@
 #include "cli/connect/cluster_client.h"
 #include "cli/connect/http_client.h"
 
-#include <stdio.h>
-
 static int make_error(const char *reason, json_t **out_answer)
 {
     *out_answer = json_object();

@@ -1,6 +1,5 @@
 #include "compat/replicas/front/replicas.h"
 
-#include "base/check.h"
 #include "front/http/answer.h"
 #include "front/http/json_text.h"
 
@@ -40,13 +39,6 @@ static void add_message(json_t *json, const char *before, struct bytes key, cons
     buf_append_text(&text, after);
     (void)json_object_set_new(json, "message", json_text_of(buf_bytes(&text)));
     buf_deinit(&text);
-}
-
-static json_t *make_success(void)
-{
-    json_t *json = json_object();
-    add_text(json, "status", "success");
-    return json;
 }
 
 static void answer_error(struct http_session *http,
@@ -118,7 +110,7 @@ static void answer_done(struct http_session *http,
                         const struct replicas_answer *answer)
 {
     const struct bytes key = buf_bytes(&request->key);
-    json_t *json = make_success();
+    json_t *json = json_pack("{s:s}", "status", "success");
     struct buf text = {0};
     switch (request->verb) {
     case REPLICAS_WRITE: add_message(json, "Key ", key, " written successfully"); break;

@@ -8,6 +8,7 @@
 #include "cli/connect/resp_connection.h"
 #include "cli/text/text_file.h"
 #include "server/program.h"
+#include "server/server.h"
 
 #include <poll.h>
 #include <signal.h>
@@ -21,12 +22,6 @@
 #define STOP_MS       10000 /* Time between SIGTERM and SIGKILL. */
 
 /* ---- time and locks ---- */
-
-static uint64_t monotonic_ms(void *context)
-{
-    (void)context;
-    return clock_monotonic_ms();
-}
 
 static void sleep_ms(void *context, uint32_t time_ms)
 {
@@ -264,7 +259,7 @@ bool replicas_host_init(struct replicas_host *host,
     }
     host->replicas = replicas;
     replicas->env = (struct replicas_env){.context = host,
-                                          .monotonic_ms = monotonic_ms,
+                                          .monotonic_ms = server_monotonic_ms,
                                           .sleep = sleep_ms,
                                           .lock = lock,
                                           .unlock = unlock,

@@ -111,23 +111,6 @@ static void *on_connection(void *context, struct connection *connection, const c
 
 /* ---- the loop ---- */
 
-static uint64_t monotonic_ms(void *context)
-{
-    (void)context;
-    return clock_monotonic_ms();
-}
-
-static void run_turn(void *context)
-{
-    (void)context; /* All work happens in callbacks. */
-}
-
-static uint64_t next_deadline(void *context)
-{
-    (void)context;
-    return LOOP_NO_DEADLINE;
-}
-
 static void on_signal(uv_signal_t *handle, int number)
 {
     struct replicas_server *server = handle->data;
@@ -210,7 +193,7 @@ static int listen_to_clients(struct replicas_server *server,
                              char *error,
                              size_t error_size)
 {
-    server->env.monotonic_ms = monotonic_ms;
+    server->env.monotonic_ms = server_monotonic_ms;
     server->front.env = &server->env;
     server->front.http_hosts = config->http_hosts;
     server->dialect = (struct replicas_dialect){.token = config->token,
@@ -317,8 +300,7 @@ int replicas_serve(const struct replicas_config *config, char *error, size_t err
     (void)setenv("UV_THREADPOOL_SIZE", threads, 1); /* Read when the pool is first used. */
     (void)signal(SIGPIPE, SIG_IGN);
     json_set_alloc_funcs(heap_alloc_raw, heap_free); /* Set before any thread uses JSON. */
-    const struct loop_owner owner = {server, run_turn, next_deadline};
-    server->loop = loop_new(&owner);
+    server->loop = loop_new(NULL);                   /* All work happens in callbacks. */
     result = listen_to_clients(server, config, error, error_size);
     const uint32_t port = config->listen.port;
     const bool has_room_above = port + NODE_PORTS_AWAY + NODE_PORTS <= UINT16_MAX;

@@ -4,7 +4,6 @@
 #include "base/err.h"
 #include "base/os/heap.h"
 #include "compat/ring/front/ring.h"
-#include "compat/ring/front/ring_record.h"
 
 /* How long a call waits for the cluster to form: enough for the bootstrap wait, a ballot and an
  * election. */

@@ -10,7 +10,6 @@
 #include "compat/common/node/reservation.h"
 #include "compat/sharded/front/sharded.h"
 #include "front/force_single_node.h"
-#include "front/http/answer.h"
 #include "node/control/health/local_status.h"
 #include "node/control/membership/map_fork.h"
 
