@@ -61,7 +61,8 @@ def events():
 
 @case("every error prefix of the source is on the page of errors, and no other")
 def prefixes():
-    used = set()
+    codes = (ROOT / "src" / "db" / "reply_outcome.h").read_text()
+    used = set(re.findall(r"^ +X\(([A-Z]+), ", codes, re.M))
     for _, text in sources("db", "front", "node", "wire"):
         used |= set(re.findall(r'(?:error_format|reply_error|request_fail|refuse)\('
                                r'[^";]*?"([A-Z]{2,})"', text))
