@@ -104,7 +104,7 @@ class Subsystem:
                       for symbol in (EXPORTED if name.endswith(".c") else STATIC).findall(code)}
 
     def is_above(self, other: str | None, name: str) -> bool:
-        return self.rank.get(other, -1) > self.rank[name]
+        return other is not None and self.rank.get(other, -1) > self.rank[name]
 
     def check_calls(self) -> Iterator[Finding]:
         for name in self.unlisted:
