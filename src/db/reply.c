@@ -81,6 +81,16 @@ void reply_array(struct buf *out, size_t count)
     put_counted(out, REPLY_ARRAY, count);
 }
 
+void reply_scan_page(struct buf *out, uint64_t cursor, size_t count, struct buf *items)
+{
+    uint8_t text[20];
+    reply_array(out, 2);
+    reply_bulk(out, bytes_of(text, bytes_from_int64((int64_t)cursor, text)));
+    reply_array(out, count);
+    buf_append(out, buf_bytes(items));
+    buf_deinit(items);
+}
+
 void reply_nil_array(struct buf *out)
 {
     put_kind(out, REPLY_NIL_ARRAY);

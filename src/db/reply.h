@@ -81,6 +81,9 @@ bool reply_is_error(struct bytes reply, const char *prefix);
  * reply. */
 struct bytes reply_error_text(struct bytes reply);
 void reply_array(struct buf *out, size_t count);
+/* The reply of SCAN and its variants: the next cursor, and the `count` items in `items`, which it
+ * frees. */
+void reply_scan_page(struct buf *out, uint64_t cursor, size_t count, struct buf *items);
 void reply_nil_array(struct buf *out);
 void reply_set(struct buf *out, size_t count);
 void reply_map(struct buf *out, size_t pair_count);

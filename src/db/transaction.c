@@ -67,6 +67,16 @@ struct watched transaction_watched(const struct request *exec, size_t i)
     return (struct watched){.key = exec->args[1 + 2 * i], .version = read_u64(&version)};
 }
 
+bool request_watches_absent_keys(const struct request *request)
+{
+    for (size_t i = 0; request->op == OP_EXEC && i < (size_t)request->a; i++) {
+        if (version_is_absent_since(transaction_watched(request, i).version)) {
+            return true;
+        }
+    }
+    return false;
+}
+
 size_t transaction_command_count(const struct request *exec)
 {
     Q_CHECK(exec->op == OP_EXEC);

@@ -49,6 +49,8 @@ struct watched {
 
 /* Returns watched key number `i`, below exec->a. transaction_fits must hold. */
 struct watched transaction_watched(const struct request *exec, size_t i);
+/* Whether the request is a transaction that watches an "absent since" version. */
+bool request_watches_absent_keys(const struct request *request);
 size_t transaction_command_count(const struct request *exec);
 /* Encoded command number `i`. */
 struct bytes transaction_command(const struct request *exec, size_t i);

@@ -4,7 +4,7 @@
 
 #include "base/check.h"
 #include "base/err.h"
-#include "base/os/heap.h"
+#include "base/os/heap_array.h"
 #include "core/cluster/change/change.h"
 #include "core/cluster/epoch.h"
 #include "core/hlc/hlc.h"
@@ -81,11 +81,7 @@ static void add_group(struct log_tracker *tracker,
                       struct archive_position position,
                       uint64_t complete_ms)
 {
-    if (tracker->count == tracker->capacity) {
-        tracker->capacity = 2 * tracker->capacity + 1;
-        tracker->groups =
-            heap_realloc(tracker->groups, tracker->capacity * sizeof *tracker->groups);
-    }
+    ARRAY_RESERVE(tracker->groups, tracker->count, tracker->capacity, 1);
     const struct cluster_shard *shard = cluster_map_shard(tracker->map, position.group);
     tracker->groups[tracker->count++] =
         (struct tracked){.position = position,
@@ -112,12 +108,9 @@ static void note_fork(struct log_tracker *tracker, const struct tracked *tracked
 /* NULL if the group is not followed. */
 static struct tracked *find_group(struct log_tracker *tracker, group_id group)
 {
-    size_t low = 0;
-    for (size_t high = tracker->count; low + 1 < high;) {
-        const size_t middle = low + (high - low) / 2;
-        *(tracker->groups[middle].position.group <= group ? &low : &high) = middle;
-    }
-    return tracker->groups[low].position.group == group ? &tracker->groups[low] : NULL;
+    const size_t at = LOWER_BOUND(i, tracker->count, tracker->groups[i].position.group < group);
+    const bool is_found = at < tracker->count && tracker->groups[at].position.group == group;
+    return is_found ? &tracker->groups[at] : NULL;
 }
 
 /* Starts tracking the Raft shards with ids from `first` on, after log index `index`. A shard takes

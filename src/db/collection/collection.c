@@ -81,12 +81,10 @@ static bool shares_pages(struct machine *machine)
     return true;
 }
 
-/* Reads the row of page `number`. A missing row leaves the contents empty. *out_mark is set only if
- * pages are shared. */
-static int read_row(struct collection *collection,
-                    uint64_t number,
-                    struct value *out_row,
-                    struct overlay_mark *out_mark)
+int collection_read_row(struct collection *collection,
+                        uint64_t number,
+                        struct value *out_row,
+                        struct overlay_mark *out_mark)
 {
     *out_row = (struct value){0};
     uint8_t room[STORAGE_KEY_PAGE_SIZE];
@@ -98,9 +96,9 @@ static int read_row(struct collection *collection,
         return err;
     }
     const int err = engine_get_at(collection->engine, collection->snapshot, key, &out_row->pinned);
-    out_row->is_pinned = err == Q_OK;
+    out_row->exists = out_row->is_pinned = err == Q_OK;
     out_row->contents = out_row->pinned.bytes;
-    return err == Q_ENOTFOUND ? Q_ECORRUPT : err;
+    return err == Q_ENOTFOUND ? Q_OK : err;
 }
 
 /* Returns a page's name in the page cache. The root of tree i has the number ~i. */
@@ -128,7 +126,7 @@ static struct page *read_page(struct collection *collection, uint64_t number)
 {
     struct value row;
     struct overlay_mark mark = {0};
-    note_error(collection, read_row(collection, number, &row, &mark));
+    note_error(collection, collection_read_row(collection, number, &row, &mark));
     struct page *page =
         collection->err == Q_OK ? decode_page(collection, number, row.contents) : NULL;
     if (page == NULL) {
@@ -527,8 +525,7 @@ void collection_save(struct collection *collection)
 {
     struct machine *machine = collection->machine;
     if (collection->err == Q_OK && collection->replaces) {
-        int64_t removed = 0;
-        note_error(collection, key_delete_one(machine, collection->key, &removed));
+        note_error(collection, key_delete_one(machine, collection->key, NULL));
         collection->replaces = false;
         collection_spill_rest(collection);
     }

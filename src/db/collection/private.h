@@ -18,6 +18,12 @@ struct path {
     bool has_loaded_leaf;
 };
 
+/* Reads the row of page `number`. A missing row is no error, and leaves the contents empty.
+ * *out_mark is set only if pages are shared. */
+int collection_read_row(struct collection *collection,
+                        uint64_t number,
+                        struct value *out_row,
+                        struct overlay_mark *out_mark);
 /* Pages live until the collection is closed, or until collection_drop_page. */
 struct page *collection_new_page(struct collection *collection, uint8_t level);
 void collection_drop_page(struct collection *collection, struct page *page);

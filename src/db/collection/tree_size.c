@@ -47,20 +47,6 @@ static void leave_page(struct size_walk *walk)
     }
 }
 
-/* Reads the row of a page. A missing row is no error. */
-static int read_page_row(struct collection *collection, uint64_t number, struct value *out_row)
-{
-    uint8_t room[STORAGE_KEY_PAGE_SIZE];
-    const struct bytes key = storage_key_page(room, collection->group, collection->id, number);
-    if (collection->machine != NULL) {
-        return row_read(collection->machine, key, out_row);
-    }
-    const int err = engine_get_at(collection->engine, collection->snapshot, key, &out_row->pinned);
-    out_row->exists = out_row->is_pinned = err == Q_OK;
-    out_row->contents = out_row->pinned.bytes;
-    return err == Q_ENOTFOUND ? Q_OK : err;
-}
-
 static void enter_child(struct size_walk *walk, const struct page *parent, size_t index)
 {
     struct collection *collection = walk->collection;
@@ -70,7 +56,9 @@ static void enter_child(struct size_walk *walk, const struct page *parent, size_
     if (step->page != NULL) {
         return;
     }
-    const int err = read_page_row(collection, page_child_number(parent, index), &step->row);
+    struct overlay_mark unused = {0};
+    const int err =
+        collection_read_row(collection, page_child_number(parent, index), &step->row, &unused);
     step->page = step->row.exists ? page_read(step->row.contents) : NULL;
     if (step->page != NULL && step->page->level + 1 == parent->level &&
         step->page->entries == child->count) {

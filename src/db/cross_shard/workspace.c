@@ -1,6 +1,5 @@
 /* Adds, loads and reads the keys and pages of a workspace, the coordinator's cache of the rows that
  * a cross-shard transaction runs on. */
-#include "base/check.h"
 #include "base/err.h"
 #include "base/hash.h"
 #include "base/os/heap_array.h"
@@ -221,11 +220,8 @@ uint64_t workspace_list_reads(const struct workspace_shard *shard, struct buf *o
     for (const struct workspace_key *key = shard->keys; key != NULL; key = key->next) {
         buf_append_uint(out, shard->state.applied_index, 8);
         buf_append_sized(out, key->name);
-        const uint64_t times[] = {key->header.expires_ms, key->header.field_times.due_ms};
-        for (size_t i = 0; i < 2; i++) {
-            const bool is_earlier = times[i] != 0 && (earliest_ms == 0 || times[i] < earliest_ms);
-            earliest_ms = is_earlier ? times[i] : earliest_ms;
-        }
+        earliest_ms = min_nonzero(earliest_ms, key->header.expires_ms);
+        earliest_ms = min_nonzero(earliest_ms, key->header.field_times.due_ms);
     }
     return earliest_ms;
 }
@@ -385,15 +381,6 @@ void workspace_unload(struct workspace *workspace, struct workspace_shard *shard
 
 /* ---- the engine ---- */
 
-static uint64_t big_endian_at(struct bytes bytes, size_t at, size_t width)
-{
-    uint64_t value = 0;
-    for (size_t i = 0; i < width; i++) {
-        value = value << 8 | bytes.data[at + i];
-    }
-    return value;
-}
-
 struct row_name workspace_row_name(struct bytes storage_key)
 {
     struct row_name name = {.space = (enum space)storage_key.data[4]};
@@ -401,10 +388,9 @@ struct row_name workspace_row_name(struct bytes storage_key)
     if (name.space == SPACE_KEY) {
         (void)storage_key_split(storage_key, &place, &name.text); /* Always well formed. */
     } else if (name.space == SPACE_PAGE) {
-        name.id = big_endian_at(storage_key, 5, 8);
-        name.number = big_endian_at(storage_key, 13, 8);
+        (void)storage_key_page_split(storage_key, &name.id, &name.number); /* Likewise. */
     } else if (name.space == SPACE_ID) {
-        name.number = big_endian_at(storage_key, 5, 2);
+        name.number = (uint64_t)storage_key.data[5] << 8 | storage_key.data[6];
         name.text = bytes_of(storage_key.data + 7, storage_key.size - 7);
     }
     return name;

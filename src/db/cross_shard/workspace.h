@@ -184,12 +184,12 @@ enum run_result workspace_run(struct workspace *workspace,
 
 /* Builds a request for the pages that the last run missed in a shard, from `key` on in the shard's
  * `wanting` list, and for pages that the next run may need. The request borrows from `arg` and
- * `room`. Returns the key with which a further request begins, or NULL. */
-struct workspace_key *workspace_ask_pages(const struct workspace *workspace,
-                                          struct workspace_key *key,
-                                          struct request *out_request,
-                                          struct bytes *arg,
-                                          struct buf *room);
+ * `room`. */
+void workspace_ask_pages(const struct workspace *workspace,
+                         struct workspace_key *key,
+                         struct request *out_request,
+                         struct bytes *arg,
+                         struct buf *room);
 struct workspace_shard *workspace_key_shard(const struct workspace_key *key);
 /* Loads the pages from the ANSWER_OK to a request of workspace_ask_pages. Returns false if it is
  * malformed. */

@@ -170,11 +170,11 @@ static void append_paths(const struct workspace *workspace,
     sized_end(out, start);
 }
 
-struct workspace_key *workspace_ask_pages(const struct workspace *workspace,
-                                          struct workspace_key *key,
-                                          struct request *out_request,
-                                          struct bytes *arg,
-                                          struct buf *room)
+void workspace_ask_pages(const struct workspace *workspace,
+                         struct workspace_key *key,
+                         struct request *out_request,
+                         struct bytes *arg,
+                         struct buf *room)
 {
     Q_MARK_IF(PAGES_PREFETCHED, buf_size(&workspace->wants) > sizeof(struct want));
     for (; key != NULL && buf_size(room) < WANT_KEY_BYTES_MAX; key = key->use.next_wanting) {
@@ -184,7 +184,6 @@ struct workspace_key *workspace_ask_pages(const struct workspace *workspace,
     *arg = buf_bytes(room);
     *out_request = (struct request){
         .op = OP_READ_PATHS, .a = (int64_t)answer_room(workspace), .args = arg, .arg_count = 1};
-    return NULL;
 }
 
 struct workspace_shard *workspace_key_shard(const struct workspace_key *key)

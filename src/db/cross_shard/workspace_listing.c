@@ -58,10 +58,7 @@ bool workspace_load_listing(struct workspace *workspace,
         if (r.failed || key.size > KEY_SIZE_MAX) {
             return false;
         }
-        struct reader fields = reader_of(header);
-        struct value_header decoded = {0};
-        value_header_read(&fields, &decoded);
-        shard->listed_due_ms = min_nonzero(shard->listed_due_ms, decoded.expires_ms);
+        shard->listed_due_ms = min_nonzero(shard->listed_due_ms, value_of_row(header).expires_ms);
         struct storage_key row;
         storage_key_of(&row, WORKSPACE_GROUP, key);
         const struct engine_operation put = {ENGINE_PUT, storage_key_bytes(&row), header};

@@ -81,7 +81,6 @@ struct row_name workspace_row_name(struct bytes storage_key);
 
 /* Decodes the workspace's request into its `args`. */
 struct request workspace_request(const struct workspace *workspace);
-bool request_watches_absent_keys(const struct request *request);
 /* Runs `request` on the evaluation's machine, and appends to the workspace's reply. */
 int workspace_execute(struct workspace *workspace,
                       struct evaluation *evaluation,

@@ -2,7 +2,6 @@
  * the shards. */
 #include "base/check.h"
 #include "base/err.h"
-#include "db/collection/rows.h"
 #include "db/command.h"
 #include "db/cross_shard/workspace_group.h"
 #include "db/cross_shard/workspace_private.h"
@@ -84,16 +83,6 @@ static void note_command(struct workspace *workspace, const struct request *comm
     } else if (op != OP_MGET && op != OP_MSET && op != OP_DEL && op != OP_EXISTS) {
         workspace->detail = ROWS_WHOLE;
     }
-}
-
-bool request_watches_absent_keys(const struct request *request)
-{
-    for (size_t i = 0; request->op == OP_EXEC && i < (size_t)request->a; i++) {
-        if (version_is_absent_since(transaction_watched(request, i).version)) {
-            return true;
-        }
-    }
-    return false;
 }
 
 static void add_request(struct workspace *workspace)

@@ -179,12 +179,9 @@ enum run_result workspace_check_transfers(const struct workspace *workspace)
 /* Returns how many entries of a stored tree lie outside the key's row. */
 static uint64_t paged_count(const struct workspace_key *key, uint8_t tree)
 {
-    struct reader row = reader_of(key->row);
-    struct value_header header;
-    value_header_read(&row, &header);
     struct collection collection;
     struct engine none = {0};
-    collection_open_stored(&collection, &none, NULL, 0, read_bytes(&row, reader_left(&row)));
+    collection_open_stored(&collection, &none, NULL, 0, value_of_row(key->row).contents);
     const struct tree *stored = &collection.trees[tree];
     const uint64_t count = tree_is_in_key_row(stored) ? 0 : tree_count(stored);
     (void)collection_close(&collection); /* The row was checked when it was loaded. */

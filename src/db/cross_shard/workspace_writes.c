@@ -11,6 +11,7 @@
 #include "db/collection/rows.h"
 #include "db/cross_shard/workspace_group.h"
 #include "db/cross_shard/workspace_private.h"
+#include "db/keys/slot_set.h"
 #include "db/machine/notify.h"
 #include "db/pubsub/logged_messages.h"
 
@@ -54,11 +55,9 @@ static int compare_writes(const void *a, const void *b)
 /* The collection's id in a key's row; 0 = it has no pages. */
 static uint64_t id_in_row(struct bytes row, struct bytes *out_contents)
 {
-    struct reader r = reader_of(row);
-    struct value_header header;
-    value_header_read(&r, &header);
-    *out_contents = read_bytes(&r, reader_left(&r));
-    return !r.failed && value_is_tree(header.type) ? collection_id(*out_contents) : 0;
+    const struct value value = value_of_row(row);
+    *out_contents = value.contents;
+    return value.exists && value_is_tree(value.type) ? collection_id(value.contents) : 0;
 }
 
 /* Returns the key that the collection `id` was loaded with, if that is in the same shard as `key`;
@@ -179,17 +178,16 @@ static int add_change(struct collector *collector,
  * every slot in which it has a key. */
 static void add_ids(const struct collector *collector, struct workspace_shard *shard)
 {
-    uint8_t is_added[SLOT_COUNT / 8] = {0};
+    struct slot_set added = {0};
     for (const struct workspace_key *key = shard->keys; key != NULL; key = key->next) {
         const uint16_t slot = slot_of_key(key->name);
-        const uint8_t bit = (uint8_t)(1U << slot % 8);
         struct storage_key name;
         struct bytes row;
         storage_key_id(&name, collector->machine->group, slot, collector->request_id);
-        if ((is_added[slot / 8] & bit) == 0 &&
+        if (!slot_set_has(&added, slot) &&
             overlay_get(&collector->machine->overlay, storage_key_bytes(&name), &row) ==
                 OVERLAY_VALUE) {
-            is_added[slot / 8] |= bit;
+            slot_set_add_range(&added, slot, slot);
             buf_append_uint(&shard->ids, slot, 2);
             buf_append_sized(&shard->ids, collector->request_id);
             buf_append_sized(&shard->ids, row);

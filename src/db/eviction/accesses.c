@@ -1,6 +1,5 @@
 #include "db/eviction/accesses.h"
 
-#include "base/check.h"
 #include "base/inline.h"
 #include "base/os/heap.h"
 #include "db/machine/machine_private.h"

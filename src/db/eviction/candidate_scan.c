@@ -132,19 +132,16 @@ int candidate_measure(struct engine *view,
     if (!eviction_candidate_parse(key, row, out_candidate)) {
         return Q_ECORRUPT;
     }
-    struct reader r = reader_of(row);
-    struct value_header header;
-    value_header_read(&r, &header);
-    const struct bytes contents = read_bytes(&r, reader_left(&r));
-    if (!live_size_of(key, header.type, contents).is_partial) {
+    const struct value value = value_of_row(row);
+    if (!live_size_of(key, value.type, value.contents).is_partial) {
         return Q_OK;
     }
     struct collection collection;
     struct leaf_budget budget = {SIZE_MAX, SIZE_MAX};
-    collection_open_stored(&collection, view, NULL, group, contents);
+    collection_open_stored(&collection, view, NULL, group, value.contents);
     out_candidate->size = key.size;
     for (size_t i = 0; i < COLLECTION_TREES_MAX; i++) {
-        if (!tree_is_index(header.type, i)) {
+        if (!tree_is_index(value.type, i)) {
             tree_measure(&collection.trees[i], &budget);
             out_candidate->size += collection.trees[i].bytes;
         }

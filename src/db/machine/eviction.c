@@ -34,18 +34,11 @@ bool eviction_candidate_parse(struct bytes key,
                               struct bytes row,
                               struct eviction_candidate *out_candidate)
 {
-    struct reader r = reader_of(row);
-    struct value_header header;
-    value_header_read(&r, &header);
-    if (r.failed) {
-        return false;
+    const struct value value = value_of_row(row);
+    if (value.exists) {
+        *out_candidate = candidate_of(key, &value);
     }
-    *out_candidate = candidate_of(key, &(struct value){.type = header.type,
-                                                       .contents = bytes_of(r.at, reader_left(&r)),
-                                                       .hlc = header.hlc,
-                                                       .expires_ms = header.expires_ms,
-                                                       .field_times = header.field_times});
-    return true;
+    return value.exists;
 }
 
 int eviction_candidate_read(struct machine *machine,

@@ -211,7 +211,7 @@ static void postpone_fields(struct machine *machine, struct bytes key, struct va
     value->field_times.due_ms = due_ms;
     machine->overlay.tag = OP_MAINTAIN;
     machine->entry_hlc = value->hlc;
-    value_write_expiry(machine, key, value, value->expires_ms);
+    value_rewrite(machine, key, value);
     machine->entry_hlc = entry_hlc;
 }
 

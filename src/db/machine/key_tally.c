@@ -4,16 +4,6 @@
 #include "base/err.h"
 #include "db/machine/machine_private.h"
 
-static struct engine_iterator *iterate_keys(const struct machine *machine)
-{
-    struct storage_key from;
-    struct storage_key to;
-    storage_key_space(&from, machine->group, SPACE_KEY);
-    storage_key_space(&to, machine->group, SPACE_ELEMENT);
-    return machine->engine->ops->iterator_new(machine->engine, NULL, storage_key_bytes(&from),
-                                              storage_key_bytes(&to));
-}
-
 static void clear_expiry_index(struct machine *machine)
 {
     struct storage_key from;
@@ -32,13 +22,12 @@ static int index_batch(struct machine *machine, uint64_t *place, uint64_t *key_c
     struct key_walk walk;
     key_walk_begin(&walk, machine, *place);
     while (key_walk_next(&walk)) {
-        struct reader r = reader_of(machine->engine->ops->iterator_value(walk.iterator));
-        struct value_header header;
-        value_header_read(&r, &header);
-        if (!r.failed) {
-            expiry_move(machine, walk.key, 0, header.expires_ms);
-            field_expiry_move(machine, walk.key, 0, header.field_times.due_ms);
-            machine->meta.list_count += value_has_elements(header.type);
+        const struct value value =
+            value_of_row(machine->engine->ops->iterator_value(walk.iterator));
+        if (value.exists) {
+            expiry_move(machine, walk.key, 0, value.expires_ms);
+            field_expiry_move(machine, walk.key, 0, value.field_times.due_ms);
+            machine->meta.list_count += value_has_elements(value.type);
         }
         (*key_count)++;
     }
@@ -65,7 +54,7 @@ int key_tally_scan(const struct machine *machine, struct key_tally *out_tally)
         return Q_OK;
     }
     const struct engine_ops *ops = machine->engine->ops;
-    struct engine_iterator *iterator = iterate_keys(machine);
+    struct engine_iterator *iterator = space_iterate(machine->engine, machine->group, SPACE_KEY, 0);
     while (ops->iterator_next(iterator)) {
         tally.read++;
     }

@@ -5,6 +5,7 @@
 #include "base/inline.h"
 #include "base/short_bytes.h"
 #include "core/cluster/slot.h"
+#include "store/engine.h"
 
 #include <endian.h>
 
@@ -56,54 +57,52 @@ void storage_key_space(struct storage_key *out, group_id group, enum space space
     add_uint(out, (uint64_t)space, 1);
 }
 
-void storage_key_meta(struct storage_key *out, group_id group)
+void storage_key_named(struct storage_key *out, group_id group, const char *name)
 {
     storage_key_space(out, group, SPACE_META);
-    append_to_key(out, bytes_of_text("applied"));
+    append_to_key(out, bytes_of_text(name));
+}
+
+void storage_key_meta(struct storage_key *out, group_id group)
+{
+    storage_key_named(out, group, "applied");
 }
 
 void storage_key_map(struct storage_key *out, group_id group)
 {
-    storage_key_space(out, group, SPACE_META);
-    append_to_key(out, bytes_of_text("map"));
+    storage_key_named(out, group, "map");
 }
 
 void storage_key_gone(struct storage_key *out, group_id group)
 {
-    storage_key_space(out, group, SPACE_META);
-    append_to_key(out, bytes_of_text("gone"));
+    storage_key_named(out, group, "gone");
 }
 
 void storage_key_ownership(struct storage_key *out, group_id group)
 {
-    storage_key_space(out, group, SPACE_META);
-    append_to_key(out, bytes_of_text("handover"));
+    storage_key_named(out, group, "handover");
 }
 
 void storage_key_stage(struct storage_key *out, group_id group, uint16_t source)
 {
-    storage_key_space(out, group, SPACE_META);
-    append_to_key(out, bytes_of_text("stage"));
+    storage_key_named(out, group, "stage");
     add_uint(out, source, 2);
 }
 
 void storage_key_lock(struct storage_key *out, group_id group, uint64_t row)
 {
-    storage_key_space(out, group, SPACE_META);
-    append_to_key(out, bytes_of_text("lock"));
+    storage_key_named(out, group, "lock");
     add_uint(out, row, 4);
 }
 
 void storage_key_message_stamp(struct storage_key *out, group_id group)
 {
-    storage_key_space(out, group, SPACE_META);
-    append_to_key(out, bytes_of_text("messages"));
+    storage_key_named(out, group, "messages");
 }
 
 void storage_key_dependencies(struct storage_key *out, group_id group)
 {
-    storage_key_space(out, group, SPACE_META);
-    append_to_key(out, bytes_of_text("past"));
+    storage_key_named(out, group, "past");
 }
 
 void storage_key_slot(struct storage_key *out, group_id group, enum space space, uint16_t slot)
@@ -289,6 +288,21 @@ bool storage_key_is_field_expiry(struct bytes storage_key)
 {
     const size_t prefix = 4 + 1 + 8;
     return storage_key.size >= prefix + 8 && (uint_at(storage_key.data + prefix) & OF_FIELDS) != 0;
+}
+
+struct engine_iterator *space_iterate(struct engine *engine,
+                                      group_id group,
+                                      enum space space,
+                                      uint64_t number)
+{
+    Q_CHECK(space != SPACE_KEY || number < KEY_PLACE_END);
+    struct storage_key from;
+    struct storage_key to;
+    storage_key_space(&from, group, space);
+    add_uint(&from, number, 8);
+    storage_key_space(&to, group, space + 1);
+    return engine->ops->iterator_new(engine, NULL, storage_key_bytes(&from),
+                                     storage_key_bytes(&to));
 }
 
 void value_header_write(struct writer *w, const struct value_header *header)

@@ -65,6 +65,8 @@ uint64_t key_place(struct bytes key);
  * coarse places, so two keys hardly ever share one. */
 #define KEY_PLACE_COARSE_BITS 11
 
+/* Any row of META. */
+void storage_key_named(struct storage_key *out, group_id group, const char *name);
 void storage_key_meta(struct storage_key *out, group_id group);
 /* The row of the cluster map, in group 0. */
 void storage_key_map(struct storage_key *out, group_id group);
@@ -141,6 +143,14 @@ uint64_t storage_key_element_number(struct bytes storage_key);
 bool storage_key_expiry_split(struct bytes storage_key,
                               uint64_t *out_unix_ms,
                               struct bytes *out_key);
+
+struct engine;
+/* Iterates over KEY from a place on, or over ID_ORDER or EXPIRY from a time on. The caller owns the
+ * iterator. */
+struct engine_iterator *space_iterate(struct engine *engine,
+                                      group_id group,
+                                      enum space space,
+                                      uint64_t number);
 
 #define VALUE_STRING          'S'
 #define VALUE_LIST            'L'

@@ -110,13 +110,8 @@ void layout_read(struct reader *r, struct layout *out_layout)
 
 void key_walk_begin(struct key_walk *walk, const struct machine *machine, uint64_t place)
 {
-    struct storage_key from;
-    struct storage_key to;
-    storage_key_at_place(&from, machine->group, place);
-    storage_key_space(&to, machine->group, SPACE_ELEMENT);
     *walk = (struct key_walk){.machine = machine, .place = place};
-    walk->iterator = machine->engine->ops->iterator_new(
-        machine->engine, NULL, storage_key_bytes(&from), storage_key_bytes(&to));
+    walk->iterator = space_iterate(machine->engine, machine->group, SPACE_KEY, place);
 }
 
 bool key_walk_next(struct key_walk *walk)

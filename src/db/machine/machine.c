@@ -244,6 +244,19 @@ Q_NOINLINE static int read_long_key(struct machine *machine,
     return row_read(machine, storage_key_bytes(&storage_key), out_value);
 }
 
+struct value value_of_row(struct bytes row)
+{
+    struct reader r = reader_of(row);
+    struct value_header header;
+    value_header_read(&r, &header);
+    return (struct value){.exists = !r.failed,
+                          .type = header.type,
+                          .contents = bytes_of(r.at, reader_left(&r)),
+                          .hlc = header.hlc,
+                          .expires_ms = header.expires_ms,
+                          .field_times = header.field_times};
+}
+
 int value_read_stored(struct machine *machine, struct bytes key, struct value *out_value)
 {
     if (!slice_spend(&machine->slice, slice_cost_of_row(key.size)) || !meter_fits(machine, 0)) {

@@ -21,6 +21,9 @@ struct value {
     bool is_pinned;
 };
 
+/* Decodes the row of a key, and borrows from it. The value does not exist if the row is empty or
+ * its header is malformed. */
+struct value value_of_row(struct bytes row);
 /* Reads the stored value of a key, even if it has expired. */
 int value_read_stored(struct machine *machine, struct bytes key, struct value *out_value);
 /* Reads a key. An expired value does not exist, and is removed if a log entry is being applied. */
@@ -101,12 +104,8 @@ void string_write(struct machine *machine,
                   struct bytes key,
                   struct bytes contents,
                   uint64_t expires_ms);
-/* Rewrites a value of any type with a new expiry time. The caller updates the key's row in
- * EXPIRY. */
-void value_write_expiry(struct machine *machine,
-                        struct bytes key,
-                        const struct value *value,
-                        uint64_t expires_ms);
+/* Writes a value of any type with its expiry times. The caller updates the key's rows in EXPIRY. */
+void value_rewrite(struct machine *machine, struct bytes key, const struct value *value);
 /* Writes `value` with `own_ms` as the key's own expiry time, and moves its rows in EXPIRY from the
  * times of `old`. `old` and `value` may be the same. */
 void value_write_timed(struct machine *machine,
@@ -114,7 +113,7 @@ void value_write_timed(struct machine *machine,
                        const struct value *old,
                        const struct value *value,
                        uint64_t own_ms);
-/* Removes a key if it exists; `out_removed` is 1 then, else 0. */
+/* Removes a key if it exists; `out_removed`, unless NULL, is 1 then, else 0. */
 int key_delete_one(struct machine *machine, struct bytes key, int64_t *out_removed);
 /* Removes a key that exists, its elements and its row in EXPIRY included. Q_OK or the engine's
  * error.

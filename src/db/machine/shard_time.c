@@ -6,6 +6,7 @@
 #include "core/hlc/hlc.h"
 #include "db/machine/machine_private.h"
 
+#define ROW_NAME     "clock"
 #define ROW_SIZE_MAX (5 * 8 + ID_RANGES_SIZE_MAX)
 
 uint64_t shard_time_at(const struct shard_time *time, hlc_time stamp)
@@ -95,18 +96,10 @@ int shard_time_set(struct machine *machine, const struct request *request, struc
 
 /* ---- stored ---- */
 
-static void key_of_row(struct storage_key *out, group_id group)
-{
-    static const char NAME[] = "clock";
-    storage_key_space(out, group, SPACE_META);
-    memcpy(out->data + out->size, NAME, sizeof NAME - 1);
-    out->size += sizeof NAME - 1;
-}
-
 int shard_time_load(struct machine *machine)
 {
     struct storage_key key;
-    key_of_row(&key, machine->group);
+    storage_key_named(&key, machine->group, ROW_NAME);
     struct engine_value value;
     const int err = engine_get(machine->engine, storage_key_bytes(&key), &value);
     if (err != Q_OK) {
@@ -143,7 +136,7 @@ void shard_time_store(struct machine *machine)
     id_ranges_write(&w, &time->evicted);
     Q_CHECK(!w.failed && time->is_stored);
     struct storage_key key;
-    key_of_row(&key, machine->group);
+    storage_key_named(&key, machine->group, ROW_NAME);
     overlay_put(&machine->overlay, storage_key_bytes(&key), bytes_of(row, writer_size(&w)));
     time->has_changed = false;
 }

@@ -24,14 +24,6 @@ void slot_range(group_id group,
     }
 }
 
-static bool is_there(struct machine *machine, struct bytes value)
-{
-    struct reader r = reader_of(value);
-    struct value_header header;
-    value_header_read(&r, &header);
-    return !expiry_is_over(machine, header.expires_ms);
-}
-
 int slot_keys(struct machine *machine, const struct request *request, struct buf *reply)
 {
     struct storage_key from;
@@ -45,7 +37,8 @@ int slot_keys(struct machine *machine, const struct request *request, struct buf
     for (int visited = 0; visited < VISIT_MAX && found < count && row_scan_next(&scan); visited++) {
         uint64_t place = 0;
         struct bytes key;
-        if (storage_key_split(scan.key, &place, &key) && is_there(machine, scan.value)) {
+        if (storage_key_split(scan.key, &place, &key) &&
+            !expiry_is_over(machine, value_of_row(scan.value).expires_ms)) {
             reply_bulk(&keys, key);
             found++;
         }

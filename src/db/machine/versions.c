@@ -176,12 +176,8 @@ int stored_purge(struct machine *machine, struct stored_purge *purge)
         return Q_OK;
     }
     const struct engine_ops *ops = machine->engine->ops;
-    struct storage_key from;
-    struct storage_key to;
-    storage_key_expiry_from(&from, machine->group, meta->expiring_from_ms);
-    storage_key_space(&to, machine->group, SPACE_PAGE);
     struct engine_iterator *iterator =
-        ops->iterator_new(machine->engine, NULL, storage_key_bytes(&from), storage_key_bytes(&to));
+        space_iterate(machine->engine, machine->group, SPACE_EXPIRY, meta->expiring_from_ms);
     uint64_t next_ms = 0;
     size_t looked_at = 0;
     int err = Q_OK;
@@ -222,32 +218,20 @@ static bool next_row(struct walk *walk, int *out_err)
         *out_err = ops->iterator_error(walk->iterator);
         return false;
     }
-    struct value row = {.exists = true};
-    struct reader r = reader_of(ops->iterator_value(walk->iterator));
-    struct value_header header;
+    const struct value row = value_of_row(ops->iterator_value(walk->iterator));
     struct bytes key;
-    value_header_read(&r, &header);
-    if (r.failed || !storage_key_split(ops->iterator_key(walk->iterator), &walk->place, &key)) {
+    if (!row.exists || !storage_key_split(ops->iterator_key(walk->iterator), &walk->place, &key)) {
         *out_err = Q_ECORRUPT;
         return false;
     }
-    row.type = header.type;
-    row.hlc = header.hlc;
-    row.expires_ms = header.expires_ms;
-    row.contents = bytes_of(r.at, reader_left(&r));
     *out_err = parse_row(&row, key, &walk->record);
     return *out_err == Q_OK;
 }
 
 static struct walk walk_from(struct engine *engine, group_id group, uint64_t place)
 {
-    struct storage_key from;
-    struct storage_key to;
-    storage_key_at_place(&from, group, place);
-    storage_key_space(&to, group, SPACE_ELEMENT);
     return (struct walk){.ops = engine->ops,
-                         .iterator = engine->ops->iterator_new(
-                             engine, NULL, storage_key_bytes(&from), storage_key_bytes(&to))};
+                         .iterator = space_iterate(engine, group, SPACE_KEY, place)};
 }
 
 int stored_walk(struct engine *engine,

@@ -69,7 +69,7 @@ void collection_write(struct machine *machine,
 {
     if (value_extent(value->type, value->contents).count > 0) {
         machine->meta.list_count += count_before == 0;
-        value_write_expiry(machine, key, value, value->expires_ms);
+        value_rewrite(machine, key, value);
     } else if (count_before > 0) {
         machine->meta.list_count--;
         convert_cancel(machine, key);

@@ -1,6 +1,6 @@
 #include "db/script/catalog.h"
 
-#include "base/os/heap.h"
+#include "base/os/heap_array.h"
 #include "db/reply.h"
 
 #include <stdlib.h>
@@ -98,10 +98,7 @@ void function_index_init(struct function_index *index, struct bytes catalog)
         struct catalog_function function;
         index->library_count++;
         while (catalog_read_function(&functions, &function)) {
-            if (index->count == capacity) {
-                capacity = 2 * capacity + 8;
-                index->entries = heap_realloc(index->entries, capacity * sizeof *index->entries);
-            }
+            ARRAY_RESERVE(index->entries, index->count, capacity, 1);
             index->entries[index->count++] =
                 (struct function_entry){function.name, library.sha, function.flags};
         }

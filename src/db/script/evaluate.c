@@ -70,12 +70,7 @@ bool request_runs_lua(const struct request *request)
 
 bool request_needs_evaluation(const struct request *request)
 {
-    for (size_t i = 0; request->op == OP_EXEC && i < (size_t)request->a; i++) {
-        if (version_is_absent_since(transaction_watched(request, i).version)) {
-            return true;
-        }
-    }
-    return request_has_script(request);
+    return request_watches_absent_keys(request) || request_has_script(request);
 }
 
 /* ---- one script ---- */

@@ -14,10 +14,8 @@ struct stored {
 
 static struct bytes catalog_key(const struct machine *machine, struct storage_key *key)
 {
-    storage_key_space(key, machine->group, SPACE_META);
-    struct writer w = writer_of(key->data + key->size, sizeof key->data - key->size);
-    write_bytes(&w, bytes_of_text("functions"));
-    return bytes_of(key->data, key->size + writer_size(&w));
+    storage_key_named(key, machine->group, "functions");
+    return storage_key_bytes(key);
 }
 
 /* The caller frees stored->catalog, even after an error. */

@@ -35,9 +35,8 @@ struct registry {
 static struct bytes row_key(struct registry *registry, enum row_kind kind, struct bytes suffix)
 {
     struct storage_key *key = &registry->key;
-    storage_key_space(key, registry->machine->group, SPACE_META);
+    storage_key_named(key, registry->machine->group, "script");
     struct writer w = writer_of(key->data + key->size, sizeof key->data - key->size);
-    write_bytes(&w, bytes_of_text("script"));
     write_u8(&w, (uint8_t)kind);
     write_u8(&w, registry->number);
     write_bytes(&w, suffix);

@@ -1,5 +1,6 @@
 #include "db/script/source.h"
 
+#include "db/parse.h"
 #include "db/reply.h"
 
 #include <sha1.h>
@@ -124,8 +125,7 @@ bool script_source_read(struct bytes body, struct script_source *out_source, str
     if (source.has_shebang) {
         const uint8_t *end = memchr(body.data, '\n', body.size);
         if (end == NULL) {
-            reply_error(error, "ERR", "Invalid script shebang");
-            return false;
+            return parse_refuse(error, "Invalid script shebang");
         }
         const size_t size = (size_t)(end - body.data);
         if (!read_shebang(bytes_of(body.data, size), &source, error)) {
@@ -161,12 +161,6 @@ int script_names_compare(struct bytes a, struct bytes b)
     return (a.size > b.size) - (a.size < b.size);
 }
 
-static bool refuse_library(struct buf *error, const char *text)
-{
-    reply_error(error, "ERR", "%s", text);
-    return false;
-}
-
 static bool read_library_name(struct bytes line, struct bytes *out_name, struct buf *error)
 {
     const size_t prefix = sizeof "name=" - 1;
@@ -177,32 +171,32 @@ static bool read_library_name(struct bytes line, struct bytes *out_name, struct 
             return refuse_word(error, "Invalid metadata value given", word);
         }
         if (name.data != NULL) {
-            return refuse_library(error,
-                                  "Invalid metadata value, name argument was given multiple times");
+            return parse_refuse(error,
+                                "Invalid metadata value, name argument was given multiple times");
         }
         name = bytes_of(word.data + prefix, word.size - prefix);
     }
     if (name.data == NULL) {
-        return refuse_library(error, "Library name was not given");
+        return parse_refuse(error, "Library name was not given");
     }
     if (name.size > 0 && (name.data[0] == '"' || name.data[0] == '\'')) {
         if (name.size < 2 || name.data[name.size - 1] != name.data[0]) {
-            return refuse_library(error, "Invalid library metadata");
+            return parse_refuse(error, "Invalid library metadata");
         }
         name = bytes_of(name.data + 1, name.size - 2);
     }
     *out_name = name;
-    return script_name_is_valid(name) || refuse_library(error, SCRIPT_NAME_RULE);
+    return script_name_is_valid(name) || parse_refuse(error, SCRIPT_NAME_RULE);
 }
 
 bool library_source_read(struct bytes text, struct library_source *out_source, struct buf *error)
 {
     if (text.size < 2 || memcmp(text.data, "#!", 2) != 0) {
-        return refuse_library(error, "Missing library metadata");
+        return parse_refuse(error, "Missing library metadata");
     }
     const uint8_t *end = memchr(text.data, '\n', text.size);
     if (end == NULL) {
-        return refuse_library(error, "Invalid library metadata");
+        return parse_refuse(error, "Invalid library metadata");
     }
     struct bytes line = bytes_of(text.data, (size_t)(end - text.data));
     struct library_source source = {.code = bytes_of(end, text.size - line.size)};

@@ -120,13 +120,8 @@ void calls_scan(struct calls *calls, const struct request *asked)
     begin_walk(calls, (uint64_t)scan.a, false);
     const size_t count = read_page(calls, &scan, &keys);
     end_walk(calls);
-    const int64_t cursor = scan.a != 0 ? (int64_t)key_cursor_of((uint64_t)scan.a, false) : 0;
-    uint8_t text[20];
-    reply_array(&calls->reply, 2);
-    reply_bulk(&calls->reply, bytes_of(text, bytes_from_int64(cursor, text)));
-    reply_array(&calls->reply, count);
-    buf_append(&calls->reply, buf_bytes(&keys));
-    buf_deinit(&keys);
+    const uint64_t cursor = scan.a != 0 ? key_cursor_of((uint64_t)scan.a, false) : 0;
+    reply_scan_page(&calls->reply, cursor, count, &keys);
 }
 
 void calls_list_keys(struct calls *calls, struct bytes pattern)

@@ -2,6 +2,7 @@
 
 #include "core/cluster/slot.h"
 #include "db/machine/keys.h"
+#include "db/machine/machine_private.h"
 
 /* Stored in the top bit of the field `frozen`. */
 #define DEFERS_EXPIRY 0x8000U
@@ -41,13 +42,9 @@ void copy_record_append(struct buf *out, const struct copy_record *record)
 
 static bool is_valid_key(const struct copy_record *record)
 {
-    struct reader r = reader_of(record->value);
-    struct value_header header = {0};
-    if (record->value.size > 0) {
-        value_header_read(&r, &header);
-    }
-    return !r.failed && record->name.size <= KEY_SIZE_MAX &&
-           (record->collection == 0 || value_is_tree(header.type));
+    const struct value value = value_of_row(record->value);
+    return (value.exists || record->value.size == 0) && record->name.size <= KEY_SIZE_MAX &&
+           (record->collection == 0 || value_is_tree(value.type));
 }
 
 static bool is_valid(const struct copy_record *record)

@@ -4,7 +4,6 @@
  * The *giver* is the source shard and the *taker* the target. The giver's slots below `passed` have
  * migrated, and those from there up to `frozen` are being copied and cannot be changed.
  */
-#include "base/check.h"
 #include "base/err.h"
 #include "base/mark.h"
 #include "base/os/heap.h"
@@ -176,21 +175,12 @@ static int read_walked(struct machine *machine,
                        struct value *out_value)
 {
     const struct engine_ops *ops = machine->engine->ops;
-    struct reader r = reader_of(ops->iterator_value(iterator));
-    struct value_header header;
+    *out_value = value_of_row(ops->iterator_value(iterator));
     struct bytes newer;
-    value_header_read(&r, &header);
-    if (r.failed ||
-        overlay_get(&machine->overlay, ops->iterator_key(iterator), &newer) != OVERLAY_UNKNOWN) {
-        return value_read_stored(machine, key, out_value);
-    }
-    *out_value = (struct value){.exists = true,
-                                .type = header.type,
-                                .hlc = header.hlc,
-                                .expires_ms = header.expires_ms,
-                                .field_times = header.field_times,
-                                .contents = bytes_of(r.at, reader_left(&r))};
-    return Q_OK;
+    const bool is_current =
+        out_value->exists &&
+        overlay_get(&machine->overlay, ops->iterator_key(iterator), &newer) == OVERLAY_UNKNOWN;
+    return is_current ? Q_OK : value_read_stored(machine, key, out_value);
 }
 
 /* Deletes keys that have migrated away, from `cleaned` on. The engine holds the rows of all earlier
@@ -213,13 +203,9 @@ static int delete_moved_keys(struct machine *machine, int64_t flags)
     if (ownership->cleaned >= end) {
         return Q_OK;
     }
-    struct storage_key from;
-    struct storage_key to;
-    storage_key_at_place(&from, machine->group, ownership->cleaned);
-    storage_key_space(&to, machine->group, SPACE_ELEMENT);
     const struct engine_ops *ops = machine->engine->ops;
     struct engine_iterator *iterator =
-        ops->iterator_new(machine->engine, NULL, storage_key_bytes(&from), storage_key_bytes(&to));
+        space_iterate(machine->engine, machine->group, SPACE_KEY, ownership->cleaned);
     const size_t most = machine_step_limit(machine, CLEAN_MAX >> halvings);
     size_t removed = 0;
     size_t size = 0;

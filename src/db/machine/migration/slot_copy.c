@@ -218,35 +218,30 @@ static void scan_pages(struct slot_copy *copy, struct tracked_tree *tree)
     }
 }
 
-/* Sends or defers the row of a key that moves. An empty value means that the key is gone. */
-static void copy_key(struct slot_copy *copy, struct tracked_row *row, struct bytes value)
+/* Sends or defers the row of a key that moves. An empty row means that the key is gone. */
+static void copy_key(struct slot_copy *copy, struct tracked_row *row, struct bytes stored)
 {
     const struct bytes key = key_of_row(name_of(row));
     const uint16_t target = target_of(copy, key);
-    struct reader r = reader_of(value);
-    struct value_header header = {0};
-    if (value.size > 0) {
-        value_header_read(&r, &header);
-    }
-    if (r.failed) {
+    const struct value value = value_of_row(stored);
+    if (!value.exists && stored.size > 0) {
         note_error(copy, Q_ECORRUPT);
         return;
     }
-    const struct bytes contents = bytes_of(r.at, reader_left(&r));
     disown_tree(copy, row->tree);
-    if (value_is_tree(header.type) && collection_id(contents) != 0) {
-        adopt_tree(copy, row, target, contents);
+    if (value_is_tree(value.type) && collection_id(value.contents) != 0) {
+        adopt_tree(copy, row, target, value.contents);
     }
-    const bool has_elements = value_has_elements(header.type);
+    const bool has_elements = value_has_elements(value.type);
     if (copy->phase < PHASE_DEFERRED &&
-        (has_elements || (row->tree != NULL && header.expires_ms != 0))) {
-        const uint64_t elements = has_elements ? value_extent(header.type, contents).count : 0;
-        copy->deferred_size += row->name_size + value.size + elements * 2 * VISIT_SIZE;
+        (has_elements || (row->tree != NULL && value.expires_ms != 0))) {
+        const uint64_t elements = has_elements ? value_extent(value.type, value.contents).count : 0;
+        copy->deferred_size += row->name_size + stored.size + elements * 2 * VISIT_SIZE;
         list_append(&copy->deferred, &row->link);
         return;
     }
     emit(copy, target,
-         (struct copy_record){COPY_KEY, row->tree != NULL ? row->tree->number : 0, key, value});
+         (struct copy_record){COPY_KEY, row->tree != NULL ? row->tree->number : 0, key, stored});
 }
 
 /* Sends the newest value of a dirty or deferred row. */

@@ -134,11 +134,9 @@ static void drop_pages(struct machine *machine, uint64_t id)
 
 static void note_expiry(struct stage *stage, struct bytes row)
 {
-    struct reader r = reader_of(row);
-    struct value_header header;
-    value_header_read(&r, &header);
-    stage->expiring_from_ms = min_nonzero(
-        stage->expiring_from_ms, min_nonzero(header.expires_ms, header.field_times.due_ms));
+    const struct value value = value_of_row(row);
+    stage->expiring_from_ms = min_nonzero(stage->expiring_from_ms,
+                                          min_nonzero(value.expires_ms, value.field_times.due_ms));
 }
 
 static int apply_records(struct machine *machine,

@@ -8,6 +8,7 @@
 #include "db/machine/machine_private.h"
 #include "db/machine/request_ids/id_page.h"
 
+#define STATE_ROW     "id pages"
 #define ID_DIGITS_MAX 15
 /* The size of a page's storage key: group, space and time. */
 #define PAGE_KEY_SIZE (4 + 1 + 8)
@@ -48,32 +49,14 @@ static bool fits_a_page(const struct id_key *key)
     return key->id.data[0] != '0';
 }
 
-static struct engine_iterator *iterate_from(struct machine *machine, uint64_t ms)
-{
-    struct storage_key from;
-    struct storage_key to;
-    storage_key_id_order_from(&from, machine->group, ms);
-    storage_key_space(&to, machine->group, SPACE_EXPIRY);
-    return machine->engine->ops->iterator_new(machine->engine, NULL, storage_key_bytes(&from),
-                                              storage_key_bytes(&to));
-}
-
 /* ---- the row "id pages" ---- */
-
-static void key_of_state(struct storage_key *out, group_id group)
-{
-    static const char NAME[] = "id pages";
-    storage_key_space(out, group, SPACE_META);
-    memcpy(out->data + out->size, NAME, sizeof NAME - 1);
-    out->size += sizeof NAME - 1;
-}
 
 static void set_state(struct machine *machine, bool may_have_pages, uint64_t unpack_from_ms)
 {
     machine->ids.may_have_pages = may_have_pages;
     machine->ids.unpack_from_ms = unpack_from_ms;
     struct storage_key key;
-    key_of_state(&key, machine->group);
+    storage_key_named(&key, machine->group, STATE_ROW);
     if (!may_have_pages) {
         overlay_delete(&machine->overlay, storage_key_bytes(&key));
         return;
@@ -92,7 +75,8 @@ static int find_end(struct machine *machine, uint64_t *out_ms)
     bool has_later = machine->meta.id_rows > 0;
     int err = Q_OK;
     for (uint64_t step_ms = 1; has_later && err == Q_OK; step_ms *= 2) {
-        struct engine_iterator *iterator = iterate_from(machine, *out_ms);
+        struct engine_iterator *iterator =
+            space_iterate(machine->engine, machine->group, SPACE_ID_ORDER, *out_ms);
         has_later = ops->iterator_next(iterator);
         if (has_later) {
             *out_ms = storage_key_id_order_ms(ops->iterator_key(iterator)) + step_ms;
@@ -113,7 +97,7 @@ static int load_id_store(struct machine *machine)
     }
     struct storage_key key;
     struct value row;
-    key_of_state(&key, machine->group);
+    storage_key_named(&key, machine->group, STATE_ROW);
     int err = row_read(machine, storage_key_bytes(&key), &row);
     if (err == Q_OK && row.exists) {
         struct reader r = reader_of(row.contents);
@@ -374,7 +358,8 @@ int id_store_unpack(struct machine *machine, bool *out_is_done)
         return err;
     }
     const struct engine_ops *ops = machine->engine->ops;
-    struct engine_iterator *iterator = iterate_from(machine, machine->ids.unpack_from_ms);
+    struct engine_iterator *iterator =
+        space_iterate(machine->engine, machine->group, SPACE_ID_ORDER, machine->ids.unpack_from_ms);
     const size_t most = machine_step_limit(machine, UNPACK_MAX);
     uint64_t next_ms = 0;
     size_t seen = 0;

@@ -20,16 +20,12 @@ bool ids_must_read_ahead(const struct machine *machine)
 
 int ids_read_ahead(struct machine *machine)
 {
-    struct storage_key from;
-    struct storage_key to;
     /* Nothing older is left: starting there skips what was deleted. */
     const struct shard_time *time = &machine->time;
-    storage_key_id_order_from(&from, machine->group,
-                              time->is_stored ? time->id_scan_ms : machine->meta.id_evicted_ms);
-    storage_key_space(&to, machine->group, SPACE_EXPIRY);
+    const uint64_t from_ms = time->is_stored ? time->id_scan_ms : machine->meta.id_evicted_ms;
     const struct engine_ops *ops = machine->engine->ops;
     struct engine_iterator *iterator =
-        ops->iterator_new(machine->engine, NULL, storage_key_bytes(&from), storage_key_bytes(&to));
+        space_iterate(machine->engine, machine->group, SPACE_ID_ORDER, from_ms);
     struct oldest_ids *oldest = &machine->oldest_ids;
     buf_clear(&oldest->rows);
     oldest->count = 0;

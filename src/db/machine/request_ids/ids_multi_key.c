@@ -8,30 +8,21 @@
 #include "base/err.h"
 #include "base/os/heap.h"
 #include "core/cluster/slot.h"
+#include "db/keys/slot_set.h"
 #include "db/machine/machine_private.h"
 #include "db/reply.h"
 
 struct tries {
-    uint8_t seen[SLOT_COUNT / 8]; /* Bitmap of the hash slots that were looked up. */
-    uint8_t done[SLOT_COUNT / 8]; /* Bitmap of the hash slots that have a row. */
-    bool is_withdrawn;            /* Q.OUTCOME has answered that the request never runs. */
-    bool is_reused;               /* A row belongs to a different request. */
-    int64_t removed;              /* DEL: keys removed by all tries. */
-    struct buf reply;             /* MSET: the reply in the first row found. */
-    struct bytes *left;           /* The arguments for slots that have no row. */
-    uint16_t *left_slots;         /* The hash slot of each of those arguments. */
+    struct slot_set seen; /* The hash slots that were looked up. */
+    struct slot_set done; /* The hash slots that have a row. */
+    bool is_withdrawn;    /* Q.OUTCOME has answered that the request never runs. */
+    bool is_reused;       /* A row belongs to a different request. */
+    int64_t removed;      /* DEL: keys removed by all tries. */
+    struct buf reply;     /* MSET: the reply in the first row found. */
+    struct bytes *left;   /* The arguments for slots that have no row. */
+    uint16_t *left_slots; /* The hash slot of each of those arguments. */
     size_t left_count;
 };
-
-static bool has_slot(const uint8_t *slots, uint16_t slot)
-{
-    return (slots[slot / 8] >> slot % 8 & 1) != 0;
-}
-
-static void add_slot(uint8_t *slots, uint16_t slot)
-{
-    slots[slot / 8] = (uint8_t)(slots[slot / 8] | 1u << slot % 8);
-}
 
 static size_t stride_of(const struct request *request)
 {
@@ -60,7 +51,7 @@ static int find_try_in_slot(struct machine *machine,
     struct value row;
     const int err = id_store_find(machine, &id, &row);
     if (err == Q_OK && row.exists) {
-        add_slot(tries->done, slot);
+        slot_set_add_range(&tries->done, slot, slot);
         const struct id_row first = id_row_read(row.contents);
         tries->is_withdrawn |= ids_is_withdrawn(first.reply);
         tries->is_reused |= ids_is_reused(&first, request);
@@ -80,14 +71,14 @@ static int find_earlier_tries(struct machine *machine,
     const size_t stride = stride_of(request);
     for (size_t i = 0; i < request->arg_count; i += stride) {
         const uint16_t slot = slot_of_key(request->args[i]);
-        if (!has_slot(tries->seen, slot)) {
-            add_slot(tries->seen, slot);
+        if (!slot_set_has(&tries->seen, slot)) {
+            slot_set_add_range(&tries->seen, slot, slot);
             const int err = find_try_in_slot(machine, request, slot, tries);
             if (err != Q_OK) {
                 return err;
             }
         }
-        for (size_t part = 0; part < stride && !has_slot(tries->done, slot); part++) {
+        for (size_t part = 0; part < stride && !slot_set_has(&tries->done, slot); part++) {
             tries->left_slots[tries->left_count] = slot;
             tries->left[tries->left_count++] = request->args[i + part];
         }
@@ -121,7 +112,7 @@ static void remember_in_slot(struct machine *machine,
     const struct id_key id = id_key_of(slot, request->request_id);
     const struct id_row row = {.fingerprint = request->fingerprint, .reply = reply};
     ids_remember(machine, &id, &row, false);
-    add_slot(tries->done, slot);
+    slot_set_add_range(&tries->done, slot, slot);
 }
 
 static int delete_left(struct machine *machine,
@@ -134,7 +125,7 @@ static int delete_left(struct machine *machine,
     const int err = delete_keys(machine, tries, counts);
     for (size_t i = 0; i < tries->left_count && err == Q_OK; i++) {
         const uint16_t slot = tries->left_slots[i];
-        if (!has_slot(tries->done, slot)) {
+        if (!slot_set_has(&tries->done, slot)) {
             buf_clear(&count);
             reply_integer(&count, counts[slot]);
             remember_in_slot(machine, request, slot, buf_bytes(&count), tries);
@@ -161,7 +152,7 @@ static int set_left(struct machine *machine,
     const struct bytes answer = bytes_of(all.data + before, all.size - before);
     for (size_t i = 0; i < tries->left_count && err == Q_OK; i += 2) {
         const uint16_t slot = tries->left_slots[i];
-        if (!has_slot(tries->done, slot)) {
+        if (!slot_set_has(&tries->done, slot)) {
             remember_in_slot(machine, request, slot, answer, tries);
         }
     }

@@ -143,11 +143,7 @@ static bool source_is_usable(const struct string *source,
 
 static void pad_with_zeros(struct buf *buf, size_t size)
 {
-    if (size > buf_size(buf)) {
-        const size_t more = size - buf_size(buf);
-        memset(buf_reserve(buf, more), 0, more);
-        buf_added(buf, more);
-    }
+    buf_append_zeros(buf, minus_u64(size, buf_size(buf)));
 }
 
 static void combine_source(struct combination *all, enum bit_operator kind, struct bytes source)
@@ -194,11 +190,10 @@ static int store_result(struct machine *machine, struct bytes key, struct combin
     if (all->mask_size < size) {
         memset(all->result.data + all->mask_size, 0, size - all->mask_size);
     }
-    int64_t removed = 0;
     /* The result is one row, which flushes and compactions copy whole. If that exceeds the memory
      * limit, the next read fails. */
     (void)meter_take(machine, 4 * size);
-    const int err = key_delete_one(machine, key, &removed);
+    const int err = key_delete_one(machine, key, NULL);
     if (err == Q_OK && size > 0) {
         string_write(machine, key, buf_bytes(&all->result), 0);
     }

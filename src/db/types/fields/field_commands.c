@@ -178,11 +178,6 @@ int fields_scan(struct machine *machine, const struct request *request, struct b
                               .pattern = request->arg_count > 1 ? &request->args[1] : NULL};
     const uint64_t next = list_page(&fields, (uint64_t)request->a, &listing);
     Q_MARK_IF(MACHINE_FIELDS_PAGE, next != 0);
-    uint8_t text[20];
-    reply_array(reply, 2);
-    reply_bulk(reply, bytes_of(text, bytes_from_int64((int64_t)next, text)));
-    reply_array(reply, listing.count);
-    buf_append(reply, buf_bytes(&found));
-    buf_deinit(&found);
+    reply_scan_page(reply, next, listing.count, &found);
     return fields_close(&fields);
 }

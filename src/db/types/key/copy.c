@@ -113,8 +113,7 @@ static int write_clone(const struct copy *copy, const struct value *value, uint6
                                 .type = value->type,
                                 .contents = buf_bytes(&contents),
                                 .field_times = value->field_times};
-    int64_t removed = 0;
-    const int err = key_delete_one(machine, copy->to, &removed);
+    const int err = key_delete_one(machine, copy->to, NULL);
     if (err == Q_OK) {
         value_write_timed(machine, copy->to, &(struct value){0}, &clone,
                           key_own_expiry(value->expires_ms, &value->field_times));
@@ -136,8 +135,7 @@ static int copy_value(struct copy *copy, struct value *value, struct buf *reply)
         return value->type == VALUE_LIST ? copy_list_rows(copy, reply)
                                          : copy_field_rows(copy, type_of(value->type), reply);
     }
-    int64_t removed = 0;
-    const int err = key_delete_one(machine, copy->to, &removed);
+    const int err = key_delete_one(machine, copy->to, NULL);
     if (err == Q_OK) {
         expiry_move(machine, copy->to, 0, value->expires_ms);
         string_write(machine, copy->to, value->contents, value->expires_ms);

@@ -122,10 +122,9 @@ int key_rename(struct machine *machine, const struct request *request, struct bu
         return err;
     }
     bool may = false;
-    int64_t removed = 0;
     err = may_rename(machine, request, &value, reply, &may);
     if (err == Q_OK && may) {
-        err = key_delete_one(machine, request->args[1], &removed);
+        err = key_delete_one(machine, request->args[1], NULL);
     }
     if (err == Q_OK && may) {
         err = move_key(machine, request->args[0], request->args[1], &value);

@@ -42,7 +42,9 @@ int key_delete_one(struct machine *machine, struct bytes key, int64_t *out_remov
     if (err != Q_OK) {
         return err;
     }
-    *out_removed = value.exists;
+    if (out_removed != NULL) {
+        *out_removed = value.exists;
+    }
     if (value.exists) {
         err = key_remove(machine, key, &value);
     }
@@ -173,16 +175,14 @@ int key_inspect(struct machine *machine, const struct request *request, struct b
 static bool scan_wants(struct machine *machine,
                        const struct request *request,
                        struct bytes key,
-                       struct bytes value)
+                       struct bytes row)
 {
-    struct reader r = reader_of(value);
-    struct value_header header;
-    value_header_read(&r, &header);
-    if (expiry_is_over(machine, header.expires_ms)) {
+    const struct value value = value_of_row(row);
+    if (expiry_is_over(machine, value.expires_ms)) {
         return false;
     }
     const uint32_t wanted = request->flags & REQUEST_SCAN_TYPES;
-    if (wanted != 0 && (wanted & type_of(header.type)->scan_flag) == 0) {
+    if (wanted != 0 && (wanted & type_of(value.type)->scan_flag) == 0) {
         return false;
     }
     return request->arg_count == 0 || glob_matches(request->args[0], key, GLOB_EXACT);
@@ -194,14 +194,12 @@ static int reply_scanned(const struct machine *machine,
                          struct bytes stored,
                          struct buf *reply)
 {
-    struct reader r = reader_of(stored);
-    struct value_header header;
-    value_header_read(&r, &header);
-    const struct bytes contents = bytes_of(r.at, reader_left(&r));
+    const struct value value = value_of_row(stored);
+    const struct bytes contents = value.contents;
     int err = Q_OK;
-    if (header.type == VALUE_STRING) {
+    if (value.type == VALUE_STRING) {
         reply_bulk(reply, contents);
-    } else if (header.type == VALUE_STRING_TREE && !is_large_bitmap(chunks_stored_size(contents))) {
+    } else if (value.type == VALUE_STRING_TREE && !is_large_bitmap(chunks_stored_size(contents))) {
         struct buf whole = {0};
         err = chunks_read_stored(machine->engine, snapshot, machine->group, contents, &whole);
         reply_bulk(reply, buf_bytes(&whole));
@@ -209,7 +207,7 @@ static int reply_scanned(const struct machine *machine,
     } else {
         reply_nil(reply);
     }
-    reply_integer(reply, (int64_t)header.hlc);
+    reply_integer(reply, (int64_t)value.hlc);
     return err;
 }
 
@@ -285,12 +283,7 @@ static int scan_in(struct machine *machine,
     }
     const int scan_err = row_scan_end(&scan);
     err = err == Q_OK ? scan_err : err;
-    uint8_t text[20];
-    reply_array(reply, 2);
-    reply_bulk(reply, bytes_of(text, bytes_from_int64((int64_t)cursor, text)));
-    reply_array(reply, has_values ? 3 * found : found);
-    buf_append(reply, buf_bytes(&keys));
-    buf_deinit(&keys);
+    reply_scan_page(reply, cursor, has_values ? 3 * found : found, &keys);
     return err;
 }
 

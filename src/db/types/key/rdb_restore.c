@@ -5,10 +5,10 @@
  */
 #include "base/err.h"
 #include "base/os/scratch.h"
+#include "db/parse.h"
 #include "db/text/double.h"
 #include "db/types/fields/fields.h"
 #include "db/types/hash/field_expiry.h"
-#include "db/types/key/expire.h"
 #include "db/types/stream/group.h"
 #include "db/types/zset/zset.h"
 #include "wire/rdb/read.h"
@@ -282,8 +282,7 @@ static int save_value(struct restoring *restoring, struct bytes key, uint64_t ex
 {
     struct machine *machine = restoring->work.machine;
     if (restoring->collection == NULL) {
-        int64_t removed = 0;
-        const int err = key_delete_one(machine, key, &removed);
+        const int err = key_delete_one(machine, key, NULL);
         expiry_move(machine, key, 0, expires_ms);
         string_write(machine, key, restoring->string, expires_ms);
         return err;
@@ -422,8 +421,7 @@ int key_restore(struct machine *machine, const struct request *request, struct b
                                       has_limit ? (uint64_t)request->a : VALUE_SIZE_MAX};
     if (read_payload(&restoring, request, reply)) {
         const uint64_t expires_ms = times.a != 0 ? (uint64_t)expiry_of_request(machine, &times) : 0;
-        int64_t removed = 0;
-        err = expiry_is_over(machine, expires_ms) ? key_delete_one(machine, key, &removed)
+        err = expiry_is_over(machine, expires_ms) ? key_delete_one(machine, key, NULL)
                                                   : save_value(&restoring, key, expires_ms);
         reply_status(reply, "OK");
     }

@@ -1,7 +1,6 @@
 #include "db/types/stream/stream.h"
 
 #include "base/check.h"
-#include "base/err.h"
 #include "base/os/pages.h"
 #include "db/machine/machine_private.h"
 #include "db/types/stream/watch.h"

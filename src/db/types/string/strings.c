@@ -7,6 +7,7 @@
 #include "db/machine/notify.h"
 #include "db/text/version_text.h"
 #include "db/types/encodings.h"
+#include "db/types/key/expire.h"
 #include "db/types/stream/watch.h"
 #include "db/types/string/chunks.h"
 #include "db/types/string/string_value.h"
@@ -41,14 +42,11 @@ void string_write(struct machine *machine,
     write_value(machine, key, &header, contents);
 }
 
-void value_write_expiry(struct machine *machine,
-                        struct bytes key,
-                        const struct value *value,
-                        uint64_t expires_ms)
+void value_rewrite(struct machine *machine, struct bytes key, const struct value *value)
 {
     const struct value_header header = {.type = value->type,
                                         .hlc = machine->entry_hlc,
-                                        .expires_ms = expires_ms,
+                                        .expires_ms = value->expires_ms,
                                         .field_times = value->field_times};
     write_value(machine, key, &header, value->contents);
 }
@@ -100,11 +98,8 @@ Q_FLATTEN int string_get(struct machine *machine, const struct request *request,
 /* Whether the SET has an expiry time that has already passed. */
 static bool set_is_over(struct machine *machine, const struct request *request)
 {
-    if ((request->flags & REQUEST_EXPIRES) == 0) {
-        return false;
-    }
-    const int64_t time = expiry_of_request(machine, request);
-    return time <= 0 || expiry_is_over(machine, (uint64_t)time);
+    return (request->flags & REQUEST_EXPIRES) != 0 &&
+           expiry_has_passed(machine, expiry_of_request(machine, request));
 }
 
 /* Whether a string may overwrite a key without reading the old value first. */

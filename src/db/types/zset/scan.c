@@ -96,12 +96,7 @@ int zset_zscan(struct machine *machine, const struct request *request, struct bu
     const uint64_t next = cursor == 0 && fill_with_all(&zset, &page)
                               ? 0
                               : zset_scan(&zset, (uint64_t)cursor, count, add_to_page, &page);
-    uint8_t text[20];
-    reply_array(reply, 2);
-    reply_bulk(reply, bytes_of(text, bytes_from_int64((int64_t)next, text)));
-    reply_array(reply, page.found_count);
-    buf_append(reply, buf_bytes(&page.found));
-    buf_deinit(&page.found);
+    reply_scan_page(reply, next, page.found_count, &page.found);
     return zset_close(&zset);
 }
 

@@ -1,6 +1,5 @@
 #include "db/types/zset/zset.h"
 
-#include "base/err.h"
 #include "db/text/double.h"
 #include "db/types/fields/field_cursor.h"
 #include "db/types/fields/fields.h"

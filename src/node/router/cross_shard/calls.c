@@ -268,14 +268,14 @@ static void pages_answered(void *owner, void *key, const struct call_result *res
 
 void call_for_pages(struct coordination *transaction, struct workspace_shard *shard)
 {
-    for (struct workspace_key *next = shard->wanting; next != NULL;) {
-        struct workspace_key *key = next;
-        struct request request;
-        struct bytes arg;
-        next = workspace_ask_pages(&transaction->workspace, key, &request, &arg,
-                                   begin_body(transaction));
-        send_with_detail(transaction, shard, &request, pages_answered, key);
+    if (shard->wanting == NULL) {
+        return;
     }
+    struct request request;
+    struct bytes arg;
+    workspace_ask_pages(&transaction->workspace, shard->wanting, &request, &arg,
+                        begin_body(transaction));
+    send_with_detail(transaction, shard, &request, pages_answered, shard->wanting);
 }
 
 static void listing_answered(void *owner, void *shard, const struct call_result *result)
