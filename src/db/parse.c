@@ -4,6 +4,7 @@
 #include "base/err.h"
 #include "base/inline.h"
 #include "db/machine/machine_private.h"
+#include "db/text/timeout.h"
 #include "db/types/encodings.h"
 
 /* How the command line of an ENCODED row becomes its operation. The words after the name are the
@@ -161,21 +162,35 @@ bool parse_count(struct bytes text, const char *refusal, int64_t *out_value, str
     return (bytes_to_int64(text, out_value) && *out_value >= 0) || parse_refuse(error, refusal);
 }
 
-bool parse_key_count(const struct request *request,
-                     size_t at,
-                     const char *refusal,
-                     size_t *out_count,
+bool parse_multi_pop(const struct request *request,
+                     const char *front,
+                     const char *back,
+                     struct multi_pop *out_pop,
                      struct buf *error)
 {
-    int64_t count = 0;
-    if (!bytes_to_int64(request->args[at], &count) || count < 1) {
-        return parse_refuse(error, refusal);
+    const bool has_timeout = op_has(request->op, COMMAND_BLOCKING);
+    const struct bytes *words = request->args + has_timeout;
+    const size_t word_count = request->arg_count - has_timeout;
+    int64_t key_count = 0;
+    if (!bytes_to_int64(words[0], &key_count) || key_count < 1) {
+        return parse_refuse(error, "numkeys should be greater than 0");
     }
-    if ((uint64_t)count >= request->arg_count - at) {
+    if ((uint64_t)key_count >= word_count - 1) {
         return parse_syntax_error(error);
     }
-    *out_count = (size_t)count;
-    return true;
+    const struct bytes *rest = words + 1 + key_count;
+    const size_t left = word_count - 1 - (size_t)key_count;
+    *out_pop = (struct multi_pop){words + 1, (size_t)key_count, 1, bytes_equal_word(rest[0], back)};
+    if (!out_pop->is_from_back && !bytes_equal_word(rest[0], front)) {
+        return parse_syntax_error(error);
+    }
+    const bool has_count = left >= 3 && bytes_equal_word(rest[1], "COUNT");
+    if (has_count && (!bytes_to_int64(rest[2], &out_pop->count) || out_pop->count < 1)) {
+        return parse_refuse(error, "count should be greater than 0");
+    }
+    uint64_t timeout_ms = 0;
+    return (left == (has_count ? 3 : 1) || parse_syntax_error(error)) &&
+           (!has_timeout || parse_timeout(request->args[0], &timeout_ms, error));
 }
 
 bool parse_needs_version(const struct request *request,

@@ -52,12 +52,18 @@ uint32_t command_request_flags(const struct command *command);
 bool parse_integer(struct bytes text, int64_t *out_value, struct buf *error);
 /* Parses a non-negative integer; anything else is refused with the message `refusal`. */
 bool parse_count(struct bytes text, const char *refusal, int64_t *out_value, struct buf *error);
-/* Parses request->args[at] as the number of keys that follow it. A number below 1 is refused with
- * the message `refusal`. */
-bool parse_key_count(const struct request *request,
-                     size_t at,
-                     const char *refusal,
-                     size_t *out_count,
+struct multi_pop {
+    const struct bytes *keys; /* Borrowed from the request. */
+    size_t key_count;
+    int64_t count;
+    bool is_from_back;
+};
+/* Parses the arguments of LMPOP, ZMPOP and their blocking forms. `front` and `back` are the words
+ * for the two ends: [timeout] numkeys key [key ...] front | back [COUNT count] */
+bool parse_multi_pop(const struct request *request,
+                     const char *front,
+                     const char *back,
+                     struct multi_pop *out_pop,
                      struct buf *error);
 /* The version gate of an option that is newer than CLUSTER_VERSION_MIN. Call it before the command
  * reads a key. */

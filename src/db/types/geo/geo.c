@@ -125,11 +125,9 @@ int geo_add(struct machine *machine, const struct request *request, struct buf *
 }
 
 /* Replies with the position of each member, or with its geohash. */
-static int reply_members(struct machine *machine,
-                         const struct request *request,
-                         bool as_hashes,
-                         struct buf *reply)
+int geo_positions(struct machine *machine, const struct request *request, struct buf *reply)
 {
+    const bool as_hashes = request->op == command_rows[CMD_GEOHASH].op;
     struct zset zset;
     if (!zset_open(&zset, machine, request->args[0], reply)) {
         return zset_close(&zset);
@@ -148,16 +146,6 @@ static int reply_members(struct machine *machine,
         }
     }
     return zset_close(&zset);
-}
-
-int geo_positions(struct machine *machine, const struct request *request, struct buf *reply)
-{
-    return reply_members(machine, request, false, reply);
-}
-
-int geo_hashes(struct machine *machine, const struct request *request, struct buf *reply)
-{
-    return reply_members(machine, request, true, reply);
 }
 
 int geo_member_distance(struct machine *machine, const struct request *request, struct buf *reply)

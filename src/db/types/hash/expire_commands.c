@@ -101,6 +101,24 @@ static int save_and_close(struct edit *edit, struct buf *reply)
 
 typedef int64_t (*field_fn)(struct edit *edit, struct bytes name);
 
+/* The unit of the times that a command takes or returns. */
+static int64_t unit_ms_of(enum op op)
+{
+    const bool is_ms = op == command_rows[CMD_HPEXPIRE].op ||
+                       op == command_rows[CMD_HPEXPIREAT].op || op == command_rows[CMD_HPTTL].op ||
+                       op == command_rows[CMD_HPEXPIRETIME].op;
+    return is_ms ? 1 : 1000;
+}
+
+/* REQUEST_ABSOLUTE if those times are Unix times. */
+static uint32_t time_flags_of(enum op op)
+{
+    const bool is_absolute =
+        op == command_rows[CMD_HEXPIREAT].op || op == command_rows[CMD_HPEXPIREAT].op ||
+        op == command_rows[CMD_HEXPIRETIME].op || op == command_rows[CMD_HPEXPIRETIME].op;
+    return is_absolute ? REQUEST_ABSOLUTE : 0;
+}
+
 /* Replies with the result of `each` for every field that exists. */
 static int reply_each(struct edit *edit, field_fn each, struct buf *reply)
 {
@@ -122,13 +140,10 @@ static int64_t apply_time_if_allowed(struct edit *edit, struct bytes name)
                : UNCHANGED;
 }
 
-static int expire_fields(struct machine *machine,
-                         const struct request *request,
-                         int64_t unit_ms,
-                         uint32_t flags,
-                         struct buf *reply)
+int hash_expire_fields(struct machine *machine, const struct request *request, struct buf *reply)
 {
-    struct edit edit = {.request = request, .times = {.flags = flags}};
+    const int64_t unit_ms = unit_ms_of(request->op);
+    struct edit edit = {.request = request, .times = {.flags = time_flags_of(request->op)}};
     size_t at = 2;
     for (; !is_at_fields(request, at) && expiry_condition_named(request->args[at]) != 0; at++) {
         edit.times.flags |= expiry_condition_named(request->args[at]);
@@ -139,26 +154,6 @@ static int expire_fields(struct machine *machine,
     }
     return open_for_times(&edit, machine, reply) ? reply_each(&edit, apply_time_if_allowed, reply)
                                                  : fields_close(&edit.hash);
-}
-
-int hash_hexpire(struct machine *machine, const struct request *request, struct buf *reply)
-{
-    return expire_fields(machine, request, 1000, 0, reply);
-}
-
-int hash_hexpireat(struct machine *machine, const struct request *request, struct buf *reply)
-{
-    return expire_fields(machine, request, 1000, REQUEST_ABSOLUTE, reply);
-}
-
-int hash_hpexpire(struct machine *machine, const struct request *request, struct buf *reply)
-{
-    return expire_fields(machine, request, 1, 0, reply);
-}
-
-int hash_hpexpireat(struct machine *machine, const struct request *request, struct buf *reply)
-{
-    return expire_fields(machine, request, 1, REQUEST_ABSOLUTE, reply);
 }
 
 /* For commands that have only a key and fields. */
@@ -186,34 +181,12 @@ static int64_t field_time_of(struct edit *edit, struct bytes name)
                        expiry_now_ms(edit->hash.machine));
 }
 
-static int reply_field_times(struct machine *machine,
-                             const struct request *request,
-                             int64_t unit_ms,
-                             uint32_t flags,
-                             struct buf *reply)
+int hash_field_times(struct machine *machine, const struct request *request, struct buf *reply)
 {
-    struct edit edit = {.request = request, .times = {.flags = flags, .a = unit_ms}};
+    struct edit edit = {
+        .request = request,
+        .times = {.flags = time_flags_of(request->op), .a = unit_ms_of(request->op)}};
     return visit_fields(machine, &edit, field_time_of, reply);
-}
-
-int hash_httl(struct machine *machine, const struct request *request, struct buf *reply)
-{
-    return reply_field_times(machine, request, 1000, 0, reply);
-}
-
-int hash_hpttl(struct machine *machine, const struct request *request, struct buf *reply)
-{
-    return reply_field_times(machine, request, 1, 0, reply);
-}
-
-int hash_hexpiretime(struct machine *machine, const struct request *request, struct buf *reply)
-{
-    return reply_field_times(machine, request, 1000, REQUEST_ABSOLUTE, reply);
-}
-
-int hash_hpexpiretime(struct machine *machine, const struct request *request, struct buf *reply)
-{
-    return reply_field_times(machine, request, 1, REQUEST_ABSOLUTE, reply);
 }
 
 /* ---- HGETDEL and HGETEX ---- */

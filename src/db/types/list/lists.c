@@ -89,43 +89,15 @@ static bool read_end(struct bytes word, enum list_end *out_end, struct buf *repl
     return *out_end == LIST_LEFT || bytes_equal_word(word, "RIGHT") || parse_syntax_error(reply);
 }
 
-/* The options of LMPOP, from request->args[at] on. */
-static bool read_pop_options(const struct request *request,
-                             size_t at,
-                             enum list_end *out_end,
-                             int64_t *out_count,
-                             struct buf *reply)
-{
-    const size_t left = request->arg_count - at;
-    if (left == 0) {
-        return parse_syntax_error(reply);
-    }
-    if (!read_end(request->args[at], out_end, reply)) {
-        return false;
-    }
-    if (left >= 3 && bytes_equal_word(request->args[at + 1], "COUNT")) {
-        if (!bytes_to_int64(request->args[at + 2], out_count) || *out_count < 1) {
-            return parse_refuse(reply, "count should be greater than 0");
-        }
-        return left == 3 || parse_syntax_error(reply);
-    }
-    return left == 1 || parse_syntax_error(reply);
-}
-
 int list_pop_first(struct machine *machine, const struct request *request, struct buf *reply)
 {
-    const size_t at = request->op == command_rows[CMD_BLMPOP].op ? 1 : 0;
-    size_t key_count = 0;
-    enum list_end end = LIST_LEFT;
-    int64_t count = 1;
-    uint64_t timeout_ms = 0;
-    if (!parse_key_count(request, at, "numkeys should be greater than 0", &key_count, reply) ||
-        !read_pop_options(request, at + 1 + key_count, &end, &count, reply) ||
-        (at == 1 && !parse_timeout(request->args[0], &timeout_ms, reply))) {
+    struct multi_pop pop;
+    if (!parse_multi_pop(request, "LEFT", "RIGHT", &pop, reply)) {
         return Q_OK;
     }
-    for (size_t i = 1; i <= key_count; i++) {
-        const struct bytes key = request->args[at + i];
+    const enum list_end end = pop.is_from_back ? LIST_RIGHT : LIST_LEFT;
+    for (size_t i = 0; i < pop.key_count; i++) {
+        const struct bytes key = pop.keys[i];
         struct list_store list;
         if (!list_store_open(&list, machine, key, 0, reply)) {
             return list_store_close(&list);
@@ -135,7 +107,7 @@ int list_pop_first(struct machine *machine, const struct request *request, struc
             reply_array(reply, 2);
             reply_bulk(reply, key);
             notify_event(machine, end == LIST_LEFT ? "lpop" : "rpop", key);
-            pop_array(&list, end, (uint64_t)count, start, reply);
+            pop_array(&list, end, (uint64_t)pop.count, start, reply);
             return list_store_close(&list);
         }
         (void)list_store_close(&list); /* No error: it opened, and nothing was read. */
@@ -309,10 +281,8 @@ int list_trim(struct machine *machine, const struct request *request, struct buf
         list_store_save(&list); /* WATCH and notifications see a write, as in Redis. */
     }
     const int err = list_store_close(&list);
-    int64_t removed = 0;
-    return err == Q_OK && !keeps_some && count > 0
-               ? key_delete_one(machine, request->args[0], &removed)
-               : err;
+    return err == Q_OK && !keeps_some && count > 0 ? key_delete_one(machine, request->args[0], NULL)
+                                                   : err;
 }
 
 /* ---- parsers (encodings.h) ---- */

@@ -384,11 +384,9 @@ int stream_count(struct machine *machine, const struct request *request, struct 
     return stream_close(&stream);
 }
 
-static int reply_range(struct machine *machine,
-                       const struct request *request,
-                       bool is_backwards,
-                       struct buf *reply)
+int stream_range(struct machine *machine, const struct request *request, struct buf *reply)
 {
+    const bool is_backwards = request->op == command_rows[CMD_XREVRANGE].op;
     const struct bytes *args = request->args;
     struct stream_interval interval;
     int64_t count = INT64_MAX;
@@ -413,16 +411,4 @@ static int reply_range(struct machine *machine,
         (void)stream_reply_fits(&stream, start, reply);
     }
     return stream_close(&stream);
-}
-
-int stream_range(struct machine *machine, const struct request *request, struct buf *reply)
-{
-    return reply_range(machine, request, false, reply);
-}
-
-int stream_range_backwards(struct machine *machine,
-                           const struct request *request,
-                           struct buf *reply)
-{
-    return reply_range(machine, request, true, reply);
 }

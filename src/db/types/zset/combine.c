@@ -22,6 +22,20 @@ enum algebra { UNION, INTERSECTION, DIFFERENCE };
 enum output { OUTPUT_LIST, OUTPUT_STORE, OUTPUT_COUNT };
 enum aggregate { AGGREGATE_SUM, AGGREGATE_MIN, AGGREGATE_MAX, AGGREGATE_COUNT, AGGREGATE_UNKNOWN };
 
+static const struct form {
+    enum command_id command;
+    enum algebra algebra;
+    enum output output;
+} FORMS[] = {
+    {CMD_ZUNION, UNION, OUTPUT_LIST},
+    {CMD_ZUNIONSTORE, UNION, OUTPUT_STORE},
+    {CMD_ZINTER, INTERSECTION, OUTPUT_LIST},
+    {CMD_ZINTERSTORE, INTERSECTION, OUTPUT_STORE},
+    {CMD_ZINTERCARD, INTERSECTION, OUTPUT_COUNT},
+    {CMD_ZDIFF, DIFFERENCE, OUTPUT_LIST},
+    {CMD_ZDIFFSTORE, DIFFERENCE, OUTPUT_STORE},
+};
+
 struct source {
     struct bytes key;
     double weight;
@@ -356,14 +370,17 @@ static int deliver_result(struct combination *c, const struct request *request, 
     return Q_OK;
 }
 
-static int combine_zsets(struct machine *machine,
-                         const struct request *request,
-                         enum algebra algebra,
-                         enum output output,
-                         struct buf *reply)
+int zset_combine(struct machine *machine, const struct request *request, struct buf *reply)
 {
-    struct combination c = {
-        .machine = machine, .work.machine = machine, .algebra = algebra, .output = output};
+    const struct form *form = FORMS;
+    while (command_rows[form->command].op != request->op) {
+        form++;
+        Q_CHECK(form < FORMS + sizeof FORMS / sizeof FORMS[0]);
+    }
+    struct combination c = {.machine = machine,
+                            .work.machine = machine,
+                            .algebra = form->algebra,
+                            .output = form->output};
     bool are_usable = false;
     int err =
         parse_combination(&c, request, reply) ? measure_sources(&c, reply, &are_usable) : Q_OK;
@@ -376,39 +393,4 @@ static int combine_zsets(struct machine *machine,
     heap_free(c.sources);
     zset_batch_deinit(&c.batch);
     return err;
-}
-
-int zset_zunion(struct machine *machine, const struct request *request, struct buf *reply)
-{
-    return combine_zsets(machine, request, UNION, OUTPUT_LIST, reply);
-}
-
-int zset_zunionstore(struct machine *machine, const struct request *request, struct buf *reply)
-{
-    return combine_zsets(machine, request, UNION, OUTPUT_STORE, reply);
-}
-
-int zset_zinter(struct machine *machine, const struct request *request, struct buf *reply)
-{
-    return combine_zsets(machine, request, INTERSECTION, OUTPUT_LIST, reply);
-}
-
-int zset_zinterstore(struct machine *machine, const struct request *request, struct buf *reply)
-{
-    return combine_zsets(machine, request, INTERSECTION, OUTPUT_STORE, reply);
-}
-
-int zset_zintercard(struct machine *machine, const struct request *request, struct buf *reply)
-{
-    return combine_zsets(machine, request, INTERSECTION, OUTPUT_COUNT, reply);
-}
-
-int zset_zdiff(struct machine *machine, const struct request *request, struct buf *reply)
-{
-    return combine_zsets(machine, request, DIFFERENCE, OUTPUT_LIST, reply);
-}
-
-int zset_zdiffstore(struct machine *machine, const struct request *request, struct buf *reply)
-{
-    return combine_zsets(machine, request, DIFFERENCE, OUTPUT_STORE, reply);
 }

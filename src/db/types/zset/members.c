@@ -206,11 +206,9 @@ int zset_zmscore(struct machine *machine, const struct request *request, struct 
     return zset_close(&zset);
 }
 
-static int reply_rank(struct machine *machine,
-                      const struct request *request,
-                      bool is_reverse,
-                      struct buf *reply)
+int zset_find_rank(struct machine *machine, const struct request *request, struct buf *reply)
 {
+    const bool is_reverse = request->op == command_rows[CMD_ZREVRANK].op;
     const bool has_score = request->arg_count > 2;
     if (request->arg_count > 3 || (has_score && !bytes_equal_word(request->args[2], "WITHSCORE"))) {
         (void)parse_syntax_error(reply);
@@ -236,14 +234,4 @@ static int reply_rank(struct machine *machine,
         reply_nil(reply);
     }
     return zset_close(&zset);
-}
-
-int zset_zrank(struct machine *machine, const struct request *request, struct buf *reply)
-{
-    return reply_rank(machine, request, false, reply);
-}
-
-int zset_zrevrank(struct machine *machine, const struct request *request, struct buf *reply)
-{
-    return reply_rank(machine, request, true, reply);
 }

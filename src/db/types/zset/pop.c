@@ -91,14 +91,11 @@ static int pop_first(struct machine *machine, const struct pop *pop, struct buf 
     return Q_OK;
 }
 
-static int pop_one_key(struct machine *machine,
-                       const struct request *request,
-                       bool from_max,
-                       struct buf *reply)
+int zset_pop(struct machine *machine, const struct request *request, struct buf *reply)
 {
     struct pop pop = {.keys = request->args,
                       .key_count = 1,
-                      .from_max = from_max,
+                      .from_max = request->op == command_rows[CMD_ZPOPMAX].op,
                       .count = 1,
                       .form = request->arg_count > 1 ? POP_PAIRS : POP_FLAT};
     const bool is_good =
@@ -110,24 +107,11 @@ static int pop_one_key(struct machine *machine,
     return is_good ? pop_first(machine, &pop, reply) : Q_OK;
 }
 
-int zset_zpopmin(struct machine *machine, const struct request *request, struct buf *reply)
-{
-    return pop_one_key(machine, request, false, reply);
-}
-
-int zset_zpopmax(struct machine *machine, const struct request *request, struct buf *reply)
-{
-    return pop_one_key(machine, request, true, reply);
-}
-
-static int pop_any_key(struct machine *machine,
-                       const struct request *request,
-                       bool from_max,
-                       struct buf *reply)
+int zset_pop_first_ready(struct machine *machine, const struct request *request, struct buf *reply)
 {
     const struct pop pop = {.keys = request->args,
                             .key_count = request->arg_count - 1,
-                            .from_max = from_max,
+                            .from_max = request->op == command_rows[CMD_BZPOPMAX].op,
                             .count = 1,
                             .form = POP_KEYED};
     uint64_t timeout_ms = 0;
@@ -136,51 +120,16 @@ static int pop_any_key(struct machine *machine,
                : Q_OK;
 }
 
-int zset_bzpopmin(struct machine *machine, const struct request *request, struct buf *reply)
+int zset_pop_first(struct machine *machine, const struct request *request, struct buf *reply)
 {
-    return pop_any_key(machine, request, false, reply);
-}
-
-int zset_bzpopmax(struct machine *machine, const struct request *request, struct buf *reply)
-{
-    return pop_any_key(machine, request, true, reply);
-}
-
-/* Parses "numkeys key [key ...] MIN | MAX [COUNT count]", from args[at] on. */
-static bool parse_multi_pop(const struct request *request,
-                            size_t at,
-                            struct pop *pop,
-                            struct buf *error)
-{
-    static const char bad_count[] = "count should be greater than 0";
-    *pop = (struct pop){.keys = request->args + at + 1, .count = 1, .form = POP_NESTED};
-    if (!parse_key_count(request, at, "numkeys should be greater than 0", &pop->key_count, error)) {
-        return false;
+    struct multi_pop asked;
+    if (!parse_multi_pop(request, "MIN", "MAX", &asked, reply)) {
+        return Q_OK;
     }
-    const struct bytes *rest = pop->keys + pop->key_count;
-    const size_t left = request->arg_count - at - 1 - pop->key_count;
-    pop->from_max = left > 0 && bytes_equal_word(rest[0], "MAX");
-    if (left == 0 || !(pop->from_max || bytes_equal_word(rest[0], "MIN"))) {
-        return parse_syntax_error(error);
-    }
-    const bool has_count = left >= 3 && bytes_equal_word(rest[1], "COUNT");
-    if (has_count && (!bytes_to_int64(rest[2], &pop->count) || pop->count < 1)) {
-        return parse_refuse(error, bad_count);
-    }
-    return left == (has_count ? 3 : 1) || parse_syntax_error(error);
-}
-
-int zset_zmpop(struct machine *machine, const struct request *request, struct buf *reply)
-{
-    struct pop pop;
-    return parse_multi_pop(request, 0, &pop, reply) ? pop_first(machine, &pop, reply) : Q_OK;
-}
-
-int zset_bzmpop(struct machine *machine, const struct request *request, struct buf *reply)
-{
-    struct pop pop;
-    uint64_t timeout_ms = 0;
-    const bool is_good = parse_multi_pop(request, 1, &pop, reply) &&
-                         parse_timeout(request->args[0], &timeout_ms, reply);
-    return is_good ? pop_first(machine, &pop, reply) : Q_OK;
+    const struct pop pop = {.keys = asked.keys,
+                            .key_count = asked.key_count,
+                            .from_max = asked.is_from_back,
+                            .count = asked.count,
+                            .form = POP_NESTED};
+    return pop_first(machine, &pop, reply);
 }

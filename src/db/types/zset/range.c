@@ -175,11 +175,26 @@ static struct zset_span span_of(struct zset *zset, const struct range *range)
 
 /* ---- listing ---- */
 
-static int reply_range(struct machine *machine,
-                       const struct request *request,
-                       struct range range,
-                       struct buf *reply)
+/* What the name of ZRANGE or one of its older variants says about the range. */
+static struct range range_of_command(enum op op)
 {
+    if (op == command_rows[CMD_ZRANGE].op) {
+        return (struct range){.takes_kind = true, .takes_direction = true};
+    }
+    if (op == command_rows[CMD_ZREVRANGE].op) {
+        return (struct range){.is_reverse = true};
+    }
+    if (op == command_rows[CMD_ZRANGEBYLEX].op || op == command_rows[CMD_ZREVRANGEBYLEX].op) {
+        return (struct range){.kind = BY_LEX,
+                              .is_reverse = op == command_rows[CMD_ZREVRANGEBYLEX].op};
+    }
+    return (struct range){.kind = BY_SCORE,
+                          .is_reverse = op == command_rows[CMD_ZREVRANGEBYSCORE].op};
+}
+
+int zset_list_range(struct machine *machine, const struct request *request, struct buf *reply)
+{
+    struct range range = range_of_command(request->op);
     range.takes_scores = true;
     if (!parse_range(&range, request->args + 1, request->arg_count - 1, reply)) {
         return Q_OK;
@@ -199,38 +214,6 @@ static int reply_range(struct machine *machine,
         zset_reply_member(machine, reply, member, range.with_scores);
     }
     return zset_close(&zset);
-}
-
-int zset_zrange(struct machine *machine, const struct request *request, struct buf *reply)
-{
-    return reply_range(machine, request,
-                       (struct range){.takes_kind = true, .takes_direction = true}, reply);
-}
-
-int zset_zrevrange(struct machine *machine, const struct request *request, struct buf *reply)
-{
-    return reply_range(machine, request, (struct range){.is_reverse = true}, reply);
-}
-
-int zset_zrangebyscore(struct machine *machine, const struct request *request, struct buf *reply)
-{
-    return reply_range(machine, request, (struct range){.kind = BY_SCORE}, reply);
-}
-
-int zset_zrevrangebyscore(struct machine *machine, const struct request *request, struct buf *reply)
-{
-    return reply_range(machine, request, (struct range){.kind = BY_SCORE, .is_reverse = true},
-                       reply);
-}
-
-int zset_zrangebylex(struct machine *machine, const struct request *request, struct buf *reply)
-{
-    return reply_range(machine, request, (struct range){.kind = BY_LEX}, reply);
-}
-
-int zset_zrevrangebylex(struct machine *machine, const struct request *request, struct buf *reply)
-{
-    return reply_range(machine, request, (struct range){.kind = BY_LEX, .is_reverse = true}, reply);
 }
 
 /* ---- storing ---- */
