@@ -47,7 +47,7 @@ static void write_short(struct writer *w, struct bytes bytes)
     write_bytes(w, bytes);
 }
 
-static void write_address(struct writer *w, const struct cluster_address *address)
+void map_write_address(struct writer *w, const struct cluster_address *address)
 {
     const struct bytes text = cluster_address_bytes(address);
     write_u16(w, (uint16_t)text.size);
@@ -57,7 +57,7 @@ static void write_address(struct writer *w, const struct cluster_address *addres
 void map_write_places(struct writer *w, const struct cluster_node *node)
 {
     write_short(w, cluster_name_bytes(&node->zone));
-    write_address(w, &node->peer);
+    map_write_address(w, &node->peer);
     write_u8(w, (uint8_t)(node->listener_count | (node->first_cell != 0 ? HAS_FIRST_CELL : 0)));
     if (node->first_cell != 0) {
         write_u64(w, node->first_cell);
@@ -66,7 +66,7 @@ void map_write_places(struct writer *w, const struct cluster_node *node)
         const struct cluster_listener *listener = &node->listeners[i];
         write_short(w, cluster_name_bytes(&listener->name));
         write_u8(w, (uint8_t)listener->kind);
-        write_address(w, &listener->advertised);
+        map_write_address(w, &listener->advertised);
     }
 }
 
@@ -332,7 +332,7 @@ static void read_name(struct reader *r, struct cluster_name *out_name)
     }
 }
 
-static void read_address(struct reader *r, struct cluster_address *out_address)
+void map_read_address(struct reader *r, struct cluster_address *out_address)
 {
     const size_t size = read_u16(r);
     const struct bytes text = read_bytes(r, size);
@@ -354,7 +354,7 @@ int map_read_choice(struct reader *r, int last)
 void map_read_places(struct reader *r, struct cluster_node *out_node)
 {
     read_name(r, &out_node->zone);
-    read_address(r, &out_node->peer);
+    map_read_address(r, &out_node->peer);
     const uint8_t flagged = read_u8(r);
     const uint8_t count = flagged & (HAS_FIRST_CELL - 1);
     out_node->first_cell = flagged != count ? read_u64(r) : 0;
@@ -365,7 +365,7 @@ void map_read_places(struct reader *r, struct cluster_node *out_node)
         struct cluster_listener *listener = &out_node->listeners[i];
         read_name(r, &listener->name);
         listener->kind = (enum cluster_listener_kind)map_read_choice(r, CLUSTER_LISTENER_HTTP);
-        read_address(r, &listener->advertised);
+        map_read_address(r, &listener->advertised);
         out_node->listener_count++;
     }
 }

@@ -5,6 +5,10 @@
 
 #include "core/cluster/map.h"
 
+/* An address is: size u16 | text. Reading an invalid one fails the reader. */
+void map_write_address(struct writer *w, const struct cluster_address *address);
+void map_read_address(struct reader *r, struct cluster_address *out_address);
+
 /* Encode and decode a node's zone, peer address and listeners. The reader needs a zeroed node. */
 void map_write_places(struct writer *w, const struct cluster_node *node);
 void map_read_places(struct reader *r, struct cluster_node *out_node);

@@ -3,7 +3,6 @@
  * a replica's version vector. */
 #include "core/leaderless/token.h"
 
-#include "base/check.h"
 #include "base/inline.h"
 
 static void raise_to(hlc_time *time, hlc_time other)

@@ -8,6 +8,7 @@
 #include "base/mark.h"
 #include "core/cluster/boot/boot_errors.h"
 #include "core/cluster/boot/hello.h"
+#include "core/cluster/map_codec.h"
 #include "core/cluster/text.h"
 #include "core/cluster/version.h"
 
@@ -50,11 +51,9 @@ void boot_write_hello(const struct boot *boot, bool asks, struct writer *w)
     /* A map is not announced before it is durable, because this node might still forget it. */
     const bool has_map = boot->state == BOOT_DONE;
     const bool has_vote = !has_map && boot->config.by_majority;
-    const struct bytes self = cluster_address_bytes(&boot->config.self);
     write_u8(w, (uint8_t)((asks ? HELLO_ASKS : 0) | (has_map ? HELLO_MAP : 0) |
                           (has_vote ? HELLO_VOTE : 0)));
-    write_u16(w, (uint16_t)self.size);
-    write_bytes(w, self);
+    map_write_address(w, &boot->config.self);
     write_u64(w, boot->config.nonce);
     write_u64(w, boot->round);
     if (has_map) {
@@ -634,8 +633,7 @@ size_t boot_text(const struct boot *boot, uint64_t now_ms, char *out_text, size_
     struct text text = text_of(out_text, size);
     const bool is_barred = boot_knows_existing(boot);
     if (boot->complaint[0] != '\0' && now_ms < boot->error_at_ms + BOOT_ERROR_KEEP_MS) {
-        const char *end = memchr(boot->complaint, '\0', sizeof boot->complaint);
-        text_bytes(&text, bytes_of(boot->complaint, (size_t)(end - boot->complaint)));
+        text_word(&text, boot->complaint);
         text_word(&text, is_barred ? "; " : "");
     }
     if (is_barred) {
@@ -669,10 +667,6 @@ size_t boot_text(const struct boot *boot, uint64_t now_ms, char *out_text, size_
             first = false;
         }
     }
-    if (missing) {
-        text_word(&text, ": not heard from yet");
-    } else {
-        text_word(&text, ": to confirm the members");
-    }
+    text_word(&text, missing ? ": not heard from yet" : ": to confirm the members");
     return text.used;
 }

@@ -4,6 +4,7 @@
 
 #include "base/check.h"
 #include "base/err.h"
+#include "core/cluster/map_codec.h"
 
 /* ---- verdicts ---- */
 
@@ -98,13 +99,6 @@ bool foreign_clusters_are_ahead(const struct foreign_clusters *table,
 
 /* ---- bytes ---- */
 
-static void write_address(struct writer *w, const struct cluster_address *address)
-{
-    const struct bytes text = cluster_address_bytes(address);
-    write_u16(w, (uint16_t)text.size);
-    write_bytes(w, text);
-}
-
 /* An empty address leaves `out_address` as it is. */
 static void read_address(struct reader *r, struct cluster_address *out_address)
 {
@@ -123,7 +117,7 @@ void foreign_clusters_write(struct writer *w, const struct foreign_clusters *tab
         if (table->all[i].verdict != FOREIGN_SEEN) {
             write_u64(w, table->all[i].id);
             write_u8(w, (uint8_t)table->all[i].verdict);
-            write_address(w, &table->all[i].member);
+            map_write_address(w, &table->all[i].member);
         }
     }
 }
@@ -154,7 +148,7 @@ void claim_write(struct writer *w, const struct claim *claim)
     write_u8(w, claim->is_answer);
     write_u64(w, claim->member_nonce);
     write_u64(w, claim->sender_nonce);
-    write_address(w, &claim->sender);
+    map_write_address(w, &claim->sender);
     write_u64(w, claim->age_ms);
     foreign_clusters_write(w, &claim->verdicts);
 }

@@ -1,6 +1,7 @@
 #include "core/cluster/boot/hello.h"
 
 #include "base/err.h"
+#include "core/cluster/map_codec.h"
 
 /* Whether the sender appears in its own list, with its own nonce. */
 static bool hello_is_consistent(const struct hello *hello)
@@ -13,10 +14,8 @@ int hello_read(struct bytes body, struct hello *out_hello)
 {
     struct reader r = reader_of(body);
     const uint8_t flags = read_u8(&r);
-    const size_t size = read_u16(&r);
-    const struct bytes self = read_bytes(&r, size);
-    if (r.failed || flags >= (HELLO_MAP | HELLO_VOTE) ||
-        cluster_address_set(&out_hello->self, self) != Q_OK) {
+    map_read_address(&r, &out_hello->self);
+    if (r.failed || flags >= (HELLO_MAP | HELLO_VOTE)) {
         return Q_EPROTO;
     }
     out_hello->asks = (flags & HELLO_ASKS) != 0;

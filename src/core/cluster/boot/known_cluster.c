@@ -1,31 +1,18 @@
 #include "core/cluster/boot/known_cluster.h"
 
 #include "base/err.h"
-
-static void write_address(struct writer *w, const struct cluster_address *address)
-{
-    const struct bytes text = cluster_address_bytes(address);
-    write_u16(w, (uint16_t)text.size);
-    write_bytes(w, text);
-}
-
-static void read_address(struct reader *r, struct cluster_address *out_address)
-{
-    const size_t size = read_u16(r);
-    const struct bytes text = read_bytes(r, size);
-    r->failed = r->failed || cluster_address_set(out_address, text) != Q_OK;
-}
+#include "core/cluster/map_codec.h"
 
 void known_cluster_write(struct writer *w, const struct known_cluster *cluster)
 {
     write_u64(w, cluster->cluster_id);
-    write_address(w, &cluster->member);
+    map_write_address(w, &cluster->member);
 }
 
 void known_cluster_read(struct reader *r, struct known_cluster *out_cluster)
 {
     *out_cluster = (struct known_cluster){.cluster_id = read_u64(r)};
-    read_address(r, &out_cluster->member);
+    map_read_address(r, &out_cluster->member);
     r->failed = r->failed || out_cluster->cluster_id == 0;
 }
 
@@ -45,7 +32,7 @@ void cluster_notice_write(struct writer *w, const struct cluster_notice *notice)
 {
     write_u8(w, HELLO_NOTICE);
     write_u8(w, (uint8_t)notice->standing);
-    write_address(w, &notice->sender);
+    map_write_address(w, &notice->sender);
     write_u64(w, notice->list_hash);
     known_cluster_write(w, &notice->cluster);
 }
@@ -59,7 +46,7 @@ bool cluster_notice_read(struct bytes body, struct cluster_notice *out_notice)
         return false;
     }
     struct cluster_notice notice = {.standing = (enum notice_standing)standing};
-    read_address(&r, &notice.sender);
+    map_read_address(&r, &notice.sender);
     notice.list_hash = read_u64(&r);
     known_cluster_read(&r, &notice.cluster);
     if (!reader_is_done(&r)) {

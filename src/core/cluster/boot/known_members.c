@@ -3,6 +3,7 @@
 #include "core/cluster/boot/known_members.h"
 
 #include "base/err.h"
+#include "core/cluster/map_codec.h"
 
 static bool note_overflow(struct known_members *known)
 {
@@ -150,13 +151,11 @@ void members_report_write(struct writer *w,
                           const struct members_report *report,
                           const struct known_members *known)
 {
-    const struct bytes sender = cluster_address_bytes(&report->sender);
     write_u8(w, HELLO_MEMBERS);
     write_u8(w, (uint8_t)report->kind);
     write_u64(w, report->nonce);
     write_u64(w, report->round);
-    write_u16(w, (uint16_t)sender.size);
-    write_bytes(w, sender);
+    map_write_address(w, &report->sender);
     known_members_write(w, known);
 }
 
@@ -173,9 +172,7 @@ bool members_report_read(struct bytes body,
     out_report->kind = (enum members_report_kind)kind;
     out_report->nonce = read_u64(&r);
     out_report->round = read_u64(&r);
-    const size_t size = read_u16(&r);
-    const struct bytes sender = read_bytes(&r, size);
+    map_read_address(&r, &out_report->sender);
     known_members_read(&r, out_known);
-    return reader_is_done(&r) && out_report->nonce != 0 &&
-           cluster_address_set(&out_report->sender, sender) == Q_OK;
+    return reader_is_done(&r) && out_report->nonce != 0;
 }

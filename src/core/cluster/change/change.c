@@ -30,6 +30,16 @@ int change_refuse(struct change *change, const char *text)
     return Q_EINVAL;
 }
 
+int change_refuse_about(struct change *change,
+                        const char *before,
+                        uint64_t number,
+                        const char *after)
+{
+    text_word(&change->text, before);
+    text_number(&change->text, number);
+    return change_refuse(change, after);
+}
+
 int change_refuse_on_old_map(struct change *change)
 {
     return change_refuse(change, "the cluster's version is too old for this change");

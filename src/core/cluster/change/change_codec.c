@@ -1,5 +1,4 @@
 /* Encodes and decodes the commands that change the cluster map (docs/formats/cluster-map.md). */
-#include "base/check.h"
 #include "base/err.h"
 #include "core/cluster/change/change.h"
 #include "core/cluster/map_codec.h"

@@ -43,9 +43,8 @@ static int check_number(struct change *change, keyspace_id self)
 {
     const struct cluster_keyspace *asked = &change->command->keyspace;
     if (asked->number != CLUSTER_NUMBER_NONE && asked->number > CLUSTER_NUMBER_MAX) {
-        text_word(&change->text, "the number of a keyspace is at most ");
-        text_number(&change->text, CLUSTER_NUMBER_MAX);
-        return change_refuse(change, ": it is what clients give to SELECT");
+        return change_refuse_about(change, "the number of a keyspace is at most ",
+                                   CLUSTER_NUMBER_MAX, ": it is what clients give to SELECT");
     }
     const struct cluster_keyspace *holder =
         cluster_map_keyspace_by_number(change->map, asked->number);
@@ -125,9 +124,7 @@ static int check_replication(struct change *change, keyspace_id self)
         return Q_OK;
     }
     if (wanted == 0 || wanted > CLUSTER_REPLICAS_MAX) {
-        text_word(&change->text, "a shard has 1 to ");
-        text_number(&change->text, CLUSTER_REPLICAS_MAX);
-        return change_refuse(change, " replicas");
+        return change_refuse_about(change, "a shard has 1 to ", CLUSTER_REPLICAS_MAX, " replicas");
     }
     if (wanted <= nodes) {
         return Q_OK;
@@ -181,9 +178,8 @@ static int check_levels(struct change *change)
         return change_refuse(change, "): raise the one or lower the other");
     }
     if (asked->value_size_max == 0 || asked->value_size_max > VALUE_SIZE_MAX) {
-        text_word(&change->text, "the largest value of a keyspace has 1 to ");
-        text_number(&change->text, VALUE_SIZE_MAX);
-        return change_refuse(change, " bytes");
+        return change_refuse_about(change, "the largest value of a keyspace has 1 to ",
+                                   VALUE_SIZE_MAX, " bytes");
     }
     return Q_OK;
 }
@@ -318,9 +314,8 @@ int change_check_keyspace_count(struct change *change)
     if (change->map->keyspace_count < CLUSTER_KEYSPACES_MAX) {
         return Q_OK;
     }
-    text_word(&change->text, "the cluster has ");
-    text_number(&change->text, CLUSTER_KEYSPACES_MAX);
-    return change_refuse(change, " keyspaces, which is the most it can have: drop one first");
+    return change_refuse_about(change, "the cluster has ", CLUSTER_KEYSPACES_MAX,
+                               " keyspaces, which is the most it can have: drop one first");
 }
 
 bool change_next_split(struct reader *r, struct bytes *out_split)
@@ -352,9 +347,8 @@ static int check_splits(struct change *change)
         count++;
     }
     if (!reader_is_done(&r)) {
-        text_word(&change->text, "a split point has 1 to ");
-        text_number(&change->text, CLUSTER_SPLIT_SIZE_MAX);
-        return change_refuse(change, " bytes");
+        return change_refuse_about(change, "a split point has 1 to ", CLUSTER_SPLIT_SIZE_MAX,
+                                   " bytes");
     }
     if (count == (has_ranges ? wanted->shard_count - 1u : 0u)) {
         return Q_OK;

@@ -7,29 +7,22 @@
 #include "core/cluster/masters.h"
 #include "core/cluster/processes.h"
 
-static int refuse_about(struct change *change, const char *what, uint32_t id, const char *text)
-{
-    text_word(&change->text, what);
-    text_number(&change->text, id);
-    return change_refuse(change, text);
-}
-
 static int check_pin(struct change *change, const struct cluster_shard *shard, node_id id)
 {
     if (cluster_shard_is_leaderless(change->map, shard)) {
-        return refuse_about(change, "shard ", shard->group, " is leaderless");
+        return change_refuse_about(change, "shard ", shard->group, " is leaderless");
     }
     if (!cluster_members_have(&shard->replicas, id)) {
-        return refuse_about(change, "node ", id,
-                            " has no replica of this shard: see quorate status");
+        return change_refuse_about(change, "node ", id,
+                                   " has no replica of this shard: see quorate status");
     }
     const struct cluster_node *node = cluster_map_node(change->map, id);
     if (node->state != CLUSTER_NODE_NORMAL) {
-        return refuse_about(change, "node ", id, " is giving its replicas away");
+        return change_refuse_about(change, "node ", id, " is giving its replicas away");
     }
     if (node->evicts_leaders) {
-        return refuse_about(change, "leaders are evicted from node ", id,
-                            ": undo that first, with quorate leader evict --undo");
+        return change_refuse_about(change, "leaders are evicted from node ", id,
+                                   ": undo that first, with quorate leader evict --undo");
     }
     return Q_OK;
 }
@@ -42,7 +35,8 @@ int change_pin_leader(struct change *change)
         return change_refuse_on_old_map(change);
     }
     if (shard == NULL) {
-        return refuse_about(change, "there is no shard ", command->group, ": see quorate status");
+        return change_refuse_about(change, "there is no shard ", command->group,
+                                   ": see quorate status");
     }
     const int result =
         command->node.id == NODE_NONE ? Q_OK : check_pin(change, shard, command->node.id);
@@ -77,7 +71,8 @@ int change_evict_leaders(struct change *change)
         return change_refuse_on_old_map(change);
     }
     if (node == NULL) {
-        return refuse_about(change, "there is no node ", asked->id, ": see quorate member list");
+        return change_refuse_about(change, "there is no node ", asked->id,
+                                   ": see quorate member list");
     }
     const uint64_t process = cluster_node_process(node);
     bool is_so = true;

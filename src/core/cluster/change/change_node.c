@@ -92,9 +92,8 @@ static int check_newcomer(struct change *change, node_id old)
                                      "such, or is leaving it: start the process with --cells 1");
     }
     if (change->map->node_count == CLUSTER_NODES_MAX) {
-        text_word(&change->text, "the cluster has ");
-        text_number(&change->text, CLUSTER_NODES_MAX);
-        return change_refuse(change, " nodes, which is the most it can have: remove one first");
+        return change_refuse_about(change, "the cluster has ", CLUSTER_NODES_MAX,
+                                   " nodes, which is the most it can have: remove one first");
     }
     return Q_OK;
 }
@@ -159,9 +158,7 @@ static struct cluster_node *find_node(struct change *change, node_id id, int *ou
         *out_result = change_refuse(change, " has left the cluster for good");
         return NULL;
     }
-    text_word(&change->text, "there is no node ");
-    text_number(&change->text, id);
-    *out_result = change_refuse(change, ": see quorate member list");
+    *out_result = change_refuse_about(change, "there is no node ", id, ": see quorate member list");
     return NULL;
 }
 

@@ -20,6 +20,11 @@ int change_none(struct change *change, uint32_t id);
 uint64_t change_begin(struct change *change, uint32_t id);
 /* Appends `text` to the refusal and returns Q_EINVAL. */
 int change_refuse(struct change *change, const char *text);
+/* Like change_refuse, for a text with a number in it. */
+int change_refuse_about(struct change *change,
+                        const char *before,
+                        uint64_t number,
+                        const char *after);
 /* Refuses a command that the map's cluster version lacks. Only the replay of an old log meets that,
  * and must refuse what its release refused. */
 int change_refuse_on_old_map(struct change *change);

@@ -1,6 +1,5 @@
 /* Applies the map commands that start, advance and cancel a reshard, which changes a keyspace's
  * number of shards or its prefix rules. */
-#include "base/check.h"
 #include "base/err.h"
 #include "core/cluster/change/change_private.h"
 #include "core/cluster/change/map_edit.h"
@@ -16,9 +15,8 @@ static int check_split(struct change *change,
         const struct cluster_shard *shard = &change->map->shards[i];
         if (shard->keyspace == keyspace->id &&
             bytes_equal(bytes_of(shard->split.bytes, shard->split.size), split)) {
-            text_word(&change->text, "shard ");
-            text_number(&change->text, shard->group);
-            return change_refuse(change, " begins with one of these split points already");
+            return change_refuse_about(change, "shard ", shard->group,
+                                       " begins with one of these split points already");
         }
     }
     return Q_OK;

@@ -1,6 +1,7 @@
 /* Applies the map commands that set and delete users. Their `made_for` is the version in which any
  * user last changed, because the sender's checks, such as that an administrator remains, concern
  * all users. */
+#include "base/array.h"
 #include "base/err.h"
 #include "core/cluster/change/change_private.h"
 
@@ -37,16 +38,14 @@ int change_set_user(struct change *change)
         return refuse_stale(change);
     }
     if (!is_there && map->user_count == CLUSTER_USERS_MAX) {
-        text_word(&change->text, "a cluster has at most ");
-        text_number(&change->text, CLUSTER_USERS_MAX);
-        return change_refuse(change, " users: delete one first");
+        return change_refuse_about(change, "a cluster has at most ", CLUSTER_USERS_MAX,
+                                   " users: delete one first");
     }
-    if (!is_there) {
-        memmove(map->users + place + 1, map->users + place,
-                (map->user_count - place) * sizeof map->users[0]);
-        map->user_count++;
+    if (is_there) {
+        map->users[place] = *user;
+    } else {
+        ARRAY_INSERT(map->users, map->user_count, place, *user);
     }
-    map->users[place] = *user;
     map->users_changed = change_begin(change, 0);
     return Q_OK;
 }
@@ -62,9 +61,7 @@ int change_delete_user(struct change *change)
     if (change->command->made_for != map->users_changed) {
         return refuse_stale(change);
     }
-    map->user_count--;
-    memmove(map->users + place, map->users + place + 1,
-            (map->user_count - place) * sizeof map->users[0]);
+    ARRAY_REMOVE(map->users, map->user_count, place, 1);
     map->users_changed = change_begin(change, 0);
     return Q_OK;
 }

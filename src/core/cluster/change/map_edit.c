@@ -139,8 +139,7 @@ void map_edit_forget(struct cluster_map *map, uint64_t version)
     while (dropped < map->gone_count && map->gone[dropped].changed <= version) {
         dropped++;
     }
-    map->gone_count -= dropped;
-    memmove(map->gone, map->gone + dropped, map->gone_count * sizeof map->gone[0]);
+    ARRAY_REMOVE(map->gone, map->gone_count, 0, dropped);
 }
 
 void map_edit_let_go(struct cluster_map *map, enum cluster_gone_kind kind, uint32_t id)

@@ -2,6 +2,7 @@
  * node. A node's "place" is its index in map->nodes, and its "share" is the load that it has in an
  * even distribution. */
 #include "base/check.h"
+#include "base/min_max.h"
 #include "core/cluster/planner/affinity.h"
 #include "core/cluster/planner/planner_private.h"
 #include "core/cluster/processes.h"
@@ -35,11 +36,6 @@ static void count_processes(const struct planner *planner,
     }
 }
 
-static size_t min_count(size_t a, size_t b)
-{
-    return a < b ? a : b;
-}
-
 /* Returns the smallest per-zone limit on replicas with which the zones together can hold `replicas`
  * replicas of a shard. */
 static size_t zone_max_of(const size_t *zone_processes, size_t replicas)
@@ -47,7 +43,7 @@ static size_t zone_max_of(const size_t *zone_processes, size_t replicas)
     for (size_t limit = 1; limit < replicas; limit++) {
         size_t room = 0;
         for (size_t i = 0; i < CLUSTER_NODES_MAX; i++) {
-            room += min_count(zone_processes[i], limit);
+            room += min_u64(zone_processes[i], limit);
         }
         if (room >= replicas) {
             return limit;
@@ -122,11 +118,11 @@ void planner_share_out(struct planner *planner)
         for (size_t i = 0; i < CLUSTER_NODES_MAX; i++) {
             uint64_t room = 0;
             for (size_t j = 1; j <= CLUSTER_REPLICAS_MAX; j++) {
-                room += shards[j] * min_count(zone_processes[i], planner->zone_max[j]);
+                room += shards[j] * min_u64(zone_processes[i], planner->zone_max[j]);
             }
             if (zone_nodes[i] > 0 && room * nodes < even * zone_nodes[i]) {
                 share_in_zone(planner, i, room, zone_nodes[i]);
-                demand -= min_count(demand, room);
+                demand -= min_u64(demand, room);
                 zone_nodes[i] = 0;
                 is_capped = true;
             } else if (zone_nodes[i] > 0) {

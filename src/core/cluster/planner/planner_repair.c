@@ -2,7 +2,6 @@
  * zones. */
 #include "core/cluster/epoch.h"
 #include "core/cluster/planner/planner_private.h"
-#include "core/cluster/processes.h"
 
 /* The next set of members being planned for a shard. */
 struct repair {
