@@ -1,7 +1,7 @@
 #include "node/raft/liveness.h"
 
-#include "base/check.h"
 #include "base/mark.h"
+#include "base/min_max.h"
 #include "core/raft/suspect.h"
 #include "node/context/context.h"
 #include "node/groups/groups.h"
@@ -24,8 +24,7 @@ static struct peer *peer_of(struct list *link)
 
 static uint64_t sign_every_ms(const struct node_context *ctx)
 {
-    const uint64_t every_ms = ctx->options.election_min_ms / SIGNS_PER_TIMEOUT;
-    return every_ms > 0 ? every_ms : 1;
+    return max_u64(ctx->options.election_min_ms / SIGNS_PER_TIMEOUT, 1);
 }
 
 void liveness_init(struct groups *groups)
@@ -161,8 +160,7 @@ static uint64_t silent_at_ms(const struct groups *groups, const struct peer *pee
 {
     const uint64_t busy_ms =
         peer_was_silent_before_stall(groups, peer) ? 0 : groups->was_busy_at_ms;
-    return (peer->heard_at_ms > busy_ms ? peer->heard_at_ms : busy_ms) +
-           groups->ctx->options.election_min_ms;
+    return max_u64(peer->heard_at_ms, busy_ms) + groups->ctx->options.election_min_ms;
 }
 
 /* ---- signs of life ---- */

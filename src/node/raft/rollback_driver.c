@@ -9,7 +9,6 @@
 #include "core/cluster/epoch.h"
 #include "core/cluster/processes.h"
 #include "node/context/context.h"
-#include "node/context/facts.h"
 #include "node/context/identity.h"
 #include "node/groups/groups.h"
 #include "node/links/peers.h"
@@ -369,13 +368,6 @@ static void append_row(struct buf *out, const struct rollback_row *row)
     buf_added(out, writer_size(&w));
 }
 
-static void send_questions(struct groups *groups, node_id to, struct bytes rows)
-{
-    if (rows.size > 0) {
-        links_send(groups->links, to, PEER_RESUME, rows);
-    }
-}
-
 /* A peer that does not run cannot answer. What it has stored is checked once it does. */
 static bool has_heard_all_that_run(const struct replica *replica)
 {
@@ -438,7 +430,9 @@ void rollback_driver_tick(struct groups *groups)
     }
     for (size_t i = 0; i < links_peer_count(groups->links); i++) {
         struct peer *peer = links_peer_at(groups->links, i);
-        send_questions(groups, peer->id, buf_bytes(&peer->raft->resume_rows));
+        if (buf_size(&peer->raft->resume_rows) > 0) {
+            links_send(groups->links, peer->id, PEER_RESUME, buf_bytes(&peer->raft->resume_rows));
+        }
         buf_deinit(&peer->raft->resume_rows);
     }
     if (!all_done && groups->ctx->now_ms >= groups->resume_log_at_ms) {

@@ -7,7 +7,6 @@
 #include "core/hlc/hlc.h"
 #include "node/context/context.h"
 #include "node/context/payload.h"
-#include "node/groups/groups.h"
 #include "node/links/cluster_clock.h"
 #include "node/raft/liveness.h"
 #include "node/raft/private.h"

@@ -2,7 +2,6 @@
 
 #include "base/check.h"
 #include "base/hash.h"
-#include "base/inline.h"
 #include "base/os/heap.h"
 #include "base/prefetch.h"
 #include "base/short_bytes.h"

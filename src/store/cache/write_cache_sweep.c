@@ -5,7 +5,7 @@
  * in memory, and reads check its ranges.
  */
 #include "base/min_max.h"
-#include "base/os/heap.h"
+#include "base/os/heap_array.h"
 #include "store/cache/write_cache_private.h"
 
 /* Writes advance the sweep by this many steps while they fill one layer. */
@@ -80,9 +80,7 @@ static void end_oldest_sweep(struct write_cache *write_cache)
     buf_deinit(&oldest->vacated_from);
     buf_deinit(&oldest->vacated_to);
     memtable_release(oldest->layer);
-    write_cache->sweep_count--;
-    memmove(write_cache->sweeps, write_cache->sweeps + 1,
-            write_cache->sweep_count * sizeof *write_cache->sweeps);
+    ARRAY_REMOVE(write_cache->sweeps, write_cache->sweep_count, 0, 1);
     write_cache->has_ranges = write_cache->sweep_count > 0;
     for (size_t i = 0; i <= write_cache->sealed_count; i++) {
         write_cache->has_ranges |= memtable_has_ranges(write_cache->layers[i]);
@@ -94,8 +92,7 @@ void write_cache_begin_sweep(struct write_cache *write_cache, struct memtable *l
     /* Rows that are cached from now on must count as newer than the layer's ranges. */
     row_cache_forget(&write_cache->cache, memtable_epoch(layer) + 1);
     memtable_hold(layer);
-    write_cache->sweeps = heap_realloc(write_cache->sweeps, (write_cache->sweep_count + 1) *
-                                                                sizeof *write_cache->sweeps);
+    ARRAY_RESIZE(write_cache->sweeps, write_cache->sweep_count + 1);
     struct layer_sweep *sweep = &write_cache->sweeps[write_cache->sweep_count++];
     *sweep = (struct layer_sweep){
         .layer = layer, .end_position = write_cache->cache.sweep_position + ROW_SWEEP_CYCLE};

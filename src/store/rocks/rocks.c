@@ -4,7 +4,6 @@
  * There is one column family: with RocksDB's WAL off, flushing one family of several could, after a
  * crash, leave the applied index without its data or the reverse.
  */
-#include "base/check.h"
 #include "base/err.h"
 #include "base/os/buf.h"
 #include "base/os/heap.h"

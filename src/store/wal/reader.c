@@ -1,6 +1,7 @@
 #include "store/wal/reader.h"
 
 #include "base/err.h"
+#include "base/min_max.h"
 #include "base/os/heap.h"
 
 /* A range of the segment that is being hashed. */
@@ -10,15 +11,9 @@ struct range {
     uint64_t end;
 };
 
-static size_t at_most(uint64_t size, size_t max)
-{
-    return size < max ? (size_t)size : max;
-}
-
 static void fill_window(struct wal_reader *reader, uint64_t offset, size_t size)
 {
-    const size_t wanted =
-        at_most(reader->size - offset, size > WAL_WINDOW_SIZE ? size : WAL_WINDOW_SIZE);
+    const size_t wanted = min_u64(reader->size - offset, max_u64(size, WAL_WINDOW_SIZE));
     if (wanted > reader->window_capacity) {
         heap_free(reader->window);
         reader->window = heap_alloc_raw(wanted);
@@ -39,7 +34,7 @@ static struct bytes next_part(void *context)
 {
     struct range *range = context;
     const struct bytes part = wal_reader_bytes(
-        range->reader, range->offset, at_most(range->end - range->offset, WAL_WINDOW_SIZE));
+        range->reader, range->offset, min_u64(range->end - range->offset, WAL_WINDOW_SIZE));
     range->offset += part.size;
     return part;
 }
@@ -81,7 +76,7 @@ struct bytes wal_reader_bytes(struct wal_reader *reader, uint64_t offset, size_t
     if (reader->failure != Q_OK || offset >= reader->size || size == 0) {
         return bytes_of_text("");
     }
-    const size_t wanted = at_most(reader->size - offset, size);
+    const size_t wanted = min_u64(reader->size - offset, size);
     if (offset < reader->window_offset ||
         offset + wanted > reader->window_offset + reader->window_size) {
         fill_window(reader, offset, wanted);

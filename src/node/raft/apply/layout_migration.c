@@ -1,6 +1,7 @@
 #include "node/raft/apply/layout_migration.h"
 
 #include "base/check.h"
+#include "base/min_max.h"
 #include "base/os/log.h"
 #include "db/machine/keys.h"
 #include "node/context/context.h"
@@ -90,6 +91,5 @@ void layout_migration_turn(struct replica *replica)
 uint64_t layout_migration_deadline(struct replica *replica)
 {
     const uint64_t at_ms = replica->layout_migration.at_ms;
-    const uint64_t now_ms = replica->ctx->now_ms;
-    return !has_work(replica) ? UINT64_MAX : at_ms > now_ms ? at_ms : now_ms;
+    return has_work(replica) ? max_u64(at_ms, replica->ctx->now_ms) : UINT64_MAX;
 }

@@ -64,8 +64,7 @@ void memory_limits_tick(struct groups *groups)
 
 uint64_t memory_limits_deadline(const struct groups *groups)
 {
-    const uint64_t at_ms = ask_deadline(groups);
-    return at_ms > groups->ctx->now_ms ? at_ms : groups->ctx->now_ms;
+    return max_u64(ask_deadline(groups), groups->ctx->now_ms);
 }
 
 void memory_limits_receive(struct groups *groups,

@@ -4,7 +4,6 @@
 #include "db/eviction/accesses.h"
 #include "db/machine/layers/layered_engine.h"
 #include "node/context/context.h"
-#include "node/groups/groups.h"
 #include "node/raft/replica.h"
 
 /* A new speculation applies the pending entries again. So one is kept until the real machine has

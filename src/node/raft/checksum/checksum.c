@@ -4,12 +4,11 @@
 
 #include "base/check.h"
 #include "base/mark.h"
+#include "base/min_max.h"
 #include "base/os/heap.h"
 #include "node/background/bulk_scan.h"
 #include "node/context/context.h"
 #include "node/context/payload.h"
-#include "node/groups/groups.h"
-#include "node/links/upgrade.h"
 #include "node/raft/checksum/checksum_rows.h"
 #include "node/raft/liveness.h"
 #include "node/raft/log/archive_holds.h"
@@ -411,8 +410,7 @@ static uint64_t next_proposal(const struct groups *groups)
     }
     const struct replica *first =
         LIST_ITEM(groups->checks_due.next, struct replica, checks.due_link);
-    const uint64_t due_ms = first->checks.due_ms;
-    return due_ms > groups->checks_at_ms ? due_ms : groups->checks_at_ms;
+    return max_u64(first->checks.due_ms, groups->checks_at_ms);
 }
 
 void checksum_turn(struct groups *groups)
@@ -430,9 +428,7 @@ void checksum_turn(struct groups *groups)
 
 uint64_t checksum_deadline(const struct groups *groups)
 {
-    const uint64_t reports = checksum_reports_deadline(groups);
-    const uint64_t proposal = next_proposal(groups);
-    return reports < proposal ? reports : proposal;
+    return min_u64(checksum_reports_deadline(groups), next_proposal(groups));
 }
 
 size_t checksums_pending(const struct groups *groups)

@@ -17,23 +17,13 @@
 #define AGAIN_FIRST_MS 500
 #define TRIES_MAX      6
 
-static void send_report(struct replica *replica, node_id to)
+static void send_report(struct replica *replica, node_id to, const struct checksum_report *report)
 {
-    struct groups *groups = replica->groups;
-    const struct checksum_result *result = &replica->checks.result;
-    struct buf *out = links_send_begin(groups->links, to, PEER_CHECKSUM);
-    if (out == NULL) {
-        return;
-    }
-    const struct checksum_report report = {.group = replica->group,
-                                           .term = result->term,
-                                           .index = result->index,
-                                           .hash = result->hash};
-    struct writer w = writer_of(buf_reserve(out, CHECKSUM_REPORT_SIZE), CHECKSUM_REPORT_SIZE);
-    checksum_report_write(&w, &report);
+    uint8_t body[CHECKSUM_REPORT_SIZE];
+    struct writer w = writer_of(body, sizeof body);
+    checksum_report_write(&w, report);
     Q_CHECK(!w.failed);
-    buf_added(out, writer_size(&w));
-    links_send_end(groups->links, to);
+    links_send(replica->groups->links, to, PEER_CHECKSUM, bytes_of(body, writer_size(&w)));
 }
 
 static void send_verdict(struct replica *replica,
@@ -42,21 +32,16 @@ static void send_verdict(struct replica *replica,
                          enum checksum_status status,
                          uint64_t hash)
 {
-    struct groups *groups = replica->groups;
-    struct buf *out = links_send_begin(groups->links, to, PEER_CHECKSUM_VERDICT);
-    if (out == NULL) {
-        return;
-    }
     const struct checksum_verdict verdict = {.group = report->group,
                                              .term = report->term,
                                              .index = report->index,
                                              .status = status,
                                              .hash = hash};
-    struct writer w = writer_of(buf_reserve(out, CHECKSUM_VERDICT_SIZE), CHECKSUM_VERDICT_SIZE);
+    uint8_t body[CHECKSUM_VERDICT_SIZE];
+    struct writer w = writer_of(body, sizeof body);
     checksum_verdict_write(&w, &verdict);
     Q_CHECK(!w.failed);
-    buf_added(out, writer_size(&w));
-    links_send_end(groups->links, to);
+    links_send(replica->groups->links, to, PEER_CHECKSUM_VERDICT, bytes_of(body, writer_size(&w)));
 }
 
 /* ---- the leader ---- */
@@ -201,17 +186,17 @@ void checksum_deliver(struct replica *replica)
 {
     struct node_context *ctx = replica->ctx;
     struct checksum_result *result = &replica->checks.result;
+    const struct checksum_report report = {.group = replica->group,
+                                           .term = result->term,
+                                           .index = result->index,
+                                           .hash = result->hash};
     list_remove(&replica->checks.report_link);
     if (replica->raft.role == RAFT_LEADER) {
-        const struct checksum_report report = {.group = replica->group,
-                                               .term = result->term,
-                                               .index = result->index,
-                                               .hash = result->hash};
         take_report(replica, ctx->self, &report);
         return;
     }
     if (replica->raft.leader != NODE_NONE) {
-        send_report(replica, replica->raft.leader);
+        send_report(replica, replica->raft.leader, &report);
     }
     if (result->tries < TRIES_MAX) {
         result->again_at_ms = ctx->now_ms + ((uint64_t)AGAIN_FIRST_MS << result->tries);

@@ -1,5 +1,6 @@
 /* Allocates and frees the table of groups and its Raft replicas, with the state that each feature
  * keeps in them. */
+#include "base/array.h"
 #include "base/check.h"
 #include "base/os/heap.h"
 #include "db/machine/memory/long_entry.h"
@@ -165,7 +166,5 @@ void groups_detach_replica(struct groups *groups, struct replica *replica)
     while (groups->replicas[place] != replica) {
         place++;
     }
-    groups->replica_count--;
-    memmove(groups->replicas + place, groups->replicas + place + 1,
-            (groups->replica_count - place) * sizeof(struct replica *));
+    ARRAY_REMOVE(groups->replicas, groups->replica_count, place, 1);
 }

@@ -1,7 +1,6 @@
 /* Receives snapshots: chooses the one stream that the node accepts at a time, and acknowledges its
  * chunks. A snapshot is committed state, so a stream that a leader has begun stays valid in later
  * terms. staging.h stores the chunks. */
-#include "base/check.h"
 #include "base/hash.h"
 #include "base/mark.h"
 #include "base/min_max.h"

@@ -130,18 +130,13 @@ static void send_ack(const struct replica *replica,
                      uint32_t next_sequence,
                      enum snapshot_status status)
 {
-    struct groups *groups = replica->groups;
-    struct buf *out = links_send_begin(groups->links, to, PEER_SNAPSHOT_ACK);
-    if (out == NULL) {
-        return;
-    }
     const struct snapshot_ack ack = {
         .group = replica->group, .id = id, .next_sequence = next_sequence, .status = status};
-    struct writer w = writer_of(buf_reserve(out, SNAPSHOT_ACK_SIZE), SNAPSHOT_ACK_SIZE);
+    uint8_t body[SNAPSHOT_ACK_SIZE];
+    struct writer w = writer_of(body, sizeof body);
     snapshot_ack_write(&w, &ack);
     Q_CHECK(!w.failed);
-    buf_added(out, writer_size(&w));
-    links_send_end(groups->links, to);
+    links_send(replica->groups->links, to, PEER_SNAPSHOT_ACK, bytes_of(body, writer_size(&w)));
 }
 
 /* Refuses the stream `id`, and discards what is staged. */
@@ -185,14 +180,6 @@ static int parse_records(struct overtaking_receiver *receiver, struct install_ba
     }
     buf_clear(&receiver->rest);
     return Q_OK;
-}
-
-static int write_batch(struct node_context *ctx, struct install_batch *batch)
-{
-    const int err = ctx->engine->ops->write(ctx->engine, batch->overlay.operations,
-                                            batch->overlay.operation_count);
-    overlay_clear(&batch->overlay);
-    return err;
 }
 
 /* Reads fewer than `size` bytes only at the end of the file. Any other short read is Q_EIO, which
@@ -261,7 +248,8 @@ static int install_some(struct node_context *ctx,
         }
     }
     if (err == Q_OK && batch.overlay.operation_count > 0) {
-        err = write_batch(ctx, &batch);
+        err = ctx->engine->ops->write(ctx->engine, batch.overlay.operations,
+                                      batch.overlay.operation_count);
     }
     overlay_deinit(&batch.overlay);
     return err;

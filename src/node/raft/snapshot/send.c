@@ -9,6 +9,7 @@
  */
 #include "base/check.h"
 #include "base/mark.h"
+#include "base/min_max.h"
 #include "base/os/heap.h"
 #include "base/os/log.h"
 #include "core/raft/history.h"
@@ -241,13 +242,12 @@ static void fail_stream(struct snapshot_sender *sender, enum snapshot_failure fa
     struct groups *groups = stream->replica->groups;
     const struct snapshot_transfer attempt = snapshot_stream_transfer(stream);
     struct transfer_record *record = transfer_fail(groups, &attempt, failure);
-    const uint32_t doublings =
-        record->failures < RETRY_DOUBLINGS ? record->failures : RETRY_DOUBLINGS;
+    const uint64_t doublings = min_u64(record->failures, RETRY_DOUBLINGS);
     /* A first refusal may only mean that the receiver has restarted, so it causes no long wait. */
     const bool may_recur = failure != SNAPSHOT_FAILURE_SILENCE && record->failures > 0;
     const uint64_t waste_ms = may_recur ? stream->acked_size / WASTE_RATE : 0;
     const uint64_t wait_ms =
-        ((uint64_t)RETRY_MS_MIN << doublings) + (waste_ms < WASTE_MS_MAX ? waste_ms : WASTE_MS_MAX);
+        ((uint64_t)RETRY_MS_MIN << doublings) + min_u64(waste_ms, WASTE_MS_MAX);
     record->failures += failure != SNAPSHOT_FAILURE_SILENCE;
     record->retry_at_ms = groups->ctx->now_ms + wait_ms;
     record->expires_at_ms += wait_ms;
@@ -419,8 +419,7 @@ static bool has_lost_log(const struct snapshot_stream *stream)
 static bool is_unanswered(const struct snapshot_sender *sender)
 {
     const struct snapshot_stream *stream = &sender->stream;
-    const uint64_t since_ms =
-        sender->heard_at_ms > stream->progress_at_ms ? sender->heard_at_ms : stream->progress_at_ms;
+    const uint64_t since_ms = max_u64(sender->heard_at_ms, stream->progress_at_ms);
     return stream->replica->ctx->now_ms - since_ms >=
            (stream->acked_size > 0 ? SNAPSHOT_SILENCE_MS_MAX : STALLED_MS);
 }

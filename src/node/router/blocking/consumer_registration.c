@@ -2,7 +2,6 @@
 
 #include "base/os/heap.h"
 #include "node/context/context.h"
-#include "node/links/upgrade.h"
 #include "node/router/dispatch/dispatch.h"
 #include "node/router/request/router_state.h"
 

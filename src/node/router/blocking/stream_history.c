@@ -12,7 +12,6 @@
 #include "db/types/stream/wait.h"
 #include "node/context/context.h"
 #include "node/groups/groups.h"
-#include "node/links/upgrade.h"
 #include "node/raft/apply/apply.h"
 #include "node/router/request/router_state.h"
 

@@ -13,7 +13,6 @@
 #include "base/os/heap.h"
 #include "db/reply.h"
 #include "node/context/context.h"
-#include "node/groups/groups.h"
 #include "node/router/blocking/blocking.h"
 #include "node/router/blocking/consumer_registration.h"
 #include "node/router/blocking/unblock.h"

@@ -23,11 +23,6 @@
  * refusal is alone. */
 #define RETRY_PARTS 4
 
-static uint64_t time_until(uint64_t at_ms, uint64_t now_ms)
-{
-    return at_ms > now_ms ? at_ms - now_ms : 0;
-}
-
 static bool is_follower(const struct member *member)
 {
     return member->queue == NULL;
@@ -64,7 +59,7 @@ static bool shares_outcome(const struct commit_group *group,
     }
     return group->retry_max == 0 && !is_follower(member) && now_ms >= group->deadline_ms &&
            reply_outcome_is_transient(reply_outcome_of(end->reply)) &&
-           time_until(member->order.deadline_ms, now_ms) <= group->grouping->host->patience_ms;
+           minus_u64(member->order.deadline_ms, now_ms) <= group->grouping->host->patience_ms;
 }
 
 static uint32_t next_group_max(const struct commit_group *group, enum transaction_outcome outcome)
@@ -124,7 +119,7 @@ static void answer_member(struct commit_group *group,
         stats->failed++;
     }
     end.times.slowest = group->count > 1 ? 0 : end.times.slowest; /* It may be another member's. */
-    end.times.ms[TIME_LOCK] += (uint32_t)time_until(group->started_ms, member->queued_ms);
+    end.times.ms[TIME_LOCK] += (uint32_t)minus_u64(group->started_ms, member->queued_ms);
     if (is_follower(member) || group->queue->awaited_count == 0) {
         member_free(group->grouping, member);
     } else {
@@ -245,7 +240,7 @@ static bool has_common_key(const struct commit_group *group)
  * make that queue longer. */
 static bool is_stalled(const struct commit_group *group, uint64_t now_ms)
 {
-    return now_ms > group->moved_ms + min_u64(time_until(group->deadline_ms, group->moved_ms) / 2,
+    return now_ms > group->moved_ms + min_u64(minus_u64(group->deadline_ms, group->moved_ms) / 2,
                                               2 * (uint64_t)group->grouping->host->patience_ms);
 }
 
@@ -291,7 +286,7 @@ static void add_member(struct commit_group *group, struct member *member, struct
     struct transaction_order *order = &member->order;
     const uint64_t committed_ms = group->queue->committed_ms;
     if (committed_ms > member->queued_ms + member->renewal_ms / 4 && member->renewal_ms != 0) {
-        order->deadline_ms += time_until(committed_ms + member->renewal_ms, order->deadline_ms);
+        order->deadline_ms += minus_u64(committed_ms + member->renewal_ms, order->deadline_ms);
     }
     list_remove(&member->link);
     list_append(before, &member->link);
@@ -311,7 +306,7 @@ static void add_followers(struct commit_group *group, struct member *member, siz
     struct member_order next;
     while (has_room(group, reserved) &&
            grouping->pipelines->peek(context, member->order.owner, &next)) {
-        next.order.deadline_ms += time_until(member->order.deadline_ms, next.order.deadline_ms);
+        next.order.deadline_ms += minus_u64(member->order.deadline_ms, next.order.deadline_ms);
         struct member *follower = member_new(grouping, &next);
         if (follower == NULL) {
             return;
@@ -378,7 +373,7 @@ void commit_group_start(struct grouping *grouping, struct member_queue *queue)
     fill_group(group);
     queue->newest = group;
     queue->start_by_ms =
-        now_ms + min_u64(time_until(group->deadline_ms, now_ms) / HOLD_PART, HOLD_MS_MAX);
+        now_ms + min_u64(minus_u64(group->deadline_ms, now_ms) / HOLD_PART, HOLD_MS_MAX);
     const struct transaction_order *first = &member_at(group->members.next)->order;
     struct transaction_order order = {.keyspace = first->keyspace,
                                       .slots = first->slots,

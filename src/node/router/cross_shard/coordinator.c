@@ -1,6 +1,7 @@
 /* Creates, schedules and ends the transactions of a coordinator. steps.c decides what each does
  * next. */
 #include "base/check.h"
+#include "base/min_max.h"
 #include "base/os/heap.h"
 #include "node/router/cross_shard/coordination.h"
 
@@ -97,11 +98,10 @@ static void schedule_transaction(struct coordination *transaction)
 void coordination_wait(struct coordination *transaction, enum phase phase, uint64_t delay_ms)
 {
     const uint64_t now_ms = now_ms_of(transaction->coordinator);
-    const uint64_t deadline_ms = transaction->order.deadline_ms;
-    const uint64_t left_ms = deadline_ms > now_ms ? deadline_ms - now_ms : 0;
+    const uint64_t left_ms = minus_u64(transaction->order.deadline_ms, now_ms);
     transaction->phase = phase;
     transaction->waiting_since_ms = now_ms;
-    transaction->due_ms = now_ms + (delay_ms < left_ms ? delay_ms : left_ms);
+    transaction->due_ms = now_ms + min_u64(delay_ms, left_ms);
     schedule_transaction(transaction);
 }
 
@@ -256,8 +256,7 @@ static struct coordination *add_transaction(struct coordinator *coordinator,
         *transaction->token = *order->token;
     }
     const uint64_t wall_us = host->wall_ms(host->context) * 1000;
-    coordinator->last_number =
-        wall_us > coordinator->last_number ? wall_us : coordinator->last_number + 1;
+    coordinator->last_number = max_u64(wall_us, coordinator->last_number + 1);
     transaction->head =
         (struct lock_head){.age = coordinator->last_number, .patience_ms = host->patience_ms};
     list_init(&transaction->due_link);
@@ -276,8 +275,7 @@ void coordinator_pause(struct coordinator *coordinator, const struct transaction
 {
     struct coordination *transaction = add_transaction(coordinator, order);
     const uint64_t now_ms = now_ms_of(coordinator);
-    const uint32_t limit_ms =
-        order->deadline_ms > now_ms ? (uint32_t)(order->deadline_ms - now_ms) : 0;
+    const uint32_t limit_ms = (uint32_t)minus_u64(order->deadline_ms, now_ms);
     transaction->head.scope = LOCK_WRITES;
     transaction->head.patience_ms += limit_ms;
     transaction->takes_locks = true;

@@ -7,7 +7,6 @@
 #include "node/context/context.h"
 #include "node/links/cluster_clock.h"
 #include "node/router/cross_shard/host.h"
-#include "node/router/forward/outcome_lookup.h"
 #include "node/router/request/moved_keys.h"
 #include "node/router/request/origin.h"
 #include "node/router/request/router_state.h"

@@ -4,6 +4,8 @@
  * keys of the node's replicas. So a growing key is found at once, and an old one eventually. The
  * search pins no state: each step opens a new iterator.
  */
+#include "base/array.h"
+#include "base/min_max.h"
 #include "base/os/heap.h"
 #include "db/types/type.h"
 #include "node/context/context.h"
@@ -49,9 +51,7 @@ static uint64_t read_clock(const struct router *router)
 static void unlist_key(struct key_ranking *ranking, size_t place)
 {
     heap_free((void *)(uintptr_t)ranking->keys[place].key.data);
-    ranking->count--;
-    memmove(&ranking->keys[place], &ranking->keys[place + 1],
-            (ranking->count - place) * sizeof ranking->keys[0]);
+    ARRAY_REMOVE(ranking->keys, ranking->count, place, 1);
 }
 
 static bool is_large_enough(const struct key_ranking *ranking, uint64_t bytes)
@@ -307,9 +307,7 @@ void largest_keys_turn(struct router *router)
     largest->scan_ms += took_ms;
     largest->step_at_ms += took_ms;
     if (!is_idle) {
-        const uint64_t from_ms =
-            largest->paid_until_ms > began_ms ? largest->paid_until_ms : began_ms;
-        largest->paid_until_ms = from_ms + took_ms * TIME_SHARE;
+        largest->paid_until_ms = max_u64(largest->paid_until_ms, began_ms) + took_ms * TIME_SHARE;
     }
 }
 

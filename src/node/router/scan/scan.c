@@ -22,7 +22,6 @@
 #include "db/reply.h"
 #include "node/context/context.h"
 #include "node/groups/groups.h"
-#include "node/router/request/requests.h"
 #include "node/router/request/router_state.h"
 #include "node/router/scan/scan_cursor.h"
 #include "node/router/scan/scan_page.h"

@@ -82,7 +82,5 @@ bool scan_is_behind(struct bytes key, struct bytes before)
     if (place != place_before) {
         return place > place_before;
     }
-    const size_t size = key.size < before.size ? key.size : before.size;
-    const int order = size > 0 ? memcmp(key.data, before.data, size) : 0;
-    return order > 0 || (order == 0 && key.size > before.size);
+    return bytes_compare(key, before) > 0;
 }

@@ -275,8 +275,7 @@ void long_scripts_take_workspace(struct router *router,
                                  keyspace_id keyspace,
                                  struct workspace *workspace)
 {
-    struct payload *payload = payload_new(workspace->request.size);
-    memcpy(payload->data, workspace->request.data, payload->size);
+    struct payload *payload = payload_copy_of(workspace->request);
     struct long_script *script = heap_alloc(sizeof *script);
     long_run_add(router, &script->run, &LONG_TRANSACTION, payload);
     script->run.keyspace = node_keyspace(router->ctx, keyspace)->id;

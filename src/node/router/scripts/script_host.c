@@ -6,13 +6,11 @@
 #include "db/script/evaluate.h"
 #include "db/transaction.h"
 #include "node/context/context.h"
-#include "node/groups/groups.h"
 #include "node/links/broadcast.h"
 #include "node/links/upgrade.h"
 #include "node/raft/apply/memory_limits.h"
 #include "node/raft/apply/speculation.h"
 #include "node/raft/eviction/write_gate.h"
-#include "node/router/request/admission.h"
 #include "node/router/request/router_state.h"
 
 #define LOG_TEXT_MAX ((size_t)512)

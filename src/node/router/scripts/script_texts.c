@@ -1,6 +1,5 @@
 #include "node/router/scripts/script_texts.h"
 
-#include "base/check.h"
 #include "base/err.h"
 #include "base/os/heap.h"
 #include "db/script/cache.h"
