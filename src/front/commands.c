@@ -70,8 +70,7 @@ void command_print_syntax(const struct command *command, struct buf *out)
 bool call_integer(struct call *call, struct bytes text, int64_t *out_value)
 {
     if (!bytes_to_int64(text, out_value)) {
-        resp_print_error_format(call->out, "ERR", "value is not an integer or out of range");
-        return false;
+        return call_refuse(call, "value is not an integer or out of range");
     }
     return true;
 }
@@ -86,8 +85,7 @@ bool call_has_no_options(struct call *call)
 
 bool call_syntax_error(struct call *call)
 {
-    resp_print_error_format(call->out, "ERR", "syntax error");
-    return false;
+    return call_refuse(call, "syntax error");
 }
 
 /* Redis' text, so that people and libraries recognise it. */

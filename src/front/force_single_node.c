@@ -6,11 +6,6 @@
 
 #define POLL_MS 20
 
-static uint64_t now_ms(const struct front *front)
-{
-    return front->env->monotonic_ms(front->env->context);
-}
-
 static void finish_request(struct front *front, bool is_alone)
 {
     struct force_single_node *going = front->force_single_node;
@@ -25,7 +20,7 @@ bool force_single_node_turn(struct front *front)
         return false;
     }
     const struct node *node = front->node;
-    const bool is_late = now_ms(front) >= going->until_ms;
+    const bool is_late = front_now_ms(front) >= going->until_ms;
     if (going->is_alone) {
         if (is_late || node_takes_writes(node->control)) {
             finish_request(front, true);
@@ -52,5 +47,5 @@ void force_single_node_restarted(struct front *front, bool is_alone)
 
 uint64_t force_single_node_deadline(const struct front *front)
 {
-    return front->force_single_node != NULL ? now_ms(front) + POLL_MS : UINT64_MAX;
+    return front->force_single_node != NULL ? front_now_ms(front) + POLL_MS : UINT64_MAX;
 }

@@ -32,7 +32,7 @@ bool memory_limit_is_reached(struct front *front)
     if (!may_refuse(front)) {
         return false;
     }
-    const uint64_t now_ms = front->env->monotonic_ms(front->env->context);
+    const uint64_t now_ms = front_now_ms(front);
     if (now_ms >= settings->measure_at_ms) {
         settings->memory_used = unshrinkable_size(front->metrics);
         settings->measure_at_ms = now_ms + MEASURE_EVERY_MS;

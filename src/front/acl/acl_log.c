@@ -56,11 +56,6 @@ void acl_log_clear(struct acl_log *log)
     trim(log, 0);
 }
 
-static uint64_t wall_ms(const struct front *front)
-{
-    return front->env->wall_ms(front->env->context);
-}
-
 /* Removes the entry that `wanted` repeats from the list, if there is one. */
 static struct entry *take_equal(struct acl_log *log,
                                 const struct entry *wanted,
@@ -114,7 +109,7 @@ void acl_log_add(const struct session *session,
         count_refusal(&session->front->metrics->commands, reason);
     }
     const bool is_in_multi = session->kind == SESSION_RESP && session->resp->transaction.is_open;
-    const uint64_t now_ms = wall_ms(session->front);
+    const uint64_t now_ms = front_wall_ms(session->front);
     struct entry wanted = {.id = log->next_id,
                            .created_ms = now_ms,
                            .updated_ms = now_ms,
@@ -146,27 +141,15 @@ static const char *const REASON_NAMES[] = {[ACL_REASON_AUTH] = "auth",
                                            [ACL_REASON_CHANNEL] = "channel",
                                            [ACL_REASON_KEYSPACE] = "keyspace"};
 
-static void print_number(struct buf *out, const char *name, uint64_t value)
-{
-    resp_print_text(out, name);
-    resp_print_integer(out, (int64_t)value);
-}
-
-static void print_bytes(struct buf *out, const char *name, struct bytes value)
-{
-    resp_print_text(out, name);
-    resp_print_bulk(out, value);
-}
-
 static void print_entry(const struct call *call, const struct entry *entry, uint64_t now_ms)
 {
     struct buf *out = call->out;
     resp_print_map(out, call->protocol, 10);
-    print_number(out, "count", entry->count);
-    print_bytes(out, "reason", bytes_of_text(REASON_NAMES[entry->reason]));
-    print_bytes(out, "context", bytes_of_text(entry->context));
-    print_bytes(out, "object", buf_bytes(&entry->object));
-    print_bytes(out, "username", bytes_of_text(entry->user));
+    resp_print_integer_field(out, "count", (int64_t)entry->count);
+    resp_print_text_field(out, "reason", REASON_NAMES[entry->reason]);
+    resp_print_text_field(out, "context", entry->context);
+    resp_print_bulk_field(out, "object", buf_bytes(&entry->object));
+    resp_print_text_field(out, "username", entry->user);
     resp_print_text(out, "age-seconds");
     const uint64_t age_ms = now_ms > entry->updated_ms ? now_ms - entry->updated_ms : 0;
     char age[32];
@@ -177,10 +160,10 @@ static void print_entry(const struct call *call, const struct entry *entry, uint
     } else {
         buf_append_format(out, ",%s\r\n", age);
     }
-    print_bytes(out, "client-info", buf_bytes(&entry->client));
-    print_number(out, "entry-id", entry->id);
-    print_number(out, "timestamp-created", entry->created_ms);
-    print_number(out, "timestamp-last-updated", entry->updated_ms);
+    resp_print_bulk_field(out, "client-info", buf_bytes(&entry->client));
+    resp_print_integer_field(out, "entry-id", (int64_t)entry->id);
+    resp_print_integer_field(out, "timestamp-created", (int64_t)entry->created_ms);
+    resp_print_integer_field(out, "timestamp-last-updated", (int64_t)entry->updated_ms);
 }
 
 void answer_acl_log(struct call *call)
@@ -193,7 +176,7 @@ void answer_acl_log(struct call *call)
         (void)call_syntax_error(call);
     } else if (call->arg_count == 3 && bytes_equal_word(call->args[2], "RESET")) {
         acl_log_clear(&front->directory->acl_log);
-        resp_print_status(call->out, bytes_of_text("OK"));
+        resp_print_ok(call->out);
     } else if (call->arg_count == 2 || call_integer(call, call->args[2], &wanted)) {
         const struct acl_log *log = &front->directory->acl_log;
         const size_t count = wanted < 0                      ? 0
@@ -202,7 +185,7 @@ void answer_acl_log(struct call *call)
         resp_print_array(call->out, count);
         struct list *link = log->entries.next;
         for (size_t i = 0; i < count; i++, link = link->next) {
-            print_entry(call, entry_of(link), wall_ms(front));
+            print_entry(call, entry_of(link), front_wall_ms(front));
         }
     }
 }

@@ -8,7 +8,6 @@
 #include "front/acl/resp_access.h"
 #include "front/acl/selectors.h"
 #include "front/acl/user_change.h"
-#include "node/links/upgrade.h"
 
 static const struct cluster_user open_default = {.name = USER_DEFAULT,
                                                  .is_enabled = true,
@@ -249,8 +248,7 @@ const struct user *directory_find(const struct directory *directory, struct byte
 
 uint64_t directory_now_ms(const struct directory *directory)
 {
-    const struct env *env = directory->front->env;
-    return env->monotonic_ms(env->context);
+    return front_now_ms(directory->front);
 }
 
 bool front_awaits_users(const struct front *front)

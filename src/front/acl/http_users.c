@@ -37,7 +37,7 @@ static json_t *make_keyspaces(const struct cluster_user *user)
     struct bytes name;
     while (rules_take_pattern(&rest, '=', &name)) {
         if (name.size > 0) {
-            (void)json_array_append_new(names, http_json_of_bytes(name));
+            http_json_append(names, http_json_of_bytes(name));
         }
     }
     return names;
@@ -47,10 +47,10 @@ static void set_permissions(json_t *json, const struct cluster_user *user)
 {
     char patterns[USER_RULES_SIZE];
     rules_print_patterns(user, '~', patterns);
-    (void)json_object_set_new(json, "keys", json_text_of(bytes_of_text(patterns)));
+    http_json_set(json, "keys", json_text_of(bytes_of_text(patterns)));
     rules_print_patterns(user, '&', patterns);
-    (void)json_object_set_new(json, "channels", json_text_of(bytes_of_text(patterns)));
-    (void)json_object_set_new(json, "commands", http_json_of_bytes(bytes_of_text(user->commands)));
+    http_json_set(json, "channels", json_text_of(bytes_of_text(patterns)));
+    http_json_set(json, "commands", http_json_of_bytes(bytes_of_text(user->commands)));
 }
 
 static json_t *make_selectors(const struct cluster_user *user)
@@ -61,7 +61,7 @@ static json_t *make_selectors(const struct cluster_user *user)
     while (rules_take_selector(user, &rest, &selector)) {
         json_t *json = json_object();
         set_permissions(json, &selector);
-        (void)json_array_append_new(selectors, json);
+        http_json_append(selectors, json);
     }
     return selectors;
 }
@@ -69,17 +69,17 @@ static json_t *make_selectors(const struct cluster_user *user)
 static json_t *make_user(const struct cluster_user *user)
 {
     json_t *json = json_object();
-    (void)json_object_set_new(json, "name", json_string(user->name));
-    (void)json_object_set_new(json, "enabled", json_boolean(user->is_enabled));
-    (void)json_object_set_new(json, "nopass", json_boolean(user->takes_any_password));
-    (void)json_object_set_new(json, "passwords", json_integer(user->password_count));
-    (void)json_object_set_new(
-        json, "level", json_string(user->level != 0 ? cluster_level_text(user->level) : "default"));
+    http_json_set(json, "name", json_string(user->name));
+    http_json_set(json, "enabled", json_boolean(user->is_enabled));
+    http_json_set(json, "nopass", json_boolean(user->takes_any_password));
+    http_json_set(json, "passwords", json_integer(user->password_count));
+    http_json_set(json, "level",
+                  json_string(user->level != 0 ? cluster_level_text(user->level) : "default"));
     set_permissions(json, user);
-    (void)json_object_set_new(json, "selectors", make_selectors(user));
-    (void)json_object_set_new(json, "keyspaces", make_keyspaces(user));
+    http_json_set(json, "selectors", make_selectors(user));
+    http_json_set(json, "keyspaces", make_keyspaces(user));
     if (rules_keep_cluster_commands(user)) {
-        (void)json_object_set_new(json, "cluster_commands", json_true());
+        http_json_set(json, "cluster_commands", json_true());
     }
     return json;
 }
@@ -98,12 +98,12 @@ static void answer(struct http_session *http, const struct user_change_outcome *
                           none);
     } else {
         json_t *json = json_object();
-        (void)json_object_set_new(json, "version", http_json_of_count(outcome->version));
+        http_json_set_count(json, "version", outcome->version);
         if (outcome->user != NULL) {
-            (void)json_object_set_new(json, "user", make_user(&outcome->user->record));
+            http_json_set(json, "user", make_user(&outcome->user->record));
         }
         if (http->request.method == HTTP_METHOD_POST) {
-            (void)json_object_set_new(json, "added", json_boolean(!outcome->is_kept));
+            http_json_set(json, "added", json_boolean(!outcome->is_kept));
         }
         http_answer_json(http, 200, json);
     }
@@ -142,11 +142,9 @@ void http_users_list(struct http_session *http, const struct http_words *words)
     const struct directory *directory = http->session->front->directory;
     json_t *users = json_array();
     for (size_t i = 0; i < directory->user_count; i++) {
-        (void)json_array_append_new(users, make_user(&directory->users[i].record));
+        http_json_append(users, make_user(&directory->users[i].record));
     }
-    json_t *json = json_object();
-    (void)json_object_set_new(json, "users", users);
-    http_answer_json(http, 200, json);
+    http_answer_json(http, 200, json_pack("{s:o}", "users", users));
 }
 
 void http_users_set(struct http_session *http, const struct http_words *words)
@@ -182,22 +180,18 @@ void http_users_delete(struct http_session *http, const struct http_words *words
 static json_t *make_record(const struct cluster_user *user)
 {
     uint8_t record[RECORD_SIZE_MAX];
-    struct buf text = {0};
     struct writer w = writer_of(record, sizeof record);
     cluster_user_write(&w, user);
     Q_CHECK(!w.failed);
-    base64_append(&text, bytes_of(record, writer_size(&w)));
-    json_t *json = json_pack("{s:s, s:s%}", "name", user->name, "record",
-                             (const char *)buf_bytes(&text).data, buf_size(&text));
-    buf_deinit(&text);
-    return json;
+    return json_pack("{s:s, s:o}", "name", user->name, "record",
+                     json_text_base64(bytes_of(record, writer_size(&w))));
 }
 
 json_t *http_users_records(const struct cluster_map *map)
 {
     json_t *users = json_array();
     for (size_t i = 0; i < map->user_count; i++) {
-        (void)json_array_append_new(users, make_record(&map->users[i]));
+        http_json_append(users, make_record(&map->users[i]));
     }
     return users;
 }

@@ -49,22 +49,17 @@ static bool log_in(struct call *call, struct bytes name)
     struct session *session = call->resp->session;
     const struct directory *directory = session->front->directory;
     if (directory == NULL) {
-        resp_print_error_format(call->out, "ERR",
-                                "AUTH called, but this server has no users: connect without a "
-                                "password");
-        return false;
+        return call_refuse(call, "AUTH called, but this server has no users: connect without a "
+                                 "password");
     }
     const struct user *user = directory_find(directory, name);
     if (call->arg_count == 2 && user != NULL && user->record.takes_any_password) {
-        resp_print_error_format(call->out, "ERR",
-                                "AUTH <password> called without any password configured for the "
-                                "default user. Are you sure your configuration is correct?");
-        return false;
+        return call_refuse(call, "AUTH <password> called without any password configured for the "
+                                 "default user. Are you sure your configuration is correct?");
     }
     if ((subscriptions_are_there(call->resp) || monitor_is_on(call->resp)) &&
         user != session_user(session)) {
-        resp_print_error_format(call->out, "ERR", "unsubscribe before you log in as another user");
-        return false;
+        return call_refuse(call, "unsubscribe before you log in as another user");
     }
     const int err = login_finish(session, name);
     if (err == Q_EBUSY) {

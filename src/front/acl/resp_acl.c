@@ -110,8 +110,7 @@ void answer_acl_users(struct call *call)
 
 void answer_acl_whoami(struct call *call)
 {
-    const struct user *user = call->resp->session->login.user;
-    resp_print_text(call->out, user != NULL ? user->record.name : USER_DEFAULT);
+    resp_print_text(call->out, client_user_name(call->resp));
 }
 
 static void print_keyspaces(struct buf *out, const struct cluster_user *user)
@@ -133,15 +132,12 @@ static void print_keyspaces(struct buf *out, const struct cluster_user *user)
 
 static void print_permissions(struct buf *out, const struct cluster_user *user)
 {
-    resp_print_text(out, "commands");
-    resp_print_text(out, user->commands);
-    resp_print_text(out, "keys");
+    resp_print_text_field(out, "commands", user->commands);
     char patterns[USER_RULES_SIZE];
     rules_print_patterns(user, '~', patterns);
-    resp_print_text(out, patterns);
-    resp_print_text(out, "channels");
+    resp_print_text_field(out, "keys", patterns);
     rules_print_patterns(user, '&', patterns);
-    resp_print_text(out, patterns);
+    resp_print_text_field(out, "channels", patterns);
 }
 
 static void print_fields(struct buf *out, int protocol, const struct cluster_user *user)
@@ -176,8 +172,7 @@ static void print_fields(struct buf *out, int protocol, const struct cluster_use
         print_permissions(out, &selector);
     }
     if (user->level != 0) {
-        resp_print_text(out, "level");
-        resp_print_text(out, cluster_level_text(user->level));
+        resp_print_text_field(out, "level", cluster_level_text(user->level));
     }
     if (rules_limit_keyspaces(user)) {
         resp_print_text(out, "keyspaces");
@@ -266,7 +261,7 @@ static void on_done(void *owner, const struct user_change_outcome *outcome)
     } else if (task->deletes) {
         resp_print_integer(&out, (int64_t)outcome->deleted_count);
     } else {
-        resp_print_status(&out, bytes_of_text("OK"));
+        resp_print_ok(&out);
     }
     resp_task_ended(&task->base, buf_bytes(&out));
     buf_deinit(&out);

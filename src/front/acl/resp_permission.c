@@ -308,7 +308,7 @@ void permission_print_verdict(const struct call *call,
                               const struct denial *denial)
 {
     if (denial->reason == DENIED_NOTHING) {
-        resp_print_status(call->out, bytes_of_text("OK"));
+        resp_print_ok(call->out);
         return;
     }
     struct buf text = {0};

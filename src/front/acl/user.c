@@ -6,11 +6,6 @@
 
 #include <stdio.h>
 
-static bool take_pattern(const char **keys, struct bytes *out_pattern)
-{
-    return rules_take_pattern(keys, '~', out_pattern);
-}
-
 /* Removes the commands that affect the whole cluster: @admin, FLUSHALL, SWAPDB, and changes to the
  * functions that other users call. MONITOR stays and is filtered instead. FUNCTION FLUSH stays, and
  * is refused only if libraries exist. */
@@ -174,7 +169,7 @@ bool user_includes(const struct user *user, const struct user *other)
 {
     const char *rest = other->record.keys;
     struct bytes pattern;
-    while (take_pattern(&rest, &pattern)) {
+    while (rules_take_pattern(&rest, '~', &pattern)) {
         if (!user_has_matches(user, pattern)) {
             return false;
         }

@@ -83,9 +83,13 @@ json_t *http_json_of_bytes(struct bytes bytes)
     return json_stringn(text, utf8_copy_printable(bytes, text, sizeof text));
 }
 
-json_t *http_json_of_count(uint64_t value)
+json_t *http_json_of_members(const struct cluster_members *members)
 {
-    return json_integer((json_int_t)value);
+    json_t *json = json_array();
+    for (size_t i = 0; i < members->count; i++) {
+        http_json_append(json, http_json_of_count(members->nodes[i]));
+    }
+    return json;
 }
 
 void http_answer(struct http_session *http, int status, struct bytes body)
@@ -119,9 +123,9 @@ void http_answer_json(struct http_session *http, int status, json_t *json)
 static json_t *make_error(const char *error, const char *message, struct bytes detail)
 {
     json_t *json = json_object();
-    (void)json_object_set_new(json, "error", json_string(error));
-    (void)json_object_set_new(json, "message", http_json_of_bytes(bytes_of_text(message)));
-    (void)json_object_set_new(json, "detail", http_json_of_bytes(detail));
+    http_json_set(json, "error", json_string(error));
+    http_json_set(json, "message", http_json_of_bytes(bytes_of_text(message)));
+    http_json_set(json, "detail", http_json_of_bytes(detail));
     return json;
 }
 

@@ -2,9 +2,8 @@
 #ifndef Q_FRONT_HTTP_ANSWER_H
 #define Q_FRONT_HTTP_ANSWER_H
 
+#include "front/http/json_build.h"
 #include "front/http/session.h"
-
-#include <jansson.h>
 
 #define HTTP_EVENT_STREAM "text/event-stream"
 
@@ -45,8 +44,8 @@ void http_stream_end(struct http_session *http);
 /* Makes a JSON string for a name or message: control characters and invalid UTF-8 become '?', and
  * at most 1,024 bytes are kept. For stored data use json_text_of. */
 json_t *http_json_of_bytes(struct bytes bytes);
-/* Makes a JSON integer, which the caller owns. Some JSON readers keep only 53 of its 64 bits. */
-json_t *http_json_of_count(uint64_t value);
+/* Makes a JSON array of the members' node numbers, which the caller owns. */
+json_t *http_json_of_members(const struct cluster_members *members);
 /* Appends the document as one line. Takes ownership of `json`. */
 void http_print_json(struct buf *out, json_t *json);
 

@@ -83,7 +83,7 @@ static uint8_t lower(uint8_t c)
     return c >= 'A' && c <= 'Z' ? c | 0x20 : c;
 }
 
-static bool is_same_name(struct bytes a, struct bytes b)
+bool http_names_equal(struct bytes a, struct bytes b)
 {
     size_t same = 0;
     while (a.size == b.size && same < a.size && lower(a.data[same]) == lower(b.data[same])) {
@@ -97,7 +97,7 @@ static bool is_general_header(struct bytes name)
     for (size_t i = 0; i < sizeof general_headers / sizeof general_headers[0]; i++) {
         const struct bytes known = general_headers[i];
         const bool is_prefix = known.data[known.size - 1] == '-' && name.size > known.size;
-        if (is_same_name(known, is_prefix ? bytes_of(name.data, known.size) : name)) {
+        if (http_names_equal(known, is_prefix ? bytes_of(name.data, known.size) : name)) {
             return true;
         }
     }
@@ -116,7 +116,7 @@ static size_t find_input(const struct check *check, const struct sent *sent)
     }
     size_t found = HTTP_INPUT_COUNT;
     for (size_t i = 0; i < HTTP_INPUT_COUNT; i++) {
-        if (is_same_name(inputs[i].name, name) &&
+        if (http_names_equal(inputs[i].name, name) &&
             (found == HTTP_INPUT_COUNT || (check->declared >> i & 1) != 0)) {
             found = i;
         }

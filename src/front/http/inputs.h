@@ -78,6 +78,9 @@ struct http_input {
 /* The result is statically allocated. */
 const struct http_input *http_input(enum http_input_id id);
 
+/* Compares the names of parameters, headers or hosts, in any letter case. */
+bool http_names_equal(struct bytes a, struct bytes b);
+
 /* Checks the request against the inputs that its route declares. Returns false after answering with
  * an error. */
 bool http_inputs_admit(struct http_session *http, uint64_t declared);

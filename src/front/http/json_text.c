@@ -164,14 +164,19 @@ json_t *json_text_of(struct bytes text)
     return json;
 }
 
+json_t *json_text_base64(struct bytes bytes)
+{
+    struct buf text = {0};
+    base64_append(&text, bytes);
+    json_t *json = json_stringn_nocheck((const char *)buf_bytes(&text).data, buf_size(&text));
+    buf_deinit(&text);
+    return json;
+}
+
 json_t *json_text_or_base64(struct bytes bytes)
 {
     if (json_text_is_sound(bytes)) {
         return json_text_of(bytes);
     }
-    struct buf text = {0};
-    base64_append(&text, bytes);
-    json_t *json = json_pack("{s:o}", "base64", json_text_of(buf_bytes(&text)));
-    buf_deinit(&text);
-    return json;
+    return json_pack("{s:o}", "base64", json_text_base64(bytes));
 }

@@ -36,7 +36,16 @@ bool json_text_print_stored(struct buf *out, struct bytes stored);
  * result. */
 json_t *json_text_of(struct bytes text);
 
+/* Returns the bytes in base64, as a string. The caller owns the result. */
+json_t *json_text_base64(struct bytes bytes);
+
 /* Returns UTF-8 as a string, and other bytes as {"base64": ...}. The caller owns the result. */
 json_t *json_text_or_base64(struct bytes bytes);
+
+/* Returns the bytes of a JSON string, borrowed from it; no bytes for any other value, or NULL. */
+static inline struct bytes json_text_bytes(const json_t *value)
+{
+    return bytes_of(json_string_value(value), json_string_length(value));
+}
 
 #endif

@@ -55,10 +55,7 @@ static void serve_status(struct http_session *http, const struct http_words *wor
 {
     (void)words;
     node_ask_silent(http->session->front->node->control);
-    struct buf body = {0};
-    http_status_print(&body, http->session->front);
-    http_answer(http, 200, buf_bytes(&body));
-    buf_deinit(&body);
+    http_answer_json(http, 200, http_status_json(http->session->front));
 }
 
 static void serve_openapi(struct http_session *http, const struct http_words *words)
@@ -113,18 +110,17 @@ static const struct http_route routes[] = {
      NO_KEYS | BODY},
     {HTTP_METHOD_GET, HTTP_NEED_ADMIN, "/v1/cluster/conflicts", http_cluster_conflicts, PAGE},
     {HTTP_METHOD_POST, HTTP_NEED_BACKUP, "/v1/cluster/cuts", http_snapshot_open_many, BODY},
-    {HTTP_METHOD_GET, HTTP_NEED_BACKUP, "/v1/cluster/cuts/{cut}", http_cluster_snapshot_show, PAGE},
-    {HTTP_METHOD_DELETE, HTTP_NEED_BACKUP, "/v1/cluster/cuts/{cut}", http_cluster_snapshot_close,
-     NO_KEYS},
+    {HTTP_METHOD_GET, HTTP_NEED_BACKUP, "/v1/cluster/cuts/{cut}", http_snapshot_show, PAGE},
+    {HTTP_METHOD_DELETE, HTTP_NEED_BACKUP, "/v1/cluster/cuts/{cut}", http_snapshot_close, NO_KEYS},
     {HTTP_METHOD_POST, HTTP_NEED_BACKUP, "/v1/cluster/cuts/{cut}/digests",
      http_snapshot_read_digests, CUT_RANGES},
     {HTTP_METHOD_GET, HTTP_NEED_BACKUP, "/v1/cluster/cuts/{cut}/records",
-     http_cluster_snapshot_records, CUT_PAGES},
+     http_snapshot_read_records, CUT_PAGES},
     {HTTP_METHOD_POST, HTTP_NEED_BACKUP, "/v1/cluster/cuts/{cut}/records",
-     http_cluster_snapshot_records, CUT_RANGES},
+     http_snapshot_read_records, CUT_RANGES},
     {HTTP_METHOD_GET, HTTP_NEED_FULL_BACKUP, "/v1/cluster/cuts/{cut}/rows", http_snapshot_read_rows,
      HTTP_TAKES(CUT_PAGE)},
-    {HTTP_METHOD_GET, HTTP_NEED_BACKUP, "/v1/cluster/cuts/{cut}/slots", http_cluster_snapshot_slots,
+    {HTTP_METHOD_GET, HTTP_NEED_BACKUP, "/v1/cluster/cuts/{cut}/slots", http_snapshot_read_slots,
      CUT_PAGES},
     {HTTP_METHOD_GET, HTTP_NEED_INFO, "/v1/cluster/doctor", http_inspect_doctor, PAGE},
     {HTTP_METHOD_GET, HTTP_NEED_INFO, "/v1/cluster/events", http_cluster_events, PAGE},
@@ -177,7 +173,7 @@ static const struct http_route routes[] = {
      PAGE | HTTP_TAKES(CURSOR)},
     {HTTP_METHOD_GET, HTTP_NEED_KEYS, "/v1/cluster/session", http_console_session, PAGE},
     {HTTP_METHOD_GET, HTTP_NEED_INFO, "/v1/cluster/shards/{shard}", http_inspect_shard, PAGE},
-    {HTTP_METHOD_POST, HTTP_NEED_BACKUP, "/v1/cluster/shards/{shard}/cut", http_cluster_snapshot,
+    {HTTP_METHOD_POST, HTTP_NEED_BACKUP, "/v1/cluster/shards/{shard}/cut", http_snapshot_open,
      BODY},
     {HTTP_METHOD_PUT, HTTP_NEED_ADMIN, "/v1/cluster/shards/{shard}/leader", http_cluster_pin,
      NO_KEYS | BODY},

@@ -4,6 +4,7 @@
 #include "base/text/glob.h"
 #include "front/acl/http_access.h"
 #include "front/http/answer.h"
+#include "front/http/inputs.h"
 #include "node/control/health/routing_hints.h"
 
 #include <stdio.h>
@@ -45,27 +46,13 @@ static bool is_loopback(struct bytes host)
     return (size_t)size == host.size && host.size < sizeof text && address_names_loopback(text);
 }
 
-static uint8_t lower(uint8_t c)
-{
-    return c >= 'A' && c <= 'Z' ? (uint8_t)(c - 'A' + 'a') : c;
-}
-
-static bool is_same_host(struct bytes a, struct bytes b)
-{
-    size_t same = 0;
-    while (same < a.size && same < b.size && lower(a.data[same]) == lower(b.data[same])) {
-        same++;
-    }
-    return same == a.size && same == b.size;
-}
-
 static bool is_own(const struct node *node, struct bytes host)
 {
     struct client_address addresses[LISTENERS_MAX];
     const size_t count =
         node != NULL ? node_client_addresses(node->control, node_self(node->ctx), addresses) : 0;
     for (size_t i = 0; i < count; i++) {
-        if (is_same_host(bytes_of_text(addresses[i].host), host)) {
+        if (http_names_equal(bytes_of_text(addresses[i].host), host)) {
             return true;
         }
     }
@@ -99,7 +86,7 @@ static bool is_origin(struct bytes origin, const char *host, uint16_t port)
         }
         (void)snprintf(text, sizeof text, "%s://%s%.255s%s%s", schemes[i].name, is_v6 ? "[" : "",
                        host, is_v6 ? "]" : "", suffix);
-        if (is_same_host(bytes_of_text(text), origin)) {
+        if (http_names_equal(bytes_of_text(text), origin)) {
             return true;
         }
     }
@@ -149,7 +136,7 @@ static bool is_member(const struct node *node, struct bytes origin)
 /* Nobody else can rebind an address or a name of this node, so the page comes from this host. */
 static bool is_same_known_host(const struct http_session *http, struct bytes host)
 {
-    return http->request.host.size > 0 && is_same_host(host, host_of(http->request.host)) &&
+    return http->request.host.size > 0 && http_names_equal(host, host_of(http->request.host)) &&
            (is_number(host) || is_listed(http->session->front, host));
 }
 
@@ -158,8 +145,8 @@ static bool is_same_secure_origin(const struct http_request *request, struct byt
 {
     const struct bytes scheme = bytes_of_text("https://");
     return origin.size > scheme.size && memcmp(origin.data, scheme.data, scheme.size) == 0 &&
-           is_same_host(bytes_of(origin.data + scheme.size, origin.size - scheme.size),
-                        request->host);
+           http_names_equal(bytes_of(origin.data + scheme.size, origin.size - scheme.size),
+                            request->host);
 }
 
 bool http_origin_allow(struct http_session *http, struct bytes origin)

@@ -108,7 +108,4 @@ void http_timer_stop(const struct http_session *http,
 void http_await(struct http_session *http, struct http_task *task);
 void http_task_ended(struct http_session *http);
 
-/* Appends the JSON of /status (admin/status.c). */
-void http_status_print(struct buf *out, const struct front *front);
-
 #endif

@@ -28,11 +28,6 @@ struct inbox {
     struct list held;     /* Sessions whose command waits. */
 };
 
-static uint64_t clock_ms(const struct front *front)
-{
-    return front->env->monotonic_ms(front->env->context);
-}
-
 /* Returns the number of receivers. */
 static uint64_t deliver_publication(struct front *front, const struct publication *publication)
 {
@@ -59,7 +54,7 @@ static void add_item(struct front *front, struct log_position position, struct b
 {
     struct inbox *inbox = front->inbox;
     if (buf_size(&inbox->queue) == 0) {
-        inbox->moved_ms = clock_ms(front);
+        inbox->moved_ms = front_now_ms(front);
     }
     log_position_write(&inbox->queue, position);
     buf_append_sized(&inbox->queue, publication);
@@ -76,7 +71,7 @@ static void add_position(struct front *front, struct log_position position)
 static void on_found(struct front *front, struct log_position position, bool is_early)
 {
     if (is_early) {
-        buf_append_uint(&front->inbox->deferred, clock_ms(front) + BROADCAST_KEEP_MS, 8);
+        buf_append_uint(&front->inbox->deferred, front_now_ms(front) + BROADCAST_KEEP_MS, 8);
         log_position_write(&front->inbox->deferred, position);
     } else {
         add_position(front, position);
@@ -177,7 +172,7 @@ static struct inbox *need_feed(struct front *front)
         send_order_init(&front->inbox->order);
     }
     struct inbox *inbox = front->inbox;
-    inbox->used_ms = clock_ms(front);
+    inbox->used_ms = front_now_ms(front);
     if (inbox->feed == NULL) {
         inbox->feed =
             message_feed_new(front, (struct message_feed_events){on_found, deliver_publication});

@@ -67,11 +67,6 @@ static struct followed_shard *shard_at(struct list *link)
     return LIST_ITEM(link, struct followed_shard, link);
 }
 
-static uint64_t clock_ms(const struct message_feed *feed)
-{
-    return feed->front->env->monotonic_ms(feed->front->env->context);
-}
-
 static void note_gap(struct message_feed *feed, bool is_gap, const char *cause)
 {
     feed->gap = is_gap ? cause : feed->gap;
@@ -100,7 +95,7 @@ static struct followed_shard *need_shard(struct message_feed *feed, group_id gro
     shard = heap_alloc(sizeof *shard);
     shard->feed = feed;
     shard->group = group;
-    shard->heard_ms = clock_ms(feed);
+    shard->heard_ms = front_now_ms(feed->front);
     shard->has_position = feed->next_group != 0;
     feed->starting_count += !shard->has_position;
     list_append(&feed->shards, &shard->link);
@@ -129,7 +124,7 @@ static void free_shard(struct followed_shard *shard)
 static void start_at(struct followed_shard *shard, hlc_time reached, uint64_t quiet_ms)
 {
     struct message_feed *feed = shard->feed;
-    const uint64_t owed_ms = clock_ms(feed) - feed->promised_ms;
+    const uint64_t owed_ms = front_now_ms(feed->front) - feed->promised_ms;
     shard->reached = reached;
     /* The quarter allows for clock drift. */
     if (feed->promised_ms != UINT64_MAX && quiet_ms <= owed_ms + owed_ms / 4 + 1) {
@@ -255,14 +250,14 @@ static void on_answer(struct node_request *request, struct bytes reply)
     if (!reply_read(&r, &item) || item.kind != REPLY_BULK ||
         !message_page_read(item.bytes, &page)) {
         shard->needs_leader = true;
-        read->retry_at_ms = clock_ms(feed) + RETRY_MS;
+        read->retry_at_ms = front_now_ms(feed->front) + RETRY_MS;
         return;
     }
     if (read == &shard->poll && request->request.a == 0) {
         shard->floor = feed->promised_ms == UINT64_MAX ? page.reached : 0;
         return;
     }
-    shard->heard_ms = clock_ms(feed);
+    shard->heard_ms = front_now_ms(feed->front);
     if (!shard->has_position) {
         start_at(shard, page.reached, page.quiet_ms);
     } else if ((hlc_time)request->request.a <= page.complete_after) {
@@ -463,7 +458,7 @@ struct message_feed *message_feed_new(struct front *front, struct message_feed_e
     feed->events = events;
     feed->promised_ms = UINT64_MAX;
     list_init(&feed->shards);
-    message_feed_turn(feed, clock_ms(feed));
+    message_feed_turn(feed, front_now_ms(feed->front));
     return feed;
 }
 
@@ -492,7 +487,7 @@ bool message_feed_is_starting(const struct message_feed *feed)
 void message_feed_promise(struct message_feed *feed)
 {
     if (feed->promised_ms == UINT64_MAX) {
-        feed->promised_ms = clock_ms(feed);
+        feed->promised_ms = front_now_ms(feed->front);
     }
 }
 

@@ -5,7 +5,6 @@
 #include "db/text/version_text.h"
 #include "front/resp/handlers.h"
 #include "node/context/causal.h"
-#include "node/control/health/local_status.h"
 
 struct token *resp_causal_token(struct resp_session *resp)
 {
@@ -20,9 +19,7 @@ static bool take(struct call *call, struct bytes text)
     if (causal_take(session_cluster(call->resp->session), text, resp_causal_token(call->resp))) {
         return true;
     }
-    resp_print_error_format(call->out, "ERR",
-                            "that is no token of this cluster: Q.TOKEN returns one");
-    return false;
+    return call_refuse(call, "that is no token of this cluster: Q.TOKEN returns one");
 }
 
 bool resp_causal_after(struct call *call, struct bytes text)
@@ -45,18 +42,15 @@ bool resp_causal_may_have_meta(struct call *call)
         call->resp->session->pipeline.shows_versions = true;
         return true;
     }
-    resp_print_error_format(call->out, "ERR",
-                            "WITHMETA is for GET, SET and DEL, and in leaderless keyspaces for "
-                            "commands on one key");
-    return false;
+    return call_refuse(call, "WITHMETA is for GET, SET and DEL, and in leaderless keyspaces for "
+                             "commands on one key");
 }
 
 Q_NOINLINE void resp_causal_print_meta(const struct slot *slot, struct buf *out)
 {
     const struct resp_session *resp = slot->resp;
     const struct dot version = slot->node_request.version;
-    const struct env *env = resp->session->front->env;
-    const uint64_t now_ms = env->wall_ms(env->context);
+    const uint64_t now_ms = front_wall_ms(resp->session->front);
     const uint64_t then_ms = version.hlc >> HLC_COUNTER_BITS;
     char text[CAUSAL_TEXT_MAX];
     if (version.hlc == 0) {
@@ -83,7 +77,7 @@ void answer_q_token(struct call *call)
 void answer_q_after(struct call *call)
 {
     if (take(call, call->args[1])) {
-        resp_print_status(call->out, bytes_of_text("OK"));
+        resp_print_ok(call->out);
     }
 }
 
@@ -98,7 +92,7 @@ void answer_client_level(struct call *call)
         return;
     }
     call->resp->level = level;
-    resp_print_status(call->out, bytes_of_text("OK"));
+    resp_print_ok(call->out);
 }
 
 /* A level may also be set through the client's name, as in "app;level=quorum". */

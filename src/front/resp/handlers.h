@@ -40,4 +40,11 @@ bool call_one_slot(struct call *call);
 bool prepare_exec(struct call *call);
 bool prepare_watch(struct call *call);
 
+/* Prints `text` as an ERR reply, and returns false. */
+static inline bool call_refuse(struct call *call, const char *text)
+{
+    resp_print_error_format(call->out, "ERR", "%s", text);
+    return false;
+}
+
 #endif

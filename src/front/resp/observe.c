@@ -34,7 +34,7 @@ void answer_monitor(struct call *call)
     if (!monitor_is_on(call->resp)) {
         list_append(monitors, &call->resp->monitor_link);
     }
-    resp_print_status(call->out, bytes_of_text("OK"));
+    resp_print_ok(call->out);
 }
 
 /* Appends a word, quoted and escaped as redis-cli reads it. */
@@ -83,8 +83,7 @@ static void begin_line(const struct resp_session *resp,
                        const char *client,
                        struct buf *line)
 {
-    const struct env *env = resp->session->front->env;
-    const uint64_t ms = env->wall_ms(env->context);
+    const uint64_t ms = front_wall_ms(resp->session->front);
     buf_append_format(line, "+%" PRIu64 ".%03u000 [%u %s]", ms / 1000, (unsigned)(ms % 1000),
                       database, client);
 }

@@ -78,12 +78,10 @@ static bool take_max_stale(struct call *call, struct bytes value)
 {
     int64_t ms = 0;
     if (op_writes(call->command->op)) {
-        resp_print_error_format(call->out, "ERR", "MAXSTALE is for reads");
-        return false;
+        return call_refuse(call, "MAXSTALE is for reads");
     }
     if (!bytes_to_int64(value, &ms) || ms <= 0) {
-        resp_print_error_format(call->out, "ERR", "MAXSTALE must be a positive number of ms");
-        return false;
+        return call_refuse(call, "MAXSTALE must be a positive number of ms");
     }
     call->request.max_stale_ms = (uint64_t)ms;
     return true;
@@ -92,14 +90,11 @@ static bool take_max_stale(struct call *call, struct bytes value)
 static bool take_request_id(struct call *call, struct bytes value)
 {
     if (!op_writes(call->command->op)) {
-        resp_print_error_format(call->out, "ERR", "REQID is for writes");
-        return false;
+        return call_refuse(call, "REQID is for writes");
     }
     if (!request_id_is_sound(value)) {
         Q_MARK(FRONT_ID_REFUSED);
-        resp_print_error_format(call->out, "ERR",
-                                "REQID must be <unix ms>-<1 to 40 of A-Z a-z 0-9 _ ->");
-        return false;
+        return call_refuse(call, "REQID must be <unix ms>-<1 to 40 of A-Z a-z 0-9 _ ->");
     }
     call->request.request_id = value;
     return true;
@@ -110,8 +105,7 @@ static bool take_meta(struct call *call, struct bytes value)
     (void)value;
     call->wants_meta = true;
     if (call->prefix != NULL && call->resp->transaction.is_open) {
-        resp_print_error_format(call->out, "ERR", "WITHMETA is not possible in a transaction");
-        return false;
+        return call_refuse(call, "WITHMETA is not possible in a transaction");
     }
     return resp_causal_may_have_meta(call);
 }
@@ -144,10 +138,8 @@ static bool take_stamp(struct call *call, struct bytes value)
     if (!is_plain || call->resp->transaction.is_open || call->keyspace->keeps_siblings ||
         call->keyspace->engine != CLUSTER_ENGINE_LEADERLESS ||
         !request_level_is_possible(call->keyspace, true, CLUSTER_LEVEL_ONE)) {
-        resp_print_error_format(call->out, "ERR",
-                                "STAMP is for a plain SET or DEL of one key, in a leaderless "
-                                "keyspace that allows level one and keeps no siblings");
-        return false;
+        return call_refuse(call, "STAMP is for a plain SET or DEL of one key, in a leaderless "
+                                 "keyspace that allows level one and keeps no siblings");
     }
     call->copy = (struct write_copy){.kind = COPY_NONE};
     if (bytes_equal_word(value, "NEW")) {
@@ -155,8 +147,7 @@ static bool take_stamp(struct call *call, struct bytes value)
     } else if (parse_stamp(value, &call->copy.stamp)) {
         call->copy.kind = COPY_ORDERED;
     } else if (!bytes_equal_word(value, "NONE")) {
-        resp_print_error_format(call->out, "ERR", "STAMP must be NEW, NONE or a reply to NEW");
-        return false;
+        return call_refuse(call, "STAMP must be NEW, NONE or a reply to NEW");
     }
     call->has_stamp = true;
     return true;
@@ -452,8 +443,7 @@ Q_NOINLINE static bool take_options(struct call *call, enum level default_level)
         take_default_level(call, default_level);
     }
     if (found.has[OPTION_MAX_STALE] && call->request.level != LEVEL_LOCAL) {
-        resp_print_error_format(call->out, "ERR", "MAXSTALE needs LEVEL local");
-        return false;
+        return call_refuse(call, "MAXSTALE needs LEVEL local");
     }
     return true;
 }
@@ -501,5 +491,5 @@ void answer_client_trailing_options(struct call *call)
         return;
     }
     call->resp->trailing = is_on ? TRAILING_ON : TRAILING_OFF;
-    resp_print_status(call->out, bytes_of_text("OK"));
+    resp_print_ok(call->out);
 }

@@ -46,4 +46,28 @@ void resp_print_exec(struct buf *out,
                      size_t count,
                      struct bytes reply);
 
+static inline void resp_print_ok(struct buf *out)
+{
+    resp_print_status(out, bytes_of_text("OK"));
+}
+
+/* These print one pair of a map. */
+static inline void resp_print_text_field(struct buf *out, const char *name, const char *value)
+{
+    resp_print_text(out, name);
+    resp_print_text(out, value);
+}
+
+static inline void resp_print_bulk_field(struct buf *out, const char *name, struct bytes value)
+{
+    resp_print_text(out, name);
+    resp_print_bulk(out, value);
+}
+
+static inline void resp_print_integer_field(struct buf *out, const char *name, int64_t value)
+{
+    resp_print_text(out, name);
+    resp_print_integer(out, value);
+}
+
 #endif

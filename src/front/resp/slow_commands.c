@@ -104,7 +104,7 @@ void slow_command_answered(const struct slot *slot, uint64_t took_us)
     const uint64_t spike_ms = front->settings.latency_threshold_ms;
     if (spike_ms > 0 && took_us / 1000 >= spike_ms) {
         note_spike(&front->metrics->spikes, /* Only reached with metrics. */
-                   front->env->wall_ms(front->env->context) / 1000, took_us / 1000);
+                   front_wall_ms(front) / 1000, took_us / 1000);
     }
     if (slow_log_takes(&front->slow_log, took_us)) {
         add_entry(slot, took_us);
@@ -214,7 +214,7 @@ void answer_slowlog_len(struct call *call)
 void answer_slowlog_reset(struct call *call)
 {
     slow_log_reset(&call->resp->session->front->slow_log);
-    resp_print_status(call->out, bytes_of_text("OK"));
+    resp_print_ok(call->out);
 }
 
 /* ---- LATENCY LATEST and HISTORY: one event, `command` ---- */

@@ -266,8 +266,7 @@ bool prepare_watch(struct call *call)
 {
     struct transaction *transaction = &call->resp->transaction;
     if (transaction->is_open) {
-        resp_print_error_format(call->out, "ERR", "WATCH inside MULTI is not allowed");
-        return false;
+        return call_refuse(call, "WATCH inside MULTI is not allowed");
     }
     const enum cluster_level level = request_level_named(call->keyspace, call->request.level);
     if (level != CLUSTER_LEVEL_LINEARIZABLE && call->request.level != LEVEL_DEFAULT &&
@@ -289,7 +288,7 @@ bool prepare_watch(struct call *call)
         }
     }
     if (count == 0) {
-        resp_print_status(call->out, bytes_of_text("OK"));
+        resp_print_ok(call->out);
         return false; /* All keys are watched already. */
     }
     call->request.a = VERSIONS_SAY_ABSENT_SINCE;
@@ -327,7 +326,7 @@ void transaction_watched_reply(struct transaction *transaction, uint64_t asked, 
 void answer_unwatch(struct call *call)
 {
     transaction_reset(&call->resp->transaction, call->resp->session->front);
-    resp_print_status(call->out, bytes_of_text("OK"));
+    resp_print_ok(call->out);
 }
 
 /* --- MULTI --- */
@@ -339,7 +338,7 @@ void answer_multi(struct call *call)
         return;
     }
     call->resp->transaction.is_open = true;
-    resp_print_status(call->out, bytes_of_text("OK"));
+    resp_print_ok(call->out);
 }
 
 void answer_discard(struct call *call)
@@ -371,10 +370,8 @@ static bool queue_request(struct transaction *transaction, struct call *call)
 {
     const struct request *request = &call->request;
     if (request->level != LEVEL_DEFAULT || request->request_id.size > 0) {
-        resp_print_error_format(call->out, "ERR",
-                                "LEVEL, MAXSTALE and REQID are not possible inside MULTI; EXEC "
-                                "takes REQID");
-        return false;
+        return call_refuse(call, "LEVEL, MAXSTALE and REQID are not possible inside MULTI; EXEC "
+                                 "takes REQID");
     }
     if (!transaction_takes(request->op)) {
         resp_print_error_format(call->out, "ERR", "'%s' is not possible inside MULTI",
@@ -519,8 +516,7 @@ static bool queue_other(struct transaction *transaction, struct call *call)
         return false;
     }
     if (command->id == CMD_SAVE) {
-        resp_print_error_format(call->out, "ERR", "Command not allowed inside a transaction");
-        return false;
+        return call_refuse(call, "Command not allowed inside a transaction");
     }
     if (!command_is_deferred(inner.command)) {
         resp_print_error_format(call->out, "ERR", "'%s%s%s' is not possible inside MULTI: %s",
@@ -659,8 +655,7 @@ bool prepare_exec(struct call *call)
     struct transaction *transaction = &call->resp->transaction;
     struct front *front = call->resp->session->front;
     if (!transaction->is_open) {
-        resp_print_error_format(call->out, "ERR", "EXEC without MULTI");
-        return false;
+        return call_refuse(call, "EXEC without MULTI");
     }
     if (transaction->is_aborted || transaction->first_open < transaction->watch_count) {
         Q_MARK(FRONT_EXEC_ABORTED);

@@ -186,6 +186,18 @@ struct front {
     uint64_t unconfirmed_messages; /* Publications that some node had not acknowledged in time. */
 };
 
+/* The monotonic clock. */
+static inline uint64_t front_now_ms(const struct front *front)
+{
+    return front->env->monotonic_ms(front->env->context);
+}
+
+/* The time since 1970. */
+static inline uint64_t front_wall_ms(const struct front *front)
+{
+    return front->env->wall_ms(front->env->context);
+}
+
 /* Creates a session. `peer` is the client's address as text. `wake` is called when output appears
  * outside session_input_added, because a reply came later. `wake` must only take note; the owner
  * writes the output at the end of its turn. */

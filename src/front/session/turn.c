@@ -29,7 +29,7 @@ static void sample_rates(const struct front *front, uint64_t now_ms)
 
 void front_turn(struct front *front)
 {
-    const uint64_t now_ms = front->env->monotonic_ms(front->env->context);
+    const uint64_t now_ms = front_now_ms(front);
     front_receive_broadcasts(front);
     swap_gate_turn(front, now_ms);
     swap_turn(front, now_ms);

@@ -1,5 +1,6 @@
 #include "front/stats/eviction_report.h"
 
+#include "front/http/json_build.h"
 #include "front/resp/session.h"
 #include "front/stats/metrics.h"
 #include "node/raft/eviction/eviction_stats.h"
@@ -106,12 +107,12 @@ void eviction_report_add_json(json_t *root, const struct front *front)
     json_t *json = json_object();
     for (size_t i = 0; i < count; i++) {
         const uint64_t *values = caches[i].values;
-        (void)json_object_set_new(
-            json, caches[i].keyspace->name.text,
-            json_pack("{sI sI sI sI sb}", "live_bytes", (json_int_t)values[LIVE_BYTES],
-                      "evicted_keys", (json_int_t)values[EVICTED], "write_waits",
-                      (json_int_t)values[WAITS], "refused_writes", (json_int_t)values[REFUSED],
-                      "out_of_memory", values[OUT_OF_MEMORY] != 0));
+        http_json_set(json, caches[i].keyspace->name.text,
+                      json_pack("{sI sI sI sI sb}", "live_bytes", (json_int_t)values[LIVE_BYTES],
+                                "evicted_keys", (json_int_t)values[EVICTED], "write_waits",
+                                (json_int_t)values[WAITS], "refused_writes",
+                                (json_int_t)values[REFUSED], "out_of_memory",
+                                values[OUT_OF_MEMORY] != 0));
     }
-    (void)json_object_set_new(root, "keyspace_eviction", json);
+    http_json_set(root, "keyspace_eviction", json);
 }

@@ -1,5 +1,6 @@
 #include "front/stats/hit_report.h"
 
+#include "front/http/json_build.h"
 #include "front/stats/metrics.h"
 #include "node/node.h"
 #include "node/router/key_stats/hit_counts.h"
@@ -36,7 +37,7 @@ json_t *hit_report_json(const struct node *node)
         const uint64_t hits = counts.own.hits + counts.others.hits;
         const uint64_t misses = counts.own.misses + counts.others.misses;
         if (hits + misses > 0) {
-            (void)json_object_set_new(
+            http_json_set(
                 json, keyspace->name.text,
                 json_pack("{sI sI}", "hits", (json_int_t)hits, "misses", (json_int_t)misses));
         }

@@ -1,5 +1,6 @@
 #include "front/stats/lagging_replicas.h"
 
+#include "front/http/json_build.h"
 #include "front/stats/metrics.h"
 #include "node/node.h"
 
@@ -104,12 +105,6 @@ void lagging_replica_describe(struct buf *out, const struct replica_health *heal
     }
 }
 
-static void set_number(json_t *object, const char *name, uint64_t value, bool is_known)
-{
-    (void)json_object_set_new(object, name,
-                              is_known ? json_integer((json_int_t)value) : json_null());
-}
-
 static json_t *make_refill(const struct lagging_replica *refill)
 {
     const struct replica_health *health = &refill->health;
@@ -117,16 +112,16 @@ static json_t *make_refill(const struct lagging_replica *refill)
         "{s:I,s:I,s:b,s:s,s:s?,s:s?}", "shard", (json_int_t)health->group, "node",
         (json_int_t)health->node, "new", refill->is_new, "state", STATES[health->state].name,
         "failure", replica_health_failure_text(health), "unit", STATES[health->state].unit);
-    set_number(json, "done", health->done, true);
-    set_number(json, "total", health->total, health->total > 0);
-    set_number(json, "attempts", health->attempts, true);
-    set_number(json, "seconds", health->seconds, true);
-    set_number(json, "seconds_left", health->seconds_left,
-               health->seconds_left != HEALTH_SECONDS_UNKNOWN);
+    http_json_set_count(json, "done", health->done);
+    http_json_set(json, "total", http_json_of_known(health->total, health->total > 0));
+    http_json_set_count(json, "attempts", health->attempts);
+    http_json_set_count(json, "seconds", health->seconds);
+    http_json_set(
+        json, "seconds_left",
+        http_json_of_known(health->seconds_left, health->seconds_left != HEALTH_SECONDS_UNKNOWN));
     struct buf text = {0};
     lagging_replica_describe(&text, health);
-    (void)json_object_set_new(json, "text",
-                              json_stringn((const char *)buf_bytes(&text).data, buf_size(&text)));
+    http_json_set(json, "text", json_stringn((const char *)buf_bytes(&text).data, buf_size(&text)));
     buf_deinit(&text);
     return json;
 }
@@ -137,7 +132,7 @@ json_t *lagging_replicas_json(const struct node *node)
     collect_replicas(node, &refills);
     json_t *all = json_array();
     for (size_t i = 0; i < refills.count; i++) {
-        (void)json_array_append_new(all, make_refill(&refills.all[i]));
+        http_json_append(all, make_refill(&refills.all[i]));
     }
     return all;
 }

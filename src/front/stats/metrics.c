@@ -16,7 +16,6 @@
 #include "node/leaderless/storage/conflicts.h"
 #include "node/links/upgrade.h"
 #include "node/router/cross_shard/stats.h"
-#include "node/router/request/keyspaces.h"
 
 #include <inttypes.h>
 #include <stdio.h>
@@ -219,9 +218,9 @@ static void print_node(struct buf *out, const struct front *front)
     node_load(front->node, &load);
     const struct number numbers[] = {
         {"quorate_wall_clock_seconds", "gauge", "Since 1970, by this machine's clock.",
-         (double)front->env->wall_ms(front->env->context) / 1000},
+         (double)front_wall_ms(front) / 1000},
         {"quorate_uptime_seconds", "gauge", "Since the start.",
-         (double)(front->env->monotonic_ms(front->env->context) - front->started_at_ms) / 1000},
+         (double)(front_now_ms(front) - front->started_at_ms) / 1000},
         {"quorate_backup_timestamp_seconds", "gauge",
          "When a backup of the cluster was last completed through this node; 0 = not since it "
          "started.",

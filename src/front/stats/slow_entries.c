@@ -70,7 +70,7 @@ Q_NOINLINE void slow_entry_add(const struct session *session,
     struct slow_entry *entry = slow_log_add(&front->slow_log, &request->times);
     entry->command = *command;
     entry->took_us = took_us;
-    entry->wall_ms = front->env->wall_ms(front->env->context);
+    entry->wall_ms = front_wall_ms(front);
     entry->keyspace = keyspace != NULL ? keyspace->id : request->request.keyspace;
     copy_name(entry->user, user != NULL ? user->record.name : USER_DEFAULT);
     copy_name(entry->peer, session->peer);

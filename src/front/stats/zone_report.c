@@ -1,5 +1,6 @@
 #include "front/stats/zone_report.h"
 
+#include "front/http/json_build.h"
 #include "front/stats/metrics.h"
 #include "node/control/health/zone_loss.h"
 #include "node/node.h"
@@ -90,8 +91,8 @@ static json_t *make_zone(const struct cluster_map *map,
     json_t *keyspaces = json_object();
     for (size_t i = 0; i < map->keyspace_count; i++) {
         if (map->keyspaces[i].succeeds == KEYSPACE_NONE) {
-            (void)json_object_set_new(keyspaces, map->keyspaces[i].name.text,
-                                      json_string(LOSSES[forecast->of_keyspace[i]]));
+            http_json_set(keyspaces, map->keyspaces[i].name.text,
+                          json_string(LOSSES[forecast->of_keyspace[i]]));
         }
     }
     return json_pack("{ss ss so ss so}", "name", zone, "loss", LOSSES[forecast->worst], "keyspaces",
@@ -128,15 +129,15 @@ void zone_report_add_json(json_t *root, const struct node *node)
     bool misses_zone = false;
     for (size_t i = 0; i < forecasts.zones.count; i++) {
         misses_zone |= forecasts.of_zone[i].is_missed;
-        (void)json_array_append_new(
-            zones, make_zone(map, forecasts.zones.names[i]->text, &forecasts.of_zone[i]));
+        http_json_append(zones,
+                         make_zone(map, forecasts.zones.names[i]->text, &forecasts.of_zone[i]));
     }
     json_t *rules = json_array();
     for (size_t i = 0; map != NULL && i < map->keyspace_count; i++) {
         if (map->keyspaces[i].must_span_zones) {
-            (void)json_array_append_new(rules, make_rule(node, &map->keyspaces[i], misses_zone));
+            http_json_append(rules, make_rule(node, &map->keyspaces[i], misses_zone));
         }
     }
-    (void)json_object_set_new(root, "zones", zones);
-    (void)json_object_set_new(root, "span_zones", rules);
+    http_json_set(root, "zones", zones);
+    http_json_set(root, "span_zones", rules);
 }

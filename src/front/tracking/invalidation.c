@@ -148,7 +148,7 @@ static void on_done(struct broadcast *broadcast)
     } else if (relay->answer == ANSWER_DELIVERED) {
         relay->failing_since_ms = 0;
     } else {
-        retry_with_flush(tracker, front->env->monotonic_ms(front->env->context));
+        retry_with_flush(tracker, front_now_ms(front));
     }
 }
 

@@ -15,12 +15,6 @@ struct tracking_options {
     struct key_list prefixes; /* Owned. */
 };
 
-static bool refuse(struct call *call, const char *text)
-{
-    resp_print_error_format(call->out, "ERR", "%s", text);
-    return false;
-}
-
 /* Parses the REDIRECT id. Whether a client of another node exists is found out only at the first
  * invalidation. */
 static bool take_redirect(struct call *call, struct bytes word, struct tracking_options *options)
@@ -28,7 +22,7 @@ static bool take_redirect(struct call *call, struct bytes word, struct tracking_
     const struct front *front = call->resp->session->front;
     int64_t id = 0;
     if (options->redirect != 0) {
-        return refuse(call, "A client can only redirect to a single other client");
+        return call_refuse(call, "A client can only redirect to a single other client");
     }
     if (!call_integer(call, word, &id)) {
         return false;
@@ -38,7 +32,7 @@ static bool take_redirect(struct call *call, struct bytes word, struct tracking_
     const uint64_t owner = options->redirect / CLIENT_IDS_PER_NODE;
     if (is_local ? client_find(front, options->redirect) == NULL
                  : id <= 0 || node_address(front->node->links, (node_id)owner) == NULL) {
-        return refuse(call, "The client ID you want redirect to does not exist");
+        return call_refuse(call, "The client ID you want redirect to does not exist");
     }
     return true;
 }
@@ -73,22 +67,24 @@ static bool check_modes(struct call *call, const struct tracking_options *option
 {
     const struct tracker *tracker = call->resp->tracker;
     if (!options->is_broadcast && options->prefixes.count > 0) {
-        return refuse(call, "PREFIX option requires BCAST mode to be enabled");
+        return call_refuse(call, "PREFIX option requires BCAST mode to be enabled");
     }
     if (tracker != NULL && tracker->is_broadcast != options->is_broadcast) {
-        return refuse(call, "You can't switch BCAST mode on/off before disabling tracking for this "
-                            "client, and then re-enabling it with a different mode.");
+        return call_refuse(call,
+                           "You can't switch BCAST mode on/off before disabling tracking for this "
+                           "client, and then re-enabling it with a different mode.");
     }
     if (options->is_broadcast && (options->is_opt_in || options->is_opt_out)) {
-        return refuse(call, "OPTIN and OPTOUT are not compatible with BCAST");
+        return call_refuse(call, "OPTIN and OPTOUT are not compatible with BCAST");
     }
     if (options->is_opt_in && options->is_opt_out) {
-        return refuse(call, "You can't specify both OPTIN mode and OPTOUT mode");
+        return call_refuse(call, "You can't specify both OPTIN mode and OPTOUT mode");
     }
     if (tracker != NULL && ((options->is_opt_in && tracker->is_opt_out) ||
                             (options->is_opt_out && tracker->is_opt_in))) {
-        return refuse(call, "You can't switch OPTIN/OPTOUT mode before disabling tracking for this "
-                            "client, and then re-enabling it with a different mode.");
+        return call_refuse(call,
+                           "You can't switch OPTIN/OPTOUT mode before disabling tracking for this "
+                           "client, and then re-enabling it with a different mode.");
     }
     return true;
 }
@@ -195,7 +191,7 @@ void answer_client_tracking(struct call *call)
                                                         : call_syntax_error(call);
     }
     if (is_done) {
-        resp_print_status(call->out, bytes_of_text("OK"));
+        resp_print_ok(call->out);
     }
     key_list_clear(&options.prefixes);
 }
@@ -205,8 +201,9 @@ void answer_client_caching(struct call *call)
     struct tracker *tracker = call->resp->tracker;
     const bool is_yes = bytes_equal_word(call->args[2], "YES");
     if (tracker == NULL) {
-        (void)refuse(call, "CLIENT CACHING can be called only when the client is in tracking mode "
-                           "with OPTIN or OPTOUT mode enabled");
+        (void)call_refuse(call,
+                          "CLIENT CACHING can be called only when the client is in tracking mode "
+                          "with OPTIN or OPTOUT mode enabled");
     } else if (!is_yes && !bytes_equal_word(call->args[2], "NO")) {
         (void)call_syntax_error(call);
     } else if (is_yes ? !tracker->is_opt_in : !tracker->is_opt_out) {
@@ -216,7 +213,7 @@ void answer_client_caching(struct call *call)
             is_yes ? "YES" : "NO", is_yes ? "OPTIN" : "OPTOUT");
     } else {
         tracker->has_caching = true;
-        resp_print_status(call->out, bytes_of_text("OK"));
+        resp_print_ok(call->out);
     }
 }
 
@@ -271,8 +268,7 @@ void answer_client_trackinginfo(struct call *call)
     resp_print_map(call->out, call->protocol, 3);
     resp_print_text(call->out, "flags");
     print_flags(call, tracker);
-    resp_print_text(call->out, "redirect");
-    resp_print_integer(call->out, tracking_redirect_id(call->resp));
+    resp_print_integer_field(call->out, "redirect", tracking_redirect_id(call->resp));
     resp_print_text(call->out, "prefixes");
     resp_print_array(call->out, tracker->prefixes.count);
     struct reader r = reader_of(buf_bytes(&tracker->prefixes.keys));

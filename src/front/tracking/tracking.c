@@ -24,7 +24,7 @@ struct tracking *tracking_need(struct front *front)
         tracking->seed = hash_bytes_seeded(bytes_of_text(front->run_id), front->started_at_ms);
         front->tracking = tracking;
     }
-    front->tracking->used_at_ms = front->env->monotonic_ms(front->env->context);
+    front->tracking->used_at_ms = front_now_ms(front);
     return front->tracking;
 }
 

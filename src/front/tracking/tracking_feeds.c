@@ -18,11 +18,6 @@ static struct followed *followed_at(struct list *link)
     return LIST_ITEM(link, struct followed, link);
 }
 
-static uint64_t now_of(const struct front *front)
-{
-    return front->env->monotonic_ms(front->env->context);
-}
-
 /* ---- changes ---- */
 
 /* Whether the request in `slot` made this write. Each shard has its own clock, so a version
@@ -393,7 +388,7 @@ static struct followed *follow_keyspace(struct tracking *tracking,
                                    .done = on_done,
                                    .owner = followed};
     (void)feed_init(&followed->feed, (struct bytes){0}, (struct bytes){0});
-    followed->confirmed_at_ms = now_of(tracking->front);
+    followed->confirmed_at_ms = front_now_ms(tracking->front);
     followed->is_raft =
         node_keyspace(tracking->front->node->ctx, keyspace)->engine == CLUSTER_ENGINE_RAFT;
     followed->served_ticket = tracking->last_ticket;

@@ -315,8 +315,7 @@ static bool may_pass_over(const struct feed *feed)
 
 static bool is_time_up(const struct feed *feed)
 {
-    const struct env *env = feed->front->env;
-    return feed->wait_ms == 0 || env->monotonic_ms(env->context) >= feed->until_ms;
+    return feed->wait_ms == 0 || front_now_ms(feed->front) >= feed->until_ms;
 }
 
 /* Whether the current shard's leader must be asked, because this node may be unaware of changes. A
@@ -425,7 +424,6 @@ void feed_stop_waiting(struct feed *feed)
 
 void feed_start(struct feed *feed)
 {
-    const struct env *env = feed->front->env;
     Q_CHECK(feed->state == FEED_IDLE);
     buf_clear(&feed->found);
     feed->found_count = 0;
@@ -434,7 +432,7 @@ void feed_start(struct feed *feed)
     feed->is_confirming = false;
     feed->woken = 0;
     feed->at = 0;
-    feed->until_ms = env->monotonic_ms(env->context) + feed->wait_ms;
+    feed->until_ms = front_now_ms(feed->front) + feed->wait_ms;
     follow_map(feed);
     if (feed->place_count == 0) {
         finish_feed(feed, bytes_of_text("ERR the keyspace was dropped, or is not known here yet"));

@@ -1,7 +1,6 @@
 /* Shares the waiting of change feeds. All feeds that wait for a keyspace on this node use one hub,
  * which keeps one request (a poll) open for each shard. The node answers a poll when the shard has
  * changed, or after POLL_MS. Polls are repeated as long as any feed waits. */
-#include "base/check.h"
 #include "base/os/heap.h"
 #include "db/reply.h"
 #include "front/watch/feed.h"
@@ -46,12 +45,6 @@ static struct feed *feed_at(struct list *link)
 static struct poll *poll_at(struct list *link)
 {
     return LIST_ITEM(link, struct poll, link);
-}
-
-static uint64_t clock_ms(const struct feed_hub *hub)
-{
-    const struct env *env = hub->front->env;
-    return env->monotonic_ms(env->context);
 }
 
 static struct feed_hub *find_hub(struct front *front, keyspace_id keyspace)
@@ -135,7 +128,7 @@ static void wake_waiters(struct feed_hub *hub)
     struct buf said = hub->error;
     const struct bytes error = buf_bytes(&said);
     hub->error = (struct buf){0};
-    const uint64_t now_ms = clock_ms(hub);
+    const uint64_t now_ms = front_now_ms(hub->front);
     struct list woken;
     list_init(&woken);
     for (struct list *at = hub->waiting.next, *next = at->next; at != &hub->waiting;
@@ -183,7 +176,7 @@ static void submit_poll(struct poll *poll)
     uint8_t source[CHANGE_SOURCE_SIZE];
     const struct bytes args[] = {bytes_of(NULL, 0), change_source_encode(poll->source, source)};
     poll->is_asked = true;
-    poll->asked_at_ms = clock_ms(poll->hub);
+    poll->asked_at_ms = front_now_ms(poll->hub->front);
     poll->from = poll->next > 0 ? poll->next : first_place(poll);
     poll->request = (struct node_request){
         .request = {.op = OP_CHANGES,
@@ -315,7 +308,7 @@ static void on_answer(struct node_request *request, struct bytes reply)
     const struct router *router = poll->hub->front->node->router;
     /* An immediate refusal, as from a node that is stopping, counts as an error: a lost poll is
      * repeated, and that would never end. */
-    const bool has_waited = clock_ms(poll->hub) > poll->asked_at_ms;
+    const bool has_waited = front_now_ms(poll->hub->front) > poll->asked_at_ms;
     poll->is_lost = has_waited && (request_outcome(request) == REPLY_OUTCOME_NO_LEADER ||
                                    node_shard_contact(router, poll->group) == SHARD_CUT_OFF);
     if (poll->is_gone || poll->is_lost) {

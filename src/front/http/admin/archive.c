@@ -8,7 +8,6 @@
 #include "node/control/backup/unarchived.h"
 #include "node/raft/log/archive_holds.h"
 #include "node/raft/retention/retention.h"
-#include "node/router/request/keyspaces.h"
 
 struct log_task {
     struct http_task task; /* Must be the first member. */
@@ -89,10 +88,10 @@ void http_archive_read_log(struct http_session *http, const struct http_words *w
 
 static void add_unarchived(void *list, const struct unarchived_range *range)
 {
-    (void)json_array_append_new(
-        list, json_pack("{sosososo}", "shard", http_json_of_count(range->group), "archived",
-                        http_json_of_count(range->archived), "first",
-                        http_json_of_count(range->first), "last", http_json_of_count(range->last)));
+    http_json_append(list, json_pack("{sosososo}", "shard", http_json_of_count(range->group),
+                                     "archived", http_json_of_count(range->archived), "first",
+                                     http_json_of_count(range->first), "last",
+                                     http_json_of_count(range->last)));
 }
 
 void http_archive_list(struct http_session *http, const struct http_words *words)
@@ -101,10 +100,10 @@ void http_archive_list(struct http_session *http, const struct http_words *words
     json_t *list = json_array();
     struct archive_status status;
     for (size_t i = 0; node_archive_status(http->session->front->node->groups, i, &status); i++) {
-        (void)json_array_append_new(
-            list, json_pack("{sssososb}", "name", status.name.text, "lag_ms",
-                            http_json_of_count(status.lag_ms), "silent_ms",
-                            http_json_of_count(status.silent_ms), "held", status.is_held));
+        http_json_append(list,
+                         json_pack("{sssososb}", "name", status.name.text, "lag_ms",
+                                   http_json_of_count(status.lag_ms), "silent_ms",
+                                   http_json_of_count(status.silent_ms), "held", status.is_held));
     }
     json_t *unarchived = json_array();
     node_list_unarchived(http->session->front->node->control, add_unarchived, unarchived);

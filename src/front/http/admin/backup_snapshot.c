@@ -14,7 +14,6 @@
 #include "front/http/routes.h"
 #include "node/control/backup/backup_snapshot.h"
 #include "node/router/cross_shard/pause.h"
-#include "node/router/request/keyspaces.h"
 
 /* Timeout of a write pause: a base, plus an allowance for each shard's snapshot. The client may
  * multiply it with ?factor. */
@@ -111,20 +110,20 @@ static bool read_snapshot(struct http_session *http, struct bytes word, uint64_t
 static json_t *make_snapshot(const struct node_context *ctx, const struct node_backup *cut)
 {
     json_t *json = json_object();
-    (void)json_object_set_new(json, "cut", http_json_of_count(cut->id));
-    (void)json_object_set_new(json, "node", http_json_of_count(node_self(ctx)));
-    (void)json_object_set_new(json, "shard", http_json_of_count(cut->group));
-    (void)json_object_set_new(json, "index", http_json_of_count(cut->index));
-    (void)json_object_set_new(json, "term", http_json_of_count(cut->term));
-    (void)json_object_set_new(json, "time_ms", http_json_of_count(cut->time_ms));
-    (void)json_object_set_new(json, "reshard", http_json_of_count(cut->reshard));
-    (void)json_object_set_new(json, "passed", http_json_of_count(cut->passed));
-    (void)json_object_set_new(json, "frozen", http_json_of_count(cut->frozen));
+    http_json_set_count(json, "cut", cut->id);
+    http_json_set_count(json, "node", node_self(ctx));
+    http_json_set_count(json, "shard", cut->group);
+    http_json_set_count(json, "index", cut->index);
+    http_json_set_count(json, "term", cut->term);
+    http_json_set_count(json, "time_ms", cut->time_ms);
+    http_json_set_count(json, "reshard", cut->reshard);
+    http_json_set_count(json, "passed", cut->passed);
+    http_json_set_count(json, "frozen", cut->frozen);
     if (cut->size > 0) {
-        (void)json_object_set_new(json, "size", http_json_of_count(cut->size));
+        http_json_set_count(json, "size", cut->size);
     }
     if (cut->record_format > 0) {
-        (void)json_object_set_new(json, "record_format", http_json_of_count(cut->record_format));
+        http_json_set_count(json, "record_format", cut->record_format);
     }
     return json;
 }
@@ -203,10 +202,10 @@ static bool read_share(struct http_snapshot *cut, struct bytes body)
     return is_sound;
 }
 
-void http_snapshot_open(struct http_session *http, struct bytes id)
+void http_snapshot_open(struct http_session *http, const struct http_words *words)
 {
     uint64_t number = 0;
-    if (!read_number(http, id, &number)) {
+    if (!http_cluster_may_change(http) || !read_number(http, words->at[0], &number)) {
         return;
     }
     const group_id group = number <= UINT32_MAX ? (group_id)number : 0;
@@ -235,7 +234,7 @@ static void count_opening(struct http_snapshot *cut)
     json_t *cuts = json_array();
     for (size_t i = 0; i < cut->opening_count; i++) {
         if (cut->openings[i].result == Q_OK) {
-            (void)json_array_append_new(cuts, make_snapshot(ctx, &cut->openings[i].cut));
+            http_json_append(cuts, make_snapshot(ctx, &cut->openings[i].cut));
         }
     }
     http_answer_json(cut->http, 200, json_pack("{s:o}", "cuts", cuts));
@@ -304,12 +303,12 @@ static void answer_gone(struct http_session *http)
                       bytes_of(NULL, 0));
 }
 
-void http_snapshot_show(struct http_session *http, struct bytes id)
+void http_snapshot_show(struct http_session *http, const struct http_words *words)
 {
     struct node *node = http->session->front->node;
     struct node_backup cut;
     uint64_t number = 0;
-    if (!read_snapshot(http, id, &number)) {
+    if (!read_snapshot(http, words->at[0], &number)) {
         return;
     }
     if (node_backup_renew(node->control, number, &cut)) {
@@ -319,10 +318,10 @@ void http_snapshot_show(struct http_session *http, struct bytes id)
     }
 }
 
-void http_snapshot_close(struct http_session *http, struct bytes id)
+void http_snapshot_close(struct http_session *http, const struct http_words *words)
 {
     uint64_t number = 0;
-    if (!read_snapshot(http, id, &number)) {
+    if (!read_snapshot(http, words->at[0], &number)) {
         return;
     }
     if (node_backup_close(http->session->front->node->control, number)) {
@@ -396,7 +395,7 @@ static struct place_range *read_ranges(struct http_session *http, size_t *out_co
         body.size <= RANGES_BODY_MAX && http_options_type_is(&http->request, "APPLICATION/JSON");
     json_t *json = is_json ? json_text_load(text_skip_mark(body), JSON_REJECT_DUPLICATES) : NULL;
     const json_t *member = json_object_get(json, "ranges");
-    const struct bytes text = bytes_of(json_string_value(member), json_string_length(member));
+    const struct bytes text = json_text_bytes(member);
     const size_t count_max = text.size < PLACE_RANGES_MAX ? text.size + 1 : PLACE_RANGES_MAX;
     struct place_range *ranges = heap_alloc_raw(count_max * sizeof *ranges);
     uint8_t *decoded = heap_alloc_raw(text.size + 1);
@@ -458,9 +457,14 @@ static void read_page(struct http_session *http, struct bytes id, enum backup_co
     heap_free(ranges);
 }
 
-void http_snapshot_read(struct http_session *http, struct bytes id, bool records)
+void http_snapshot_read_records(struct http_session *http, const struct http_words *words)
 {
-    read_page(http, id, records ? BACKUP_RECORDS : BACKUP_SLOTS);
+    read_page(http, words->at[0], BACKUP_RECORDS);
+}
+
+void http_snapshot_read_slots(struct http_session *http, const struct http_words *words)
+{
+    read_page(http, words->at[0], BACKUP_SLOTS);
 }
 
 void http_snapshot_read_rows(struct http_session *http, const struct http_words *words)

@@ -21,19 +21,17 @@
 #ifndef Q_FRONT_HTTP_ADMIN_BACKUP_SNAPSHOT_H
 #define Q_FRONT_HTTP_ADMIN_BACKUP_SNAPSHOT_H
 
-#include "base/bytes.h"
-
 struct http_session;
 struct http_snapshot;
 struct http_words;
 
-/* Each of these answers the request, now or later. The caller has checked the method. `id` is the
- * path segment as sent. */
-void http_snapshot_open(struct http_session *http, struct bytes id);
+/* Each of these answers the request, now or later. The caller has checked the method. */
+void http_snapshot_open(struct http_session *http, const struct http_words *words);
 void http_snapshot_open_many(struct http_session *http, const struct http_words *words);
-void http_snapshot_show(struct http_session *http, struct bytes id);
-void http_snapshot_close(struct http_session *http, struct bytes id);
-void http_snapshot_read(struct http_session *http, struct bytes id, bool records);
+void http_snapshot_show(struct http_session *http, const struct http_words *words);
+void http_snapshot_close(struct http_session *http, const struct http_words *words);
+void http_snapshot_read_records(struct http_session *http, const struct http_words *words);
+void http_snapshot_read_slots(struct http_session *http, const struct http_words *words);
 void http_snapshot_read_rows(struct http_session *http, const struct http_words *words);
 void http_snapshot_read_digests(struct http_session *http, const struct http_words *words);
 void http_snapshot_pause(struct http_session *http, const struct http_words *words);

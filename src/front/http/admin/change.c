@@ -4,8 +4,8 @@
 #include "base/err.h"
 #include "base/os/heap.h"
 #include "db/reply.h"
-#include "front/http/admin/cluster.h"
 #include "front/http/answer.h"
+#include "node/control/health/local_status.h"
 #include "node/links/upgrade.h"
 #include "node/raft/inspect/group_status.h"
 
@@ -97,8 +97,8 @@ static void refuse_with_silent(struct http_change *change,
 static void answer_done(struct http_change *change, uint32_t id, uint64_t version)
 {
     json_t *json = json_object();
-    (void)json_object_set_new(json, "id", http_json_of_count(id));
-    (void)json_object_set_new(json, "version", http_json_of_count(version));
+    http_json_set_count(json, "id", id);
+    http_json_set_count(json, "version", version);
     http_answer_json(change->http, 200, json);
     end_change(change);
 }

@@ -1,10 +1,10 @@
 #include "front/http/admin/cluster.h"
 
 #include "base/err.h"
-#include "front/http/admin/backup_snapshot.h"
 #include "front/http/admin/change.h"
 #include "front/http/admin/upgrade.h"
 #include "front/http/answer.h"
+#include "front/http/json_text.h"
 #include "front/http/keys/options.h"
 #include "node/control/backup/backup_snapshot.h"
 
@@ -82,9 +82,7 @@ static bool read_node(struct http_session *http, struct bytes word, node_id *out
 
 static bool take_address(const json_t *value, void *out)
 {
-    return json_is_string(value) &&
-           cluster_address_set(
-               out, bytes_of(json_string_value(value), json_string_length(value))) == Q_OK;
+    return json_is_string(value) && cluster_address_set(out, json_text_bytes(value)) == Q_OK;
 }
 
 /* `replaced` is NODE_NONE to add a node without replacing one. */
@@ -287,14 +285,7 @@ void http_cluster_drop_keyspace(struct http_session *http, const struct http_wor
     http_change_start(change);
 }
 
-/* --- Backup snapshots --- */
-
-void http_cluster_snapshot(struct http_session *http, const struct http_words *words)
-{
-    if (http_cluster_may_change(http)) {
-        http_snapshot_open(http, words->at[0]);
-    }
-}
+/* --- Backups --- */
 
 void http_cluster_backed_up(struct http_session *http, const struct http_words *words)
 {
@@ -305,58 +296,34 @@ void http_cluster_backed_up(struct http_session *http, const struct http_words *
     }
 }
 
-void http_cluster_snapshot_show(struct http_session *http, const struct http_words *words)
-{
-    http_snapshot_show(http, words->at[0]);
-}
-
-void http_cluster_snapshot_close(struct http_session *http, const struct http_words *words)
-{
-    http_snapshot_close(http, words->at[0]);
-}
-
-void http_cluster_snapshot_records(struct http_session *http, const struct http_words *words)
-{
-    http_snapshot_read(http, words->at[0], true);
-}
-
-void http_cluster_snapshot_slots(struct http_session *http, const struct http_words *words)
-{
-    http_snapshot_read(http, words->at[0], false);
-}
-
 /* --- Pages ------------------------------------------------------------------------------------ */
 
-static void serve_page(struct http_session *http,
-                       void (*print)(struct buf *out, const struct front *front))
+static void serve_page(struct http_session *http, json_t *(*make)(const struct front *front))
 {
     const struct front *front = http->session->front;
     if (!http_cluster_is_known(http)) {
         return;
     }
     node_ask_silent(front->node->control);
-    struct buf body = {0};
-    print(&body, front);
-    http_answer(http, 200, buf_bytes(&body));
-    buf_deinit(&body);
+    http_answer_json(http, 200, make(front));
 }
 
 void http_cluster_map(struct http_session *http, const struct http_words *words)
 {
     (void)words;
-    serve_page(http, http_cluster_print);
+    serve_page(http, http_cluster_json);
 }
 
 void http_cluster_events(struct http_session *http, const struct http_words *words)
 {
     (void)words;
-    serve_page(http, http_events_print);
+    serve_page(http, http_events_json);
 }
 
 void http_cluster_conflicts(struct http_session *http, const struct http_words *words)
 {
     (void)words;
-    serve_page(http, http_conflicts_print);
+    serve_page(http, http_conflicts_json);
 }
 
 /* --- Upgrades --------------------------------------------------------------------------------- */
@@ -364,7 +331,7 @@ void http_cluster_conflicts(struct http_session *http, const struct http_words *
 void http_cluster_upgrade(struct http_session *http, const struct http_words *words)
 {
     (void)words;
-    serve_page(http, http_upgrade_print);
+    serve_page(http, http_upgrade_page_json);
 }
 
 void http_cluster_finalize(struct http_session *http, const struct http_words *words)

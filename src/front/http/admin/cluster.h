@@ -28,8 +28,7 @@
 struct http_change;
 struct http_keyspace;
 
-/* Parses the body with http_keyspace_read, and refuses settings that the cluster version lacks.
- * Returns false after answering with an error. */
+/* Parses the body with http_keyspace_read. Returns false after answering with an error. */
 bool http_cluster_read_keyspace(struct http_session *http,
                                 bool is_new,
                                 struct http_keyspace *out_keyspace);
@@ -51,15 +50,12 @@ void http_cluster_alter_keyspace(struct http_session *http, const struct http_wo
 void http_cluster_drop_keyspace(struct http_session *http, const struct http_words *words);
 void http_cluster_upgrade(struct http_session *http, const struct http_words *words);
 void http_cluster_finalize(struct http_session *http, const struct http_words *words);
-void http_cluster_snapshot(struct http_session *http, const struct http_words *words);
 void http_cluster_backed_up(struct http_session *http, const struct http_words *words);
-void http_cluster_snapshot_show(struct http_session *http, const struct http_words *words);
-void http_cluster_snapshot_close(struct http_session *http, const struct http_words *words);
-void http_cluster_snapshot_records(struct http_session *http, const struct http_words *words);
-void http_cluster_snapshot_slots(struct http_session *http, const struct http_words *words);
 
-/* Appends the JSON of GET /v1/cluster (cluster_page.c). The node must have a map. */
-void http_cluster_print(struct buf *out, const struct front *front);
+/* Returns the JSON of /status (status.c). The caller owns the JSON of this and the other pages. */
+json_t *http_status_json(const struct front *front);
+/* Returns the JSON of GET /v1/cluster (cluster_page.c). The node must have a map. */
+json_t *http_cluster_json(const struct front *front);
 /* Returns a keyspace's JSON, as in /v1/cluster and /status. The caller owns the result. */
 json_t *http_keyspace_json(const struct control *control,
                            const struct cluster_map *map,
@@ -72,8 +68,8 @@ bool http_cluster_may_change(struct http_session *http);
 /* The part of http_cluster_may_change that checks the body's type. */
 bool http_cluster_has_json(struct http_session *http);
 /* GET /v1/cluster/events */
-void http_events_print(struct buf *out, const struct front *front);
+json_t *http_events_json(const struct front *front);
 /* GET /v1/cluster/conflicts (conflicts.c) */
-void http_conflicts_print(struct buf *out, const struct front *front);
+json_t *http_conflicts_json(const struct front *front);
 
 #endif

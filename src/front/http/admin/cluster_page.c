@@ -7,27 +7,12 @@
 #include "node/groups/disk_space.h"
 #include "node/links/peers.h"
 #include "node/router/map/map_change.h"
-#include "node/router/request/keyspaces.h"
 
 #include <stdio.h>
 
 static json_t *make_text(const struct cluster_name *name)
 {
     return http_json_of_bytes(cluster_name_bytes(name));
-}
-
-static json_t *make_members(const struct cluster_members *members)
-{
-    json_t *json = json_array();
-    for (size_t i = 0; i < members->count; i++) {
-        (void)json_array_append_new(json, http_json_of_count(members->nodes[i]));
-    }
-    return json;
-}
-
-static json_t *make_number_or_null(uint64_t number, bool is_there)
-{
-    return is_there ? http_json_of_count(number) : json_null();
 }
 
 /* The numbers of replicas and leaderships, by the node's index in the map. */
@@ -59,12 +44,12 @@ static json_t *make_listeners(const struct cluster_node *node)
     for (size_t i = 0; i < node->listener_count; i++) {
         const struct cluster_listener *listener = &node->listeners[i];
         json_t *one = json_object();
-        (void)json_object_set_new(one, "name", make_text(&listener->name));
-        (void)json_object_set_new(
-            one, "kind", json_string(listener->kind == CLUSTER_LISTENER_HTTP ? "http" : "resp"));
-        (void)json_object_set_new(one, "address",
-                                  http_json_of_bytes(cluster_address_bytes(&listener->advertised)));
-        (void)json_array_append_new(json, one);
+        http_json_set(one, "name", make_text(&listener->name));
+        http_json_set(one, "kind",
+                      json_string(listener->kind == CLUSTER_LISTENER_HTTP ? "http" : "resp"));
+        http_json_set(one, "address",
+                      http_json_of_bytes(cluster_address_bytes(&listener->advertised)));
+        http_json_append(json, one);
     }
     return json;
 }
@@ -76,36 +61,33 @@ static json_t *make_node(const struct node *self,
 {
     const struct cluster_node *node = &map->nodes[at];
     json_t *json = json_object();
-    (void)json_object_set_new(json, "number", http_json_of_count(node->id));
-    (void)json_object_set_new(json, "state", json_string(cluster_node_state_text(node->state)));
-    (void)json_object_set_new(json, "alive", json_boolean(node_is_up(self->control, node->id)));
-    (void)json_object_set_new(json, "address",
-                              http_json_of_bytes(cluster_address_bytes(&node->peer)));
-    (void)json_object_set_new(json, "zone", make_text(&node->zone));
+    http_json_set_count(json, "number", node->id);
+    http_json_set(json, "state", json_string(cluster_node_state_text(node->state)));
+    http_json_set(json, "alive", json_boolean(node_is_up(self->control, node->id)));
+    http_json_set(json, "address", http_json_of_bytes(cluster_address_bytes(&node->peer)));
+    http_json_set(json, "zone", make_text(&node->zone));
     const struct cluster_node *first = cluster_map_node_by_nonce(map, node->first_cell);
     if (first != NULL) {
-        (void)json_object_set_new(json, "first_cell", http_json_of_count(first->id));
+        http_json_set_count(json, "first_cell", first->id);
     }
     if (node->evicts_leaders) {
-        (void)json_object_set_new(json, "evicted", json_true());
+        http_json_set(json, "evicted", json_true());
     }
-    (void)json_object_set_new(json, "listeners", make_listeners(node));
-    (void)json_object_set_new(json, "replaces",
-                              make_number_or_null(node->replaces, node->replaces != NODE_NONE));
-    (void)json_object_set_new(json, "replicas", http_json_of_count(tally->replicas[at]));
-    (void)json_object_set_new(json, "leads", http_json_of_count(tally->leads[at]));
-    (void)json_object_set_new(json, "load",
-                              http_json_of_count(cluster_map_node_load(map, node->id)));
+    http_json_set(json, "listeners", make_listeners(node));
+    http_json_set(json, "replaces", http_json_of_node(node->replaces));
+    http_json_set_count(json, "replicas", tally->replicas[at]);
+    http_json_set_count(json, "leads", tally->leads[at]);
+    http_json_set_count(json, "load", cluster_map_node_load(map, node->id));
     return json;
 }
 
 /* How long a reshard has taken, and, when some of it is done, how long it will at that rate. */
 static void set_time(json_t *json, uint64_t took_ms, uint64_t done, uint64_t left)
 {
-    (void)json_object_set_new(json, "seconds", http_json_of_count((size_t)(took_ms / 1000)));
-    (void)json_object_set_new(json, "seconds_left",
-                              done > 0 ? http_json_of_count((size_t)(took_ms * left / done / 1000))
-                                       : json_null());
+    http_json_set_count(json, "seconds", (size_t)(took_ms / 1000));
+    http_json_set(json, "seconds_left",
+                  done > 0 ? http_json_of_count((size_t)(took_ms * left / done / 1000))
+                           : json_null());
 }
 
 static void set_prefixes(json_t *json, const struct prefix_rules *rules)
@@ -116,9 +98,9 @@ static void set_prefixes(json_t *json, const struct prefix_rules *rules)
     json_t *list = json_array();
     struct bytes prefix;
     for (size_t at = 0; prefix_rules_next(rules, &at, &prefix);) {
-        (void)json_array_append_new(list, json_stringn((const char *)prefix.data, prefix.size));
+        http_json_append(list, json_stringn((const char *)prefix.data, prefix.size));
     }
-    (void)json_object_set_new(json, "prefixes", list);
+    http_json_set(json, "prefixes", list);
 }
 
 /* Returns the progress of a reshard according to the map; JSON null if there is none. */
@@ -130,13 +112,12 @@ static json_t *make_reshard(const struct control *control,
         return json_null();
     }
     json_t *json = json_object();
-    (void)json_object_set_new(json, "id", http_json_of_count(keyspace->reshard));
-    (void)json_object_set_new(json, "shards", http_json_of_count(keyspace->next_count));
-    (void)json_object_set_new(json, "begun",
-                              json_boolean(cluster_reshard_has_begun(map, keyspace)));
+    http_json_set_count(json, "id", keyspace->reshard);
+    http_json_set_count(json, "shards", keyspace->next_count);
+    http_json_set(json, "begun", json_boolean(cluster_reshard_has_begun(map, keyspace)));
     set_prefixes(json, &keyspace->next_prefixes);
     const uint32_t percent = cluster_reshard_percent(map, keyspace);
-    (void)json_object_set_new(json, "percent", http_json_of_count(percent));
+    http_json_set_count(json, "percent", percent);
     set_time(json, node_reshard_ms(control, keyspace->id), percent, 100 - percent);
     return json;
 }
@@ -146,25 +127,23 @@ static void set_replication(json_t *json,
                             const struct cluster_keyspace *keyspace)
 {
     if (keyspace->replication > CLUSTER_REPLICAS_MAX) {
-        (void)json_object_set_new(
-            json, "rf", json_string(keyspace->replication == CLUSTER_RF_ALL ? "all" : "given"));
+        http_json_set(json, "rf",
+                      json_string(keyspace->replication == CLUSTER_RF_ALL ? "all" : "given"));
         return;
     }
-    (void)json_object_set_new(json, "rf", http_json_of_count(keyspace->replication));
+    http_json_set_count(json, "rf", keyspace->replication);
     if (map->cluster_version >= CLUSTER_VERSION_8) {
-        (void)json_object_set_new(json, "rf_wanted",
-                                  http_json_of_count(replication_wanted(keyspace)));
+        http_json_set_count(json, "rf_wanted", replication_wanted(keyspace));
     }
 }
 
 static void set_quota(json_t *json, const struct cluster_keyspace *keyspace)
 {
     if (keyspace->quota > 0) {
-        (void)json_object_set_new(json, "quota", http_json_of_count(keyspace->quota));
+        http_json_set_count(json, "quota", keyspace->quota);
     }
     if (keyspace->eviction != EVICTION_NONE) {
-        (void)json_object_set_new(json, "eviction",
-                                  json_string(eviction_policy_name(keyspace->eviction)));
+        http_json_set(json, "eviction", json_string(eviction_policy_name(keyspace->eviction)));
     }
 }
 
@@ -173,58 +152,55 @@ json_t *http_keyspace_json(const struct control *control,
                            const struct cluster_keyspace *keyspace)
 {
     json_t *json = json_object();
-    (void)json_object_set_new(json, "id", http_json_of_count(keyspace->id));
-    (void)json_object_set_new(json, "name", make_text(&keyspace->name));
-    (void)json_object_set_new(
-        json, "number",
-        make_number_or_null(keyspace->number, keyspace->number != CLUSTER_NUMBER_NONE));
-    (void)json_object_set_new(json, "engine", json_string(cluster_engine_text(keyspace->engine)));
+    http_json_set_count(json, "id", keyspace->id);
+    http_json_set(json, "name", make_text(&keyspace->name));
+    http_json_set(json, "number",
+                  http_json_of_known(keyspace->number, keyspace->number != CLUSTER_NUMBER_NONE));
+    http_json_set(json, "engine", json_string(cluster_engine_text(keyspace->engine)));
     if (keyspace->engine == CLUSTER_ENGINE_LEADERLESS) {
-        (void)json_object_set_new(json, "conflicts",
-                                  json_string(keyspace->keeps_siblings ? "siblings" : "lww"));
+        http_json_set(json, "conflicts",
+                      json_string(keyspace->keeps_siblings ? "siblings" : "lww"));
     }
     set_replication(json, map, keyspace);
-    (void)json_object_set_new(json, "placement",
-                              json_string(cluster_placement_text(keyspace->placement)));
-    (void)json_object_set_new(json, "shards", http_json_of_count(keyspace->shard_count));
-    (void)json_object_set_new(json, "virtual_nodes", http_json_of_count(keyspace->virtual_nodes));
-    (void)json_object_set_new(json, "level", json_string(cluster_level_text(keyspace->level)));
-    (void)json_object_set_new(json, "floor", json_string(cluster_level_text(keyspace->floor)));
-    (void)json_object_set_new(json, "value_size_max", http_json_of_count(keyspace->value_size_max));
-    (void)json_object_set_new(json, "order",
-                              json_string(keyspace->is_fully_ordered ? "full" : "partial"));
-    (void)json_object_set_new(json, "cross_slot", json_boolean(keyspace->has_cross_slot));
+    http_json_set(json, "placement", json_string(cluster_placement_text(keyspace->placement)));
+    http_json_set_count(json, "shards", keyspace->shard_count);
+    http_json_set_count(json, "virtual_nodes", keyspace->virtual_nodes);
+    http_json_set(json, "level", json_string(cluster_level_text(keyspace->level)));
+    http_json_set(json, "floor", json_string(cluster_level_text(keyspace->floor)));
+    http_json_set_count(json, "value_size_max", keyspace->value_size_max);
+    http_json_set(json, "order", json_string(keyspace->is_fully_ordered ? "full" : "partial"));
+    http_json_set(json, "cross_slot", json_boolean(keyspace->has_cross_slot));
     if (keyspace->is_provisional) {
-        (void)json_object_set_new(json, "provisional", json_true());
+        http_json_set(json, "provisional", json_true());
     }
     if (keyspace->import.state != IMPORT_NONE) {
-        (void)json_object_set_new(
-            json, "import",
-            json_pack("{ss si sb sI}", "state", import_state_text(keyspace->import.state),
-                      "database", keyspace->import.database, "all", keyspace->import.is_all,
-                      "write_digest", (json_int_t)keyspace->import.write_digest));
+        http_json_set(json, "import",
+                      json_pack("{ss si sb sI}", "state", import_state_text(keyspace->import.state),
+                                "database", keyspace->import.database, "all",
+                                keyspace->import.is_all, "write_digest",
+                                (json_int_t)keyspace->import.write_digest));
     }
     if (keyspace->refuses_cross_shard) {
-        (void)json_object_set_new(json, "cross_shard", json_string("refuse"));
+        http_json_set(json, "cross_shard", json_string("refuse"));
     }
     if (keyspace->leader_zone.text[0] != '\0') {
-        (void)json_object_set_new(json, "leader_zone", json_string(keyspace->leader_zone.text));
+        http_json_set(json, "leader_zone", json_string(keyspace->leader_zone.text));
     }
     if (keyspace->must_span_zones) {
-        (void)json_object_set_new(json, "span_zones", json_true());
+        http_json_set(json, "span_zones", json_true());
     }
-    (void)json_object_set_new(json, "script_numbers",
-                              json_string(keyspace->has_legacy_numbers ? "legacy" : "shortest"));
+    http_json_set(json, "script_numbers",
+                  json_string(keyspace->has_legacy_numbers ? "legacy" : "shortest"));
     if (keyspace->restore_id != 0) {
-        (void)json_object_set_new(json, "restore_id", http_json_of_count(keyspace->restore_id));
+        http_json_set_count(json, "restore_id", keyspace->restore_id);
     }
     char unfinished[RESTORE_MARK_TEXT_SIZE];
     if (restore_mark_explain(map, keyspace, unfinished)) {
-        (void)json_object_set_new(json, "restoring", json_string(unfinished));
+        http_json_set(json, "restoring", json_string(unfinished));
     }
     set_quota(json, keyspace);
     set_prefixes(json, &keyspace->prefixes);
-    (void)json_object_set_new(json, "reshard", make_reshard(control, map, keyspace));
+    http_json_set(json, "reshard", make_reshard(control, map, keyspace));
     return json;
 }
 
@@ -242,23 +218,23 @@ static json_t *make_shard(const struct cluster_shard *shard,
                           node_id leader)
 {
     json_t *json = json_object();
-    (void)json_object_set_new(json, "id", http_json_of_count(shard->group));
+    http_json_set_count(json, "id", shard->group);
     if (keyspace != NULL) {
-        (void)json_object_set_new(json, "keyspace", make_text(&keyspace->name));
-        (void)json_object_set_new(json, "index", http_json_of_count(shard->index));
+        http_json_set(json, "keyspace", make_text(&keyspace->name));
+        http_json_set_count(json, "index", shard->index);
     }
     if (keyspace != NULL && keyspace->placement == CLUSTER_PLACEMENT_RANGES) {
-        (void)json_object_set_new(json, "split", make_split(shard));
+        http_json_set(json, "split", make_split(shard));
     }
-    (void)json_object_set_new(json, "epoch", http_json_of_count(shard->epoch));
-    (void)json_object_set_new(json, "replicas", make_members(&shard->replicas));
-    (void)json_object_set_new(json, "target", make_members(&shard->target));
-    (void)json_object_set_new(json, "leader", make_number_or_null(leader, leader != NODE_NONE));
+    http_json_set_count(json, "epoch", shard->epoch);
+    http_json_set(json, "replicas", http_json_of_members(&shard->replicas));
+    http_json_set(json, "target", http_json_of_members(&shard->target));
+    http_json_set(json, "leader", http_json_of_node(leader));
     if (shard->pinned_leader != NODE_NONE) {
-        (void)json_object_set_new(json, "pinned", http_json_of_count(shard->pinned_leader));
+        http_json_set_count(json, "pinned", shard->pinned_leader);
     }
     if (cluster_members_have(&shard->replicas, shard->master)) {
-        (void)json_object_set_new(json, "master", http_json_of_count(shard->master));
+        http_json_set_count(json, "master", shard->master);
     }
     return json;
 }
@@ -273,7 +249,7 @@ static json_t *make_shards(const struct front *front,
         const node_id leader = node_group_leader(front->node->control, shard->group);
         const struct cluster_keyspace *keyspace = cluster_map_keyspace(map, shard->keyspace);
         if (keyspace->succeeds == KEYSPACE_NONE) { /* Skip a reshard's future shards. */
-            (void)json_array_append_new(json, make_shard(shard, keyspace, leader));
+            http_json_append(json, make_shard(shard, keyspace, leader));
         }
         count_shard(tally, map, shard, leader);
     }
@@ -293,14 +269,14 @@ static uint64_t common_version(const struct node *node)
     return version;
 }
 
-void http_cluster_print(struct buf *out, const struct front *front)
+json_t *http_cluster_json(const struct front *front)
 {
     const struct cluster_map *map = node_map(front->node->ctx);
     struct tally tally = {0};
     json_t *shards = make_shards(front, map, &tally);
     json_t *nodes = json_array();
     for (size_t i = 0; i < map->node_count; i++) {
-        (void)json_array_append_new(nodes, make_node(front->node, map, i, &tally));
+        http_json_append(nodes, make_node(front->node, map, i, &tally));
     }
     json_t *keyspaces = json_array();
     /* The backup tool starts over when `keyspaces` changes, so sizes and statistics
@@ -311,41 +287,38 @@ void http_cluster_print(struct buf *out, const struct front *front)
         if (map->keyspaces[i].succeeds == KEYSPACE_NONE) {
             json_t *json = http_keyspace_json(front->node->control, map, &map->keyspaces[i]);
             const uint64_t size = node_keyspace_size(front->node->groups, map->keyspaces[i].id);
-            (void)json_object_set_new(sizes, map->keyspaces[i].name.text, http_json_of_count(size));
-            (void)json_array_append_new(keyspaces, json);
+            http_json_set_count(sizes, map->keyspaces[i].name.text, size);
+            http_json_append(keyspaces, json);
         }
     }
     const node_id leader = node_group_leader(front->node->control, CLUSTER_GROUP_ROOT);
     char id[20];
     (void)snprintf(id, sizeof id, "%016llx", (unsigned long long)map->cluster_id);
     json_t *root = json_object();
-    (void)json_object_set_new(root, "cluster", json_string(id));
-    (void)json_object_set_new(root, "version", http_json_of_count(map->version));
-    (void)json_object_set_new(root, "common_version",
-                              http_json_of_count(common_version(front->node)));
-    (void)json_object_set_new(root, "cluster_version", http_json_of_count(map->cluster_version));
-    (void)json_object_set_new(root, "self", http_json_of_count(node_self(front->node->ctx)));
-    (void)json_object_set_new(root, "nodes", nodes);
-    (void)json_object_set_new(root, "keyspaces", keyspaces);
-    (void)json_object_set_new(root, "keyspace_sizes", sizes);
+    http_json_set(root, "cluster", json_string(id));
+    http_json_set_count(root, "version", map->version);
+    http_json_set_count(root, "common_version", common_version(front->node));
+    http_json_set_count(root, "cluster_version", map->cluster_version);
+    http_json_set_count(root, "self", node_self(front->node->ctx));
+    http_json_set(root, "nodes", nodes);
+    http_json_set(root, "keyspaces", keyspaces);
+    http_json_set(root, "keyspace_sizes", sizes);
     eviction_report_add_json(root, front);
-    (void)json_object_set_new(root, "map_group", make_shard(&map->root, NULL, leader));
-    (void)json_object_set_new(root, "shards", shards);
-    http_print_json(out, root);
+    http_json_set(root, "map_group", make_shard(&map->root, NULL, leader));
+    http_json_set(root, "shards", shards);
+    return root;
 }
 
-void http_events_print(struct buf *out, const struct front *front)
+json_t *http_events_json(const struct front *front)
 {
     json_t *events = json_array();
     for (size_t i = 0; i < node_event_count(front->node->control); i++) {
         const struct node_event *event = node_event_at(front->node->control, i);
         json_t *json = json_object();
-        (void)json_object_set_new(json, "unix_ms", json_integer((json_int_t)event->wall_ms));
-        (void)json_object_set_new(json, "version", json_integer((json_int_t)event->version));
-        (void)json_object_set_new(json, "text", json_string(event->text));
-        (void)json_array_append_new(events, json);
+        http_json_set(json, "unix_ms", json_integer((json_int_t)event->wall_ms));
+        http_json_set(json, "version", json_integer((json_int_t)event->version));
+        http_json_set(json, "text", json_string(event->text));
+        http_json_append(events, json);
     }
-    json_t *root = json_object();
-    (void)json_object_set_new(root, "events", events);
-    http_print_json(out, root);
+    return json_pack("{s:o}", "events", events);
 }

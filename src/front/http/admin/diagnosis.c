@@ -19,10 +19,8 @@ void http_inspect_doctor(struct http_session *http, const struct http_words *wor
     if (!http_cluster_is_known(http)) {
         return;
     }
+    json_t *status = http_status_json(front);
     struct buf text = {0};
-    http_status_print(&text, front);
-    json_t *status = json_loadb((const char *)buf_bytes(&text).data, buf_size(&text), 0, NULL);
-    buf_clear(&text);
     metrics_print(&text, front);
     buf_append(&text, bytes_of("", 1));
     const bool is_open = !front->checks_access || front->directory->anonymous != NULL;
@@ -46,10 +44,9 @@ void http_inspect_history(struct http_session *http, const struct http_words *wo
         http_answer_error(http, 404, "not_found", "there is no such page", http->request.path);
         return;
     }
-    const struct env *env = front->env;
     struct buf body = {0};
-    front_history_print(&body, front->metrics->history, (uint64_t)cursor,
-                        env->wall_ms(env->context), env->monotonic_ms(env->context));
+    front_history_print(&body, front->metrics->history, (uint64_t)cursor, front_wall_ms(front),
+                        front_now_ms(front));
     http_answer(http, 200, buf_bytes(&body));
     buf_deinit(&body);
 }

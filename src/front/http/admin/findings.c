@@ -1,5 +1,6 @@
 #include "front/http/admin/findings.h"
 
+#include "front/http/json_build.h"
 #include "front/http/json_text.h"
 
 #define CRITICAL "critical"
@@ -57,14 +58,13 @@ void status_findings_finish(struct status_findings *findings, json_t *status)
                 buf_append(&findings->verdict, buf_bytes(text));
             }
             buf_append_text(text, KINDS[i].detail != NULL ? KINDS[i].detail : "");
-            (void)json_array_append_new(all, json_pack("{ss ss ss so}", "code", KINDS[i].code,
-                                                       "severity", KINDS[i].severity, "title",
-                                                       KINDS[i].title, "text",
-                                                       json_text_of(buf_bytes(text))));
+            http_json_append(all, json_pack("{ss ss ss so}", "code", KINDS[i].code, "severity",
+                                            KINDS[i].severity, "title", KINDS[i].title, "text",
+                                            json_text_of(buf_bytes(text))));
         }
         buf_deinit(text);
     }
-    (void)json_object_set_new(status, "verdict", json_text_of(buf_bytes(&findings->verdict)));
-    (void)json_object_set_new(status, "findings", all);
+    http_json_set(status, "verdict", json_text_of(buf_bytes(&findings->verdict)));
+    http_json_set(status, "findings", all);
     buf_deinit(&findings->verdict);
 }

@@ -43,7 +43,7 @@ static json_t *make_keys(const struct session *session, keyspace_id keyspace, st
 {
     json_t *list = json_array();
     for (struct reader r = reader_of(keys); reader_left(&r) > 0;) {
-        (void)json_array_append_new(list, http_inspect_key(session, keyspace, read_sized(&r)));
+        http_json_append(list, http_inspect_key(session, keyspace, read_sized(&r)));
     }
     return list;
 }
@@ -66,7 +66,7 @@ static json_t *make_forecast(const struct session *session,
     json_t *crossing = json_array();
     for (size_t i = 0; i < samples.count; i++) {
         if (crosses_shards(&placement, samples.sets[i])) {
-            (void)json_array_append_new(crossing, make_keys(session, id, samples.sets[i]));
+            http_json_append(crossing, make_keys(session, id, samples.sets[i]));
         }
     }
     heap_free(memory);

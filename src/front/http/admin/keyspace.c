@@ -3,8 +3,8 @@
 #include "base/check.h"
 #include "base/err.h"
 #include "front/dead_nodes.h"
+#include "front/http/json_text.h"
 #include "front/session/session.h"
-#include "node/control/health/local_status.h"
 
 /* Defaults for settings that the request omits. */
 #define DEFAULT_SHARDS        16
@@ -38,17 +38,12 @@ static bool is_word(const json_t *value, const char *word)
     return json_is_string(value) && strcmp(json_string_value(value), word) == 0;
 }
 
-static struct bytes bytes_of_json(const json_t *value)
-{
-    return bytes_of(json_string_value(value), json_string_length(value));
-}
-
 static bool take_name(const json_t *value, void *out)
 {
     struct http_keyspace *keyspace = out;
     keyspace->has_name = true;
     return json_is_string(value) && json_string_length(value) > 0 &&
-           cluster_name_set(&keyspace->said.name, bytes_of_json(value)) == Q_OK;
+           cluster_name_set(&keyspace->said.name, json_text_bytes(value)) == Q_OK;
 }
 
 static bool take_select_number(const json_t *value, void *out)
@@ -66,7 +61,7 @@ static bool take_engine(const json_t *value, void *out)
     struct http_keyspace *keyspace = out;
     keyspace->has_engine = true;
     return json_is_string(value) &&
-           cluster_engine_parse(bytes_of_json(value), &keyspace->said.engine);
+           cluster_engine_parse(json_text_bytes(value), &keyspace->said.engine);
 }
 
 static bool take_conflicts(const json_t *value, void *out)
@@ -111,7 +106,7 @@ static bool take_leader_zone(const json_t *value, void *out)
     keyspace->has_leader_zone = true;
     return json_is_null(value) ||
            (json_is_string(value) && json_string_length(value) > 0 &&
-            cluster_name_set(&keyspace->said.leader_zone, bytes_of_json(value)) == Q_OK);
+            cluster_name_set(&keyspace->said.leader_zone, json_text_bytes(value)) == Q_OK);
 }
 
 static bool take_span_zones(const json_t *value, void *out)
@@ -169,7 +164,7 @@ static bool take_placement(const json_t *value, void *out)
     struct http_keyspace *keyspace = out;
     keyspace->has_placement = true;
     return json_is_string(value) &&
-           cluster_placement_parse(bytes_of_json(value), &keyspace->said.placement);
+           cluster_placement_parse(json_text_bytes(value), &keyspace->said.placement);
 }
 
 static bool take_shards(const json_t *value, void *out)
@@ -194,7 +189,7 @@ static bool take_virtual_nodes(const json_t *value, void *out)
 
 static bool take_level_word(const json_t *value, enum cluster_level *out_level)
 {
-    return json_is_string(value) && cluster_level_parse(bytes_of_json(value), out_level) &&
+    return json_is_string(value) && cluster_level_parse(json_text_bytes(value), out_level) &&
            is_word(value, cluster_level_text(*out_level));
 }
 
@@ -234,7 +229,7 @@ static bool take_eviction(const json_t *value, void *out)
     struct http_keyspace *keyspace = out;
     keyspace->has_eviction = true;
     return json_is_string(value) &&
-           eviction_policy_parse(bytes_of_json(value), &keyspace->said.eviction) &&
+           eviction_policy_parse(json_text_bytes(value), &keyspace->said.eviction) &&
            is_word(value, eviction_policy_name(keyspace->said.eviction));
 }
 
@@ -249,7 +244,7 @@ static bool take_splits(const json_t *value, void *out)
     struct writer w = writer_of(buf_reserve(&keyspace->splits, size), size);
     for (size_t i = 0; i < count; i++) {
         const json_t *split = json_array_get(value, i);
-        if (!json_is_string(split) || !cluster_command_add_split(&w, bytes_of_json(split))) {
+        if (!json_is_string(split) || !cluster_command_add_split(&w, json_text_bytes(split))) {
             return false;
         }
     }
@@ -266,7 +261,7 @@ static bool take_prefixes(const json_t *value, void *out)
     keyspace->has_prefixes = true;
     for (size_t i = 0; is_fine && i < json_array_size(value); i++) {
         is_fine =
-            prefix_rules_add(&keyspace->said.prefixes, bytes_of_json(json_array_get(value, i)));
+            prefix_rules_add(&keyspace->said.prefixes, json_text_bytes(json_array_get(value, i)));
     }
     return is_fine;
 }

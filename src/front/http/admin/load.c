@@ -4,7 +4,6 @@
 #include "front/http/admin/cluster.h"
 #include "front/http/admin/inspect.h"
 #include "front/http/answer.h"
-#include "front/http/json_text.h"
 #include "front/http/keys/value.h"
 #include "front/stats/slow_entries.h"
 #include "node/groups/disk_space.h"
@@ -12,20 +11,6 @@
 #include "node/router/scripts/running_scripts.h"
 
 #define RUNNING_SHOWN_MAX 32
-
-static void set_count(json_t *json, const char *name, uint64_t count)
-{
-    (void)json_object_set_new(json, name, http_json_of_count(count));
-}
-
-static json_t *make_key(struct bytes key)
-{
-    struct buf encoded = {0};
-    http_key_encode(&encoded, key);
-    json_t *json = json_text_of(buf_bytes(&encoded));
-    buf_deinit(&encoded);
-    return json;
-}
 
 /* Returns the keyspace's name, or JSON null if it was dropped. */
 static json_t *make_keyspace(const struct front *front, keyspace_id id)
@@ -46,11 +31,12 @@ static json_t *make_command(const struct slow_command *command)
     const struct slow_word *key = has_key ? &command->words[command->first_key] : first;
     json_t *keys = json_array();
     for (size_t i = command->first_key; i < command->word_count; i++) {
-        (void)json_array_append_new(keys, make_key(slow_word_start(&command->words[i])));
+        http_json_append(keys, http_key_json(slow_word_start(&command->words[i])));
     }
     return json_pack("{s:s,s:o,s:o,s:i,s:o}", "command", name, "argument",
-                     command->first_key > 0 ? make_key(slow_word_start(first)) : json_null(), "key",
-                     make_key(slow_word_start(key)), "key_size", (int)key->size, "keys", keys);
+                     command->first_key > 0 ? http_key_json(slow_word_start(first)) : json_null(),
+                     "key", http_key_json(slow_word_start(key)), "key_size", (int)key->size, "keys",
+                     keys);
 }
 
 static json_t *make_entry(const struct session *reader, const struct slow_entry *entry)
@@ -59,15 +45,15 @@ static json_t *make_entry(const struct session *reader, const struct slow_entry 
                                                         "leader_ms"};
     const struct slow_command shown = slow_entry_shown(reader, entry);
     json_t *json = make_command(&shown);
-    set_count(json, "id", entry->id);
-    set_count(json, "unix_ms", entry->wall_ms);
-    set_count(json, "took_us", entry->took_us);
+    http_json_set_count(json, "id", entry->id);
+    http_json_set_count(json, "unix_ms", entry->wall_ms);
+    http_json_set_count(json, "took_us", entry->took_us);
     for (size_t i = 0; i < TIME_CAUSE_COUNT; i++) {
-        set_count(json, TIMES[i], entry->times.ms[i]);
+        http_json_set_count(json, TIMES[i], entry->times.ms[i]);
     }
-    (void)json_object_set_new(json, "keyspace", make_keyspace(reader->front, entry->keyspace));
-    (void)json_object_set_new(json, "user", http_json_of_bytes(bytes_of_text(entry->user)));
-    (void)json_object_set_new(json, "client", http_json_of_bytes(bytes_of_text(entry->peer)));
+    http_json_set(json, "keyspace", make_keyspace(reader->front, entry->keyspace));
+    http_json_set(json, "user", http_json_of_bytes(bytes_of_text(entry->user)));
+    http_json_set(json, "client", http_json_of_bytes(bytes_of_text(entry->peer)));
     return json;
 }
 
@@ -81,11 +67,11 @@ static json_t *make_running(const struct session *reader)
         const bool is_shown = scripts[i].key.size == 0 ||
                               slow_may_show_key(reader, scripts[i].keyspace, scripts[i].key);
         json_t *json =
-            json_pack("{s:o,s:o,s:o}", "script", make_key(scripts[i].name), "keyspace",
+            json_pack("{s:o,s:o,s:o}", "script", http_key_json(scripts[i].name), "keyspace",
                       make_keyspace(front, scripts[i].keyspace), "key",
-                      make_key(is_shown ? scripts[i].key : bytes_of_text(SLOW_KEY_HIDDEN)));
-        set_count(json, "execution_ms", scripts[i].ms);
-        (void)json_array_append_new(list, json);
+                      http_key_json(is_shown ? scripts[i].key : bytes_of_text(SLOW_KEY_HIDDEN)));
+        http_json_set_count(json, "execution_ms", scripts[i].ms);
+        http_json_append(list, json);
     }
     return list;
 }
@@ -98,7 +84,7 @@ void http_inspect_slow_log(struct http_session *http, const struct http_words *w
     const size_t count = slow_log_list(&front->slow_log, entries);
     json_t *list = json_array();
     for (size_t i = 0; i < count; i++) {
-        (void)json_array_append_new(list, make_entry(http->session, entries[i]));
+        http_json_append(list, make_entry(http->session, entries[i]));
     }
     http_answer_json(http, 200,
                      json_pack("{s:o,s:o,s:o}", "threshold_us",
@@ -110,7 +96,7 @@ void http_inspect_slow_log(struct http_session *http, const struct http_words *w
 
 json_t *http_inspect_key(const struct session *session, keyspace_id keyspace, struct bytes key)
 {
-    return slow_may_show_key(session, keyspace, key) ? make_key(key) : json_null();
+    return slow_may_show_key(session, keyspace, key) ? http_key_json(key) : json_null();
 }
 
 static json_t *make_ranking(const struct session *session,
@@ -128,8 +114,8 @@ static json_t *make_ranking(const struct session *session,
         json_t *json =
             json_pack("{s:s,s:o,s:s*}", "keyspace", keyspace->name.text, "key",
                       http_inspect_key(session, key->keyspace, key->key), "type", key->type);
-        set_count(json, unit, key->amount);
-        (void)json_array_append_new(list, json);
+        http_json_set_count(json, unit, key->amount);
+        http_json_append(list, json);
     }
     return list;
 }
@@ -142,8 +128,8 @@ static json_t *make_sizes(const struct session *session)
         const struct cluster_keyspace *keyspace = node_keyspace_at(node->ctx, i);
         if (session_has_keyspace(session, keyspace)) {
             json_t *json = json_pack("{s:s}", "keyspace", keyspace->name.text);
-            set_count(json, "bytes", node_keyspace_size(node->groups, keyspace->id));
-            (void)json_array_append_new(list, json);
+            http_json_set_count(json, "bytes", node_keyspace_size(node->groups, keyspace->id));
+            http_json_append(list, json);
         }
     }
     return list;
@@ -166,6 +152,6 @@ void http_inspect_top_keys(struct http_session *http, const struct http_words *w
         "{s:o,s:o,s:o,s:o}", "busiest", make_ranking(session, &top.busiest, "requests_per_second"),
         "contended", make_ranking(session, &top.contended, "conflicts"), "largest",
         make_ranking(session, &top.largest, "bytes"), "keyspaces", make_sizes(session));
-    set_count(json, "scanned_percent", top.scanned_percent);
+    http_json_set_count(json, "scanned_percent", top.scanned_percent);
     http_answer_json(http, 200, json);
 }

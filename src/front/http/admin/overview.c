@@ -1,9 +1,9 @@
 #include "front/http/admin/overview.h"
 
-#include "front/http/admin/cluster.h"
 #include "front/http/answer.h"
 #include "front/memory_limit.h"
 #include "node/control/health/availability.h"
+#include "node/control/health/local_status.h"
 #include "node/groups/disk_space.h"
 #include "node/raft/eviction/eviction_stats.h"
 
@@ -27,8 +27,8 @@ static void add_group(struct overview *overview, const struct cluster_shard *sha
     const struct cluster_node *leader = cluster_map_node(
         overview->map, node_group_leader(overview->front->node->control, shard->group));
     if (leader != NULL && shard->group != CLUSTER_GROUP_ROOT) {
-        (void)json_array_append_new(overview->led[leader - overview->map->nodes],
-                                    http_json_of_count(shard->group));
+        http_json_append(overview->led[leader - overview->map->nodes],
+                         http_json_of_count(shard->group));
     }
 }
 

@@ -58,18 +58,15 @@ static json_t *make_location(const struct node *node,
     const group_id group = node_group_of_key(node->ctx, keyspace->id, key);
     const struct cluster_shard *shard = cluster_map_shard(node_map(node->ctx), group);
     const node_id leader = node_group_leader(node->control, group);
-    json_t *replicas = json_array();
-    for (size_t i = 0; shard != NULL && i < shard->replicas.count; i++) {
-        (void)json_array_append_new(replicas, http_json_of_count(shard->replicas.nodes[i]));
-    }
+    json_t *replicas = shard != NULL ? http_json_of_members(&shard->replicas) : json_array();
     json_t *point =
         keyspace_has_several_shards(keyspace)
             ? json_sprintf("%llu",
                            (unsigned long long)node_point_of_key(node->ctx, keyspace->id, key))
             : json_null();
     return json_pack("{s:o,s:o,s:o,s:o,s:o}", "shard", http_json_of_count(group), "point", point,
-                     "leader", leader != NODE_NONE ? http_json_of_count(leader) : json_null(),
-                     "replicas", replicas, "key", json_text_or_base64(key));
+                     "leader", http_json_of_node(leader), "replicas", replicas, "key",
+                     json_text_or_base64(key));
 }
 
 bool http_inspect_read_key(struct http_session *http, struct buf *out_key)

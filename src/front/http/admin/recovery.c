@@ -4,6 +4,7 @@
 #include "base/os/binary_text.h"
 #include "front/http/admin/cluster.h"
 #include "front/http/answer.h"
+#include "front/http/json_text.h"
 #include "node/offline/failover/survivor.h"
 
 void http_recovery_report(struct http_session *http, const struct http_words *words)
@@ -16,12 +17,7 @@ void http_recovery_report(struct http_session *http, const struct http_words *wo
                           bytes_of(NULL, 0));
         return;
     }
-    struct buf body = {0};
-    buf_append_text(&body, "{\"report\":\"");
-    base64_append(&body, buf_bytes(&report));
-    buf_append_text(&body, "\"}\n");
-    http_answer(http, 200, buf_bytes(&body));
-    buf_deinit(&body);
+    http_answer_json(http, 200, json_pack("{s:o}", "report", json_text_base64(buf_bytes(&report))));
     buf_deinit(&report);
 }
 
@@ -30,7 +26,7 @@ static bool read_order(struct bytes body, struct buf *out_order)
 {
     json_t *json = json_loadb((const char *)body.data, body.size, JSON_REJECT_DUPLICATES, NULL);
     const json_t *order = json_object_get(json, "order");
-    const struct bytes text = bytes_of(json_string_value(order), json_string_length(order));
+    const struct bytes text = json_text_bytes(order);
     size_t size = 0;
     const bool is_read = text.size > 0 && json_object_size(json) == 1 &&
                          base64_decode(text, buf_reserve(out_order, text.size), &size);

@@ -1,12 +1,11 @@
 #include "front/http/admin/scripts.h"
 
-#include "base/os/binary_text.h"
-#include "base/os/heap.h"
 #include "db/reply.h"
 #include "db/script/function_payload.h"
 #include "db/script/function_store.h"
 #include "db/script/registry.h"
 #include "front/http/answer.h"
+#include "front/http/json_text.h"
 #include "front/http/refusal.h"
 
 /* A cursor is one of these, plus PART_COUNT times a position in that queue of the registry. */
@@ -16,15 +15,6 @@ enum part { PART_FUNCTIONS, PART_LOADED, PART_EVALUATED, PART_COUNT };
  * asked. */
 #define LEADER_TIMEOUT_MS 2000
 
-static json_t *make_base64(struct bytes bytes)
-{
-    struct buf text = {0};
-    base64_append(&text, bytes);
-    json_t *json = json_stringn_nocheck((const char *)buf_bytes(&text).data, buf_size(&text));
-    buf_deinit(&text);
-    return json;
-}
-
 /* `texts` is positioned at the first library. */
 static json_t *make_functions(struct reader *texts)
 {
@@ -33,7 +23,7 @@ static json_t *make_functions(struct reader *texts)
     }
     struct buf payload = {0};
     function_payload_write(read_bytes(texts, reader_left(texts)), &payload);
-    json_t *json = make_base64(buf_bytes(&payload));
+    json_t *json = json_text_base64(buf_bytes(&payload));
     buf_deinit(&payload);
     return json;
 }
@@ -74,7 +64,7 @@ json_t *http_scripts_page(const struct request *asked, struct bytes reply, uint6
         next = (uint64_t)item.integer * PART_COUNT + (is_loaded ? PART_LOADED : PART_EVALUATED);
     }
     while (reply_read(&r, &item)) {
-        (void)json_array_append_new(scripts, make_base64(item.bytes));
+        http_json_append(scripts, json_text_base64(item.bytes));
     }
     *out_next = next;
     return make_page(json_null(), scripts, next);

@@ -9,17 +9,6 @@
 /* Entries at the end of the log that are shown. */
 #define LOG_TAIL_COUNT 16
 
-static void set_count(json_t *json, const char *name, uint64_t value)
-{
-    (void)json_object_set_new(json, name, http_json_of_count(value));
-}
-
-static void set_node(json_t *json, const char *name, node_id node)
-{
-    (void)json_object_set_new(json, name,
-                              node != NODE_NONE ? http_json_of_count(node) : json_null());
-}
-
 /* --- Raft --- */
 
 static json_t *make_log_tail(const struct session *session,
@@ -31,7 +20,7 @@ static json_t *make_log_tail(const struct session *session,
     const uint64_t count = held < LOG_TAIL_COUNT ? held : LOG_TAIL_COUNT;
     for (raft_index index = log->last_index - count + 1; index <= log->last_index; index++) {
         const struct entry_view entry = entry_view_at(log, index);
-        (void)json_array_append_new(entries, log_entry_json(session, group, &entry));
+        http_json_append(entries, log_entry_json(session, group, &entry));
     }
     return entries;
 }
@@ -46,9 +35,9 @@ static json_t *make_followers(const struct raft *raft)
         const struct raft_progress *progress = &raft->progress[i];
         if (progress->id != raft->config.self) {
             json_t *json = json_pack("{s:s}", "state", states[progress->state]);
-            set_node(json, "node", progress->id);
-            set_count(json, "match", progress->match_index);
-            (void)json_array_append_new(followers, json);
+            http_json_set(json, "node", http_json_of_node(progress->id));
+            http_json_set_count(json, "match", progress->match_index);
+            http_json_append(followers, json);
         }
     }
     return followers;
@@ -60,10 +49,10 @@ static json_t *make_history(const struct replica_view *view)
     for (size_t i = 0; i < role_history_count(view->history); i++) {
         const struct role_change *change = role_history_at(view->history, i);
         json_t *json = json_pack("{s:s}", "role", raft_role_name(change->role));
-        set_count(json, "term", change->term);
-        set_node(json, "leader", change->leader);
-        set_count(json, "age_ms", view->now_ms - change->at_ms);
-        (void)json_array_append_new(history, json);
+        http_json_set_count(json, "term", change->term);
+        http_json_set(json, "leader", http_json_of_node(change->leader));
+        http_json_set_count(json, "age_ms", view->now_ms - change->at_ms);
+        http_json_append(history, json);
     }
     return history;
 }
@@ -78,15 +67,15 @@ static json_t *make_raft(const struct session *session, group_id group)
     json_t *json = json_pack("{s:s,s:b,s:b}", "role", raft_role_name(raft->role), "voter",
                              raft_configuration_has_voter(&raft->configuration, raft->config.self),
                              "quiet", raft->quiet);
-    set_count(json, "term", raft->hard.term);
-    set_node(json, "leader", raft->leader);
-    set_node(json, "voted_for", raft->hard.vote);
-    set_count(json, "last", raft->log.last_index);
-    set_count(json, "commit", raft->commit_index);
-    set_count(json, "applied", raft->applied_index);
-    (void)json_object_set_new(json, "log", make_log_tail(session, group, &raft->log));
-    (void)json_object_set_new(json, "followers", make_followers(raft));
-    (void)json_object_set_new(json, "history", make_history(&view));
+    http_json_set_count(json, "term", raft->hard.term);
+    http_json_set(json, "leader", http_json_of_node(raft->leader));
+    http_json_set(json, "voted_for", http_json_of_node(raft->hard.vote));
+    http_json_set_count(json, "last", raft->log.last_index);
+    http_json_set_count(json, "commit", raft->commit_index);
+    http_json_set_count(json, "applied", raft->applied_index);
+    http_json_set(json, "log", make_log_tail(session, group, &raft->log));
+    http_json_set(json, "followers", make_followers(raft));
+    http_json_set(json, "history", make_history(&view));
     return json;
 }
 
@@ -97,11 +86,11 @@ static json_t *make_backlog(const struct leaderless_status *copy)
     json_t *backlog = json_array();
     for (size_t i = 0; i < copy->peer_count; i++) {
         json_t *json = json_pack("{s:b}", "reachable", copy->peers[i].is_live);
-        set_node(json, "node", copy->peers[i].node);
-        set_count(json, "writes", copy->peers[i].operations);
-        set_count(json, "bytes", copy->peers[i].bytes);
-        set_count(json, "age_ms", copy->peers[i].age_ms);
-        (void)json_array_append_new(backlog, json);
+        http_json_set(json, "node", http_json_of_node(copy->peers[i].node));
+        http_json_set_count(json, "writes", copy->peers[i].operations);
+        http_json_set_count(json, "bytes", copy->peers[i].bytes);
+        http_json_set_count(json, "age_ms", copy->peers[i].age_ms);
+        http_json_append(backlog, json);
     }
     return backlog;
 }
@@ -117,9 +106,9 @@ static json_t *make_copy(const struct leaderless_shards *leaderless, group_id gr
         struct leaderless_status copy;
         node_leaderless_status(leaderless, i, &copy);
         json_t *json = json_pack("{s:b}", "complete", copy.is_whole);
-        set_count(json, "applied", applied);
-        set_count(json, "tombstones", copy.forgettable);
-        (void)json_object_set_new(json, "backlog", make_backlog(&copy));
+        http_json_set_count(json, "applied", applied);
+        http_json_set_count(json, "tombstones", copy.forgettable);
+        http_json_set(json, "backlog", make_backlog(&copy));
         return json;
     }
     return json_null();
@@ -150,10 +139,10 @@ void http_inspect_shard(struct http_session *http, const struct http_words *word
         return;
     }
     json_t *json = json_object();
-    set_count(json, "shard", id);
-    set_node(json, "node", node_self(node->ctx));
-    (void)json_object_set_new(json, "raft", make_raft(http->session, id));
-    (void)json_object_set_new(json, "leaderless", make_copy(node->leaderless, id));
+    http_json_set_count(json, "shard", id);
+    http_json_set(json, "node", http_json_of_node(node_self(node->ctx)));
+    http_json_set(json, "raft", make_raft(http->session, id));
+    http_json_set(json, "leaderless", make_copy(node->leaderless, id));
     http_answer_json(http, 200, json);
 }
 
@@ -163,10 +152,10 @@ static void add_lag(json_t *lags, group_id shard, node_id node, uint64_t entries
 {
     if (entries > 0) {
         json_t *json = json_object();
-        set_count(json, "shard", shard);
-        set_node(json, "node", node);
-        set_count(json, "entries", entries);
-        (void)json_array_append_new(lags, json);
+        http_json_set_count(json, "shard", shard);
+        http_json_set(json, "node", http_json_of_node(node));
+        http_json_set_count(json, "entries", entries);
+        http_json_append(lags, json);
     }
 }
 

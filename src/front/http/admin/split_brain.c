@@ -4,6 +4,7 @@
 #include "base/text/hex.h"
 #include "front/http/admin/cluster.h"
 #include "front/http/answer.h"
+#include "front/http/json_text.h"
 #include "front/http/keys/fields.h"
 #include "front/stats/metrics.h"
 #include "node/control/membership/boot/ignored_list.h"
@@ -25,15 +26,14 @@ static json_t *make_foreign(const struct foreign_status *foreign)
         [FOREIGN_FAILED_OVER] = "former"};
     const struct bytes member = cluster_address_bytes(&foreign->member);
     json_t *json = json_object();
-    (void)json_object_set_new(json, "cluster_id", make_id(foreign->cluster_id));
-    (void)json_object_set_new(json, "member",
-                              member.size > 0 ? http_json_of_bytes(member) : json_null());
+    http_json_set(json, "cluster_id", make_id(foreign->cluster_id));
+    http_json_set(json, "member", member.size > 0 ? http_json_of_bytes(member) : json_null());
     const bool is_twin = foreign->is_twin && foreign->verdict == FOREIGN_SEEN;
-    (void)json_object_set_new(json, "state",
-                              json_string(foreign->has_diverged ? "diverged"
-                                          : is_twin             ? "twin"
-                                                                : STATES[foreign->verdict]));
-    (void)json_object_set_new(json, "in_contact", json_boolean(foreign->is_in_contact));
+    http_json_set(json, "state",
+                  json_string(foreign->has_diverged ? "diverged"
+                              : is_twin             ? "twin"
+                                                    : STATES[foreign->verdict]));
+    http_json_set(json, "in_contact", json_boolean(foreign->is_in_contact));
     return json;
 }
 
@@ -43,7 +43,7 @@ static json_t *make_former(const struct node *node)
     const size_t count = node_former_clusters(node->control, ids);
     json_t *list = json_array();
     for (size_t i = 0; i < count; i++) {
-        (void)json_array_append_new(list, make_id(ids[i]));
+        http_json_append(list, make_id(ids[i]));
     }
     return list;
 }
@@ -56,11 +56,9 @@ static json_t *make_ignored_list(const struct front *front)
         return json_null();
     }
     json_t *json = json_object();
-    (void)json_object_set_new(json, "own", json_boolean(ignored == IGNORED_LIST_OWN));
-    (void)json_object_set_new(json, "address",
-                              http_json_of_bytes(cluster_address_bytes(&nonmember)));
-    (void)json_object_set_new(json, "data_directory",
-                              http_json_of_bytes(bytes_of_text(front->data_directory)));
+    http_json_set(json, "own", json_boolean(ignored == IGNORED_LIST_OWN));
+    http_json_set(json, "address", http_json_of_bytes(cluster_address_bytes(&nonmember)));
+    http_json_set(json, "data_directory", http_json_of_bytes(bytes_of_text(front->data_directory)));
     return json;
 }
 
@@ -71,14 +69,13 @@ void http_split_brain_add(json_t *status, const struct front *front)
     const struct cluster_map *map = node_map(front->node->ctx);
     json_t *list = json_array();
     for (size_t i = 0; i < count; i++) {
-        (void)json_array_append_new(list, make_foreign(&foreign[i]));
+        http_json_append(list, make_foreign(&foreign[i]));
     }
-    (void)json_object_set_new(status, "cluster_id", make_id(map != NULL ? map->cluster_id : 0));
-    (void)json_object_set_new(status, "former_clusters", make_former(front->node));
-    (void)json_object_set_new(status, "refuses_writes",
-                              json_boolean(node_refuses_writes(front->node->ctx)));
-    (void)json_object_set_new(status, "foreign_clusters", list);
-    (void)json_object_set_new(status, "ignored_list", make_ignored_list(front));
+    http_json_set(status, "cluster_id", make_id(map != NULL ? map->cluster_id : 0));
+    http_json_set(status, "former_clusters", make_former(front->node));
+    http_json_set(status, "refuses_writes", json_boolean(node_refuses_writes(front->node->ctx)));
+    http_json_set(status, "foreign_clusters", list);
+    http_json_set(status, "ignored_list", make_ignored_list(front));
 }
 
 void http_split_brain_add_findings(struct status_findings *findings, const struct node *node)
@@ -119,7 +116,7 @@ void http_split_brain_print_metrics(struct buf *out, const struct node *node)
 
 static bool take_id(const json_t *value, void *out)
 {
-    return hex_read_u64(bytes_of(json_string_value(value), json_string_length(value)), out);
+    return hex_read_u64(json_text_bytes(value), out);
 }
 
 void http_split_brain_keep(struct http_session *http, const struct http_words *words)

@@ -28,12 +28,11 @@ static json_t *make_set_aside(const struct control *control)
     json_t *list = json_array();
     for (size_t i = 0; node_set_aside_at(control, i) != NULL; i++) {
         const struct set_aside *notice = node_set_aside_at(control, i);
-        (void)json_array_append_new(
-            list, json_pack("{s:o,s:I,s:o,s:b}", "address",
-                            http_json_of_bytes(cluster_address_bytes(&notice->holder)),
-                            "directories", (json_int_t)notice->count, "newest",
-                            http_json_of_bytes(bytes_of_text(notice->path)), "redundant",
-                            notice->is_redundant));
+        http_json_append(list, json_pack("{s:o,s:I,s:o,s:b}", "address",
+                                         http_json_of_bytes(cluster_address_bytes(&notice->holder)),
+                                         "directories", (json_int_t)notice->count, "newest",
+                                         http_json_of_bytes(bytes_of_text(notice->path)),
+                                         "redundant", notice->is_redundant));
     }
     return list;
 }
@@ -49,7 +48,7 @@ static json_t *make_addresses(const struct front *front, node_id id, const char 
         const bool is_v6 = strchr(addresses[i].host, ':') != NULL;
         (void)snprintf(text, sizeof text, "%s%s%s:%u", is_v6 ? "[" : "", addresses[i].host,
                        is_v6 ? "]" : "", (unsigned)addresses[i].port);
-        (void)json_object_set_new(json, addresses[i].name, json_string(text));
+        http_json_set(json, addresses[i].name, json_string(text));
     }
     return json;
 }
@@ -69,9 +68,9 @@ static json_t *make_node(const struct overview *overview, node_id id, const char
     json_t *json = json_object();
     (void)snprintf(text, sizeof text, "%016llx-%u", (unsigned long long)overview->status.cluster_id,
                    id);
-    (void)json_object_set_new(json, "number", http_json_of_count(id));
-    (void)json_object_set_new(json, "id", json_string(text));
-    (void)json_object_set_new(json, "addresses", make_addresses(overview->front, id, address));
+    http_json_set_count(json, "number", id);
+    http_json_set(json, "id", json_string(text));
+    http_json_set(json, "addresses", make_addresses(overview->front, id, address));
     return json;
 }
 
@@ -79,24 +78,24 @@ static json_t *make_member(const struct overview *overview, size_t at)
 {
     const struct cluster_node *node = &overview->map->nodes[at];
     json_t *json = make_node(overview, node->id, node->peer.text);
-    (void)json_object_set_new(json, "state", json_string(state_text(overview, node)));
-    (void)json_object_set_new(json, "member", json_string(cluster_node_state_text(node->state)));
+    http_json_set(json, "state", json_string(state_text(overview, node)));
+    http_json_set(json, "member", json_string(cluster_node_state_text(node->state)));
     const struct cluster_node *first = cluster_map_node_by_nonce(overview->map, node->first_cell);
     if (first != NULL) {
-        (void)json_object_set_new(json, "first_cell", http_json_of_count(first->id));
+        http_json_set_count(json, "first_cell", first->id);
     }
     if (node->zone.text[0] != '\0') {
-        (void)json_object_set_new(json, "zone", json_string(node->zone.text));
+        http_json_set(json, "zone", json_string(node->zone.text));
     }
     if (node->evicts_leaders) {
-        (void)json_object_set_new(json, "evicted", json_true());
+        http_json_set(json, "evicted", json_true());
     }
     if (overview->is_disk_full[at]) {
-        (void)json_object_set_new(json, "disk_full", json_true());
+        http_json_set(json, "disk_full", json_true());
     }
-    (void)json_object_set_new(json, "leads", overview->led[at]);
-    (void)json_object_set_new(
-        json, "lag", overview->has_lag[at] ? http_json_of_count(overview->lags[at]) : json_null());
+    http_json_set(json, "leads", overview->led[at]);
+    http_json_set(json, "lag",
+                  overview->has_lag[at] ? http_json_of_count(overview->lags[at]) : json_null());
     return json;
 }
 
@@ -105,10 +104,10 @@ static json_t *make_listed(const struct overview *overview, const struct node_pe
 {
     const bool is_up = peer->connected || peer->id == overview->status.self;
     json_t *json = make_node(overview, peer->id, peer->address);
-    (void)json_object_set_new(json, "state", json_string(is_up ? "up" : "unreachable"));
-    (void)json_object_set_new(json, "member", json_null());
-    (void)json_object_set_new(json, "leads", json_array());
-    (void)json_object_set_new(json, "lag", json_null());
+    http_json_set(json, "state", json_string(is_up ? "up" : "unreachable"));
+    http_json_set(json, "member", json_null());
+    http_json_set(json, "leads", json_array());
+    http_json_set(json, "lag", json_null());
     return json;
 }
 
@@ -117,10 +116,10 @@ static json_t *make_nodes(const struct overview *overview)
     json_t *nodes = json_array();
     const struct cluster_map *map = overview->map;
     for (size_t i = 0; map != NULL && i < map->node_count; i++) {
-        (void)json_array_append_new(nodes, make_member(overview, i));
+        http_json_append(nodes, make_member(overview, i));
     }
     for (size_t i = 0; map == NULL && i < overview->status.peer_count; i++) {
-        (void)json_array_append_new(nodes, make_listed(overview, &overview->status.peers[i]));
+        http_json_append(nodes, make_listed(overview, &overview->status.peers[i]));
     }
     return nodes;
 }
@@ -131,8 +130,8 @@ static json_t *make_broken_links(const struct control *control)
     const size_t count = node_broken_links(control, &links);
     json_t *all = json_array();
     for (size_t i = 0; i < count; i++) {
-        (void)json_array_append_new(all, json_pack("{s:I,s:I}", "from", (json_int_t)links[i].from,
-                                                   "to", (json_int_t)links[i].to));
+        http_json_append(all, json_pack("{s:I,s:I}", "from", (json_int_t)links[i].from, "to",
+                                        (json_int_t)links[i].to));
     }
     return all;
 }
@@ -148,18 +147,12 @@ static json_t *make_keyspaces(const struct overview *overview)
             const struct node *node = overview->front->node;
             json_t *json = http_keyspace_json(node->control, map, &map->keyspaces[i]);
             if (overview_keyspace_is_full(overview, &map->keyspaces[i])) {
-                (void)json_object_set_new(json, "full", json_true());
+                http_json_set(json, "full", json_true());
             }
-            (void)json_array_append_new(keyspaces, json);
+            http_json_append(keyspaces, json);
         }
     }
     return keyspaces;
-}
-
-/* Returns the number, or JSON null if it is not known here. */
-static json_t *make_known(uint64_t value, bool is_known)
-{
-    return is_known ? http_json_of_count(value) : json_null();
 }
 
 static json_t *make_shard(const struct overview *overview,
@@ -169,30 +162,26 @@ static json_t *make_shard(const struct overview *overview,
     const struct cluster_keyspace *keyspace = cluster_map_keyspace(overview->map, shard->keyspace);
     const node_id leader = node_group_leader(overview->front->node->control, shard->group);
     json_t *json = json_object();
-    (void)json_object_set_new(json, "id", http_json_of_count(shard->group));
-    (void)json_object_set_new(
-        json, "keyspace",
-        keyspace != NULL ? http_json_of_bytes(cluster_name_bytes(&keyspace->name)) : json_null());
-    (void)json_object_set_new(json, "leader", make_known(leader, leader != NODE_NONE));
+    http_json_set_count(json, "id", shard->group);
+    http_json_set(json, "keyspace",
+                  keyspace != NULL ? http_json_of_bytes(cluster_name_bytes(&keyspace->name))
+                                   : json_null());
+    http_json_set(json, "leader", http_json_of_node(leader));
     if (keyspace != NULL && keyspace->leader_zone.text[0] != '\0') {
         const struct cluster_node *node = cluster_map_node(overview->map, leader);
-        (void)json_object_set_new(
+        http_json_set(
             json, "in_leader_zone",
             json_boolean(node != NULL && strcmp(node->zone.text, keyspace->leader_zone.text) == 0));
     }
     if (shard->pinned_leader != NODE_NONE) {
-        (void)json_object_set_new(json, "pinned", http_json_of_count(shard->pinned_leader));
+        http_json_set_count(json, "pinned", shard->pinned_leader);
     }
-    json_t *replicas = json_array();
-    for (size_t i = 0; i < shard->replicas.count; i++) {
-        (void)json_array_append_new(replicas, http_json_of_count(shard->replicas.nodes[i]));
-    }
-    (void)json_object_set_new(json, "replicas", replicas);
-    (void)json_object_set_new(
-        json, "available", json_boolean(shard_is_available(overview->front->node->control, shard)));
-    (void)json_object_set_new(json, "term", make_known(here->term, here->term > 0));
-    (void)json_object_set_new(json, "commit", make_known(here->commit_index, here->term > 0));
-    (void)json_object_set_new(json, "applied", make_known(here->applied_index, here->term > 0));
+    http_json_set(json, "replicas", http_json_of_members(&shard->replicas));
+    http_json_set(json, "available",
+                  json_boolean(shard_is_available(overview->front->node->control, shard)));
+    http_json_set(json, "term", http_json_of_known(here->term, here->term > 0));
+    http_json_set(json, "commit", http_json_of_known(here->commit_index, here->term > 0));
+    http_json_set(json, "applied", http_json_of_known(here->applied_index, here->term > 0));
     return json;
 }
 
@@ -225,7 +214,7 @@ static json_t *make_shards(const struct overview *overview, json_t **out_root)
         if (i == 0) {
             *out_root = json;
         } else {
-            (void)json_array_append_new(shards, json);
+            http_json_append(shards, json);
         }
     }
     return shards;
@@ -244,8 +233,8 @@ static json_t *make_vector(const struct leaderless_status *status)
     for (size_t i = 0; i < status->applied.count; i++) {
         char origin[16];
         (void)snprintf(origin, sizeof origin, "%u", status->applied.entries[i].origin);
-        (void)json_object_set_new(applied, origin, make_stamp(status->applied.entries[i].hlc));
-        (void)json_object_set_new(last_write, origin, make_stamp(status->last_writes[i]));
+        http_json_set(applied, origin, make_stamp(status->applied.entries[i].hlc));
+        http_json_set(last_write, origin, make_stamp(status->last_writes[i]));
     }
     return json_pack("{sososo}", "floor", make_stamp(status->applied.floor), "applied", applied,
                      "last_write", last_write);
@@ -261,7 +250,7 @@ static json_t *make_vectors(const struct leaderless_shards *leaderless, size_t c
         node_leaderless_status(leaderless, i, &status);
         (void)snprintf(shard, sizeof shard, "%u", status.group);
         if (status.is_whole) {
-            (void)json_object_set_new(vectors, shard, make_vector(&status));
+            http_json_set(vectors, shard, make_vector(&status));
         }
     }
     return vectors;
@@ -279,24 +268,22 @@ static json_t *make_copies(const struct leaderless_shards *leaderless)
     for (size_t i = 0; i < summary.peer_count; i++) {
         const struct leaderless_backlog *peer = &summary.peers[i];
         json_t *json = json_object();
-        (void)json_object_set_new(json, "node", http_json_of_count(peer->node));
-        (void)json_object_set_new(json, "writes", http_json_of_count(peer->operations));
-        (void)json_object_set_new(json, "bytes", http_json_of_count(peer->bytes));
-        (void)json_object_set_new(json, "age_ms", http_json_of_count(peer->age_ms));
-        (void)json_array_append_new(backlog, json);
+        http_json_set_count(json, "node", peer->node);
+        http_json_set_count(json, "writes", peer->operations);
+        http_json_set_count(json, "bytes", peer->bytes);
+        http_json_set_count(json, "age_ms", peer->age_ms);
+        http_json_append(backlog, json);
     }
     json_t *json = json_object();
-    (void)json_object_set_new(json, "shards", http_json_of_count(summary.count));
-    (void)json_object_set_new(json, "backlog", backlog);
-    (void)json_object_set_new(json, "conflicts",
-                              http_json_of_count(node_conflict_total(leaderless)));
-    (void)json_object_set_new(json, "forgettable", http_json_of_count(summary.forgettable));
-    (void)json_object_set_new(json, "comparisons", http_json_of_count(summary.comparisons));
-    (void)json_object_set_new(json, "repairs", http_json_of_count(summary.repairs));
-    (void)json_object_set_new(json, "differing", http_json_of_count(summary.differing));
-    (void)json_object_set_new(json, "waits_for",
-                              make_known(summary.waits_for, summary.waits_for != NODE_NONE));
-    (void)json_object_set_new(json, "vectors", make_vectors(leaderless, summary.count));
+    http_json_set_count(json, "shards", summary.count);
+    http_json_set(json, "backlog", backlog);
+    http_json_set_count(json, "conflicts", node_conflict_total(leaderless));
+    http_json_set_count(json, "forgettable", summary.forgettable);
+    http_json_set_count(json, "comparisons", summary.comparisons);
+    http_json_set_count(json, "repairs", summary.repairs);
+    http_json_set_count(json, "differing", summary.differing);
+    http_json_set(json, "waits_for", http_json_of_node(summary.waits_for));
+    http_json_set(json, "vectors", make_vectors(leaderless, summary.count));
     return json;
 }
 
@@ -305,12 +292,12 @@ static json_t *make_copies(const struct leaderless_shards *leaderless)
 static json_t *make_listener(const struct front_listener *listener)
 {
     json_t *json = json_object();
-    (void)json_object_set_new(json, "name", json_string(listener->name));
-    (void)json_object_set_new(json, "port", http_json_of_count(listener->port));
-    (void)json_object_set_new(json, "moved", json_string(moved_rule_text(listener->moved)));
-    (void)json_object_set_new(json, "requests", http_json_of_count(listener->requests));
-    (void)json_object_set_new(json, "forwarded", http_json_of_count(listener->forwarded));
-    (void)json_object_set_new(json, "moved_answers", http_json_of_count(listener->moved_answers));
+    http_json_set(json, "name", json_string(listener->name));
+    http_json_set_count(json, "port", listener->port);
+    http_json_set(json, "moved", json_string(moved_rule_text(listener->moved)));
+    http_json_set_count(json, "requests", listener->requests);
+    http_json_set_count(json, "forwarded", listener->forwarded);
+    http_json_set_count(json, "moved_answers", listener->moved_answers);
     return json;
 }
 
@@ -328,19 +315,19 @@ static json_t *make_moves(const struct overview *overview)
     const size_t waiting = max_u64(minus_u64(status.misplaced, status.moving), status.planned);
     const size_t left = status.moving + waiting;
     json_t *json = json_object();
-    (void)json_object_set_new(json, "done", http_json_of_count(moves.done));
-    (void)json_object_set_new(json, "left", http_json_of_count(left));
+    http_json_set_count(json, "done", moves.done);
+    http_json_set_count(json, "left", left);
     const struct moved_bytes bytes = node_moved_bytes(control);
     const uint64_t bytes_left = bytes.left + waiting * bytes.mean_size;
     const uint64_t rate = bytes.rate;
-    (void)json_object_set_new(json, "bytes_done", http_json_of_count(bytes.copied));
-    (void)json_object_set_new(json, "bytes_left", http_json_of_count(bytes_left));
-    (void)json_object_set_new(json, "bytes_per_second", make_known(rate, rate > 0));
-    (void)json_object_set_new(json, "seconds", http_json_of_count(moves.since_ms / 1000));
+    http_json_set_count(json, "bytes_done", bytes.copied);
+    http_json_set_count(json, "bytes_left", bytes_left);
+    http_json_set(json, "bytes_per_second", http_json_of_known(rate, rate > 0));
+    http_json_set_count(json, "seconds", moves.since_ms / 1000);
     /* Without a majority the moves may never end. */
-    (void)json_object_set_new(
+    http_json_set(
         json, "seconds_left",
-        make_known(rate > 0 ? bytes_left / rate : 0, rate > 0 && overview->spare >= 0));
+        http_json_of_known(rate > 0 ? bytes_left / rate : 0, rate > 0 && overview->spare >= 0));
     return json;
 }
 
@@ -353,15 +340,15 @@ static json_t *make_handed_over(const struct control *control)
     for (size_t i = 0; i < RESHARDING_PAUSES; i++) {
         json_t *pause = json_object();
         const uint32_t ms = resharding_pause_ms(i);
-        (void)json_object_set_new(pause, "up_to_ms", make_known(ms, ms > 0));
-        (void)json_object_set_new(pause, "count", http_json_of_count(stats->pauses[i]));
-        (void)json_array_append_new(pauses, pause);
+        http_json_set(pause, "up_to_ms", http_json_of_known(ms, ms > 0));
+        http_json_set_count(pause, "count", stats->pauses[i]);
+        http_json_append(pauses, pause);
     }
     json_t *json = json_object();
-    (void)json_object_set_new(json, "bytes", http_json_of_count(stats->bytes));
-    (void)json_object_set_new(json, "pieces", http_json_of_count(stats->pieces));
-    (void)json_object_set_new(json, "longest_pause_ms", http_json_of_count(stats->pause_max_ms));
-    (void)json_object_set_new(json, "pauses", pauses);
+    http_json_set_count(json, "bytes", stats->bytes);
+    http_json_set_count(json, "pieces", stats->pieces);
+    http_json_set_count(json, "longest_pause_ms", stats->pause_max_ms);
+    http_json_set(json, "pauses", pauses);
     return json;
 }
 
@@ -371,51 +358,51 @@ static json_t *make_memory(const struct overview *overview)
     const struct preload_status status = preload_status(overview->front->node->ctx);
     const struct residency *residency = &status.residency;
     json_t *json = json_object();
-    (void)json_object_set_new(json, "data_percent",
-                              make_known(residency_percent(residency), residency->is_known));
-    (void)json_object_set_new(json, "cache_max_bytes", http_json_of_count(residency->memory_max));
-    (void)json_object_set_new(json, "cache_needed_bytes",
-                              make_known(residency->memory_needed, residency->is_known));
-    (void)json_object_set_new(json, "loading", json_boolean(status.is_loading));
-    (void)json_object_set_new(json, "over_maxmemory", json_boolean(overview->is_over_maxmemory));
+    http_json_set(json, "data_percent",
+                  http_json_of_known(residency_percent(residency), residency->is_known));
+    http_json_set_count(json, "cache_max_bytes", residency->memory_max);
+    http_json_set(json, "cache_needed_bytes",
+                  http_json_of_known(residency->memory_needed, residency->is_known));
+    http_json_set(json, "loading", json_boolean(status.is_loading));
+    http_json_set(json, "over_maxmemory", json_boolean(overview->is_over_maxmemory));
     return json;
 }
 
-void http_status_print(struct buf *out, const struct front *front)
+json_t *http_status_json(const struct front *front)
 {
     struct overview overview;
     overview_init(&overview, front);
     json_t *listeners = json_array();
     for (size_t i = 0; i < front->listener_count; i++) {
-        (void)json_array_append_new(listeners, make_listener(&front->listeners[i]));
+        http_json_append(listeners, make_listener(&front->listeners[i]));
     }
     json_t *map_group = NULL;
     json_t *shards = make_shards(&overview, &map_group);
     const uint64_t version = overview.map != NULL ? overview.map->version : 0;
     json_t *root = json_object();
     verdict_add_json(root, &overview);
-    (void)json_object_set_new(root, "nodes", make_nodes(&overview));
-    (void)json_object_set_new(root, "broken_links", make_broken_links(front->node->control));
-    (void)json_object_set_new(root, "keyspaces", make_keyspaces(&overview));
+    http_json_set(root, "nodes", make_nodes(&overview));
+    http_json_set(root, "broken_links", make_broken_links(front->node->control));
+    http_json_set(root, "keyspaces", make_keyspaces(&overview));
     eviction_report_add_json(root, front);
-    (void)json_object_set_new(root, "keyspace_reads", hit_report_json(front->node));
-    (void)json_object_set_new(root, "shards", shards);
+    http_json_set(root, "keyspace_reads", hit_report_json(front->node));
+    http_json_set(root, "shards", shards);
     console_profile_add_status(root, front);
-    (void)json_object_set_new(root, "map_version", http_json_of_count(version));
-    (void)json_object_set_new(root, "map_group", map_group);
-    (void)json_object_set_new(root, "may_fail", json_integer(overview.tolerance.may_fail));
+    http_json_set_count(root, "map_version", version);
+    http_json_set(root, "map_group", map_group);
+    http_json_set(root, "may_fail", json_integer(overview.tolerance.may_fail));
     zone_report_add_json(root, front->node);
-    (void)json_object_set_new(root, "refills", lagging_replicas_json(front->node));
-    (void)json_object_set_new(root, "moves", make_moves(&overview));
-    (void)json_object_set_new(root, "leaderless", make_copies(front->node->leaderless));
-    (void)json_object_set_new(root, "handed_over", make_handed_over(front->node->control));
-    (void)json_object_set_new(root, "memory", make_memory(&overview));
-    (void)json_object_set_new(root, "listeners", listeners);
-    (void)json_object_set_new(root, "self", http_json_of_count(overview.status.self));
-    (void)json_object_set_new(root, "version", json_string(QUORATE_VERSION));
-    (void)json_object_set_new(root, "upgrade", http_upgrade_json(front->node));
-    (void)json_object_set_new(root, "waiting_for", json_string(overview.status.waiting_for));
+    http_json_set(root, "refills", lagging_replicas_json(front->node));
+    http_json_set(root, "moves", make_moves(&overview));
+    http_json_set(root, "leaderless", make_copies(front->node->leaderless));
+    http_json_set(root, "handed_over", make_handed_over(front->node->control));
+    http_json_set(root, "memory", make_memory(&overview));
+    http_json_set(root, "listeners", listeners);
+    http_json_set_count(root, "self", overview.status.self);
+    http_json_set(root, "version", json_string(QUORATE_VERSION));
+    http_json_set(root, "upgrade", http_upgrade_json(front->node));
+    http_json_set(root, "waiting_for", json_string(overview.status.waiting_for));
     http_split_brain_add(root, front);
-    (void)json_object_set_new(root, "set_aside", make_set_aside(front->node->control));
-    http_print_json(out, root);
+    http_json_set(root, "set_aside", make_set_aside(front->node->control));
+    return root;
 }

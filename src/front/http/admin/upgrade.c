@@ -3,6 +3,7 @@
 #include "base/err.h"
 #include "front/http/answer.h"
 #include "front/http/console/profile.h"
+#include "front/http/json_text.h"
 #include "front/stats/metrics.h"
 #include "node/links/upgrade.h"
 
@@ -12,11 +13,10 @@ static json_t *make_member(const struct links *links, const struct cluster_node 
 {
     const uint16_t supported = node_supported_version(links, member->id);
     json_t *json = json_object();
-    (void)json_object_set_new(json, "number", http_json_of_count(member->id));
-    (void)json_object_set_new(json, "address",
-                              http_json_of_bytes(cluster_address_bytes(&member->peer)));
-    (void)json_object_set_new(json, "supported_version",
-                              supported != 0 ? http_json_of_count(supported) : json_null());
+    http_json_set_count(json, "number", member->id);
+    http_json_set(json, "address", http_json_of_bytes(cluster_address_bytes(&member->peer)));
+    http_json_set(json, "supported_version",
+                  supported != 0 ? http_json_of_count(supported) : json_null());
     return json;
 }
 
@@ -28,16 +28,15 @@ json_t *http_upgrade_json(const struct node *node)
     }
     json_t *nodes = json_array();
     for (size_t i = 0; i < map->node_count; i++) {
-        (void)json_array_append_new(nodes, make_member(node->links, &map->nodes[i]));
+        http_json_append(nodes, make_member(node->links, &map->nodes[i]));
     }
     const uint16_t supported = node_supported_version(node->links, node_self(node->ctx));
     json_t *json = json_object();
-    (void)json_object_set_new(json, "cluster_version", http_json_of_count(map->cluster_version));
-    (void)json_object_set_new(json, "supported_version", http_json_of_count(supported));
-    (void)json_object_set_new(json, "finalized", json_boolean(map->cluster_version >= supported));
-    (void)json_object_set_new(json, "converting",
-                              http_json_of_count(metrics_converting_count(node->groups)));
-    (void)json_object_set_new(json, "nodes", nodes);
+    http_json_set_count(json, "cluster_version", map->cluster_version);
+    http_json_set_count(json, "supported_version", supported);
+    http_json_set(json, "finalized", json_boolean(map->cluster_version >= supported));
+    http_json_set_count(json, "converting", metrics_converting_count(node->groups));
+    http_json_set(json, "nodes", nodes);
     return json;
 }
 
@@ -48,7 +47,7 @@ static bool is_of_dialect(const struct front *front, const struct cluster_keyspa
     return profile != NULL && strcmp(profile->keyspace, keyspace->name.text) == 0;
 }
 
-void http_upgrade_print(struct buf *out, const struct front *front)
+json_t *http_upgrade_page_json(const struct front *front)
 {
     const struct cluster_map *map = node_map(front->node->ctx);
     json_t *raised = json_array();
@@ -56,13 +55,13 @@ void http_upgrade_print(struct buf *out, const struct front *front)
         const struct cluster_keyspace *keyspace = &map->keyspaces[i];
         if (replication_is_raised_by_finalize(map, keyspace) &&
             keyspace->succeeds == KEYSPACE_NONE && !is_of_dialect(front, keyspace)) {
-            (void)json_array_append_new(raised, json_pack("{ss si}", "name", keyspace->name.text,
-                                                          "rf", keyspace->replication));
+            http_json_append(raised, json_pack("{ss si}", "name", keyspace->name.text, "rf",
+                                               keyspace->replication));
         }
     }
     json_t *json = http_upgrade_json(front->node);
-    (void)json_object_set_new(json, "raises_rf", raised);
-    http_print_json(out, json);
+    http_json_set(json, "raises_rf", raised);
+    return json;
 }
 
 struct kept_names {
@@ -76,7 +75,7 @@ static bool take_kept_names(const json_t *value, void *out)
     struct kept_names *names = out;
     for (size_t i = 0; i < json_array_size(value); i++) {
         const json_t *item = json_array_get(value, i);
-        const struct bytes text = bytes_of(json_string_value(item), json_string_length(item));
+        const struct bytes text = json_text_bytes(item);
         struct cluster_name name;
         if (text.size == 0 || cluster_name_set(&name, text) != Q_OK) {
             return false;

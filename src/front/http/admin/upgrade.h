@@ -11,7 +11,8 @@
 
 /* JSON null while the node has no cluster map. The caller owns the result. */
 json_t *http_upgrade_json(const struct node *node);
-void http_upgrade_print(struct buf *out, const struct front *front);
+/* The same with `raises_rf`, for GET /v1/cluster/upgrade. The node must have a map. */
+json_t *http_upgrade_page_json(const struct front *front);
 /* Parses the body of a request to finalize, and adds to `kept` the keyspaces that it names and the
  * one of the node's dialect. The node must have a map. On false, `out_error` says why. */
 bool http_upgrade_read_kept(const struct front *front,

@@ -8,7 +8,6 @@
 #include "node/control/health/zone_loss.h"
 #include "node/groups/disk_space.h"
 #include "node/node.h"
-#include "node/router/request/keyspaces.h"
 
 /* --- The summary with which the verdict begins --- */
 

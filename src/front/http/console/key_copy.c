@@ -35,7 +35,7 @@ static bool may_run(const struct answer *answer, const char *command)
 static bool add_part(json_t *values, struct bytes part)
 {
     const bool is_cut = part.size > PREVIEW_SIZE_MAX;
-    (void)json_array_append_new(
+    http_json_append(
         values, json_text_or_base64(bytes_of(part.data, is_cut ? PREVIEW_SIZE_MAX : part.size)));
     return is_cut;
 }
@@ -81,10 +81,10 @@ static void add_copy(void *context, const struct key_copy *copy)
                              json_sprintf("%016llx", (unsigned long long)copy->digest), "values",
                              values, "truncated", is_cut);
     if (copy->target == NODE_NONE) {
-        (void)json_object_set_new(answer->json, "copy", json);
+        http_json_set(answer->json, "copy", json);
     } else {
-        (void)json_object_set_new(json, "target", http_json_of_count(copy->target));
-        (void)json_array_append_new(json_object_get(answer->json, "hints"), json);
+        http_json_set_count(json, "target", copy->target);
+        http_json_append(json_object_get(answer->json, "hints"), json);
     }
 }
 
@@ -114,7 +114,7 @@ static void answer_copy(struct http_session *http,
         return;
     }
     const bool is_complete = key_copy_visit_hints(node->leaderless, group, key, add_copy, &answer);
-    (void)json_object_set_new(answer.json, "hints_complete", json_boolean(is_complete));
+    http_json_set(answer.json, "hints_complete", json_boolean(is_complete));
     http_answer_json(http, 200, answer.json);
 }
 

@@ -66,9 +66,9 @@ json_t *log_entry_json(const struct session *session,
                   "bytes", http_json_of_count(entry->size));
     const struct request_summary *summary = &entry->summary;
     if (entry->kind == RAFT_ENTRY_COMMAND && may_read(session, group, summary)) {
-        (void)json_object_set_new(json, "command",
-                                  json_text_or_base64(bytes_of(summary->text, summary->text_size)));
-        (void)json_object_set_new(json, "truncated", json_boolean(summary->is_cut));
+        http_json_set(json, "command",
+                      json_text_or_base64(bytes_of(summary->text, summary->text_size)));
+        http_json_set(json, "truncated", json_boolean(summary->is_cut));
     }
     return json;
 }

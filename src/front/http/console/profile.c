@@ -117,11 +117,10 @@ void console_profile_add_terms(json_t *session, const struct front *front)
     if (profile == NULL) {
         return;
     }
-    (void)json_object_set_new(session, "profile",
-                              json_pack("{s:s,s:s,s:s,s:s,s:s}", "name", profile->name, "keyspace",
-                                        profile->keyspace, "encoding", profile->encoding,
-                                        "node_noun", profile->node_noun, "shard_noun",
-                                        profile->shard_noun));
+    http_json_set(session, "profile",
+                  json_pack("{s:s,s:s,s:s,s:s,s:s}", "name", profile->name, "keyspace",
+                            profile->keyspace, "encoding", profile->encoding, "node_noun",
+                            profile->node_noun, "shard_noun", profile->shard_noun));
 }
 
 void console_profile_add_status(json_t *status, const struct front *front)
@@ -132,15 +131,14 @@ void console_profile_add_status(json_t *status, const struct front *front)
     }
     json_t *nodes = json_array();
     for (size_t i = 0; i < map->node_count; i++) {
-        (void)json_array_append_new(nodes, make_node(front, &map->nodes[i]));
+        http_json_append(nodes, make_node(front, &map->nodes[i]));
     }
     const struct cluster_keyspace *keyspace = console_profile_keyspace(front);
     json_t *shards = json_array();
     for (size_t i = 0; keyspace != NULL && i < map->shard_count; i++) {
         if (map->shards[i].keyspace == keyspace->id) {
-            (void)json_array_append_new(shards, make_shard(front, &map->shards[i]));
+            http_json_append(shards, make_shard(front, &map->shards[i]));
         }
     }
-    (void)json_object_set_new(status, "profile",
-                              json_pack("{s:o,s:o}", "nodes", nodes, "shards", shards));
+    http_json_set(status, "profile", json_pack("{s:o,s:o}", "nodes", nodes, "shards", shards));
 }

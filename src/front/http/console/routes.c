@@ -127,15 +127,15 @@ static json_t *make_keyspaces(const struct http_session *http)
     for (size_t i = 0; i < node_keyspace_count(ctx); i++) {
         const struct cluster_keyspace *keyspace = node_keyspace_at(ctx, i);
         if (!keyspace->is_provisional && session_has_keyspace(http->session, keyspace)) {
-            (void)json_array_append_new(
-                keyspaces,
-                json_pack("{s:o,s:s,s:s,s:b,s:o}", "name",
-                          http_json_of_bytes(cluster_name_bytes(&keyspace->name)), "engine",
-                          cluster_engine_text(keyspace->engine), "floor",
-                          cluster_level_text(keyspace->floor), "siblings", keyspace->keeps_siblings,
-                          "number",
-                          keyspace->number != CLUSTER_NUMBER_NONE ? json_integer(keyspace->number)
-                                                                  : json_null()));
+            http_json_append(keyspaces,
+                             json_pack("{s:o,s:s,s:s,s:b,s:o}", "name",
+                                       http_json_of_bytes(cluster_name_bytes(&keyspace->name)),
+                                       "engine", cluster_engine_text(keyspace->engine), "floor",
+                                       cluster_level_text(keyspace->floor), "siblings",
+                                       keyspace->keeps_siblings, "number",
+                                       keyspace->number != CLUSTER_NUMBER_NONE
+                                           ? json_integer(keyspace->number)
+                                           : json_null()));
         }
     }
     return keyspaces;
@@ -150,19 +150,19 @@ void http_console_session(struct http_session *http, const struct http_words *wo
     const char *name = user != NULL ? user->record.name : USER_DEFAULT;
     const char *keys = user != NULL ? user->record.keys : "~*";
     json_t *json = json_object();
-    (void)json_object_set_new(json, "user", http_json_of_bytes(bytes_of_text(name)));
-    (void)json_object_set_new(json, "has_users", json_boolean(user != NULL));
-    (void)json_object_set_new(json, "admin", json_boolean(is_admin));
-    (void)json_object_set_new(
+    http_json_set(json, "user", http_json_of_bytes(bytes_of_text(name)));
+    http_json_set(json, "has_users", json_boolean(user != NULL));
+    http_json_set(json, "admin", json_boolean(is_admin));
+    http_json_set(
         json, "info",
         json_boolean(user == NULL || user->may_back_up || selectors_may_run(user, "info")));
-    (void)json_object_set_new(json, "write", json_boolean(user == NULL || may_write(user)));
-    (void)json_object_set_new(json, "keys", http_json_of_bytes(bytes_of_text(keys)));
-    (void)json_object_set_new(json, "keyspaces", make_keyspaces(http));
-    (void)json_object_set_new(json, "lab", json_boolean(front->console.lab_port != 0));
+    http_json_set(json, "write", json_boolean(user == NULL || may_write(user)));
+    http_json_set(json, "keys", http_json_of_bytes(bytes_of_text(keys)));
+    http_json_set(json, "keyspaces", make_keyspaces(http));
+    http_json_set(json, "lab", json_boolean(front->console.lab_port != 0));
     struct node_clock_status clock;
     node_clock_status(front->node, &clock);
-    (void)json_object_set_new(json, "unix_ms", http_json_of_count(clock.now_ms));
+    http_json_set_count(json, "unix_ms", clock.now_ms);
     console_profile_add_terms(json, front);
     http_answer_json(http, 200, json);
 }

@@ -2,27 +2,23 @@
  * (node/raft/inspect/trace.h), from a cursor on. */
 #include "node/raft/inspect/trace.h"
 
+#include "base/min_max.h"
 #include "front/http/admin/inspect.h"
 #include "front/http/answer.h"
 #include "front/http/console/log_entry.h"
 #include "front/http/keys/options.h"
 
-static json_t *make_node(node_id node)
-{
-    return node != NODE_NONE ? http_json_of_count(node) : json_null();
-}
-
 static json_t *make_state(const struct trace_state *state)
 {
     json_t *tail = json_array();
     for (size_t i = state->tail_count; i > 0; i--) {
-        (void)json_array_append_new(tail, http_json_of_count(state->tail[i - 1]));
+        http_json_append(tail, http_json_of_count(state->tail[i - 1]));
     }
     return json_pack("{s:s,s:I,s:o,s:o,s:I,s:I,s:i,s:o}", "role", raft_role_name(state->role),
-                     "term", (json_int_t)state->hard.term, "voted_for", make_node(state->hard.vote),
-                     "leader", make_node(state->leader), "commit", (json_int_t)state->commit,
-                     "last", (json_int_t)state->last, "votes", (int)state->vote_count, "tail",
-                     tail);
+                     "term", (json_int_t)state->hard.term, "voted_for",
+                     http_json_of_node(state->hard.vote), "leader",
+                     http_json_of_node(state->leader), "commit", (json_int_t)state->commit, "last",
+                     (json_int_t)state->last, "votes", (int)state->vote_count, "tail", tail);
 }
 
 static const char *kind_text(enum raft_message_kind kind)
@@ -46,7 +42,7 @@ static json_t *make_message(const struct trace_event *event)
     const struct raft_message *message = &event->message;
     json_t *peers = json_array();
     for (size_t i = 0; i < event->peer_count; i++) {
-        (void)json_array_append_new(peers, make_node(event->peers[i]));
+        http_json_append(peers, http_json_of_node(event->peers[i]));
     }
     return json_pack("{s:s,s:o,s:I,s:I,s:I,s:I,s:I,s:b}", "kind", kind_text(message->kind), "peers",
                      peers, "term", (json_int_t)message->term, "prev_index",
@@ -79,41 +75,36 @@ static json_t *make_timer(const struct trace_timer *timer)
                      (json_int_t)timer->timeout_ms);
 }
 
-static uint64_t first_kept(uint64_t total, uint64_t capacity)
-{
-    return total > capacity ? total - capacity : 0;
-}
-
 static void add_record(const struct session *session,
                        const struct raft_trace *trace,
                        uint64_t after_us,
                        json_t *page)
 {
-    for (uint64_t i = first_kept(trace->event_total, TRACE_EVENTS_MAX); i < trace->event_total;
+    for (uint64_t i = minus_u64(trace->event_total, TRACE_EVENTS_MAX); i < trace->event_total;
          i++) {
         const struct trace_event *event = &trace->events[i % TRACE_EVENTS_MAX];
         if (event->at_us > after_us) {
-            (void)json_array_append_new(json_object_get(page, "events"), make_event(event, i));
+            http_json_append(json_object_get(page, "events"), make_event(event, i));
         }
     }
-    for (uint64_t i = first_kept(trace->entry_total, TRACE_ENTRIES_MAX); i < trace->entry_total;
+    for (uint64_t i = minus_u64(trace->entry_total, TRACE_ENTRIES_MAX); i < trace->entry_total;
          i++) {
         const struct trace_entry *entry = &trace->entries[i % TRACE_ENTRIES_MAX];
         if (entry->at_us > after_us) {
-            (void)json_array_append_new(json_object_get(page, "entries"),
-                                        log_entry_json(session, trace->group, &entry->view));
+            http_json_append(json_object_get(page, "entries"),
+                             log_entry_json(session, trace->group, &entry->view));
         }
     }
     json_t *timers = json_array();
-    for (uint64_t i = first_kept(trace->timer_total, TRACE_TIMERS_MAX); i < trace->timer_total;
+    for (uint64_t i = minus_u64(trace->timer_total, TRACE_TIMERS_MAX); i < trace->timer_total;
          i++) {
         const struct trace_timer *timer = &trace->timers[i % TRACE_TIMERS_MAX];
         if (timer->at_us > after_us) {
-            (void)json_array_append_new(timers, make_timer(timer));
+            http_json_append(timers, make_timer(timer));
         }
     }
-    (void)json_object_set_new(page, "timers", timers);
-    (void)json_object_set_new(page, "now_us", http_json_of_count(trace->now_us()));
+    http_json_set(page, "timers", timers);
+    http_json_set_count(page, "now_us", trace->now_us());
 }
 
 void http_inspect_trace(struct http_session *http, const struct http_words *words)

@@ -11,7 +11,6 @@
 #include "front/http/refusal.h"
 #include "front/resp/dispatch.h"
 #include "front/resp/handlers.h"
-#include "node/control/health/local_status.h"
 
 #include <stdio.h>
 
@@ -174,8 +173,7 @@ static void on_reply(struct node_request *request, struct bytes reply)
 static bool submit_next(struct batch_task *task)
 {
     static const struct http_refusal late = {503, "unavailable", "nothing was done; try again"};
-    const struct env *env = task->http->session->front->env;
-    const uint64_t now_ms = env->monotonic_ms(env->context);
+    const uint64_t now_ms = front_now_ms(task->http->session->front);
     struct batch_operation *operation = &task->batch.operations[task->next];
     struct bytes args[3];
     struct call call = call_of(task, operation, args);
@@ -312,7 +310,7 @@ static void set_deadline(struct batch_task *task)
     const struct front *front = task->http->session->front;
     const struct node_request *any = task->batch.writes ? &task->write : &task->read;
     task->deadline_ms =
-        front->env->monotonic_ms(front->env->context) +
+        front_now_ms(front) +
         (any->timeout_ms > 0 ? any->timeout_ms : node_request_timeout_ms(front->node->ctx));
 }
 

@@ -1,5 +1,4 @@
 /* Parses the JSON body of an HTTP batch into operations. */
-#include "base/check.h"
 #include "base/os/binary_text.h"
 #include "base/os/heap.h"
 #include "base/text/text.h"
@@ -34,11 +33,6 @@ static struct bytes keep(struct batch *batch, const uint8_t *data, size_t size)
     return bytes_of(place, size);
 }
 
-static struct bytes text_of(const json_t *value)
-{
-    return bytes_of(json_string_value(value), json_string_length(value));
-}
-
 static bool take_op(const json_t *value, void *out)
 {
     static const struct {
@@ -51,7 +45,7 @@ static bool take_op(const json_t *value, void *out)
                  {"increment", CMD_INCRBY}};
     struct reading *reading = out;
     for (size_t i = 0; json_is_string(value) && i < sizeof names / sizeof names[0]; i++) {
-        if (bytes_equal(text_of(value), bytes_of_text(names[i].name))) {
+        if (bytes_equal(json_text_bytes(value), bytes_of_text(names[i].name))) {
             reading->operation.command = &command_rows[names[i].command];
             return true;
         }
@@ -65,7 +59,7 @@ static bool take_key(const json_t *value, void *out)
     struct batch *batch = reading->batch;
     size_t size = 0;
     if (!json_is_string(value) ||
-        !http_path_decode(text_of(value), batch->memory + batch->memory_used, &size) ||
+        !http_path_decode(json_text_bytes(value), batch->memory + batch->memory_used, &size) ||
         size > KEY_SIZE_MAX) {
         return false;
     }
@@ -80,7 +74,7 @@ static bool take_value(const json_t *value, void *out)
     if (!json_is_string(value) || reading->operation.has_value) {
         return false;
     }
-    const struct bytes text = text_of(value);
+    const struct bytes text = json_text_bytes(value);
     reading->operation.value = keep(reading->batch, text.data, text.size);
     reading->operation.has_value = true;
     return true;
@@ -92,7 +86,7 @@ static bool take_base64(const json_t *value, void *out)
     struct batch *batch = reading->batch;
     size_t size = 0;
     if (!json_is_string(value) || reading->operation.has_value ||
-        !base64_decode(text_of(value), batch->memory + batch->memory_used, &size)) {
+        !base64_decode(json_text_bytes(value), batch->memory + batch->memory_used, &size)) {
         return false;
     }
     reading->operation.value = keep(batch, batch->memory + batch->memory_used, size);
@@ -127,8 +121,8 @@ static bool take_match(const json_t *value, void *out)
     operation->flags |= REQUEST_IF_VERSION;
     operation->condition = VERSION_ANY;
     return is_first && json_is_string(value) &&
-           (bytes_equal(text_of(value), bytes_of_text("*")) ||
-            version_parse(text_of(value), &operation->condition));
+           (bytes_equal(json_text_bytes(value), bytes_of_text("*")) ||
+            version_parse(json_text_bytes(value), &operation->condition));
 }
 
 static bool take_none_match(const json_t *value, void *out)
@@ -137,7 +131,8 @@ static bool take_none_match(const json_t *value, void *out)
     const bool is_first = (operation->flags & REQUEST_IF_VERSION) == 0;
     operation->flags |= REQUEST_IF_VERSION;
     operation->condition = VERSION_NONE;
-    return is_first && json_is_string(value) && bytes_equal(text_of(value), bytes_of_text("*"));
+    return is_first && json_is_string(value) &&
+           bytes_equal(json_text_bytes(value), bytes_of_text("*"));
 }
 
 static const struct http_field members[] = {

@@ -4,7 +4,6 @@
 #include "front/http/answer.h"
 #include "front/request_level.h"
 #include "node/context/causal.h"
-#include "node/control/health/local_status.h"
 
 bool http_causal_take(struct http_session *http,
                       const struct cluster_keyspace *keyspace,

@@ -1,6 +1,7 @@
 #include "front/http/keys/command_filter.h"
 
 #include "base/os/heap.h"
+#include "front/http/json_text.h"
 #include "front/resp/options.h"
 
 /* XREAD and XREADGROUP block only with BLOCK. Any unknown option is treated as possibly
@@ -88,7 +89,7 @@ struct command_verdict command_filter_check(const json_t *line, bool allows_serv
     struct bytes *words = heap_alloc(call.arg_count * sizeof *words);
     for (size_t i = 0; i < call.arg_count; i++) {
         const json_t *word = json_array_get(line, i);
-        words[i] = bytes_of(json_string_value(word), json_string_length(word));
+        words[i] = json_text_bytes(word);
     }
     call.args = words;
     const struct command_verdict verdict = check_command(&call, allows_server);

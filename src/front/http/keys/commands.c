@@ -39,7 +39,7 @@ struct translation {
 static bool decode_argument(const json_t *argument, struct buf *scratch, struct bytes *out_word)
 {
     if (json_is_string(argument)) {
-        *out_word = bytes_of(json_string_value(argument), json_string_length(argument));
+        *out_word = json_text_bytes(argument);
         return true;
     }
     if (json_is_integer(argument)) {
@@ -51,7 +51,7 @@ static bool decode_argument(const json_t *argument, struct buf *scratch, struct 
     if (!json_is_string(encoded) || json_object_size(argument) != 1) {
         return false;
     }
-    const struct bytes text = bytes_of(json_string_value(encoded), json_string_length(encoded));
+    const struct bytes text = json_text_bytes(encoded);
     uint8_t *decoded = buf_reserve(scratch, text.size + 1);
     size_t size = 0;
     if (!base64_decode(text, decoded, &size)) {

@@ -27,10 +27,9 @@ static json_t *object_of(struct reader *r, int64_t count)
         char text[16];
         (void)snprintf(text, sizeof text, "%.*s", (int)name.bytes.size,
                        (const char *)name.bytes.data);
-        (void)json_object_set_new(object, text,
-                                  value.kind == REPLY_INTEGER
-                                      ? http_json_of_count((uint64_t)value.integer)
-                                      : http_json_of_bytes(value.bytes));
+        http_json_set(object, text,
+                      value.kind == REPLY_INTEGER ? http_json_of_count((uint64_t)value.integer)
+                                                  : http_json_of_bytes(value.bytes));
     }
     return object;
 }
@@ -43,11 +42,9 @@ static void answer_inspection(struct http_session *http, struct bytes reply)
     struct reply_item item;
     (void)reply_read(&r, &item);
     for (int64_t left = item.integer; left > 0 && reply_read(&r, &item); left--) {
-        (void)json_array_append_new(replicas, object_of(&r, item.integer));
+        http_json_append(replicas, object_of(&r, item.integer));
     }
-    json_t *body = json_object();
-    (void)json_object_set_new(body, "replicas", replicas);
-    http_answer_json(http, 200, body);
+    http_answer_json(http, 200, json_pack("{s:o}", "replicas", replicas));
 }
 
 static void answer_found(struct http_session *http, const struct http_outcome *outcome)
@@ -64,10 +61,10 @@ static void answer_written(struct http_session *http,
                            const struct http_outcome *outcome)
 {
     json_t *body = json_object();
-    (void)json_object_set_new(body, "done", json_true());
+    http_json_set(body, "done", json_true());
     if (op == OP_APPEND || op == OP_INCRBY) {
-        (void)json_object_set_new(body, op == OP_APPEND ? "size" : "number",
-                                  json_integer(outcome->item.integer));
+        http_json_set(body, op == OP_APPEND ? "size" : "number",
+                      json_integer(outcome->item.integer));
     }
     http_condition_add_etag(http, outcome->version);
     http_answer_json(http, 200, body);

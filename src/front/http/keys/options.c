@@ -6,7 +6,6 @@
 #include "front/http/answer.h"
 #include "front/http/keys/causal.h"
 #include "front/request_level.h"
-#include "node/control/health/local_status.h"
 
 #include <stdio.h>
 

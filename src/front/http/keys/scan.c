@@ -13,7 +13,6 @@
 #include "front/http/keys/value.h"
 #include "front/http/refusal.h"
 #include "front/stats/metrics.h"
-#include "node/control/health/local_status.h"
 #include "node/router/scan/scan_cursor.h"
 #include "node/router/scan/scan_snapshot.h"
 

@@ -35,6 +35,15 @@ void http_key_print(struct buf *out, struct bytes key)
     buf_append_text(out, "\"");
 }
 
+json_t *http_key_json(struct bytes key)
+{
+    struct buf encoded = {0};
+    http_key_encode(&encoded, key);
+    json_t *json = json_text_of(buf_bytes(&encoded));
+    buf_deinit(&encoded);
+    return json;
+}
+
 void http_value_print(struct buf *out, struct bytes value)
 {
     if (json_text_is_sound(value)) {

@@ -9,11 +9,15 @@
 
 #include "base/os/buf.h"
 
+#include <jansson.h>
+
 /* Appends the key percent-encoded for a path. A key with a segment "." or ".." has its dots and
  * slashes encoded too, or a client would resolve it to another key. */
 void http_key_encode(struct buf *out, struct bytes key);
 /* Appends the encoded key in quotes. */
 void http_key_print(struct buf *out, struct bytes key);
+/* Returns the percent-encoded key as a JSON string, which the caller owns. */
+json_t *http_key_json(struct bytes key);
 /* Appends the member: "value":"...". */
 void http_value_print(struct buf *out, struct bytes value);
 

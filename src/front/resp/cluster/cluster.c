@@ -228,18 +228,12 @@ static void print_shards_node(struct call *call, struct picture *picture, node_i
     resp_print_map(out, call->protocol, 7);
     resp_print_text(out, "id");
     print_id(out, picture, id);
-    resp_print_text(out, "port");
-    resp_print_integer(out, node->address.port);
-    resp_print_text(out, "ip");
-    resp_print_text(out, node->address.host);
-    resp_print_text(out, "endpoint");
-    resp_print_text(out, node->address.host);
-    resp_print_text(out, "role");
-    resp_print_text(out, leads ? "master" : "replica");
-    resp_print_text(out, "replication-offset");
-    resp_print_integer(out, 0);
-    resp_print_text(out, "health");
-    resp_print_text(out, node->is_up ? "online" : "fail");
+    resp_print_integer_field(out, "port", node->address.port);
+    resp_print_text_field(out, "ip", node->address.host);
+    resp_print_text_field(out, "endpoint", node->address.host);
+    resp_print_text_field(out, "role", leads ? "master" : "replica");
+    resp_print_integer_field(out, "replication-offset", 0);
+    resp_print_text_field(out, "health", node->is_up ? "online" : "fail");
 }
 
 static void print_shards_slots(struct call *call, struct picture *picture, node_id leader)
@@ -506,8 +500,7 @@ void answer_cluster_myshardid(struct call *call)
 {
     struct picture *picture = picture_new(call);
     const struct shown_node *self = node_of(picture, picture->self);
-    const bool is_master = is_leading(self) || self->follows == NODE_NONE;
-    print_id(call->out, picture, is_master ? picture->self : self->follows);
+    print_id(call->out, picture, is_master(self) ? picture->self : self->follows);
     heap_free(picture);
 }
 
@@ -535,38 +528,31 @@ void answer_cluster_links(struct call *call)
             continue;
         }
         resp_print_map(call->out, call->protocol, 3);
-        resp_print_text(call->out, "direction");
-        resp_print_text(call->out, "to");
+        resp_print_text_field(call->out, "direction", "to");
         resp_print_text(call->out, "node");
         print_id(call->out, picture, picture->nodes[i].id);
-        resp_print_text(call->out, "events");
-        resp_print_text(call->out, "w");
+        resp_print_text_field(call->out, "events", "w");
     }
     heap_free(picture);
 }
 
 /* --- The connection's mode --- */
 
-static void print_ok(struct call *call)
-{
-    resp_print_status(call->out, bytes_of_text("OK"));
-}
-
 void answer_readonly(struct call *call)
 {
     learnt_of_cluster(call);
     call->resp->reads_here = true;
-    print_ok(call);
+    resp_print_ok(call->out);
 }
 
 void answer_readwrite(struct call *call)
 {
     call->resp->reads_here = false;
-    print_ok(call);
+    resp_print_ok(call->out);
 }
 
 void answer_asking(struct call *call)
 {
     learnt_of_cluster(call);
-    print_ok(call);
+    resp_print_ok(call->out);
 }

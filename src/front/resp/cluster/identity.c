@@ -4,8 +4,6 @@
 #include "base/text/address.h"
 #include "front/resp/cluster/cluster.h"
 #include "front/resp/handlers.h"
-#include "node/links/upgrade.h"
-#include "node/router/request/keyspaces.h"
 
 #include <stdio.h>
 

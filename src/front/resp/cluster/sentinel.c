@@ -187,14 +187,11 @@ static void print_instance(const struct call *call,
                            const char *flags)
 {
     resp_print_map(out, call->protocol, 6);
-    resp_print_text(out, "name");
-    resp_print_bulk(out, name);
-    resp_print_text(out, "ip");
-    resp_print_text(out, address->host);
+    resp_print_bulk_field(out, "name", name);
+    resp_print_text_field(out, "ip", address->host);
     resp_print_text(out, "port");
     print_number(out, address->port);
-    resp_print_text(out, "flags");
-    resp_print_text(out, flags);
+    resp_print_text_field(out, "flags", flags);
     resp_print_text(out, "num-slaves");
     print_number(out, 0);
     resp_print_text(out, "num-other-sentinels");

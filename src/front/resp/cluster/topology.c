@@ -203,7 +203,7 @@ Q_NOINLINE static void refresh(struct topology *topology)
     if (run_count == 0) {
         return;
     }
-    const uint64_t now_ms = front->env->monotonic_ms(front->env->context);
+    const uint64_t now_ms = front_now_ms(front);
     find_members(topology, map);
     if (assign_masters(topology, run_count)) {
         topology->settled_at_ms = topology->epoch > 0 ? now_ms + SETTLE_MS : 0;

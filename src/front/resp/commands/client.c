@@ -11,11 +11,6 @@
 
 #include <inttypes.h>
 
-static void print_ok(struct call *call)
-{
-    resp_print_status(call->out, bytes_of_text("OK"));
-}
-
 /* ---- names and ids ---- */
 
 bool client_name_set(struct call *call, struct client_name *name, struct bytes value)
@@ -27,10 +22,8 @@ bool client_name_set(struct call *call, struct client_name *name, struct bytes v
     }
     for (size_t i = 0; i < value.size; i++) {
         if (value.data[i] < '!' || value.data[i] > '~') {
-            resp_print_error_format(
-                call->out, "ERR",
-                "Client names cannot contain spaces, newlines or special characters.");
-            return false;
+            return call_refuse(
+                call, "Client names cannot contain spaces, newlines or special characters.");
         }
     }
     client_name_clear(name);
@@ -111,7 +104,7 @@ void answer_client_getname(struct call *call)
 void answer_client_setname(struct call *call)
 {
     if (client_name_set(call, &call->resp->name, call->args[2])) {
-        print_ok(call);
+        resp_print_ok(call->out);
     }
 }
 
@@ -130,7 +123,7 @@ void answer_client_setinfo(struct call *call)
         return;
     }
     if (client_name_set(call, field, call->args[3])) {
-        print_ok(call);
+        resp_print_ok(call->out);
     }
 }
 
@@ -145,7 +138,7 @@ void answer_client_no_effect(struct call *call)
         (void)call_syntax_error(call);
         return;
     }
-    print_ok(call);
+    resp_print_ok(call->out);
 }
 
 void answer_client_on_error(struct call *call)
@@ -158,7 +151,7 @@ void answer_client_on_error(struct call *call)
         return;
     }
     pipeline_resume(&call->resp->session->pipeline, on_error);
-    print_ok(call);
+    resp_print_ok(call->out);
 }
 
 /* OFF and SKIP have no reply themselves. */
@@ -167,7 +160,7 @@ void answer_client_reply(struct call *call)
     struct resp_session *resp = call->resp;
     if (bytes_equal_word(call->args[2], "ON")) {
         resp->replies_off = false;
-        print_ok(call);
+        resp_print_ok(call->out);
     } else if (bytes_equal_word(call->args[2], "OFF")) {
         resp->replies_off = true;
     } else if (bytes_equal_word(call->args[2], "SKIP")) {
@@ -254,8 +247,7 @@ static void print_cluster_mode_line(struct buf *out,
 
 void client_print_line(struct buf *out, const struct resp_session *resp, bool is_redis_format)
 {
-    const struct env *env = resp->session->front->env;
-    const uint64_t now_ms = env->monotonic_ms(env->context);
+    const uint64_t now_ms = front_now_ms(resp->session->front);
     buf_append_format(out, "id=%" PRIu64 " addr=%s ", client_id(resp), resp->session->peer);
     if (is_redis_format) {
         print_redis_line(out, resp, now_ms);
@@ -289,13 +281,12 @@ void answer_client_info(struct call *call)
 
 void answer_client_max_idle(struct call *call)
 {
-    const struct env *env = call->resp->session->front->env;
     int64_t ms = 0;
     if (!bytes_to_int64(call->args[2], &ms) || ms < 0 || ms > UINT32_MAX) {
         resp_print_error_format(call->out, "ERR", "timeout is not an integer or out of range");
         return;
     }
     call->resp->max_idle_ms = (uint32_t)ms;
-    call->resp->processed_at_ms = env->monotonic_ms(env->context);
-    resp_print_status(call->out, bytes_of_text("OK"));
+    call->resp->processed_at_ms = front_now_ms(call->resp->session->front);
+    resp_print_ok(call->out);
 }

@@ -7,6 +7,7 @@
 #include "front/resp/handlers.h"
 #include "front/resp/reply_queue.h"
 #include "front/resp/session.h"
+#include "front/subcommand.h"
 #include "node/links/broadcast.h"
 
 /* Flags of the broadcast. */
@@ -41,12 +42,6 @@ struct outcome {
 
 /* ---- parsing; these return false after printing an error ---- */
 
-static bool refuse_call(struct call *call, const char *text)
-{
-    resp_print_error_format(call->out, "ERR", "%s", text);
-    return false;
-}
-
 static bool refuse_word(struct call *call, const char *text, struct bytes word)
 {
     resp_print_error_format(call->out, "ERR", "%s '%.*s'", text,
@@ -79,7 +74,7 @@ static bool parse_list(struct call *call, struct order *order)
     for (size_t i = 0; i < order->id_count; i++) {
         int64_t id = 0;
         if (!bytes_to_int64(order->ids[i], &id)) {
-            return refuse_call(call, "Invalid client ID");
+            return call_refuse(call, "Invalid client ID");
         }
     }
     return true;
@@ -93,11 +88,11 @@ static bool parse_filter(struct call *call, const struct bytes *pair, struct ord
         order->ids = &pair[1];
         order->id_count = 1;
         return (bytes_to_int64(pair[1], &id) && id > 0) ||
-               refuse_call(call, "client-id should be greater than 0");
+               call_refuse(call, "client-id should be greater than 0");
     }
     if (bytes_equal_word(pair[0], "MAXAGE")) {
         return call_integer(call, pair[1], &order->age_s) &&
-               (order->age_s > 0 || refuse_call(call, "maxage should be greater than 0"));
+               (order->age_s > 0 || call_refuse(call, "maxage should be greater than 0"));
     }
     if (bytes_equal_word(pair[0], "TYPE")) {
         return parse_type(call, pair[1], &order->type);
@@ -145,7 +140,7 @@ static bool parse_unblock(struct call *call, struct order *order)
     }
     order->is_error = call->arg_count == 4 && bytes_equal_word(call->args[3], "ERROR");
     if (call->arg_count == 4 && !order->is_error && !bytes_equal_word(call->args[3], "TIMEOUT")) {
-        return refuse_call(call, "CLIENT UNBLOCK reason should be TIMEOUT or ERROR");
+        return call_refuse(call, "CLIENT UNBLOCK reason should be TIMEOUT or ERROR");
     }
     int64_t id = 0;
     order->ids = &call->args[2];
@@ -160,12 +155,12 @@ static bool parse_pause(struct call *call, struct order *order)
     }
     order->pauses_all = call->arg_count == 3 || bytes_equal_word(call->args[3], "ALL");
     if (!order->pauses_all && !bytes_equal_word(call->args[3], "WRITE")) {
-        return refuse_call(call, "CLIENT PAUSE mode must be WRITE or ALL");
+        return call_refuse(call, "CLIENT PAUSE mode must be WRITE or ALL");
     }
     if (!bytes_to_int64(call->args[2], &order->pause_ms) || order->pause_ms > INT64_MAX / 2) {
-        return refuse_call(call, "timeout is not an integer or out of range");
+        return call_refuse(call, "timeout is not an integer or out of range");
     }
-    return order->pause_ms >= 0 || refuse_call(call, "timeout is negative");
+    return order->pause_ms >= 0 || call_refuse(call, "timeout is negative");
 }
 
 /* `call` must be resolved to the subcommand, with a valid arity. It need not have a session. */
@@ -211,16 +206,14 @@ static bool is_unset_or(const struct bytes *filter, const char *text)
 static bool matches(const struct order *order, const struct resp_session *resp)
 {
     const struct session *session = resp->session;
-    const struct env *env = session->front->env;
     const enum client_type type = subscriptions_are_there(resp) ? CLIENT_PUBSUB : CLIENT_NORMAL;
     return !session->is_killed && (order->type == CLIENT_ANY || order->type == type) &&
            !(order->skips_caller && client_id(resp) == order->caller) &&
            is_unset_or(order->address, session->peer) &&
            is_unset_or(order->local, session->local) &&
            is_unset_or(order->user, client_user_name(resp)) &&
-           (order->age_s == 0 ||
-            (env->monotonic_ms(env->context) - session->started_at_ms) / 1000 >=
-                (uint64_t)order->age_s);
+           (order->age_s == 0 || (front_now_ms(session->front) - session->started_at_ms) / 1000 >=
+                                     (uint64_t)order->age_s);
 }
 
 static void visit(const struct order *order,
@@ -333,7 +326,7 @@ static void print_outcome(const struct form *form, const struct outcome *outcome
         resp_print_error_format(out, "ERR", "No such client");
     } else if (form->is_short_kill || form->command == CMD_CLIENT_PAUSE ||
                form->command == CMD_CLIENT_UNPAUSE) {
-        resp_print_status(out, bytes_of_text("OK"));
+        resp_print_ok(out);
     } else {
         resp_print_integer(out, (int64_t)outcome->count);
     }
@@ -436,8 +429,7 @@ static void abandon(struct resp_task *base)
 bool client_admin_covers_cluster(const struct call *call)
 {
     const struct session *session = call->resp->session;
-    const struct command *sub =
-        call->arg_count > 1 ? commands_find_sub(call->command, call->args[1]) : NULL;
+    const struct command *sub = call_subcommand(call);
     if (sub == NULL || command_handlers[sub->id].answer != answer_client_admin) {
         return false;
     }

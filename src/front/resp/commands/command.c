@@ -75,16 +75,9 @@ static void print_search_step(struct call *call,
 {
     resp_print_text(call->out, step);
     resp_print_map(call->out, call->protocol, 2);
-    resp_print_text(call->out, "type");
-    resp_print_text(call->out, type);
+    resp_print_text_field(call->out, "type", type);
     resp_print_text(call->out, "spec");
     resp_print_map(call->out, call->protocol, field_count);
-}
-
-static void print_field(struct call *call, const char *name, int value)
-{
-    resp_print_text(call->out, name);
-    resp_print_integer(call->out, value);
 }
 
 static void print_access(const struct call *call, enum key_access access)
@@ -117,9 +110,9 @@ static void print_key_flags(struct call *call, const struct command *c)
 static void print_key_range(struct call *call, int last, int step, int limit)
 {
     print_search_step(call, "find_keys", "range", 3);
-    print_field(call, "lastkey", last);
-    print_field(call, "keystep", step);
-    print_field(call, "limit", limit);
+    resp_print_integer_field(call->out, "lastkey", last);
+    resp_print_integer_field(call->out, "keystep", step);
+    resp_print_integer_field(call->out, "limit", limit);
 }
 
 /* Where the keys are, in the form of Redis 7. */
@@ -132,7 +125,7 @@ static void print_key_specifications(struct call *call, const struct command *c)
     if (keys->first > 0) {
         print_key_flags(call, c);
         print_search_step(call, "begin_search", "index", 1);
-        print_field(call, "index", keys->first);
+        resp_print_integer_field(call->out, "index", keys->first);
         print_key_range(call, keys->last < 0 ? keys->last : keys->last - keys->first, keys->step,
                         0);
     }
@@ -144,17 +137,17 @@ static void print_key_specifications(struct call *call, const struct command *c)
     case KEY_SEARCH_COUNTED:
     case KEY_SEARCH_PAIRS:
         print_search_step(call, "begin_search", "index", 1);
-        print_field(call, "index", keys->count_at);
+        resp_print_integer_field(call->out, "index", keys->count_at);
         print_search_step(call, "find_keys", "keynum", 3);
-        print_field(call, "keynumidx", 0);
-        print_field(call, "firstkey", 1);
-        print_field(call, "keystep", keys->search == KEY_SEARCH_PAIRS ? 2 : 1);
+        resp_print_integer_field(call->out, "keynumidx", 0);
+        resp_print_integer_field(call->out, "firstkey", 1);
+        resp_print_integer_field(call->out, "keystep", keys->search == KEY_SEARCH_PAIRS ? 2 : 1);
         break;
     case KEY_SEARCH_STREAMS:
         print_search_step(call, "begin_search", "keyword", 2);
-        resp_print_text(call->out, "keyword");
-        resp_print_text(call->out, "STREAMS");
-        print_field(call, "startfrom", -c->arity - 3); /* After the required words. */
+        resp_print_text_field(call->out, "keyword", "STREAMS");
+        resp_print_integer_field(call->out, "startfrom",
+                                 -c->arity - 3); /* After the required words. */
         print_key_range(call, -1, 1, 2);
         break;
     case KEY_SEARCH_STORE:
@@ -251,12 +244,9 @@ static void print_arguments(struct call *call, const struct buf *syntax)
     resp_print_text(out, "arguments");
     resp_print_array(out, 1);
     resp_print_map(out, call->protocol, 3);
-    resp_print_text(out, "name");
-    resp_print_bulk(out, buf_bytes(syntax));
-    resp_print_text(out, "type");
-    resp_print_text(out, "string");
-    resp_print_text(out, "display_text");
-    resp_print_bulk(out, buf_bytes(syntax));
+    resp_print_bulk_field(out, "name", buf_bytes(syntax));
+    resp_print_text_field(out, "type", "string");
+    resp_print_bulk_field(out, "display_text", buf_bytes(syntax));
 }
 
 static const char *release_of(const struct command *command)
@@ -276,12 +266,9 @@ static void print_docs(struct call *call, const struct command *parent, const st
     const size_t pairs = 3U + (has_arguments ? 1U : 0U) + (c->subcommand_count > 0 ? 1U : 0U);
     print_name(out, parent, c);
     resp_print_map(out, call->protocol, pairs);
-    resp_print_text(out, "summary");
-    resp_print_text(out, c->summary);
-    resp_print_text(out, "since");
-    resp_print_text(out, release_of(c));
-    resp_print_text(out, "group");
-    resp_print_text(out, c->group);
+    resp_print_text_field(out, "summary", c->summary);
+    resp_print_text_field(out, "since", release_of(c));
+    resp_print_text_field(out, "group", c->group);
     if (has_arguments) {
         print_arguments(call, &syntax);
     }

@@ -365,8 +365,7 @@ static size_t print_if_matched(const struct call *call,
 {
     for (size_t i = 2; name != NULL && i < call->arg_count; i++) {
         if (glob_matches(call->args[i], bytes_of_text(name), GLOB_IGNORE_CASE)) {
-            resp_print_text(out, name);
-            resp_print_bulk(out, value);
+            resp_print_bulk_field(out, name, value);
             return 1;
         }
     }
@@ -535,7 +534,7 @@ void answer_config_set(struct call *call)
         front->directory->acl_log.count_max = draft.acl_log_max;
     }
     notifiers_update(front);
-    resp_print_status(call->out, bytes_of_text("OK"));
+    resp_print_ok(call->out);
 }
 
 void answer_config_resetstat(struct call *call)
@@ -554,5 +553,5 @@ void answer_config_resetstat(struct call *call)
             stats->traffic_before = front->metrics->client_traffic(front->metrics->context);
         }
     }
-    resp_print_status(call->out, bytes_of_text("OK"));
+    resp_print_ok(call->out);
 }

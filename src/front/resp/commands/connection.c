@@ -8,11 +8,6 @@
 #include "front/resp/reply_queue.h"
 #include "front/resp/session.h"
 
-static void print_ok(struct call *call)
-{
-    resp_print_status(call->out, bytes_of_text("OK"));
-}
-
 void answer_ping(struct call *call)
 {
     if (call->arg_count > 2) {
@@ -36,7 +31,7 @@ void answer_echo(struct call *call)
 void answer_quit(struct call *call)
 {
     reply_queue_close(call->resp);
-    print_ok(call);
+    resp_print_ok(call->out);
 }
 
 void answer_reset(struct call *call)
@@ -50,7 +45,7 @@ void answer_auth(struct call *call)
     if (call->arg_count > 3) {
         (void)call_syntax_error(call);
     } else if (resp_access_log_in(call)) {
-        print_ok(call);
+        resp_print_ok(call->out);
     }
 }
 
@@ -59,16 +54,13 @@ static void print_greeting(struct call *call)
     const struct session *session = call->resp->session;
     struct buf *out = call->out;
     resp_print_map(out, call->protocol, 7);
-    resp_print_text(out, "server");
-    resp_print_text(out, call->resp->session->listener->names_redis ? "redis" : "quorate");
-    resp_print_text(out, "version");
-    resp_print_text(out, REDIS_VERSION_TEXT);
-    resp_print_text(out, "proto");
-    resp_print_integer(out, call->protocol);
-    resp_print_text(out, "id");
-    resp_print_integer(out, (int64_t)client_id(call->resp));
-    resp_print_text(out, "mode");
-    resp_print_text(out, listener_mode_text(listener_mode_reported(session->listener->mode)));
+    resp_print_text_field(out, "server",
+                          call->resp->session->listener->names_redis ? "redis" : "quorate");
+    resp_print_text_field(out, "version", REDIS_VERSION_TEXT);
+    resp_print_integer_field(out, "proto", call->protocol);
+    resp_print_integer_field(out, "id", (int64_t)client_id(call->resp));
+    resp_print_text_field(out, "mode",
+                          listener_mode_text(listener_mode_reported(session->listener->mode)));
     resp_print_text(out, "role");
     struct client_address master;
     const bool is_replica =

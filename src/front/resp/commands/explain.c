@@ -1,5 +1,4 @@
 /* Q.EXPLAIN: describes how a command would be served, and by which nodes, without running it. */
-#include "base/check.h"
 #include "front/request_level.h"
 #include "front/resp/causal.h"
 #include "front/resp/handlers.h"
@@ -53,10 +52,8 @@ static bool print_key(void *context, struct bytes key)
     const node_id leader = node_group_leader(node->control, group);
     struct buf *out = call->out;
     resp_print_map(out, call->protocol, 4);
-    resp_print_text(out, "key");
-    resp_print_bulk(out, key);
-    resp_print_text(out, "shard");
-    resp_print_integer(out, group);
+    resp_print_bulk_field(out, "key", key);
+    resp_print_integer_field(out, "shard", group);
     resp_print_text(out, "leader");
     if (leader != NODE_NONE) {
         resp_print_integer(out, leader);
@@ -112,15 +109,11 @@ void answer_q_explain(struct call *call)
     const bool writes = op_writes(command->op);
     const enum cluster_level level = request_level_named(keyspace, asked.request.level);
     resp_print_map(call->out, call->protocol, 5);
-    resp_print_text(call->out, "keyspace");
-    resp_print_text(call->out, keyspace->name.text);
-    resp_print_text(call->out, "engine");
-    resp_print_text(call->out, cluster_engine_text(keyspace->engine));
-    resp_print_text(call->out, "level");
-    resp_print_text(call->out, cluster_level_text(level));
-    resp_print_text(call->out, "how");
-    resp_print_text(call->out,
-                    is_leaderless ? how_leaderless(writes, level) : how_raft(writes, level));
+    resp_print_text_field(call->out, "keyspace", keyspace->name.text);
+    resp_print_text_field(call->out, "engine", cluster_engine_text(keyspace->engine));
+    resp_print_text_field(call->out, "level", cluster_level_text(level));
+    resp_print_text_field(call->out, "how",
+                          is_leaderless ? how_leaderless(writes, level) : how_raft(writes, level));
     resp_print_text(call->out, "keys");
     resp_print_array(call->out, command_key_count(command, asked.args, asked.arg_count));
     (void)command_each_key(command, asked.args, asked.arg_count, print_key, &asked);

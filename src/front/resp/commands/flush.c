@@ -45,7 +45,7 @@ static void end_flush(struct flushing *flushing, struct bytes error)
 {
     struct buf out = {0};
     if (error.size == 0) {
-        resp_print_status(&out, bytes_of_text("OK"));
+        resp_print_ok(&out);
     } else if (flushing->has_erased) {
         resp_print_error_format(&out, "OUTCOMEUNKNOWN",
                                 "- only some keys were removed; repeat the command (%.*s)",

@@ -19,7 +19,7 @@ static void on_changed(struct map_change *change)
     struct recording *recording = change->owner;
     struct buf reply = {0};
     if (change->result == Q_OK) {
-        resp_print_status(&reply, bytes_of_text("OK"));
+        resp_print_ok(&reply);
     } else if (change->result == Q_EUNKNOWN) {
         resp_print_error_format(&reply, "OUTCOMEUNKNOWN",
                                 "- the import may or may not be recorded");

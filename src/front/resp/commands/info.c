@@ -53,19 +53,9 @@ struct report {
     struct node_status status;
 };
 
-static uint64_t now_of(const struct front *front)
-{
-    return front->env->monotonic_ms(front->env->context);
-}
-
 static const char *role_text(enum raft_role role)
 {
     return role == RAFT_LEADER ? "leader" : role == RAFT_FOLLOWER ? "follower" : "candidate";
-}
-
-static uint64_t wall_ms_of(const struct front *front)
-{
-    return front->env->wall_ms(front->env->context);
 }
 
 /* Listeners in cluster mode have their own output, which differs from Redis's in places. */
@@ -78,7 +68,7 @@ static void info_server(struct buf *out, const struct report *report)
 {
     const struct front_listener *listener =
         is_as_redis(report) ? report->listener : &report->front->listeners[0];
-    const uint64_t up = (now_of(report->front) - report->front->started_at_ms) / 1000;
+    const uint64_t up = (front_now_ms(report->front) - report->front->started_at_ms) / 1000;
     buf_append_format(out, "# Server\r\nredis_version:%s\r\nredis_mode:%s\r\n", REDIS_VERSION_TEXT,
                       listener_mode_text(listener_mode_reported(report->listener->mode)));
     buf_append_format(out, "quorate_version:%s\r\nrun_id:%s\r\ntcp_port:%u\r\n", QUORATE_VERSION,
@@ -89,7 +79,7 @@ static void info_server(struct buf *out, const struct report *report)
     buf_append_text(out, "arch_bits:64\r\nos:Linux\r\n");
     buf_append_text(out, "redis_git_sha1:00000000\r\nredis_git_dirty:0\r\nredis_build_id:0\r\n"
                          "multiplexing_api:epoll\r\nio_threads_active:0\r\n");
-    buf_append_format(out, "server_time_usec:%" PRIu64 "\r\n", wall_ms_of(report->front) * 1000);
+    buf_append_format(out, "server_time_usec:%" PRIu64 "\r\n", front_wall_ms(report->front) * 1000);
 }
 
 static void info_clients(struct buf *out, const struct report *report)
@@ -213,7 +203,7 @@ static void info_persistence(struct buf *out, const struct report *report)
     buf_append_text(out, "aof_enabled:1\r\nasync_loading:0\r\n"
                          "rdb_bgsave_in_progress:0\r\naof_rewrite_in_progress:0\r\n");
     buf_append_format(out, "rdb_changes_since_last_save:0\r\nrdb_last_save_time:%" PRIu64 "\r\n",
-                      wall_ms_of(report->front) / 1000);
+                      front_wall_ms(report->front) / 1000);
     buf_append_text(out, "rdb_last_bgsave_status:ok\r\naof_rewrite_scheduled:0\r\n"
                          "aof_last_bgrewrite_status:ok\r\naof_last_write_status:ok\r\n");
 }

@@ -4,7 +4,7 @@
 
 void pause_begin(struct front *front, uint64_t duration_ms, bool holds_all)
 {
-    const uint64_t until_ms = front->env->monotonic_ms(front->env->context) + duration_ms;
+    const uint64_t until_ms = front_now_ms(front) + duration_ms;
     if (duration_ms > 0) {
         front->pause.until_ms = until_ms > front->pause.until_ms ? until_ms : front->pause.until_ms;
         front->pause.holds_all |= holds_all;

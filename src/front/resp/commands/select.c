@@ -54,7 +54,7 @@ void answer_select(struct call *call)
         return;
     }
     choose(call->resp, keyspace);
-    resp_print_status(call->out, bytes_of_text("OK"));
+    resp_print_ok(call->out);
 }
 
 /* Names the keyspace like "db3", with a suffix if another keyspace already has that name. */
@@ -169,7 +169,7 @@ static enum access_verdict request_map_change(struct resp_session *resp,
                                               struct cluster_command *command)
 {
     const struct front *front = resp->session->front;
-    const uint64_t now_ms = front->env->monotonic_ms(front->env->context);
+    const uint64_t now_ms = front_now_ms(front);
     if (resp->database == NULL) {
         resp->database = heap_alloc(sizeof *resp->database);
         resp->database->session = resp->session;

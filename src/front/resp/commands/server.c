@@ -15,8 +15,7 @@
 
 void answer_time(struct call *call)
 {
-    const struct env *env = call->resp->session->front->env;
-    const uint64_t ms = env->wall_ms(env->context);
+    const uint64_t ms = front_wall_ms(call->resp->session->front);
     char text[32];
     resp_print_array(call->out, 2);
     (void)snprintf(text, sizeof text, "%llu", (unsigned long long)(ms / 1000));
@@ -55,7 +54,7 @@ void answer_role(struct call *call)
 void answer_replicaof(struct call *call)
 {
     if (bytes_equal_word(call->args[1], "NO") && bytes_equal_word(call->args[2], "ONE")) {
-        resp_print_status(call->out, bytes_of_text("OK"));
+        resp_print_ok(call->out);
         return;
     }
     resp_print_error_format(call->out, "ERR",
@@ -86,13 +85,12 @@ void answer_lolwut(struct call *call)
 
 void answer_save(struct call *call)
 {
-    resp_print_status(call->out, bytes_of_text("OK"));
+    resp_print_ok(call->out);
 }
 
 void answer_lastsave(struct call *call)
 {
-    const struct env *env = call->resp->session->front->env;
-    resp_print_integer(call->out, (int64_t)(env->wall_ms(env->context) / 1000));
+    resp_print_integer(call->out, (int64_t)(front_wall_ms(call->resp->session->front) / 1000));
 }
 
 /* `started` is Redis's exact reply, which libraries check for. */
@@ -125,13 +123,16 @@ void answer_bgrewriteaof(struct call *call)
 
 /* ---- memory ---- */
 
+static struct process_usage usage_of(const struct metrics *metrics)
+{
+    return metrics != NULL && metrics->process_usage != NULL ? metrics->process_usage()
+                                                             : (struct process_usage){0};
+}
+
 void answer_memory_doctor(struct call *call)
 {
     struct front *front = call->resp->session->front;
-    const struct metrics *metrics = front->metrics;
-    const struct process_usage usage = metrics != NULL && metrics->process_usage != NULL
-                                           ? metrics->process_usage()
-                                           : (struct process_usage){0};
+    const struct process_usage usage = usage_of(front->metrics);
     struct buf text = {0};
     buf_append_format(&text, "This node has allocated %llu bytes, and %llu are resident.\n",
                       (unsigned long long)usage.allocated_bytes,
@@ -150,16 +151,13 @@ void answer_memory_purge(struct call *call)
     if (metrics != NULL && metrics->release_memory != NULL) {
         metrics->release_memory();
     }
-    resp_print_status(call->out, bytes_of_text("OK"));
+    resp_print_ok(call->out);
 }
 
 void answer_memory_stats(struct call *call)
 {
     const struct front *front = call->resp->session->front;
-    const struct metrics *metrics = front->metrics;
-    const struct process_usage usage = metrics != NULL && metrics->process_usage != NULL
-                                           ? metrics->process_usage()
-                                           : (struct process_usage){0};
+    const struct process_usage usage = usage_of(front->metrics);
     const struct {
         const char *name;
         uint64_t bytes;
@@ -175,7 +173,6 @@ void answer_memory_stats(struct call *call)
     };
     resp_print_map(call->out, call->protocol, sizeof rows / sizeof rows[0]);
     for (size_t i = 0; i < sizeof rows / sizeof rows[0]; i++) {
-        resp_print_text(call->out, rows[i].name);
-        resp_print_integer(call->out, (int64_t)rows[i].bytes);
+        resp_print_integer_field(call->out, rows[i].name, (int64_t)rows[i].bytes);
     }
 }

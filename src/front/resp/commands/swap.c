@@ -36,11 +36,6 @@ struct swap {
     bool has_client;
 };
 
-static uint64_t now_of(const struct swap *swap)
-{
-    return swap->front->env->monotonic_ms(swap->front->env->context);
-}
-
 static void fail_swap(struct swap *swap, const char *prefix, const char *text)
 {
     if (buf_size(&swap->error) == 0) {
@@ -59,7 +54,7 @@ static void on_done(struct broadcast *broadcast)
 {
     struct swap *swap = LIST_ITEM(broadcast, struct swap, broadcast);
     swap->is_ready &= broadcast->silent == NODE_NONE && broadcast->disconnected == NODE_NONE;
-    swap->step_at_ms = now_of(swap) + (swap->is_ready ? 0 : ASK_EVERY_MS);
+    swap->step_at_ms = front_now_ms(swap->front) + (swap->is_ready ? 0 : ASK_EVERY_MS);
 }
 
 static void on_changed(struct map_change *change)
@@ -94,7 +89,7 @@ static void ask_nodes(struct swap *swap)
 static void enter_stage(struct swap *swap, enum stage stage)
 {
     swap->stage = stage;
-    swap->until_ms = now_of(swap) + STAGE_MS;
+    swap->until_ms = front_now_ms(swap->front) + STAGE_MS;
     ask_nodes(swap);
 }
 
@@ -257,7 +252,7 @@ struct resp_task *start_swapdb(struct call *call)
         return NULL;
     }
     if (first == second) {
-        resp_print_status(call->out, bytes_of_text("OK"));
+        resp_print_ok(call->out);
         return NULL;
     }
     if (first->eviction != second->eviction) {

@@ -146,7 +146,7 @@ static enum swap_answer close_gate(struct front *front, uint64_t client, const k
         return SWAP_OCCUPIED;
     }
     swapping->client = client;
-    swapping->closed_until_ms = front->env->monotonic_ms(front->env->context) + SWAP_CLOSED_MS_MAX;
+    swapping->closed_until_ms = front_now_ms(front) + SWAP_CLOSED_MS_MAX;
     swapping->opens_at_version = 0;
     swapping->ids[0] = ids[0];
     swapping->ids[1] = ids[1];

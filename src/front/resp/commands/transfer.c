@@ -454,7 +454,7 @@ struct resp_task *start_transfer(struct call *call)
         .base = {.run = run, .abandon = abandon, .runs_alone = true, .writes_keys = true},
         .front = front,
         .random = resp_session_random(call->resp),
-        .began_ms = front->env->monotonic_ms(front->env->context),
+        .began_ms = front_now_ms(front),
         .has_client = true,
         .router = front->node->router,
         .env = front->env,

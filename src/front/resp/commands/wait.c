@@ -108,11 +108,10 @@ static void on_answer(struct node_request *request, struct bytes reply);
 /* Asks one leader after the other, as long as they answer at once. */
 static void advance_wait(struct wait_task *task)
 {
-    const struct env *env = task->front->env;
     task->is_asking = true;
     while (task->group_count > 0) {
         const group_id group = task->groups[task->group_count - 1];
-        const uint64_t now_ms = env->monotonic_ms(env->context);
+        const uint64_t now_ms = front_now_ms(task->front);
         const int64_t sure = sure_of(task->front, group);
         if (task->wanted <= sure) {
             task->least = sure < task->least ? sure : task->least;
@@ -194,14 +193,13 @@ static struct resp_task *new_wait_task(struct call *call, size_t at, bool is_aof
         return NULL;
     }
     struct wait_task *task = heap_alloc(sizeof *task);
-    const struct env *env = call->resp->session->front->env;
     task->base = (struct resp_task){.run = run, .abandon = abandon};
     task->front = call->resp->session->front;
     task->keyspace = call->keyspace->id;
     task->wanted = wanted;
     task->is_aof = is_aof;
     /* A timeout of 0 means forever, which is capped like any other. */
-    task->until_ms = env->monotonic_ms(env->context) +
+    task->until_ms = front_now_ms(call->resp->session->front) +
                      (uint64_t)(ms == 0 || ms > WAIT_MS_MAX ? WAIT_MS_MAX : ms);
     take_groups(task, &call->resp->written);
     return &task->base;

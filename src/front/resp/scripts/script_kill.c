@@ -50,7 +50,7 @@ static void print_result(const struct kill *kill, struct buf *out)
                                 "a node did not answer, or a leader changed; a script may still be "
                                 "running");
         return;
-    case KILL_DONE: resp_print_status(out, bytes_of_text("OK")); return;
+    case KILL_DONE: resp_print_ok(out); return;
     }
 }
 

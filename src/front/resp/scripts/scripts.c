@@ -59,11 +59,6 @@ static bool names_function(const struct command *command)
     return command->id == CMD_FCALL || command->id == CMD_FCALL_RO;
 }
 
-static uint64_t now_ms(const struct front *front)
-{
-    return front->env->monotonic_ms(front->env->context);
-}
-
 /* Returns the SHA-1 of a script. Tries the recent scripts first, because comparing the text with a
  * cached one is many times faster than hashing it. */
 static struct script_sha sha_of_text(struct front *front, struct bytes text)
@@ -120,8 +115,8 @@ static void submit_request(struct script_call *script, struct request request, u
     buf_clear(&script->answer);
     script->question = (struct node_request){
         .request = request, .timeout_ms = timeout_ms, .done = on_answer, .owner = script};
-    if (script_caches_of(front)->trusted_until_ms < now_ms(front) + TRUST_MS) {
-        script_caches_of(front)->trusted_until_ms = now_ms(front) + TRUST_MS;
+    if (script_caches_of(front)->trusted_until_ms < front_now_ms(front) + TRUST_MS) {
+        script_caches_of(front)->trusted_until_ms = front_now_ms(front) + TRUST_MS;
     }
     router_submit(front->node->router, &script->question);
 }
@@ -155,7 +150,7 @@ static void ask_for_script(struct script_call *script, const struct call *call)
     const struct bytes sha = script_sha_bytes(&script->sha);
     struct bytes cached;
     if (script_cache_get(&scripts->bodies, &script->sha, &cached)) {
-        if (!script->has_asked && now_ms(front) >= scripts->trusted_until_ms) {
+        if (!script->has_asked && front_now_ms(front) >= scripts->trusted_until_ms) {
             submit_request(script, (struct request){.op = OP_SCRIPT_FETCH}, TRUST_MS);
         }
     } else if (script->has_asked && !script->only_checks) {
@@ -223,7 +218,7 @@ static bool find_function(struct script_call *script, const struct call *call)
     struct function_cache *cache = &script_caches_of(front)->functions;
     if (!script->has_asked) {
         script->has_asked = true;
-        script->asked_ms = now_ms(front);
+        script->asked_ms = front_now_ms(front);
         const bool is_leased = function_cache_is_fresh(cache, false, script->asked_ms);
         const bool is_local = !is_leased && is_local_read(call);
         if (!is_leased && !function_cache_is_fresh(cache, is_local, script->asked_ms)) {
