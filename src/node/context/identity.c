@@ -8,11 +8,9 @@
 #define BODY_SIZE_MAX                                                                              \
     (8 + 8 + 4 + 8 + 2 + CLUSTER_ADDRESS_SIZE_MAX + 1 + CLUSTER_GENESIS_ENCODED_MAX)
 
-static const uint8_t magic[8] = {'Q', 'R', 'T', 'I', 'D', 'E', 'N', 'T'};
-
 static const struct whole_file kind = {.path = IDENTITY_PATH,
                                        .path_new = IDENTITY_PATH_NEW,
-                                       .magic = magic,
+                                       .magic = "QRTIDENT",
                                        .version = IDENTITY_VERSION,
                                        .body_max = BODY_SIZE_MAX};
 
@@ -72,14 +70,12 @@ static int read_body(struct bytes body, struct identity *out_identity)
 int identity_load(struct files *files, struct identity *out_identity)
 {
     struct buf body = {0};
-    uint16_t version = 0;
-    int result = whole_file_load(&kind, files, &body, &version);
+    int result = whole_file_load(&kind, files, &body);
     if (result == Q_OK) {
-        result =
-            version == IDENTITY_VERSION ? read_body(buf_bytes(&body), out_identity) : Q_ECORRUPT;
+        result = read_body(buf_bytes(&body), out_identity);
     }
     buf_deinit(&body);
-    return result;
+    return result == Q_ESTALE ? Q_ECORRUPT : result;
 }
 
 int identity_store(struct files *files, const struct identity *identity)

@@ -157,11 +157,9 @@ void view_replace(struct view *view, const struct cluster_map *map)
     compile_map(view);
 }
 
-static const uint8_t magic[8] = {'Q', 'R', 'T', 'C', 'L', 'M', 'A', 'P'};
-
 static const struct whole_file kind = {.path = VIEW_PATH,
                                        .path_new = VIEW_PATH_NEW,
-                                       .magic = magic,
+                                       .magic = "QRTCLMAP",
                                        .version = 1,
                                        .body_max = CLUSTER_MAP_ENCODED_MAX};
 
@@ -177,8 +175,7 @@ int view_store(const struct view *view, struct files *files)
 int view_load(struct view *view, struct files *files)
 {
     struct buf body = {0};
-    uint16_t version = 0;
-    int err = whole_file_load(&kind, files, &body, &version);
+    int err = whole_file_load(&kind, files, &body);
     if (err == Q_OK) {
         err = map_merge(view->map, buf_bytes(&body)) == Q_OK ? Q_OK : Q_ECORRUPT;
     }

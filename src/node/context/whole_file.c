@@ -11,11 +11,8 @@
 #define HEAD_SIZE  14 /* Magic, version, size of the body. */
 #define TAIL_SIZE  8
 
-/* Validates `contents`, and points `out_body` into it. Returns Q_OK or Q_ECORRUPT. */
-static int take_apart(const struct whole_file *kind,
-                      struct bytes contents,
-                      struct bytes *out_body,
-                      uint16_t *out_version)
+/* Validates `contents`, and appends the body to `out`. Returns Q_OK, Q_ECORRUPT or Q_ESTALE. */
+static int take_apart(const struct whole_file *kind, struct bytes contents, struct buf *out)
 {
     if (contents.size < HEAD_SIZE + TAIL_SIZE) {
         return Q_ECORRUPT;
@@ -24,61 +21,63 @@ static int take_apart(const struct whole_file *kind,
     struct reader tail = reader_of(bytes_of(contents.data + covered.size, TAIL_SIZE));
     struct reader r = reader_of(covered);
     const struct bytes start = read_bytes(&r, MAGIC_SIZE);
-    *out_version = read_u16(&r);
-    *out_body = read_sized(&r);
-    const bool is_whole = bytes_equal(start, bytes_of(kind->magic, MAGIC_SIZE)) &&
-                          *out_version > 0 && *out_version <= kind->version && reader_is_done(&r) &&
+    const uint16_t version = read_u16(&r);
+    const struct bytes body = read_sized(&r);
+    const bool is_whole = bytes_equal(start, bytes_of(kind->magic, MAGIC_SIZE)) && version > 0 &&
+                          version <= kind->version && reader_is_done(&r) &&
                           read_u64(&tail) == hash_bytes(covered);
-    return is_whole ? Q_OK : Q_ECORRUPT;
+    if (!is_whole || version < kind->version) {
+        return is_whole ? Q_ESTALE : Q_ECORRUPT;
+    }
+    buf_append(out, body);
+    return Q_OK;
 }
 
-int whole_file_load(const struct whole_file *kind,
-                    struct files *files,
-                    struct buf *body,
-                    uint16_t *out_version)
+int whole_file_load(const struct whole_file *kind, struct files *files, struct buf *body)
+{
+    struct buf contents = {0};
+    int result =
+        whole_file_read(files, kind->path, HEAD_SIZE + kind->body_max + TAIL_SIZE, &contents);
+    if (result == Q_OK) {
+        result = take_apart(kind, buf_bytes(&contents), body);
+    }
+    buf_deinit(&contents);
+    return result;
+}
+
+int whole_file_read(struct files *files, const char *path, uint64_t size_max, struct buf *out)
 {
     struct file *file = NULL;
     uint64_t size = 0;
     size_t got = 0;
-    int result = files->open(files->context, kind->path, false, &file);
+    int result = files->open(files->context, path, false, &file);
     if (result != Q_OK) {
         return result;
     }
-    uint8_t *contents = NULL;
     result = files->size(files->context, file, &size);
-    if (result == Q_OK && size > HEAD_SIZE + kind->body_max + TAIL_SIZE) {
+    if (result == Q_OK && size > size_max) {
         result = Q_ECORRUPT;
     }
     if (result == Q_OK) {
-        contents = heap_alloc((size_t)size + 1);
-        result = files->read(files->context, file, 0, contents, (size_t)size, &got);
+        uint8_t *room = buf_reserve(out, (size_t)size + 1); /* Not NULL, even for an empty file. */
+        result = files->read(files->context, file, 0, room, (size_t)size, &got);
+        buf_added(out, got);
     }
     files->close(files->context, file);
-    if (result == Q_OK && got != size) {
-        result = Q_EIO; /* A short read must not be mistaken for a damaged file. */
-    }
-    struct bytes found = {0};
-    if (result == Q_OK) {
-        result = take_apart(kind, bytes_of(contents, got), &found, out_version);
-    }
-    if (result == Q_OK) {
-        buf_append(body, found);
-    }
-    heap_free(contents);
-    return result;
+    /* A short read must not be mistaken for a damaged file. */
+    return result == Q_OK && got != size ? Q_EIO : result;
 }
 
-/* Creates the new file with its whole content, synced. */
-static int write_new(struct files *files, const char *path_new, struct bytes contents)
+int whole_file_write(struct files *files, const char *path, struct bytes contents)
 {
     struct file *file = NULL;
-    /* A crash between creation and rename may have left the temporary file behind. */
-    int result = files->remove(files->context, path_new);
+    /* An earlier try that crashed may have left the file behind. */
+    int result = files->remove(files->context, path);
     Q_MARK_IF(IDENTITY_LEFTOVER, result == Q_OK);
     if (result != Q_OK && result != Q_ENOTFOUND) {
         return result;
     }
-    result = files->open(files->context, path_new, true, &file);
+    result = files->open(files->context, path, true, &file);
     if (result != Q_OK) {
         return result;
     }
@@ -95,7 +94,7 @@ int whole_file_replace(struct files *files,
                        const char *path_new,
                        struct bytes contents)
 {
-    int result = write_new(files, path_new, contents);
+    int result = whole_file_write(files, path_new, contents);
     if (result == Q_OK) {
         result = files->rename(files->context, path_new, path);
     }

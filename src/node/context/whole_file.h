@@ -15,17 +15,20 @@
 struct whole_file {
     const char *path;     /* Relative to the data directory. */
     const char *path_new; /* Temporary path while the file is written. */
-    const uint8_t *magic; /* Eight bytes. */
-    uint16_t version;     /* The version written; earlier versions are read too. */
+    const char *magic;    /* Eight characters. */
+    uint16_t version;     /* From 1. */
     size_t body_max;
 };
 
 /* The body is appended to `body`. Q_OK; Q_ENOTFOUND: there is no such file; Q_ECORRUPT: damaged, of
- * a later version, or larger than body_max; Q_EIO. */
-int whole_file_load(const struct whole_file *kind,
-                    struct files *files,
-                    struct buf *body,
-                    uint16_t *out_version);
+ * a later version, or larger than body_max; Q_ESTALE: of an earlier version; Q_EIO. */
+int whole_file_load(const struct whole_file *kind, struct files *files, struct buf *body);
+
+/* Appends any file's contents to `out`. Q_OK; Q_ENOTFOUND; Q_ECORRUPT: larger than `size_max`;
+ * Q_EIO. */
+int whole_file_read(struct files *files, const char *path, uint64_t size_max, struct buf *out);
+/* Writes and syncs a file, but not its directory. An existing file is removed first. */
+int whole_file_write(struct files *files, const char *path, struct bytes contents);
 
 /* As whole_file_store, but with exactly these contents: no header and no checksum. */
 int whole_file_replace(struct files *files,

@@ -10,11 +10,9 @@
 /* Two maps of the largest cluster, and a row for each group. */
 #define SURVEY_SIZE_MAX ((size_t)64 * 1024 * 1024)
 
-static const uint8_t magic[8] = {'Q', 'R', 'T', 'A', 'L', 'O', 'N', 'E'};
-
 static const struct whole_file kind = {.path = ALONE_PATH,
-                                       .path_new = ALONE_PATH_NEW,
-                                       .magic = magic,
+                                       .path_new = ALONE_PATH ".new",
+                                       .magic = "QRTALONE",
                                        .version = 1,
                                        .body_max = SURVEY_SIZE_MAX};
 
@@ -71,8 +69,7 @@ int force_single_node_finish(const struct recover_disk *disk, char *error, size_
 {
     struct recover_survey survey;
     struct buf body = {0};
-    uint16_t version = 0;
-    int err = whole_file_load(&kind, disk->files, &body, &version);
+    int err = whole_file_load(&kind, disk->files, &body);
     if (err == Q_OK) {
         err = recover_survey_read(buf_bytes(&body), &survey);
     }

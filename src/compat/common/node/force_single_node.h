@@ -21,8 +21,7 @@
 #include "node/control/disaster/recover.h"
 #include "node/parts.h"
 
-#define ALONE_PATH     "alone"
-#define ALONE_PATH_NEW "alone.new"
+#define ALONE_PATH "alone"
 
 /* Commits the decision by writing the survey file, and writes nothing else. No node may be running
  * on the directory. Returns Q_OK, or an error with its text; after an error nothing has changed. */

@@ -57,11 +57,9 @@ struct census {
 
 /* ---- the promise ---- */
 
-static const uint8_t magic[8] = {'Q', 'R', 'T', 'F', 'E', 'N', 'C', 'E'};
-
 static const struct whole_file kind = {.path = MAP_REBUILD_PATH,
-                                       .path_new = MAP_REBUILD_PATH_NEW,
-                                       .magic = magic,
+                                       .path_new = MAP_REBUILD_PATH ".new",
+                                       .magic = "QRTFENCE",
                                        .version = 1,
                                        .body_max = 8 + NODE_SET_ENCODED_MAX};
 
@@ -73,8 +71,7 @@ int map_rebuild_start(struct control *control, char *error, size_t error_size)
         return Q_OK;
     }
     struct buf body = {0};
-    uint16_t version = 0;
-    int err = whole_file_load(&kind, control->ctx->files, &body, &version);
+    int err = whole_file_load(&kind, control->ctx->files, &body);
     if (err == Q_OK) {
         struct reader r = reader_of(buf_bytes(&body));
         rebuild->promise_version = read_u64(&r);

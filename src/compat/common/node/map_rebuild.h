@@ -20,8 +20,7 @@
 #include "compat/common/node/member_probe.h"
 #include "node/control/membership/policy.h"
 
-#define MAP_REBUILD_PATH     "fenced"
-#define MAP_REBUILD_PATH_NEW "fenced.new"
+#define MAP_REBUILD_PATH "fenced"
 
 /* Loads the stored promise. Returns Q_OK, or the file's error with a text in `error`. */
 int map_rebuild_start(struct control *control, char *error, size_t error_size);

@@ -6,11 +6,9 @@
 
 #include <stdio.h>
 
-static const uint8_t magic[8] = {'Q', 'R', 'T', 'A', 'B', 'A', 'N', 'D'};
-
 static const struct whole_file kind = {.path = ABANDONED_PATH,
-                                       .path_new = ABANDONED_PATH_NEW,
-                                       .magic = magic,
+                                       .path_new = ABANDONED_PATH ".new",
+                                       .magic = "QRTABAND",
                                        .version = 1,
                                        .body_max = ABANDONED_TEXT_SIZE};
 
@@ -29,8 +27,7 @@ void abandoned_stop(struct node_context *ctx, const char *reason)
 int abandoned_check(struct files *files, char *error, size_t error_size)
 {
     struct buf reason = {0};
-    uint16_t version = 0;
-    int err = whole_file_load(&kind, files, &reason, &version);
+    int err = whole_file_load(&kind, files, &reason);
     if (err == Q_OK || err == Q_ECORRUPT) {
         /* A damaged marker still counts. */
         const struct bytes text = err == Q_OK

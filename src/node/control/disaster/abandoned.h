@@ -11,7 +11,6 @@
 #include "store/file.h"
 
 #define ABANDONED_PATH      "abandoned"
-#define ABANDONED_PATH_NEW  "abandoned.new"
 #define ABANDONED_TEXT_SIZE 1024
 
 /* Stores the marker with its reason, and fails the node with Q_EGONE. */

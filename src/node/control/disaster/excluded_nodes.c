@@ -43,11 +43,9 @@ struct excluded_nodes {
     uint64_t seek_at_ms; /* When excluded_nodes_tick is due. Not stored. */
 };
 
-static const uint8_t magic[8] = {'Q', 'R', 'T', 'A', 'F', 'T', 'E', 'R'};
-
 static const struct whole_file kind = {.path = EXCLUDED_NODES_PATH,
-                                       .path_new = EXCLUDED_NODES_PATH_NEW,
-                                       .magic = magic,
+                                       .path_new = EXCLUDED_NODES_PATH ".new",
+                                       .magic = "QRTAFTER",
                                        .version = 1,
                                        .body_max = 1 + LOST_MAX * LOST_SIZE_MAX};
 
@@ -90,8 +88,7 @@ static bool read_all(struct reader *r, struct excluded_nodes *out)
 static int load_file(struct files *files, struct excluded_nodes *out)
 {
     struct buf body = {0};
-    uint16_t version = 0;
-    int err = whole_file_load(&kind, files, &body, &version);
+    int err = whole_file_load(&kind, files, &body);
     if (err == Q_OK) {
         struct reader r = reader_of(buf_bytes(&body));
         err = read_all(&r, out) ? Q_OK : Q_ECORRUPT;

@@ -14,8 +14,7 @@
 #include "node/control/disaster/recover.h"
 #include "node/parts.h"
 
-#define EXCLUDED_NODES_PATH     "recovered"
-#define EXCLUDED_NODES_PATH_NEW "recovered.new"
+#define EXCLUDED_NODES_PATH "recovered"
 
 struct excluded_nodes; /* Owned by the node; NULL = no disaster recovery has run here. */
 

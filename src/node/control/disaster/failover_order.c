@@ -12,11 +12,9 @@
 /* As much as the body of an HTTP request can hold. */
 #define ORDER_SIZE_MAX VALUE_SIZE_MAX
 
-static const uint8_t magic[8] = {'Q', 'R', 'T', 'F', 'A', 'I', 'L', 'O'};
-
 static const struct whole_file file_kind = {.path = FAILOVER_PATH,
-                                            .path_new = FAILOVER_PATH_NEW,
-                                            .magic = magic,
+                                            .path_new = FAILOVER_PATH ".new",
+                                            .magic = "QRTFAILO",
                                             .version = 1,
                                             .body_max = ORDER_SIZE_MAX};
 
@@ -113,8 +111,7 @@ int failover_order_load(struct files *files,
                         char *error,
                         size_t error_size)
 {
-    uint16_t version = 0;
-    int err = whole_file_load(&file_kind, files, body, &version);
+    int err = whole_file_load(&file_kind, files, body);
     if (err == Q_ENOTFOUND) {
         *out_order = (struct failover_order){.kind = FAILOVER_NONE};
         return Q_OK;

@@ -11,8 +11,7 @@
 #include "core/cluster/map.h"
 #include "store/file.h"
 
-#define FAILOVER_PATH     "failover"
-#define FAILOVER_PATH_NEW "failover.new"
+#define FAILOVER_PATH "failover"
 
 /* The values are stored and sent. */
 enum failover_kind {

@@ -13,11 +13,9 @@
 /* The cluster id, and a record for each peer and each replica's peer. */
 #define WITNESSED_SIZE_MAX ((size_t)16 * 1024 * 1024)
 
-static const uint8_t magic[8] = {'Q', 'R', 'T', 'W', 'I', 'T', 'N', 'S'};
-
 static const struct whole_file witnessed_kind = {.path = WITNESSED_PATH,
-                                                 .path_new = WITNESSED_PATH_NEW,
-                                                 .magic = magic,
+                                                 .path_new = WITNESSED_PATH ".new",
+                                                 .magic = "QRTWITNS",
                                                  .version = 1,
                                                  .body_max = WITNESSED_SIZE_MAX};
 
@@ -43,8 +41,7 @@ static void store_or_retry(struct control *control)
 void witnessed_load(struct control *control)
 {
     struct buf body = {0};
-    uint16_t version = 0;
-    const int err = whole_file_load(&witnessed_kind, control->ctx->files, &body, &version);
+    const int err = whole_file_load(&witnessed_kind, control->ctx->files, &body);
     struct reader r = reader_of(buf_bytes(&body));
     if (err != Q_OK && err != Q_ENOTFOUND) {
         log_event(LOG_WARN, "recovered_unreadable", "file=%s reason=\"%s\"", WITNESSED_PATH,

@@ -13,8 +13,7 @@
 
 #include <stdint.h>
 
-#define WITNESSED_PATH     "witnessed"
-#define WITNESSED_PATH_NEW "witnessed.new"
+#define WITNESSED_PATH "witnessed"
 
 /* Durable when it returns Q_OK. Q_EIO, Q_ENOSPC. */
 int witnessed_store(struct control *control);

@@ -22,7 +22,6 @@
 #include "store/file.h"
 
 #define REMOVAL_PATH        "removed"
-#define REMOVAL_PATH_NEW    "removed.new"
 #define NEXT_MAP_PATH       "map.next"
 #define REMOVAL_MEMBERS_MAX 5
 

@@ -16,19 +16,15 @@
 #define IS_REDUNDANT  8U
 #define BODY_SIZE_MAX (18 + (size_t)REMOVAL_MEMBERS_MAX * WHO_SIZE_MAX)
 
-static const uint8_t magic[8] = {'Q', 'R', 'T', 'R', 'E', 'M', 'O', 'V'};
-
 static const struct whole_file kind = {.path = REMOVAL_PATH,
-                                       .path_new = REMOVAL_PATH_NEW,
-                                       .magic = magic,
+                                       .path_new = REMOVAL_PATH ".new",
+                                       .magic = "QRTREMOV",
                                        .version = 1,
                                        .body_max = BODY_SIZE_MAX};
 
-static const uint8_t next_map_magic[8] = {'Q', 'R', 'T', 'N', 'X', 'M', 'A', 'P'};
-
 static const struct whole_file next_map_kind = {.path = NEXT_MAP_PATH,
                                                 .path_new = VIEW_PATH_NEW,
-                                                .magic = next_map_magic,
+                                                .magic = "QRTNXMAP",
                                                 .version = 1,
                                                 .body_max = CLUSTER_MAP_ENCODED_MAX};
 
@@ -76,8 +72,7 @@ bool removal_decode(struct bytes body, struct removal *out_removal)
 int removal_load(struct files *files, struct removal *out_removal)
 {
     struct buf body = {0};
-    uint16_t version = 0;
-    int err = whole_file_load(&kind, files, &body, &version);
+    int err = whole_file_load(&kind, files, &body);
     if (err == Q_OK && !removal_decode(buf_bytes(&body), out_removal)) {
         err = Q_ECORRUPT;
     }
@@ -128,8 +123,7 @@ int removal_store_next_map(struct files *files, const struct cluster_map *map)
 int removal_find_next_map(struct files *files)
 {
     struct buf body = {0};
-    uint16_t version = 0;
-    const int err = whole_file_load(&next_map_kind, files, &body, &version);
+    const int err = whole_file_load(&next_map_kind, files, &body);
     buf_deinit(&body);
     return err == Q_ECORRUPT ? Q_OK : err; /* Even a damaged file asks for the copy. */
 }
@@ -150,11 +144,10 @@ int removal_mark_copy(struct files *copy)
 int removal_take_next_map(struct files *files)
 {
     struct buf body = {0};
-    uint16_t version = 0;
     struct cluster_map *next = map_new();
     int err = Q_OK;
     /* Without a readable file, the node gets the map from its peers again. */
-    if (whole_file_load(&next_map_kind, files, &body, &version) == Q_OK &&
+    if (whole_file_load(&next_map_kind, files, &body) == Q_OK &&
         map_merge(next, buf_bytes(&body)) == Q_OK) {
         err = store_if_newer(files, next);
     }

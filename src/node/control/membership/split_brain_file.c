@@ -6,11 +6,9 @@
 
 #define BODY_SIZE_MAX (16 + FOREIGN_CLUSTERS_ENCODED_MAX)
 
-static const uint8_t magic[8] = {'Q', 'R', 'T', 'C', 'L', 'A', 'I', 'M'};
-
 static const struct whole_file kind = {.path = SPLIT_BRAIN_PATH,
-                                       .path_new = SPLIT_BRAIN_PATH_NEW,
-                                       .magic = magic,
+                                       .path_new = SPLIT_BRAIN_PATH ".new",
+                                       .magic = "QRTCLAIM",
                                        .version = 1,
                                        .body_max = BODY_SIZE_MAX};
 
@@ -20,8 +18,7 @@ int split_brain_file_load(struct files *files,
                           struct foreign_clusters *out_foreign)
 {
     struct buf body = {0};
-    uint16_t version = 0;
-    int err = whole_file_load(&kind, files, &body, &version);
+    int err = whole_file_load(&kind, files, &body);
     if (err == Q_OK) {
         struct reader r = reader_of(buf_bytes(&body));
         const uint64_t owner = read_u64(&r);

@@ -7,8 +7,7 @@
 #include "core/cluster/boot/claim.h"
 #include "store/file.h"
 
-#define SPLIT_BRAIN_PATH     "clusters"
-#define SPLIT_BRAIN_PATH_NEW "clusters.new"
+#define SPLIT_BRAIN_PATH "clusters"
 
 /* Returns Q_OK, Q_ECORRUPT, Q_EIO or Q_ENOTFOUND. A file of another cluster, as after a disaster
  * recovery, counts as not found. */

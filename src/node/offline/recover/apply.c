@@ -30,11 +30,9 @@
 
 #define KEPT_PATH_MAX 48
 
-static const uint8_t magic[8] = {'Q', 'R', 'T', 'O', 'R', 'D', 'E', 'R'};
-
 static const struct whole_file order_kind = {.path = RECOVER_ORDER_PATH,
                                              .path_new = RECOVER_ORDER_PATH_NEW,
-                                             .magic = magic,
+                                             .magic = "QRTORDER",
                                              .version = 1,
                                              .body_max = 8};
 
@@ -62,8 +60,7 @@ static int set_error(const struct recover_job *rescue, const char *what, int err
 static int load_order(struct recover_job *rescue)
 {
     struct buf body = {0};
-    uint16_t version = 0;
-    int err = whole_file_load(&order_kind, rescue->disk->files, &body, &version);
+    int err = whole_file_load(&order_kind, rescue->disk->files, &body);
     struct reader r = reader_of(buf_bytes(&body));
     const uint64_t hash = read_u64(&r);
     buf_deinit(&body);
@@ -95,52 +92,15 @@ static int store_order(const struct recover_job *rescue)
 
 /* ---- copies of the old identity and map ---- */
 
-static int read_whole(struct files *files, const char *path, struct buf *out)
-{
-    struct file *file = NULL;
-    uint64_t size = 0;
-    size_t got = 0;
-    int err = files->open(files->context, path, false, &file);
-    if (err != Q_OK) {
-        return err;
-    }
-    err = files->size(files->context, file, &size);
-    if (err == Q_OK) {
-        err = files->read(files->context, file, 0, buf_reserve(out, (size_t)size), (size_t)size,
-                          &got);
-    }
-    files->close(files->context, file);
-    buf_added(out, got);
-    return err == Q_OK && got < size ? Q_EIO : err;
-}
-
-static int write_whole(struct files *files, const char *path, struct bytes contents)
-{
-    struct file *file = NULL;
-    int err = files->remove(files->context, path); /* Left by an earlier try. */
-    if (err == Q_OK || err == Q_ENOTFOUND) {
-        err = files->open(files->context, path, true, &file);
-    }
-    if (err != Q_OK) {
-        return err;
-    }
-    err = files->write(files->context, file, 0, contents);
-    if (err == Q_OK) {
-        err = files->sync(files->context, file);
-    }
-    files->close(files->context, file);
-    return err;
-}
-
 static int keep_copy(struct files *files, const char *directory, const char *path)
 {
     char kept[KEPT_PATH_MAX];
     const int length = snprintf(kept, sizeof kept, "%s/%s", directory, path);
     Q_CHECK(length > 0 && (size_t)length < sizeof kept);
     struct buf contents = {0};
-    int err = read_whole(files, path, &contents);
+    int err = whole_file_read(files, path, UINT64_MAX, &contents);
     if (err == Q_OK) {
-        err = write_whole(files, kept, buf_bytes(&contents));
+        err = whole_file_write(files, kept, buf_bytes(&contents));
     }
     buf_deinit(&contents);
     return err == Q_ENOTFOUND ? Q_OK : err; /* A founding node has no map file at first. */

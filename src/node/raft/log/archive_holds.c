@@ -27,7 +27,7 @@ enum kind { KIND_HOLDS, KIND_VERSIONS, KIND_VERSIONS_BACK };
 
 static const struct whole_file FILE_KIND = {.path = "archives",
                                             .path_new = "archives.new",
-                                            .magic = (const uint8_t *)"QUORARCH",
+                                            .magic = "QUORARCH",
                                             .version = 1,
                                             .body_max = (size_t)16 * 1024 * 1024};
 
@@ -361,8 +361,7 @@ int archive_holds_fail_to_read(const char *path, char *error, size_t error_size)
 int archive_holds_load(struct groups *groups, char *error, size_t error_size)
 {
     struct buf body = {0};
-    uint16_t version = 0;
-    const int err = whole_file_load(&FILE_KIND, groups->ctx->files, &body, &version);
+    const int err = whole_file_load(&FILE_KIND, groups->ctx->files, &body);
     if (err == Q_OK) {
         struct reader r = reader_of(buf_bytes(&body));
         read_holds(groups, &r);

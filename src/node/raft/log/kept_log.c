@@ -13,7 +13,7 @@
 
 static const struct whole_file FILE_KIND = {.path = "archives.kept",
                                             .path_new = "archives.kept.new",
-                                            .magic = (const uint8_t *)"QUORKEPT",
+                                            .magic = "QUORKEPT",
                                             .version = 1,
                                             .body_max = (size_t)64 * 1024 * 1024};
 
@@ -114,8 +114,7 @@ int kept_log_load(struct groups *groups, char *error, size_t error_size)
 {
     struct node_context *ctx = groups->ctx;
     struct buf body = {0};
-    uint16_t version = 0;
-    int err = whole_file_load(&FILE_KIND, ctx->files, &body, &version);
+    int err = whole_file_load(&FILE_KIND, ctx->files, &body);
     groups->kept_log.has_file = err != Q_ENOTFOUND;
     struct reader r = reader_of(buf_bytes(&body));
     /* A disaster recovery replaces the cluster's id, and may rewrite its logs. */

@@ -25,7 +25,7 @@
 #define GATHER_SIZE ((size_t)1024 * 1024)
 #define GATHER_MS   50
 
-static const uint8_t MAGIC[8] = {'Q', 'U', 'O', 'R', 'S', 'N', 'P', '4'};
+static const char MAGIC[] = "QUORSNP4";
 static const struct whole_file PROGRESS_FILE = {INGEST_DIRECTORY "/progress",
                                                 INGEST_DIRECTORY "/new", MAGIC, PROGRESS_FORMAT,
                                                 PROGRESS_SIZE_MAX};
@@ -84,8 +84,7 @@ static int store_record(const struct staging_job *job, const struct whole_file *
 static int load_ingest(struct files *files, struct snapshot_progress *out_end)
 {
     struct buf body = {0};
-    uint16_t version = 0;
-    const int err = whole_file_load(&INGEST_FILE, files, &body, &version);
+    const int err = whole_file_load(&INGEST_FILE, files, &body);
     struct reader r = reader_of(buf_bytes(&body));
     *out_end = snapshot_progress_read(&r);
     const bool is_valid = reader_is_done(&r) && out_end->part_count > 0;
@@ -97,10 +96,9 @@ static int load_ingest(struct files *files, struct snapshot_progress *out_end)
 static int load_parts(struct staging_job *job)
 {
     struct buf body = {0};
-    uint16_t version = 0;
     snapshot_parts_clear(&job->parts);
-    int err = whole_file_load(&PROGRESS_FILE, job->files, &body, &version);
-    if (err == Q_OK && version < PROGRESS_FORMAT) {
+    int err = whole_file_load(&PROGRESS_FILE, job->files, &body);
+    if (err == Q_ESTALE) {
         err = Q_ENOTFOUND;
     } else if (err == Q_OK && !snapshot_parts_read(buf_bytes(&body), &job->parts)) {
         err = Q_ECORRUPT;

@@ -6,27 +6,21 @@
 
 #define BODY_SIZE_MAX (8 + 8 + FOUNDING_VOTE_ENCODED_MAX)
 
-static const uint8_t magic[8] = {'Q', 'R', 'T', 'F', 'O', 'U', 'N', 'D'};
-
 static const struct whole_file kind = {.path = FOUNDING_PATH,
-                                       .path_new = FOUNDING_PATH_NEW,
-                                       .magic = magic,
+                                       .path_new = FOUNDING_PATH ".new",
+                                       .magic = "QRTFOUND",
                                        .version = 1,
                                        .body_max = BODY_SIZE_MAX};
 
-static const uint8_t known_magic[8] = {'Q', 'R', 'T', 'K', 'N', 'O', 'W', 'N'};
-
 static const struct whole_file known_kind = {.path = KNOWN_CLUSTER_PATH,
-                                             .path_new = KNOWN_CLUSTER_PATH_NEW,
-                                             .magic = known_magic,
+                                             .path_new = KNOWN_CLUSTER_PATH ".new",
+                                             .magic = "QRTKNOWN",
                                              .version = 1,
                                              .body_max = 8 + KNOWN_CLUSTER_ENCODED_MAX};
 
-static const uint8_t members_magic[8] = {'Q', 'R', 'T', 'M', 'E', 'M', 'B', 'S'};
-
 static const struct whole_file members_kind = {.path = KNOWN_MEMBERS_PATH,
-                                               .path_new = KNOWN_MEMBERS_PATH_NEW,
-                                               .magic = members_magic,
+                                               .path_new = KNOWN_MEMBERS_PATH ".new",
+                                               .magic = "QRTMEMBS",
                                                .version = 1,
                                                .body_max = KNOWN_MEMBERS_ENCODED_MAX};
 
@@ -55,8 +49,7 @@ int founding_file_load(struct files *files,
                        struct founding_vote *out_vote)
 {
     struct buf body = {0};
-    uint16_t version = 0;
-    int result = whole_file_load(&kind, files, &body, &version);
+    int result = whole_file_load(&kind, files, &body);
     if (result == Q_OK) {
         result = read_body(buf_bytes(&body), nonce, list, out_vote);
     } else if (result == Q_ENOTFOUND) {
@@ -104,8 +97,7 @@ int founding_file_load_known(struct files *files,
                              struct known_cluster *out_cluster)
 {
     struct buf body = {0};
-    uint16_t version = 0;
-    int result = whole_file_load(&known_kind, files, &body, &version);
+    int result = whole_file_load(&known_kind, files, &body);
     if (result == Q_OK) {
         result = read_known(buf_bytes(&body), list, out_cluster);
     } else if (result == Q_ENOTFOUND) {
@@ -131,8 +123,7 @@ int founding_file_store_known(struct files *files,
 int founding_file_load_members(struct files *files, struct known_members *out_known)
 {
     struct buf body = {0};
-    uint16_t version = 0;
-    int result = whole_file_load(&members_kind, files, &body, &version);
+    int result = whole_file_load(&members_kind, files, &body);
     if (result == Q_OK) {
         struct reader r = reader_of(buf_bytes(&body));
         known_members_read(&r, out_known);

@@ -13,12 +13,9 @@
 #include "core/cluster/genesis.h"
 #include "store/file.h"
 
-#define FOUNDING_PATH          "founding"
-#define FOUNDING_PATH_NEW      "founding.new"
-#define KNOWN_CLUSTER_PATH     "known-cluster"
-#define KNOWN_CLUSTER_PATH_NEW "known-cluster.new"
-#define KNOWN_MEMBERS_PATH     "known-members"
-#define KNOWN_MEMBERS_PATH_NEW "known-members.new"
+#define FOUNDING_PATH      "founding"
+#define KNOWN_CLUSTER_PATH "known-cluster"
+#define KNOWN_MEMBERS_PATH "known-members"
 
 /* Loads the vote, or all zeros if there is none. Returns Q_OK, Q_ECORRUPT, Q_EIO, or Q_EINVAL if
  * the vote belongs to another nonce or list. */
