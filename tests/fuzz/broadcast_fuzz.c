@@ -141,7 +141,6 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     for (size_t i = 0; i < rig->call_count; i++) {
         Q_CHECK(rig->calls[i].is_done);
     }
-    upgrade_stop(&rig->links);
     disk_free(disk);
     buf_deinit(&rig->sent);
     heap_free(rig);

@@ -1,7 +1,6 @@
 #include "node/context/causal.h"
 
 #include "base/err.h"
-#include "core/leaderless/crdt/crdt.h"
 
 void causal_print(uint64_t cluster, const struct token *token, char out[CAUSAL_TEXT_MAX])
 {

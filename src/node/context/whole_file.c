@@ -5,7 +5,6 @@
 #include "base/err.h"
 #include "base/hash.h"
 #include "base/mark.h"
-#include "base/os/heap.h"
 
 #define MAGIC_SIZE 8
 #define HEAD_SIZE  14 /* Magic, version, size of the body. */

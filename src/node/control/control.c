@@ -16,7 +16,6 @@
 #include "node/control/rebalance/reconfiguration.h"
 #include "node/control/rebalance/resharding.h"
 #include "node/control/state.h"
-#include "node/groups/groups.h"
 #include "node/links/peers.h"
 #include "node/links/upgrade.h"
 #include "node/raft/log/archive_holds.h"
@@ -108,7 +107,7 @@ void control_free(struct control *control)
 {
     lifecycle_deinit(control);
     membership_deinit(control);
-    excluded_nodes_free(control);
+    heap_free(control->rescued);
     failover_deinit(control);
     rebalance_deinit(control);
     health_deinit(control);

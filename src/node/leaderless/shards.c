@@ -8,8 +8,8 @@
 
 #include "base/check.h"
 #include "base/err.h"
+#include "base/min_max.h"
 #include "base/os/heap.h"
-#include "base/os/log.h"
 #include "node/context/context.h"
 #include "node/groups/groups.h"
 #include "node/leaderless/hints/hints.h"
@@ -78,7 +78,7 @@ void leaderless_shards_free(struct leaderless_shards *shards)
     crdt_store_free(shards->merging);
     hints_free(shards->hints);
     heap_free(shards->operations);
-    conflicts_free(shards->conflicts);
+    heap_free(shards->conflicts);
     heap_free(shards);
 }
 
@@ -264,13 +264,9 @@ static void add_origins(struct leaderless_replica *replica)
 static void note_what_is_left(const struct leaderless_replica *replica)
 {
     struct leaderless_shards *shards = replica->shards;
-    const uint64_t due_ms = leaderless_purge_due_ms(replica);
-    if (due_ms != 0 && (shards->clean_at_ms == 0 || due_ms < shards->clean_at_ms)) {
-        shards->clean_at_ms = due_ms;
-    }
+    shards->clean_at_ms = min_nonzero(shards->clean_at_ms, leaderless_purge_due_ms(replica));
     for (size_t i = 0; i < replica->core.applied.count; i++) {
-        const hlc_time time = replica->core.origins[i].logged;
-        shards->newest = time > shards->newest ? time : shards->newest;
+        shards->newest = max_u64(shards->newest, replica->core.origins[i].logged);
     }
 }
 
@@ -564,13 +560,9 @@ uint64_t leaderless_shards_deadline(const struct leaderless_shards *shards)
     if (shards->count == 0) {
         return UINT64_MAX;
     }
-    const uint64_t scrub_ms = scrubs_deadline(shards);
-    uint64_t at_ms = rounds_deadline(shards);
-    at_ms = scrub_ms < at_ms ? scrub_ms : at_ms;
-    const uint64_t stranded_ms = stranded_deadline(shards);
-    at_ms = stranded_ms < at_ms ? stranded_ms : at_ms;
-    const uint64_t push_ms = leaderless_shards_push_deadline(shards);
-    at_ms = push_ms < at_ms ? push_ms : at_ms;
+    uint64_t at_ms = min_u64(rounds_deadline(shards), scrubs_deadline(shards));
+    at_ms = min_u64(at_ms, stranded_deadline(shards));
+    at_ms = min_u64(at_ms, leaderless_shards_push_deadline(shards));
     const uint64_t clean_at_ms = shards->clean_at_ms - (uint64_t)shards->clock.offset_ms;
     if (leaderless_shards_pace_ms(shards) > 0) {
         at_ms = shards->beat_at_ms < at_ms ? shards->beat_at_ms : at_ms;

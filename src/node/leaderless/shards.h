@@ -214,7 +214,7 @@ void leaderless_make_stream_room(struct leaderless_replica *replica,
 
 /* Queues a message about a shard; leaderless_shards_flush sends all messages to one peer together.
  * The caller appends the `tail_size` bytes that follow the message to the returned buffer
- * (leaderless_append_record). Returns NULL when the message cannot be sent. */
+ * (buf_append_sized). Returns NULL when the message cannot be sent. */
 struct buf *leaderless_send(struct leaderless_shards *shards,
                             node_id to,
                             group_id group,
@@ -225,7 +225,6 @@ struct buf *leaderless_send_bytes(struct leaderless_shards *shards,
                                   node_id to,
                                   group_id group,
                                   size_t size);
-void leaderless_append_record(struct buf *out, struct bytes record);
 void leaderless_shards_flush(struct leaderless_shards *shards);
 
 /* ---- replication.c ---- */

@@ -1,6 +1,7 @@
 #include "node/links/broadcast.h"
 
 #include "base/check.h"
+#include "base/min_max.h"
 #include "base/os/heap.h"
 #include "node/context/context.h"
 #include "node/links/incarnation_order.h"
@@ -229,8 +230,7 @@ static void send_batch(struct links *links, struct exchange *exchange)
     buf_append_uint(out, exchange->sent - exchange->acknowledged, 4);
     for (uint64_t number = exchange->acknowledged + 1; number <= exchange->sent; number++) {
         const struct message *message = message_at(all, number);
-        buf_append_uint(out, message->size, 4);
-        buf_append(out, bytes_of(message->data, message->size));
+        buf_append_sized(out, bytes_of(message->data, message->size));
     }
     links_send_end(links, exchange->id);
 }
@@ -283,9 +283,7 @@ static uint64_t last_settled(const struct broadcasts *all)
     uint64_t last = all->last;
     for (size_t i = 0; i < all->exchange_count; i++) {
         const struct exchange *exchange = &all->exchanges[i];
-        const uint64_t own =
-            exchange->acknowledged > exchange->excused ? exchange->acknowledged : exchange->excused;
-        last = own < last ? own : last;
+        last = min_u64(last, max_u64(exchange->acknowledged, exchange->excused));
     }
     return last;
 }
@@ -300,8 +298,7 @@ static uint64_t keep_until_ms(const struct links *links)
         return until_ms;
     }
     for (size_t i = 0; i < links_peer_count(links); i++) {
-        const uint64_t busy_until_ms = links_peer_at(links, i)->busy_until_ms;
-        until_ms = busy_until_ms > until_ms ? busy_until_ms : until_ms;
+        until_ms = max_u64(until_ms, links_peer_at(links, i)->busy_until_ms);
     }
     return until_ms;
 }
@@ -318,8 +315,7 @@ void broadcasts_turn(struct links *links)
     for (size_t i = 0; i < all->exchange_count; i++) {
         struct exchange *exchange = &all->exchanges[i];
         exchange_turn(links, exchange);
-        acknowledged =
-            exchange->acknowledged < acknowledged ? exchange->acknowledged : acknowledged;
+        acknowledged = min_u64(acknowledged, exchange->acknowledged);
         has_silent |= exchange->is_silent;
     }
     end_up_to(all, last_settled(all));
@@ -355,8 +351,7 @@ uint64_t broadcasts_deadline(const struct links *links)
         at_ms = keep_until_ms(links);
     }
     for (size_t i = 0; i < all->exchange_count; i++) {
-        const uint64_t due_ms = exchange_deadline(links, &all->exchanges[i]);
-        at_ms = due_ms < at_ms ? due_ms : at_ms;
+        at_ms = min_u64(at_ms, exchange_deadline(links, &all->exchanges[i]));
     }
     return at_ms > links->ctx->now_ms ? at_ms : links->ctx->now_ms;
 }

@@ -9,7 +9,7 @@
 #define LOST_DISK 2u
 #define HAS_ALIAS 4u
 
-static void read_address(struct reader *r, struct cluster_address *out_address)
+void join_address_read(struct reader *r, struct cluster_address *out_address)
 {
     const struct bytes text = read_bytes(r, read_u16(r));
     r->failed = r->failed || cluster_address_set(out_address, text) != Q_OK;
@@ -32,7 +32,7 @@ void join_request_read(struct reader *r, struct join_request *out_wish)
     const uint8_t flags = read_u8(r);
     struct cluster_address alias = {0};
     if ((flags & HAS_ALIAS) != 0) {
-        read_address(r, &alias);
+        join_address_read(r, &alias);
     }
     const struct bytes body = read_bytes(r, reader_left(r));
     struct cluster_command command;
@@ -92,8 +92,7 @@ void join_answer_read(struct reader *r, struct join_answer *out_answer)
         r->failed = true;
         return;
     }
-    memcpy(out_answer->text, text.data, text.size);
-    out_answer->text[text.size] = '\0';
+    bytes_to_text(text, out_answer->text, sizeof out_answer->text);
 }
 
 void join_who_write(struct writer *w, const struct cluster_address *address)
@@ -105,7 +104,7 @@ void join_who_write(struct writer *w, const struct cluster_address *address)
 
 void join_who_read(struct reader *r, struct cluster_address *out_address)
 {
-    read_address(r, out_address);
+    join_address_read(r, out_address);
     r->failed = r->failed || reader_left(r) > 0;
 }
 
@@ -114,7 +113,7 @@ void join_who_read_with_alias(struct reader *r,
                               struct cluster_address *out_alias)
 {
     *out_alias = (struct cluster_address){0};
-    read_address(r, out_address);
+    join_address_read(r, out_address);
     if (!r->failed && reader_left(r) > 0) {
         join_who_read(r, out_alias);
     }

@@ -10,7 +10,6 @@
 #include "node/links/nonmembers.h"
 #include "node/links/pieces.h"
 #include "node/links/private.h"
-#include "node/links/upgrade.h"
 
 /* A node that should be in the table. */
 struct wanted {
@@ -224,7 +223,6 @@ void links_free(struct links *links)
     broadcasts_deinit(links);
     peers_deinit(links);
     nonmembers_forget(links);
-    upgrade_stop(links);
     pieces_free(links->pieces);
     heap_free(links);
 }

@@ -1,5 +1,6 @@
 #include "node/links/pieces.h"
 
+#include "base/array.h"
 #include "base/mark.h"
 #include "base/min_max.h"
 #include "base/os/heap.h"
@@ -80,8 +81,7 @@ struct pieces *pieces_new(void)
 static void drop_first(struct lane *lane, uint64_t now_ms)
 {
     buf_deinit(&lane->queue[0].message);
-    lane->count--;
-    memmove(lane->queue, lane->queue + 1, lane->count * sizeof lane->queue[0]);
+    ARRAY_REMOVE(lane->queue, lane->count, 0, 1);
     lane->taken = 0;
     lane->is_polling = false;
     lane->sent_at_ms = 0;

@@ -6,6 +6,13 @@
 #include "node/links/nonmembers.h"
 #include "node/links/peers.h"
 
+struct upgrade {
+    /* The data directory's version. The cluster is known, from the map or from a peer's header, to
+     * be finalized at least at this version. */
+    uint16_t version;
+    uint64_t announce_at_ms;
+};
+
 struct links {
     struct node_context *ctx; /* Borrowed. */
     struct links_events events;
@@ -15,7 +22,7 @@ struct links {
     uint64_t peers_version; /* Counts changes of the peers and the nonmembers. */
     struct nonmembers nonmembers;
     struct cluster_clock clock;
-    struct upgrade *upgrade;       /* Owned. */
+    struct upgrade upgrade;
     struct pieces *pieces;         /* Owned. */
     struct broadcasts *broadcasts; /* Owned. */
 };

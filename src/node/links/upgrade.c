@@ -1,7 +1,6 @@
 #include "node/links/upgrade.h"
 
 #include "base/check.h"
-#include "base/os/heap.h"
 #include "base/os/log.h"
 #include "node/context/context.h"
 #include "node/context/data_version.h"
@@ -10,13 +9,6 @@
 #include "node/links/private.h"
 
 #include <stdio.h>
-
-struct upgrade {
-    /* The data directory's version. The cluster is known, from the map or from a peer's header, to
-     * be finalized at least at this version. */
-    uint16_t version;
-    uint64_t announce_at_ms;
-};
 
 /* ---- the version gate ---- */
 
@@ -34,7 +26,6 @@ bool node_has_version(const struct node_context *ctx, uint16_t cluster_version)
 
 int upgrade_start(struct links *links, char *error, size_t error_size)
 {
-    links->upgrade = heap_alloc(sizeof *links->upgrade);
     uint16_t version = 0;
     const int err = data_version_load(links->ctx->files, &version);
     if (err == Q_OK && version > links->ctx->options.version_max) {
@@ -48,24 +39,18 @@ int upgrade_start(struct links *links, char *error, size_t error_size)
                        DATA_VERSION_PATH, err_text(err));
         return err;
     }
-    links->upgrade->version = version;
+    links->upgrade.version = version;
     return Q_OK;
-}
-
-void upgrade_stop(struct links *links)
-{
-    heap_free(links->upgrade);
-    links->upgrade = NULL;
 }
 
 static int raise_version(struct links *links, uint16_t version)
 {
-    if (version <= links->upgrade->version || links->ctx->options.is_in_jar) {
+    if (version <= links->upgrade.version || links->ctx->options.is_in_jar) {
         return Q_OK;
     }
     const int err = data_version_raise(links->ctx->files, version);
     if (err == Q_OK) {
-        links->upgrade->version = version;
+        links->upgrade.version = version;
     }
     return err;
 }
@@ -95,7 +80,7 @@ static void follow_peer(struct links *links, uint16_t version)
 
 uint16_t upgrade_required_version(const struct links *links)
 {
-    return links->upgrade->version;
+    return links->upgrade.version;
 }
 
 /* ---- announcing ---- */
@@ -119,7 +104,7 @@ void upgrade_turn(struct links *links)
     if (links->ctx->now_ms < upgrade_deadline(links)) {
         return;
     }
-    links->upgrade->announce_at_ms = links->ctx->now_ms + UPGRADE_ANNOUNCE_EVERY_MS;
+    links->upgrade.announce_at_ms = links->ctx->now_ms + UPGRADE_ANNOUNCE_EVERY_MS;
     for (size_t i = 0; i < links->peer_count; i++) {
         announce_version(links, links->peers[i]->id);
     }
@@ -127,7 +112,7 @@ void upgrade_turn(struct links *links)
 
 uint64_t upgrade_deadline(const struct links *links)
 {
-    return is_pending(links->ctx) ? links->upgrade->announce_at_ms : UINT64_MAX;
+    return is_pending(links->ctx) ? links->upgrade.announce_at_ms : UINT64_MAX;
 }
 
 uint16_t upgrade_header_version(const struct links *links, enum peer_message_type type)
@@ -136,7 +121,7 @@ uint16_t upgrade_header_version(const struct links *links, enum peer_message_typ
         return 0;
     }
     const uint16_t version =
-        type == PEER_JOIN ? links->ctx->options.version_max : links->upgrade->version;
+        type == PEER_JOIN ? links->ctx->options.version_max : links->upgrade.version;
     return version > DATA_VERSION_EMPTY ? version : 0;
 }
 
@@ -154,7 +139,7 @@ static void note_support(struct links *links,
     if (incarnation != peer->version_incarnation) {
         peer->version_incarnation = incarnation;
         peer->version_max = 0;
-        links->upgrade->announce_at_ms =
+        links->upgrade.announce_at_ms =
             links->ctx->now_ms; /* The restarted peer needs our announcement. */
     }
     if (version != 0 && version >= peer->version_max) {
@@ -177,7 +162,7 @@ static void refuse_peer(struct links *links, struct peer *peer, uint64_t incarna
         log_event(LOG_WARN, "peer_version_refused",
                   "node=%u address=\"%s\" cluster_version=%u reason=\"it has not announced support "
                   "for this version; if that lasts, upgrade it\"",
-                  peer->id, peer->address.text, links->upgrade->version);
+                  peer->id, peer->address.text, links->upgrade.version);
     }
 }
 
@@ -195,7 +180,7 @@ bool upgrade_admits(struct links *links,
     /* Later releases may append to an announcement. */
     const uint16_t stated = header->type == PEER_VERSION ? read_u16(r) : header->cluster_version;
     note_support(links, peer, header->from_incarnation, stated);
-    const uint16_t required = links->upgrade->version;
+    const uint16_t required = links->upgrade.version;
     const bool has_announced =
         header->from_incarnation == peer->version_incarnation && peer->version_max >= required;
     if (stated >= required || has_announced) {

@@ -44,7 +44,6 @@ bool node_finalize_command(const struct links *links,
 
 /* Reads the version of the data directory. Q_OK or Q_EIO. */
 int upgrade_start(struct links *links, char *error, size_t error_size);
-void upgrade_stop(struct links *links);
 #define UPGRADE_WRITE_FAILED "writing the file VERSION of the data directory failed"
 /* Raises the version of the data directory to that of the map, and at least to
  * CLUSTER_VERSION_MIN. Sets ctx->has_old_map. Call it before anything is stored or sent under a new

@@ -2,6 +2,7 @@
  * back (excluded_nodes.h). */
 #include "node/control/disaster/excluded_nodes.h"
 
+#include "base/array.h"
 #include "base/check.h"
 #include "base/err.h"
 #include "base/os/heap.h"
@@ -56,12 +57,10 @@ static void write_all(struct writer *w, const struct excluded_nodes *rescued)
     write_u8(w, (uint8_t)rescued->count);
     for (size_t i = 0; i < rescued->count; i++) {
         const struct excluded_node *lost = &rescued->lost[i];
-        const struct bytes address = cluster_address_bytes(&lost->address);
         write_u64(w, lost->cluster_id);
         write_u32(w, lost->id);
         write_u64(w, lost->nonce);
-        write_u16(w, (uint16_t)address.size);
-        write_bytes(w, address);
+        join_who_write(w, &lost->address);
     }
 }
 
@@ -76,10 +75,7 @@ static bool read_all(struct reader *r, struct excluded_nodes *out)
         lost->cluster_id = read_u64(r);
         lost->id = read_u32(r);
         lost->nonce = read_u64(r);
-        const size_t size = read_u16(r);
-        if (cluster_address_set(&lost->address, read_bytes(r, size)) != Q_OK) {
-            return false;
-        }
+        join_address_read(r, &lost->address);
     }
     return reader_is_done(r);
 }
@@ -105,8 +101,7 @@ static void add_node(struct excluded_nodes *rescued, const struct excluded_node 
         }
     }
     if (rescued->count == LOST_MAX) {
-        rescued->count--;
-        memmove(&rescued->lost[0], &rescued->lost[1], rescued->count * sizeof rescued->lost[0]);
+        ARRAY_REMOVE(rescued->lost, rescued->count, 0, 1);
     }
     rescued->lost[rescued->count++] = *lost;
 }
@@ -199,12 +194,6 @@ int excluded_nodes_load(struct control *control, char *error, size_t error_size)
     }
     control->rescued = rescued;
     return Q_OK;
-}
-
-void excluded_nodes_free(struct control *control)
-{
-    heap_free(control->rescued);
-    control->rescued = NULL;
 }
 
 /* ---- excluded nodes that come back ---- */

@@ -28,7 +28,6 @@ int recover_order_find(struct files *files);
  * finished, and Q_EGONE if the directory was abandoned (node/control/disaster/abandoned.h), each
  * with a message in `error`. */
 int excluded_nodes_load(struct control *control, char *error, size_t error_size);
-void excluded_nodes_free(struct control *control);
 
 /* Call when a message arrives from a node of another cluster. */
 void excluded_nodes_on_message(struct control *control, node_id from, uint64_t cluster_id);

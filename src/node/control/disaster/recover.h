@@ -156,6 +156,9 @@ int recover_plan_make(struct recover_survey *surveys,
 void recover_plan_deinit(struct recover_plan *plan);
 /* Returns NULL if the node was not surveyed. */
 const struct recover_survey *recover_plan_survey(const struct recover_plan *plan, node_id id);
+/* The surveyed replica from which a Raft group continues; NULL if no survivor has one. */
+const struct recover_row *recover_source_row(const struct recover_plan *plan,
+                                             const struct recover_group *group);
 /* Compares two logs by how up to date they are in a Raft election. Returns <0, 0 or >0. */
 int recover_compare_logs(const struct recover_row *a, const struct recover_row *b);
 

@@ -54,9 +54,7 @@ void rejoin_notice_read(struct reader *r, struct rejoin_notice *out_notice)
     const uint8_t count = read_u8(r);
     r->failed = r->failed || lossless > 1 || count == 0 || count > REMOVAL_MEMBERS_MAX;
     while (!r->failed && out_notice->member_count < count) {
-        const struct bytes address = read_bytes(r, read_u16(r));
-        struct cluster_address *member = &out_notice->members[out_notice->member_count++];
-        r->failed = r->failed || cluster_address_set(member, address) != Q_OK;
+        join_address_read(r, &out_notice->members[out_notice->member_count++]);
     }
     r->failed = !reader_is_done(r) || out_notice->former_id == 0;
 }

@@ -4,7 +4,6 @@
 #include "node/control/health/reachability.h"
 #include "node/control/health/replica_health.h"
 #include "node/control/state.h"
-#include "node/router/router.h"
 
 size_t shard_replicas_needed(const struct cluster_map *map, const struct cluster_shard *shard)
 {

@@ -1,6 +1,7 @@
 #include "node/control/health/local_status.h"
 
 #include "base/check.h"
+#include "base/min_max.h"
 #include "base/os/heap.h"
 #include "node/context/context.h"
 #include "node/control/health/private.h"
@@ -121,11 +122,6 @@ static const struct raft_entry *first_command(const struct raft_log *log, raft_i
     return NULL;
 }
 
-static uint64_t elapsed_since(uint64_t then_ms, uint64_t now_ms)
-{
-    return now_ms > then_ms ? now_ms - then_ms : 0;
-}
-
 uint64_t node_group_lag_ms(const struct control *control, size_t place, node_id member)
 {
     Q_CHECK(place < groups_replica_count(control->groups));
@@ -137,15 +133,15 @@ uint64_t node_group_lag_ms(const struct control *control, size_t place, node_id 
     if (progress->match_index == 0) {
         lacked = progress->session != 0 ? progress->session : raft->term_start_index;
     }
-    const uint64_t led_ms = elapsed_since(raft->elected_at_ms, control->ctx->now_ms);
+    const uint64_t led_ms = minus_u64(control->ctx->now_ms, raft->elected_at_ms);
     const uint64_t least_ms = lacked <= raft->term_start_index ? led_ms : 0;
     const struct raft_entry *command = first_command(&raft->log, lacked);
     uint64_t age_ms = 0;
     if (command != NULL) {
-        age_ms = elapsed_since(shard_time_at(&replica->machine.time, command->hlc),
-                               cluster_clock_peek(control->links));
+        age_ms = minus_u64(cluster_clock_peek(control->links),
+                           shard_time_at(&replica->machine.time, command->hlc));
     } else if (progress->heard_at_ms > raft->elected_at_ms) {
-        age_ms = elapsed_since(progress->heard_at_ms, control->ctx->now_ms);
+        age_ms = minus_u64(control->ctx->now_ms, progress->heard_at_ms);
     }
     return age_ms > least_ms ? age_ms : least_ms;
 }
@@ -179,7 +175,7 @@ void health_deinit(struct control *control)
 {
     reachability_stop(control);
     survey_deinit(&control->health->survey);
-    move_progress_deinit(&control->health->moves);
+    buf_deinit(&control->health->moves.copies);
     heap_free(control->health->report.rows);
     heap_free(control->health);
 }

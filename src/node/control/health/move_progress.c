@@ -151,8 +151,3 @@ void move_progress_update(struct move_progress *progress, const struct control *
         *progress = (struct move_progress){0};
     }
 }
-
-void move_progress_deinit(struct move_progress *progress)
-{
-    buf_deinit(&progress->copies);
-}

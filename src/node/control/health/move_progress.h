@@ -30,6 +30,5 @@ struct moved_bytes node_moved_bytes(const struct control *control);
 
 /* Call it periodically. */
 void move_progress_update(struct move_progress *progress, const struct control *control);
-void move_progress_deinit(struct move_progress *progress);
 
 #endif

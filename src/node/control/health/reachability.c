@@ -15,7 +15,6 @@
 #include "node/leaderless/rounds/replica_choice.h"
 #include "node/links/peer_message.h"
 #include "node/links/peers.h"
-#include "node/raft/inspect/group_status.h"
 #include "node/raft/liveness.h"
 
 #define TICK_MS 250

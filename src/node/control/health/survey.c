@@ -1,7 +1,6 @@
 #include "node/control/health/survey.h"
 
-#include "base/array.h"
-#include "base/os/heap.h"
+#include "base/os/heap_array.h"
 #include "core/cluster/slot.h"
 #include "db/machine/keys.h"
 #include "node/context/context.h"
@@ -81,10 +80,7 @@ static void record_observation(struct update *update, const struct observation *
     }
     estimate_backlog(&row, now_ms, seen->left);
     struct survey *after = &update->after;
-    if (after->count == after->capacity) {
-        after->capacity = 2 * after->capacity + 8;
-        after->rows = heap_realloc(after->rows, after->capacity * sizeof *after->rows);
-    }
+    ARRAY_RESERVE(after->rows, after->count, after->capacity, 8);
     after->rows[after->count++] = row;
 }
 

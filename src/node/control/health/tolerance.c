@@ -4,7 +4,6 @@
 #include "node/context/facts.h"
 #include "node/control/health/availability.h"
 #include "node/control/state.h"
-#include "node/router/router.h"
 
 static size_t count_needed(const struct cluster_map *map, const struct cluster_shard *shard)
 {

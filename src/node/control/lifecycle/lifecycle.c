@@ -13,7 +13,6 @@
 #include "node/control/rebalance/reconfiguration.h"
 #include "node/control/rebalance/resharding.h"
 #include "node/control/state.h"
-#include "node/groups/disk_space.h"
 #include "node/groups/groups.h"
 #include "node/leaderless/shards.h"
 #include "node/links/peers.h"
@@ -277,6 +276,6 @@ void lifecycle_deinit(struct control *control)
         lifecycle_remove_replica(
             control, groups_replica_at(control->groups, groups_replica_count(control->groups) - 1));
     }
-    retire_deinit(control);
+    heap_free(control->lifecycle->retired);
     heap_free(control->lifecycle);
 }

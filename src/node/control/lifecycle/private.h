@@ -57,7 +57,6 @@ void retire_remember(struct control *control, group_id group, const struct group
 /* At startup: schedules the deletion of rows whose groups have left the cluster and have nothing in
  * the log. */
 int retire_find_rows(struct control *control, char *error, size_t error_size);
-void retire_deinit(struct control *control);
 
 /* startup.c */
 /* Starts a group's replica from engine and log, and adds it. */

@@ -17,6 +17,7 @@
  * (raft/retention/log_tails.h).
  */
 #include "base/check.h"
+#include "base/min_max.h"
 #include "base/os/heap_array.h"
 #include "base/os/log.h"
 #include "node/context/context.h"
@@ -87,13 +88,6 @@ static struct retired *add_retired(struct control *control, group_id group)
 void retire_remember(struct control *control, group_id group, const struct group_state *state)
 {
     add_retired(control, group)->state = *state;
-}
-
-void retire_deinit(struct control *control)
-{
-    heap_free(control->lifecycle->retired);
-    control->lifecycle->retired = NULL;
-    control->lifecycle->retired_count = 0;
 }
 
 /* ---- retiring ---- */
@@ -270,9 +264,7 @@ void retire_forget_group(struct control *control, group_id group)
 
 static uint64_t leave_at_ms(const struct replica *replica)
 {
-    const uint64_t heard_at_ms = replica->raft.leader_heard_at_ms;
-    const uint64_t since_ms = replica->leaving_since_ms;
-    return (heard_at_ms > since_ms ? heard_at_ms : since_ms) +
+    return max_u64(replica->raft.leader_heard_at_ms, replica->leaving_since_ms) +
            (uint64_t)SILENCES * replica->ctx->options.election_max_ms;
 }
 

@@ -230,17 +230,7 @@ static struct raft_configuration first_members(const struct node_context *ctx, g
 {
     const struct cluster_shard *shard = cluster_map_shard(ctx->view.map, group);
     Q_CHECK(shard != NULL);
-    const struct cluster_members *first = &shard->first;
-    struct raft_configuration members = {.voter_count = first->count};
-    for (size_t i = 0; i < first->count; i++) {
-        size_t place = i;
-        while (place > 0 && members.voters[place - 1] > first->nodes[i]) {
-            members.voters[place] = members.voters[place - 1];
-            place--;
-        }
-        members.voters[place] = first->nodes[i];
-    }
-    return members;
+    return reconfig_voters_only(&shard->first);
 }
 
 /* Returns the configuration as of the log's start. A log that fits has it in its STATE. A log that
@@ -299,7 +289,6 @@ static void fill_replica(struct replica *replica, struct startup_stream *stream)
 
 static int start(struct control *control,
                  struct startup_stream *stream,
-                 struct replica **out_replica,
                  char *error,
                  size_t error_size)
 {
@@ -333,7 +322,7 @@ static int start(struct control *control,
         (void)replica_save_state(replica, replica->raft.hard);
     }
     groups_add(control->groups, replica);
-    *out_replica = replica;
+    rollback_driver_start(replica);
     return Q_OK;
 }
 
@@ -345,12 +334,7 @@ int startup_start_replica(struct control *control,
 {
     struct startup_stream nothing = {.group = group};
     struct startup_stream *found = startup_find(startup, group);
-    struct replica *replica = NULL;
-    const int err = start(control, found != NULL ? found : &nothing, &replica, error, error_size);
-    if (err == Q_OK) {
-        rollback_driver_start(replica);
-    }
-    return err;
+    return start(control, found != NULL ? found : &nothing, error, error_size);
 }
 
 int startup_start_leaderless(struct control *control,
@@ -387,10 +371,5 @@ int startup_start_empty_replica(struct control *control,
     if (left != NULL) {
         stream.state = *left;
     }
-    struct replica *replica = NULL;
-    const int err = start(control, &stream, &replica, error, error_size);
-    if (err == Q_OK) {
-        rollback_driver_start(replica);
-    }
-    return err;
+    return start(control, &stream, error, error_size);
 }

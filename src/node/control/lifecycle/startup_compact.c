@@ -1,6 +1,5 @@
 /* Applies and drops old log entries while startup reads the log, to bound memory; see
  * startup_log.h. */
-#include "base/check.h"
 #include "base/os/heap.h"
 #include "db/machine/memory/long_entry.h"
 #include "node/control/lifecycle/startup_log.h"

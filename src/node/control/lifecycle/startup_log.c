@@ -166,9 +166,7 @@ static void load_entry(struct startup_stream *stream, const struct wal_entry *en
     *out = describe_record(entry);
     out->payload = bytes_of(NULL, 0);
     if (entry->payload.size > 0) {
-        struct payload *payload = payload_new(entry->payload.size);
-        memcpy(payload->data, entry->payload.data, payload->size);
-        out->payload = payload_bytes(payload);
+        out->payload = payload_bytes(payload_copy_of(entry->payload));
     }
 }
 

@@ -1,6 +1,5 @@
 #include "node/control/map/map_exchange.h"
 
-#include "base/check.h"
 #include "base/mark.h"
 #include "db/map_buf.h"
 #include "node/context/context.h"
@@ -10,7 +9,6 @@
 #include "node/groups/groups.h"
 #include "node/links/peer_message.h"
 #include "node/links/peers.h"
-#include "node/raft/inspect/group_status.h"
 
 /* Sends this node's map version. The peer answers if it has a newer map. */
 static bool request_map(struct control *control, node_id to)

@@ -1,6 +1,5 @@
 #include "node/control/map/map_group.h"
 
-#include "base/check.h"
 #include "base/mark.h"
 #include "base/os/heap.h"
 #include "base/os/log.h"

@@ -59,8 +59,7 @@ bool removal_decode(struct bytes body, struct removal *out_removal)
         return false;
     }
     for (size_t i = 0; i < removal.member_count; i++) {
-        const struct bytes address = read_bytes(&r, read_u16(&r));
-        r.failed = r.failed || cluster_address_set(&removal.members[i], address) != Q_OK;
+        join_address_read(&r, &removal.members[i]);
     }
     if (!reader_is_done(&r) || removal.cluster_id == 0) {
         return false;

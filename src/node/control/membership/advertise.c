@@ -4,23 +4,12 @@
 #include "base/hash.h"
 #include "base/mark.h"
 #include "base/min_max.h"
-#include "base/os/heap.h"
 #include "node/context/context.h"
 #include "node/control/membership/private.h"
 #include "node/control/state.h"
 #include "node/groups/groups.h"
 #include "node/links/peer_message.h"
 #include "node/links/peers.h"
-#include "node/raft/inspect/group_status.h"
-
-struct advertise_book {
-    uint64_t told_waiting_ms; /* When PEER_ADDRESSES was last sent. */
-    struct buf own;           /* Owned: this node's encoded list. */
-    uint64_t own_hash;
-    /* This process has become active. Peers must not learn of its start before it has passed the
-     * rollback check (docs/decisions/0013). */
-    bool may_speak;
-};
 
 /* ---- the list ---- */
 
@@ -48,8 +37,7 @@ static void read_text(struct reader *r, char *out, size_t out_size)
             return;
         }
     }
-    memcpy(out, text.data, text.size);
-    out[text.size] = '\0';
+    bytes_to_text(text, out, out_size);
 }
 
 static void write_address(struct writer *w, const struct client_address *address)
@@ -120,24 +108,10 @@ static uint64_t hash_of(struct bytes list)
 
 /* ---- stored addresses ---- */
 
-struct advertise_book *advertise_book_new(void)
-{
-    return heap_alloc(sizeof(struct advertise_book));
-}
-
-void advertise_book_free(struct advertise_book *book)
-{
-    if (book == NULL) {
-        return;
-    }
-    buf_deinit(&book->own);
-    heap_free(book);
-}
-
 void node_advertise(struct control *control, const struct client_address *addresses, size_t count)
 {
     Q_CHECK(count <= LISTENERS_MAX);
-    struct advertise_book *book = control->membership->about;
+    struct advertise_book *book = &control->membership->about;
     struct advertise_list list = {.count = count};
     memcpy(list.addresses, addresses, count * sizeof *addresses);
     buf_clear(&book->own);
@@ -156,7 +130,7 @@ size_t node_client_addresses(const struct control *control, node_id id, struct c
     const struct peer *peer = links_peer(control->links, id);
     const struct buf *kept = peer != NULL ? &peer->control->about.list : NULL;
     if (id == control->ctx->self) {
-        kept = &control->membership->about->own;
+        kept = &control->membership->about.own;
     }
     if (kept == NULL || buf_size(kept) == 0) {
         return 0;
@@ -179,7 +153,7 @@ static void send_about(struct control *control, const struct peer *to, bool asks
     }
     buf_append_uint(out, asks ? 1 : 0, 1);
     buf_append_uint(out, to->control->about.hash, 8);
-    buf_append(out, buf_bytes(&control->membership->about->own));
+    buf_append(out, buf_bytes(&control->membership->about.own));
     links_send_end(control->links, to->id);
 }
 
@@ -234,8 +208,8 @@ void advertise_receive(struct control *control, node_id from, struct reader *r)
         return;
     }
     about->confirmed = confirmed;
-    if (asks == 1 && control->membership->about->may_speak &&
-        control->membership->about->own_hash != 0) {
+    if (asks == 1 && control->membership->about.may_speak &&
+        control->membership->about.own_hash != 0) {
         send_about(control, peer, false);
     }
 }
@@ -243,7 +217,7 @@ void advertise_receive(struct control *control, node_id from, struct reader *r)
 /* Whether this peer must still be sent the list. */
 static bool is_owed(const struct control *control, const struct peer *peer)
 {
-    const struct advertise_book *book = control->membership->about;
+    const struct advertise_book *book = &control->membership->about;
     /* Two nodes that share no group exchange no other messages. Without an answer, this node would
      * never learn whether the peer has restarted, and would forward nothing to it. */
     const bool is_known = peer->control->about.confirmed == book->own_hash;
@@ -253,7 +227,7 @@ static bool is_owed(const struct control *control, const struct peer *peer)
 
 static uint64_t waiting_deadline(const struct control *control)
 {
-    const struct advertise_book *book = control->membership->about;
+    const struct advertise_book *book = &control->membership->about;
     if (book->may_speak || book->own_hash == 0) {
         return UINT64_MAX;
     }
@@ -262,7 +236,7 @@ static uint64_t waiting_deadline(const struct control *control)
 
 void advertise_tick(struct control *control)
 {
-    struct advertise_book *book = control->membership->about;
+    struct advertise_book *book = &control->membership->about;
     book->may_speak = book->may_speak || node_is_active(control->groups);
     if (control->ctx->now_ms >= waiting_deadline(control)) {
         book->told_waiting_ms = control->ctx->now_ms;

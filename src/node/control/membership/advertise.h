@@ -32,11 +32,6 @@ void advertise_list_write(struct writer *w, const struct advertise_list *list);
  * with addresses that a client could use. */
 void advertise_list_read(struct reader *r, struct advertise_list *out_list);
 
-/* This node's advertised addresses. Owned by the node. */
-struct advertise_book;
-struct advertise_book *advertise_book_new(void);
-void advertise_book_free(struct advertise_book *book);
-
 /* advertise_send schedules sending the list when a peer's connection comes up or, with `forgot`,
  * when the peer has restarted. */
 struct peer;

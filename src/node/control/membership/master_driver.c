@@ -16,7 +16,6 @@
 #include "node/control/state.h"
 #include "node/links/peer_health.h"
 #include "node/links/peers.h"
-#include "node/links/upgrade.h"
 #include "node/raft/inspect/group_status.h"
 #include "node/router/map/map_change.h"
 

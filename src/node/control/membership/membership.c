@@ -1,11 +1,11 @@
 /* Allocates and frees control->membership, and reports its status. */
 #include "node/control/membership/membership.h"
 
+#include "base/check.h"
 #include "base/os/heap.h"
 #include "core/cluster/boot/boot.h"
 #include "node/context/context.h"
 #include "node/context/old_data/old_map.h"
-#include "node/control/membership/advertise.h"
 #include "node/control/membership/join/join_handler.h"
 #include "node/control/membership/join/joining.h"
 #include "node/control/membership/policy.h"
@@ -17,17 +17,24 @@
 void membership_init(struct control *control)
 {
     control->membership = heap_alloc(sizeof *control->membership);
-    control->membership->about = advertise_book_new();
     join_handler_init(control);
 }
 
 void membership_deinit(struct control *control)
 {
-    advertise_book_free(control->membership->about);
+    buf_deinit(&control->membership->about.own);
     heap_free(control->membership->empty_check);
     heap_free(control->membership->fork.other);
     heap_free(control->membership->set_asides.entries);
     heap_free(control->membership);
+}
+
+struct cluster_address membership_own_address(const struct node_context *ctx)
+{
+    struct cluster_address self;
+    const int err = cluster_address_set(&self, bytes_of_text(ctx->options.self));
+    Q_CHECK(err == Q_OK); /* boot_driver_start has checked the address. */
+    return self;
 }
 
 void membership_text(const struct control *control, char *out, size_t size)

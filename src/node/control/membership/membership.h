@@ -10,6 +10,8 @@ struct known_cluster;
 
 void membership_init(struct control *control);
 void membership_deinit(struct control *control);
+/* The peer address that the node was started with. The map may have another. */
+struct cluster_address membership_own_address(const struct node_context *ctx);
 /* Whether the node is a founder, or wants to be one. */
 bool membership_has_list(const struct control *control);
 /* Whether the node may not found a cluster because it knows of one, but hears none of its

@@ -2,6 +2,7 @@
 #ifndef Q_NODE_CONTROL_MEMBERSHIP_PRIVATE_H
 #define Q_NODE_CONTROL_MEMBERSHIP_PRIVATE_H
 
+#include "base/os/buf.h"
 #include "core/cluster/boot/boot.h"
 #include "core/cluster/boot/claim.h"
 #include "node/control/membership/old_data/finalize.h"
@@ -59,6 +60,16 @@ struct set_asides {
     uint64_t due_at_ms;
 };
 
+/* This node's advertised addresses (advertise.h). */
+struct advertise_book {
+    uint64_t told_waiting_ms; /* When PEER_ADDRESSES was last sent. */
+    struct buf own;           /* Owned: this node's encoded list. */
+    uint64_t own_hash;
+    /* This process has become active. Peers must not learn of its start before it has passed the
+     * rollback check (docs/decisions/0013). */
+    bool may_speak;
+};
+
 struct membership {
     struct boot boot;
     bool has_boot;                   /* `boot` runs: this node is a founder, or wants to be one. */
@@ -68,8 +79,8 @@ struct membership {
     struct map_fork fork;
     struct set_asides set_asides;
     struct old_map_finalizer finalizer;
-    struct join_handler *hosting;  /* Owned. */
-    struct advertise_book *about;  /* Owned. */
+    struct join_handler *hosting; /* Owned. */
+    struct advertise_book about;
     uint64_t announce_at_ms;       /* See auto_join.h. */
     bool was_holding_raft;         /* In the last turn (epoch_fence.h). */
     struct master_driver *masters; /* Owned; NULL until the node needs it. */

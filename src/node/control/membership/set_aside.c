@@ -5,12 +5,12 @@
 #include "base/os/heap.h"
 #include "node/context/context.h"
 #include "node/control/map/removal.h"
+#include "node/control/membership/membership.h"
 #include "node/control/membership/private.h"
 #include "node/control/state.h"
 #include "node/groups/groups.h"
 #include "node/links/nonmembers.h"
 #include "node/links/peers.h"
-#include "node/raft/inspect/group_status.h"
 
 #define OWN_NOTICE UINT64_MAX /* The `until_ms` of this node's own notice. */
 
@@ -84,12 +84,11 @@ void set_aside_write(struct writer *w, const struct set_aside *notice)
 bool set_aside_read(struct reader *r, struct set_aside *out_notice)
 {
     *out_notice = (struct set_aside){.count = read_u32(r)};
-    const struct bytes holder = read_bytes(r, read_u16(r));
+    join_address_read(r, &out_notice->holder);
     const struct bytes path = read_bytes(r, read_u16(r));
     out_notice->is_redundant = reader_left(r) == 1;
     bool is_valid = (!out_notice->is_redundant || read_u8(r) == 1) && reader_is_done(r) &&
-                    out_notice->count > 0 && path.size < SET_ASIDE_PATH_SIZE &&
-                    cluster_address_set(&out_notice->holder, holder) == Q_OK;
+                    out_notice->count > 0 && path.size < SET_ASIDE_PATH_SIZE;
     for (size_t i = 0; i < path.size && is_valid; i++) {
         out_notice->path[i] = (char)path.data[i];
         is_valid = !is_control(path.data[i]);
@@ -103,8 +102,7 @@ void node_note_set_aside(struct control *control,
                          bool is_redundant)
 {
     struct set_aside notice = {.count = count, .is_redundant = is_redundant};
-    const int err = cluster_address_set(&notice.holder, bytes_of_text(control->ctx->options.self));
-    Q_CHECK(err == Q_OK); /* node_start has checked the address. */
+    notice.holder = membership_own_address(control->ctx);
     for (size_t i = 0; i + 1 < sizeof notice.path && newest_path[i] != '\0'; i++) {
         notice.path[i] = (char)(is_control((uint8_t)newest_path[i]) ? '?' : newest_path[i]);
     }

@@ -20,7 +20,6 @@
 #include "node/groups/groups.h"
 #include "node/links/nonmembers.h"
 #include "node/links/peers.h"
-#include "node/raft/inspect/group_status.h"
 #include "node/raft/liveness.h"
 
 #include <stdio.h>
@@ -123,8 +122,7 @@ static size_t write_claim(const struct control *control,
                           .sender_nonce = control->ctx->identity.nonce,
                           .age_ms = own_age_ms(control),
                           .verdicts = split_brain_of(control)->foreign};
-    const int err = cluster_address_set(&claim.sender, bytes_of_text(control->ctx->options.self));
-    Q_CHECK(err == Q_OK); /* node_start has checked the address. */
+    claim.sender = membership_own_address(control->ctx);
     struct writer w = writer_of(body, CLAIM_SIZE_MAX);
     claim_write(&w, &claim);
     Q_CHECK(!w.failed);

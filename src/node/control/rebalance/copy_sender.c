@@ -14,7 +14,6 @@
 #include "node/control/rebalance/lock_drain.h"
 #include "node/control/rebalance/private.h"
 #include "node/control/state.h"
-#include "node/groups/groups.h"
 #include "node/raft/replica.h"
 #include "node/router/request/requests.h"
 

@@ -143,13 +143,10 @@ static bool demote_replica(struct demotion *demotion,
 
 void demotion_send(struct links *links, node_id to, const struct drop_message *message)
 {
-    struct buf *out = links_send_begin(links, to, PEER_DROP);
-    if (out != NULL) {
-        struct writer w = writer_of(buf_reserve(out, DROP_MESSAGE_SIZE), DROP_MESSAGE_SIZE);
-        drop_message_write(&w, message);
-        buf_added(out, writer_size(&w));
-        links_send_end(links, to);
-    }
+    uint8_t body[DROP_MESSAGE_SIZE];
+    struct writer w = writer_of(body, sizeof body);
+    drop_message_write(&w, message);
+    links_send(links, to, PEER_DROP, bytes_of(body, writer_size(&w)));
 }
 
 static void grant_drop(struct demotion *demotion, struct links *links, const struct raft *raft)

@@ -1,8 +1,8 @@
 #include "node/control/rebalance/reconfiguration.h"
 
-#include "base/check.h"
 #include "base/err.h"
 #include "base/mark.h"
+#include "base/min_max.h"
 #include "base/os/heap.h"
 #include "base/os/log.h"
 #include "core/cluster/zones.h"
@@ -104,8 +104,7 @@ static void insert_node(node_id *nodes, uint8_t *count, node_id id)
     nodes[place] = id;
 }
 
-/* The configuration in which exactly these nodes vote. */
-static struct raft_configuration voters_only(const struct cluster_members *members)
+struct raft_configuration reconfig_voters_only(const struct cluster_members *members)
 {
     struct raft_configuration out = {0};
     for (size_t i = 0; i < members->count; i++) {
@@ -444,7 +443,7 @@ static bool owes_report(const struct replica *replica, const struct cluster_shar
 /* Whether the group owes a report, has a pending demotion, or differs from the map's target. */
 static bool is_due(const struct replica *replica, const struct cluster_shard *shard)
 {
-    const struct raft_configuration wanted = voters_only(&shard->target);
+    const struct raft_configuration wanted = reconfig_voters_only(&shard->target);
     return owes_report(replica, shard) ||
            demotion_is_pending(&replica->reconfig->demotion, replica) ||
            !raft_configuration_equal(&replica->raft.configuration, &wanted);
@@ -470,7 +469,7 @@ static void advance_reconfig(struct control *control, struct replica *replica)
         submit_request(job, JOB_ASKS_MAP, shard);
         return;
     }
-    const struct raft_configuration wanted = voters_only(&shard->target);
+    const struct raft_configuration wanted = reconfig_voters_only(&shard->target);
     if (!map_is_fresh(job)) {
         Q_MARK(PLACING_WAITS_FOR_MAP);
         return; /* The newer map will arrive soon. */
@@ -640,8 +639,5 @@ void reconfig_turn(struct control *control)
 uint64_t reconfig_deadline(const struct control *control)
 {
     const struct reconfigs *all = &control->rebalance->reconfigs;
-    const uint64_t at_ms =
-        all->moving_at_ms < all->astray_at_ms ? all->moving_at_ms : all->astray_at_ms;
-    const uint64_t disk_ms = slow_disk_deadline(control);
-    return disk_ms < at_ms ? disk_ms : at_ms;
+    return min_u64(min_u64(all->moving_at_ms, all->astray_at_ms), slow_disk_deadline(control));
 }

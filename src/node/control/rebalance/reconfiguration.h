@@ -28,8 +28,12 @@
 #include <stddef.h>
 #include <stdint.h>
 
+struct cluster_members;
 struct drop_message;
 struct replica;
+
+/* The configuration in which exactly these nodes vote. */
+struct raft_configuration reconfig_voters_only(const struct cluster_members *members);
 
 void reconfig_init(struct control *control);
 /* Allocates a new replica's state. Call it before any other function here. */

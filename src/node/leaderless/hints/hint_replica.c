@@ -75,17 +75,6 @@ static bool is_needed(const struct leaderless_replica *replica,
                           replica->shards->stable.time, holders);
 }
 
-/* Returns false if the record's timestamp is too far ahead of this node's clock. */
-static bool take_hint(struct leaderless_replica *replica,
-                      struct bytes record,
-                      const struct leaderless_return *answer_to)
-{
-    if (!leaderless_replica_repair(replica, record, answer_to)) {
-        return false;
-    }
-    return true;
-}
-
 void hints_receive(struct leaderless_shards *shards,
                    node_id from,
                    uint64_t map_version,
@@ -106,8 +95,8 @@ void hints_receive(struct leaderless_shards *shards,
         if (!is_needed(replica, &holders, record)) {
             continue;
         }
-        if (last.size > 0 && !take_hint(replica, last, NULL)) {
-            return;
+        if (last.size > 0 && !leaderless_replica_repair(replica, last, NULL)) {
+            return; /* Its timestamp may be too far ahead of this node's clock. */
         }
         last = record;
     }
@@ -116,6 +105,6 @@ void hints_receive(struct leaderless_shards *shards,
         return;
     }
     /* If the record is refused, the coordinator resends the batch. */
-    (void)take_hint(replica, last,
-                    &(struct leaderless_return){from, batch.id, LEADERLESS_RETURN_HINTS});
+    (void)leaderless_replica_repair(
+        replica, last, &(struct leaderless_return){from, batch.id, LEADERLESS_RETURN_HINTS});
 }

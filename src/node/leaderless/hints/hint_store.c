@@ -1,6 +1,7 @@
 #include "node/leaderless/hints/hint_store.h"
 
 #include "base/check.h"
+#include "base/min_max.h"
 #include "base/os/heap.h"
 
 /* Kinds of log entries. The numbers continue those of replicas' entries (log_entry.h). */
@@ -50,9 +51,7 @@ static void insert_hint(struct hint_store *store, const struct hint *hint, uint6
     stored->item_count = hint->target_count;
     for (size_t i = 0; i < hint->target_count; i++) {
         struct hint_queue *queue = get_queue(store, hint->targets[i], hint->group);
-        if (hint->map_version > queue->map_version) {
-            queue->map_version = hint->map_version;
-        }
+        queue->map_version = max_u64(queue->map_version, hint->map_version);
         stored->items[i] = (struct hint_item){.queue = queue, .hint = stored};
         list_append(&queue->items, &stored->items[i].link);
     }
@@ -69,8 +68,7 @@ static struct hint hint_of(const struct stored_hint *stored)
         const struct hint_queue *queue = stored->items[i].queue;
         if (queue != NULL) {
             hint.group = queue->group;
-            hint.map_version =
-                queue->map_version > hint.map_version ? queue->map_version : hint.map_version;
+            hint.map_version = max_u64(hint.map_version, queue->map_version);
             hint.targets[hint.target_count++] = queue->target;
         }
     }

@@ -1,6 +1,7 @@
 #include "node/leaderless/hints/hints.h"
 
 #include "base/check.h"
+#include "base/min_max.h"
 #include "base/os/heap.h"
 #include "node/context/context.h"
 #include "node/leaderless/private.h"
@@ -181,7 +182,7 @@ static void append_batch(struct node_context *ctx, struct hint_queue *queue, str
     buf_added(out, writer_size(&w));
     struct list *link = queue->items.next;
     for (size_t i = 0; i < queue->batch_count; i++) {
-        leaderless_append_record(out, record_at(link));
+        buf_append_sized(out, record_at(link));
         link = link->next;
     }
 }
@@ -250,9 +251,7 @@ void hints_turn(struct leaderless_shards *shards)
             continue;
         }
         const bool is_due = advance_timer(shards, queue);
-        if (queue->send_at_ms < hints->look_at_ms) {
-            hints->look_at_ms = queue->send_at_ms;
-        }
+        hints->look_at_ms = min_u64(hints->look_at_ms, queue->send_at_ms);
         if (is_due) {
             send_batch(shards, queue);
         }

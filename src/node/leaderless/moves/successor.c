@@ -11,7 +11,6 @@
 #include "base/mark.h"
 #include "base/min_max.h"
 #include "base/os/heap.h"
-#include "base/os/log.h"
 #include "node/background/pacer.h"
 #include "node/context/context.h"
 #include "node/groups/groups.h"

@@ -6,7 +6,6 @@
  */
 #include "node/leaderless/repair/scrub.h"
 
-#include "base/check.h"
 #include "base/err.h"
 #include "base/mark.h"
 #include "base/os/heap.h"
@@ -243,12 +242,8 @@ static bool repair_key(struct leaderless_replica *replica,
     if (leaderless_replica_is_writing(replica, own->is_at ? own->record.key : right->record.key)) {
         return false;
     }
-    struct payload *payload = NULL;
-    if (right->hash == 0) {
-        payload = make_deletion(replica->ctx, &own->record);
-    } else {
-        payload = payload_copy_of(right->payload);
-    }
+    struct payload *payload = right->hash == 0 ? make_deletion(replica->ctx, &own->record)
+                                               : payload_copy_of(right->payload);
     leaderless_log_append(replica, LEADERLESS_ENTRY_RESTORE, payload, NULL);
     leaderless_note_write(shards, shards->clock.stamps.hlc.last); /* Keeps purging active. */
     return true;
@@ -450,7 +445,7 @@ void scrub_answered(struct leaderless_replica *replica,
             opinion->applied = answer->applied;
             buf_clear(&opinion->records);
             for (size_t k = 0; k < answer->record_count; k++) {
-                leaderless_append_record(&opinion->records, records[k].payload);
+                buf_append_sized(&opinion->records, records[k].payload);
             }
         }
         all_have_spoken = all_have_spoken && opinion->has_spoken;

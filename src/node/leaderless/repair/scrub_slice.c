@@ -1,6 +1,5 @@
 /* Reads a slice (a range of a replica's keys) for anti-entropy: its hash, and its versions as
  * records. */
-#include "base/check.h"
 #include "base/err.h"
 #include "base/hash.h"
 #include "db/machine/versions.h"

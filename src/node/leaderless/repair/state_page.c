@@ -32,7 +32,7 @@ bool state_page_add(void *context, const struct leaderless_record *record)
 void state_page_add_operation(struct state_page *page, struct bytes operation)
 {
     if (takes_key(page, leaderless_record_key(operation))) {
-        leaderless_append_record(&page->records, operation);
+        buf_append_sized(&page->records, operation);
         page->count++;
     }
 }

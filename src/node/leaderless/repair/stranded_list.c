@@ -9,6 +9,7 @@
 #include "base/os/heap.h"
 #include "node/context/context.h"
 #include "node/leaderless/private.h"
+#include "node/leaderless/storage/crdt_store.h"
 #include "node/leaderless/time/clock_driver.h"
 #include "node/links/peers.h"
 
@@ -67,9 +68,7 @@ static void trim_items(struct stranded_list *list, uint64_t offset)
 /* Returns the newest write of each origin in a record. */
 static struct vector writes_in(const struct leaderless_record *record)
 {
-    struct crdt crdt = {0};
-    const bool is_sound = !record->is_merged || crdt_read(record->value, &crdt);
-    Q_CHECK(is_sound);
+    struct crdt crdt = crdt_store_decode(record);
     /* A full vector has this origin already. */
     (void)vector_raise(&crdt.seen, record->version.dot);
     return crdt.seen;

@@ -3,6 +3,7 @@
  * It sends pages ahead of the receiver's acknowledgements. The window grows until pages begin to
  * queue, so a high-latency link stays full and other traffic waits little.
  */
+#include "base/min_max.h"
 #include "node/context/context.h"
 #include "node/leaderless/private.h"
 #include "node/leaderless/repair/page_reader.h"
@@ -52,9 +53,7 @@ static struct transfer_sender *take_acknowledgement(struct leaderless_replica *r
     sender->acknowledged_count = question->sequence;
     const uint64_t round_trip_ms =
         replica->ctx->now_ms - sender->pages[(question->sequence - 1) % WINDOW_MAX].at_ms;
-    if (round_trip_ms < sender->round_trip_min_ms) {
-        sender->round_trip_min_ms = round_trip_ms;
-    }
+    sender->round_trip_min_ms = min_u64(sender->round_trip_min_ms, round_trip_ms);
     if (round_trip_ms > sender->round_trip_min_ms + QUEUE_DELAY_MS) {
         sender->window -= sender->window > WINDOW_MIN;
     } else {

@@ -1,7 +1,6 @@
 /* Encodes outgoing leaderless messages, and batches those for one peer into one frame. A message
  * that is too large for a frame is sent in pieces (node/links/pieces.h). */
 #include "base/check.h"
-#include "node/context/context.h"
 #include "node/leaderless/private.h"
 #include "node/leaderless/time/clock_driver.h"
 #include "node/links/peers.h"
@@ -105,12 +104,6 @@ struct buf *leaderless_send_bytes(struct leaderless_shards *shards,
         buf_append_uint(out, group, 4);
     }
     return out;
-}
-
-void leaderless_append_record(struct buf *out, struct bytes record)
-{
-    buf_append_uint(out, record.size, 4);
-    buf_append(out, record);
 }
 
 bool leaderless_is_being_answered(const struct leaderless_shards *shards,

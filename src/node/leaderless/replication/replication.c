@@ -5,9 +5,9 @@
  * The stable time is the time up to which all replicas have all writes; tombstones below it are
  * purged.
  */
-#include "base/check.h"
 #include "base/err.h"
 #include "base/mark.h"
+#include "base/min_max.h"
 #include "base/os/heap.h"
 #include "db/machine/versions.h"
 #include "node/context/context.h"
@@ -115,7 +115,7 @@ static void send_stretch(struct leaderless_replica *replica,
     const size_t size = stretch_size(replica, range);
     struct buf *out = leaderless_send(replica->shards, to, replica->group, &message, size);
     for (size_t i = 0; i < range->count && out != NULL; i++) {
-        leaderless_append_record(out, origin_stream_at(stream, range->first + i)->payload);
+        buf_append_sized(out, origin_stream_at(stream, range->first + i)->payload);
     }
 }
 
@@ -292,10 +292,7 @@ void leaderless_shards_report(struct leaderless_shards *shards)
         if (purge.stale_count > 0) {
             scrub_note_stale_index(replica, purge.stale_count);
         }
-        const uint64_t due_ms = leaderless_purge_due_ms(replica);
-        if (due_ms != 0 && (shards->clean_at_ms == 0 || due_ms < shards->clean_at_ms)) {
-            shards->clean_at_ms = due_ms;
-        }
+        shards->clean_at_ms = min_nonzero(shards->clean_at_ms, leaderless_purge_due_ms(replica));
         leaderless_log_trim(replica, log_memory_keep(shards->ctx));
     }
     stable_reported(&shards->stable, &report);

@@ -1,5 +1,4 @@
 /* Implements struct leaderless_ops, the router's interface to leaderless shards. */
-#include "base/check.h"
 #include "core/hlc/hlc.h"
 #include "core/leaderless/crdt/crdt.h"
 #include "core/leaderless/record.h"

@@ -10,7 +10,6 @@
 #include "base/os/heap.h"
 #include "db/reply.h"
 #include "node/context/context.h"
-#include "node/context/facts.h"
 #include "node/groups/groups.h"
 #include "node/leaderless/private.h"
 #include "node/leaderless/rounds/round_private.h"

@@ -1,6 +1,5 @@
 /* Computes the CRDT delta of a client's write to a counter, set, hash or key with siblings.
  * storage/crdt_store.h declares the public functions. */
-#include "base/check.h"
 #include "base/err.h"
 #include "base/mark.h"
 #include "base/os/heap.h"

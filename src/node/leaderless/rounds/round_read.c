@@ -3,6 +3,7 @@
 #include "base/check.h"
 #include "base/err.h"
 #include "base/mark.h"
+#include "base/min_max.h"
 #include "db/machine/versions.h"
 #include "db/reply.h"
 #include "node/groups/disk_space.h"
@@ -141,9 +142,7 @@ static void add_dependencies(struct round *round, const struct leaderless_record
 {
     const group_id group = round->request->group;
     const struct dot dot = record->version.dot;
-    struct crdt crdt = {0};
-    const bool is_sound = !record->is_merged || crdt_read(record->value, &crdt);
-    Q_CHECK(is_sound);
+    const struct crdt crdt = crdt_store_decode(record);
     token_saw(&round->token, group, dot, record->has_deps ? &record->deps : NULL);
     for (size_t i = 0; i < crdt.seen.count; i++) {
         token_need(&round->token, group, crdt.seen.entries[i]);
@@ -180,9 +179,7 @@ static void finish_read(struct round *round)
     /* What the client has seen expire must not come back because of a slow clock. */
     const uint64_t wall_ms = leaderless_clock_now_ms(shards);
     const hlc_time emptied_at = expired_values_emptied_at(&record);
-    const uint64_t seen_ms =
-        hlc_to_ms(emptied_at > round->token.seen ? emptied_at : round->token.seen);
-    const uint64_t now_ms = wall_ms > seen_ms ? wall_ms : seen_ms;
+    const uint64_t now_ms = max_u64(wall_ms, hlc_to_ms(max_u64(emptied_at, round->token.seen)));
     round_reply(round, &record, now_ms, &reply);
     if (version_exists(&record.version)) {
         add_dependencies(round, &record);

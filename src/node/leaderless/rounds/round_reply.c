@@ -31,22 +31,12 @@ struct read {
 
 /* ---- strings and keys ---- */
 
-/* Returns the record's CRDT value, which has no entries if the record is a plain version. */
-static struct crdt decode_crdt(const struct leaderless_record *found)
-{
-    struct crdt crdt = {0};
-    if (found->is_merged) {
-        (void)crdt_read(found->value, &crdt);
-    }
-    return crdt;
-}
-
 /* Replies with the context and the siblings (concurrent values), newest first. The first is what
  * GET returns, including counter increments. If they exceed what a context or a reply holds, the
  * newest that fit are returned; once those are replaced, the next read shows the others. */
 static void reply_siblings(struct read *read, struct buf *reply)
 {
-    const struct crdt crdt = decode_crdt(read->found);
+    const struct crdt crdt = crdt_store_decode(read->found);
     struct crdt_context context;
     struct bytes texts[CRDT_SIBLINGS_MAX] = {{0}};
     char text[CRDT_CONTEXT_TEXT_MAX];
@@ -270,7 +260,7 @@ void round_reply(const struct round *round,
     char number[24];
     read.text = crdt_text(&read.view, number);
     if (op->kind == CRDT_SET || op->kind == CRDT_HASH) {
-        const struct crdt crdt = decode_crdt(found);
+        const struct crdt crdt = crdt_store_decode(found);
         read.elements = elements_of(crdt_parts_of(&crdt, &read.view, hlc_from_ms(now_ms)));
     }
     op->reply(&read, reply);

@@ -6,7 +6,6 @@
  * "disputed": it may be new or deleted, so it is read at the scan's level. At `causal` the local
  * replica is usually enough.
  */
-#include "base/check.h"
 #include "base/os/heap.h"
 #include "db/reply.h"
 #include "node/leaderless/private.h"

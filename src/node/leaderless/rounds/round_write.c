@@ -1,6 +1,5 @@
 /* Coordinates a leaderless write: gives it a timestamp, logs it locally, and waits for as many
  * replicas to confirm it as its consistency level requires. */
-#include "base/check.h"
 #include "base/err.h"
 #include "base/mark.h"
 #include "db/reply.h"

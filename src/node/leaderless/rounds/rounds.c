@@ -3,6 +3,7 @@
 #include "base/check.h"
 #include "base/err.h"
 #include "base/mark.h"
+#include "base/min_max.h"
 #include "base/os/heap.h"
 #include "db/reply.h"
 #include "node/groups/disk_space.h"
@@ -13,7 +14,6 @@
 #include "node/leaderless/time/clock_driver.h"
 #include "node/links/peers.h"
 #include "node/router/dispatch/dispatch.h"
-#include "node/router/forward/forward_check.h"
 #include "node/router/forward/forwarding.h"
 #include "node/router/request/admission.h"
 #include "node/router/request/requests.h"
@@ -265,9 +265,7 @@ static struct round *round_new(struct leaderless_shards *shards, struct node_req
     request->round = round;
     request_move(request, REQUEST_COORDINATED);
     list_append(&rounds->open, &round->link);
-    if (rounds->look_at_ms > shards->ctx->now_ms + LOOK_MS) {
-        rounds->look_at_ms = shards->ctx->now_ms + LOOK_MS;
-    }
+    rounds->look_at_ms = min_u64(rounds->look_at_ms, shards->ctx->now_ms + LOOK_MS);
     return round;
 }
 

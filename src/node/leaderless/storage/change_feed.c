@@ -1,12 +1,11 @@
 #include "node/leaderless/storage/change_feed.h"
 
-#include "base/check.h"
 #include "base/err.h"
 #include "base/mark.h"
 #include "node/context/context.h"
-#include "node/context/payload.h"
 #include "node/leaderless/private.h"
 #include "node/leaderless/shards.h"
+#include "node/leaderless/storage/crdt_store.h"
 #include "node/leaderless/storage/expired_values.h"
 #include "node/links/peers.h"
 #include "node/router/forward/forwarding.h"
@@ -88,9 +87,7 @@ void leaderless_feed_note(struct leaderless_replica *replica,
     }
     struct recent_change change = {
         .op = OP_SET, .is_gone = version_is_gone(after, 0), .key = news->key};
-    struct crdt crdt = {0};
-    const bool is_sound = !news->is_merged || crdt_read(news->value, &crdt);
-    Q_CHECK(is_sound);
+    const struct crdt crdt = crdt_store_decode(news);
     /* A whole CRDT value from another replica may bring the writes of several replicas. */
     for (size_t i = 0; i < crdt.seen.count; i++) {
         change.version = crdt.seen.entries[i];

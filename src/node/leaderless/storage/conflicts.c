@@ -75,11 +75,6 @@ void conflicts_detect(const struct leaderless_replica *replica,
         copy_truncated(conflict->value, sizeof conflict->value, crdt_text(&view, number));
 }
 
-void conflicts_free(struct conflicts *conflicts)
-{
-    heap_free(conflicts);
-}
-
 uint64_t node_conflict_total(const struct leaderless_shards *shards)
 {
     return shards->conflicts != NULL ? shards->conflicts->total : 0;

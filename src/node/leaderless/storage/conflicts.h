@@ -41,7 +41,6 @@ struct node_conflict {
 void conflicts_detect(const struct leaderless_replica *replica,
                       const struct leaderless_record *won,
                       const struct leaderless_record *lost);
-void conflicts_free(struct conflicts *conflicts);
 
 /* The total counts all conflicts since startup. The other two functions access the conflicts that
  * are kept, oldest first; the result is valid until the next event loop turn. */

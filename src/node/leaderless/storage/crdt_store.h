@@ -64,5 +64,7 @@ bool crdt_store_write(struct round *round,
 void crdt_store_view(const struct leaderless_record *record,
                      hlc_time now,
                      struct crdt_view *out_view);
+/* Returns a validated record's CRDT value, which has no entries if it is a plain version. */
+struct crdt crdt_store_decode(const struct leaderless_record *record);
 
 #endif

@@ -10,6 +10,7 @@
 #include "node/groups/disk_admission.h"
 #include "node/groups/disk_space.h"
 #include "node/leaderless/private.h"
+#include "node/leaderless/storage/crdt_store.h"
 #include "node/leaderless/time/clock_driver.h"
 
 /* The first replica waits this long after an expiry, and each further replica this much longer, so
@@ -36,9 +37,7 @@ static size_t string_of(const struct leaderless_record *record, struct version *
         *out_version = record->version;
         return record->value.size;
     }
-    struct crdt crdt;
-    const bool is_sound = crdt_read(record->value, &crdt); /* Validated by decoding. */
-    Q_CHECK(is_sound);
+    const struct crdt crdt = crdt_store_decode(record);
     struct reader r = reader_of(crdt.bytes);
     struct crdt_entry first;
     *out_version = crdt_text_version(&crdt);

@@ -1,7 +1,6 @@
 /* Logs a key's version that arrives outside its origin's stream of writes: by read repair, as a
  * hint, or in a state transfer. */
 #include "base/mark.h"
-#include "node/context/context.h"
 #include "node/context/log_memory.h"
 #include "node/groups/disk_admission.h"
 #include "node/leaderless/hints/hints.h"

@@ -1,5 +1,6 @@
 #include "node/offline/failover/coordinator.h"
 
+#include "base/array.h"
 #include "base/err.h"
 #include "base/os/heap.h"
 #include "db/map_buf.h"
@@ -35,10 +36,7 @@ static void free_state(struct survivor_state *state)
 static void drop_state(struct zone_failover *failover, size_t at)
 {
     free_state(failover->states[at]);
-    failover->state_count--;
-    for (size_t i = at; i < failover->state_count; i++) {
-        failover->states[i] = failover->states[i + 1];
-    }
+    ARRAY_REMOVE(failover->states, failover->state_count, at, 1);
 }
 
 static void drop_states(struct zone_failover *failover)
@@ -229,8 +227,7 @@ static enum failover_step plan(struct zone_failover *failover, uint64_t now_ms)
     for (size_t i = 0; i < attempt->survivor_count; i++) {
         const struct survivor_state *state = choice_find_state(failover, attempt->survivors[i].id);
         attempt->survivors[i].is_unchecked = state->order.survivors[i].is_unchecked;
-        buf_append_uint(&failover->surveys, state->report.survey.size, 4);
-        buf_append(&failover->surveys, state->report.survey);
+        buf_append_sized(&failover->surveys, state->report.survey);
     }
     attempt->surveys = buf_bytes(&failover->surveys);
     bool is_planned = make_plan(failover);

@@ -4,12 +4,6 @@
 
 #define REPORT_FORMAT 1
 
-static void append_sized(struct buf *out, struct bytes field)
-{
-    buf_append_uint(out, field.size, 4);
-    buf_append(out, field);
-}
-
 void failover_report_write(const struct failover_report *report, struct buf *out)
 {
     buf_append_uint(out, REPORT_FORMAT, 1);
@@ -24,9 +18,9 @@ void failover_report_write(const struct failover_report *report, struct buf *out
         buf_append_uint(out, report->peers[i].id, 4);
         buf_append_uint(out, report->peers[i].silent_ms, 4);
     }
-    append_sized(out, report->map);
-    append_sized(out, report->order);
-    append_sized(out, report->survey);
+    buf_append_sized(out, report->map);
+    buf_append_sized(out, report->order);
+    buf_append_sized(out, report->survey);
 }
 
 bool failover_report_read(struct bytes in, struct failover_report *out_report)

@@ -11,14 +11,12 @@
 #include "base/check.h"
 #include "base/err.h"
 #include "base/mark.h"
-#include "base/os/heap.h"
 #include "db/map_buf.h"
 #include "node/context/context.h"
 #include "node/context/data_version.h"
 #include "node/context/whole_file.h"
 #include "node/control/disaster/excluded_nodes.h"
 #include "node/control/disaster/recover.h"
-#include "node/control/lifecycle/lifecycle.h"
 #include "node/groups/groups.h"
 #include "node/leaderless/moves/life_driver.h"
 #include "node/offline/offline_node.h"
@@ -146,8 +144,8 @@ bool recover_is_as_surveyed(const struct node *node, const struct recover_survey
 }
 
 /* Whether the group goes on from the log of its source alone. Group 0 does so even with a majority,
- * because its map must be replaced, and its functions and scripts must stay. Before cluster version
- * 7, or without a sound replica, it starts empty instead. */
+ * because its map must be replaced, and its functions and scripts must stay. Without a sound
+ * replica, it starts empty instead. */
 static bool is_forced(const struct recover_plan *plan, const struct recover_group *group)
 {
     if (group->group != CLUSTER_GROUP_ROOT) {
@@ -246,13 +244,7 @@ static bool is_discarded(const struct recover_job *rescue, const struct recover_
     if (row == NULL) {
         return true; /* A survey does not list retired replicas. */
     }
-    for (size_t i = 0; i < rescue->plan->survey_count; i++) {
-        const struct recover_survey *survey = &rescue->plan->surveys[i];
-        if (survey->self == group->source) {
-            return recover_compare_logs(row, recover_survey_row(survey, group->group)) > 0;
-        }
-    }
-    return false;
+    return recover_compare_logs(row, recover_source_row(rescue->plan, group)) > 0;
 }
 
 /* Makes a surviving leaderless replica resynchronize with the other survivors, which may hold
@@ -269,18 +261,6 @@ static void keep_leaderless_copy(const struct recover_job *rescue,
     life_driver_on_recover(replica, rescue->plan->old_map);
 }
 
-static bool has_miscounted_source(const struct recover_plan *plan,
-                                  const struct recover_group *group)
-{
-    for (size_t i = 0; i < plan->survey_count; i++) {
-        const struct recover_row *row = recover_survey_row(&plan->surveys[i], group->group);
-        if (plan->surveys[i].self == group->source && row != NULL) {
-            return row->is_miscounted;
-        }
-    }
-    return false;
-}
-
 /* Quarantines this replica if the survey has counted a wrong number of keys in it, or in the
  * replica that the group is recovered from. Replicating the log would never make those two states
  * equal; a quarantined replica replaces its state by a snapshot. */
@@ -289,9 +269,10 @@ static void quarantine_if_wrong(const struct recover_job *rescue,
                                 const struct groups *groups)
 {
     const struct recover_row *row = recover_survey_row(rescue->survey, group->group);
+    const struct recover_row *source = recover_source_row(rescue->plan, group);
     struct replica *replica = groups_replica(groups, group->group);
     if (row != NULL && replica != NULL && !replica->quarantine.is_up &&
-        (row->is_fenced || has_miscounted_source(rescue->plan, group))) {
+        (row->is_fenced || (source != NULL && source->is_miscounted))) {
         replica->quarantine.at = replica->raft.applied_index;
         (void)replica_save_state(replica, replica->raft.hard);
     }

@@ -88,8 +88,7 @@ static struct cluster_members voters_left(const struct recover_plan *plan,
                                           const struct recover_group *group,
                                           const struct cluster_shard *shard)
 {
-    const struct recover_row *row =
-        recover_survey_row(recover_plan_survey(plan, group->source), group->group);
+    const struct recover_row *row = recover_source_row(plan, group);
     const struct raft_configuration *all = &row->members;
     struct cluster_members members = {0};
     for (size_t i = 0; i < shard->replicas.count; i++) {
@@ -110,8 +109,7 @@ static struct cluster_members voters_left(const struct recover_plan *plan,
 static struct cluster_members followers_of(const struct recover_plan *plan,
                                            const struct recover_group *group)
 {
-    const struct recover_row *best =
-        recover_survey_row(recover_plan_survey(plan, group->source), group->group);
+    const struct recover_row *best = recover_source_row(plan, group);
     struct cluster_members members = {0};
     add_member(plan, &members, group->source);
     for (size_t i = 0; i < plan->survey_count; i++) {

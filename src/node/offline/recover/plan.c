@@ -22,6 +22,12 @@ const struct recover_survey *recover_plan_survey(const struct recover_plan *plan
     return NULL;
 }
 
+const struct recover_row *recover_source_row(const struct recover_plan *plan,
+                                             const struct recover_group *group)
+{
+    return recover_survey_row(recover_plan_survey(plan, group->source), group->group);
+}
+
 int recover_compare_logs(const struct recover_row *a, const struct recover_row *b)
 {
     if (a->last_term != b->last_term) {

@@ -109,8 +109,7 @@ static enum recover_risk judge_raft_group(const struct evidence *evidence,
     if (group->fate != RECOVER_FORCED) {
         return RECOVER_SAFE; /* An election finds the committed entries, or there are none. */
     }
-    const struct recover_row *source =
-        recover_survey_row(recover_plan_survey(plan, group->source), group->group);
+    const struct recover_row *source = recover_source_row(plan, group);
     const bool is_in_plan =
         !source->is_fenced && (best == NULL || recover_compare_logs(source, best) >= 0);
     return is_in_plan ? RECOVER_SAFE : RECOVER_RISK_DAMAGED;

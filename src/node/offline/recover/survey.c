@@ -2,6 +2,7 @@
  * and encodes it for a report (docs/formats/recover.md). */
 #include "base/check.h"
 #include "base/err.h"
+#include "base/min_max.h"
 #include "base/os/heap.h"
 #include "core/hlc/hlc.h"
 #include "db/machine/keys.h"
@@ -19,8 +20,6 @@
 
 #define SURVEY_FORMAT         3
 #define SURVEY_FORMAT_REMOVED 4
-/* format u8, node u32, nonce, cluster id */
-#define HEAD_SIZE 21
 /* group u32, six u64, flags u8, members */
 #define ROW_SIZE_MAX (53 + RAFT_CONFIGURATION_SIZE_MAX)
 /* A leaderless replica: group u32, is_whole u8, filled u64, last index u64, last time u64 */
@@ -48,10 +47,8 @@ static uint64_t time_of(const struct replica *replica, raft_index index)
  * the log, which is usually higher. */
 static raft_index committed_of(const struct replica *replica)
 {
-    const raft_index applied = replica->machine.meta.applied_index;
-    const raft_index last = replica->raft.log.last_index;
-    const raft_index noted = replica->noted_commit < last ? replica->noted_commit : last;
-    return noted > applied ? noted : applied;
+    const raft_index noted = min_u64(replica->noted_commit, replica->raft.log.last_index);
+    return max_u64(noted, replica->machine.meta.applied_index);
 }
 
 static struct recover_row survey_replica(const struct replica *replica, bool counts_keys)
@@ -87,8 +84,7 @@ static struct recover_leaderless survey_leaderless_replica(const struct leaderle
         .last_index = status->last_entry,
     };
     for (size_t i = 0; i < status->applied.count; i++) {
-        const uint64_t ms = hlc_to_ms(status->applied.entries[i].hlc);
-        copy.last_ms = ms > copy.last_ms ? ms : copy.last_ms;
+        copy.last_ms = max_u64(copy.last_ms, hlc_to_ms(status->applied.entries[i].hlc));
     }
     return copy;
 }
@@ -264,8 +260,7 @@ static void write_map(const struct cluster_map *map, struct buf *out)
     if (map != NULL) {
         map_append(&bytes, map, 0);
     }
-    buf_append_uint(out, buf_size(&bytes), 4);
-    buf_append(out, buf_bytes(&bytes));
+    buf_append_sized(out, buf_bytes(&bytes));
     buf_deinit(&bytes);
 }
 
@@ -285,13 +280,10 @@ static struct cluster_map *read_map(struct reader *r)
 
 void recover_survey_write(const struct recover_survey *survey, struct buf *out)
 {
-    struct writer w = writer_of(buf_reserve(out, HEAD_SIZE), HEAD_SIZE);
-    write_u8(&w, survey->is_removed ? SURVEY_FORMAT_REMOVED : SURVEY_FORMAT);
-    write_u32(&w, survey->self);
-    write_u64(&w, survey->nonce);
-    write_u64(&w, survey->cluster_id);
-    Q_CHECK(!w.failed);
-    buf_added(out, writer_size(&w));
+    buf_append_uint(out, survey->is_removed ? SURVEY_FORMAT_REMOVED : SURVEY_FORMAT, 1);
+    buf_append_uint(out, survey->self, 4);
+    buf_append_uint(out, survey->nonce, 8);
+    buf_append_uint(out, survey->cluster_id, 8);
     write_map(survey->map, out);
     write_map(survey->root_map, out);
     buf_append_uint(out, survey->row_count, 4);

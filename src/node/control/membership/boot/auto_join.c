@@ -41,8 +41,7 @@ static size_t announce_cluster(struct control *control, const struct cluster_lis
     struct cluster_notice notice = {.standing = NOTICE_RELAYED,
                                     .list_hash = cluster_list_hash(list),
                                     .cluster = {.cluster_id = node_cluster_id(ctx)}};
-    const int err = cluster_address_set(&notice.sender, bytes_of_text(ctx->options.self));
-    Q_CHECK(err == Q_OK); /* node_start has checked the address. */
+    notice.sender = membership_own_address(ctx);
     notice.cluster.member = notice.sender;
     uint8_t body[CLUSTER_NOTICE_SIZE_MAX];
     struct writer w = writer_of(body, sizeof body);

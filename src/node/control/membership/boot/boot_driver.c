@@ -107,7 +107,6 @@ static int load_existing(struct node_context *ctx,
 
 static int start_boot(struct control *control, char *error, size_t error_size)
 {
-    struct cluster_address self;
     int err = parse_list(control->ctx, error, error_size);
     if (err != Q_OK) {
         return err;
@@ -139,8 +138,7 @@ static int start_boot(struct control *control, char *error, size_t error_size)
     if (err != Q_OK) {
         return err;
     }
-    const int address_err = cluster_address_set(&self, bytes_of_text(control->ctx->options.self));
-    Q_CHECK(address_err == Q_OK); /* check_options has validated the address. */
+    const struct cluster_address self = membership_own_address(control->ctx);
     config.self = founding_address(control->ctx, &self);
     err = boot_init(&control->membership->boot, &config, control->ctx->now_ms, error, error_size);
     if (err != Q_OK) {

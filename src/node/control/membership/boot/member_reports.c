@@ -2,7 +2,6 @@
 
 #include "base/check.h"
 #include "base/os/heap.h"
-#include "core/cluster/version.h"
 #include "node/context/context.h"
 #include "node/control/membership/boot/founding_file.h"
 #include "node/control/membership/membership.h"
@@ -12,14 +11,6 @@
 /* Limit per round of hellos. More questions would evict each other's temporary links before these
  * have connected. */
 #define UNLISTED_QUESTIONS_MAX 4
-
-static struct cluster_address own_address(const struct node_context *ctx)
-{
-    struct cluster_address self;
-    const int err = cluster_address_set(&self, bytes_of_text(ctx->options.self));
-    Q_CHECK(err == Q_OK); /* boot_driver_start has checked the address. */
-    return self;
-}
 
 static void write_as_member(const struct node_context *ctx,
                             struct members_report report,
@@ -50,8 +41,10 @@ static void send_report(struct control *control,
                         uint64_t round)
 {
     const struct node_context *ctx = control->ctx;
-    const struct members_report report = {
-        .kind = kind, .nonce = ctx->identity.nonce, .round = round, .sender = own_address(ctx)};
+    const struct members_report report = {.kind = kind,
+                                          .nonce = ctx->identity.nonce,
+                                          .round = round,
+                                          .sender = membership_own_address(ctx)};
     uint8_t memory[MEMBERS_REPORT_SIZE_MAX];
     struct writer w = writer_of(memory, sizeof memory);
     if (ctx->identity.cluster_id != 0) {
@@ -70,7 +63,7 @@ void member_reports_start(struct control *control)
     if (!ctx->options.founds_anew || ctx->identity.cluster_id != 0) {
         return;
     }
-    const struct cluster_address self = own_address(ctx);
+    const struct cluster_address self = membership_own_address(ctx);
     membership->empty_check = heap_alloc(sizeof *membership->empty_check);
     empty_check_init(membership->empty_check, &self, &membership->boot.config.list,
                      ctx->identity.nonce ^ ctx->identity.incarnation, ctx->now_ms);

@@ -15,6 +15,7 @@
 #include "node/control/membership/join/invite.h"
 #include "node/control/membership/join/joining.h"
 #include "node/control/membership/map_fork.h"
+#include "node/control/membership/membership.h"
 #include "node/control/membership/policy.h"
 #include "node/control/membership/private.h"
 #include "node/control/state.h"
@@ -132,10 +133,9 @@ void node_invite_cancel(struct node_invitation *invitation)
 static void ask_who(struct control *control, const struct node_invitation *invitation)
 {
     struct cluster_address to;
-    struct cluster_address self;
+    const struct cluster_address self = membership_own_address(control->ctx);
     const int err = cluster_address_set(&to, bytes_of_text(invitation->address));
-    const int self_err = cluster_address_set(&self, bytes_of_text(control->ctx->options.self));
-    Q_CHECK(err == Q_OK && self_err == Q_OK);
+    Q_CHECK(err == Q_OK);
     uint8_t body[2 * WHO_SIZE_MAX];
     struct writer w = writer_of(body, sizeof body);
     join_who_write(&w, &self);
@@ -234,14 +234,19 @@ static void send_answer(struct pending_join *wish)
                     bytes_of(body, writer_size(&w)));
 }
 
+static void answer_with(struct pending_join *wish, const char *text)
+{
+    wish->answer.nonce = wish->nonce;
+    (void)snprintf(wish->answer.text, sizeof wish->answer.text, "%s", text);
+    send_answer(wish);
+}
+
 static void refuse_join(struct pending_join *wish, int result, const char *text)
 {
     struct control *control = wish->control;
     wish->until_ms = control->ctx->now_ms + JOIN_HANDLER_REFUSAL_MS;
-    wish->answer.nonce = wish->nonce;
-    (void)snprintf(wish->answer.text, sizeof wish->answer.text, "%s", text);
     log_event(LOG_WARN, "join_refused", "address=\"%s\" reason=\"%s\"", wish->address.text, text);
-    send_answer(wish);
+    answer_with(wish, text);
     struct node_invitation *invitation = invitation_at(control, &wish->address);
     if (invitation != NULL && result == Q_EINVAL) {
         finish_invitation(invitation, result, NODE_NONE, text);
@@ -384,10 +389,7 @@ static bool displace_member(struct pending_join *wish,
         return true;
     }
     if (policy_waiting_text(control)[0] != '\0') {
-        wish->answer.nonce = wish->nonce;
-        (void)snprintf(wish->answer.text, sizeof wish->answer.text, "%s",
-                       policy_waiting_text(control));
-        send_answer(wish);
+        answer_with(wish, policy_waiting_text(control));
     }
     const struct cluster_command command = {.kind = CLUSTER_COMMAND_DISPLACE,
                                             .old = holder->id,
@@ -404,10 +406,8 @@ static bool displace_member(struct pending_join *wish,
  * the node must not join as one more member. A new invitation takes effect at once. */
 static void turn_away_late_guest(struct pending_join *wish)
 {
-    wish->answer.nonce = wish->nonce;
-    (void)snprintf(wish->answer.text, sizeof wish->answer.text,
-                   "its invitation has ended; repeat quorate member add or quorate member replace");
-    send_answer(wish);
+    answer_with(wish,
+                "its invitation has ended; repeat quorate member add or quorate member replace");
     wish->nonce = 0;
 }
 

@@ -20,7 +20,6 @@
 #include "node/links/nonmembers.h"
 #include "node/links/peer_message.h"
 #include "node/links/peers.h"
-#include "node/raft/inspect/group_status.h"
 
 #include <stdio.h>
 
@@ -508,11 +507,9 @@ static void report_ready(struct control *control)
     router_change_map(control->router, &joining->ready, &command, 0);
 }
 
-static bool is_silent(const struct node_context *ctx, const struct peer *peer)
+static bool is_silent(const struct control *control, const struct peer *peer)
 {
-    const uint64_t heard_at_ms =
-        peer->heard_at_ms > ctx->started_at_ms ? peer->heard_at_ms : ctx->started_at_ms;
-    return ctx->now_ms - heard_at_ms >= JOIN_SILENCE_MS;
+    return links_silent_ms(control->links, peer->id) >= JOIN_SILENCE_MS;
 }
 
 /* Whether the map's address or zone for this node differs from its options. */
@@ -534,7 +531,7 @@ static node_id next_to_contact(const struct control *control)
     for (size_t i = 0; i < links_peer_count(control->links); i++) {
         const struct peer *peer = links_peer_at(control->links, i);
         if (!peer->connected ||
-            !(tells_all || is_silent(control->ctx, peer) || peer_is_redirected(peer))) {
+            !(tells_all || is_silent(control, peer) || peer_is_redirected(peer))) {
             continue;
         }
         if (peer->id > control->membership->joining.knocked) {
@@ -591,7 +588,7 @@ static void contact_members(struct control *control)
     buf_append(out, bytes_of(body, write_join_request(&wish, body)));
     links_send_end(control->links, to);
     const struct peer *peer = links_peer(control->links, to);
-    if (control->ctx->options.starts_over && is_silent(control->ctx, peer)) {
+    if (control->ctx->options.starts_over && is_silent(control, peer)) {
         /* The peer may have rejoined under a new id, and then drops frames for its old one. */
         send_join_request(control, &peer->address, NULL);
     }
