@@ -63,6 +63,21 @@ void connection_expect(struct node_connection *connection,
         (struct ticket){.kind = kind, .request = request, .ends_at = connection->written};
 }
 
+void connection_ask(struct node_connection *connection,
+                    enum ticket_kind kind,
+                    const char *const *words)
+{
+    size_t count = 0;
+    while (words[count] != NULL) {
+        count++;
+    }
+    byte_queue_command(&connection->out, count);
+    for (size_t i = 0; i < count; i++) {
+        byte_queue_word_text(&connection->out, words[i]);
+    }
+    connection_expect(connection, kind, NULL);
+}
+
 struct ticket *connection_ticket(struct node_connection *connection, uint64_t number)
 {
     return &connection->tickets[number % TICKETS_MAX];

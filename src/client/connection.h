@@ -107,6 +107,10 @@ bool connection_has_room(const struct node_connection *connection, size_t count)
 void connection_expect(struct node_connection *connection,
                        enum ticket_kind kind,
                        struct client_request *request);
+/* Queues one of the library's own commands, with a ticket. The words end at NULL. */
+void connection_ask(struct node_connection *connection,
+                    enum ticket_kind kind,
+                    const char *const *words);
 /* Returns the ticket with that number, which must still be unanswered. */
 struct ticket *connection_ticket(struct node_connection *connection, uint64_t number);
 bool connection_is_idle(const struct node_connection *connection);

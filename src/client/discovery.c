@@ -120,14 +120,8 @@ static void ask_for_slots(const struct quorate *db, struct node_connection *disc
 {
     char number[8];
     (void)snprintf(number, sizeof number, "%u", (unsigned)db->keyspace.number);
-    byte_queue_command(&discovery->out, 2);
-    byte_queue_word_text(&discovery->out, "SELECT");
-    byte_queue_word_text(&discovery->out, number);
-    connection_expect(discovery, TICKET_SETUP, NULL);
-    byte_queue_command(&discovery->out, 2);
-    byte_queue_word_text(&discovery->out, "CLUSTER");
-    byte_queue_word_text(&discovery->out, "SLOTS");
-    connection_expect(discovery, TICKET_SLOTS, NULL);
+    connection_ask(discovery, TICKET_SETUP, (const char *[]){"SELECT", number, NULL});
+    connection_ask(discovery, TICKET_SLOTS, (const char *[]){"CLUSTER", "SLOTS", NULL});
 }
 
 static void learn_keyspace(struct quorate *db,
@@ -232,11 +226,6 @@ void discover_cluster(struct quorate *db)
     db->discovery = discovery;
     db->wants_to_learn = false;
     db->learnt_at_ms = now_ms;
-    byte_queue_command(&discovery->out, 1);
-    byte_queue_word_text(&discovery->out, "TIME");
-    connection_expect(discovery, TICKET_TIME, NULL);
-    byte_queue_command(&discovery->out, 2);
-    byte_queue_word_text(&discovery->out, "INFO");
-    byte_queue_word_text(&discovery->out, "keyspace");
-    connection_expect(discovery, TICKET_KEYSPACES, NULL);
+    connection_ask(discovery, TICKET_TIME, (const char *[]){"TIME", NULL});
+    connection_ask(discovery, TICKET_KEYSPACES, (const char *[]){"INFO", "keyspace", NULL});
 }

@@ -21,59 +21,38 @@ static void resume(const struct quorate *db, struct node_connection *connection)
 {
     connection->resumed_at = connection->next_ticket;
     connection->is_halted = false;
-    byte_queue_command(&connection->out, 3);
-    byte_queue_word_text(&connection->out, "CLIENT");
-    byte_queue_word_text(&connection->out, "ON-ERROR");
-    byte_queue_word_text(&connection->out, db->keyspace.is_leaderless ? "HALT" : "STRICT");
-    connection_expect(connection, TICKET_NOTE, NULL);
+    connection_ask(connection, TICKET_NOTE,
+                   (const char *[]){"CLIENT", "ON-ERROR",
+                                    db->keyspace.is_leaderless ? "HALT" : "STRICT", NULL});
 }
 
 /* Queues the setup commands of a new connection. No request is sent until they are answered, so
  * that none ends up in the wrong keyspace. */
 static void introduce(const struct quorate *db, struct node_connection *connection)
 {
-    struct byte_queue *out = &connection->out;
     char number[8];
     (void)snprintf(number, sizeof number, "%u", (unsigned)db->keyspace.number);
-    byte_queue_command(out, 4);
-    byte_queue_word_text(out, "CLIENT");
-    byte_queue_word_text(out, "SETINFO");
-    byte_queue_word_text(out, "LIB-NAME");
-    byte_queue_word_text(out, "libquorate");
-    connection_expect(connection, TICKET_NOTE, NULL);
-    byte_queue_command(out, 2);
-    byte_queue_word_text(out, "CLIENT");
-    byte_queue_word_text(out, "TRAILING-OPTIONS");
-    connection_expect(connection, TICKET_OPTIONS, NULL);
+    connection_ask(connection, TICKET_NOTE,
+                   (const char *[]){"CLIENT", "SETINFO", "LIB-NAME", "libquorate", NULL});
+    connection_ask(connection, TICKET_OPTIONS,
+                   (const char *[]){"CLIENT", "TRAILING-OPTIONS", NULL});
     resume(db, connection);
     if (connection->route == ROUTE_DIRECT) {
         /* The only effect of ASKING is that the node replies MOVED instead of forwarding. */
-        byte_queue_command(out, 1);
-        byte_queue_word_text(out, "ASKING");
-        connection_expect(connection, TICKET_SETUP, NULL);
+        connection_ask(connection, TICKET_SETUP, (const char *[]){"ASKING", NULL});
     }
-    byte_queue_command(out, 2);
-    byte_queue_word_text(out, "SELECT");
-    byte_queue_word_text(out, number);
-    connection_expect(connection, TICKET_SETUP, NULL);
-    byte_queue_command(out, 2); /* The number may have been reused by another keyspace. */
-    byte_queue_word_text(out, "INFO");
-    byte_queue_word_text(out, "keyspace");
-    connection_expect(connection, TICKET_CHECK, NULL);
+    connection_ask(connection, TICKET_SETUP, (const char *[]){"SELECT", number, NULL});
+    /* The number may have been reused by another keyspace. */
+    connection_ask(connection, TICKET_CHECK, (const char *[]){"INFO", "keyspace", NULL});
 }
 
 /* Queues PING and AUTH. Any reply to PING shows that the node is alive; only then does the longer
  * login timeout apply. */
 static void log_in(const struct quorate *db, struct node_connection *connection)
 {
-    byte_queue_command(&connection->out, 1);
-    byte_queue_word_text(&connection->out, "PING");
-    connection_expect(connection, TICKET_NOTE, NULL);
-    byte_queue_command(&connection->out, 3);
-    byte_queue_word_text(&connection->out, "AUTH");
-    byte_queue_word_text(&connection->out, db->user);
-    byte_queue_word_text(&connection->out, db->password);
-    connection_expect(connection, TICKET_LOGIN, NULL);
+    connection_ask(connection, TICKET_NOTE, (const char *[]){"PING", NULL});
+    connection_ask(connection, TICKET_LOGIN,
+                   (const char *[]){"AUTH", db->user, db->password, NULL});
 }
 
 struct node_connection *dispatch_connect(struct quorate *db, struct place *place, enum route route)
@@ -237,10 +216,8 @@ static void write_tokens(struct quorate *db, struct node_connection *connection)
     for (size_t i = 0; i < db->tokens.count; i++) {
         const struct token_text *token = &db->tokens.texts[i];
         if (token->number > connection->given && token->source != connection->number) {
-            byte_queue_command(&connection->out, 2);
-            byte_queue_word_text(&connection->out, "Q.AFTER");
-            byte_queue_word_text(&connection->out, token->text);
-            connection_expect(connection, TICKET_AFTER, NULL);
+            connection_ask(connection, TICKET_AFTER,
+                           (const char *[]){"Q.AFTER", token->text, NULL});
             connection_ticket(connection, connection->next_ticket - 1)->token = token->number;
         }
     }
@@ -249,9 +226,7 @@ static void write_tokens(struct quorate *db, struct node_connection *connection)
 
 static void ask_for_token(struct node_connection *connection)
 {
-    byte_queue_command(&connection->out, 1);
-    byte_queue_word_text(&connection->out, "Q.TOKEN");
-    connection_expect(connection, TICKET_TOKEN, NULL);
+    connection_ask(connection, TICKET_TOKEN, (const char *[]){"Q.TOKEN", NULL});
     connection_ticket(connection, connection->next_ticket - 1)->token = connection->given;
     connection->has_more = false;
 }

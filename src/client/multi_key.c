@@ -4,8 +4,6 @@
 #include "client/calls.h"
 #include "client/reply.h"
 
-#include <stdio.h>
-
 static int fail_empty(struct quorate *db)
 {
     return handle_fail(db, QUORATE_MISUSE, "there are no keys");

@@ -1,5 +1,4 @@
 /* The life cycle of a request: validation, creation, retries, completion and callbacks. */
-#include "base/err.h"
 #include "base/os/clock.h"
 #include "base/os/heap_try.h"
 #include "client/handle.h"
