@@ -2,12 +2,6 @@
 
 #include "base/check.h"
 
-/* PAIR_* is the first byte of a pair's name. After PAIR_GROUPS, the second byte is a KIND_*. */
-#define PAIR_ENTRY    0
-#define PAIR_GROUPS   1
-#define PAIR_PENDING  2
-#define KIND_GROUP    0
-#define KIND_CONSUMER 1
 /* The optional tag after a consumer's time. */
 #define CONSUMER_NEVER_READ 1
 #define CONSUMER_ACTIVE_AT  2

@@ -6,6 +6,13 @@
 #include "base/os/buf.h"
 #include "wire/rdb/read.h"
 
+/* PAIR_* is the first byte of a pair's name. After PAIR_GROUPS, the second byte is a KIND_*. */
+#define PAIR_ENTRY    0
+#define PAIR_GROUPS   1
+#define PAIR_PENDING  2
+#define KIND_GROUP    0
+#define KIND_CONSUMER 1
+
 /* An RDB item, with the group and consumer names that an RDB file implies by the item's position.
  * The item's kind is never RDB_ITEM_OWNED. */
 struct stream_pair {

@@ -10,6 +10,7 @@
 #include "base/err.h"
 #include "base/os/clock.h"
 #include "base/os/heap.h"
+#include "cli/connect/cli_tls.h"
 #include "cli/connect/socket.h"
 #include "cli/load/protocol.h"
 #include "server/commands/commands.h"
@@ -289,7 +290,10 @@ static bool open_link(struct load_link *link,
         return false;
     }
     const uint64_t until_ms = clock_monotonic_ms() + (uint64_t)plan->timeout_ms;
-    if (socket_dial(link->address, until_ms, &link->transport, error, LOAD_ERROR_SIZE) != Q_OK) {
+    const struct transport_tls *tls = NULL;
+    if (!cli_tls_transport(&tls, error, LOAD_ERROR_SIZE) ||
+        socket_dial(link->address, tls, until_ms, &link->transport, error, LOAD_ERROR_SIZE) !=
+            Q_OK) {
         return false;
     }
     struct session *session = heap_alloc(sizeof *session + plan->pipeline * sizeof(struct stream));

@@ -3,8 +3,6 @@
 #include "cli/connect/member_addresses.h"
 #include "cli/text/plural.h"
 
-#include <string.h>
-
 #define ARCHIVES_PATH   "/v1/cluster/archives"
 #define NODE_TIMEOUT_MS 2000
 /* An archiver within both limits is running, and takes the entries while the replicas move. */
@@ -130,11 +128,10 @@ void archive_risk_warn(const struct cluster_client *client, int64_t number, bool
                                 : NULL;
     const size_t count = archive != NULL ? count_shards_at_risk(client, number) : 0;
     if (count > 0) {
-        char scratch[24];
         cluster_error(client,
                       "warning: archive %s is %lld s behind, and needs log entries of %zu %s that "
                       "no answering node has, apart from node %lld. %s",
-                      cluster_field(archive, "name", scratch),
+                      cluster_text(archive, "name"),
                       (long long)(cluster_number(archive, "lag_ms") / 1000), count,
                       plural(count, "shard", "shards"), (long long)number,
                       stays ? "Keep that node running and in the cluster until the archiver has "

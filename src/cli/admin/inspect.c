@@ -43,7 +43,7 @@ static void append_replica_cell(struct buf *out,
 {
     (void)is_plain;
     char written[40];
-    const char *error = json_string_value(json_object_get(replica, "error"));
+    const char *error = cluster_string(replica, "error");
     if (error != NULL && strcmp(field, "node") != 0) {
         buf_append_text(out, strcmp(field, "has") == 0 ? error : "-");
     } else if (strcmp(field, "written_ms") == 0) {

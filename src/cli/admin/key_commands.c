@@ -199,11 +199,10 @@ static enum cli_exit print_value(const struct key_command *verb,
         if (text == NULL) {
             return CLI_ERROR;
         }
-        json_t *json = json_object();
-        (void)json_object_set_new(json, "key", json_stringn((const char *)key.data, key.size));
-        (void)json_object_set_new(json, "value", text);
-        cluster_print_json(json, verb->out);
-        json_decref(json);
+        cluster_print_json_new(json_pack("{so* so}", "key",
+                                         json_stringn((const char *)key.data, key.size), "value",
+                                         text),
+                               verb->out);
         return CLI_OK;
     }
     terminal_write(verb->out, value, TERMINAL_VALUE);
@@ -347,7 +346,7 @@ enum cli_exit key_command_scan(const struct key_command *verb, struct bytes pref
         code = run_request(&request);
         if (code == CLI_OK) {
             const struct bytes next = request.session.connection->items[1].bytes;
-            (void)snprintf(cursor, sizeof cursor, "%.*s", (int)next.size, (const char *)next.data);
+            bytes_to_text(next, cursor, sizeof cursor);
             code = print_keys(&request, all);
         }
     } while (code == CLI_OK && strcmp(cursor, "0") != 0);

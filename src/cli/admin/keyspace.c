@@ -67,12 +67,11 @@ static void print_rows(const struct cluster_client *client,
 static void print_reshard(const struct cluster_client *client, const json_t *keyspace)
 {
     const json_t *reshard = json_object_get(keyspace, "reshard");
-    char scratch[24];
     if (client->output == CLI_TABLE && json_is_object(reshard)) {
-        cluster_error(
-            client, "%s is being resharded to %lld %s; quorate status shows how far it is",
-            cluster_field(keyspace, "name", scratch), (long long)cluster_number(reshard, "shards"),
-            plural((uint64_t)cluster_number(reshard, "shards"), "shard", "shards"));
+        cluster_error(client,
+                      "%s is being resharded to %lld %s; quorate status shows how far it is",
+                      cluster_text(keyspace, "name"), (long long)cluster_number(reshard, "shards"),
+                      plural((uint64_t)cluster_number(reshard, "shards"), "shard", "shards"));
     }
 }
 
@@ -84,9 +83,8 @@ static const json_t *with_sizes(json_t *cluster)
     const json_t *sizes = json_object_get(cluster, "keyspace_sizes");
     const json_t *statistics = json_object_get(cluster, "keyspace_eviction");
     for (size_t i = 0; i < json_array_size(keyspaces); i++) {
-        char unused[24];
         json_t *keyspace = json_array_get(keyspaces, i);
-        const char *name = cluster_field(keyspace, "name", unused);
+        const char *name = cluster_text(keyspace, "name");
         /* With NULL, these two do nothing. */
         (void)json_object_set(keyspace, "size_bytes", json_object_get(sizes, name));
         (void)json_object_update(keyspace, json_object_get(statistics, name));
@@ -99,18 +97,17 @@ void keyspace_print_eviction(const json_t *keyspace, const json_t *statistics, F
     if (json_object_get(keyspace, "eviction") == NULL) {
         return;
     }
-    char scratch[24];
     char live[SIZE_TEXT_SIZE];
     char quota[SIZE_TEXT_SIZE];
     const int64_t evicted = cluster_number(statistics, "evicted_keys");
-    (void)fprintf(
-        out, "keyspace %s evicts by %s: %s of %s used, %lld %s evicted%s\n",
-        cluster_field(keyspace, "name", scratch), cluster_field(keyspace, "eviction", scratch),
-        size_text(cluster_number(statistics, "live_bytes"), live),
-        size_text(cluster_number(keyspace, "quota"), quota), (long long)evicted,
-        plural((uint64_t)evicted, "key", "keys"),
-        cluster_truth(statistics, "out_of_memory") ? "; no key may be evicted, so writes get OOM"
-                                                   : "");
+    (void)fprintf(out, "keyspace %s evicts by %s: %s of %s used, %lld %s evicted%s\n",
+                  cluster_text(keyspace, "name"), cluster_text(keyspace, "eviction"),
+                  size_text(cluster_number(statistics, "live_bytes"), live),
+                  size_text(cluster_number(keyspace, "quota"), quota), (long long)evicted,
+                  plural((uint64_t)evicted, "key", "keys"),
+                  cluster_truth(statistics, "out_of_memory")
+                      ? "; no key may be evicted, so writes get OOM"
+                      : "");
 }
 
 bool keyspace_awaits_nodes(const json_t *keyspace)
@@ -123,27 +120,43 @@ void keyspace_print_goals(const json_t *keyspaces, FILE *out)
     size_t count = 0;
     for (size_t i = 0; i < json_array_size(keyspaces); i++) {
         const json_t *keyspace = json_array_get(keyspaces, i);
-        char scratch[24];
         if (keyspace_awaits_nodes(keyspace)) {
             (void)fprintf(out, "%s %s has %lld of %lld",
                           count++ == 0 ? "new nodes will get more replicas:" : ",",
-                          cluster_field(keyspace, "name", scratch),
-                          (long long)cluster_number(keyspace, "rf"),
+                          cluster_text(keyspace, "name"), (long long)cluster_number(keyspace, "rf"),
                           (long long)cluster_number(keyspace, "rf_wanted"));
         }
     }
     (void)fputs(count > 0 ? "\n" : "", out);
 }
 
+void keyspace_print_script_numbers(const json_t *keyspaces, FILE *out)
+{
+    size_t count = 0;
+    for (size_t i = 0; i < json_array_size(keyspaces); i++) {
+        const json_t *keyspace = json_array_get(keyspaces, i);
+        if (cluster_field_is(keyspace, "script_numbers", "legacy") &&
+            cluster_field_is(keyspace, "engine", "raft")) {
+            (void)fprintf(out, "%s%s",
+                          count++ == 0 ? "scripts keep the 17-digit text of numbers in " : ", ",
+                          cluster_text(keyspace, "name"));
+        }
+    }
+    if (count > 0) {
+        (void)fputs("; if none puts a fraction in a name, run `quorate keyspace alter NAME "
+                    "--script-numbers shortest`\n",
+                    out);
+    }
+}
+
 /* Prints the settings for which the table has no column. */
 static void print_notes(const json_t *keyspace, FILE *out)
 {
-    char scratch[24];
     keyspace_print_eviction(keyspace, keyspace, out);
     if (cluster_truth(keyspace, "span_zones")) {
         (void)fprintf(out,
                       "keyspace %s has --span-zones: quorate status shows whether it is in force\n",
-                      cluster_field(keyspace, "name", scratch));
+                      cluster_text(keyspace, "name"));
     }
 }
 
@@ -287,12 +300,9 @@ enum cli_exit keyspace_drop(const struct keyspace_request *request)
         (void)fprintf(client->out, "%s\tdropped\t%llu\n", request->name,
                       (unsigned long long)version);
     } else {
-        json_t *json = json_object();
-        (void)json_object_set_new(json, "name", json_string(request->name));
-        (void)json_object_set_new(json, "result", json_string("dropped"));
-        (void)json_object_set_new(json, "version", json_integer((json_int_t)version));
-        cluster_print_json(json, client->out);
-        json_decref(json);
+        cluster_print_json_new(json_pack("{ss ss sI}", "name", request->name, "result", "dropped",
+                                         "version", (json_int_t)version),
+                               client->out);
     }
     return CLI_OK;
 }

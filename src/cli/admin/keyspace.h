@@ -23,5 +23,8 @@ void keyspace_print_eviction(const json_t *keyspace, const json_t *statistics, F
 bool keyspace_awaits_nodes(const json_t *keyspace);
 /* Prints one line on the keyspaces that await nodes, if there are any. */
 void keyspace_print_goals(const json_t *keyspaces, FILE *out);
+/* Prints a line that names the Raft keyspaces, if any, whose scripts format numbers in the "legacy"
+ * way, with 17 digits. */
+void keyspace_print_script_numbers(const json_t *keyspaces, FILE *out);
 
 #endif

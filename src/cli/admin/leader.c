@@ -4,8 +4,6 @@
 #include "cli/connect/member_addresses.h"
 #include "cli/text/plural.h"
 
-#include <string.h>
-
 #define PATH_SIZE 80
 #define POLL_MS   100
 
@@ -60,10 +58,9 @@ static void print_result(const struct leader_request *request,
         (void)fprintf(client->out, "%s\t%lld\t%s\t%llu\n", kind, (long long)number, result,
                       (unsigned long long)version);
     } else {
-        json_t *json = json_pack("{s:I,s:s,s:I}", kind, (json_int_t)number, "result", result,
-                                 "version", (json_int_t)version);
-        cluster_print_json(json, client->out);
-        json_decref(json);
+        cluster_print_json_new(json_pack("{s:I,s:s,s:I}", kind, (json_int_t)number, "result",
+                                         result, "version", (json_int_t)version),
+                               client->out);
     }
 }
 

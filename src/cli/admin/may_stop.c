@@ -4,7 +4,6 @@
 #include "base/os/clock.h"
 
 #include <poll.h>
-#include <string.h>
 
 #define POLL_MS           250
 #define PROGRESS_EVERY_MS 5000
@@ -27,13 +26,11 @@ static void print_yes(const struct cluster_client *client, int64_t node, const j
 
 static void print_no(const struct cluster_client *client, int64_t node, const json_t *answer)
 {
-    char scratch[24];
-    const char *reason = cluster_field(answer, "message", scratch);
+    const char *reason = cluster_text(answer, "message");
     if (client->output == CLI_JSON) {
-        json_t *json = json_pack("{s:I,s:b,s:s}", "node", (json_int_t)node, "may_stop", false,
-                                 "reason", reason);
-        cluster_print_json(json, client->out);
-        json_decref(json);
+        cluster_print_json_new(json_pack("{s:I,s:b,s:s}", "node", (json_int_t)node, "may_stop",
+                                         false, "reason", reason),
+                               client->out);
     } else if (client->output == CLI_PLAIN) {
         (void)fprintf(client->out, "%lld\tno\t%s\n", (long long)node, reason);
     } else {
@@ -54,8 +51,7 @@ static enum cli_exit report(const struct cluster_client *client,
         cluster_field_is(answer, "error", "no_spare_replica")) {
         print_no(client, node, answer);
     } else if (status < 0) {
-        char scratch[24];
-        cluster_error(client, "%s", cluster_field(answer, "message", scratch));
+        cluster_error(client, "%s", cluster_text(answer, "message"));
     } else {
         /* Only prints: its exit codes are meant for changes. */
         (void)cluster_error_of(client, status, answer);
@@ -86,9 +82,8 @@ enum cli_exit may_stop_run(const struct cluster_client *client, int64_t node, ui
     }
     while (is_temporary(status) && clock_monotonic_ms() < end_ms) {
         if (clock_monotonic_ms() >= progress_at_ms) {
-            char scratch[24];
             progress_at_ms = clock_monotonic_ms() + PROGRESS_EVERY_MS;
-            cluster_error(client, "waiting: %s", cluster_field(answer, "message", scratch));
+            cluster_error(client, "waiting: %s", cluster_text(answer, "message"));
         }
         json_decref(answer);
         (void)poll(NULL, 0, POLL_MS);

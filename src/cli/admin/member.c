@@ -154,13 +154,7 @@ static bool check_node(const struct member_request *request, const json_t *clust
 /* The member that is replacing node `number`, or NULL. */
 static const json_t *replacement_of(const json_t *cluster, int64_t number)
 {
-    const json_t *nodes = json_object_get(cluster, "nodes");
-    for (size_t i = 0; i < json_array_size(nodes); i++) {
-        if (cluster_number(json_array_get(nodes, i), "replaces") == number) {
-            return json_array_get(nodes, i);
-        }
-    }
-    return NULL;
+    return cluster_find_number(json_object_get(cluster, "nodes"), "replaces", number);
 }
 
 /* Refuses a second replacement of one node. The cluster refuses it too, but only after it has
@@ -168,7 +162,7 @@ static const json_t *replacement_of(const json_t *cluster, int64_t number)
 static bool check_no_other_replacement(const struct member_request *request, const json_t *cluster)
 {
     const json_t *other = replacement_of(cluster, request->node);
-    const char *address = json_string_value(json_object_get(other, "address"));
+    const char *address = cluster_string(other, "address");
     if (address == NULL || strcmp(address, request->address) == 0) {
         return true;
     }
@@ -191,11 +185,9 @@ enum wait_for {
 
 static bool is_reached(const json_t *node, enum wait_for what)
 {
-    char scratch[24];
     switch (what) {
     case WAIT_NOTHING: return true;
-    case WAIT_NORMAL:
-        return cluster_truth(node, "alive") && *cluster_field(node, "state", scratch) == 'n';
+    case WAIT_NORMAL: return cluster_truth(node, "alive") && *cluster_text(node, "state") == 'n';
     case WAIT_EMPTY: return node == NULL || cluster_number(node, "load") == 0;
     case WAIT_GONE: return node == NULL;
     }
@@ -209,7 +201,6 @@ static void print_progress(const struct cluster_client *client,
                            int64_t number,
                            uint64_t took_ms)
 {
-    char scratch[24];
     if (node == NULL) {
         (void)fprintf(client->errors, "node %lld has left, %.1f s\n", (long long)number,
                       (double)took_ms / 1000);
@@ -217,7 +208,7 @@ static void print_progress(const struct cluster_client *client,
     }
     (void)fprintf(
         client->errors, "node %lld is %s, holds replicas of %lld %s, %.1f s\n", (long long)number,
-        cluster_field(node, "state", scratch), (long long)cluster_number(node, "load"),
+        cluster_text(node, "state"), (long long)cluster_number(node, "load"),
         plural((uint64_t)cluster_number(node, "load"), "group", "groups"), (double)took_ms / 1000);
 }
 
@@ -269,9 +260,8 @@ static bool wait_for(const struct member_request *request,
         const json_t *node = cluster_node(cluster, number);
         bool is_done = false;
         if (cluster != NULL && (uint64_t)cluster_number(cluster, "version") >= version) {
-            char scratch[24];
             const int64_t load = node != NULL ? cluster_number(node, "load") : 0;
-            const char *text = node != NULL ? cluster_field(node, "state", scratch) : "";
+            const char *text = node != NULL ? cluster_text(node, "state") : "";
             const char state = text[0];
             if (load != load_seen || state != state_seen) {
                 print_progress(client, node, number, took_ms);
@@ -327,13 +317,10 @@ static void print_result(const struct member_request *request,
         (void)fprintf(client->out, "node\t%lld\t%s\t%llu\n", (long long)node, step->done,
                       (unsigned long long)version);
     } else {
-        json_t *json = json_object();
-        (void)json_object_set_new(json, "node", json_integer(node));
-        (void)json_object_set_new(json, "result", json_string(step->done));
-        (void)json_object_set_new(json, "version", json_integer((json_int_t)version));
-        (void)json_object_set_new(json, "quorum", quorum_json(quorum));
-        cluster_print_json(json, client->out);
-        json_decref(json);
+        cluster_print_json_new(json_pack("{sI ss sI so}", "node", (json_int_t)node, "result",
+                                         step->done, "version", (json_int_t)version, "quorum",
+                                         quorum_json(quorum)),
+                               client->out);
     }
 }
 
@@ -343,11 +330,9 @@ static enum cli_exit apply_step(const struct member_request *request,
                                 const struct quorum *quorum)
 {
     char path[PATH_SIZE];
-    json_t *body = NULL;
-    if (request->address != NULL) {
-        body = json_object();
-        (void)json_object_set_new(body, "address", json_string(request->address));
-    }
+    json_t *body = request->address != NULL
+                       ? json_pack("{so*}", "address", json_string(request->address))
+                       : NULL;
     (void)snprintf(path, sizeof path, "/v1/cluster/nodes");
     if (step->verb != NULL) {
         (void)snprintf(path, sizeof path, "/v1/cluster/nodes/%lld/%s", (long long)request->node,
@@ -402,9 +387,8 @@ static bool is_member_already(const struct member_request *request, const json_t
 {
     const json_t *nodes = json_object_get(cluster, "nodes");
     for (size_t i = 0; i < json_array_size(nodes); i++) {
-        char scratch[24];
         const json_t *node = json_array_get(nodes, i);
-        if (strcmp(cluster_field(node, "address", scratch), request->address) == 0 &&
+        if (strcmp(cluster_text(node, "address"), request->address) == 0 &&
             !cluster_field_is(node, "state", "removing")) {
             return true;
         }

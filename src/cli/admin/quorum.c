@@ -1,5 +1,6 @@
 #include "cli/admin/quorum.h"
 
+#include "base/min_max.h"
 #include "base/os/heap.h"
 #include "cli/admin/keyspace.h"
 #include "cli/connect/cluster_client.h"
@@ -24,15 +25,9 @@ static bool is_live(const json_t *cluster, int64_t number)
     return cluster_truth(cluster_node(cluster, number), "alive");
 }
 
-static bool is_in_state(const json_t *node, const char *wanted)
-{
-    const char *state = json_string_value(json_object_get(node, "state"));
-    return state != NULL && strcmp(state, wanted) == 0;
-}
-
 static bool is_normal(const json_t *node)
 {
-    return is_in_state(node, "normal");
+    return cluster_field_is(node, "state", "normal");
 }
 
 /* Returns whether the node counts toward the cluster's size. A joining replacement does, so that
@@ -40,7 +35,7 @@ static bool is_normal(const json_t *node)
 static bool is_staying(const json_t *node)
 {
     return is_normal(node) ||
-           (is_in_state(node, "joining") && cluster_number(node, "replaces") > 0);
+           (cluster_field_is(node, "state", "joining") && cluster_number(node, "replaces") > 0);
 }
 
 static bool is_majority(size_t live, size_t voters)
@@ -152,17 +147,11 @@ static struct spare count_spare(const json_t *cluster, const json_t *members, in
     return spare;
 }
 
-static size_t at_most(size_t value, size_t limit)
-{
-    return value < limit ? value : limit;
-}
-
 /* Whether the keyspace has a replica on every node, and may lose one with a node: its rf is "all",
  * or it awaits nodes (core/cluster/replication.h). */
 static bool follows_nodes(const json_t *keyspace)
 {
-    const char *replicas = json_string_value(json_object_get(keyspace, "rf"));
-    return (replicas != NULL && strcmp(replicas, "all") == 0) ||
+    return cluster_field_is(keyspace, "rf", "all") ||
            (keyspace_awaits_nodes(keyspace) && !cluster_truth(keyspace, "span_zones") &&
             cluster_number(keyspace, "rf") != CLUSTER_RF_DEFAULT);
 }
@@ -213,14 +202,14 @@ static void forecast_map_group(const json_t *cluster,
         row->voters_after += 2;
         voters[LIVE_STAYING] += 2;
     }
-    const size_t kept = at_most(row->voters_after, voters_wanted(size > needed ? size : needed));
+    const size_t kept = min_u64(row->voters_after, voters_wanted(size > needed ? size : needed));
     for (size_t kind = 0; kind < VOTER_KINDS; kind++) {
-        const size_t dropped = at_most(voters[kind], row->voters_after - kept);
+        const size_t dropped = min_u64(voters[kind], row->voters_after - kept);
         voters[kind] -= dropped;
         row->voters_after -= dropped;
     }
     for (size_t i = 0; i < sizeof REPLACED / sizeof REPLACED[0]; i++) {
-        const size_t taken = at_most(voters[REPLACED[i]], spare);
+        const size_t taken = min_u64(voters[REPLACED[i]], spare);
         voters[REPLACED[i]] -= taken;
         voters[LIVE_STAYING] += taken;
         spare -= taken;
@@ -234,15 +223,7 @@ static void forecast_map_group(const json_t *cluster,
 
 static bool is_on_all(const json_t *cluster, const char *name)
 {
-    const json_t *keyspaces = json_object_get(cluster, "keyspaces");
-    for (size_t i = 0; i < json_array_size(keyspaces); i++) {
-        const json_t *keyspace = json_array_get(keyspaces, i);
-        const char *found = json_string_value(json_object_get(keyspace, "name"));
-        if (found != NULL && strcmp(found, name) == 0) {
-            return follows_nodes(keyspace);
-        }
-    }
-    return false;
+    return follows_nodes(cluster_find_text(json_object_get(cluster, "keyspaces"), "name", name));
 }
 
 static void forecast_shard(const json_t *cluster,
@@ -272,7 +253,7 @@ static void forecast_shard(const json_t *cluster,
 static struct quorum_row begin_row(const json_t *cluster, const json_t *shard)
 {
     const json_t *members = json_object_get(shard, "replicas");
-    const char *keyspace = json_string_value(json_object_get(shard, "keyspace"));
+    const char *keyspace = cluster_string(shard, "keyspace");
     return (struct quorum_row){.group = cluster_number(shard, "id"),
                                .keyspace = keyspace != NULL ? keyspace : "",
                                .voters = json_array_size(members),
@@ -357,14 +338,11 @@ json_t *quorum_json(const struct quorum *quorum)
     json_t *json = json_array();
     for (size_t i = 0; i < quorum->count; i++) {
         const struct quorum_row *row = &quorum->rows[i];
-        json_t *one = json_object();
-        (void)json_object_set_new(one, "group", json_integer(row->group));
-        (void)json_object_set_new(one, "keyspace",
-                                  row->group == 0 ? json_null() : json_string(row->keyspace));
-        (void)json_object_set_new(one, "voters", json_integer((json_int_t)row->voters));
-        (void)json_object_set_new(one, "live", json_integer((json_int_t)row->live));
-        (void)json_object_set_new(one, "voters_after", json_integer((json_int_t)row->voters_after));
-        (void)json_object_set_new(one, "live_after", json_integer((json_int_t)row->live_after));
+        json_t *one =
+            json_pack("{sI ss? sI sI sI sI}", "group", (json_int_t)row->group, "keyspace",
+                      row->group == 0 ? NULL : row->keyspace, "voters", (json_int_t)row->voters,
+                      "live", (json_int_t)row->live, "voters_after", (json_int_t)row->voters_after,
+                      "live_after", (json_int_t)row->live_after);
         (void)json_array_append_new(json, one);
     }
     return json;
@@ -391,11 +369,10 @@ static void name_dead(const json_t *cluster, int64_t but, char *out, size_t size
     const json_t *nodes = json_object_get(cluster, "nodes");
     for (size_t i = 0; i < json_array_size(nodes); i++) {
         const json_t *node = json_array_get(nodes, i);
-        char scratch[24];
         const int64_t number = cluster_number(node, "number");
         if (number != but && !cluster_truth(node, "alive") && used < size) {
             const int added = snprintf(out + used, size - used, "%s%lld (%s)", used > 0 ? ", " : "",
-                                       (long long)number, cluster_field(node, "address", scratch));
+                                       (long long)number, cluster_text(node, "address"));
             used += added > 0 ? (size_t)added : 0;
         }
     }

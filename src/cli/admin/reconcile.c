@@ -90,10 +90,9 @@ static bool holds(struct reconciler *reconciler, enum condition condition)
         const json_t *node = json_array_get(nodes, i);
         const char *obstacle = is_listed(reconciler, node) ? NULL : obstacle_of(node, condition);
         if (obstacle != NULL) {
-            char scratch[24];
             (void)snprintf(reconciler->reason, REASON_SIZE, "node %lld at %s %s",
-                           (long long)cluster_number(node, "number"),
-                           cluster_field(node, "address", scratch), obstacle);
+                           (long long)cluster_number(node, "number"), cluster_text(node, "address"),
+                           obstacle);
             return false;
         }
     }

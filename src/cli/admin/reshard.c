@@ -6,7 +6,6 @@
 #include "cli/text/plural.h"
 
 #include <poll.h>
-#include <string.h>
 #include <unistd.h>
 
 #define LOOK_MS 200
@@ -16,15 +15,7 @@
 /* Returns the keyspace, borrowed from `cluster`, or NULL if it does not exist. */
 static const json_t *find_keyspace(const json_t *cluster, const char *name)
 {
-    const json_t *keyspaces = json_object_get(cluster, "keyspaces");
-    for (size_t i = 0; i < json_array_size(keyspaces); i++) {
-        const json_t *keyspace = json_array_get(keyspaces, i);
-        const char *other = json_string_value(json_object_get(keyspace, "name"));
-        if (other != NULL && strcmp(other, name) == 0) {
-            return keyspace;
-        }
-    }
-    return NULL;
+    return cluster_find_text(json_object_get(cluster, "keyspaces"), "name", name);
 }
 
 /* On a terminal, overwrites the progress line. */
@@ -67,12 +58,9 @@ static void print_done(const struct reshard_request *request, int64_t shards, ui
         (void)fprintf(client->out, "%s\t%lld\t%llu\n", request->keyspace, (long long)shards,
                       (unsigned long long)took_ms);
     } else {
-        json_t *json = json_object();
-        (void)json_object_set_new(json, "keyspace", json_string(request->keyspace));
-        (void)json_object_set_new(json, "shards", json_integer(shards));
-        (void)json_object_set_new(json, "ms", json_integer((json_int_t)took_ms));
-        cluster_print_json(json, client->out);
-        json_decref(json);
+        cluster_print_json_new(json_pack("{ss sI sI}", "keyspace", request->keyspace, "shards",
+                                         (json_int_t)shards, "ms", (json_int_t)took_ms),
+                               client->out);
     }
 }
 
@@ -201,13 +189,11 @@ static enum cli_exit print_forecast(const struct reshard_request *request,
     json_t *forecast = reshard_forecast_fetch(client, path, body, may_have_prefixes(keyspace));
     const json_t *error = json_array_get(json_object_get(forecast, "errors"), 0);
     const bool is_known = cluster_number(forecast, "nodes") > 0;
-    char scratch[24];
     if (request->is_dry && is_known) {
         reshard_forecast_print(forecast, client->output, client->out);
     } else if (request->is_dry && error != NULL) {
         cluster_error(client, "no forecast; node %lld: %s",
-                      (long long)cluster_number(error, "node"),
-                      cluster_field(error, "error", scratch));
+                      (long long)cluster_number(error, "node"), cluster_text(error, "error"));
     } else if (is_known && (cluster_number(forecast, "crossing") > 0 || error != NULL)) {
         reshard_forecast_print(forecast, CLI_TABLE, client->errors);
     }

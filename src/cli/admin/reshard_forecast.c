@@ -190,7 +190,7 @@ json_t *reshard_forecast_merge(const json_t *answers, bool may_have_prefixes)
 
 static const char *problem_of(const json_t *node, int status, const json_t *answer)
 {
-    const char *message = json_string_value(json_object_get(answer, "message"));
+    const char *message = cluster_string(answer, "message");
     if (member_address_problem(node) != NULL) {
         return member_address_problem(node);
     }
@@ -253,11 +253,9 @@ static void print_list(const json_t *forecast, struct columns columns, bool is_p
     }
     for (size_t i = 0; i < json_array_size(rows); i++) {
         const json_t *row = json_array_get(rows, i);
-        char scratch[24];
         (void)fprintf(out, is_plain ? "%s\t%lld\t" : "%s%10lld  ", is_plain ? columns.text : "",
                       (long long)cluster_number(row, columns.number));
-        terminal_print(out, bytes_of_text(cluster_field(row, columns.text, scratch)),
-                       TERMINAL_ITEM);
+        terminal_print(out, bytes_of_text(cluster_text(row, columns.text)), TERMINAL_ITEM);
         (void)fputc('\n', out);
     }
 }

@@ -6,8 +6,7 @@ void split_brain_explain(const json_t *status,
                          const json_t *foreign,
                          char out_text[SPLIT_BRAIN_TEXT_SIZE])
 {
-    char scratch[4][24];
-    const char *state = cluster_field(foreign, "state", scratch[0]);
+    const char *state = cluster_text(foreign, "state");
     const char *meaning = "has a peer address in common with";
     const char *advice = "the newer one refuses writes if the older one counts on its nodes; stop "
                          "one of them with `quorate split-brain keep`, or remove that member";
@@ -33,30 +32,26 @@ void split_brain_explain(const json_t *status,
         advice = "its nodes are stopping";
     }
     (void)snprintf(out_text, SPLIT_BRAIN_TEXT_SIZE, "cluster %.16s (%.100s) %s cluster %.16s: %s",
-                   cluster_field(foreign, "cluster_id", scratch[1]),
-                   json_is_string(json_object_get(foreign, "member"))
-                       ? cluster_field(foreign, "member", scratch[2])
-                       : "no member is known",
-                   meaning, cluster_field(status, "cluster_id", scratch[3]), advice);
+                   cluster_text(foreign, "cluster_id"),
+                   cluster_string(foreign, "member") != NULL ? cluster_text(foreign, "member")
+                                                             : "no member is known",
+                   meaning, cluster_text(status, "cluster_id"), advice);
 }
 
 static void print_rows(const struct cluster_client *client, const json_t *status)
 {
     const json_t *all = json_object_get(status, "foreign_clusters");
     const bool is_plain = client->output == CLI_PLAIN;
-    char scratch[3][24];
     (void)fprintf(client->out, is_plain ? "own\t%s\t%s\n" : "this is cluster %s, which %s writes\n",
-                  cluster_field(status, "cluster_id", scratch[0]),
+                  cluster_text(status, "cluster_id"),
                   cluster_truth(status, "refuses_writes") ? "refuses" : "takes");
     for (size_t i = 0; i < json_array_size(all); i++) {
         const json_t *foreign = json_array_get(all, i);
         char text[SPLIT_BRAIN_TEXT_SIZE];
         split_brain_explain(status, foreign, text);
         if (is_plain) {
-            (void)fprintf(client->out, "other\t%s\t%s\t%s\n",
-                          cluster_field(foreign, "cluster_id", scratch[0]),
-                          cluster_field(foreign, "state", scratch[1]),
-                          cluster_field(foreign, "member", scratch[2]));
+            (void)fprintf(client->out, "other\t%s\t%s\t%s\n", cluster_text(foreign, "cluster_id"),
+                          cluster_text(foreign, "state"), cluster_text(foreign, "member"));
         } else {
             (void)fprintf(client->out, "%s\n", text);
         }
@@ -79,11 +74,11 @@ enum cli_exit split_brain_status(const struct cluster_client *client)
         return CLI_ERROR;
     }
     if (client->output == CLI_JSON) {
-        json_t *json = json_pack("{s:O,s:O?,s:O?}", "cluster_id", id, "refuses_writes",
-                                 json_object_get(status, "refuses_writes"), "foreign_clusters",
-                                 json_object_get(status, "foreign_clusters"));
-        cluster_print_json(json, client->out);
-        json_decref(json);
+        cluster_print_json_new(json_pack("{s:O,s:O?,s:O?}", "cluster_id", id, "refuses_writes",
+                                         json_object_get(status, "refuses_writes"),
+                                         "foreign_clusters",
+                                         json_object_get(status, "foreign_clusters")),
+                               client->out);
     } else {
         print_rows(client, status);
     }
@@ -93,8 +88,7 @@ enum cli_exit split_brain_status(const struct cluster_client *client)
 
 enum cli_exit split_brain_keep(const struct cluster_client *client, const char *cluster_id)
 {
-    json_t *body = json_object();
-    (void)json_object_set_new(body, "cluster_id", json_string(cluster_id));
+    json_t *body = json_pack("{so*}", "cluster_id", json_string(cluster_id));
     json_t *answer = NULL;
     const int status = cluster_ask(client, "POST", "/v1/cluster/split-brain/keep", body, &answer);
     const enum cli_exit code = status == 200 ? CLI_OK : cluster_error_of(client, status, answer);

@@ -2,7 +2,6 @@
 
 #include "cli/admin/keyspace.h"
 #include "cli/admin/upgrade.h"
-#include "cli/script_numbers.h"
 #include "cli/table.h"
 #include "cli/text/plural.h"
 #include "core/cluster/restore_mark.h"
@@ -59,7 +58,6 @@ void status_print_moves(const json_t *status, FILE *out)
 /* Prints the progress of any reshards and replica moves. */
 static void print_progress(const json_t *status, FILE *out)
 {
-    char a[24];
     char b[24];
     char c[24];
     const json_t *keyspaces = json_object_get(status, "keyspaces");
@@ -68,9 +66,9 @@ static void print_progress(const json_t *status, FILE *out)
         const json_t *reshard = json_object_get(keyspace, "reshard");
         if (json_is_object(reshard)) {
             (void)fprintf(out, "keyspace %s goes from %s to %s shards: %lld %% of its keys",
-                          cluster_field(keyspace, "name", a), cluster_field(keyspace, "shards", b),
+                          cluster_text(keyspace, "name"), cluster_field(keyspace, "shards", b),
                           cluster_field(reshard, "shards", c),
-                          (long long)json_integer_value(json_object_get(reshard, "percent")));
+                          (long long)cluster_number(reshard, "percent"));
             print_time(reshard, out);
         }
     }
@@ -83,9 +81,8 @@ static void print_refills(const json_t *status, FILE *out)
     for (size_t i = 0; i < json_array_size(refills) && i < REFILLS_SHOWN_MAX; i++) {
         const json_t *refill = json_array_get(refills, i);
         char a[24];
-        char b[24];
         (void)fprintf(out, "shard %s: %s\n", cluster_field(refill, "shard", a),
-                      cluster_field(refill, "text", b));
+                      cluster_text(refill, "text"));
     }
     if (json_array_size(refills) > REFILLS_SHOWN_MAX) {
         (void)fprintf(out, "more replicas are behind: see --output json\n");
@@ -101,11 +98,11 @@ static void print_backlog(const json_t *status, FILE *out)
         char a[24];
         char b[24];
         char c[24];
-        if (json_integer_value(json_object_get(peer, "writes")) > 0) {
+        if (cluster_number(peer, "writes") > 0) {
             (void)fprintf(out, "node %s has still to get %s writes of this one: %s bytes, %lld s\n",
                           cluster_field(peer, "node", a), cluster_field(peer, "writes", b),
                           cluster_field(peer, "bytes", c),
-                          (long long)json_integer_value(json_object_get(peer, "age_ms")) / 1000);
+                          (long long)cluster_number(peer, "age_ms") / 1000);
         }
     }
 }
@@ -116,7 +113,7 @@ static void print_differences(const json_t *status, FILE *out)
 {
     const json_t *copies = json_object_get(status, "leaderless");
     char a[24];
-    if (json_integer_value(json_object_get(copies, "differing")) > 0) {
+    if (cluster_number(copies, "differing") > 0) {
         (void)fprintf(out,
                       "%s keys differ between replicas of this node's leaderless shards, and no "
                       "majority agrees: write them again\n",
@@ -139,19 +136,17 @@ size_t status_unavailable_count(const json_t *status, const json_t *keyspace)
 bool status_describe_set_aside(const json_t *status, size_t place, char out[STATUS_SET_ASIDE_SIZE])
 {
     const json_t *entry = json_array_get(json_object_get(status, "set_aside"), place);
-    char a[24];
-    char b[24];
-    if (json_is_true(json_object_get(entry, "redundant"))) {
+    if (cluster_truth(entry, "redundant")) {
         (void)snprintf(out, STATUS_SET_ASIDE_SIZE,
                        "%s has set its data aside in a failover that lost no acknowledged write: "
                        "to free the space, delete %s",
-                       cluster_field(entry, "address", a), cluster_field(entry, "newest", b));
+                       cluster_text(entry, "address"), cluster_text(entry, "newest"));
         return true;
     }
     (void)snprintf(out, STATUS_SET_ASIDE_SIZE,
                    "%s was removed with data that the cluster may lack, and has set it aside in "
                    "%s%s: to get the keys back or free the space, see docs/guide/recovery.md%s",
-                   cluster_field(entry, "address", a), cluster_field(entry, "newest", b),
+                   cluster_text(entry, "address"), cluster_text(entry, "newest"),
                    cluster_number(entry, "directories") > 1 ? " and older directories" : "",
                    json_array_size(json_object_get(status, "zones")) > 0
                        ? ". If quorate recover zone left the node out and found no write at risk, "
@@ -174,11 +169,10 @@ static void print_unavailable(const json_t *status, FILE *out)
     for (size_t i = 0; i < json_array_size(keyspaces); i++) {
         const json_t *keyspace = json_array_get(keyspaces, i);
         const size_t count = status_unavailable_count(status, keyspace);
-        char a[24];
         char b[24];
         if (count > 0) {
             (void)fprintf(out, "keyspace %s: %zu of %s shards unavailable\n",
-                          cluster_field(keyspace, "name", a), count,
+                          cluster_text(keyspace, "name"), count,
                           cluster_field(keyspace, "shards", b));
         }
         if (status_describe_restore(keyspace) != NULL) {
@@ -189,10 +183,9 @@ static void print_unavailable(const json_t *status, FILE *out)
 
 const char *status_describe_restore(const json_t *keyspace)
 {
-    char scratch[24];
-    const struct bytes name = bytes_of_text(cluster_field(keyspace, "name", scratch));
+    const struct bytes name = bytes_of_text(cluster_text(keyspace, "name"));
     return restore_mark_parse(name, NULL) != RESTORE_MARK_NONE
-               ? json_string_value(json_object_get(keyspace, "restoring"))
+               ? cluster_string(keyspace, "restoring")
                : NULL;
 }
 
@@ -204,7 +197,7 @@ static void print_leader_settings(const json_t *status, FILE *out)
     const json_t *nodes = json_object_get(status, "nodes");
     for (size_t i = 0; i < json_array_size(nodes); i++) {
         const json_t *node = json_array_get(nodes, i);
-        if (json_is_true(json_object_get(node, "evicted"))) {
+        if (cluster_truth(node, "evicted")) {
             (void)fprintf(out, "leaders are evicted from node %s\n",
                           cluster_field(node, "number", a));
         }
@@ -226,10 +219,9 @@ static void print_prefixes(const json_t *status, FILE *out)
     for (size_t i = 0; i < json_array_size(keyspaces); i++) {
         const json_t *keyspace = json_array_get(keyspaces, i);
         const json_t *prefixes = json_object_get(keyspace, "prefixes");
-        char scratch[24];
         if (json_array_size(prefixes) > 0) {
             (void)fprintf(out, "keyspace %s keeps each of these prefixes in one shard: ",
-                          cluster_field(keyspace, "name", scratch));
+                          cluster_text(keyspace, "name"));
             (void)json_dumpf(prefixes, out, JSON_ENSURE_ASCII);
             (void)fputc('\n', out);
         }
@@ -240,14 +232,12 @@ static void print_prefixes(const json_t *status, FILE *out)
 static void print_sentences(const json_t *items, FILE *out)
 {
     for (size_t i = 0; i < json_array_size(items); i++) {
-        char scratch[24];
-        (void)fprintf(out, "%s\n", cluster_field(json_array_get(items, i), "text", scratch));
+        (void)fprintf(out, "%s\n", cluster_text(json_array_get(items, i), "text"));
     }
 }
 
 static void print_leader_zones(const json_t *status, FILE *out)
 {
-    char scratch[24];
     const json_t *keyspaces = json_object_get(status, "keyspaces");
     const json_t *shards = json_object_get(status, "shards");
     for (size_t i = 0; i < json_array_size(keyspaces); i++) {
@@ -261,12 +251,12 @@ static void print_leader_zones(const json_t *status, FILE *out)
             const json_t *shard = json_array_get(shards, j);
             if (json_equal(json_object_get(shard, "keyspace"), json_object_get(keyspace, "name"))) {
                 count++;
-                in_zone += json_is_true(json_object_get(shard, "in_leader_zone"));
+                in_zone += cluster_truth(shard, "in_leader_zone");
             }
         }
         (void)fprintf(out, "keyspace %s prefers zone %s: %zu of %zu leaders are there\n",
-                      cluster_field(keyspace, "name", scratch),
-                      cluster_field(keyspace, "leader_zone", scratch), in_zone, count);
+                      cluster_text(keyspace, "name"), cluster_text(keyspace, "leader_zone"),
+                      in_zone, count);
     }
 }
 
@@ -275,10 +265,9 @@ static void print_eviction(const json_t *status, FILE *out)
     const json_t *keyspaces = json_object_get(status, "keyspaces");
     const json_t *statistics = json_object_get(status, "keyspace_eviction");
     for (size_t i = 0; i < json_array_size(keyspaces); i++) {
-        char scratch[24];
         const json_t *keyspace = json_array_get(keyspaces, i);
-        keyspace_print_eviction(
-            keyspace, json_object_get(statistics, cluster_field(keyspace, "name", scratch)), out);
+        keyspace_print_eviction(keyspace,
+                                json_object_get(statistics, cluster_text(keyspace, "name")), out);
     }
 }
 
@@ -305,8 +294,7 @@ static void print_memory(const json_t *status, FILE *out)
     if (json_is_integer(json_object_get(memory, "data_percent"))) {
         (void)fprintf(out, "node %s has %s %% of its data in memory%s\n",
                       cluster_field(status, "self", a), cluster_field(memory, "data_percent", b),
-                      json_is_true(json_object_get(memory, "loading")) ? ", and is loading more"
-                                                                       : "");
+                      cluster_truth(memory, "loading") ? ", and is loading more" : "");
     }
 }
 
@@ -358,8 +346,7 @@ static void print_lists(const json_t *status, FILE *out)
 
 static void print_table(const json_t *status, FILE *out)
 {
-    char a[24];
-    (void)fprintf(out, "%s\n", cluster_field(status, "verdict", a));
+    (void)fprintf(out, "%s\n", cluster_text(status, "verdict"));
     char upgrade[UPGRADE_SUMMARY_SIZE];
     if (upgrade_summarize(json_object_get(status, "upgrade"), upgrade)) {
         (void)fprintf(out, "%s\n", upgrade);
@@ -374,7 +361,7 @@ static void print_table(const json_t *status, FILE *out)
     print_prefixes(status, out);
     print_eviction(status, out);
     print_hit_ratios(status, out);
-    script_numbers_print_notice(json_object_get(status, "keyspaces"), out);
+    keyspace_print_script_numbers(json_object_get(status, "keyspaces"), out);
     print_progress(status, out);
     print_refills(status, out);
     print_backlog(status, out);
@@ -407,8 +394,7 @@ static void print_plain(const json_t *status, FILE *out)
                      {.field = "term"},
                      {.field = "commit"},
                      {.field = "applied"}}}};
-    char scratch[24];
-    (void)fprintf(out, "verdict\t%s\n", cluster_field(status, "verdict", scratch));
+    (void)fprintf(out, "verdict\t%s\n", cluster_text(status, "verdict"));
     for (size_t i = 0; i < sizeof records / sizeof records[0]; i++) {
         const struct table table = {records[i].columns, append_cell, records[i].tag};
         table_print(&table, json_object_get(status, records[i].list), CLI_PLAIN, out);

@@ -1,10 +1,8 @@
 #include "cli/admin/upgrade.h"
 
+#include "cli/admin/keyspace.h"
 #include "cli/connect/member_addresses.h"
-#include "cli/script_numbers.h"
 #include "cli/table.h"
-
-#include <string.h>
 
 #define UPGRADE_PATH "/v1/cluster/upgrade"
 
@@ -139,7 +137,7 @@ enum cli_exit upgrade_finalize(const struct cluster_client *client, json_t *kept
                       (unsigned long long)cluster_version);
         cluster_error(client, "upgrade the program of every backup job now: an older one fails "
                               "at the first key that its release cannot hold");
-        script_numbers_print_notice(json_object_get(cluster, "keyspaces"), client->errors);
+        keyspace_print_script_numbers(json_object_get(cluster, "keyspaces"), client->errors);
     }
     json_decref(cluster);
     return CLI_OK;

@@ -20,13 +20,12 @@ static bool has_no_keyspace(const json_t *user)
 static void append_commands(struct buf *out, const json_t *user)
 {
     static const char *const parts[] = {"keys", "channels", "commands"};
-    char unused[24];
-    buf_append_text(out, cluster_field(user, "commands", unused));
+    buf_append_text(out, cluster_text(user, "commands"));
     const json_t *selectors = json_object_get(user, "selectors");
     for (size_t i = 0; i < json_array_size(selectors); i++) {
         buf_append_text(out, " (");
         for (size_t k = 0; k < 3; k++) {
-            const char *rules = cluster_field(json_array_get(selectors, i), parts[k], unused);
+            const char *rules = cluster_text(json_array_get(selectors, i), parts[k]);
             buf_append_format(out, "%s%s", rules, k == 2 ? ")" : rules[0] != '\0' ? " " : "");
         }
     }
@@ -34,8 +33,7 @@ static void append_commands(struct buf *out, const json_t *user)
 
 static void append_keys(struct buf *out, const json_t *user, bool is_plain)
 {
-    char unused[24];
-    const char *patterns = cluster_field(user, "keys", unused);
+    const char *patterns = cluster_text(user, "keys");
     const json_t *keyspaces = json_object_get(user, "keyspaces");
     buf_append_text(out, patterns[0] != '\0' ? patterns : "-");
     for (size_t i = 0; i < json_array_size(keyspaces); i++) {
@@ -44,7 +42,7 @@ static void append_keys(struct buf *out, const json_t *user, bool is_plain)
     }
     buf_append_text(out, has_no_keyspace(user) ? " resetkeyspaces" : "");
     buf_append_text(out, cluster_truth(user, "cluster_commands") ? " clustercommands" : "");
-    const char *channels = cluster_field(user, "channels", unused);
+    const char *channels = cluster_text(user, "channels");
     if (!is_plain && channels[0] != '\0') {
         buf_append_format(out, " %s", channels);
     }
@@ -134,15 +132,14 @@ static const char *add_passwords(const struct cluster_client *client, json_t *ru
 /* Prints a note if the user cannot log in, or has no commands or no keyspace. */
 static void explain_limits(const struct cluster_client *client, const json_t *user)
 {
-    char unused[24];
-    const char *name = cluster_field(user, "name", unused);
+    const char *name = cluster_text(user, "name");
     if (!cluster_truth(user, "enabled")) {
         cluster_error(client, "note: %s cannot log in: it is off; the rule `on` enables it", name);
     } else if (!cluster_truth(user, "nopass") && cluster_number(user, "passwords") == 0) {
         cluster_error(client, "note: %s cannot log in: it has no password; see --password-stdin",
                       name);
     }
-    if (strchr(cluster_field(user, "commands", unused), '+') == NULL &&
+    if (strchr(cluster_text(user, "commands"), '+') == NULL &&
         json_array_size(json_object_get(user, "selectors")) == 0) {
         cluster_error(client, "note: %s has no commands; grant some, as with `~* +@read`", name);
     } else if (has_no_keyspace(user)) {

@@ -26,13 +26,13 @@
  * first range. Ranges that a running reshard adds are left out. */
 static json_t *make_splits(const json_t *map, const json_t *keyspace)
 {
-    const char *name = json_string_value(json_object_get(keyspace, "name"));
+    const char *name = cluster_string(keyspace, "name");
     json_t *splits = json_array();
     const json_t *shards = json_object_get(map, "shards");
     for (size_t i = 0; i < json_array_size(shards); i++) {
         const json_t *shard = json_array_get(shards, i);
         json_t *split = json_object_get(shard, "split");
-        const char *of = json_string_value(json_object_get(shard, "keyspace"));
+        const char *of = cluster_string(shard, "keyspace");
         if (json_string_length(split) == 0 || strcmp(of, name) != 0 ||
             cluster_number(shard, "index") >= cluster_number(keyspace, "shards")) {
             continue;
@@ -104,17 +104,13 @@ static void summarize(const struct backup *backup, const char *path, struct back
 void backup_print(const struct cluster_client *client, const struct backup_result *result)
 {
     if (client->output == CLI_JSON) {
-        json_t *json = json_object();
-        (void)json_object_set_new(json, "directory", json_string(result->path));
-        (void)json_object_set_new(json, "shards", json_integer((json_int_t)result->shards));
-        (void)json_object_set_new(json, "keys", json_integer((json_int_t)result->keys));
-        (void)json_object_set_new(json, "users", json_integer((json_int_t)result->users));
-        (void)json_object_set_new(json, "fetched", json_integer((json_int_t)result->fetched));
-        (void)json_object_set_new(json, "reused", json_integer((json_int_t)result->reused));
-        (void)json_object_set_new(json, "stored", json_integer((json_int_t)result->stored));
-        (void)json_object_set_new(json, "ms", json_integer((json_int_t)result->ms));
-        cluster_print_json(json, client->out);
-        json_decref(json);
+        cluster_print_json_new(
+            json_pack("{so* sI sI sI sI sI sI sI}", "directory", json_string(result->path),
+                      "shards", (json_int_t)result->shards, "keys", (json_int_t)result->keys,
+                      "users", (json_int_t)result->users, "fetched", (json_int_t)result->fetched,
+                      "reused", (json_int_t)result->reused, "stored", (json_int_t)result->stored,
+                      "ms", (json_int_t)result->ms),
+            client->out);
     } else if (client->output == CLI_PLAIN) {
         (void)fprintf(client->out, "%s\t%zu\t%llu\t%llu\t%llu\t%llu\n", result->path,
                       result->shards, (unsigned long long)result->keys,
@@ -202,14 +198,12 @@ void backup_warn_of_imports(const struct cluster_client *client, const json_t *m
 {
     const json_t *keyspaces = json_object_get(manifest, "keyspaces");
     for (size_t i = 0; i < json_array_size(keyspaces); i++) {
-        char unused[24];
         const json_t *keyspace = json_array_get(keyspaces, i);
-        const char *state = cluster_field(json_object_get(keyspace, "import"), "state", unused);
-        if (strcmp(state, "unfinished") == 0) {
+        if (cluster_field_is(json_object_get(keyspace, "import"), "state", "unfinished")) {
             cluster_error(
                 client,
                 "warning: keyspace %s holds an unfinished import, and may lack keys of its source",
-                cluster_field(keyspace, "name", unused));
+                cluster_text(keyspace, "name"));
         }
     }
 }

@@ -183,8 +183,8 @@ void previous_backup_select_shard(struct previous_backup *old,
                                   const json_t *keyspace,
                                   int64_t index)
 {
-    const char *name = json_string_value(json_object_get(keyspace, "name"));
-    const char *placement = json_string_value(json_object_get(keyspace, "placement"));
+    const char *name = cluster_string(keyspace, "name");
+    const char *placement = cluster_string(keyspace, "placement");
     const int64_t wanted = strcmp(placement, "slots") == 0 ? -1 : index;
     if (old->manifest == NULL || (strcmp(old->keyspace, name) == 0 && old->index == wanted)) {
         return;

@@ -3,8 +3,6 @@
 #include "base/err.h"
 #include "base/os/binary_text.h"
 
-#include <string.h>
-
 /* The count is as many scripts as SCRIPT LOAD keeps, and the size leaves room in a manifest. Nodes
  * list the scripts from SCRIPT LOAD first. */
 #define SCRIPT_COUNT_MAX  4096
@@ -46,7 +44,7 @@ bool backup_scripts_fetch(const struct cluster_client *client, json_t *manifest)
     for (bool has_more = true; has_more;) {
         json_t *page = NULL;
         status = cluster_ask(client, "GET", path, NULL, &page);
-        const char *cursor = json_string_value(json_object_get(page, "cursor"));
+        const char *cursor = cluster_string(page, "cursor");
         has_more = status == 200 && cursor != NULL;
         if (status != 200) {
             (void)cluster_error_of(client, status, page);

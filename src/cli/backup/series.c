@@ -61,7 +61,7 @@ static int summarize(const struct series *series,
     int err = manifest_read(store, &manifest, &id, out->error, sizeof out->error);
     if (err == Q_OK) {
         (void)snprintf(out->cluster, sizeof out->cluster, "%s",
-                       json_string_value(json_object_get(manifest, "cluster")));
+                       cluster_string(manifest, "cluster"));
         out->cut_ms = (uint64_t)cluster_number(manifest, "cut_ms");
         backup_folders_note_references(manifest, series->references);
     }
@@ -270,7 +270,7 @@ static bool leaves_latest(const struct series *series,
     }
     char error[OBJECT_ERROR_SIZE];
     json_t *manifest = load_latest(series, storage, error);
-    const char *cluster = json_string_value(json_object_get(manifest, "cluster"));
+    const char *cluster = cluster_string(manifest, "cluster");
     const bool is_foreign = cluster != NULL && strcmp(cluster, added->cluster) != 0;
     json_decref(manifest);
     if (is_foreign) {

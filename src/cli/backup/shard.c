@@ -161,14 +161,11 @@ void backup_set_data(struct backup_shard *shard,
                      size_t shared_count)
 {
     const struct remote_snapshot *snapshot = &shard->snapshot;
-    json_t *data = json_object();
-    (void)json_object_set_new(data, "shard", json_integer(shard->id));
-    (void)json_object_set_new(data, "index", json_integer(shard->index));
-    (void)json_object_set_new(data, "log_index", json_integer((json_int_t)snapshot->index));
-    (void)json_object_set_new(data, "term", json_integer((json_int_t)snapshot->term));
-    (void)json_object_set_new(data, "time_ms", json_integer((json_int_t)snapshot->time_ms));
-    manifest_set_chain(data, chain);
-    shard->data = data;
+    shard->data =
+        json_pack("{sI sI sI sI sI}", "shard", (json_int_t)shard->id, "index",
+                  (json_int_t)shard->index, "log_index", (json_int_t)snapshot->index, "term",
+                  (json_int_t)snapshot->term, "time_ms", (json_int_t)snapshot->time_ms);
+    manifest_set_chain(shard->data, chain);
     shard->shared_count = shared_count;
 }
 
@@ -274,7 +271,7 @@ static int fill_spool(struct backup *backup,
                       struct shard_table *table)
 {
     const struct remote_snapshot_run run = {.content = "records", .to = SHARD_SLOTS_MAX};
-    const char *placement = json_string_value(json_object_get(shard->keyspace, "placement"));
+    const char *placement = cluster_string(shard->keyspace, "placement");
     const int64_t slot_sharers =
         strcmp(placement, "slots") == 0 ? cluster_number(shard->keyspace, "shards") : 1;
     const uint64_t fetched_before = backup->fetched;

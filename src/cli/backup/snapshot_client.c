@@ -36,7 +36,7 @@ static void note_addresses(struct snapshot_client *snapshots)
         const char *problem = member_address_problem(node);
         char scratch[24];
         const char *number = cluster_field(node, "number", scratch);
-        const char *known = json_string_value(json_object_get(snapshots->addresses, number));
+        const char *known = cluster_string(snapshots->addresses, number);
         if (known != NULL && cluster_number(node, "number") == snapshots->home) {
             continue;
         }
@@ -81,7 +81,7 @@ const char *snapshot_client_address(const struct snapshot_client *snapshots, int
 {
     char text[24];
     (void)snprintf(text, sizeof text, "%" PRId64, number);
-    return json_string_value(json_object_get(snapshots->addresses, text));
+    return cluster_string(snapshots->addresses, text);
 }
 
 /* Returns whether a node of this cluster answers at `address`. From this machine, an advertised
@@ -126,7 +126,7 @@ static int call_node(const struct snapshot_client *snapshots,
 {
     call.timeout_ms = snapshots->client.timeout_ms;
     call.pool = strcmp(call.method, "GET") == 0 ? snapshots->pool : NULL;
-    call.cluster_id = json_string_value(json_object_get(snapshots->cluster, "cluster"));
+    call.cluster_id = cluster_string(snapshots->cluster, "cluster");
     struct http_answer answer;
     char error[400];
     if (http_call(&call, &answer, error, sizeof error) != Q_OK) {
@@ -153,13 +153,7 @@ unsigned remote_snapshot_record_format(const json_t *keyspace)
 /* NULL if the last map has no such shard. */
 static const json_t *find_shard(const struct snapshot_client *snapshots, int64_t shard)
 {
-    const json_t *shards = json_object_get(snapshots->cluster, "shards");
-    for (size_t i = 0; i < json_array_size(shards); i++) {
-        if (cluster_number(json_array_get(shards, i), "id") == shard) {
-            return json_array_get(shards, i);
-        }
-    }
-    return NULL;
+    return cluster_find_number(json_object_get(snapshots->cluster, "shards"), "id", shard);
 }
 
 /* Like find_shard, but shard 0 is the group of the cluster map. */
@@ -201,14 +195,9 @@ bool remote_snapshot_needs_share(const json_t *keyspace)
 static bool has_changed(const struct snapshot_client *snapshots, int64_t shard, struct bytes share)
 {
     const json_t *name = json_object_get(find_shard(snapshots, shard), "keyspace");
-    const json_t *keyspaces = json_object_get(snapshots->cluster, "keyspaces");
-    for (size_t i = 0; i < json_array_size(keyspaces); i++) {
-        const json_t *keyspace = json_array_get(keyspaces, i);
-        if (json_equal(json_object_get(keyspace, "name"), name)) {
-            return share.size == 0 && remote_snapshot_needs_share(keyspace);
-        }
-    }
-    return shard != 0;
+    const json_t *keyspace =
+        cluster_find(json_object_get(snapshots->cluster, "keyspaces"), "name", name);
+    return keyspace != NULL ? share.size == 0 && remote_snapshot_needs_share(keyspace) : shard != 0;
 }
 
 static void take_snapshot(struct remote_snapshot *out_cut,
@@ -252,9 +241,8 @@ static int try_open(const struct snapshot_client *snapshots,
     const int status =
         call_node(snapshots, (struct http_call){address, "POST", path, .body = share}, &body);
     json_t *json = status != 0 ? parse(&body) : NULL;
-    const char *error = json_string_value(json_object_get(json, "error"));
-    const char *message = json_string_value(json_object_get(json, "message"));
-    const char *detail = json_string_value(json_object_get(json, "detail"));
+    const char *message = cluster_string(json, "message");
+    const char *detail = cluster_string(json, "detail");
     if (status == 200 && cluster_number(json, "cut") > 0) {
         take_snapshot(out_cut, address, shard, json);
         result = Q_OK;
@@ -264,7 +252,7 @@ static int try_open(const struct snapshot_client *snapshots,
         result = Q_EPROTO;
     } else if (status == 404) {
         result = Q_EGONE;
-    } else if (error != NULL && strcmp(error, "not_leader") == 0) {
+    } else if (cluster_field_is(json, "error", "not_leader")) {
         (void)bytes_to_int64(bytes_of_text(detail != NULL ? detail : ""), &refusal->next);
     } else if (message != NULL) {
         (void)snprintf(refusal->reason, sizeof refusal->reason, "%s%s%s", message,
@@ -281,8 +269,7 @@ static bool is_out_of_reach(const struct snapshot_client *snapshots, int64_t nod
 {
     char number[24];
     (void)snprintf(number, sizeof number, "%" PRId64, node);
-    const char *why =
-        json_string_value(json_object_get(json_object_get(snapshots->addresses, number), "why"));
+    const char *why = cluster_string(json_object_get(snapshots->addresses, number), "why");
     if (why == NULL || !cluster_truth(cluster_node(snapshots->cluster, node), "alive")) {
         return false;
     }
@@ -499,10 +486,9 @@ static int handle_read_failure(struct snapshot_client *snapshots,
                                struct remote_snapshot *snapshot,
                                const struct buf *body)
 {
-    char scratch[24];
     json_t *json = parse(body);
     cluster_error(&snapshots->client, "%s cannot copy shard %" PRId64 ": %s", snapshot->address,
-                  snapshot->shard, cluster_field(json, "detail", scratch));
+                  snapshot->shard, cluster_text(json, "detail"));
     json_decref(json);
     snapshots->failure_count =
         snapshots->failed_shard == snapshot->shard ? snapshots->failure_count + 1 : 1;

@@ -50,16 +50,14 @@ static bool accepts_restores(const struct backup *backup, const json_t *keyspace
     if (request->keyspace == NULL) {
         return is_for_archive(backup) || unfinished_report(&request->client, keyspaces);
     }
-    json_t *name = json_string(request->keyspace);
-    const json_t *wanted = restore_find_keyspace(keyspaces, "name", name);
-    json_decref(name);
+    const json_t *wanted = cluster_find_text(keyspaces, "name", request->keyspace);
     return unfinished_check(&request->client, keyspaces, wanted);
 }
 
 bool backup_has_keyspace(const struct backup *backup, const json_t *keyspace)
 {
     const char *wanted = backup->request->keyspace;
-    const char *name = json_string_value(json_object_get(keyspace, "name"));
+    const char *name = cluster_string(keyspace, "name");
     return name != NULL && (wanted == NULL || strcmp(wanted, name) == 0) &&
            (!backup->request->only_leaderless || is_leaderless(keyspace)) &&
            (is_for_archive(backup) ||
@@ -437,7 +435,7 @@ int backup_snapshot_all(struct backup *backup)
             cluster_error(&backup->request->client,
                           "keyspace %s is being resharded, and this node's release cannot back "
                           "it up meanwhile: wait until that is over",
-                          json_string_value(json_object_get(shard->keyspace, "name")));
+                          cluster_string(shard->keyspace, "name"));
             return Q_EPROTO;
         }
         result = is_leaderless(shard->keyspace) ? open_once(backup, shard) : Q_OK;

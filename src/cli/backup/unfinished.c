@@ -4,8 +4,7 @@
 
 static enum restore_mark mark_of(const json_t *keyspace)
 {
-    char scratch[24];
-    return restore_mark_parse(bytes_of_text(cluster_field(keyspace, "name", scratch)), NULL);
+    return restore_mark_parse(bytes_of_text(cluster_text(keyspace, "name")), NULL);
 }
 
 /* A manifest does not tell the scope of a plain mark on keyspace 0, so the wider one is assumed. */
@@ -23,13 +22,12 @@ bool unfinished_check(const struct cluster_client *client,
     if (!unfinished_covers(keyspaces, keyspace)) {
         return true;
     }
-    char scratch[24];
     const json_t *marked =
         mark_of(keyspace) != RESTORE_MARK_NONE ? keyspace : restore_find_first(keyspaces);
     cluster_error(client,
                   "the source is half restored (%s), and may lack keys. Use a backup or a time "
                   "from before or after that restore; `quorate status` says how to finish one",
-                  cluster_field(marked, "name", scratch));
+                  cluster_text(marked, "name"));
     return false;
 }
 
@@ -43,10 +41,9 @@ bool unfinished_report(const struct cluster_client *client, const json_t *keyspa
         return unfinished_check(client, keyspaces, json_array_get(keyspaces, 0));
     }
     for (size_t i = 0; i < json_array_size(keyspaces); i++) {
-        char scratch[24];
         if (unfinished_covers(keyspaces, json_array_get(keyspaces, i))) {
             cluster_error(client, "keyspace %s is left out, because its restore is unfinished",
-                          cluster_field(json_array_get(keyspaces, i), "name", scratch));
+                          cluster_text(json_array_get(keyspaces, i), "name"));
         }
     }
     return true;

@@ -1,7 +1,5 @@
 #include "cli/backup/users.h"
 
-#include <string.h>
-
 #define RECORDS_PATH "/v1/cluster/user-records"
 
 static bool is_default(const json_t *user)
@@ -26,8 +24,7 @@ static bool add(const struct cluster_client *client,
                 const json_t *user,
                 struct restored_users *restored)
 {
-    char unused[24];
-    const char *name = cluster_field(user, "name", unused);
+    const char *name = cluster_text(user, "name");
     json_t *answer = NULL;
     json_t *body = json_deep_copy(user);
     bool was_in_doubt = false;

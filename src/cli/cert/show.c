@@ -71,23 +71,18 @@ static json_t *describe(X509 *certificate)
                      X509_cmp_current_time(X509_get0_notAfter(certificate)) < 0);
 }
 
-static const char *field(const json_t *object, const char *name)
-{
-    return json_string_value(json_object_get(object, name));
-}
-
 static void print_one(const json_t *one, FILE *out)
 {
-    (void)fprintf(out, "  kind     %s\n  subject  %s\n  issuer   %s\n", field(one, "kind"),
-                  field(one, "subject"), field(one, "issuer"));
+    (void)fprintf(out, "  kind     %s\n  subject  %s\n  issuer   %s\n", cluster_text(one, "kind"),
+                  cluster_text(one, "subject"), cluster_text(one, "issuer"));
     const json_t *hosts = json_object_get(one, "hosts");
     for (size_t i = 0; i < json_array_size(hosts); i++) {
         (void)fprintf(out, "%s%s%s", i == 0 ? "  hosts    " : ", ",
                       json_string_value(json_array_get(hosts, i)),
                       i + 1 == json_array_size(hosts) ? "\n" : "");
     }
-    (void)fprintf(out, "  expires  %s%s\n", field(one, "expires"),
-                  json_is_true(json_object_get(one, "expired")) ? " (expired)" : "");
+    (void)fprintf(out, "  expires  %s%s\n", cluster_text(one, "expires"),
+                  cluster_truth(one, "expired") ? " (expired)" : "");
 }
 
 enum cli_exit cert_show(const struct cluster_client *client, const char *path)

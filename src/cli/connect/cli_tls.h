@@ -1,7 +1,7 @@
 /* Configures whether the CLI uses TLS to reach nodes, and with which files.
  *
- * The setting is process-wide, as the credentials are: socket_dial and http_call follow it. Until
- * cli_tls_configure is called, the environment alone decides.
+ * The setting is process-wide, as the credentials are: RESP connections and http_call follow it.
+ * Until cli_tls_configure is called, the environment alone decides.
  */
 #ifndef Q_CLI_CONNECT_CLI_TLS_H
 #define Q_CLI_CONNECT_CLI_TLS_H

@@ -43,9 +43,20 @@ const char *cluster_field(const json_t *object, const char *name, char scratch[2
     return "-";
 }
 
+const char *cluster_string(const json_t *object, const char *name)
+{
+    return json_string_value(json_object_get(object, name));
+}
+
+const char *cluster_text(const json_t *object, const char *name)
+{
+    const char *text = cluster_string(object, name);
+    return text != NULL ? text : "-";
+}
+
 bool cluster_field_is(const json_t *object, const char *name, const char *text)
 {
-    const char *value = json_string_value(json_object_get(object, name));
+    const char *value = cluster_string(object, name);
     return value != NULL && strcmp(value, text) == 0;
 }
 
@@ -111,6 +122,32 @@ bool cluster_list_has(const json_t *list, int64_t number)
     return false;
 }
 
+const json_t *cluster_find(const json_t *list, const char *name, const json_t *value)
+{
+    for (size_t i = 0; i < json_array_size(list); i++) {
+        if (json_equal(json_object_get(json_array_get(list, i), name), value)) {
+            return json_array_get(list, i);
+        }
+    }
+    return NULL;
+}
+
+const json_t *cluster_find_text(const json_t *list, const char *name, const char *text)
+{
+    json_t *value = json_string(text);
+    const json_t *found = cluster_find(list, name, value);
+    json_decref(value);
+    return found;
+}
+
+const json_t *cluster_find_number(const json_t *list, const char *name, int64_t number)
+{
+    json_t *value = json_integer(number);
+    const json_t *found = cluster_find(list, name, value);
+    json_decref(value);
+    return found;
+}
+
 /* Escapes DEL and the C1 controls, which jansson leaves as they are and terminals act on. jansson
  * never splits a character between two calls. */
 static int write_json(const char *text, size_t size, void *out)
@@ -134,6 +171,12 @@ void cluster_print_json(const json_t *json, FILE *out)
     (void)fputc('\n', out);
 }
 
+void cluster_print_json_new(json_t *json, FILE *out)
+{
+    cluster_print_json(json, out);
+    json_decref(json);
+}
+
 /* Parses and frees the answer's body. Returns NULL if it is not a JSON object. */
 static json_t *take_object(struct http_answer *answer)
 {
@@ -151,8 +194,8 @@ static json_t *take_object(struct http_answer *answer)
 /* Prints the error that a node's answer contains, or else its HTTP status. */
 static void complain_of_answer(const struct cluster_client *client, int status, const json_t *json)
 {
-    const char *message = json_string_value(json_object_get(json, "message"));
-    const char *detail = json_string_value(json_object_get(json, "detail"));
+    const char *message = cluster_string(json, "message");
+    const char *detail = cluster_string(json, "detail");
     if (message == NULL) {
         cluster_error(client, "%s answered %d%s", client->http, status,
                       status == 404 ? "; is it the port of a --profile instead of that of --http?"
@@ -184,7 +227,7 @@ static bool is_of_other_cluster(
     struct locator *locator, const char *path, const json_t *page, char *error, size_t error_size)
 {
     char id[CLUSTER_ID_TEXT_SIZE] = NO_CLUSTER;
-    const char *named = json_string_value(json_object_get(page, "cluster"));
+    const char *named = cluster_string(page, "cluster");
     if (strcmp(path, "/status") == 0) {
         endpoints_cluster_id(page, id);
     } else if (strcmp(path, CLUSTER_PATH) == 0 && named != NULL) {
@@ -272,14 +315,13 @@ static json_t *fetch(const struct cluster_client *client,
                      const char *array,
                      FILE *errors)
 {
-    char unused[24];
     json_t *json = NULL;
     const int status = read_any_node(client, path, &json);
     if (status == 200 && json_is_array(json_object_get(json, array))) {
         return json;
     }
     if (errors != NULL && status < 0) {
-        cluster_error(client, "%s%s", cluster_field(json, "message", unused),
+        cluster_error(client, "%s%s", cluster_text(json, "message"),
                       status != Q_EINVAL ? "; --url names another node" : "");
     } else if (errors != NULL) {
         complain_of_answer(client, status, json);
@@ -344,16 +386,10 @@ bool cluster_keyspace_name(const struct cluster_client *client,
     }
     json_t *cluster = cluster_fetch(client, client->errors);
     const json_t *keyspaces = json_object_get(cluster, "keyspaces");
-    bool is_name = false;
-    for (size_t i = 0; i < json_array_size(keyspaces) && !is_name; i++) {
-        char scratch[24];
-        const json_t *keyspace = json_array_get(keyspaces, i);
-        const json_t *own = json_object_get(keyspace, "number");
-        const char *name = cluster_field(keyspace, "name", scratch);
-        is_name = strcmp(name, text) == 0;
-        if (is_name || (json_is_integer(own) && json_integer_value(own) == number)) {
-            (void)snprintf(out_name, KEYSPACE_NAME_SIZE, "%s", name);
-        }
+    const json_t *keyspace = cluster_find_text(keyspaces, "name", text);
+    keyspace = keyspace != NULL ? keyspace : cluster_find_number(keyspaces, "number", number);
+    if (keyspace != NULL) {
+        (void)snprintf(out_name, KEYSPACE_NAME_SIZE, "%s", cluster_text(keyspace, "name"));
     }
     const bool is_answered = cluster != NULL;
     json_decref(cluster);
@@ -424,8 +460,7 @@ enum cli_exit cluster_error_of(const struct cluster_client *client,
     }
     /* If a node was reached, it may have begun the change. */
     const bool is_sent = status != Q_EINVAL && status != Q_EUNAVAILABLE;
-    char unused[24];
-    cluster_error(client, "%s%s", cluster_field(answer, "message", unused),
+    cluster_error(client, "%s%s", cluster_text(answer, "message"),
                   is_sent ? "; it may or may not take effect: look with `quorate member list` "
                             "or `quorate keyspace list`"
                           : "");

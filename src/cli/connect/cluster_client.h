@@ -96,6 +96,9 @@ void cluster_error(const struct cluster_client *client, const char *format, ...)
 /* Formats a member of an object as text: "-" if it is missing, "yes" or "no" for a boolean. A
  * number is formatted into `scratch`. */
 const char *cluster_field(const json_t *object, const char *name, char scratch[24]);
+/* Returns a string member, borrowed. If there is none, these return NULL and "-" respectively. */
+const char *cluster_string(const json_t *object, const char *name);
+const char *cluster_text(const json_t *object, const char *name);
 /* Whether a member of an object is the string `text`. */
 bool cluster_field_is(const json_t *object, const char *name, const char *text);
 /* Returns the address that identifies a node in an answer: its peer address if it has one, and "-"
@@ -111,10 +114,16 @@ const json_t *cluster_node(const json_t *cluster, int64_t number);
 /* Returns the number of the first cell of the process that runs `node`. */
 int64_t cluster_process_of(const json_t *node);
 bool cluster_list_has(const json_t *list, int64_t number);
+/* Return the first object in `list` whose member `name` has the given value, borrowed, or NULL. */
+const json_t *cluster_find(const json_t *list, const char *name, const json_t *value);
+const json_t *cluster_find_text(const json_t *list, const char *name, const char *text);
+const json_t *cluster_find_number(const json_t *list, const char *name, int64_t number);
 
 /* For json_dump_callback: appends to the struct buf at `out`. */
 int cluster_append_json(const char *text, size_t size, void *out);
 /* Prints JSON, indented, and a newline. */
 void cluster_print_json(const json_t *json, FILE *out);
+/* Like cluster_print_json, but takes ownership of `json`. */
+void cluster_print_json_new(json_t *json, FILE *out);
 
 #endif

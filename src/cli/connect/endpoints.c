@@ -122,8 +122,7 @@ int endpoints_identify(const char *resp,
     const struct bytes info = is_answered ? connection->items[0].bytes : bytes_of_text("");
     if (resp_info_cluster_id(info, out_endpoints->cluster_id)) {
         const struct bytes http = resp_info_field(info, "http_address");
-        (void)snprintf(out_endpoints->http, ENDPOINT_SIZE, "%.*s", (int)http.size,
-                       (const char *)http.data);
+        bytes_to_text(http, out_endpoints->http, ENDPOINT_SIZE);
         (void)snprintf(out_endpoints->resp, ENDPOINT_SIZE, "%s", resp);
         /* A node without a replica of the first shard reports term 0, and forwards requests, so it
          * counts too. */
@@ -154,7 +153,7 @@ json_t *endpoints_status(const char *http, int timeout_ms, char error[ENDPOINT_E
     if (answer.status == 200 && json_is_array(json_object_get(status, "nodes"))) {
         return status;
     }
-    const char *message = json_string_value(json_object_get(status, "message"));
+    const char *message = cluster_string(status, "message");
     (void)snprintf(error, ENDPOINT_ERROR_SIZE, "%.300s answered %d to /status: %.200s%s", http,
                    answer.status, message != NULL ? message : "no status of a node",
                    credentials_hint(answer.status));
@@ -166,7 +165,7 @@ json_t *endpoints_status(const char *http, int timeout_ms, char error[ENDPOINT_E
 void endpoints_cluster_id(const json_t *status, char out[CLUSTER_ID_TEXT_SIZE])
 {
     const json_t *node = json_array_get(json_object_get(status, "nodes"), 0);
-    const char *id = json_string_value(json_object_get(node, "id"));
+    const char *id = cluster_string(node, "id");
     (void)snprintf(out, CLUSTER_ID_TEXT_SIZE, "%.16s", id != NULL ? id : NO_CLUSTER);
 }
 
@@ -182,14 +181,12 @@ static void list_resp_candidates(const json_t *status,
     const json_t *listeners = json_object_get(status, "listeners");
     const json_t *node = cluster_node(status, cluster_number(status, "self"));
     const json_t *addresses = json_object_get(node, "addresses");
-    const struct address own =
-        endpoints_split(json_string_value(json_object_get(addresses, "http")));
+    const struct address own = endpoints_split(cluster_string(addresses, "http"));
     add_candidate(out, host, flags->port, SOURCE_KNOWN);
     for (size_t i = 0; i < json_array_size(listeners) && flags->port == 0; i++) {
-        char name[24];
         const json_t *listener = json_array_get(listeners, i);
-        const struct address advertised = endpoints_split(
-            json_string_value(json_object_get(addresses, cluster_field(listener, "name", name))));
+        const struct address advertised =
+            endpoints_split(cluster_string(addresses, cluster_text(listener, "name")));
         const bool is_elsewhere = flags->host != NULL && strcmp(host, advertised.host) != 0;
         add_candidate(out, host, cluster_number(listener, "port"), SOURCE_GUESSED);
         add_candidate(out, is_elsewhere ? host : advertised.host, advertised.port,

@@ -257,7 +257,7 @@ static void probe_entries(struct locator *locator)
                              ? endpoints_status(probe.address, probe_ms(locator), probe.error)
                              : NULL;
         const json_t *self = cluster_node(status, cluster_number(status, "self"));
-        const char *id = json_string_value(json_object_get(self, "id"));
+        const char *id = cluster_string(self, "id");
         (void)snprintf(locator->surveyed[i].id, sizeof locator->surveyed[i].id, "%s",
                        id != NULL ? id : "");
         memcpy(locator->surveyed[i].http, probe.address, ENDPOINT_SIZE);

@@ -8,12 +8,7 @@
 /* Returns the node's address called `name`. The host is empty if there is none. */
 static struct address address_named(const json_t *node, const char *name)
 {
-    struct address address = {0};
-    const char *text = json_string_value(json_object_get(json_object_get(node, "addresses"), name));
-    if (text != NULL) {
-        (void)address_parse(text, &address);
-    }
-    return address;
+    return endpoints_split(cluster_string(json_object_get(node, "addresses"), name));
 }
 
 /* Returns whether `node` serves HTTP only on the loopback of another machine. Nodes with different
@@ -39,10 +34,9 @@ void member_addresses_correct(const struct cluster_client *client, json_t *statu
     for (size_t i = 0; i < json_array_size(nodes); i++) {
         json_t *node = json_array_get(nodes, i);
         json_t *addresses = json_object_get(node, "addresses");
-        char scratch[24];
         const char *given = node == self ? client->http : NULL;
         if (given == NULL && client->locator != NULL) {
-            given = locator_http_of(client->locator, cluster_field(node, "id", scratch));
+            given = locator_http_of(client->locator, cluster_text(node, "id"));
         }
         if (given != NULL) {
             (void)json_object_set_new(addresses, "http", json_string(given));
@@ -62,10 +56,10 @@ void member_addresses_correct(const struct cluster_client *client, json_t *statu
 
 const char *member_address(const json_t *node)
 {
-    return json_string_value(json_object_get(json_object_get(node, "addresses"), "http"));
+    return cluster_string(json_object_get(node, "addresses"), "http");
 }
 
 const char *member_address_problem(const json_t *node)
 {
-    return json_string_value(json_object_get(node, PROBLEM_FIELD));
+    return cluster_string(node, PROBLEM_FIELD);
 }

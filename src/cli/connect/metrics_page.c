@@ -1,5 +1,6 @@
 #include "cli/connect/metrics_page.h"
 
+#include <stdio.h>
 #include <stdlib.h>
 
 /* Returns the text before the first `end`, or all of it if there is none. */
@@ -38,6 +39,14 @@ bool metrics_next(struct bytes *page, struct metrics_line *out_line)
         }
     }
     return false;
+}
+
+double metrics_value(const char *page, const char *name, double otherwise)
+{
+    char line[128];
+    (void)snprintf(line, sizeof line, "\n%s ", name);
+    const char *at = strstr(page, line);
+    return at != NULL ? strtod(at + strlen(line), NULL) : otherwise;
 }
 
 struct bytes metrics_label(const struct metrics_line *line, const char *name)

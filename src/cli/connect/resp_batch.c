@@ -2,6 +2,7 @@
 
 #include "base/check.h"
 #include "base/os/heap_array.h"
+#include "cli/connect/resp_info.h"
 
 #include <string.h>
 
@@ -36,6 +37,22 @@ void resp_command(struct buf *out, const struct bytes *words, size_t count)
     for (size_t i = 0; i < count; i++) {
         resp_word(out, words[i]);
     }
+}
+
+void resp_command_line(struct buf *out, const char *line)
+{
+    struct bytes words[8];
+    size_t count = 0;
+    for (struct bytes rest = bytes_of_text(line); rest.size > 0; count++) {
+        Q_CHECK(count < sizeof words / sizeof words[0]);
+        words[count] = resp_info_take(&rest, ' ');
+    }
+    resp_command(out, words, count);
+}
+
+struct bytes resp_number(int64_t number, uint8_t room[20])
+{
+    return bytes_of(room, bytes_from_int64(number, room));
 }
 
 struct bytes resp_word_of(struct bytes command, size_t place)

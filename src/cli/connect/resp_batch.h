@@ -29,6 +29,10 @@ struct resp_pieces {
 void resp_batch_add_pieces(struct resp_batch *batch, const struct resp_pieces *pieces);
 void resp_word(struct buf *out, struct bytes word);
 void resp_command(struct buf *out, const struct bytes *words, size_t count);
+/* Like resp_command, for a few words that are separated by single spaces. */
+void resp_command_line(struct buf *out, const char *line);
+/* Returns a number as a word, which borrows from `room`. */
+struct bytes resp_number(int64_t number, uint8_t room[20]);
 /* Returns the word with index `place` of an encoded command, which must have that many words. */
 struct bytes resp_word_of(struct bytes command, size_t place);
 

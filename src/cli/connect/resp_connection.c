@@ -230,7 +230,7 @@ int resp_connection_dial_with(const char *address,
     struct transport transport;
     *out_connection = NULL;
     const uint64_t until_ms = clock_monotonic_ms() + (uint64_t)timeout_ms;
-    const int result = socket_dial_with(address, tls, until_ms, &transport, error, error_size);
+    const int result = socket_dial(address, tls, until_ms, &transport, error, error_size);
     if (result != Q_OK) {
         return result;
     }

@@ -13,6 +13,11 @@ struct bytes resp_info_take(struct bytes *rest, char separator)
     return bytes_of(all.data, size);
 }
 
+bool resp_info_equals(struct bytes part, const char *text)
+{
+    return bytes_equal(part, bytes_of_text(text));
+}
+
 struct bytes resp_info_field(struct bytes info, const char *name)
 {
     while (info.size > 0) {

@@ -11,6 +11,7 @@
 
 /* Takes everything up to `separator`, or all that is left, from the front of `rest`. */
 struct bytes resp_info_take(struct bytes *rest, char separator);
+bool resp_info_equals(struct bytes part, const char *text);
 /* Returns the value of a field, borrowed from `info`, or empty bytes if there is no such field. */
 struct bytes resp_info_field(struct bytes info, const char *name);
 /* Reads the field cluster_id. Returns false if the server is not a Quorate node. */

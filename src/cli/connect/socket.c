@@ -2,7 +2,6 @@
 
 #include "base/err.h"
 #include "base/os/clock.h"
-#include "cli/connect/cli_tls.h"
 
 #include <errno.h>
 #include <poll.h>
@@ -28,22 +27,12 @@ static bool wait_for(int fd, short events, uint64_t until_ms)
     }
 }
 
-int socket_dial(
-    const char *address, uint64_t until_ms, struct transport *out, char *error, size_t size)
-{
-    const struct transport_tls *tls = NULL;
-    *out = (struct transport){.fd = -1};
-    return cli_tls_transport(&tls, error, size)
-               ? socket_dial_with(address, tls, until_ms, out, error, size)
-               : Q_EINVAL;
-}
-
-int socket_dial_with(const char *address,
-                     const struct transport_tls *tls,
-                     uint64_t until_ms,
-                     struct transport *out,
-                     char *error,
-                     size_t size)
+int socket_dial(const char *address,
+                const struct transport_tls *tls,
+                uint64_t until_ms,
+                struct transport *out,
+                char *error,
+                size_t size)
 {
     int result = transport_open(out, address, tls, error, size);
     while (result == Q_OK && !out->is_connected) {

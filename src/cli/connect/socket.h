@@ -6,17 +6,14 @@
 #include "base/os/buf.h"
 #include "client/transport.h"
 
-/* Connects to HOST:PORT, with TLS if cli/connect/cli_tls.h enables it. After Q_OK the caller must
- * call transport_close. Otherwise returns Q_EINVAL or Q_EUNAVAILABLE, with a message in `error`. */
-int socket_dial(
-    const char *address, uint64_t until_ms, struct transport *out, char *error, size_t size);
-/* Like socket_dial, for a server that is not a node: uses `tls`, or no TLS if that is NULL. */
-int socket_dial_with(const char *address,
-                     const struct transport_tls *tls,
-                     uint64_t until_ms,
-                     struct transport *out,
-                     char *error,
-                     size_t size);
+/* Connects to HOST:PORT with `tls`, or without TLS if that is NULL. After Q_OK the caller must call
+ * transport_close. Otherwise returns Q_EINVAL or Q_EUNAVAILABLE, with a message in `error`. */
+int socket_dial(const char *address,
+                const struct transport_tls *tls,
+                uint64_t until_ms,
+                struct transport *out,
+                char *error,
+                size_t size);
 /* Sends all of `bytes`. A server may stop reading until its replies are read, so whatever arrives
  * meanwhile is appended to `in`. Returns Q_OK, Q_EUNAVAILABLE if the connection has failed, or
  * Q_EAGAIN on a timeout. */

@@ -7,6 +7,7 @@
 #include "base/os/scratch.h"
 #include "cli/backup/backup.h"
 #include "cli/backup/folder.h"
+#include "cli/backup/restore/restore.h"
 #include "cli/backup/target.h"
 #include "cli/backup/unfinished.h"
 #include "cli/export/guard.h"
@@ -93,17 +94,6 @@ static void add_job(struct exporting *exporting, const json_t *keyspace, int64_t
     }
 }
 
-static const json_t *find_keyspace(const json_t *keyspaces, const char *field, const char *text)
-{
-    for (size_t i = 0; i < json_array_size(keyspaces); i++) {
-        char scratch[24];
-        if (strcmp(cluster_field(json_array_get(keyspaces, i), field, scratch), text) == 0) {
-            return json_array_get(keyspaces, i);
-        }
-    }
-    return NULL;
-}
-
 static bool choose_jobs(struct exporting *exporting)
 {
     const struct export_request *request = exporting->request;
@@ -124,8 +114,7 @@ static bool choose_jobs(struct exporting *exporting)
         }
         return true;
     }
-    const json_t *keyspace = find_keyspace(keyspaces, "name", request->keyspace);
-    keyspace = keyspace != NULL ? keyspace : find_keyspace(keyspaces, "number", request->keyspace);
+    const json_t *keyspace = restore_single_find(keyspaces, request->keyspace);
     if (keyspace == NULL) {
         cluster_error(&request->client, "the backup has no keyspace %s", request->keyspace);
         return false;
@@ -174,8 +163,7 @@ static bool read_functions(struct exporting *exporting)
         is_sound = rdb_read_uint(&reader, 1) == RDB_OPCODE_FUNCTION;
         const struct bytes code = rdb_read_string(&reader, RDB_ROOM_FIRST);
         is_sound = is_sound && reader.err == Q_OK;
-        buf_append_uint(&exporting->functions, code.size, 4);
-        buf_append(&exporting->functions, code);
+        buf_append_sized(&exporting->functions, code);
         exporting->function_count++;
     }
     scratch_deinit(&payload.rooms);
@@ -267,10 +255,9 @@ static bool walk_job(struct exporting *exporting, const struct export_job *job)
     }
     if (exporting->encoder.problem[0] != '\0') {
         char key[IMPORT_EXAMPLE_SIZE];
-        char unused[24];
         import_print_key(buf_bytes(&exporting->encoder.key), key);
         cluster_error(client, "key \"%s\" of keyspace %s cannot be exported: %s", key,
-                      cluster_field(job->keyspace, "name", unused), exporting->encoder.problem);
+                      cluster_text(job->keyspace, "name"), exporting->encoder.problem);
     } else if (err != Q_OK && walk.err == Q_OK) {
         cluster_error(client, "the backup cannot be read: %s", error);
     }
@@ -321,13 +308,12 @@ enum cli_exit export_report(const struct exporting *exporting, const char *targe
                       name, name);
     }
     if (client->output == CLI_JSON) {
-        json_t *json =
-            json_pack("{sI sI sI sI sO}", "keys", (json_int_t)encoder->keys, "expired",
-                      (json_int_t)encoder->expired, "keyspaces", (json_int_t)exporting->job_count,
-                      "functions", (json_int_t)exporting->function_count, "not_exported",
-                      exporting->unnumbered);
-        cluster_print_json(json, out);
-        json_decref(json);
+        cluster_print_json_new(json_pack("{sI sI sI sI sO}", "keys", (json_int_t)encoder->keys,
+                                         "expired", (json_int_t)encoder->expired, "keyspaces",
+                                         (json_int_t)exporting->job_count, "functions",
+                                         (json_int_t)exporting->function_count, "not_exported",
+                                         exporting->unnumbered),
+                               out);
     } else if (client->output == CLI_PLAIN) {
         (void)fprintf(
             out, "keys\t%" PRIu64 "\nexpired\t%" PRIu64 "\nkeyspaces\t%zu\nfunctions\t%zu\n",

@@ -18,9 +18,7 @@ struct evidence {
 
 static bool has_state(const json_t *keyspace, enum import_state state)
 {
-    const char *text =
-        json_string_value(json_object_get(json_object_get(keyspace, "import"), "state"));
-    return text != NULL && strcmp(text, import_state_text(state)) == 0;
+    return cluster_field_is(json_object_get(keyspace, "import"), "state", import_state_text(state));
 }
 
 /* Returns the database that a keyspace is exported as, or -1. */

@@ -1,6 +1,5 @@
 /* `quorate export rdb`: writes the exported keyspaces to an RDB file, or to standard output. */
 #include "base/err.h"
-#include "base/os/clock.h"
 #include "cli/export/export.h"
 #include "cli/export/guard.h"
 #include "wire/rdb/file.h"
@@ -9,7 +8,6 @@
 #include <fcntl.h>
 #include <libgen.h>
 #include <limits.h>
-#include <stdlib.h>
 #include <sys/file.h>
 #include <sys/stat.h>
 #include <unistd.h>

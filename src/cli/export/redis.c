@@ -91,13 +91,9 @@ static bool connect_to(struct target *target, const char *address)
     return target->redis != NULL || print_error(target, error);
 }
 
-/* `command` has one word or two. */
 static bool query_server(struct target *target, const char *command)
 {
-    struct bytes argument = bytes_of_text(command);
-    const struct bytes name = resp_info_take(&argument, ' ');
-    const struct bytes words[] = {name, argument};
-    return redis_ask(target->redis, words, argument.size > 0 ? 2 : 1, command) == Q_OK ||
+    return redis_query(target->redis, command) == Q_OK ||
            print_error(target, target->redis->source.error);
 }
 
@@ -469,7 +465,7 @@ static int put_piece(void *context, uint64_t offset, struct bytes bytes)
     struct target *target = context;
     uint8_t text[20];
     const struct bytes words[] = {bytes_of_text("SETRANGE"), target->key,
-                                  bytes_of(text, bytes_from_int64((int64_t)offset, text)), bytes};
+                                  resp_number((int64_t)offset, text), bytes};
     target->is_in_pieces = true;
     return add_command(target, words, 4);
 }
@@ -478,7 +474,7 @@ static int end_key(void *context)
 {
     struct target *target = context;
     uint8_t text[20];
-    const struct bytes time = bytes_of(text, bytes_from_int64((int64_t)target->expires_ms, text));
+    const struct bytes time = resp_number((int64_t)target->expires_ms, text);
     if (target->is_in_pieces) {
         const struct bytes expire[] = {bytes_of_text("PEXPIREAT"), target->key, time};
         return target->expires_ms != 0 ? add_command(target, expire, 3) : Q_OK;

@@ -61,10 +61,8 @@ bool stream_encoder_add(struct stream_encoder *encoder, struct bytes name, struc
         encoder->entries[encoder->entry_count++] = pair.item.entry;
         buf_append(&encoder->fields, pair.item.entry.fields);
     } else {
-        buf_append_uint(&encoder->pairs, name.size, 4);
-        buf_append(&encoder->pairs, name);
-        buf_append_uint(&encoder->pairs, value.size, 4);
-        buf_append(&encoder->pairs, value);
+        buf_append_sized(&encoder->pairs, name);
+        buf_append_sized(&encoder->pairs, value);
         encoder->pair_count++;
     }
     if (encoder->entry_count == RDB_NODE_ENTRIES || buf_size(&encoder->fields) >= NODE_SIZE) {

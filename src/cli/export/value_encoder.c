@@ -51,8 +51,7 @@ static void write_element(struct rdb_writer *writer, const struct record_part *p
 {
     if (part->kind == RECORD_ZSET) {
         char score[40];
-        (void)snprintf(score, sizeof score, "%.*s", (int)part->name.size,
-                       (const char *)part->name.data);
+        bytes_to_text(part->name, score, sizeof score);
         rdb_write_member(writer, part->value, strtod(score, NULL));
         return;
     }

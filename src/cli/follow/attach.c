@@ -5,7 +5,6 @@
  * target's keyspaces is suspended by a "hold".
  */
 #include "base/err.h"
-#include "base/os/clock.h"
 #include "cli/follow/follower.h"
 #include "cli/follow/lock.h"
 #include "cli/import/state.h"
@@ -85,9 +84,8 @@ int attach_check_target(struct follower *follower)
     if (result != Q_OK) {
         return result;
     }
-    const struct bytes words[] = {bytes_of_text("INFO"), bytes_of_text("keyspace")};
     if (masters_find(masters, "") != Q_OK ||
-        masters_ask(masters, masters->items, words, 2) != Q_OK) {
+        masters_ask(masters, masters->items, "INFO keyspace") != Q_OK) {
         return source_failed(follower);
     }
     struct bytes info = redis_reply(masters->items[0].redis)->bytes;
@@ -245,8 +243,7 @@ static int open_streams(struct follower *follower, const struct position *positi
  * the only copy. Its clients may have written a few keys since the restart. */
 static int check_not_empty(struct follower *follower, struct master *master)
 {
-    const struct bytes words[] = {bytes_of_text("INFO"), bytes_of_text("keyspace")};
-    if (masters_ask(&follower->masters, master, words, 2) != Q_OK) {
+    if (masters_ask(&follower->masters, master, "INFO keyspace") != Q_OK) {
         return source_failed(follower);
     }
     struct bytes info = redis_reply(master->redis)->bytes;

@@ -55,9 +55,8 @@ static bool decode(const json_t *json, struct checkpoint *checkpoint)
 {
     const json_t *positions = json_object_get(json, "positions");
     const json_t *databases = json_object_get(json, "databases");
-    char scratch[24];
     for (enum phase phase = PHASE_LOADING; phase <= PHASE_CLOSED; phase++) {
-        if (strcmp(cluster_field(json, "phase", scratch), PHASE_NAMES[phase]) == 0) {
+        if (strcmp(cluster_text(json, "phase"), PHASE_NAMES[phase]) == 0) {
             checkpoint->phase = phase;
         }
     }

@@ -67,10 +67,9 @@ static int count_source(struct observer *observer,
                         json_t *left_out,
                         struct redis_counts sums[DATABASES_MAX])
 {
-    const struct bytes words[] = {bytes_of_text("INFO"), bytes_of_text("keyspace")};
     struct masters *masters = &observer->masters;
     for (size_t i = 0; i < masters->count; i++) {
-        if (masters_ask(masters, &masters->items[i], words, 2) != Q_OK) {
+        if (masters_ask(masters, &masters->items[i], "INFO keyspace") != Q_OK) {
             return target_fail(&observer->target, Q_EUNAVAILABLE, "%s", masters->error);
         }
         const struct bytes info = redis_reply(masters->items[i].redis)->bytes;

@@ -71,10 +71,9 @@ static int await_small_lag(struct cut_over *cut_over)
 /* Records the digest of the source's writes, and reports its eviction policy. */
 static int read_source_info(struct cut_over *cut_over)
 {
-    const struct bytes words[] = {bytes_of_text("INFO"), bytes_of_text("ALL")};
     struct masters *masters = &cut_over->observer->masters;
     for (size_t i = 0; i < masters->count; i++) {
-        if (masters_ask(masters, &masters->items[i], words, 2) != Q_OK) {
+        if (masters_ask(masters, &masters->items[i], "INFO ALL") != Q_OK) {
             return target_fail(&cut_over->observer->target, Q_EUNAVAILABLE, "%s", masters->error);
         }
         const struct bytes info = redis_reply(masters->items[i].redis)->bytes;
@@ -378,9 +377,8 @@ static void print_report(const struct cut_over *cut_over)
         warn_of_exceptions(cut_over);
     }
     if (request->client->output == CLI_JSON) {
-        json_t *json = json_pack("{ss sI}", "source", state, "paused_ms", (json_int_t)paused_ms);
-        cluster_print_json(json, out);
-        json_decref(json);
+        cluster_print_json_new(
+            json_pack("{ss sI}", "source", state, "paused_ms", (json_int_t)paused_ms), out);
     } else if (request->client->output == CLI_PLAIN) {
         (void)fprintf(out, "source\t%s\npaused_ms\t%llu\n", state, (unsigned long long)paused_ms);
     } else if (cut_over->closed_at_ms == 0) {
@@ -476,9 +474,8 @@ enum cli_exit reopen_run(const struct follow_request *request)
         cluster_error(client, "%s. That server may still be closed to writes",
                       is_found ? write_block.error : masters->error);
     } else if (client->output == CLI_JSON) {
-        json_t *json = json_pack("{sI}", "reopened", (json_int_t)write_block.count);
-        cluster_print_json(json, client->out);
-        json_decref(json);
+        cluster_print_json_new(json_pack("{sI}", "reopened", (json_int_t)write_block.count),
+                               client->out);
     } else if (client->output == CLI_PLAIN) {
         (void)fprintf(client->out, "reopened\t%zu\n", write_block.count);
     } else {

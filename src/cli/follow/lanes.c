@@ -17,7 +17,7 @@ static void find_tags(struct import_lanes *lanes)
     size_t found = 0;
     for (uint32_t tag = 1; found < SLOT_COUNT; tag++) {
         uint8_t text[20];
-        uint32_t *known = &lanes->tags[slot_of_key(bytes_of(text, bytes_from_int64(tag, text)))];
+        uint32_t *known = &lanes->tags[slot_of_key(resp_number(tag, text))];
         if (*known == 0) {
             *known = tag;
             found++;

@@ -123,13 +123,10 @@ void import_lock_release(struct import_lock *lock)
     if (is_own(lock)) {
         const struct bytes words[] = {bytes_of_text("DELIFEQ"), bytes_of_text(IMPORT_LOCK_KEY),
                                       bytes_of_text(lock->stored)};
-        struct buf command = {0};
-        resp_command(&command, words, 3);
         /* If this fails, the next holder takes the lock over. */
         target->limit_ms = RELEASE_MS;
-        (void)target_ask(target, &target->first, buf_bytes(&command), 1);
+        (void)target_ask_words(target, &target->first, words, 3);
         target->limit_ms = 0;
-        buf_deinit(&command);
     }
     *lock = (struct import_lock){.target = target};
 }

@@ -1,7 +1,6 @@
 #include "cli/follow/masters.h"
 
 #include "base/err.h"
-#include "cli/connect/resp_batch.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -9,11 +8,6 @@
 /* The reply timeout when other servers are known, so that a dead one does not delay the search for
  * long. */
 #define ANSWER_MS 5000
-
-static bool equals_text(struct bytes bytes, const char *text)
-{
-    return bytes_equal(bytes, bytes_of_text(text));
-}
 
 static uint64_t number_of(struct bytes text)
 {
@@ -56,10 +50,7 @@ void masters_close(struct masters *masters)
     masters->count = 0;
 }
 
-int masters_ask(struct masters *masters,
-                struct master *master,
-                const struct bytes *words,
-                size_t count)
+int masters_ask(struct masters *masters, struct master *master, const char *line)
 {
     const bool is_hurried = masters->known_count > 1 && masters->options->timeout_ms > ANSWER_MS;
     const int timeout_ms = is_hurried ? ANSWER_MS : masters->options->timeout_ms;
@@ -73,9 +64,12 @@ int masters_ask(struct masters *masters,
         }
     }
     char name[16];
-    bytes_to_text(words[0], name, sizeof name);
+    bytes_to_text(bytes_of(line, strcspn(line, " ")), name, sizeof name);
     master->redis->options.timeout_ms = timeout_ms;
-    const int result = redis_ask(master->redis, words, count, name);
+    int result = redis_try(master->redis, line);
+    if (result == Q_OK && redis_reply(master->redis)->type == RESP_TYPE_ERROR) {
+        result = redis_fail(master->redis, Q_OK, name);
+    }
     if (result == Q_OK) {
         return Q_OK;
     }
@@ -89,12 +83,10 @@ int masters_ask(struct masters *masters,
 /* *out_text is borrowed until the next command. */
 static int ask_text(struct masters *masters,
                     struct master *master,
-                    const char *name,
-                    const char *argument,
+                    const char *line,
                     struct bytes *out_text)
 {
-    const struct bytes words[] = {bytes_of_text(name), bytes_of_text(argument)};
-    if (masters_ask(masters, master, words, 2) != Q_OK) {
+    if (masters_ask(masters, master, line) != Q_OK) {
         return Q_EUNAVAILABLE;
     }
     *out_text = redis_reply(master->redis)->bytes;
@@ -115,7 +107,7 @@ bool masters_next_replica(struct bytes *info, char out_address[IMPORT_NAME_SIZE]
     while (info->size > 0) {
         struct bytes line = resp_info_take(info, '\n');
         (void)resp_info_take(&line, ':');
-        if (equals_text(resp_info_take(&line, '='), "ip")) {
+        if (resp_info_equals(resp_info_take(&line, '='), "ip")) {
             const struct bytes host = resp_info_take(&line, ',');
             (void)resp_info_take(&line, '=');
             const struct bytes port = resp_info_take(&line, ',');
@@ -147,11 +139,11 @@ static void remember_replicas(struct masters *masters, struct master *master, st
 static int read_info(struct masters *masters, struct master *master, size_t *out_leader)
 {
     struct bytes info;
-    const int result = ask_text(masters, master, "INFO", "replication", &info);
+    const int result = ask_text(masters, master, "INFO replication", &info);
     if (result != Q_OK) {
         return result;
     }
-    if (!equals_text(resp_info_field(info, "role"), "master")) {
+    if (!resp_info_equals(resp_info_field(info, "role"), "master")) {
         char address[IMPORT_NAME_SIZE];
         format_address(resp_info_field(info, "master_host"), resp_info_field(info, "master_port"),
                        address);
@@ -179,7 +171,7 @@ static int read_info(struct masters *masters, struct master *master, size_t *out
 static int check_slots(struct masters *masters, struct master *master)
 {
     struct bytes nodes;
-    const int result = ask_text(masters, master, "CLUSTER", "NODES", &nodes);
+    const int result = ask_text(masters, master, "CLUSTER NODES", &nodes);
     while (result == Q_OK && nodes.size > 0) {
         const struct cluster_line line = redis_take_cluster_line(&nodes);
         const struct redis_slots slots = redis_slots_of(&line);
@@ -235,7 +227,7 @@ static int list_masters(struct masters *masters, const char *contact, struct byt
 static int find_in_cluster(struct masters *masters, struct master *contact)
 {
     struct bytes nodes;
-    int result = ask_text(masters, contact, "CLUSTER", "NODES", &nodes);
+    int result = ask_text(masters, contact, "CLUSTER NODES", &nodes);
     result = result == Q_OK ? list_masters(masters, contact->address, nodes) : result;
     return result == Q_OK ? masters_refresh(masters) : result;
 }
@@ -264,8 +256,8 @@ static int try_server(struct masters *masters, size_t place, size_t *out_leader)
     masters_close(masters);
     masters->slots_digest = 0;
     memcpy(server.address, masters->known[place], IMPORT_NAME_SIZE);
-    int result = ask_text(masters, &server, "INFO", "cluster", &info);
-    if (result == Q_OK && equals_text(resp_info_field(info, "cluster_enabled"), "1")) {
+    int result = ask_text(masters, &server, "INFO cluster", &info);
+    if (result == Q_OK && resp_info_equals(resp_info_field(info, "cluster_enabled"), "1")) {
         result = find_in_cluster(masters, &server);
         disconnect(&server);
         return result == Q_OK ? Q_OK : Q_EUNAVAILABLE;

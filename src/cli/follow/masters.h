@@ -46,12 +46,10 @@ int masters_find(struct masters *masters, const char *id);
 /* Reads INFO of each master again. Returns Q_OK or, with `error` set, Q_ESTALE if one is no longer
  * a master or slots have moved, or Q_EUNAVAILABLE. */
 int masters_refresh(struct masters *masters);
-/* Sends a command to one master. After Q_OK, the reply is redis_reply(master->redis). Otherwise
- * sets `error`, and returns Q_EINVAL for an error reply, or Q_EUNAVAILABLE. */
-int masters_ask(struct masters *masters,
-                struct master *master,
-                const struct bytes *words,
-                size_t count);
+/* Sends a command, as resp_command_line takes it, to one master. After Q_OK, the reply is
+ * redis_reply(master->redis). Otherwise sets `error`, and returns Q_EINVAL for an error reply, or
+ * Q_EUNAVAILABLE. */
+int masters_ask(struct masters *masters, struct master *master, const char *line);
 /* Reads the next replica's address from the text of INFO; an importer's address is empty. Returns
  * false if there are no more. */
 bool masters_next_replica(struct bytes *info, char out_address[IMPORT_NAME_SIZE]);

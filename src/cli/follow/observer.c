@@ -5,6 +5,7 @@
 #include "base/os/heap.h"
 
 #include <poll.h>
+#include <stdio.h>
 
 #define POLL_MS 5
 
@@ -121,12 +122,10 @@ int observer_catch_up(struct observer *observer, uint64_t until_ms)
 int observer_pause(struct observer *observer, uint64_t pause_ms)
 {
     struct masters *masters = &observer->masters;
-    uint8_t text[20];
-    const struct bytes words[] = {bytes_of_text("CLIENT"), bytes_of_text("PAUSE"),
-                                  bytes_of(text, bytes_from_int64((int64_t)pause_ms, text)),
-                                  bytes_of_text("WRITE")};
+    char line[48];
+    (void)snprintf(line, sizeof line, "CLIENT PAUSE %llu WRITE", (unsigned long long)pause_ms);
     for (size_t i = 0; i < masters->count; i++) {
-        const int result = masters_ask(masters, &masters->items[i], words, 4);
+        const int result = masters_ask(masters, &masters->items[i], line);
         if (result != Q_OK) {
             return target_fail(&observer->target, result, "%s", masters->error);
         }
@@ -137,9 +136,8 @@ int observer_pause(struct observer *observer, uint64_t pause_ms)
 void observer_unpause(struct observer *observer)
 {
     struct masters *masters = &observer->masters;
-    const struct bytes words[] = {bytes_of_text("CLIENT"), bytes_of_text("UNPAUSE")};
     for (size_t i = 0; i < masters->count && import_lock_check(&observer->lock) == Q_OK; i++) {
         /* On failure, the pause expires. */
-        (void)masters_ask(masters, &masters->items[i], words, 2);
+        (void)masters_ask(masters, &masters->items[i], "CLIENT UNPAUSE");
     }
 }

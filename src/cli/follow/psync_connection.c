@@ -42,19 +42,13 @@ int psync_open(struct psync_connection *link,
     }
     uint8_t text[20];
     const bool is_full = id[0] == '\0';
-    const struct bytes abilities[] = {bytes_of_text("REPLCONF"), bytes_of_text("capa"),
-                                      bytes_of_text("eof"), bytes_of_text("capa"),
-                                      bytes_of_text("psync2")};
-    /* Valkey sends its newest snapshot format only to replicas that claim to read it. */
-    const struct bytes version[] = {bytes_of_text("REPLCONF"), bytes_of_text("version"),
-                                    bytes_of_text("9.0.0")};
-    const struct bytes request[] = {
-        bytes_of_text("PSYNC"), bytes_of_text(is_full ? "?" : id),
-        bytes_of(text, bytes_from_int64(is_full ? -1 : (int64_t)offset + 1, text))};
+    const struct bytes request[] = {bytes_of_text("PSYNC"), bytes_of_text(is_full ? "?" : id),
+                                    resp_number(is_full ? -1 : (int64_t)offset + 1, text)};
     /* Either REPLCONF may be refused. Their replies are read first, because a master refuses PSYNC
      * while other replies are unsent. */
-    resp_command(&link->redis->commands, abilities, 5);
-    resp_command(&link->redis->commands, version, 3);
+    resp_command_line(&link->redis->commands, "REPLCONF capa eof capa psync2");
+    /* Valkey sends its newest snapshot format only to replicas that claim to read it. */
+    resp_command_line(&link->redis->commands, "REPLCONF version 9.0.0");
     int result = redis_send(link->redis);
     result = result == Q_OK ? redis_next(link->redis) : result;
     result = result == Q_OK ? redis_next(link->redis) : result;
@@ -109,9 +103,8 @@ void psync_receive(struct psync_connection *link)
 void psync_acknowledge(struct psync_connection *link, uint64_t offset)
 {
     uint8_t text[20];
-    const struct bytes words[] = {
-        bytes_of_text("REPLCONF"), bytes_of_text("ACK"),
-        bytes_of(text, bytes_from_int64(offset > 0 ? (int64_t)offset - 1 : 0, text))};
+    const struct bytes words[] = {bytes_of_text("REPLCONF"), bytes_of_text("ACK"),
+                                  resp_number(offset > 0 ? (int64_t)offset - 1 : 0, text)};
     struct redis *redis = link->redis;
     link->acknowledged_at_ms = clock_monotonic_ms();
     if (link->failure != Q_OK) {

@@ -272,25 +272,19 @@ static int add_restore(const struct replay *replay, struct space *to, struct byt
     struct cluster_session *reader = &replay->space->reader;
     const struct bytes expiry[] = {bytes_of_text("PEXPIRETIME"), replay->words[1]};
     const struct bytes dump[] = {bytes_of_text("DUMP"), replay->words[1]};
-    struct buf command = {0};
-    resp_command(&command, expiry, 2);
-    int result = target_ask(target, reader, buf_bytes(&command), 1);
+    int result = target_ask_words(target, reader, expiry, 2);
     const int64_t expires_ms = result == Q_OK ? reader->connection->items[0].number : 0;
-    buf_clear(&command);
-    resp_command(&command, dump, 2);
-    result = result == Q_OK ? target_ask(target, reader, buf_bytes(&command), 1) : result;
-    buf_deinit(&command);
+    result = result == Q_OK ? target_ask_words(target, reader, dump, 2) : result;
     if (result != Q_OK || reader->connection->items[0].type != RESP_TYPE_BULK) {
         return need_snapshot(replay, "a key that changed its database could not be read here");
     }
     uint8_t text[20];
-    const struct bytes words[] = {
-        bytes_of_text("RESTORE"),
-        name,
-        bytes_of(text, bytes_from_int64(expires_ms > 0 ? expires_ms : 0, text)),
-        reader->connection->items[0].bytes,
-        bytes_of_text("REPLACE"),
-        bytes_of_text("ABSTTL")};
+    const struct bytes words[] = {bytes_of_text("RESTORE"),
+                                  name,
+                                  resp_number(expires_ms > 0 ? expires_ms : 0, text),
+                                  reader->connection->items[0].bytes,
+                                  bytes_of_text("REPLACE"),
+                                  bytes_of_text("ABSTTL")};
     add_command(replay, to, name, words, 6);
     return Q_OK;
 }
@@ -350,10 +344,7 @@ static int copy_key(struct replay *replay)
 static int send_now(const struct replay *replay, const struct bytes *words, size_t count)
 {
     struct target *target = &replay->follower->target;
-    struct buf command = {0};
-    resp_command(&command, words, count);
-    const int result = target_ask(target, &target->first, buf_bytes(&command), 1);
-    buf_deinit(&command);
+    const int result = target_ask_words(target, &target->first, words, count);
     return result == Q_EINVAL ? Q_ECORRUPT : result;
 }
 

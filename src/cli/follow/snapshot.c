@@ -112,13 +112,10 @@ static void delete_renamed_library(void *context, struct bytes code)
             words[2] = reply->items[i].bytes;
         } else if (bytes_equal_word(field, "LIBRARY_CODE") &&
                    is_renamed(code, reply->items[i].bytes)) {
-            struct buf command = {0};
             follower_print(follower,
                            "deleting the library %.*s, which the source has under another name",
                            (int)words[2].size, (const char *)words[2].data);
-            resp_command(&command, words, 3);
-            (void)target_ask(target, &target->first, buf_bytes(&command), 1);
-            buf_deinit(&command);
+            (void)target_ask_words(target, &target->first, words, 3);
             return;
         }
     }

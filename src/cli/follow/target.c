@@ -76,6 +76,18 @@ int target_ask(struct target *target,
     }
 }
 
+int target_ask_words(struct target *target,
+                     struct cluster_session *reader,
+                     const struct bytes *words,
+                     size_t count)
+{
+    struct buf command = {0};
+    resp_command(&command, words, count);
+    const int result = target_ask(target, reader, buf_bytes(&command), 1);
+    buf_deinit(&command);
+    return result;
+}
+
 int target_ask_number(struct target *target,
                       struct cluster_session *reader,
                       const char *command,

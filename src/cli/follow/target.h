@@ -31,6 +31,11 @@ int target_ask(struct target *target,
                struct cluster_session *reader,
                struct bytes commands,
                size_t count);
+/* Like target_ask, for one command. */
+int target_ask_words(struct target *target,
+                     struct cluster_session *reader,
+                     const struct bytes *words,
+                     size_t count);
 /* Like target_ask, for one inline command whose reply is an integer. */
 int target_ask_number(struct target *target,
                       struct cluster_session *reader,

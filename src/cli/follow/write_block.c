@@ -67,12 +67,7 @@ __attribute__((format(printf, 3, 4))) static int send_command(struct write_block
     va_start(arguments, format);
     (void)vsnprintf(line, sizeof line, format, arguments);
     va_end(arguments);
-    struct bytes words[4];
-    size_t count = 0;
-    for (struct bytes rest = bytes_of_text(line); rest.size > 0 && count < 4; count++) {
-        words[count] = resp_info_take(&rest, ' ');
-    }
-    return masters_ask(write_block->masters, &server->link, words, count);
+    return masters_ask(write_block->masters, &server->link, line);
 }
 
 static struct bytes reply_of(const struct write_block_server *server)
@@ -186,7 +181,7 @@ static bool survey_server(struct write_block *write_block, size_t index)
     }
     struct bytes info = reply_of(server);
     const struct bytes id = resp_info_field(info, "master_replid");
-    (void)snprintf(server->link.id, MASTER_ID_SIZE, "%.*s", (int)id.size, (const char *)id.data);
+    bytes_to_text(id, server->link.id, MASTER_ID_SIZE);
     /* Through a tunnel or NAT, a replica's address may lead to an unrelated server. */
     if (is_replica(write_block, server) &&
         (resp_info_field(info, "master_host").size == 0 ||

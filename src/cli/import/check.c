@@ -172,8 +172,7 @@ static bool take_answer(void *context, size_t place, const struct resp_connectio
 
 void import_found_add(struct import_found *found, struct bytes name)
 {
-    buf_append_uint(&found->names, name.size, 4);
-    buf_append(&found->names, name);
+    buf_append_sized(&found->names, name);
     found->count++;
 }
 
@@ -355,8 +354,7 @@ static int take_whole_set(struct import_check *check, const struct record *recor
 {
     if (buf_size(&check->part) <
         WHOLE_SET_MAX) { /* A larger set cannot be in the target, so the rest is dropped. */
-        buf_append_uint(&check->part, record->value.size, 4);
-        buf_append(&check->part, record->value);
+        buf_append_sized(&check->part, record->value);
         check->part_count++;
     }
     if (!record->is_last) {
@@ -502,8 +500,8 @@ static void ask_range(struct import_check *check, uint64_t from, uint64_t end, s
     uint8_t rooms[2][20];
     const struct bytes words[] = {bytes_of_text(wanted.size > 0 ? "GETRANGE" : "BITCOUNT"),
                                   name_of(check, check->key_count - 1),
-                                  bytes_of(rooms[0], bytes_from_int64((int64_t)from, rooms[0])),
-                                  bytes_of(rooms[1], bytes_from_int64((int64_t)end - 1, rooms[1]))};
+                                  resp_number((int64_t)from, rooms[0]),
+                                  resp_number((int64_t)end - 1, rooms[1])};
     const size_t at = buf_size(&check->answers);
     if (wanted.size > 0) {
         ask_bulk(check, words, 4, wanted);
@@ -559,14 +557,6 @@ int import_check_take(void *context, const struct record *record)
     check->digest = 0;
     check->has_field = false;
     return Q_OK;
-}
-
-int import_check_choose(void *context, struct import_key *keys, size_t count)
-{
-    (void)context;
-    (void)keys;
-    (void)count;
-    return Q_OK; /* All keys are wanted. */
 }
 
 int import_check_end_page(void *context)

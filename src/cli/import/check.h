@@ -67,7 +67,6 @@ struct import_check {
 void import_check_deinit(struct import_check *check);
 
 /* The callbacks of struct import_sink; `context` is the check. */
-int import_check_choose(void *context, struct import_key *keys, size_t count);
 int import_check_take(void *context, const struct record *record);
 int import_check_end_page(void *context);
 

@@ -45,7 +45,8 @@ static int flush_page(struct etcd *etcd)
         etcd->choices[i] =
             (struct import_key){.key = bytes_of(bytes + key->at, key->key_size), .is_wanted = true};
     }
-    int result = sink->choose(sink->context, etcd->choices, etcd->count);
+    int result =
+        sink->choose != NULL ? sink->choose(sink->context, etcd->choices, etcd->count) : Q_OK;
     for (size_t i = 0; i < etcd->count && result == Q_OK; i++) {
         const struct page_key *key = &etcd->keys[i];
         const struct record record = {

@@ -25,8 +25,7 @@ static bool take_page(void *context, size_t place, const struct resp_connection 
     if (connection->item_count < 3) {
         return false;
     }
-    (void)snprintf(page->cursor, sizeof page->cursor, "%.*s", (int)items[1].bytes.size,
-                   (const char *)items[1].bytes.data);
+    bytes_to_text(items[1].bytes, page->cursor, sizeof page->cursor);
     import_found_deinit(&page->names);
     for (size_t i = 3; i < connection->item_count; i++) {
         if (!checkpoint_owns_key(items[i].bytes)) {

@@ -144,7 +144,6 @@ static bool compare_all(struct import *import)
     check->reader = &import->reader;
     check->expiry_slack_ms = import->source->expiry_slack_ms;
     const struct import_sink sink = {.context = check,
-                                     .choose = import_check_choose,
                                      .take = import_check_take,
                                      .end_page = import_check_end_page,
                                      .progress = &import->progress};

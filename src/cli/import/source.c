@@ -1,5 +1,7 @@
 #include "cli/import/source.h"
 
+#include "base/err.h"
+
 #include <stdio.h>
 
 void import_source_begin(struct import_source *source)
@@ -13,7 +15,7 @@ void import_source_begin(struct import_source *source)
 
 int import_source_end_page(struct import_source *source, const struct import_sink *sink)
 {
-    const int result = sink->end_page(sink->context);
+    const int result = sink->end_page != NULL ? sink->end_page(sink->context) : Q_OK;
     progress_update(sink->progress, source->part, source->bytes);
     return result;
 }

@@ -43,12 +43,12 @@ enum import_presence {
 /* Each callback returns Q_OK, or an error that ends the reading. */
 struct import_sink {
     void *context;
-    /* Clears `is_wanted` of keys that need not be read. */
+    /* Clears `is_wanted` of keys that need not be read. NULL: all are read. */
     int (*choose)(void *context, struct import_key *keys, size_t count);
     /* Takes a record as in base/backup/record.h: a string, or a collection and then its
      * elements. */
     int (*take)(void *context, const struct record *record);
-    /* Called after the last key of a page. */
+    /* Called after the last key of a page. May be NULL for `read`. */
     int (*end_page)(void *context);
     struct progress *progress; /* Borrowed; updated after each page. */
 };

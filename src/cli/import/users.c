@@ -228,17 +228,13 @@ struct importing {
 /* The user `default` counts as existing only if it has been restricted. */
 static bool exists(const json_t *existing, const char *name)
 {
-    for (size_t i = 0; i < json_array_size(existing); i++) {
-        const json_t *user = json_array_get(existing, i);
-        if (cluster_field_is(user, "name", name)) {
-            return strcmp(name, "default") != 0 || !cluster_truth(user, "enabled") ||
-                   !cluster_truth(user, "nopass") || !cluster_field_is(user, "keys", "~*") ||
-                   !cluster_field_is(user, "commands", "+@all") ||
-                   !cluster_field_is(user, "channels", "&*") ||
-                   json_is_array(json_object_get(user, "keyspaces"));
-        }
-    }
-    return false;
+    const json_t *user = cluster_find_text(existing, "name", name);
+    return user != NULL &&
+           (strcmp(name, "default") != 0 || !cluster_truth(user, "enabled") ||
+            !cluster_truth(user, "nopass") || !cluster_field_is(user, "keys", "~*") ||
+            !cluster_field_is(user, "commands", "+@all") ||
+            !cluster_field_is(user, "channels", "&*") ||
+            json_is_array(json_object_get(user, "keyspaces")));
 }
 
 static bool names_channels(const json_t *rules)
@@ -279,7 +275,6 @@ static bool set_user(const struct cluster_client *client, const char *name, json
     struct buf path = {0};
     struct buf line = {0};
     char printed[IMPORT_EXAMPLE_SIZE];
-    char unused[24];
     buf_append_text(&path, USERS_PATH "/");
     percent_encode(&path, bytes_of_text(name), "");
     buf_append_uint(&path, 0, 1);
@@ -289,10 +284,10 @@ static bool set_user(const struct cluster_client *client, const char *name, json
         send_rules(client, (const char *)buf_bytes(&path).data, printed, body, &answer);
     if (status != 200) {
         const bool has_detail = json_string_length(json_object_get(answer, "detail")) > 0;
-        buf_append_format(
-            &line, "quorate %s: user %s is not imported: %s%s\n", client->command, printed,
-            cluster_field(answer, status == 409 && has_detail ? "detail" : "message", unused),
-            credentials_hint(status));
+        buf_append_format(&line, "quorate %s: user %s is not imported: %s%s\n", client->command,
+                          printed,
+                          cluster_text(answer, status == 409 && has_detail ? "detail" : "message"),
+                          credentials_hint(status));
         terminal_write(client->errors, buf_bytes(&line), TERMINAL_MESSAGE);
     } else if (!names_channels(json_object_get(body, "rules"))) {
         cluster_error(client, "note: user %s has no rule for channels, and so gets none", printed);
@@ -396,9 +391,8 @@ enum cli_exit import_users_of_file(const struct cluster_client *client,
 /* Appends the lines of ACL LIST. Returns false on failure, with redis->source.error set. */
 static bool list_users(struct redis *redis, struct buf *out)
 {
-    const struct bytes words[] = {bytes_of_text("ACL"), bytes_of_text("LIST")};
     char cluster_id[CLUSTER_ID_TEXT_SIZE];
-    if (redis_try(redis, "INFO", "") == Q_OK &&
+    if (redis_try(redis, "INFO") == Q_OK &&
         resp_info_cluster_id(redis_reply(redis)->bytes, cluster_id)) {
         (void)snprintf(redis->source.error, IMPORT_ERROR_SIZE,
                        "%.300s is a node of Quorate, whose hashes are salted; use a backup and "
@@ -406,7 +400,7 @@ static bool list_users(struct redis *redis, struct buf *out)
                        redis->address);
         return false;
     }
-    if (redis_ask(redis, words, 2, "ACL LIST") != Q_OK) {
+    if (redis_query(redis, "ACL LIST") != Q_OK) {
         return false;
     }
     for (size_t i = 1; i < redis->connection->item_count; i++) {

@@ -165,8 +165,7 @@ static void count_reply(struct run *run, const struct load_reply *reply, uint64_
     run->silent_since_us = now_us;
     if (reply->outcome == LOAD_ERROR) {
         if (result->errors++ == 0) {
-            (void)snprintf(result->error, LOAD_ERROR_SIZE, "%.*s", (int)reply->error.size,
-                           (const char *)reply->error.data);
+            bytes_to_text(reply->error, result->error, LOAD_ERROR_SIZE);
         }
         return;
     }

@@ -7,8 +7,6 @@
 #include "cli/load/protocol.h"
 #include "wire/resp_reply.h"
 
-#include <stdio.h>
-
 struct state {
     struct buf before_get_key;
     struct buf before_set_key;

@@ -240,13 +240,13 @@ static void print_result(const struct importing *importing)
                       loader->keys, loader->expired, functions, loader->module_keys,
                       json_array_size(importing->left_out), importing->pruning.pruned);
     } else {
-        json_t *json = json_pack(
-            "{sI sI sI sI sO sO sI}", "keys", (json_int_t)loader->keys, "expired",
-            (json_int_t)loader->expired, "functions", (json_int_t)functions, "module_keys",
-            (json_int_t)loader->module_keys, "databases", importing->filled, "not_imported",
-            importing->left_out, "pruned", (json_int_t)importing->pruning.pruned);
-        cluster_print_json(json, client->out);
-        json_decref(json);
+        cluster_print_json_new(json_pack("{sI sI sI sI sO sO sI}", "keys", (json_int_t)loader->keys,
+                                         "expired", (json_int_t)loader->expired, "functions",
+                                         (json_int_t)functions, "module_keys",
+                                         (json_int_t)loader->module_keys, "databases",
+                                         importing->filled, "not_imported", importing->left_out,
+                                         "pruned", (json_int_t)importing->pruning.pruned),
+                               client->out);
     }
 }
 

@@ -107,15 +107,13 @@ static void note_choice(struct talk *talk)
                             words->words[words->count - 1]);
     }
     if (words->count == 2 && is_word(words->words[0], "SELECT") && !talk->is_in_multi) {
-        (void)snprintf(talk->session.label, sizeof talk->session.label, "%.*s",
-                       (int)words->words[1].size, (const char *)words->words[1].data);
+        bytes_to_text(words->words[1], talk->session.label, sizeof talk->session.label);
     }
     if (words->count == 3 && is_word(words->words[0], "CLIENT") &&
         is_word(words->words[1], "LEVEL")) {
         const struct bytes level =
             is_word(words->words[2], "default") ? bytes_of_text("") : words->words[2];
-        (void)snprintf(talk->session.level, sizeof talk->session.level, "%.*s", (int)level.size,
-                       (const char *)level.data);
+        bytes_to_text(level, talk->session.level, sizeof talk->session.level);
     }
 }
 
@@ -234,8 +232,7 @@ static bool resolve_keyspace(struct talk *talk, struct bytes *word)
     struct bytes name;
     while (shell_next_keyspace(&info, &number, &name)) {
         if (bytes_equal(name, *word)) {
-            (void)snprintf(talk->number, sizeof talk->number, "%.*s", (int)number.size,
-                           (const char *)number.data);
+            bytes_to_text(number, talk->number, sizeof talk->number);
             *word = bytes_of_text(talk->number);
             return true;
         }
@@ -299,8 +296,7 @@ static bool serve_here(struct talk *talk, enum cli_exit *out_code)
     if (is_word(words->words[0], "help")) {
         char name[32] = "";
         if (words->count > 1) {
-            (void)snprintf(name, sizeof name, "%.*s", (int)words->words[1].size,
-                           (const char *)words->words[1].data);
+            bytes_to_text(words->words[1], name, sizeof name);
         }
         if (name[0] == '\0') {
             print_help(shell);

@@ -2,6 +2,7 @@
  * keyspace names from INFO. */
 #include "base/text/hex.h"
 #include "base/text/text.h"
+#include "cli/connect/resp_info.h"
 #include "cli/shell/shell.h"
 
 #include <ctype.h>
@@ -89,25 +90,14 @@ enum shell_cut shell_cut(struct bytes line, struct shell_words *out)
     return SHELL_WHOLE;
 }
 
-/* Consumes the text up to and including the first `end`, and returns the part before it. Takes all
- * if there is no `end`. */
-static struct bytes take_until(struct bytes *text, uint8_t end)
-{
-    const uint8_t *found = text->size > 0 ? memchr(text->data, end, text->size) : NULL;
-    const struct bytes taken =
-        found != NULL ? bytes_of(text->data, (size_t)(found - text->data)) : *text;
-    *text = found != NULL ? bytes_of(found + 1, text->size - taken.size - 1) : bytes_of(NULL, 0);
-    return taken;
-}
-
 bool shell_next_keyspace(struct bytes *info, struct bytes *out_number, struct bytes *out_name)
 {
     while (info->size > 0) {
-        struct bytes line = take_until(info, '\n');
-        const struct bytes db = take_until(&line, ':');
-        if (db.size > 2 && bytes_equal(take_until(&line, '='), bytes_of_text("name"))) {
+        struct bytes line = resp_info_take(info, '\n');
+        const struct bytes db = resp_info_take(&line, ':');
+        if (db.size > 2 && bytes_equal(resp_info_take(&line, '='), bytes_of_text("name"))) {
             *out_number = bytes_of(db.data + 2, db.size - 2);
-            *out_name = take_until(&line, ',');
+            *out_name = resp_info_take(&line, ',');
             return true;
         }
     }

@@ -63,11 +63,10 @@ static void take_sample(struct top_node *node,
 
 static const char *state_of(const json_t *status, uint32_t number)
 {
-    const json_t *node = status != NULL ? cluster_node(status, number) : NULL;
-    const char *state = json_string_value(json_object_get(node, "state"));
+    const char *state = cluster_text(cluster_node(status, number), "state");
     /* "cut off": the node answers `quorate top`, but the node that supplied the status cannot reach
      * it. */
-    return state == NULL ? "-" : strcmp(state, "unreachable") == 0 ? "cut off" : state;
+    return strcmp(state, "unreachable") == 0 ? "cut off" : state;
 }
 
 static int compare(double a, double b)
@@ -135,11 +134,10 @@ static void take_shards(struct top_picture *picture,
     for (size_t i = 0; i < count; i++) {
         const json_t *json = json_array_get(shards, i);
         struct top_shard *shard = &picture->shards[picture->shard_count++];
-        const char *keyspace = json_string_value(json_object_get(json, "keyspace"));
         shard->id = (uint32_t)cluster_number(json, "id");
         shard->leader = (uint32_t)cluster_number(json, "leader");
         (void)snprintf(shard->keyspace, sizeof shard->keyspace, "%s",
-                       keyspace != NULL ? keyspace : "-");
+                       cluster_text(json, "keyspace"));
         for (size_t k = 0; k < source_count; k++) {
             take_shard(shard, &sources[k]);
         }
@@ -156,7 +154,7 @@ void top_picture_make(struct top_picture *picture,
                       enum top_order order)
 {
     struct top_times all = {0};
-    const char *verdict = json_string_value(json_object_get(status, "verdict"));
+    const char *verdict = cluster_string(status, "verdict");
     *picture = (struct top_picture){.requests = -1};
     (void)snprintf(picture->verdict, sizeof picture->verdict, "%s",
                    verdict != NULL ? verdict : "no node answers");

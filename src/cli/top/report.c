@@ -228,10 +228,8 @@ static void append_sections(const json_t *report, size_t rows_max, struct buf *o
     const json_t *errors = json_object_get(report, "errors");
     for (size_t i = 0; i < json_array_size(errors); i++) {
         const json_t *error = json_array_get(errors, i);
-        char scratch[24];
         buf_append_format(out, "node %lld is left out: ", (long long)cluster_number(error, "node"));
-        terminal_append(out, bytes_of_text(cluster_field(error, "error", scratch)),
-                        TERMINAL_MESSAGE);
+        terminal_append(out, bytes_of_text(cluster_text(error, "error")), TERMINAL_MESSAGE);
         buf_append_text(out, "\n");
     }
     for (const struct section *section = SECTIONS; section < SECTIONS + SECTION_COUNT; section++) {

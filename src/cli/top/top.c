@@ -207,9 +207,7 @@ static void print_once(struct top *top)
     struct buf text = {0};
     make_picture(top);
     if (client->output == CLI_JSON) {
-        json_t *json = top_picture_json(top->picture);
-        cluster_print_json(json, client->out);
-        json_decref(json);
+        cluster_print_json_new(top_picture_json(top->picture), client->out);
         return;
     }
     if (client->output == CLI_PLAIN) {

@@ -54,8 +54,8 @@ static struct address_probe probe_address(const char *address,
 {
     struct address_probe occupant = {.kind = ADDRESS_PROBE_NONE};
     struct transport transport;
-    if (socket_dial_with(address, tls, clock_monotonic_ms() + (uint64_t)timeout_ms, &transport,
-                         occupant.reason, sizeof occupant.reason) != Q_OK) {
+    if (socket_dial(address, tls, clock_monotonic_ms() + (uint64_t)timeout_ms, &transport,
+                    occupant.reason, sizeof occupant.reason) != Q_OK) {
         return occupant;
     }
     occupant.kind = ADDRESS_PROBE_UNKNOWN;

@@ -152,7 +152,7 @@ static bool is_leaderless(const json_t *keyspace)
 static json_t *leaderless_data(const struct archive_restore *restore, const json_t *keyspace)
 {
     const json_t *keyspaces = json_object_get(restore->leaderless.manifest, "keyspaces");
-    const json_t *stored = restore_find_keyspace(keyspaces, "id", json_object_get(keyspace, "id"));
+    const json_t *stored = cluster_find(keyspaces, "id", json_object_get(keyspace, "id"));
     return unfinished_covers(keyspaces, stored) ? NULL : json_object_get(stored, "data");
 }
 

@@ -2,12 +2,10 @@
 
 #include "cli/connect/metrics_page.h"
 
-#include <stdio.h>
-
 /* The same threshold as in packaging/alerts.yml. */
 #define ARCHIVE_LAG_MAX_S 60
 
-void doctor_backup_collect(const char *metrics, struct doctor_backups *backups)
+void doctor_backup_collect(struct doctor *doctor, const char *metrics)
 {
     struct bytes page = bytes_of_text(metrics);
     struct bytes name = bytes_of_text("");
@@ -20,18 +18,18 @@ void doctor_backup_collect(const char *metrics, struct doctor_backups *backups)
             lag_s = line.value;
         }
     }
-    if (name.size > 0 && (backups->archive[0] == '\0' || lag_s < backups->archive_lag_s)) {
-        (void)snprintf(backups->archive, sizeof backups->archive, "%.*s", (int)name.size,
-                       (const char *)name.data);
-        backups->archive_lag_s = lag_s;
+    if (name.size > 0 && (doctor->archive[0] == '\0' || lag_s < doctor->archive_lag_s)) {
+        bytes_to_text(name, doctor->archive, sizeof doctor->archive);
+        doctor->archive_lag_s = lag_s;
     }
 }
 
-bool doctor_archive_problem(const struct doctor_backups *backups, char *text, size_t size)
+void doctor_check_archive(struct doctor *doctor)
 {
-    (void)snprintf(text, size,
-                   "archive %s cannot restore the last %.0f s: see the log of `quorate backup "
-                   "--follow`, or retire it with DELETE /v1/cluster/archives/%s",
-                   backups->archive, backups->archive_lag_s, backups->archive);
-    return backups->archive_lag_s > ARCHIVE_LAG_MAX_S;
+    if (doctor->archive_lag_s > ARCHIVE_LAG_MAX_S) {
+        doctor_find(doctor, 0, "archive", DOCTOR_WRONG,
+                    "archive %s cannot restore the last %.0f s: see the log of `quorate backup "
+                    "--follow`, or retire it with DELETE /v1/cluster/archives/%s",
+                    doctor->archive, doctor->archive_lag_s, doctor->archive);
+    }
 }

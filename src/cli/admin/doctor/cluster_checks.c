@@ -10,39 +10,9 @@
 
 static bool is_raft(const json_t *status, const json_t *shard)
 {
-    const char *name = json_string_value(json_object_get(shard, "keyspace"));
-    const json_t *keyspaces = json_object_get(status, "keyspaces");
-    for (size_t i = 0; name != NULL && i < json_array_size(keyspaces); i++) {
-        const json_t *keyspace = json_array_get(keyspaces, i);
-        const char *engine = json_string_value(json_object_get(keyspace, "engine"));
-        const char *its_name = json_string_value(json_object_get(keyspace, "name"));
-        if (engine != NULL && its_name != NULL && strcmp(its_name, name) == 0) {
-            return strcmp(engine, "raft") == 0;
-        }
-    }
-    return false;
-}
-
-static bool holds(const json_t *node, const json_t *shard)
-{
-    const json_t *replicas = json_object_get(shard, "replicas");
-    for (size_t i = 0; i < json_array_size(replicas); i++) {
-        if (json_equal(json_array_get(replicas, i), json_object_get(node, "number"))) {
-            return true;
-        }
-    }
-    return false;
-}
-
-static json_t *leader_in(const json_t *cluster, int64_t id)
-{
-    const json_t *shards = json_object_get(cluster, "shards");
-    for (size_t i = 0; i < json_array_size(shards); i++) {
-        if (cluster_number(json_array_get(shards, i), "id") == id) {
-            return json_object_get(json_array_get(shards, i), "leader");
-        }
-    }
-    return json_null();
+    const json_t *keyspace = cluster_find(json_object_get(status, "keyspaces"), "name",
+                                          json_object_get(shard, "keyspace"));
+    return cluster_field_is(keyspace, "engine", "raft");
 }
 
 /* The queried node may not know the leader of a shard of which it has no replica (its term is null
@@ -55,7 +25,8 @@ static void learn_leaders(const struct doctor *doctor, json_t *status, const jso
     for (size_t i = 0; client.http != NULL && i < json_array_size(shards); i++) {
         json_t *shard = json_array_get(shards, i);
         if (!json_is_null(json_object_get(shard, "leader")) ||
-            !json_is_null(json_object_get(shard, "term")) || !holds(node, shard) ||
+            !json_is_null(json_object_get(shard, "term")) ||
+            !cluster_list_has(json_object_get(shard, "replicas"), cluster_number(node, "number")) ||
             !is_raft(status, shard)) {
             continue;
         }
@@ -63,7 +34,10 @@ static void learn_leaders(const struct doctor *doctor, json_t *status, const jso
         if (cluster == NULL) {
             return; /* doctor_check_node reports the failure. */
         }
-        (void)json_object_set(shard, "leader", leader_in(cluster, cluster_number(shard, "id")));
+        const json_t *known =
+            cluster_find(json_object_get(cluster, "shards"), "id", json_object_get(shard, "id"));
+        /* With NULL, the leader stays null. */
+        (void)json_object_set(shard, "leader", json_object_get(known, "leader"));
     }
     json_decref(cluster);
 }
@@ -78,24 +52,16 @@ static bool check_links(struct doctor *doctor, const json_t *status, const json_
     for (size_t i = 0; i < json_array_size(links); i++) {
         const int64_t from = cluster_number(json_array_get(links, i), "from");
         const int64_t to = cluster_number(json_array_get(links, i), "to");
-        char scratch[24];
         has_any = has_any || from == number || to == number;
         if (to == number) {
             doctor_find(
                 doctor, number, "peers", DOCTOR_WRONG,
                 "it runs, but node %lld cannot reach its peer address %.200s: check that address, "
                 "its name and the firewalls between them",
-                (long long)from,
-                cluster_field(json_object_get(node, "addresses"), "peer", scratch));
+                (long long)from, cluster_text(json_object_get(node, "addresses"), "peer"));
         }
     }
     return has_any;
-}
-
-static void found_refill(void *context, int64_t node, bool is_wrong, const char *text)
-{
-    doctor_find(context, node, "refill", is_wrong ? DOCTOR_WRONG : DOCTOR_WORTH_KNOWING, "%s",
-                text);
 }
 
 /* Checks peer links, leaders and lagging replicas, as the queried node sees them. */
@@ -106,15 +72,13 @@ static void check_shards(struct doctor *doctor, json_t *status)
     size_t leaderless = 0;
     for (size_t i = 0; i < json_array_size(nodes); i++) {
         const json_t *node = json_array_get(nodes, i);
-        const char *state = json_string_value(json_object_get(node, "state"));
         const bool has_broken_links = check_links(doctor, status, node);
-        if (state != NULL && strcmp(state, "unreachable") == 0 && !has_broken_links) {
-            char scratch[24];
+        if (cluster_field_is(node, "state", "unreachable") && !has_broken_links) {
             doctor_find(
                 doctor, cluster_number(node, "number"), "peers", DOCTOR_WRONG,
                 "the asked node does not hear it: it is down, or its peer address %.200s cannot be "
                 "reached",
-                cluster_field(json_object_get(node, "addresses"), "peer", scratch));
+                cluster_text(json_object_get(node, "addresses"), "peer"));
         } else if (doctor->client != NULL) {
             learn_leaders(doctor, status, node);
         }
@@ -135,7 +99,7 @@ static void check_shards(struct doctor *doctor, json_t *status)
             "election is under way",
             leaderless, json_array_size(shards));
     }
-    doctor_check_lagging_replicas(status, found_refill, doctor);
+    doctor_check_lagging_replicas(doctor, status);
 }
 
 static size_t count_processes(const json_t *status)
@@ -154,8 +118,7 @@ static void check_keyspaces(struct doctor *doctor, const json_t *status)
     const size_t nodes = count_processes(status);
     for (size_t i = 0; i < json_array_size(keyspaces); i++) {
         const json_t *keyspace = json_array_get(keyspaces, i);
-        char scratch[24];
-        const char *name = cluster_field(keyspace, "name", scratch);
+        const char *name = cluster_text(keyspace, "name");
         const char *restore = status_describe_restore(keyspace);
         if (restore != NULL) {
             const bool is_first = cluster_number(keyspace, "number") == 0;
@@ -186,8 +149,7 @@ static int64_t count_staying_nodes(const json_t *status)
     const json_t *nodes = json_object_get(status, "nodes");
     int64_t count = 0;
     for (size_t i = 0; i < json_array_size(nodes); i++) {
-        char scratch[24];
-        const char *state = cluster_field(json_array_get(nodes, i), "member", scratch);
+        const char *state = cluster_text(json_array_get(nodes, i), "member");
         count += strcmp(state, "draining") != 0 && strcmp(state, "removing") != 0;
     }
     return count;
@@ -200,19 +162,18 @@ static void check_sharding(struct doctor *doctor, const json_t *status)
     const int64_t nodes = count_staying_nodes(status);
     const json_t *first = json_array_get(keyspaces, 0);
     const int64_t replicas = cluster_number(first, "rf");
-    char scratch[24];
     const bool keeps_slot_rule = json_object_get(first, "cross_shard") != NULL;
     long long shards = 2;
     while (shards < nodes) {
         shards *= 2;
     }
     if (cluster_number(first, "shards") == 1 && replicas > 0 && replicas < nodes) {
-        const char *name = cluster_field(first, "name", scratch);
+        const char *name = cluster_text(first, "name");
         doctor_find(doctor, 0, "sharding", DOCTOR_WORTH_KNOWING,
                     "keyspace %.63s has one shard, so %lld of %lld nodes hold none of its data: "
                     "quorate reshard %.63s --shards %lld would spread it%s",
                     name, (long long)(nodes - replicas), (long long)nodes, name, shards,
-                    keeps_slot_rule && json_is_true(json_object_get(first, "cross_slot"))
+                    keeps_slot_rule && cluster_truth(first, "cross_slot")
                         ? ", but its cross-slot operations would then fail"
                         : "");
     }
@@ -235,20 +196,19 @@ static void check_evicted_leaders(struct doctor *doctor, const json_t *status)
 
 static void check_zones(struct doctor *doctor, const json_t *status)
 {
-    char scratch[24];
     const json_t *rules = json_object_get(status, "span_zones");
     for (size_t i = 0; i < json_array_size(rules); i++) {
         const json_t *rule = json_array_get(rules, i);
         doctor_find(doctor, 0, "zones",
                     cluster_truth(rule, "in_force") ? DOCTOR_FINE : DOCTOR_WRONG, "%s",
-                    cluster_field(rule, "text", scratch));
+                    cluster_text(rule, "text"));
     }
     const json_t *zones = json_object_get(status, "zones");
     for (size_t i = 0; i < json_array_size(zones); i++) {
         const json_t *zone = json_array_get(zones, i);
         const bool is_harmless = cluster_field_is(zone, "loss", "nothing");
         doctor_find(doctor, 0, "zones", is_harmless ? DOCTOR_FINE : DOCTOR_WORTH_KNOWING, "%s",
-                    cluster_field(zone, "text", scratch));
+                    cluster_text(zone, "text"));
     }
 }
 
@@ -271,7 +231,7 @@ void doctor_check_cluster(struct doctor *doctor, json_t *status)
     char text[STATUS_SET_ASIDE_SIZE];
     for (size_t i = 0; status_describe_set_aside(status, i, text); i++) {
         const json_t *entry = json_array_get(json_object_get(status, "set_aside"), i);
-        const bool is_redundant = json_is_true(json_object_get(entry, "redundant"));
+        const bool is_redundant = cluster_truth(entry, "redundant");
         doctor_find(doctor, 0, "set-aside", is_redundant ? DOCTOR_WORTH_KNOWING : DOCTOR_AT_RISK,
                     "%s", text);
     }

@@ -1,9 +1,8 @@
 #include "cli/admin/doctor/cluster_time.h"
 
-#include "base/check.h"
+#include "cli/connect/metrics_page.h"
 
 #include <math.h>
-#include <stdarg.h>
 #include <stdint.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -22,15 +21,6 @@ struct shards {
 };
 
 #define REMEDY "this is corrected within seconds once a majority of clocks agree"
-
-/* Returns the value of a metric, or NAN if the page lacks it. */
-static double number_of(const char *page, const char *name)
-{
-    char line[80];
-    (void)snprintf(line, sizeof line, "\n%s ", name);
-    const char *at = strstr(page, line);
-    return at != NULL ? strtod(at + strlen(line), NULL) : (double)NAN;
-}
 
 static struct shards shards_of(const char *page, const char *name)
 {
@@ -56,32 +46,20 @@ static struct shards shards_of(const char *page, const char *name)
     return shards;
 }
 
-__attribute__((format(printf, 3, 4))) static void add(struct doctor_time *time,
-                                                      bool is_wrong,
-                                                      const char *format,
-                                                      ...)
-{
-    Q_CHECK(time->count < DOCTOR_TIME_FINDINGS_MAX);
-    struct doctor_time_finding *finding = &time->findings[time->count++];
-    finding->is_wrong = is_wrong;
-    va_list arguments;
-    va_start(arguments, format);
-    (void)vsnprintf(finding->text, sizeof finding->text, format, arguments);
-    va_end(arguments);
-}
-
-static void check_shards(const char *page, double now_s, struct doctor_time *out)
+static void check_shards(struct doctor *doctor, int64_t node, const char *page, double now_s)
 {
     const struct shards ahead = shards_of(page, "quorate_shard_time_ahead_seconds");
     if (ahead.count > 0) {
-        add(out, true,
+        doctor_find(
+            doctor, node, "time", DOCTOR_WRONG,
             "shards %s are up to %.0f s ahead of cluster time, so TTL, EXAT and REQID do not work "
             "there: %s",
             ahead.names, ahead.most, REMEDY);
     }
     const struct shards rewound = shards_of(page, "quorate_shard_time_rewound_seconds");
     if (rewound.count > 0) {
-        add(out, false,
+        doctor_find(
+            doctor, node, "time", DOCTOR_WORTH_KNOWING,
             "shards %s were ahead and have been set back by %.0f s: keys may have expired early, "
             "and a TTL that was set meanwhile lasts that much longer",
             rewound.names, rewound.most);
@@ -90,41 +68,49 @@ static void check_shards(const char *page, double now_s, struct doctor_time *out
     const struct shards until = shards_of(page, "quorate_shard_ids_refused_until_seconds");
     if (from.count > 0) {
         const double from_s = fmax(from.least - now_s, 0);
-        add(out, from_s < 1,
+        doctor_find(
+            doctor, node, "time", from_s < 1 ? DOCTOR_WRONG : DOCTOR_WORTH_KNOWING,
             "shards %s refuse REQID from %.0f s to %.0f s from now: ids of those times were used "
             "and evicted while the clocks were ahead; write without REQID meanwhile",
             from.names, from_s, until.most - now_s);
     }
 }
 
-static void check_leaderless(const char *page, struct doctor_time *out)
+static void check_leaderless(struct doctor *doctor, int64_t node, const char *page)
 {
-    const double ahead_s = number_of(page, "quorate_leaderless_time_ahead_seconds");
-    const double lead_s = number_of(page, "quorate_leaderless_time_lead_seconds");
+    const double ahead_s =
+        metrics_value(page, "quorate_leaderless_time_ahead_seconds", (double)NAN);
+    const double lead_s = metrics_value(page, "quorate_leaderless_time_lead_seconds", (double)NAN);
     if (fabs(ahead_s) > LEADERLESS_OFF_S) {
-        add(out, true,
+        doctor_find(
+            doctor, node, "time", DOCTOR_WRONG,
             "leaderless shards are %.0f s %s cluster time, so EXAT and backups are off by as "
             "much: %s",
             fabs(ahead_s), ahead_s > 0 ? "ahead of" : "behind", REMEDY);
     }
     if (lead_s > LEADERLESS_OFF_S) {
-        add(out, false,
+        doctor_find(
+            doctor, node, "time", DOCTOR_WORTH_KNOWING,
             "the clocks have been set back by %.0f s: keys of leaderless shards kept the TTL that "
             "they had left, and their versions are that far ahead of real time",
             lead_s);
     }
 }
 
-void doctor_time_check(const char *page, struct doctor_time *out_time)
+void doctor_time_check(struct doctor *doctor, int64_t node, const char *page)
 {
-    const double now_s = number_of(page, "quorate_cluster_time_seconds");
-    out_time->count = 0;
-    if (number_of(page, "quorate_cluster_time_clocks") > 0 &&
-        number_of(page, "quorate_cluster_time_confirmed") < 1) {
-        add(out_time, true,
+    const double now_s = metrics_value(page, "quorate_cluster_time_seconds", (double)NAN);
+    const size_t count = json_array_size(doctor->findings);
+    if (metrics_value(page, "quorate_cluster_time_clocks", (double)NAN) > 0 &&
+        metrics_value(page, "quorate_cluster_time_confirmed", (double)NAN) < 1) {
+        doctor_find(
+            doctor, node, "time", DOCTOR_WRONG,
             "no majority of the nodes' clocks is known to agree within 250 ms: start the nodes "
             "that are down, and have all follow NTP");
     }
-    check_shards(page, now_s, out_time);
-    check_leaderless(page, out_time);
+    check_shards(doctor, node, page, now_s);
+    check_leaderless(doctor, node, page);
+    if (json_array_size(doctor->findings) == count) {
+        doctor_find(doctor, node, "time", DOCTOR_FINE, "its shards follow cluster time");
+    }
 }

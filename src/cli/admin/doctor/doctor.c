@@ -1,5 +1,6 @@
 #include "cli/admin/doctor/doctor.h"
 
+#include "cli/admin/doctor/backup.h"
 #include "cli/admin/doctor/cluster_checks.h"
 #include "cli/admin/doctor/expiry.h"
 #include "cli/admin/doctor/node_checks.h"
@@ -20,20 +21,13 @@ static void check_access(struct doctor *doctor, bool is_open)
     }
 }
 
-static void found_hold(void *context, bool is_wrong, const char *text)
-{
-    doctor_find(context, 0, "expiry", is_wrong ? DOCTOR_WRONG : DOCTOR_WORTH_KNOWING, "%s", text);
-}
-
 static void print_findings(const struct doctor *doctor, const char *verdict)
 {
     const struct cluster_client *client = doctor->client;
     if (client->output == CLI_JSON) {
-        json_t *json = json_object();
-        (void)json_object_set_new(json, "verdict", json_string(verdict));
-        (void)json_object_set(json, "findings", doctor->findings);
-        cluster_print_json(json, client->out);
-        json_decref(json);
+        cluster_print_json_new(
+            json_pack("{so* sO}", "verdict", json_string(verdict), "findings", doctor->findings),
+            client->out);
         return;
     }
     static const struct table_column columns[] = {
@@ -48,7 +42,7 @@ json_t *doctor_examine(json_t *status, const char *metrics, bool is_open)
     doctor_check_cluster(&doctor, status);
     check_access(&doctor, is_open);
     doctor_check_own_node(&doctor, status, metrics);
-    doctor_expiry_check(NULL, status, doctor.held, found_hold, &doctor);
+    doctor_expiry_check(&doctor, status);
     json_decref(doctor.held);
     return doctor.findings;
 }
@@ -60,19 +54,16 @@ enum cli_exit doctor_run(const struct cluster_client *client)
         return CLI_ERROR;
     }
     struct doctor doctor = {.client = client, .findings = json_array(), .held = json_object()};
-    const char *said = json_string_value(json_object_get(status, "verdict"));
+    const char *said = cluster_string(status, "verdict");
     const json_t *nodes = json_object_get(status, "nodes");
     doctor_check_cluster(&doctor, status);
     check_access(&doctor, user_default_is_open(client));
     for (size_t i = 0; i < json_array_size(nodes); i++) {
         doctor_check_node(&doctor, nodes, json_array_get(nodes, i));
     }
-    char archive[320];
-    if (doctor_archive_problem(&doctor.backups, archive, sizeof archive)) {
-        doctor_find(&doctor, 0, "archive", DOCTOR_WRONG, "%s", archive);
-    }
+    doctor_check_archive(&doctor);
     doctor_quota_check_groups(&doctor, status);
-    doctor_expiry_check(client, status, doctor.held, found_hold, &doctor);
+    doctor_expiry_check(&doctor, status);
     json_decref(doctor.held);
     char verdict[VERDICT_SIZE];
     (void)snprintf(verdict, sizeof verdict, "%s: %s",

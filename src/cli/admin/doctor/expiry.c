@@ -67,19 +67,13 @@ static void claim_keyspaces(const json_t *status, const json_t *head, json_t *fo
          i++) {
         const json_t *keyspace = json_array_get(keyspaces, i);
         const int64_t number = cluster_number(keyspace, "number");
-        char scratch[24];
         if (number != 0 && cluster_list_has(json_object_get(head, "databases"), number)) {
-            (void)json_object_set_new(followed, cluster_field(keyspace, "name", scratch),
-                                      json_null());
+            (void)json_object_set_new(followed, cluster_text(keyspace, "name"), json_null());
         }
     }
 }
 
-void doctor_expiry_check(const struct cluster_client *client,
-                         const json_t *status,
-                         json_t *held,
-                         doctor_expiry_fn report,
-                         void *context)
+void doctor_expiry_check(struct doctor *doctor, const json_t *status)
 {
     static const char *const TEXTS[] = {
         [IMPORTER_GONE] = ", and no importer is running: repeat quorate import redis --follow, or "
@@ -87,6 +81,8 @@ void doctor_expiry_check(const struct cluster_client *client,
         [IMPORTER_UNKNOWN] = " until the cut-over of quorate import redis --follow; if that import "
                              "was given up, run FLUSHDB in this keyspace",
         [IMPORTER_RUNS] = " until the cut-over of the import that is following into it"};
+    const struct cluster_client *client = doctor->client;
+    json_t *held = doctor->held;
     json_t *followed = json_object();
     enum importer of_others = client != NULL ? IMPORTER_GONE : IMPORTER_UNKNOWN;
     for (void *at = json_object_iter(held); at != NULL && client != NULL;
@@ -104,10 +100,9 @@ void doctor_expiry_check(const struct cluster_client *client,
         const char *name = json_object_iter_key(at);
         const enum importer importer =
             json_object_get(followed, name) != NULL ? IMPORTER_RUNS : of_others;
-        char text[400];
-        (void)snprintf(text, sizeof text, "no key of keyspace %.63s expires%s", name,
-                       TEXTS[importer]);
-        report(context, importer == IMPORTER_GONE, text);
+        doctor_find(doctor, 0, "expiry",
+                    importer == IMPORTER_GONE ? DOCTOR_WRONG : DOCTOR_WORTH_KNOWING,
+                    "no key of keyspace %.63s expires%s", name, TEXTS[importer]);
     }
     json_decref(followed);
 }

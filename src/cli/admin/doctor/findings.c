@@ -15,11 +15,9 @@ void doctor_find(struct doctor *doctor,
     va_start(arguments, format);
     (void)vsnprintf(text, sizeof text, format, arguments);
     va_end(arguments);
-    json_t *finding = json_object();
-    (void)json_object_set_new(finding, "node", node != 0 ? json_integer(node) : json_null());
-    (void)json_object_set_new(finding, "check", json_string(check));
-    (void)json_object_set_new(finding, "result", json_string(WORDS[severity]));
-    (void)json_object_set_new(finding, "text", json_string(text));
+    json_t *finding =
+        json_pack("{so ss ss so*}", "node", node != 0 ? json_integer(node) : json_null(), "check",
+                  check, "result", WORDS[severity], "text", json_string(text));
     (void)json_array_append_new(doctor->findings, finding);
     doctor->wrong += severity == DOCTOR_WRONG ? 1 : 0;
     doctor->at_risk += severity == DOCTOR_AT_RISK ? 1 : 0;

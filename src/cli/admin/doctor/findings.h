@@ -2,7 +2,6 @@
 #ifndef Q_CLI_ADMIN_DOCTOR_FINDINGS_H
 #define Q_CLI_ADMIN_DOCTOR_FINDINGS_H
 
-#include "cli/admin/doctor/backup.h"
 #include "cli/connect/cluster_client.h"
 
 #define DOCTOR_FINDING_SIZE 400
@@ -15,7 +14,10 @@ struct doctor {
     const struct cluster_client *client; /* NULL inside a node, which sends no requests. */
     json_t *findings;                    /* Owned: objects {node, check, severity, text}. */
     json_t *held; /* Owned: keyspaces whose expiry an import has suspended. */
-    struct doctor_backups backups;
+    /* The archive that lags most, and its lag. Each node reports its worst archive, and the
+     * smallest of those lags is used, because a node that is cut off reports too large a lag. */
+    char archive[64];
+    double archive_lag_s;
     size_t wrong;
     size_t at_risk;
 };

@@ -1,16 +1,13 @@
 #include "cli/admin/doctor/lagging_replicas.h"
 
-#include <string.h>
-
 /* A restart or a change of leader leaves replicas behind for less time. */
 #define LASTING_S 3
 
-void doctor_check_lagging_replicas(const json_t *status, doctor_refill_fn report, void *context)
+void doctor_check_lagging_replicas(struct doctor *doctor, const json_t *status)
 {
     const json_t *refills = json_object_get(status, "refills");
     for (size_t i = 0; i < json_array_size(refills); i++) {
         const json_t *refill = json_array_get(refills, i);
-        char scratch[24];
         const bool has_failed = json_is_string(json_object_get(refill, "failure"));
         const bool is_lasting = cluster_number(refill, "seconds") >= LASTING_S;
         const bool is_counted_on = !cluster_truth(refill, "new");
@@ -18,11 +15,11 @@ void doctor_check_lagging_replicas(const json_t *status, doctor_refill_fn report
         if ((!has_failed && !is_lasting) || cluster_field_is(refill, "state", "disk_low")) {
             continue;
         }
-        char text[400];
-        (void)snprintf(
-            text, sizeof text, "shard %lld: %.250s%s", (long long)cluster_number(refill, "shard"),
-            cluster_field(refill, "text", scratch),
-            is_counted_on ? "; run quorate member may-stop before you stop another node" : "");
-        report(context, cluster_number(refill, "node"), has_failed || is_counted_on, text);
+        doctor_find(doctor, cluster_number(refill, "node"), "refill",
+                    has_failed || is_counted_on ? DOCTOR_WRONG : DOCTOR_WORTH_KNOWING,
+                    "shard %lld: %.250s%s", (long long)cluster_number(refill, "shard"),
+                    cluster_text(refill, "text"),
+                    is_counted_on ? "; run quorate member may-stop before you stop another node"
+                                  : "");
     }
 }

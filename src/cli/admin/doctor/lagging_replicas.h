@@ -3,12 +3,10 @@
 #ifndef Q_CLI_ADMIN_DOCTOR_LAGGING_REPLICAS_H
 #define Q_CLI_ADMIN_DOCTOR_LAGGING_REPLICAS_H
 
-#include "cli/connect/cluster_client.h"
-
-typedef void (*doctor_refill_fn)(void *context, int64_t node, bool is_wrong, const char *text);
+#include "cli/admin/doctor/findings.h"
 
 /* Reports a failed snapshot transfer as an error. A catch-up that lasts long is an error too unless
  * the replica is new, because the shard counts on an existing replica for its fault tolerance. */
-void doctor_check_lagging_replicas(const json_t *status, doctor_refill_fn report, void *context);
+void doctor_check_lagging_replicas(struct doctor *doctor, const json_t *status);
 
 #endif

@@ -1,18 +1,21 @@
 #include "cli/admin/doctor/node_checks.h"
 
+#include "base/err.h"
 #include "base/os/clock.h"
+#include "cli/admin/doctor/backup.h"
 #include "cli/admin/doctor/bootstrap.h"
 #include "cli/admin/doctor/cluster_time.h"
 #include "cli/admin/doctor/expiry.h"
 #include "cli/admin/doctor/links.h"
 #include "cli/admin/doctor/load.h"
-#include "cli/admin/doctor/page.h"
 #include "cli/admin/doctor/quota.h"
+#include "cli/connect/credentials.h"
 #include "cli/connect/endpoints.h"
+#include "cli/connect/http_client.h"
 #include "cli/connect/member_addresses.h"
+#include "cli/connect/metrics_page.h"
 
 #include <math.h>
-#include <stdlib.h>
 #include <string.h>
 
 /* No healthy disk takes this long to write the log. A client waits for that on two nodes. */
@@ -30,12 +33,38 @@
 /* The same threshold as in packaging/alerts.yml. */
 #define EXPIRY_DAYS 14
 
-struct examined {
-    struct doctor *doctor;
-    int64_t node;
+/* ---- a node's page ---- */
+
+/* A node's /metrics page, and the timing of the request for it. */
+struct doctor_page {
+    struct buf text;   /* Owned; NUL-terminated. */
+    double asked_at_s; /* This machine's time of day halfway through the request. */
+    double took_s;
 };
 
-/* ---- a node's page ---- */
+/* Fetches /metrics from the node at `address`. Returns false on failure, with the reason in
+ * `error`. The caller owns the text. */
+static bool fetch_page(
+    int timeout_ms, const char *address, struct doctor_page *out, char *error, size_t error_size)
+{
+    struct http_answer answer;
+    const uint64_t began_us = clock_monotonic_us();
+    const uint64_t began_ms = clock_wall_ms();
+    if (http_get(address, "/metrics", timeout_ms, &answer, error, error_size) != Q_OK) {
+        return false;
+    }
+    if (answer.status != 200) {
+        (void)snprintf(error, error_size, "%s has no metrics: it answered %d%s", address,
+                       answer.status, credentials_hint(answer.status));
+        buf_deinit(&answer.body);
+        return false;
+    }
+    out->took_s = (double)(clock_monotonic_us() - began_us) / 1e6;
+    out->asked_at_s = (double)began_ms / 1000 + out->took_s / 2;
+    out->text = answer.body;
+    buf_append(&out->text, bytes_of("", 1));
+    return true;
+}
 
 static const char *text_on(const struct doctor_page *page)
 {
@@ -45,10 +74,7 @@ static const char *text_on(const struct doctor_page *page)
 /* Returns the value of the metric `name`, which includes any labels, or -1 if the page lacks it. */
 static double metric(const struct doctor_page *page, const char *name)
 {
-    char line[128]; /* The first line of a page is never a metric. */
-    (void)snprintf(line, sizeof line, "\n%s ", name);
-    const char *at = strstr(text_on(page), line);
-    return at != NULL ? strtod(at + strlen(line), NULL) : -1;
+    return metrics_value(text_on(page), name, -1);
 }
 
 /* ---- checks of one node ---- */
@@ -103,20 +129,6 @@ static void check_clock(struct doctor *doctor, int64_t node, const struct doctor
     } else {
         doctor_find(doctor, node, "clock", DOCTOR_FINE, "within %.0f ms of this machine's",
                     (fabs(ahead_s) + unsure_s) * 1000);
-    }
-}
-
-static void check_time(struct doctor *doctor, int64_t node, const struct doctor_page *page)
-{
-    struct doctor_time time;
-    doctor_time_check(text_on(page), &time);
-    for (size_t i = 0; i < time.count; i++) {
-        const struct doctor_time_finding *finding = &time.findings[i];
-        doctor_find(doctor, node, "time", finding->is_wrong ? DOCTOR_WRONG : DOCTOR_WORTH_KNOWING,
-                    "%s", finding->text);
-    }
-    if (time.count == 0) {
-        doctor_find(doctor, node, "time", DOCTOR_FINE, "its shards follow cluster time");
     }
 }
 
@@ -272,24 +284,6 @@ static void check_transfers(struct doctor *doctor, int64_t node, const struct do
     }
 }
 
-static void check_losses(struct doctor *doctor, int64_t node, const struct doctor_page *page)
-{
-    const struct doctor_links links = doctor_links_of(text_on(page));
-    if (doctor_links_delay_writes(&links)) {
-        doctor_find(
-            doctor, node, "links", DOCTOR_WRONG,
-            "it leads over lossy links, so writes wait: %zu of %zu links retransmit, %.0f %% of "
-            "the segments to node %lld. Check its network, and meanwhile run `quorate leader "
-            "evict %lld`",
-            links.lossy_count, links.count, 100 * links.worst_ratio, (long long)links.worst_peer,
-            (long long)node);
-    } else if (links.lossy_count > 0) {
-        doctor_find(doctor, node, "links", DOCTOR_WORTH_KNOWING,
-                    "it has lately retransmitted %.0f %% of its TCP segments to node %lld",
-                    100 * links.worst_ratio, (long long)links.worst_peer);
-    }
-}
-
 /* Reports each node that lags far behind in a shard that node `leader` leads. */
 static void check_lag(struct doctor *doctor,
                       const json_t *nodes,
@@ -365,28 +359,22 @@ static void check_page(struct doctor *doctor,
     if (doctor->client != NULL) {
         check_clock(doctor, number, page);
     }
-    check_time(doctor, number, page);
+    doctor_time_check(doctor, number, text_on(page));
     check_files(doctor, number, page);
     check_rocksdb(doctor, number, page);
     check_tls(doctor, number, page);
     check_replicas(doctor, number, page);
     check_transfers(doctor, number, page);
-    check_losses(doctor, number, page);
+    doctor_links_check(doctor, number, text_on(page));
     check_lag(doctor, nodes, number, page);
-    doctor_backup_collect(text_on(page), &doctor->backups);
+    doctor_backup_collect(doctor, text_on(page));
     doctor_expiry_collect(text_on(page), doctor->held);
-}
-
-static void found_wrong(void *context, const char *check, const char *text)
-{
-    const struct examined *examined = context;
-    doctor_find(examined->doctor, examined->node, check, DOCTOR_WRONG, "%s", text);
 }
 
 static void check_founding(struct doctor *doctor, int64_t number, const char *address)
 {
     json_t *status = status_at(doctor, address);
-    doctor_bootstrap_check(status, found_wrong, &(struct examined){doctor, number});
+    doctor_bootstrap_check(doctor, number, status);
     json_decref(status);
 }
 
@@ -404,9 +392,8 @@ void doctor_check_node(struct doctor *doctor, const json_t *nodes, const json_t 
     }
     const bool is_unheard = cluster_field_is(node, "state", "unreachable");
     const int wait_ms = doctor->client->timeout_ms;
-    if (address == NULL ||
-        !doctor_page_fetch(is_unheard && wait_ms > UNHEARD_MS ? UNHEARD_MS : wait_ms, address,
-                           &page, error, sizeof error)) {
+    if (address == NULL || !fetch_page(is_unheard && wait_ms > UNHEARD_MS ? UNHEARD_MS : wait_ms,
+                                       address, &page, error, sizeof error)) {
         doctor_find(doctor, number, "answers", DOCTOR_WRONG,
                     "%.200s: start it, or look at its log and network", error);
         return;
@@ -429,7 +416,7 @@ void doctor_check_own_node(struct doctor *doctor, const json_t *status, const ch
     const int64_t number = cluster_number(status, "self");
     struct doctor_page page = {0};
     buf_append(&page.text, bytes_of(metrics, strlen(metrics) + 1));
-    doctor_bootstrap_check(status, found_wrong, &(struct examined){doctor, number});
+    doctor_bootstrap_check(doctor, number, status);
     check_page(doctor, json_object_get(status, "nodes"), number, &page);
     buf_deinit(&page.text);
 }

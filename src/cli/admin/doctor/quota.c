@@ -162,9 +162,8 @@ void doctor_quota_check_groups(struct doctor *doctor, const json_t *status)
     const json_t *keyspaces = json_object_get(status, "keyspaces");
     for (size_t i = 0; i < json_array_size(keyspaces); i++) {
         const json_t *keyspace = json_array_get(keyspaces, i);
-        char scratch[24];
-        if (strncmp(cluster_field(keyspace, "eviction", scratch), ALLKEYS, strlen(ALLKEYS)) == 0) {
-            search_keyspace(doctor, cluster_field(keyspace, "name", scratch));
+        if (strncmp(cluster_text(keyspace, "eviction"), ALLKEYS, strlen(ALLKEYS)) == 0) {
+            search_keyspace(doctor, cluster_text(keyspace, "name"));
         }
     }
 }

@@ -91,22 +91,22 @@ static int refuse_time(struct archive *archive,
     (void)archive_time_text(before_ms, before);
     (void)archive_time_text(after_ms, after);
     if (before_ms == 0 && after_ms == 0) {
-        (void)snprintf(archive->error, sizeof archive->error,
-                       "no time can be restored yet: the first base of %s is not complete",
-                       object_store_location(archive->store));
-    } else if (before_ms != 0 && after_ms != 0) {
-        (void)snprintf(archive->error, sizeof archive->error,
-                       "%s is in a gap of the archive; the nearest times that can be restored are "
-                       "%s and %s",
-                       at, before, after);
-    } else {
-        (void)snprintf(archive->error, sizeof archive->error,
-                       "%s is %s of %s; the nearest time that can be restored is %s", at,
-                       before_ms != 0 ? "after the end" : "before the start",
-                       query->span == ARCHIVE_ANY_SPAN ? "the archive" : "that span",
-                       before_ms != 0 ? before : after);
+        return archive_fail(archive, Q_ENOTFOUND,
+                            "no time can be restored yet: the first base of %s is not complete",
+                            object_store_location(archive->store));
     }
-    return Q_ENOTFOUND;
+    if (before_ms != 0 && after_ms != 0) {
+        return archive_fail(
+            archive, Q_ENOTFOUND,
+            "%s is in a gap of the archive; the nearest times that can be restored are "
+            "%s and %s",
+            at, before, after);
+    }
+    return archive_fail(archive, Q_ENOTFOUND,
+                        "%s is %s of %s; the nearest time that can be restored is %s", at,
+                        before_ms != 0 ? "after the end" : "before the start",
+                        query->span == ARCHIVE_ANY_SPAN ? "the archive" : "that span",
+                        before_ms != 0 ? before : after);
 }
 
 static void find_next_base(const struct catalog *catalog, struct archive_plan *plan)
@@ -134,9 +134,8 @@ static int plan_in_span(struct archive *archive,
     const struct catalog_base *full = catalog_base_at(&older, span, query->at_ms, true);
     const struct catalog_base *last = catalog_base_at(catalog, span, query->at_ms, false);
     if (full == NULL) {
-        (void)snprintf(archive->error, sizeof archive->error, "span %" PRIu64 " has no older base",
-                       span->number);
-        return Q_ENOTFOUND;
+        return archive_fail(archive, Q_ENOTFOUND, "span %" PRIu64 " has no older base",
+                            span->number);
     }
     Q_CHECK(last != NULL);
     *out_plan = (struct archive_plan){.at_ms = query->at_ms,
@@ -159,10 +158,9 @@ static int plan_in_span(struct archive *archive,
 static int refuse_latest(struct archive *archive, uint64_t readable_ms)
 {
     char time[ARCHIVE_TIME_SIZE];
-    (void)snprintf(archive->error, sizeof archive->error,
-                   "%.1100s; the nearest time that can be restored is %s", archive->end_warning,
-                   archive_time_text(readable_ms, time));
-    return Q_ENOTFOUND;
+    return archive_fail(archive, Q_ENOTFOUND,
+                        "%.1100s; the nearest time that can be restored is %s",
+                        archive->end_warning, archive_time_text(readable_ms, time));
 }
 
 static int refuse_overlap(struct archive *archive, uint64_t at_ms)
@@ -197,13 +195,12 @@ static int refuse_repeated(struct archive *archive,
 {
     char at[ARCHIVE_TIME_SIZE];
     char after[ARCHIVE_TIME_SIZE];
-    (void)snprintf(
-        archive->error, sizeof archive->error,
+    return archive_fail(
+        archive, Q_EINVAL,
         "the cluster's clock went back, and may have shown %s again before the next span "
         "began%s%s. --span %" PRIu64 " restores the state from before it went back",
         archive_time_text(at_ms, at), after_ms != 0 ? " at " : "",
         after_ms != 0 ? archive_time_text(after_ms, after) : "", span->number);
-    return Q_EINVAL;
 }
 
 /* Whether the cluster's clock was beyond the time before `span` began. It may then have shown the
@@ -227,12 +224,12 @@ static int refuse_passed_earlier(struct archive *archive,
                                  uint64_t at_ms)
 {
     char at[ARCHIVE_TIME_SIZE];
-    (void)snprintf(archive->error, sizeof archive->error,
-                   "%s is in a gap of the archive, or before its first span. The cluster's clock "
-                   "went back later, and --span %" PRIu64
-                   " restores the state from when it then passed that time",
-                   archive_time_text(at_ms, at), span->number);
-    return Q_EINVAL;
+    return archive_fail(
+        archive, Q_EINVAL,
+        "%s is in a gap of the archive, or before its first span. The cluster's clock "
+        "went back later, and --span %" PRIu64
+        " restores the state from when it then passed that time",
+        archive_time_text(at_ms, at), span->number);
 }
 
 int archive_plan_query(struct archive *archive,
@@ -279,11 +276,10 @@ int archive_plan_query(struct archive *archive,
         return plan_in_span(archive, found, query, out_plan);
     }
     if (query->span != ARCHIVE_ANY_SPAN && before_ms == 0 && after_ms == 0) {
-        (void)snprintf(archive->error, sizeof archive->error,
-                       "the archive has no span %" PRIu64
-                       " that can be restored: see `quorate backup --list`",
-                       query->span);
-        return Q_ENOTFOUND;
+        return archive_fail(archive, Q_ENOTFOUND,
+                            "the archive has no span %" PRIu64
+                            " that can be restored: see `quorate backup --list`",
+                            query->span);
     }
     return refuse_time(archive, query, before_ms, after_ms);
 }

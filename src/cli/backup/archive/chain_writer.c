@@ -4,8 +4,6 @@
 #include "base/err.h"
 #include "cli/backup/archive/format/chain.h"
 
-#include <stdio.h>
-
 /* A full segment header, which contains the whole catalog, is written at least every this many
  * segments. That bounds how many segments depend on one. */
 #define FULL_LINK_DISTANCE_MAX 1000
@@ -26,10 +24,9 @@ static int compare_with_stored(struct chain_writer *writer,
     if (!writer->is_overtaken) {
         return archive_store_result(archive, result);
     }
-    (void)snprintf(archive->error, sizeof archive->error,
-                   "%s/%s was written by another archiver, which has taken over",
-                   object_store_location(archive->store), name);
-    return Q_ELOCKED;
+    return archive_fail(archive, Q_ELOCKED,
+                        "%s/%s was written by another archiver, which has taken over",
+                        object_store_location(archive->store), name);
 }
 
 int chain_writer_flush(struct chain_writer *writer, struct archive *archive)

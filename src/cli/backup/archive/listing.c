@@ -200,12 +200,6 @@ static void add_events(const struct archive *archive,
 
 /* ---- text ---- */
 
-static const char *text_of(const json_t *object, const char *name)
-{
-    const char *text = json_string_value(json_object_get(object, name));
-    return text != NULL ? text : "-";
-}
-
 static void print_ranges(FILE *out, const json_t *listing, bool is_plain)
 {
     const json_t *ranges = json_object_get(listing, "ranges");
@@ -215,18 +209,19 @@ static void print_ranges(FILE *out, const json_t *listing, bool is_plain)
         if (json_array_size(ranges) > 1) {
             (void)fprintf(
                 out, is_plain ? "span\t%" PRIu64 "\t%s\n" : "span        %" PRIu64 " began: %s\n",
-                number_of(range, "span"), text_of(range, "began"));
+                number_of(range, "span"), cluster_text(range, "began"));
         }
         (void)fprintf(out, is_plain ? "restorable\t%s\t%s\n" : "restorable  %s to %s\n",
-                      text_of(range, "from"), text_of(range, "to"));
+                      cluster_text(range, "from"), cluster_text(range, "to"));
         const bool overlaps =
             number_of(gap, "to_ms") != 0 && number_of(gap, "to_ms") <= number_of(gap, "from_ms");
         if (overlaps && !is_plain) {
             (void)fprintf(out, "overlap     %s to %s: a time in two spans needs --span\n",
-                          text_of(gap, "to"), text_of(gap, "from"));
+                          cluster_text(gap, "to"), cluster_text(gap, "from"));
         } else if (gap != NULL) {
             (void)fprintf(out, is_plain ? "gap\t%s\t%s\t%s\n" : "gap         %s to %s: %s\n",
-                          text_of(gap, "from"), text_of(gap, "to"), text_of(gap, "reason"));
+                          cluster_text(gap, "from"), cluster_text(gap, "to"),
+                          cluster_text(gap, "reason"));
         }
     }
     if (json_array_size(ranges) == 0 && !is_plain) {
@@ -240,16 +235,16 @@ static void print_listing(FILE *out, const json_t *listing, enum archive_end end
     const json_t *events = json_object_get(listing, "events");
     const size_t base_count = json_array_size(bases);
     if (!is_plain) {
-        (void)fprintf(out, "archive     %s of cluster %s\n", text_of(listing, "archive"),
-                      text_of(listing, "cluster"));
+        (void)fprintf(out, "archive     %s of cluster %s\n", cluster_text(listing, "archive"),
+                      cluster_text(listing, "cluster"));
     }
     if (!is_plain && base_count > 0) {
         (void)fprintf(out, "bases       %zu, the last at %s\n", base_count,
-                      text_of(json_array_get(bases, base_count - 1), "time"));
+                      cluster_text(json_array_get(bases, base_count - 1), "time"));
     }
     if (!is_plain && end == ARCHIVE_END_PARTLY_PROVEN) {
         (void)fprintf(out, "end         proven up to %s; the archiver is running or was killed\n",
-                      text_of(listing, "proven"));
+                      cluster_text(listing, "proven"));
     } else if (!is_plain && end == ARCHIVE_END_UNPROVEN) {
         (void)fprintf(
             out, "end         no part of it is proven; the archiver is running or was killed\n");
@@ -259,8 +254,8 @@ static void print_listing(FILE *out, const json_t *listing, enum archive_end end
         const json_t *event = json_array_get(events, i);
         (void)fprintf(out,
                       is_plain ? "%s\t%s\t%s\t%s" : "%-11s %s of keyspace %s; undo it with --at %s",
-                      text_of(event, "kind"), text_of(event, "time"), text_of(event, "keyspace"),
-                      text_of(event, "before"));
+                      cluster_text(event, "kind"), cluster_text(event, "time"),
+                      cluster_text(event, "keyspace"), cluster_text(event, "before"));
         if (cluster_truth(event, "needs_span")) {
             (void)fprintf(out, is_plain ? "\t%" PRIu64 : " --span %" PRIu64,
                           number_of(event, "span"));
@@ -283,8 +278,8 @@ static void warn_of_early_undo(const struct cluster_client *client,
             cluster_error(client,
                           "warning: undoing the %s of keyspace %s at %s loses the %" PRIu64
                           " s before it, which %s",
-                          text_of(event, "kind"), text_of(event, "keyspace"),
-                          text_of(event, "time"), loss_ms / 1000,
+                          cluster_text(event, "kind"), cluster_text(event, "keyspace"),
+                          cluster_text(event, "time"), loss_ms / 1000,
                           before_ms == latest_ms
                               ? "are not archived yet: list again when the archiver has caught up"
                               : "are in a gap");

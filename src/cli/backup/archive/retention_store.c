@@ -25,12 +25,7 @@ static bool visit_object(void *context, const struct object_entry *entry)
 {
     struct search *search = context;
     char name[ARCHIVE_NAME_SIZE];
-    const char *digits = entry->name + strlen(FOLDER);
-    digits += strspn(digits, "0");
-    int64_t parsed = 0;
-    /* Stays 0 on failure. */
-    (void)bytes_to_int64(bytes_of(digits, strspn(digits, "0123456789")), &parsed);
-    const uint64_t number = (uint64_t)parsed;
+    const uint64_t number = catalog_leading_number(entry->name + strlen(FOLDER));
     if (strcmp(entry->name, name_of(number, name)) != 0) {
         return true;
     }

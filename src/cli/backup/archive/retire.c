@@ -11,31 +11,20 @@
 
 #define NAME_SIZE 64
 
-static const char *name_at(const json_t *archives, size_t index)
-{
-    const char *name = json_string_value(json_object_get(json_array_get(archives, index), "name"));
-    return name != NULL ? name : "";
-}
-
 static bool is_listed(const json_t *archives, const char *name)
 {
-    for (size_t i = 0; i < json_array_size(archives); i++) {
-        if (strcmp(name_at(archives, i), name) == 0) {
-            return true;
-        }
-    }
-    return false;
+    return cluster_find_text(archives, "name", name) != NULL;
 }
 
 static void suggest_names(const struct cluster_client *client, const json_t *archives)
 {
     for (size_t i = 0; i < json_array_size(archives); i++) {
+        const json_t *archive = json_array_get(archives, i);
         cluster_error(client,
                       "the cluster has not heard from archive %s for %" PRId64
                       " s; if its destination is gone, run `quorate backup %s --retire`",
-                      name_at(archives, i),
-                      (int64_t)cluster_number(json_array_get(archives, i), "silent_ms") / 1000,
-                      name_at(archives, i));
+                      cluster_text(archive, "name"), cluster_number(archive, "silent_ms") / 1000,
+                      cluster_text(archive, "name"));
     }
 }
 
@@ -61,13 +50,12 @@ static bool find_name(const struct snapshot_client *snapshots,
         }
         return false;
     }
-    char unused[24];
     uint64_t cluster_id = 0;
     (void)snprintf(out_name, NAME_SIZE, "%016" PRIx64, archive->catalog.archive_id);
     /* `quorate recover` gives the cluster a new id, but keeps its archives. */
     const bool is_known =
         is_listed(archives, out_name) ||
-        (manifest_read_hex(cluster_field(snapshots->cluster, "cluster", unused), &cluster_id) &&
+        (manifest_read_hex(cluster_text(snapshots->cluster, "cluster"), &cluster_id) &&
          cluster_id == archive->catalog.cluster_id);
     archive_close(archive);
     if (!is_known) {

@@ -95,10 +95,9 @@ static int verify_entry(struct verification *check, const struct archive_entry *
     /* A shard that was removed before the base was taken appears only in the log. */
     const bool is_in_base = json_object_get(check->base_indexes, key) != NULL;
     if (last != NULL ? entry->index != expected : is_in_base && entry->index > expected) {
-        (void)snprintf(check->archive->error, ARCHIVE_ERROR_SIZE,
-                       "the log of shard %u has entry %" PRIu64 " where %" PRIu64 " should be",
-                       entry->shard, entry->index, expected);
-        return Q_ECORRUPT;
+        return archive_fail(check->archive, Q_ECORRUPT,
+                            "the log of shard %u has entry %" PRIu64 " where %" PRIu64 " should be",
+                            entry->shard, entry->index, expected);
     }
     (void)json_object_set_new(check->log_indexes, key, json_integer((json_int_t)entry->index));
     check->entry_count++;
@@ -168,13 +167,12 @@ static void print_result(const struct verification *check, bool is_verified)
     const char *location = object_store_location(check->archive->store);
     char time[ARCHIVE_TIME_SIZE];
     if (client->output == CLI_JSON) {
-        json_t *json =
+        cluster_print_json_new(
             json_pack("[{so? sb sI sI sI sI sO}]", "directory", json_string(location), "verified",
                       is_verified, "cut_ms", (json_int_t)catalog_latest_ms(catalog), "bases",
                       (json_int_t)catalog->base_count, "segments", (json_int_t)check->segment_count,
-                      "entries", (json_int_t)check->entry_count, "errors", check->errors);
-        cluster_print_json(json, client->out);
-        json_decref(json);
+                      "entries", (json_int_t)check->entry_count, "errors", check->errors),
+            client->out);
     } else if (is_verified) {
         (void)fprintf(client->out,
                       "%s is a sound archive up to %s: %zu %s, and %" PRIu64 " log %s\n", location,

@@ -100,7 +100,7 @@ static bool is_data(const json_t *data)
 static bool is_keyspace(const json_t *keyspace)
 {
     const json_t *data = json_object_get(keyspace, "data");
-    bool is_sound = is_name(json_string_value(json_object_get(keyspace, "name"))) &&
+    bool is_sound = is_name(cluster_string(keyspace, "name")) &&
                     json_is_string(json_object_get(keyspace, "placement")) &&
                     json_is_string(json_object_get(keyspace, "level")) &&
                     json_is_string(json_object_get(keyspace, "floor")) &&
@@ -157,7 +157,7 @@ static json_t *parse(
         return NULL;
     }
     json_t *manifest = json_loadb((const char *)body.data, body.size, 0, NULL);
-    const json_int_t format = json_integer_value(json_object_get(manifest, "format"));
+    const json_int_t format = cluster_number(manifest, "format");
     if (format >= 1 && format <= MANIFEST_FORMAT && is_manifest(manifest)) {
         return manifest;
     }
@@ -222,14 +222,13 @@ json_t *manifest_load(struct object_store *store, uint64_t *out_id, char *error,
 
 static void get_file(const json_t *json, size_t layer, struct data_file *out_file)
 {
-    const char *folder = json_string_value(json_object_get(json, "in"));
+    const char *folder = cluster_string(json, "in");
     *out_file = (struct data_file){.number = (uint32_t)cluster_number(json, "file"),
                                    .layer = (unsigned)layer,
                                    .has_rows = cluster_truth(json, "rows"),
                                    .size = (uint64_t)cluster_number(json, "size")};
     (void)snprintf(out_file->folder, sizeof out_file->folder, "%s", folder != NULL ? folder : "");
-    (void)manifest_read_hex(json_string_value(json_object_get(json, "checksum")),
-                            &out_file->checksum);
+    (void)manifest_read_hex(cluster_string(json, "checksum"), &out_file->checksum);
 }
 
 static json_t *make_file(const struct data_file *file)
@@ -245,7 +244,7 @@ void manifest_get_chain(const json_t *data, struct shard_chain *out_chain)
     const json_t *deltas = json_object_get(data, "deltas");
     *out_chain = (struct shard_chain){.count = 1 + json_array_size(deltas),
                                       .keys = (uint64_t)cluster_number(data, "keys")};
-    (void)manifest_read_hex(json_string_value(json_object_get(data, "digest")), &out_chain->digest);
+    (void)manifest_read_hex(cluster_string(data, "digest"), &out_chain->digest);
     for (size_t i = 0; i < out_chain->count; i++) {
         get_file(i == 0 ? data : json_array_get(deltas, i - 1), i, &out_chain->files[i]);
     }

@@ -10,7 +10,6 @@
 #include "cli/backup/restore/restore.h"
 #include "cli/text/plural.h"
 
-#include <stdio.h>
 #include <string.h>
 
 /* Data that expires within this time is left out. The margin grows if querying the cluster takes
@@ -89,7 +88,7 @@ static int sum_cluster(struct snapshot_client *snapshots, const char *name, stru
     int result = Q_OK;
     for (size_t i = 0; i < json_array_size(shards) && result == Q_OK; i++) {
         const json_t *shard = json_array_get(shards, i);
-        if (strcmp(json_string_value(json_object_get(shard, "keyspace")), name) == 0) {
+        if (strcmp(cluster_string(shard, "keyspace"), name) == 0) {
             result = sum_shard(snapshots, cluster_number(shard, "id"), sums);
         }
     }
@@ -103,7 +102,7 @@ static bool check_keyspace(struct restore *restore,
 {
     const json_t *number = json_object_get(keyspace, "number");
     const bool is_first = json_is_integer(number) && json_integer_value(number) == 0;
-    const char *name = json_string_value(json_object_get(keyspace, "name"));
+    const char *name = cluster_string(keyspace, "name");
     const unsigned format = remote_snapshot_record_format(keyspace);
     uint64_t soon_ms = SOON_MS;
     struct live_sums there = {0};

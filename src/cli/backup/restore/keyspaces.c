@@ -3,7 +3,6 @@
  * keyspace" is the one with number 0. During a restore it has a temporary name, restore->marker. */
 #include "base/bytes.h"
 #include "base/err.h"
-#include "base/os/clock.h"
 #include "cli/admin/quorum.h"
 #include "cli/admin/reshard.h"
 #include "cli/backup/old_data/assumed_numbers.h"
@@ -12,7 +11,6 @@
 #include "cli/text/plural.h"
 #include "core/cluster/map.h"
 
-#include <poll.h>
 #include <string.h>
 
 #define NUMBER_MAX     9999
@@ -22,37 +20,19 @@
 
 static const char *name_of(const json_t *keyspace)
 {
-    return json_string_value(json_object_get(keyspace, "name"));
-}
-
-const json_t *restore_find_keyspace(const json_t *keyspaces, const char *field, const json_t *value)
-{
-    for (size_t i = 0; i < json_array_size(keyspaces); i++) {
-        const json_t *keyspace = json_array_get(keyspaces, i);
-        if (json_equal(json_object_get(keyspace, field), value)) {
-            return keyspace;
-        }
-    }
-    return NULL;
+    return cluster_string(keyspace, "name");
 }
 
 /* Returns keyspace number 0, in which connections begin. Every cluster has it, but a backup may
  * not; the result is then NULL. */
 const json_t *restore_find_first(const json_t *keyspaces)
 {
-    for (size_t i = 0; i < json_array_size(keyspaces); i++) {
-        const json_t *number = json_object_get(json_array_get(keyspaces, i), "number");
-        if (json_is_integer(number) && json_integer_value(number) == 0) {
-            return json_array_get(keyspaces, i);
-        }
-    }
-    return NULL;
+    return cluster_find_number(keyspaces, "number", 0);
 }
 
 bool restore_is_unfinished(const json_t *keyspace)
 {
-    char scratch[24];
-    return restore_mark_parse(bytes_of_text(cluster_field(keyspace, "name", scratch)), NULL) !=
+    return restore_mark_parse(bytes_of_text(cluster_text(keyspace, "name")), NULL) !=
            RESTORE_MARK_NONE;
 }
 
@@ -79,8 +59,8 @@ int restore_change(
     if (was_in_doubt && (status == 404 || (status == 409 && strcmp(method, "POST") == 0))) {
         /* An earlier attempt may have renamed or created the keyspace. */
         json_t *cluster = restore_fetch_cluster(client);
-        is_done = restore_find_keyspace(json_object_get(cluster, "keyspaces"), "name",
-                                        json_object_get(body, "name")) != NULL;
+        is_done = cluster_find(json_object_get(cluster, "keyspaces"), "name",
+                               json_object_get(body, "name")) != NULL;
         json_decref(cluster);
     }
     if (!is_done && status != expected) {
@@ -187,9 +167,8 @@ static void set_rf(const struct restore *restore,
                    json_t *body)
 {
     const char *asked = restore->request->rf;
-    const char *was = json_string_value(json_object_get(keyspace, "rf"));
-    if (asked[0] != '\0' || (was != NULL && strcmp(was, "all") == 0)) {
-        const char *text = asked[0] != '\0' ? asked : was;
+    if (asked[0] != '\0' || cluster_field_is(keyspace, "rf", "all")) {
+        const char *text = asked[0] != '\0' ? asked : "all";
         int64_t number = 0;
         const bool is_number = bytes_to_int64(bytes_of_text(text), &number);
         (void)json_object_set_new(body, "rf", is_number ? json_integer(number) : json_string(text));
@@ -209,6 +188,7 @@ static void set_rf(const struct restore *restore,
     }
 }
 
+/* Does nothing if `from` lacks the field. */
 static void copy_field(json_t *to, const json_t *from, const char *field)
 {
     (void)json_object_set(to, field, json_object_get(from, field));
@@ -281,11 +261,8 @@ static bool take_first(struct restore *restore, const json_t *cluster, int64_t p
 
 bool restore_number_is_used(const struct restore *restore, const json_t *keyspaces, int64_t number)
 {
-    json_t *json = json_integer(number);
-    const bool is_used = restore_find_keyspace(keyspaces, "number", json) != NULL ||
-                         restore_find_keyspace(restore->backup_keyspaces, "number", json) != NULL;
-    json_decref(json);
-    return is_used;
+    return cluster_find_number(keyspaces, "number", number) != NULL ||
+           cluster_find_number(restore->backup_keyspaces, "number", number) != NULL;
 }
 
 /* Returns a keyspace number, for SELECT, that neither the cluster nor the backup uses. */
@@ -304,7 +281,7 @@ static bool create(struct restore *restore,
                    uint16_t number,
                    int64_t processes)
 {
-    const char *placement = json_string_value(json_object_get(keyspace, "placement"));
+    const char *placement = cluster_string(keyspace, "placement");
     const bool may_have_others = strcmp(placement, "ranges") != 0 && strcmp(placement, "full") != 0;
     json_t *body = json_object();
     copy_field(body, keyspace, "name");
@@ -339,8 +316,8 @@ static bool make_other(struct restore *restore, size_t place, int64_t processes)
     if (cluster == NULL) {
         return false;
     }
-    const json_t *there = restore_find_keyspace(json_object_get(cluster, "keyspaces"), "name",
-                                                json_object_get(keyspace, "name"));
+    const json_t *there = cluster_find(json_object_get(cluster, "keyspaces"), "name",
+                                       json_object_get(keyspace, "name"));
     const json_t *number = json_object_get(there != NULL ? there : keyspace, "number");
     bool is_made = true;
     restore->numbers[place] = json_is_integer(number) ? (uint16_t)json_integer_value(number)
@@ -385,22 +362,11 @@ bool restore_make_keyspaces(struct restore *restore)
 static json_t *unused_name(const json_t *keyspaces)
 {
     json_t *name = json_string("default");
-    for (unsigned i = 0; restore_find_keyspace(keyspaces, "name", name) != NULL; i++) {
+    for (unsigned i = 0; cluster_find(keyspaces, "name", name) != NULL; i++) {
         json_decref(name);
         name = json_sprintf("default-%u", i);
     }
     return name;
-}
-
-/* Restrictions are set only after loading, because the restored data may violate them. */
-static void copy_restrictions(json_t *to, const json_t *from)
-{
-    static const char *const FIELDS[] = {"quota", "eviction", "cross_shard"};
-    for (size_t i = 0; i < sizeof FIELDS / sizeof FIELDS[0]; i++) {
-        if (json_object_get(from, FIELDS[i]) != NULL) {
-            copy_field(to, from, FIELDS[i]);
-        }
-    }
 }
 
 /* The new cluster may have other zones. */
@@ -410,12 +376,7 @@ static void copy_leader_zone(const struct restore *restore, json_t *to, const js
     if (!json_is_string(zone)) {
         return;
     }
-    const json_t *nodes = json_object_get(restore->cluster, "nodes");
-    bool has_zone = false;
-    for (size_t i = 0; i < json_array_size(nodes); i++) {
-        has_zone = has_zone || json_equal(json_object_get(json_array_get(nodes, i), "zone"), zone);
-    }
-    if (has_zone) {
+    if (cluster_find(json_object_get(restore->cluster, "nodes"), "zone", zone) != NULL) {
         copy_field(to, from, "leader_zone");
         return;
     }
@@ -432,7 +393,7 @@ static void copy_leader_zone(const struct restore *restore, json_t *to, const js
  * as they did when they wrote the data. */
 static void copy_script_numbers(const struct restore *restore, json_t *to, const json_t *from)
 {
-    const char *setting = json_string_value(json_object_get(from, "script_numbers"));
+    const char *setting = cluster_string(from, "script_numbers");
     if (setting == NULL) {
         setting = assumed_numbers_of(&restore->request->client, restore->manifest, from);
     }
@@ -502,10 +463,8 @@ bool restore_optional_settings(const struct restore *restore)
     }
     for (size_t i = 0; i < json_array_size(keyspaces); i++) {
         const json_t *keyspace = json_array_get(keyspaces, i);
-        json_t *number = json_integer(restore->numbers[i]);
-        const json_t *there =
-            restore_find_keyspace(json_object_get(cluster, "keyspaces"), "number", number);
-        json_decref(number);
+        const json_t *there = cluster_find_number(json_object_get(cluster, "keyspaces"), "number",
+                                                  restore->numbers[i]);
         const char *name = restore->name[0] != '\0' ? restore->name : name_of(keyspace);
         if (there != NULL && cluster_truth(keyspace, "span_zones")) {
             keep_span_zones(client, there, name);
@@ -519,15 +478,23 @@ bool restore_optional_settings(const struct restore *restore)
     return true;
 }
 
+/* Restrictions are set only after loading, because the restored data may violate them. */
+static void copy_final_settings(const struct restore *restore, json_t *to, const json_t *from)
+{
+    copy_field(to, from, "value_size_max");
+    copy_field(to, from, "order");
+    copy_field(to, from, "quota");
+    copy_field(to, from, "eviction");
+    copy_field(to, from, "cross_shard");
+    copy_leader_zone(restore, to, from);
+    copy_script_numbers(restore, to, from);
+}
+
 json_t *restore_final_settings(const struct restore *restore, const json_t *keyspace)
 {
     json_t *body = json_object();
     copy_field(body, keyspace, "number");
-    copy_field(body, keyspace, "value_size_max");
-    copy_field(body, keyspace, "order");
-    copy_restrictions(body, keyspace);
-    copy_leader_zone(restore, body, keyspace);
-    copy_script_numbers(restore, body, keyspace);
+    copy_final_settings(restore, body, keyspace);
     return body;
 }
 
@@ -550,11 +517,7 @@ bool restore_name_keyspaces(struct restore *restore)
         copy_field(body, first, "name");
         copy_field(body, first, "level");
         copy_field(body, first, "floor");
-        copy_field(body, first, "value_size_max");
-        copy_field(body, first, "order");
-        copy_restrictions(body, first);
-        copy_leader_zone(restore, body, first);
-        copy_script_numbers(restore, body, first);
+        copy_final_settings(restore, body, first);
     } else {
         (void)json_object_set_new(body, "name", unused_name(keyspaces));
     }

@@ -78,10 +78,8 @@ static void keep_part(struct pass *pass, const struct record_part *part)
     if (!pass->is_large) {
         buf_append_uint(&pass->parts, part->kind, 1);
         buf_append_uint(&pass->parts, part->expires_ms, 8);
-        buf_append_uint(&pass->parts, part->name.size, 4);
-        buf_append(&pass->parts, part->name);
-        buf_append_uint(&pass->parts, part->value.size, 4);
-        buf_append(&pass->parts, part->value);
+        buf_append_sized(&pass->parts, part->name);
+        buf_append_sized(&pass->parts, part->value);
     }
 }
 

@@ -12,25 +12,22 @@
  * map's version. */
 static int64_t await_mark(const struct restore *restore, bool is_wanted, uint64_t until_ms)
 {
-    json_t *marker = json_string(restore->marker);
     int64_t version = 0;
     bool has_mark = false;
     do {
         json_t *cluster = cluster_fetch(&restore->request->client, NULL);
         version = cluster_number(cluster, "version");
-        has_mark =
-            restore_find_keyspace(json_object_get(cluster, "keyspaces"), "name", marker) != NULL;
+        has_mark = cluster_find_text(json_object_get(cluster, "keyspaces"), "name",
+                                     restore->marker) != NULL;
         json_decref(cluster);
     } while (has_mark != is_wanted && deadline_pause(until_ms, SPREAD_POLL_MS));
-    json_decref(marker);
     return version;
 }
 
 void restore_choose_marker(struct restore *restore)
 {
     const json_t *first = restore_find_first(json_object_get(restore->cluster, "keyspaces"));
-    char scratch[24];
-    const char *name = cluster_field(first, "name", scratch);
+    const char *name = cluster_text(first, "name");
     uint64_t id = 0;
     if (restore_mark_parse(bytes_of_text(name), &id) != RESTORE_MARK_NONE && id == restore->id) {
         (void)snprintf(restore->marker, sizeof restore->marker, "%s", name);
@@ -51,9 +48,8 @@ bool restore_close_first(struct restore *restore)
     if (!fills_first || restore->is_repeated) {
         return true;
     }
-    char scratch[24];
-    const char *name = cluster_field(
-        restore_find_first(json_object_get(restore->cluster, "keyspaces")), "name", scratch);
+    const char *name =
+        cluster_text(restore_find_first(json_object_get(restore->cluster, "keyspaces")), "name");
     if (!restore_alter(restore, name, json_pack("{ss}", "name", restore->marker))) {
         return false;
     }

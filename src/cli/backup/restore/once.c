@@ -24,19 +24,14 @@ static uint64_t make_id(const char *source, const char *at)
  * first one another number. */
 static const json_t *find_recorded(const json_t *cluster, uint64_t id)
 {
-    json_t *value = json_integer((json_int_t)id);
-    const json_t *found =
-        restore_find_keyspace(json_object_get(cluster, "keyspaces"), ID_FIELD, value);
-    json_decref(value);
-    return found;
+    return cluster_find_number(json_object_get(cluster, "keyspaces"), ID_FIELD, (int64_t)id);
 }
 
 static uint64_t read_begun_id(const json_t *cluster)
 {
     const json_t *first = restore_find_first(json_object_get(cluster, "keyspaces"));
-    char scratch[24];
     uint64_t id = 0;
-    (void)restore_mark_parse(bytes_of_text(cluster_field(first, "name", scratch)), &id);
+    (void)restore_mark_parse(bytes_of_text(cluster_text(first, "name")), &id);
     return id; /* Still 0 without a mark. */
 }
 
@@ -44,10 +39,9 @@ static void print_complete(const struct restore_request *request)
 {
     const struct cluster_client *client = &request->client;
     if (client->output == CLI_JSON) {
-        json_t *json = json_pack("{so* sb}", "directory", json_string(request->directory),
-                                 "already_restored", true);
-        cluster_print_json(json, client->out);
-        json_decref(json);
+        cluster_print_json_new(json_pack("{so* sb}", "directory", json_string(request->directory),
+                                         "already_restored", true),
+                               client->out);
     } else {
         (void)fprintf(client->out,
                       client->output == CLI_PLAIN
@@ -140,10 +134,9 @@ bool restore_once_record_users(const struct restore *restore)
     }
     json_t *cluster = restore_fetch_cluster(&request->client);
     const json_t *keyspace = find_recorded(cluster, request->once_id);
-    char scratch[24];
     const bool is_recorded =
         keyspace != NULL &&
-        restore_alter(restore, cluster_field(keyspace, "name", scratch),
+        restore_alter(restore, cluster_text(keyspace, "name"),
                       json_pack("{sI}", ID_FIELD, (json_int_t)(request->once_id | COMPLETE)));
     json_decref(cluster);
     if (!is_recorded) {

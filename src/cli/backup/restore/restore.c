@@ -55,7 +55,7 @@ static void print_notes(const struct restore *restore, bool is_restored)
 {
     const struct restore_request *request = restore->request;
     FILE *out = request->client.out;
-    const char *at = json_string_value(json_object_get(restore->source->report, "at"));
+    const char *at = cluster_string(restore->source->report, "at");
     const bool has_keys = is_restored && !request->only_users;
     if (at != NULL) {
         (void)fprintf(
@@ -89,7 +89,7 @@ static void print_result(const struct restore *restore, bool is_restored)
     const unsigned long long keys = restore->total_keys;
     const unsigned long long written = restore->writer.written;
     const unsigned long long skipped = restore->writer.skipped;
-    const char *at = json_string_value(json_object_get(restore->source->report, "at"));
+    const char *at = cluster_string(restore->source->report, "at");
     const bool differs = json_is_false(json_object_get(restore->source->report, "verified"));
     const char *verdict = differs ? "differs" : "verified";
     const char *noun = plural(is_restored ? written : keys, "key", "keys");
@@ -223,12 +223,11 @@ static int restore_import_state(struct restore *restore, const json_t *import)
     uint8_t digest[20];
     struct resp_batch batch = {0};
     struct bytes words[6] = {
-        bytes_of_text("Q.IMPORT"), bytes_of_text(cluster_field(import, "state", scratch)),
+        bytes_of_text("Q.IMPORT"), bytes_of_text(cluster_text(import, "state")),
         bytes_of_text(cluster_field(import, "database", scratch)), bytes_of_text("ALL")};
     size_t count = cluster_truth(import, "all") ? 4 : 3;
     words[count++] = bytes_of_text("DIGEST");
-    words[count++] =
-        bytes_of(digest, bytes_from_int64(cluster_number(import, "write_digest"), digest));
+    words[count++] = resp_number(cluster_number(import, "write_digest"), digest);
     resp_batch_add(&batch, words, count);
     const int result = cluster_session_write(&restore->session, &batch, NULL, NULL);
     resp_batch_deinit(&batch);
@@ -268,11 +267,9 @@ static void warn_of_lagging_replicas(const struct cluster_client *client)
     json_t *status = cluster_get(client, "/status", "nodes");
     const json_t *refills = json_object_get(status, "refills");
     for (size_t i = 0; i < json_array_size(refills); i++) {
-        char scratch[24];
         const json_t *refill = json_array_get(refills, i);
         cluster_error(client, "warning: shard %lld is not on all its replicas yet: %s",
-                      (long long)cluster_number(refill, "shard"),
-                      cluster_field(refill, "text", scratch));
+                      (long long)cluster_number(refill, "shard"), cluster_text(refill, "text"));
     }
     json_decref(status);
 }

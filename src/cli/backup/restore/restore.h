@@ -159,10 +159,6 @@ bool restore_name_keyspaces(struct restore *restore);
 /* Like cluster_fetch, but omits provisional keyspaces. Those were created by SELECT, are empty, and
  * give way to a keyspace with their name or number. */
 json_t *restore_fetch_cluster(const struct cluster_client *client);
-/* Returns the keyspace in the array whose `field` equals `value`, borrowed, or NULL. */
-const json_t *restore_find_keyspace(const json_t *keyspaces,
-                                    const char *field,
-                                    const json_t *value);
 /* Returns the keyspace with number 0, borrowed, or NULL. */
 const json_t *restore_find_first(const json_t *keyspaces);
 /* Returns whether `keyspace`, which may be NULL, has the temporary name of any restore. */

@@ -9,8 +9,6 @@
 #include "cli/backup/restore/restore.h"
 #include "cli/backup/unfinished.h"
 
-#include <string.h>
-
 /* Lower numbers are left free for clients that send SELECT. */
 #define FREE_NUMBER_MIN 16
 
@@ -19,31 +17,15 @@ static json_t *chosen_keyspace(const struct restore *restore)
     return json_array_get(json_object_get(restore->manifest, "keyspaces"), 0);
 }
 
-static const json_t *find_named(const json_t *keyspaces, const char *name)
-{
-    json_t *value = json_string(name);
-    const json_t *found = restore_find_keyspace(keyspaces, "name", value);
-    json_decref(value);
-    return found;
-}
-
-static const json_t *find_numbered(const json_t *keyspaces, int64_t number)
-{
-    json_t *value = json_integer(number);
-    const json_t *found = restore_find_keyspace(keyspaces, "number", value);
-    json_decref(value);
-    return found;
-}
-
 const json_t *restore_single_find(const json_t *keyspaces, const char *asked)
 {
     if (asked == NULL) {
         return json_array_size(keyspaces) == 1 ? json_array_get(keyspaces, 0) : NULL;
     }
     int64_t number = 0;
-    const json_t *named = find_named(keyspaces, asked);
+    const json_t *named = cluster_find_text(keyspaces, "name", asked);
     return named == NULL && bytes_to_int64(bytes_of_text(asked), &number)
-               ? find_numbered(keyspaces, number)
+               ? cluster_find_number(keyspaces, "number", number)
                : named;
 }
 
@@ -51,10 +33,9 @@ static void list_choices(const struct restore *restore, const json_t *keyspaces)
 {
     const struct restore_request *request = restore->request;
     struct buf names = {0};
-    char unused[24];
     for (size_t i = 0; i < json_array_size(keyspaces); i++) {
         buf_append_format(&names, "%s%s", i > 0 ? ", " : "",
-                          cluster_field(json_array_get(keyspaces, i), "name", unused));
+                          cluster_text(json_array_get(keyspaces, i), "name"));
     }
     buf_append(&names, bytes_of("", 1));
     cluster_error(&request->client, "%s; %s has: %s",
@@ -76,8 +57,7 @@ bool restore_single_choose(struct restore *restore)
     if (!unfinished_check(&request->client, keyspaces, keyspace)) {
         return false;
     }
-    char unused[24];
-    const char *own = cluster_field(keyspace, "name", unused);
+    const char *own = cluster_text(keyspace, "name");
     const json_t *number = json_object_get(keyspace, "number");
     (void)snprintf(restore->name, sizeof restore->name, "%s",
                    request->name != NULL ? request->name : own);
@@ -116,8 +96,9 @@ bool restore_single_name_is_free(const struct restore *restore)
 {
     const struct restore_request *request = restore->request;
     const char *name = request->name != NULL ? request->name : request->keyspace;
-    const bool is_free = request->is_in_place ||
-                         find_named(json_object_get(restore->cluster, "keyspaces"), name) == NULL;
+    const bool is_free =
+        request->is_in_place ||
+        cluster_find_text(json_object_get(restore->cluster, "keyspaces"), "name", name) == NULL;
     if (!is_free) {
         cluster_error(&request->client,
                       "keyspace %s exists. Nothing was changed: choose another name with --as",
@@ -131,8 +112,8 @@ bool restore_single_may_begin(struct restore *restore)
     const struct cluster_client *client = &restore->request->client;
     const json_t *keyspaces = json_object_get(restore->cluster, "keyspaces");
     const json_t *first = restore_find_first(keyspaces);
-    const json_t *holder = find_named(keyspaces, restore->name);
-    const json_t *begun = find_named(keyspaces, restore->marker);
+    const json_t *holder = cluster_find_text(keyspaces, "name", restore->name);
+    const json_t *begun = cluster_find_text(keyspaces, "name", restore->marker);
     restore->is_repeated = begun != NULL;
     if (holder != NULL && (holder != first || begun != NULL)) {
         cluster_error(client,
@@ -199,9 +180,9 @@ static void warn_of_other_number(const struct restore *restore, int64_t own)
 {
     const struct cluster_client *client = &restore->request->client;
     json_t *cluster = cluster_fetch(client, NULL);
-    const json_t *holder = find_numbered(json_object_get(cluster, "keyspaces"), own);
-    char unused[24];
-    const char *name = holder != NULL ? cluster_field(holder, "name", unused) : "NAME";
+    const json_t *holder =
+        cluster_find_number(json_object_get(cluster, "keyspaces"), "number", own);
+    const char *name = holder != NULL ? cluster_text(holder, "name") : "NAME";
     cluster_error(client,
                   "warning: clients that SELECT %lld do not see the restored keys, because "
                   "keyspace %s has that number now. To give it back, stop them, save what they "

@@ -74,11 +74,6 @@ static bool is_over(const struct restore_writer *writer, uint64_t expires_ms)
     return expires_ms != 0 && expires_ms <= writer->now_ms;
 }
 
-static struct bytes number_text(uint64_t number, uint8_t out[20])
-{
-    return bytes_of(out, bytes_from_int64((int64_t)number, out));
-}
-
 /* ---- strings ---- */
 
 static int take_string(struct restore_writer *writer, const struct record_part *part)
@@ -86,13 +81,13 @@ static int take_string(struct restore_writer *writer, const struct record_part *
     uint8_t expiry_text[20];
     uint8_t position_text[20];
     const struct bytes key = buf_bytes(&writer->key);
-    const struct bytes expiry = number_text(part->expires_ms, expiry_text);
+    const struct bytes expiry = resp_number((int64_t)part->expires_ms, expiry_text);
     const bool is_alone = writer->parts.kind == RECORD_STRING;
     if (writer->merges && (writer->keeps_siblings || !is_alone)) {
         const struct bytes words[] = {bytes_of_text("Q.RESTORE"),
                                       key,
                                       bytes_of_text("STRING"),
-                                      number_text(writer->position, position_text),
+                                      resp_number((int64_t)writer->position, position_text),
                                       expiry,
                                       part->value};
         resp_batch_add(&writer->writes, words, 6);
@@ -185,7 +180,7 @@ static int take_expiring_field(struct restore_writer *writer, const struct recor
     const struct bytes words[] = {bytes_of_text("HSETEX"),
                                   buf_bytes(&writer->key),
                                   bytes_of_text("PXAT"),
-                                  number_text(part->expires_ms, text),
+                                  resp_number((int64_t)part->expires_ms, text),
                                   bytes_of_text("FIELDS"),
                                   bytes_of_text("1"),
                                   part->name,
@@ -286,7 +281,7 @@ int restore_writer_end_key(struct restore_writer *writer)
     if (collection_expiry(writer) != 0) {
         uint8_t text[20];
         const struct bytes words[] = {bytes_of_text("PEXPIREAT"), buf_bytes(&writer->key),
-                                      number_text(collection_expiry(writer), text)};
+                                      resp_number((int64_t)collection_expiry(writer), text)};
         resp_batch_add(&writer->expiries, words, 3);
         writer->expiring++;
     }

@@ -6,6 +6,7 @@
 #ifndef Q_CLI_BACKUP_STORE_BACKEND_H
 #define Q_CLI_BACKUP_STORE_BACKEND_H
 
+#include "base/min_max.h"
 #include "cli/backup/store/cipher.h"
 #include "cli/backup/store/object_store.h"
 
@@ -79,11 +80,6 @@ const char *object_base_name(const char *name);
 #define OBJECT_TOKEN_SIZE 33
 /* Writes 32 random hexadecimal digits. */
 void object_random_token(char out[OBJECT_TOKEN_SIZE]);
-
-static inline uint64_t object_min(uint64_t a, uint64_t b)
-{
-    return a < b ? a : b;
-}
 
 static inline bool object_has_prefix(const char *text, const char *prefix)
 {

@@ -140,7 +140,7 @@ static void move_to_parent(struct object_store *store)
     }
     (void)snprintf(store->location, sizeof store->location, "%s", dirname(path));
     const size_t size = strlen(store->location);
-    directory->root_size = is_resolved ? size : object_min(size, directory->root_size);
+    directory->root_size = is_resolved ? size : min_u64(size, directory->root_size);
 }
 
 static void close_store(struct object_store *store)

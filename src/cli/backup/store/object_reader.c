@@ -63,8 +63,7 @@ static int explain(struct object_reader *reader, enum cipher_result result, uint
 static int decrypt_message(struct object_reader *reader)
 {
     const uint64_t offset = cipher_stored_offset(reader->message_index++);
-    const uint64_t end =
-        object_min(cipher_stored_offset(reader->message_index), reader->stored_size);
+    const uint64_t end = min_u64(cipher_stored_offset(reader->message_index), reader->stored_size);
     buf_clear(&reader->message);
     const int err = read_stored(reader, end - offset, &reader->message);
     if (err != Q_OK) {
@@ -137,15 +136,15 @@ int object_reader_open(struct object_store *store,
     struct object_reader *reader = heap_alloc(sizeof *reader);
     reader->store = store;
     memcpy(reader->name, name, strlen(name) + 1);
-    reader->position = object_min(offset, OFFSET_MAX);
-    reader->end = reader->position + object_min(size, OFFSET_MAX);
+    reader->position = min_u64(offset, OFFSET_MAX);
+    reader->end = reader->position + min_u64(size, OFFSET_MAX);
     err = object_store_is_encrypted(store) ? open_encrypted(reader) : open_plain(reader);
     if (err != Q_OK) {
         object_reader_close(reader);
         return err;
     }
-    reader->position = object_min(reader->position, reader->size);
-    reader->end = object_min(reader->end, reader->size);
+    reader->position = min_u64(reader->position, reader->size);
+    reader->end = min_u64(reader->end, reader->size);
     *out_reader = reader;
     return Q_OK;
 }
@@ -160,16 +159,15 @@ static int read_ahead(struct object_reader *reader)
     if (reader->cipher != NULL) {
         return decrypt_message(reader);
     }
-    return read_stored(reader, object_min(BLOCK_SIZE, reader->end - reader->position),
-                       &reader->plain);
+    return read_stored(reader, min_u64(BLOCK_SIZE, reader->end - reader->position), &reader->plain);
 }
 
 int object_reader_read(struct object_reader *reader, void *data, size_t size, size_t *out_size)
 {
-    size = object_min(size, reader->end - reader->position);
+    size = min_u64(size, reader->end - reader->position);
     int err = Q_OK;
     for (size_t done = 0; done < size && err == Q_OK;) {
-        const size_t part = object_min(size - done, buf_size(&reader->plain));
+        const size_t part = min_u64(size - done, buf_size(&reader->plain));
         memcpy((uint8_t *)data + done, buf_bytes(&reader->plain).data, part);
         buf_trim(&reader->plain, part);
         reader->position += part;

@@ -58,7 +58,7 @@ int object_writer_append(struct object_writer *writer, struct bytes bytes)
 {
     for (size_t at = 0; at < bytes.size && writer->err == Q_OK;) {
         const size_t size =
-            object_min(bytes.size - at, CIPHER_MESSAGE_SIZE - buf_size(&writer->message));
+            min_u64(bytes.size - at, CIPHER_MESSAGE_SIZE - buf_size(&writer->message));
         buf_append(writer->cipher != NULL ? &writer->message : &writer->batch,
                    bytes_of(bytes.data + at, size));
         at += size;

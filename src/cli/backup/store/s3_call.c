@@ -203,7 +203,7 @@ static uint64_t backoff_ms(unsigned attempts, const struct s3_response *response
     struct prng prng;
     prng_init(&prng, clock_monotonic_us());
     const uint64_t limit =
-        object_min((uint64_t)BACKOFF_FIRST_MS << object_min(attempts - 1, 16), BACKOFF_MAX_MS);
+        min_u64((uint64_t)BACKOFF_FIRST_MS << min_u64(attempts - 1, 16), BACKOFF_MAX_MS);
     return prng_between(&prng, limit / 2, limit);
 }
 
@@ -222,14 +222,14 @@ int s3_call(struct object_store *store,
             s3_response_has_code(response, "ConditionalRequestConflict")) {
             break;
         }
-        const uint64_t left_ms = until_ms - object_min(clock_monotonic_ms(), until_ms);
+        const uint64_t left_ms = until_ms - min_u64(clock_monotonic_ms(), until_ms);
         if (left_ms == 0 && attempts >= ATTEMPTS_MIN) {
             const size_t used = strlen(store->error);
             (void)snprintf(store->error + used, sizeof store->error - used, " (%u attempts)",
                            attempts);
             break;
         }
-        (void)poll(NULL, 0, (int)object_min(backoff_ms(attempts, response), left_ms));
+        (void)poll(NULL, 0, (int)min_u64(backoff_ms(attempts, response), left_ms));
         err = try_request(store, request, response);
     }
     return err;

@@ -43,7 +43,7 @@ static void keep_header(struct bytes line, const char *name, char *out, size_t o
     if (line.size > size && line.data[size] == ':' &&
         strncasecmp((const char *)line.data, name, size) == 0) {
         const struct bytes value = text_trim(bytes_of(line.data + size + 1, line.size - size - 1));
-        (void)snprintf(out, out_size, "%.*s", (int)value.size, (const char *)value.data);
+        bytes_to_text(value, out, out_size);
     }
 }
 

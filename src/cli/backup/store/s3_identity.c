@@ -50,16 +50,6 @@ void s3_identity_drop(struct s3_identity *identity)
     }
 }
 
-/* NULL if `element` is NULL or has no such child. */
-static const struct xml_element *child_of(const struct xml_element *element, const char *name)
-{
-    const struct xml_element *child = element != NULL ? element->first_child : NULL;
-    while (child != NULL && !s3_xml_is(child, name)) {
-        child = child->next;
-    }
-    return child;
-}
-
 /* Returns the time until `expiration`, or 0 if it is malformed or has passed. */
 static uint64_t lifetime_ms(const char *expiration, const struct s3_response *response)
 {
@@ -84,7 +74,7 @@ static bool take_credentials(struct s3_identity *identity,
                              uint64_t began_ms)
 {
     const struct xml_element *found =
-        child_of(child_of(response->xml, "AssumeRoleWithWebIdentityResult"), "Credentials");
+        s3_xml_child(s3_xml_child(response->xml, "AssumeRoleWithWebIdentityResult"), "Credentials");
     const uint64_t valid_ms = lifetime_ms(s3_xml_text(found, "Expiration"), response);
     struct s3_credentials fresh;
     const bool is_complete =
@@ -106,7 +96,7 @@ static int report(struct object_store *store,
                   const struct s3_response *response,
                   const char *token)
 {
-    const struct xml_element *error = child_of(response->xml, "Error");
+    const struct xml_element *error = s3_xml_child(response->xml, "Error");
     const char *code = s3_xml_text(error, "Code");
     const char *message = s3_xml_text(error, "Message");
     char cause[sizeof response->problem];

@@ -48,7 +48,7 @@ static bool find_object_size(const struct s3_response *response,
 static int fetch(struct download *download, uint64_t size_max, uint64_t *out_object_size)
 {
     const uint64_t offset = download->offset;
-    const uint64_t size = download->end > offset ? object_min(download->end - offset, size_max) : 1;
+    const uint64_t size = download->end > offset ? min_u64(download->end - offset, size_max) : 1;
     char range[64];
     (void)snprintf(range, sizeof range, "bytes=%" PRIu64 "-%" PRIu64, offset, offset + size - 1);
     const struct s3_request request = {
@@ -116,7 +116,7 @@ int s3_read(void *handle, uint8_t *data, size_t size)
     struct buf *body = &download->response.body;
     int err = Q_OK;
     for (size_t done = 0; done < size && err == Q_OK;) {
-        const size_t part = object_min(size - done, buf_size(body));
+        const size_t part = min_u64(size - done, buf_size(body));
         memcpy(data + done, buf_bytes(body).data, part);
         buf_trim(body, part);
         done += part;

@@ -28,7 +28,7 @@ size_t s3_part_size(const struct s3_config *config, size_t part_count)
     if (config->part_size > 0) {
         return config->part_size;
     }
-    return PART_SIZE_FIRST << object_min(part_count / PARTS_PER_DOUBLING, DOUBLINGS_MAX);
+    return PART_SIZE_FIRST << min_u64(part_count / PARTS_PER_DOUBLING, DOUBLINGS_MAX);
 }
 
 int s3_open_writer(struct object_store *store,
@@ -100,7 +100,7 @@ int s3_append(void *handle, struct bytes bytes)
     int err = Q_OK;
     for (size_t at = 0; at < bytes.size && err == Q_OK;) {
         const size_t part_size = s3_part_size(&s3->connection.config, upload->part_count);
-        const size_t size = object_min(bytes.size - at, part_size - buf_size(&upload->part));
+        const size_t size = min_u64(bytes.size - at, part_size - buf_size(&upload->part));
         buf_append(&upload->part, bytes_of(bytes.data + at, size));
         at += size;
         err = at < bytes.size ? send_part(upload) : Q_OK;

@@ -106,12 +106,18 @@ bool s3_xml_is(const struct xml_element *element, const char *name)
     return element != NULL && strcmp(element->name, name) == 0;
 }
 
-const char *s3_xml_text(const struct xml_element *element, const char *name)
+const struct xml_element *s3_xml_child(const struct xml_element *element, const char *name)
 {
     const struct xml_element *child = element != NULL ? element->first_child : NULL;
     while (child != NULL && !s3_xml_is(child, name)) {
         child = child->next;
     }
+    return child;
+}
+
+const char *s3_xml_text(const struct xml_element *element, const char *name)
+{
+    const struct xml_element *child = s3_xml_child(element, name);
     return child != NULL ? (const char *)buf_bytes(&child->text).data : "";
 }
 

@@ -19,6 +19,8 @@ struct xml_element *s3_xml_parse(struct bytes text);
 /* These three functions accept NULL as the element. */
 void s3_xml_free(struct xml_element *root);
 bool s3_xml_is(const struct xml_element *element, const char *name);
+/* NULL if `element` is NULL or has no such child. */
+const struct xml_element *s3_xml_child(const struct xml_element *element, const char *name);
 /* Returns the text of the first child with that name, or "". */
 const char *s3_xml_text(const struct xml_element *element, const char *name);
 void s3_xml_append_escaped(struct buf *out, const char *text);

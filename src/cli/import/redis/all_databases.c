@@ -64,8 +64,7 @@ static bool open_masters(struct opening *opening)
     }
     const json_t *others = opening->jobs->source->not_imported;
     for (size_t i = 0; i < json_array_size(others); i++) {
-        const char *master =
-            json_string_value(json_object_get(json_array_get(others, i), "master"));
+        const char *master = cluster_string(json_array_get(others, i), "master");
         if (master != NULL && !open_job(opening, master, 0)) {
             return false;
         }

@@ -51,28 +51,22 @@ __attribute__((format(printf, 4, 5))) static void add_finding(
                                           assessment->redis->address, "text", text));
 }
 
-static bool equals_text(struct bytes bytes, const char *text)
-{
-    return bytes_equal(bytes, bytes_of_text(text));
-}
-
 /* Sends a command. If the server refuses it, returns Q_OK with *out_is_answered false, and adds a
  * warning. */
 static int query_server(struct assessment *assessment,
                         const char *area,
-                        const char *name,
-                        const char *argument,
+                        const char *line,
                         bool *out_is_answered)
 {
     struct redis *redis = assessment->redis;
-    const int result = redis_try(redis, name, argument);
+    const int result = redis_try(redis, line);
     *out_is_answered = result == Q_OK && redis_reply(redis)->type != RESP_TYPE_ERROR;
     /* An unknown command other than INFO needs no warning: the server then lacks the feature
      * too. */
     if (result == Q_OK && !*out_is_answered &&
-        (strcmp(name, "INFO") == 0 || !resp_connection_failed(redis->connection, "ERR unknown"))) {
-        add_finding(assessment, WARNING, area, "not checked, because the server refuses %s %s",
-                    name, argument);
+        (bytes_starts_with(bytes_of_text(line), "INFO ") ||
+         !resp_connection_failed(redis->connection, "ERR unknown"))) {
+        add_finding(assessment, WARNING, area, "not checked, because the server refuses %s", line);
     }
     return result;
 }
@@ -148,7 +142,7 @@ static int assess_commands(struct assessment *assessment)
 {
     static const char prefix[] = "cmdstat_";
     bool is_answered = false;
-    const int result = query_server(assessment, "commands", "INFO", "commandstats", &is_answered);
+    const int result = query_server(assessment, "commands", "INFO commandstats", &is_answered);
     struct bytes info = is_answered ? redis_reply(assessment->redis)->bytes : bytes_of_text("");
     assess_options(assessment, info);
     if (assessment->lets_scripts_write && redis_has_run_scripts(info)) {
@@ -170,7 +164,7 @@ static int assess_commands(struct assessment *assessment)
 static int assess_settings(struct assessment *assessment)
 {
     bool is_answered = false;
-    const int result = query_server(assessment, "eviction", "INFO", "default", &is_answered);
+    const int result = query_server(assessment, "eviction", "INFO default", &is_answered);
     if (!is_answered) {
         return result;
     }
@@ -197,10 +191,10 @@ static int assess_settings(struct assessment *assessment)
 static int assess_replication(struct assessment *assessment)
 {
     struct redis *redis = assessment->redis;
-    int result = redis_try(redis, "PSYNC", "");
+    int result = redis_try(redis, "PSYNC");
     bool is_possible =
         result == Q_OK && resp_connection_failed(redis->connection, "ERR wrong number");
-    result = result == Q_OK ? redis_try(redis, "REPLCONF", "") : result;
+    result = result == Q_OK ? redis_try(redis, "REPLCONF") : result;
     is_possible = is_possible && result == Q_OK && redis_reply(redis)->type != RESP_TYPE_ERROR;
     if (result == Q_OK && !is_possible) {
         add_finding(
@@ -220,7 +214,7 @@ static void add_each(struct assessment *assessment,
     const struct resp_connection *reply = assessment->redis->connection;
     for (size_t i = 2; i < reply->item_count; i++) {
         if (reply->items[i - 2].type == RESP_TYPE_ARRAY &&
-            equals_text(reply->items[i - 1].bytes, field)) {
+            resp_info_equals(reply->items[i - 1].bytes, field)) {
             const struct bytes name = reply->items[i].bytes;
             add_finding(assessment, level, area, "%.*s %s", (int)name.size, (const char *)name.data,
                         text);
@@ -231,13 +225,12 @@ static void add_each(struct assessment *assessment,
 static int assess_extensions(struct assessment *assessment)
 {
     bool is_answered = false;
-    int result = query_server(assessment, "modules", "MODULE", "LIST", &is_answered);
+    int result = query_server(assessment, "modules", "MODULE LIST", &is_answered);
     if (is_answered) {
         add_each(assessment, "name", WARNING, "modules", "is loaded; Quorate has no modules");
     }
-    result = result == Q_OK
-                 ? query_server(assessment, "functions", "FUNCTION", "LIST", &is_answered)
-                 : result;
+    result = result == Q_OK ? query_server(assessment, "functions", "FUNCTION LIST", &is_answered)
+                            : result;
     if (result == Q_OK && is_answered) {
         add_each(assessment, "library_name", WARNING, "functions",
                  "is a library, which --follow copies and the one-pass import does not");
@@ -248,7 +241,7 @@ static int assess_extensions(struct assessment *assessment)
 static int assess_users(struct assessment *assessment)
 {
     bool is_answered = false;
-    const int result = query_server(assessment, "users", "ACL", "LIST", &is_answered);
+    const int result = query_server(assessment, "users", "ACL LIST", &is_answered);
     const struct resp_connection *reply = assessment->redis->connection;
     for (size_t i = 1; is_answered && i < reply->item_count; i++) {
         struct bytes rules = reply->items[i].bytes;
@@ -257,9 +250,9 @@ static int assess_users(struct assessment *assessment)
         bool is_open = false;
         while (rules.size > 0) {
             const struct bytes rule = resp_info_take(&rules, ' ');
-            is_open = is_open || equals_text(rule, "nopass");
+            is_open = is_open || resp_info_equals(rule, "nopass");
         }
-        if (!is_open || !equals_text(name, "default")) {
+        if (!is_open || !resp_info_equals(name, "default")) {
             add_finding(assessment, WARNING, "users",
                         "%.*s is not copied with the keys: use `quorate import users`",
                         (int)name.size, (const char *)name.data);
@@ -301,21 +294,12 @@ static int take_record(void *context, const struct record *record)
     return Q_OK;
 }
 
-static int end_page(void *context)
-{
-    (void)context;
-    return Q_OK;
-}
-
 static int assess_keys(struct assessment *assessment, const struct cluster_client *client)
 {
     struct import_source *source = &assessment->redis->source;
     struct progress progress;
-    const struct import_sink sink = {.context = assessment,
-                                     .choose = import_check_choose,
-                                     .take = take_record,
-                                     .end_page = end_page,
-                                     .progress = &progress};
+    const struct import_sink sink = {
+        .context = assessment, .take = take_record, .progress = &progress};
     progress_begin(&progress, client->errors, "check");
     const int result = source->read(source, &sink);
     progress_end(&progress);
@@ -357,22 +341,20 @@ static enum cli_exit print_assessment(const struct assessment *assessment,
     size_t blockers = 0;
     for (size_t i = 0; i < json_array_size(assessment->findings); i++) {
         const json_t *finding = json_array_get(assessment->findings, i);
-        char scratch[24];
-        const char *level = cluster_field(finding, "level", scratch);
+        const char *level = cluster_text(finding, "level");
         blockers += strcmp(level, BLOCKER) == 0;
         if (client->output != CLI_JSON) {
             (void)fprintf(client->out,
                           client->output == CLI_PLAIN ? "%s\t%s\t%s\t%s\n" : "%s  %-9s  %s  %s\n",
-                          level, cluster_field(finding, "area", scratch),
-                          cluster_field(finding, "server", scratch),
-                          cluster_field(finding, "text", scratch));
+                          level, cluster_text(finding, "area"), cluster_text(finding, "server"),
+                          cluster_text(finding, "text"));
         }
     }
     if (client->output == CLI_JSON) {
-        json_t *json = json_pack("{sI sI sO}", "keys", (json_int_t)assessment->keys, "bytes",
-                                 (json_int_t)assessment->bytes, "findings", assessment->findings);
-        cluster_print_json(json, client->out);
-        json_decref(json);
+        cluster_print_json_new(json_pack("{sI sI sO}", "keys", (json_int_t)assessment->keys,
+                                         "bytes", (json_int_t)assessment->bytes, "findings",
+                                         assessment->findings),
+                               client->out);
     } else if (client->output == CLI_TABLE) {
         const size_t warnings = json_array_size(assessment->findings) - blockers;
         (void)fprintf(client->out, "checked %llu %s, %.1f MiB: %zu %s, %zu %s\n",

@@ -70,11 +70,13 @@ int redis_send(struct redis *redis);
 int redis_next(struct redis *redis);
 /* Reads the next reply, and fails if it is an error. `command` names it in the message. */
 int redis_next_good(struct redis *redis, const char *command);
-/* Sends one command and reads its reply, which must not be an error. */
+/* Sends one command and reads its reply, which may be an error. */
+int redis_call(struct redis *redis, const struct bytes *words, size_t count);
+/* Like redis_call, but an error reply is a failure. `command` names it in the message. */
 int redis_ask(struct redis *redis, const struct bytes *words, size_t count, const char *command);
-/* Sends a command that the server may lack or the user may not run; an error reply is then not a
- * failure. `argument` may be empty. */
-int redis_try(struct redis *redis, const char *name, const char *argument);
+/* Like redis_call and redis_ask respectively, for a command as resp_command_line takes it. */
+int redis_try(struct redis *redis, const char *line);
+int redis_query(struct redis *redis, const char *line);
 /* Sends nothing if the database is already selected, because a read-only user may not be allowed
  * SELECT. */
 int redis_select(struct redis *redis, uint64_t database);

@@ -173,9 +173,7 @@ static int ask_stream(void *context,
 {
     struct stream_source *stream = context;
     struct redis *redis = stream->redis;
-    resp_command(&redis->commands, words, count);
-    int result = redis_send(redis);
-    result = result == Q_OK ? redis_next(redis) : result;
+    int result = redis_call(redis, words, count);
     const bool is_gone = result == Q_OK && import_stream_is_gone(redis->connection);
     if (result == Q_OK && !is_gone && redis_reply(redis)->type == RESP_TYPE_ERROR) {
         result = redis_fail(redis, Q_OK, "a command that reads a stream");
@@ -261,9 +259,7 @@ static int ask_about(struct redis *redis,
                      bool *out_is_there)
 {
     char command[16];
-    resp_command(&redis->commands, words, count);
-    int result = redis_send(redis);
-    result = result == Q_OK ? redis_next(redis) : result;
+    int result = redis_call(redis, words, count);
     if (result != Q_OK) {
         return result;
     }
@@ -271,8 +267,7 @@ static int ask_about(struct redis *redis,
     if (*out_is_there || resp_connection_failed(redis->connection, "WRONGTYPE")) {
         return Q_OK;
     }
-    (void)snprintf(command, sizeof command, "%.*s", (int)words[0].size,
-                   (const char *)words[0].data);
+    bytes_to_text(words[0], command, sizeof command);
     return redis_fail(redis, Q_OK, command);
 }
 
@@ -316,8 +311,7 @@ static int ask_part(struct redis *redis,
     walk->is_over = scan_command == NULL && connection->item_count == 1;
     if (scan_command != NULL && connection->item_count >= 3) {
         const struct bytes cursor = connection->items[1].bytes;
-        (void)snprintf(walk->cursor, sizeof walk->cursor, "%.*s", (int)cursor.size,
-                       (const char *)cursor.data);
+        bytes_to_text(cursor, walk->cursor, sizeof walk->cursor);
         walk->is_over = strcmp(walk->cursor, "0") == 0;
     }
     return Q_OK;
@@ -373,11 +367,10 @@ static int take_timed_fields(struct redis *redis,
     resp_word(&redis->commands, bytes_of_text("HPEXPIRETIME"));
     resp_word(&redis->commands, key->key);
     resp_word(&redis->commands, bytes_of_text("FIELDS"));
-    resp_word(&redis->commands, bytes_of(text, bytes_from_int64((int64_t)field_count, text)));
+    resp_word(&redis->commands, resp_number((int64_t)field_count, text));
     for (size_t i = 0; i < 2 * field_count; i++) {
         const struct bytes word = connection->items[from + i].bytes;
-        buf_append_uint(&pairs, word.size, 4);
-        buf_append(&pairs, word);
+        buf_append_sized(&pairs, word);
         if (i % 2 == 0) {
             resp_word(&redis->commands, word);
         }
@@ -415,11 +408,6 @@ static int read_in_parts(struct redis *redis,
     return result == Q_OK ? end_elements(redis, sink) : result;
 }
 
-static struct bytes offset_text(uint64_t offset, uint8_t room[20])
-{
-    return bytes_of(room, bytes_from_int64((int64_t)offset, room));
-}
-
 static int take_piece(struct redis *redis,
                       const struct import_sink *sink,
                       const struct redis_key *bitmap,
@@ -427,7 +415,7 @@ static int take_piece(struct redis *redis,
                       struct bytes piece)
 {
     uint8_t room[20];
-    const int result = take_element(redis, sink, bitmap, 1, offset_text(offset, room));
+    const int result = take_element(redis, sink, bitmap, 1, resp_number((int64_t)offset, room));
     return result == Q_OK ? take_element(redis, sink, bitmap, 1, piece) : result;
 }
 
@@ -443,9 +431,9 @@ static int read_bitmap(struct redis *redis,
     bool is_there = true;
     for (uint64_t from = 0; from < size && is_there && result == Q_OK; from += GROUP_SIZE) {
         uint8_t rooms[2][20];
-        const struct bytes words[] = {bytes_of_text("GETRANGE"), key->key,
-                                      offset_text(from, rooms[0]),
-                                      offset_text(min_u64(from + GROUP_SIZE, size) - 1, rooms[1])};
+        const struct bytes words[] = {
+            bytes_of_text("GETRANGE"), key->key, resp_number((int64_t)from, rooms[0]),
+            resp_number((int64_t)min_u64(from + GROUP_SIZE, size) - 1, rooms[1])};
         result = ask_about(redis, words, 4, &is_there);
         const struct bytes range =
             result == Q_OK && is_there ? redis_reply(redis)->bytes : bytes_of(NULL, 0);

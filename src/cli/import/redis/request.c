@@ -79,7 +79,7 @@ int redis_log_in(struct redis *redis)
 static int resume(struct redis *redis)
 {
     uint8_t text[20];
-    const struct bytes number = bytes_of(text, bytes_from_int64((int64_t)redis->database, text));
+    const struct bytes number = resp_number((int64_t)redis->database, text);
     int result = redis_log_in(redis);
     if (result == Q_OK && redis->is_in_cluster) {
         (void)ask_first(redis, "READONLY", NULL, 0); /* Only a replica needs it. */
@@ -130,12 +130,9 @@ int redis_send(struct redis *redis)
 
 int redis_select(struct redis *redis, uint64_t database)
 {
-    uint8_t text[20];
-    char name[32];
-    (void)snprintf(name, sizeof name, "SELECT %llu", (unsigned long long)database);
-    const struct bytes words[] = {bytes_of_text("SELECT"),
-                                  bytes_of(text, bytes_from_int64((int64_t)database, text))};
-    const int result = database != redis->database ? redis_ask(redis, words, 2, name) : Q_OK;
+    char line[32];
+    (void)snprintf(line, sizeof line, "SELECT %llu", (unsigned long long)database);
+    const int result = database != redis->database ? redis_query(redis, line) : Q_OK;
     redis->database = result == Q_OK ? database : redis->database;
     return result;
 }
@@ -156,6 +153,13 @@ int redis_next_good(struct redis *redis, const char *command)
     return result;
 }
 
+int redis_call(struct redis *redis, const struct bytes *words, size_t count)
+{
+    resp_command(&redis->commands, words, count);
+    const int result = redis_send(redis);
+    return result == Q_OK ? redis_next(redis) : result;
+}
+
 int redis_ask(struct redis *redis, const struct bytes *words, size_t count, const char *command)
 {
     resp_command(&redis->commands, words, count);
@@ -163,10 +167,16 @@ int redis_ask(struct redis *redis, const struct bytes *words, size_t count, cons
     return result == Q_OK ? redis_next_good(redis, command) : result;
 }
 
-int redis_try(struct redis *redis, const char *name, const char *argument)
+int redis_try(struct redis *redis, const char *line)
 {
-    const struct bytes words[] = {bytes_of_text(name), bytes_of_text(argument)};
-    resp_command(&redis->commands, words, argument[0] != '\0' ? 2 : 1);
+    resp_command_line(&redis->commands, line);
     const int result = redis_send(redis);
     return result == Q_OK ? redis_next(redis) : result;
+}
+
+int redis_query(struct redis *redis, const char *line)
+{
+    resp_command_line(&redis->commands, line);
+    const int result = redis_send(redis);
+    return result == Q_OK ? redis_next_good(redis, line) : result;
 }

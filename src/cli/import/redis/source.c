@@ -46,8 +46,7 @@ static int scan(struct redis *redis)
     if (connection->item_count < 3 || items[1].bytes.size >= sizeof redis->cursor) {
         return redis_fail(redis, Q_EPROTO, "");
     }
-    (void)snprintf(redis->cursor, sizeof redis->cursor, "%.*s", (int)items[1].bytes.size,
-                   (const char *)items[1].bytes.data);
+    bytes_to_text(items[1].bytes, redis->cursor, sizeof redis->cursor);
     size_t size = 0;
     const size_t count = connection->item_count - 3;
     for (size_t i = 0; i < count; i++) {
@@ -121,19 +120,19 @@ static int describe(struct redis *redis)
 static int read_all(struct import_source *source, const struct import_sink *sink)
 {
     struct redis *redis = (struct redis *)source;
-    const struct bytes words[] = {bytes_of_text("DBSIZE")};
     uint64_t seen = 0;
     import_source_begin(source);
     redis->has_begun = false;
     (void)snprintf(redis->cursor, sizeof redis->cursor, "0");
     int result = redis_begin_scan(redis);
-    result = result == Q_OK ? redis_ask(redis, words, 1, "DBSIZE") : result;
+    result = result == Q_OK ? redis_query(redis, "DBSIZE") : result;
     redis->total = result == Q_OK ? (uint64_t)redis_reply(redis)->number : 0;
     while (result == Q_OK) {
         result = scan(redis);
         seen += redis->count;
-        result =
-            result == Q_OK ? sink->choose(sink->context, redis->choices, redis->count) : result;
+        result = result == Q_OK && sink->choose != NULL
+                     ? sink->choose(sink->context, redis->choices, redis->count)
+                     : result;
         result = result == Q_OK ? describe(redis) : result;
         result = result == Q_OK ? redis_read_contents(redis, sink) : result;
         source->part = seen < redis->total ? (double)seen / (double)redis->total : 1;

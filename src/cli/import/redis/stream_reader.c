@@ -5,15 +5,9 @@
 #include "base/hash.h"
 #include "base/os/clock.h"
 #include "cli/connect/resp_batch.h"
+#include "cli/stream_pairs.h"
 
 #include <stdio.h>
-
-/* PAIR_* is the first byte of a pair's name. After PAIR_GROUPS, the second byte is a KIND_*. */
-#define PAIR_ENTRY    0
-#define PAIR_GROUPS   1
-#define PAIR_PENDING  2
-#define KIND_GROUP    0
-#define KIND_CONSUMER 1
 
 #define TIME_SIZE        8
 #define ID_SIZE          16
@@ -22,19 +16,14 @@
 #define PAGE_COUNT_FIRST 16
 #define PAGE_COUNT_MAX   1000
 
-struct entry_id {
-    uint64_t ms;
-    uint64_t sequence;
-};
-
 struct walk {
     const struct stream_reader *reader;
     struct bytes key;
     struct bytes group;                   /* The group that is being read. */
     const struct resp_connection *answer; /* The reply to the last command. */
-    struct entry_id last_id; /* The stream's last id at the start; later entries are left out. */
-    bool is_whole;           /* `answer` is the reply to XINFO STREAM FULL. */
-    struct buf groups;       /* The names of the groups, each prefixed by its size. */
+    struct rdb_id last_id; /* The stream's last id at the start; later entries are left out. */
+    bool is_whole;         /* `answer` is the reply to XINFO STREAM FULL. */
+    struct buf groups;     /* The names of the groups, each prefixed by its size. */
     struct buf name;
     struct buf value;
 };
@@ -91,7 +80,7 @@ static int64_t number_or(const struct resp_reply_item *item, int64_t otherwise)
     return item->type == RESP_TYPE_INTEGER ? item->number : otherwise;
 }
 
-static struct entry_id id_of(const struct resp_reply_item *item)
+static struct rdb_id id_of(const struct resp_reply_item *item)
 {
     uint64_t parts[2] = {0};
     size_t part = 0;
@@ -103,43 +92,31 @@ static struct entry_id id_of(const struct resp_reply_item *item)
             parts[part] = parts[part] * 10 + (uint8_t)(c - '0');
         }
     }
-    return (struct entry_id){parts[0], parts[1]};
+    return (struct rdb_id){parts[0], parts[1]};
 }
 
-static struct bytes print_id(struct entry_id id, char text[ID_TEXT_SIZE])
+static struct bytes print_id(struct rdb_id id, char text[ID_TEXT_SIZE])
 {
     (void)snprintf(text, ID_TEXT_SIZE, "%llu-%llu", (unsigned long long)id.ms,
                    (unsigned long long)id.sequence);
     return bytes_of_text(text);
 }
 
-static bool is_before(struct entry_id a, struct entry_id b)
+static bool is_before(struct rdb_id a, struct rdb_id b)
 {
     return a.ms != b.ms ? a.ms < b.ms : a.sequence < b.sequence;
 }
 
 /* ---- pairs ---- */
 
-static void append_id(struct buf *out, struct entry_id id)
-{
-    buf_append_uint(out, __builtin_bswap64(id.ms), 8);
-    buf_append_uint(out, __builtin_bswap64(id.sequence), 8);
-}
-
-static void append_sized(struct buf *out, struct bytes bytes, size_t width)
-{
-    buf_append_uint(out, bytes.size, width);
-    buf_append(out, bytes);
-}
-
 /* XINFO STREAM FULL reports absolute times, and the other commands report ages. An entry that
  * XNACK has released has the time 0, and the age -1. */
-static void append_time(struct walk *walk, const struct resp_reply_item *item)
+static int64_t time_of(const struct walk *walk, const struct resp_reply_item *item)
 {
     const int64_t told_ms = item->number > 0 ? item->number : 0;
     const int64_t time_ms =
         walk->is_whole || item->number < 0 ? told_ms : (int64_t)clock_wall_ms() - told_ms;
-    buf_append_uint(&walk->value, time_ms > 0 ? (uint64_t)time_ms : 0, TIME_SIZE);
+    return time_ms > 0 ? time_ms : 0;
 }
 
 /* Servers before Redis 7 count neither added nor read entries. */
@@ -147,19 +124,21 @@ static bool make_state(struct walk *walk, size_t at)
 {
     const int64_t length = number_or(field(walk, at, "length"), -1);
     walk->last_id = id_of(field(walk, at, "last-generated-id"));
-    append_id(&walk->value, walk->last_id);
-    buf_append_uint(&walk->value, (uint64_t)number_or(field(walk, at, "entries-added"), length), 8);
-    append_id(&walk->value, id_of(field(walk, at, "max-deleted-entry-id")));
+    struct stream_pair pair = {.item = {.kind = RDB_ITEM_STATE, .state.last_id = walk->last_id}};
+    pair.item.state.entries_added = (uint64_t)number_or(field(walk, at, "entries-added"), length);
+    pair.item.state.max_deleted_id = id_of(field(walk, at, "max-deleted-entry-id"));
+    stream_pair_write(&pair, &walk->name, &walk->value);
     return length >= 0;
 }
 
 /* [id, [field, value ...]] */
 static bool make_entry(struct walk *walk, size_t at)
 {
-    buf_append_uint(&walk->name, PAIR_ENTRY, 1);
-    append_id(&walk->name, id_of(item_at(walk, at + 1)));
+    const struct stream_pair pair = {
+        .item = {.kind = RDB_ITEM_ENTRY, .entry.id = id_of(item_at(walk, at + 1))}};
+    stream_pair_write(&pair, &walk->name, &walk->value);
     for (size_t i = 0; i < child_count(walk, at + 2); i++) {
-        append_sized(&walk->value, item_at(walk, at + 3 + i)->bytes, 4);
+        buf_append_sized(&walk->value, item_at(walk, at + 3 + i)->bytes);
     }
     return child_count(walk, at) == 2;
 }
@@ -167,35 +146,34 @@ static bool make_entry(struct walk *walk, size_t at)
 static bool make_group(struct walk *walk, size_t at)
 {
     const struct resp_reply_item *name = field(walk, at, "name");
-    append_sized(&walk->groups, name->bytes, 4);
-    buf_append_uint(&walk->name, PAIR_GROUPS, 1);
-    buf_append_uint(&walk->name, KIND_GROUP, 1);
-    buf_append(&walk->name, name->bytes);
-    append_id(&walk->value, id_of(field(walk, at, "last-delivered-id")));
-    buf_append_uint(&walk->value, (uint64_t)number_or(field(walk, at, "entries-read"), -1), 8);
+    buf_append_sized(&walk->groups, name->bytes);
+    struct stream_pair pair = {.item = {.kind = RDB_ITEM_GROUP, .group.name = name->bytes}};
+    pair.item.group.last_id = id_of(field(walk, at, "last-delivered-id"));
+    pair.item.group.entries_read = number_or(field(walk, at, "entries-read"), -1);
+    stream_pair_write(&pair, &walk->name, &walk->value);
     return name->type == RESP_TYPE_BULK;
 }
 
 static bool make_consumer(struct walk *walk, size_t at)
 {
     const struct resp_reply_item *name = field(walk, at, "name");
-    buf_append_uint(&walk->name, PAIR_GROUPS, 1);
-    buf_append_uint(&walk->name, KIND_CONSUMER, 1);
-    append_sized(&walk->name, walk->group, 2);
-    buf_append(&walk->name, name->bytes);
-    append_time(walk, field(walk, at, walk->is_whole ? "seen-time" : "idle"));
+    struct stream_pair pair = {.item.kind = RDB_ITEM_CONSUMER, .group = walk->group};
+    pair.item.consumer.name = name->bytes;
+    pair.item.consumer.seen_ms =
+        time_of(walk, field(walk, at, walk->is_whole ? "seen-time" : "idle"));
+    stream_pair_write(&pair, &walk->name, &walk->value);
     return name->type == RESP_TYPE_BULK;
 }
 
 /* [id, consumer, age or time, deliveries] */
 static bool make_pending(struct walk *walk, size_t at)
 {
-    buf_append_uint(&walk->name, PAIR_PENDING, 1);
-    append_sized(&walk->name, walk->group, 2);
-    append_id(&walk->name, id_of(item_at(walk, at + 1)));
-    append_time(walk, item_at(walk, at + 3));
-    buf_append_uint(&walk->value, (uint64_t)item_at(walk, at + 4)->number, 8);
-    buf_append(&walk->value, item_at(walk, at + 2)->bytes);
+    struct stream_pair pair = {.item.kind = RDB_ITEM_PENDING, .group = walk->group};
+    pair.item.pending.id = id_of(item_at(walk, at + 1));
+    pair.owner = item_at(walk, at + 2)->bytes;
+    pair.item.pending.delivered_ms = time_of(walk, item_at(walk, at + 3));
+    pair.item.pending.deliveries = (uint64_t)item_at(walk, at + 4)->number;
+    stream_pair_write(&pair, &walk->name, &walk->value);
     return child_count(walk, at) == 4;
 }
 
@@ -232,12 +210,9 @@ static int give_each(struct walk *walk, pair_fn make, size_t list)
 void import_stream_ask_whole(struct buf *commands, struct bytes key, size_t count)
 {
     uint8_t text[20];
-    const struct bytes words[] = {bytes_of_text("XINFO"),
-                                  bytes_of_text("STREAM"),
-                                  key,
-                                  bytes_of_text("FULL"),
-                                  bytes_of_text("COUNT"),
-                                  bytes_of(text, bytes_from_int64((int64_t)count, text))};
+    const struct bytes words[] = {
+        bytes_of_text("XINFO"), bytes_of_text("STREAM"), key,
+        bytes_of_text("FULL"),  bytes_of_text("COUNT"),  resp_number((int64_t)count, text)};
     resp_command(commands, words, 6);
 }
 
@@ -282,15 +257,14 @@ static int read_list(
 /* Reads the stream's entries, or the current group's pending entries, page by page. */
 static int read_pages(struct walk *walk, pair_fn make)
 {
-    struct entry_id from = {0};
+    struct rdb_id from = {0};
     size_t page_count = PAGE_COUNT_FIRST;
     for (;;) {
         char from_text[ID_TEXT_SIZE];
         char to_text[ID_TEXT_SIZE];
         uint8_t count_text[20];
         const struct bytes first = print_id(from, from_text);
-        const struct bytes count =
-            bytes_of(count_text, bytes_from_int64((int64_t)page_count, count_text));
+        const struct bytes count = resp_number((int64_t)page_count, count_text);
         const struct bytes entries[] = {
             bytes_of_text("XRANGE"), walk->key, first, print_id(walk->last_id, to_text),
             bytes_of_text("COUNT"),  count};
@@ -301,8 +275,8 @@ static int read_pages(struct walk *walk, pair_fn make)
         if (result != Q_OK || last == 0 || child_count(walk, 0) < page_count) {
             return result;
         }
-        const struct entry_id id = id_of(item_at(walk, last + 1));
-        const struct entry_id next = {id.ms + (id.sequence == UINT64_MAX ? 1 : 0), id.sequence + 1};
+        const struct rdb_id id = id_of(item_at(walk, last + 1));
+        const struct rdb_id next = {id.ms + (id.sequence == UINT64_MAX ? 1 : 0), id.sequence + 1};
         if (is_before(id, from) || is_before(next, id)) {
             return is_before(id, from) ? Q_EPROTO
                                        : Q_OK; /* The id was the greatest possible one. */

@@ -9,17 +9,12 @@
 
 #include <stdio.h>
 
-static bool equals_text(struct bytes bytes, const char *text)
-{
-    return bytes_equal(bytes, bytes_of_text(text));
-}
-
 /* ---- replication ---- */
 
 static int check_replication(struct redis *redis, struct bytes info)
 {
     const struct bytes link = resp_info_field(info, "master_link_status");
-    if (link.size == 0 || equals_text(link, "up")) {
+    if (link.size == 0 || resp_info_equals(link, "up")) {
         return Q_OK;
     }
     (void)snprintf(redis->source.error, IMPORT_ERROR_SIZE,
@@ -35,13 +30,13 @@ static int survey_without_info(struct redis *redis)
 {
     const struct resp_connection *connection = redis->connection;
     bool is_replica = false;
-    int result = redis_try(redis, "HELLO", "2");
+    int result = redis_try(redis, "HELLO 2");
     for (size_t i = 1; result == Q_OK && i < connection->item_count; i++) {
-        is_replica = is_replica || (equals_text(connection->items[i - 1].bytes, "role") &&
-                                    equals_text(connection->items[i].bytes, "replica"));
-        redis->is_in_cluster |= equals_text(connection->items[i].bytes, "cluster");
+        is_replica = is_replica || (resp_info_equals(connection->items[i - 1].bytes, "role") &&
+                                    resp_info_equals(connection->items[i].bytes, "replica"));
+        redis->is_in_cluster |= resp_info_equals(connection->items[i].bytes, "cluster");
     }
-    result = result == Q_OK ? redis_try(redis, "DBSIZE", "") : result;
+    result = result == Q_OK ? redis_try(redis, "DBSIZE") : result;
     if (result == Q_OK && is_replica && redis_reply(redis)->type == RESP_TYPE_INTEGER &&
         redis_reply(redis)->number == 0) {
         (void)snprintf(redis->source.error, IMPORT_ERROR_SIZE,
@@ -63,7 +58,7 @@ int64_t redis_statistic(struct bytes list, const char *name)
     int64_t number = -1;
     while (list.size > 0) {
         struct bytes item = resp_info_take(&list, ',');
-        if (equals_text(resp_info_take(&item, '='), name)) {
+        if (resp_info_equals(resp_info_take(&item, '='), name)) {
             (void)bytes_to_int64(item, &number);
         }
     }
@@ -120,11 +115,11 @@ struct cluster_line redis_take_cluster_line(struct bytes *nodes)
     (void)resp_info_take(&address, ','); /* The port of the cluster bus. */
     line.hostname = resp_info_take(&address, ',');
     struct bytes flags = resp_info_take(&rest, ' ');
-    line.is_myself = equals_text(resp_info_take(&flags, ','), "myself");
+    line.is_myself = resp_info_equals(resp_info_take(&flags, ','), "myself");
     while (flags.size > 0) {
         const struct bytes flag = resp_info_take(&flags, ',');
         line.has_failed =
-            line.has_failed || equals_text(flag, "fail") || equals_text(flag, "noaddr");
+            line.has_failed || resp_info_equals(flag, "fail") || resp_info_equals(flag, "noaddr");
     }
     line.master = resp_info_take(&rest, ' ');
     for (int i = 0; i < 4; i++) { /* Ping, pong, epoch, link. */
@@ -154,8 +149,7 @@ void redis_node_address(const struct cluster_line *line,
 {
     struct address address = redis_split_address(line->address);
     if (options->tls != NULL && line->hostname.size > 0) {
-        (void)snprintf(address.host, sizeof address.host, "%.*s", (int)line->hostname.size,
-                       (const char *)line->hostname.data);
+        bytes_to_text(line->hostname, address.host, sizeof address.host);
     }
     address_format(&address, out);
     for (char *at = out; *at != '\0'; at++) { /* The address is printed in messages. */
@@ -171,7 +165,7 @@ struct cluster_line redis_own_master(struct bytes nodes)
     for (struct bytes rest = nodes; rest.size > 0;) {
         const struct cluster_line line = redis_take_cluster_line(&rest);
         if (line.is_myself) {
-            id = equals_text(line.master, "-") ? line.id : line.master;
+            id = resp_info_equals(line.master, "-") ? line.id : line.master;
         }
     }
     while (nodes.size > 0) {
@@ -235,8 +229,8 @@ static void survey_masters(struct redis *redis, struct bytes nodes)
 /* A server outside a Redis Cluster refuses both commands. */
 static int survey_cluster(struct redis *redis)
 {
-    int result = redis_try(redis, "READONLY", ""); /* Otherwise a replica answers MOVED. */
-    result = result == Q_OK ? redis_try(redis, "CLUSTER", "NODES") : result;
+    int result = redis_try(redis, "READONLY"); /* Otherwise a replica answers MOVED. */
+    result = result == Q_OK ? redis_try(redis, "CLUSTER NODES") : result;
     if (result == Q_OK && redis_reply(redis)->type == RESP_TYPE_BULK) {
         survey_masters(redis, redis_reply(redis)->bytes);
     } else if (redis->is_in_cluster) {
@@ -251,7 +245,7 @@ static int survey_cluster(struct redis *redis)
 int redis_survey(struct redis *redis)
 {
     bool is_quorate = false;
-    int result = redis_try(redis, "INFO", "");
+    int result = redis_try(redis, "INFO");
     if (result == Q_OK && redis_reply(redis)->type == RESP_TYPE_BULK) {
         const struct bytes info = redis_reply(redis)->bytes;
         is_quorate = resp_info_cluster_id(info, redis->source.cluster_id);
@@ -263,7 +257,7 @@ int redis_survey(struct redis *redis)
         if (result == Q_OK && is_quorate) {
             /* Plain INFO on a stand-alone port omits the keyspaces whose
              * keys it has not counted. */
-            result = redis_try(redis, "INFO", "keyspaces");
+            result = redis_try(redis, "INFO keyspaces");
         }
         survey_databases(redis, result == Q_OK ? redis_reply(redis)->bytes : bytes_of(NULL, 0));
     } else if (result == Q_OK && !resp_connection_failed(redis->connection, "NOAUTH")) {
@@ -296,11 +290,10 @@ static bool has_counts(const struct redis *redis)
 
 int redis_begin_scan(struct redis *redis)
 {
-    const struct bytes name = bytes_of_text("INFO");
     if (!has_counts(redis)) {
         return Q_OK;
     }
-    const int result = redis_ask(redis, &name, 1, "INFO");
+    const int result = redis_query(redis, "INFO");
     redis->change_digest = result == Q_OK ? digest_changes(redis_reply(redis)->bytes) : 0;
     return result;
 }
@@ -333,8 +326,7 @@ static int check_counts(struct redis *redis, struct bytes info, uint64_t seen)
 
 static int check_slots(struct redis *redis)
 {
-    const struct bytes words[] = {bytes_of_text("CLUSTER"), bytes_of_text("NODES")};
-    const int result = redis_ask(redis, words, 2, "CLUSTER NODES");
+    const int result = redis_query(redis, "CLUSTER NODES");
     if (result != Q_OK) {
         return result;
     }
@@ -351,11 +343,10 @@ static int check_slots(struct redis *redis)
 
 int redis_end_scan(struct redis *redis, uint64_t seen)
 {
-    const struct bytes name = bytes_of_text("INFO");
     if (!has_counts(redis)) {
         return Q_OK;
     }
-    int result = redis_ask(redis, &name, 1, "INFO");
+    int result = redis_query(redis, "INFO");
     result = result == Q_OK ? check_replication(redis, redis_reply(redis)->bytes) : result;
     result = result == Q_OK ? check_counts(redis, redis_reply(redis)->bytes, seen) : result;
     return result == Q_OK && redis->is_in_cluster && redis->all_databases != NULL

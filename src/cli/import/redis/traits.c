@@ -1,7 +1,6 @@
 #include "cli/import/redis/traits.h"
 
 #include "base/err.h"
-#include "cli/connect/resp_batch.h"
 #include "cli/follow/masters.h"
 #include "core/cluster/eviction_policy.h"
 
@@ -76,10 +75,7 @@ struct redis_counts redis_counts_of(struct bytes info, int64_t database)
 
 int redis_find_sentinels(struct redis *redis, enum redis_sentinels *out_sentinels)
 {
-    const struct bytes name = bytes_of_text("INFO");
-    const struct bytes words[] = {bytes_of_text("PUBSUB"), bytes_of_text("NUMSUB"),
-                                  bytes_of_text("__sentinel__:hello")};
-    int result = redis_ask(redis, &name, 1, "INFO");
+    int result = redis_query(redis, "INFO");
     if (result != Q_OK) {
         return result;
     }
@@ -93,9 +89,7 @@ int redis_find_sentinels(struct redis *redis, enum redis_sentinels *out_sentinel
     while (masters_next_replica(&info, address)) {
         *out_sentinels = address[0] != '\0' ? REDIS_SENTINELS_POSSIBLE : *out_sentinels;
     }
-    resp_command(&redis->commands, words, 3);
-    result = redis_send(redis);
-    result = result == Q_OK ? redis_next(redis) : result;
+    result = redis_try(redis, "PUBSUB NUMSUB __sentinel__:hello");
     if (result == Q_OK && redis->connection->item_count == 3) {
         *out_sentinels =
             redis->connection->items[2].number > 0 ? REDIS_SENTINELS_FOUND : REDIS_SENTINELS_NONE;

@@ -121,8 +121,8 @@ int ring_client_send(struct ring_client *client,
 {
     const uint64_t until_ms = clock_monotonic_ms() + (uint64_t)client->timeout_ms;
     if (!client->is_open) {
-        const int result = socket_dial_with(client->address, NULL, until_ms, &client->transport,
-                                            error, error_size);
+        const int result =
+            socket_dial(client->address, NULL, until_ms, &client->transport, error, error_size);
         if (result != Q_OK) {
             return result;
         }

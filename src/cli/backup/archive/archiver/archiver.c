@@ -249,9 +249,8 @@ static bool open_archiver(struct archiver *archiver,
         return false;
     }
     cluster_learn_members(archiver->client);
-    char unused[24];
     char error[ARCHIVE_ERROR_SIZE];
-    const char *id = cluster_field(archiver->snapshots.cluster, "cluster", unused);
+    const char *id = cluster_text(archiver->snapshots.cluster, "cluster");
     uint64_t cluster_id = 0;
     if (!manifest_read_hex(id, &cluster_id) || cluster_id == 0) {
         cluster_error(archiver->client, "%s is not in a cluster yet", archiver->client->http);

@@ -242,11 +242,10 @@ uint64_t archive_cluster_size(const json_t *cluster)
     const json_t *keyspaces = json_object_get(cluster, "keyspaces");
     uint64_t size = 0;
     for (size_t i = 0; i < json_array_size(keyspaces); i++) {
-        char unused[24];
         const json_t *keyspace = json_array_get(keyspaces, i);
         if (cluster_field_is(keyspace, "engine", "raft")) {
             size += (uint64_t)cluster_number(json_object_get(cluster, "keyspace_sizes"),
-                                             cluster_field(keyspace, "name", unused));
+                                             cluster_text(keyspace, "name"));
         }
     }
     return size;

@@ -73,7 +73,7 @@ static struct http_answer send_to_node(struct log_client *client,
     struct http_answer answer = {0};
     call.address = snapshot_client_address(client->snapshots, node->id);
     call.pool = client->snapshots->pool;
-    call.cluster_id = json_string_value(json_object_get(client->snapshots->cluster, "cluster"));
+    call.cluster_id = cluster_string(client->snapshots->cluster, "cluster");
     if (call.address == NULL || began_ms < node->retry_at_ms) {
         client->has_failure = true;
         return answer;

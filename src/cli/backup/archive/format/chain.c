@@ -336,11 +336,9 @@ int chain_check_link(struct archive *archive, uint64_t number, struct bytes body
         return Q_OK;
     }
     char name[ARCHIVE_NAME_SIZE];
-    (void)snprintf(archive->error, sizeof archive->error,
-                   "%s/%s %s: one of them is from another copy of the archive",
-                   object_store_location(archive->store),
-                   archive_object_name(ENVELOPE_SEGMENT, number, name),
-                   continues ? "is not the segment that the catalog names"
-                             : "does not continue the segment before it");
-    return Q_ECORRUPT;
+    return archive_fail(
+        archive, Q_ECORRUPT, "%s/%s %s: one of them is from another copy of the archive",
+        object_store_location(archive->store), archive_object_name(ENVELOPE_SEGMENT, number, name),
+        continues ? "is not the segment that the catalog names"
+                  : "does not continue the segment before it");
 }

@@ -3,6 +3,7 @@
 #include "base/err.h"
 
 #include <inttypes.h>
+#include <stdarg.h>
 #include <stdio.h>
 
 const char *archive_object_name(enum envelope_kind kind,
@@ -58,13 +59,19 @@ struct envelope_place archive_place(const struct archive *archive,
                                    .is_format_2 = archive->catalog.format == 2};
 }
 
+int archive_fail(struct archive *archive, int result, const char *format, ...)
+{
+    va_list arguments;
+    va_start(arguments, format);
+    (void)vsnprintf(archive->error, sizeof archive->error, format, arguments);
+    va_end(arguments);
+    return result;
+}
+
 int archive_store_result(struct archive *archive, int result)
 {
-    if (result != Q_OK) {
-        (void)snprintf(archive->error, sizeof archive->error, "%s",
-                       object_store_error(archive->store));
-    }
-    return result;
+    return result == Q_OK ? Q_OK
+                          : archive_fail(archive, result, "%s", object_store_error(archive->store));
 }
 
 int archive_decode_result(struct archive *archive, const char *name, int result)

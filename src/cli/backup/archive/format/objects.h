@@ -53,6 +53,9 @@ struct envelope_place archive_place(const struct archive *archive,
  * after a call of the store, and archive_decode_result after decoding an object. */
 int archive_store_result(struct archive *archive, int result);
 int archive_decode_result(struct archive *archive, const char *name, int result);
+/* Sets the archive's error, and returns `result`. */
+int archive_fail(struct archive *archive, int result, const char *format, ...)
+    __attribute__((format(printf, 3, 4)));
 
 /* Replaces the contents of `out_body` with those of a verified object. */
 int archive_get(struct archive *archive,

@@ -107,7 +107,7 @@ static void check_range(struct object_store *store, size_t size, struct prng *pr
                 Q_OK);
     }
     object_reader_close(reader);
-    REQUIRE(total == object_min(wanted, size - object_min(offset, size)));
+    REQUIRE(total == min_u64(wanted, size - min_u64(offset, size)));
     REQUIRE(memcmp(scratch, sample + offset, total) == 0);
 }
 
@@ -121,7 +121,7 @@ STORE_TEST(any_range_of_any_object_reads_back)
         struct object_writer *writer = NULL;
         EXPECT(object_writer_open(store, "a/b", OBJECT_REPLACE, &writer) == Q_OK);
         for (size_t at = 0, part = 0; at < size; at += part) {
-            part = object_min(size - at, prng_below(&prng, 99999));
+            part = min_u64(size - at, prng_below(&prng, 99999));
             EXPECT(object_writer_append(writer, bytes_of(sample + at, part)) == Q_OK);
         }
         EXPECT(object_writer_commit(writer) == Q_OK);
