@@ -43,6 +43,14 @@ static inline void list_remove(struct list *link)
     list_init(link);
 }
 
+/* Initializes `out` with all links of `from`, in order, and leaves `from` empty. A loop over `out`
+ * then does not meet the links that its body adds to `from`. */
+static inline void list_take_all(struct list *out, struct list *from)
+{
+    list_append(from, out);
+    list_remove(from);
+}
+
 /* NULL when empty. */
 static inline struct list *list_first(struct list *list)
 {

@@ -57,12 +57,7 @@ void loop_flush(struct loop *loop, enum loop_queue queue)
     /* Work that a flush marks again waits for the next turn. Otherwise two busy connections could
      * keep this loop running forever. */
     struct list now;
-    list_init(&now);
-    while (!list_is_empty(marked)) {
-        struct list *link = list_first(marked);
-        list_remove(link);
-        list_append(&now, link);
-    }
+    list_take_all(&now, marked);
     while (!list_is_empty(&now)) {
         struct list *link = list_first(&now);
         list_remove(link);

@@ -56,3 +56,21 @@ TEST(removing_twice_does_no_harm)
     list_append(&list, &item.link);
     EXPECT(first_number(&list) == 1);
 }
+
+TEST(taking_all_links_keeps_their_order_and_empties_the_list)
+{
+    struct list list;
+    struct list taken;
+    list_init(&list);
+    list_take_all(&taken, &list);
+    EXPECT(list_is_empty(&taken) && list_is_empty(&list));
+    struct item items[2] = {{.number = 1}, {.number = 2}};
+    list_append(&list, &items[0].link);
+    list_append(&list, &items[1].link);
+    list_take_all(&taken, &list);
+    EXPECT(list_is_empty(&list) && first_number(&taken) == 1);
+    list_remove(&items[0].link);
+    EXPECT(first_number(&taken) == 2);
+    list_remove(&items[1].link);
+    EXPECT(list_is_empty(&taken));
+}

@@ -577,14 +577,8 @@ void manual_placement_turn(struct control *control)
 {
     /* A `done` callback may start another placement, which must wait for a later turn. */
     struct list due;
-    list_init(&due);
-    struct list *link = list_first(&control->policy->seatings);
-    while (link != NULL) {
-        list_remove(link);
-        list_append(&due, link);
-        link = list_first(&control->policy->seatings);
-    }
-    link = list_first(&due);
+    list_take_all(&due, &control->policy->seatings);
+    struct list *link = list_first(&due);
     while (link != NULL) {
         list_remove(link);
         list_append(&control->policy->seatings, link);

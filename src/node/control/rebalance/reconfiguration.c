@@ -599,14 +599,8 @@ static void for_all(struct control *control,
                     void (*act)(struct control *control, struct replica *replica))
 {
     struct list now;
-    list_init(&now);
-    struct list *link = list_first(list);
-    while (link != NULL) {
-        list_remove(link);
-        list_append(&now, link);
-        link = list_first(list);
-    }
-    link = list_first(&now);
+    list_take_all(&now, list);
+    struct list *link = list_first(&now);
     while (link != NULL) {
         list_remove(link);
         list_append(list, link);

@@ -621,14 +621,8 @@ void resharding_turn(struct control *control)
     all->at_ms = UINT64_MAX;
     /* Iterate over a separate list, because a step may end its job. */
     struct list now;
-    list_init(&now);
-    struct list *link = list_first(&all->jobs);
-    while (link != NULL) {
-        list_remove(link);
-        list_append(&now, link);
-        link = list_first(&all->jobs);
-    }
-    link = list_first(&now);
+    list_take_all(&now, &all->jobs);
+    struct list *link = list_first(&now);
     while (link != NULL) {
         list_remove(link);
         list_append(&all->jobs, link);

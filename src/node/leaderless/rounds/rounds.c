@@ -671,14 +671,8 @@ void rounds_turn(struct leaderless_shards *shards)
     }
     /* The list is detached first, because a round that still waits joins it again. */
     struct list due;
-    list_init(&due);
-    struct list *link = list_first(&rounds->open);
-    while (link != NULL) {
-        list_remove(link);
-        list_append(&due, link);
-        link = list_first(&rounds->open);
-    }
-    link = list_first(&due);
+    list_take_all(&due, &rounds->open);
+    struct list *link = list_first(&due);
     while (link != NULL) {
         list_remove(link);
         list_append(&rounds->open, link);

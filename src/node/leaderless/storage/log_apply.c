@@ -335,14 +335,8 @@ void leaderless_shards_log_done(struct leaderless_shards *shards)
     shards->apply_at_ms = UINT64_MAX;
     shards->applies_pages = false;
     struct list waiting;
-    list_init(&waiting);
-    struct list *link = list_first(&shards->logging);
-    while (link != NULL) {
-        list_remove(link);
-        list_append(&waiting, link);
-        link = list_first(&shards->logging);
-    }
-    link = list_first(&waiting);
+    list_take_all(&waiting, &shards->logging);
+    struct list *link = list_first(&waiting);
     while (link != NULL) {
         struct leaderless_replica *replica = LIST_ITEM(link, struct leaderless_replica, log_link);
         list_remove(link);

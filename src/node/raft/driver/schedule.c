@@ -51,14 +51,8 @@ void schedule_log_done(struct groups *groups)
 {
     /* Replicas that wait for a later log write are visited in vain, but there are few of them. */
     struct list waiting;
-    list_init(&waiting);
-    struct list *link = list_first(&groups->saving);
-    while (link != NULL) {
-        list_remove(link);
-        list_append(&waiting, link);
-        link = list_first(&groups->saving);
-    }
-    link = list_first(&waiting);
+    list_take_all(&waiting, &groups->saving);
+    struct list *link = list_first(&waiting);
     while (link != NULL) {
         list_remove(link);
         list_append(&groups->saving, link);

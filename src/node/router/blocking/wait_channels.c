@@ -134,12 +134,7 @@ node_id channel_leader_of_read(const struct router *router, const struct node_re
 static void each_idle_waiter(struct wait_channel *channel, void (*act)(struct waiter *waiter))
 {
     struct list pending;
-    list_init(&pending);
-    while (!list_is_empty(&channel->waiters)) {
-        struct list *link = channel->waiters.next;
-        list_remove(link);
-        list_append(&pending, link);
-    }
+    list_take_all(&pending, &channel->waiters);
     while (!list_is_empty(&pending)) {
         struct waiter *waiter = waiter_at(pending.next);
         list_remove(&waiter->link);

@@ -605,12 +605,7 @@ void waiters_place(struct router *router)
     /* Detach the list first: a waiter that is refused at once goes to the end of the same list. */
     struct list *unplaced = &waits_of(router)->unplaced;
     struct list due;
-    list_init(&due);
-    while (!list_is_empty(unplaced)) {
-        struct list *link = unplaced->next;
-        list_remove(link);
-        list_append(&due, link);
-    }
+    list_take_all(&due, unplaced);
     while (!list_is_empty(&due)) {
         struct waiter *waiter = LIST_ITEM(due.next, struct waiter, link);
         list_remove(&waiter->link);

@@ -372,15 +372,9 @@ void requests_resume_due(struct router *router, struct replica *replica)
     }
     /* Detach the list first: a read that must wait again is appended to it. */
     struct list moved;
-    list_init(&moved);
-    struct list *link = list_first(&replica->requests->due_reads);
-    while (link != NULL) {
-        list_remove(link);
-        list_append(&moved, link);
-        link = list_first(&replica->requests->due_reads);
-    }
+    list_take_all(&moved, &replica->requests->due_reads);
     const uint64_t clock_ms = time_tick_clock_ms(router, replica);
-    link = list_first(&moved);
+    struct list *link = list_first(&moved);
     while (link != NULL) {
         struct node_request *request = request_at(link);
         list_remove(link);

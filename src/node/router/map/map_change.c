@@ -223,14 +223,8 @@ void map_change_turn(struct router *router)
     }
     /* Detach the list first: changes that fail again wait for a later turn. */
     struct list due;
-    list_init(&due);
-    struct list *link = list_first(&router->map_changes->retries);
-    while (link != NULL) {
-        list_remove(link);
-        list_append(&due, link);
-        link = list_first(&router->map_changes->retries);
-    }
-    link = list_first(&due);
+    list_take_all(&due, &router->map_changes->retries);
+    struct list *link = list_first(&due);
     while (link != NULL) {
         struct map_change *change = LIST_ITEM(link, struct map_change, link);
         list_remove(link);
