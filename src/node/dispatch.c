@@ -38,14 +38,12 @@
 #include "node/node.h"
 #include "node/raft/apply/memory_limits.h"
 #include "node/raft/checksum/checksum.h"
-#include "node/raft/checksum/quarantine.h"
 #include "node/raft/driver/driver.h"
 #include "node/raft/eviction/usage_reports.h"
 #include "node/raft/eviction/victims.h"
 #include "node/raft/leader_notices.h"
 #include "node/raft/liveness.h"
 #include "node/raft/log/archive_holds.h"
-#include "node/raft/replica.h"
 #include "node/raft/retention/retention.h"
 #include "node/raft/rollback_driver.h"
 #include "node/raft/snapshot/snapshot.h"
@@ -57,7 +55,6 @@
 #include "node/router/forward/outcome_lookup.h"
 #include "node/router/key_stats/hit_counts.h"
 #include "node/router/lifecycle.h"
-#include "node/router/request/requests.h"
 
 /* Records the sender's incarnation. Returns false if the message is from an earlier incarnation. */
 static bool note_incarnation(struct node *node, node_id from, const struct peer_header *header)

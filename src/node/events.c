@@ -19,8 +19,6 @@
 #include "node/router/lifecycle.h"
 #include "node/router/read/async_read.h"
 #include "node/router/read/delete_prefetch.h"
-#include "node/router/request/attached_reads.h"
-#include "node/router/request/requests.h"
 
 static void peer_added(struct peer *peer)
 {

@@ -13,7 +13,6 @@
 #include "node/control/membership/master_driver.h"
 #include "node/control/membership/policy.h"
 #include "node/events.h"
-#include "node/groups/groups.h"
 #include "node/leaderless/rounds/retry.h"
 #include "node/leaderless/shards.h"
 #include "node/links/peers.h"
@@ -22,7 +21,6 @@
 #include "node/raft/snapshot/snapshot.h"
 #include "node/router/lifecycle.h"
 #include "node/router/map/map_change.h"
-#include "node/router/request/requests.h"
 #include "node/router/scan/scan_snapshot.h"
 
 int node_start(const struct node_options *options,

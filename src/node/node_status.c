@@ -1,8 +1,6 @@
 #include "node/node_status.h"
 
-#include "base/check.h"
 #include "node/context/context.h"
-#include "node/control/membership/join/joining.h"
 #include "node/control/membership/membership.h"
 #include "node/groups/groups.h"
 #include "node/leaderless/time/clock_driver.h"

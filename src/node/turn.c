@@ -32,7 +32,6 @@
 #include "node/control/rebalance/reconfiguration.h"
 #include "node/control/rebalance/resharding.h"
 #include "node/groups/disk_space.h"
-#include "node/groups/groups.h"
 #include "node/leaderless/hints/hints.h"
 #include "node/leaderless/inspect/replica_status.h"
 #include "node/leaderless/rounds/retry.h"
@@ -73,7 +72,6 @@
 #include "node/router/request/pipeline_lanes.h"
 #include "node/router/request/requests.h"
 #include "node/router/scan/scan_snapshot.h"
-#include "node/router/scripts/long_scripts.h"
 #include "node/router/scripts/scripting.h"
 
 /* Starts the groups from an empty log, once the first cluster map has been stored. */

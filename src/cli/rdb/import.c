@@ -1,7 +1,6 @@
 #include "cli/rdb/import.h"
 
 #include "base/err.h"
-#include "cli/connect/resp_connection.h"
 #include "cli/import/import.h"
 #include "cli/import/state.h"
 #include "cli/rdb/loader.h"

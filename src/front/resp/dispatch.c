@@ -5,7 +5,6 @@
 #include "base/mark.h"
 #include "base/os/heap.h"
 #include "db/reply.h"
-#include "db/transaction.h"
 #include "front/acl/resp_access.h"
 #include "front/pubsub/inbox.h"
 #include "front/request_level.h"

@@ -12,7 +12,6 @@
 #include "node/router/dispatch/dispatch.h"
 #include "node/router/engine/raft_engine.h"
 #include "node/router/forward/forwarding.h"
-#include "node/router/forward/large_replies.h"
 #include "node/router/key_stats/key_stats.h"
 #include "node/router/long_runs/long_runs.h"
 #include "node/router/map/map_change.h"

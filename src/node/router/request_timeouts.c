@@ -3,7 +3,6 @@
 #include "node/context/context.h"
 #include "node/groups/groups.h"
 #include "node/raft/eviction/write_gate.h"
-#include "node/raft/replica.h"
 #include "node/raft/stall_keepalive.h"
 #include "node/router/blocking/blocking.h"
 #include "node/router/cross_shard/adapter.h"

@@ -4,7 +4,6 @@
 #include "base/os/clock.h"
 #include "base/os/heap.h"
 #include "base/os/log.h"
-#include "core/cluster/processes.h"
 #include "node/context/data_version.h"
 #include "node/context/view.h"
 #include "node/control/map/removal.h"

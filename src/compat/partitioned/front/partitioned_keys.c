@@ -16,7 +16,6 @@
  * Clients wait 1 s. Each stage is one node request, which the node retries on another replica if
  * needed.
  */
-#include "base/check.h"
 #include "base/min_max.h"
 #include "base/os/heap.h"
 #include "compat/common/front/view.h"

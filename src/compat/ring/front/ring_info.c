@@ -6,7 +6,6 @@
  */
 #include "base/err.h"
 #include "base/os/binary_text.h"
-#include "base/os/heap.h"
 #include "compat/ring/front/ring.h"
 #include "compat/ring/front/ring_record.h"
 #include "compat/ring/front/ring_session.h"

@@ -19,7 +19,6 @@
 #include "node/links/upgrade.h"
 #include "node/raft/apply/reply_cache.h"
 #include "node/raft/driver/driver.h"
-#include "node/raft/replica.h"
 #include "node/raft/rollback_driver.h"
 #include "node/router/lifecycle.h"
 #include "node/router/request/requests.h"

@@ -14,7 +14,6 @@
 #include "node/links/upgrade.h"
 #include "node/raft/replica.h"
 #include "node/router/dispatch/dispatch.h"
-#include "node/router/request/requests.h"
 
 struct map_group {
     struct node_request found; /* The request that proposes the first map. */

@@ -9,7 +9,6 @@
 #include "node/groups/disk_space.h"
 #include "node/groups/groups.h"
 #include "node/links/peers.h"
-#include "node/raft/replica.h"
 
 /* NULL while there is no database 0. */
 static const struct cluster_shard *find_shard(const struct control *control)

@@ -5,9 +5,7 @@
 #include "node/context/context.h"
 #include "node/control/rebalance/private.h"
 #include "node/control/state.h"
-#include "node/raft/replica.h"
 #include "node/router/dispatch/dispatch.h"
-#include "node/router/request/requests.h"
 
 #define TIMEOUT_MS 2000
 #define RETRY_MS   50

@@ -16,7 +16,6 @@
 #include "node/links/peers.h"
 #include "node/offline/failover/order_plan.h"
 #include "node/offline/failover/report.h"
-#include "node/raft/replica.h"
 #include "node/raft/rollback_driver.h"
 
 #include <stdio.h>

@@ -7,7 +7,6 @@
 #include "db/reply.h"
 #include "node/context/context.h"
 #include "node/raft/private.h"
-#include "node/raft/replica.h"
 
 /* A page ends with the record that passes this size. */
 #define PAGE_SIZE_FULL ((size_t)4 * 1024 * 1024)

@@ -10,7 +10,6 @@
 #include "node/raft/checksum/checksum_compare.h"
 #include "node/raft/checksum/quarantine.h"
 #include "node/raft/private.h"
-#include "node/raft/replica.h"
 
 /* An unanswered result is resent at doubling intervals, and finally given up: without a majority
  * the leader never answers. */

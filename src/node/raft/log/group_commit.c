@@ -3,7 +3,6 @@
 #include "node/context/context.h"
 #include "node/raft/log/append_batching.h"
 #include "node/raft/private.h"
-#include "node/raft/replica.h"
 
 /* A single client has no other writes to wait for. */
 #define ANSWERED_MIN 2

@@ -1,7 +1,6 @@
 #include "node/router/blocking/consumer_registration.h"
 
 #include "base/os/heap.h"
-#include "node/context/context.h"
 #include "node/router/dispatch/dispatch.h"
 #include "node/router/request/router_state.h"
 

@@ -3,7 +3,6 @@
 #include "base/inline.h"
 #include "base/mark.h"
 #include "node/context/context.h"
-#include "node/groups/groups.h"
 #include "node/raft/liveness.h"
 #include "node/raft/replica.h"
 #include "node/router/engine/raft_engine.h"

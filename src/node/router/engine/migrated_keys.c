@@ -3,7 +3,6 @@
 #include "db/reply.h"
 #include "node/context/context.h"
 #include "node/links/peers.h"
-#include "node/raft/replica.h"
 #include "node/router/engine/raft_engine.h"
 #include "node/router/key_stats/key_stats.h"
 #include "node/router/request/moved_keys.h"

@@ -9,7 +9,6 @@
 #include "node/router/forward/check_message.h"
 #include "node/router/forward/forwarding.h"
 #include "node/router/forward/large_replies.h"
-#include "node/router/forward/outcome_lookup.h"
 #include "node/router/request/origin.h"
 #include "node/router/request/router_state.h"
 

@@ -20,7 +20,6 @@
 #include "base/mark.h"
 #include "base/os/heap.h"
 #include "core/raft/shortcuts.h"
-#include "db/reply.h"
 #include "node/context/context.h"
 #include "node/context/payload.h"
 #include "node/groups/groups.h"

@@ -4,7 +4,6 @@
 #include "base/check.h"
 #include "base/inline.h"
 #include "base/mark.h"
-#include "node/context/context.h"
 #include "node/groups/groups.h"
 #include "node/router/forward/forward_check.h"
 #include "node/router/forward/forwarding.h"

@@ -14,7 +14,6 @@
 #include "node/links/cluster_clock.h"
 #include "node/raft/replica.h"
 #include "node/raft/shard_clock.h"
-#include "node/router/request/requests.h"
 #include "node/router/request/router_state.h"
 
 #define TICK_EVERY_MS 100

@@ -5,7 +5,6 @@
 #include "db/reply.h"
 #include "node/context/context.h"
 #include "node/groups/groups.h"
-#include "node/raft/replica.h"
 #include "node/router/request/requests.h"
 #include "node/router/request/router_state.h"
 

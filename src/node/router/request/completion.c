@@ -7,7 +7,6 @@
 #include "base/inline.h"
 #include "base/mark.h"
 #include "db/reply.h"
-#include "node/context/context.h"
 #include "node/context/payload.h"
 #include "node/router/request/causality.h"
 #include "node/router/request/pipeline_lanes.h"

@@ -2,7 +2,6 @@
 
 #include "base/inline.h"
 #include "node/context/payload.h"
-#include "node/groups/groups.h"
 #include "node/router/request/router_state.h"
 
 void request_hand_over(struct router *router, struct node_request *request, enum dispatch_step step)

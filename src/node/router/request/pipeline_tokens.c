@@ -5,7 +5,6 @@
  * them on whichever replica takes it. */
 #include "base/inline.h"
 #include "base/os/heap.h"
-#include "node/context/context.h"
 #include "node/router/request/pipeline_private.h"
 
 void pipeline_update_token(struct router *router, struct node_request *request, bool was_held)

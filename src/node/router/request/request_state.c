@@ -1,7 +1,6 @@
 #include "node/router/request/request_state.h"
 
 #include "base/check.h"
-#include "node/context/context.h"
 #include "node/groups/groups.h"
 #include "node/router/request/origin.h"
 #include "node/router/request/router_state.h"

@@ -1,6 +1,5 @@
 #include "node/router/request/results.h"
 
-#include "node/context/context.h"
 #include "node/router/request/router_state.h"
 
 bool results_have_room(const struct router *router)

@@ -13,7 +13,6 @@
 #include "db/eviction/candidate_scan.h"
 #include "node/background/bulk_scan.h"
 #include "node/context/context.h"
-#include "node/raft/replica.h"
 #include "node/router/key_stats/top_keys.h"
 #include "node/router/read/time_tick.h"
 #include "node/router/request/requests.h"

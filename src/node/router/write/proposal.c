@@ -6,7 +6,6 @@
 #include "base/mark.h"
 #include "db/cross_shard/locks.h"
 #include "db/machine/request_ids/id_window.h"
-#include "node/context/context.h"
 #include "node/router/forward/forwarding.h"
 #include "node/router/request/results.h"
 #include "node/router/request/router_state.h"
