@@ -132,6 +132,15 @@ static void append_name(struct buf *out, const struct http_input *input)
     buf_append(out, input->name);
 }
 
+/* The name comes from the client, so everything but letters, digits and "-._%" is
+ * percent-encoded. */
+static void append_unknown(struct buf *out, struct bytes name)
+{
+    const size_t size = name.size < IGNORED_SIZE_MAX ? name.size : IGNORED_SIZE_MAX;
+    percent_encode(out, bytes_of(name.data, size), "-._%");
+    buf_append_text(out, name.size > IGNORED_SIZE_MAX ? "..." : "");
+}
+
 static void append_declared(struct buf *out, uint64_t declared)
 {
     const char *separator = "; it takes ";
@@ -167,23 +176,30 @@ static const char *why_not(const struct check *check, const struct sent *sent, s
 static bool check_sent(struct check *check, const struct sent *sent)
 {
     const size_t id = find_input(check, sent);
-    if (id == HTTP_INPUT_COUNT) {
+    const bool is_known = id < HTTP_INPUT_COUNT;
+    const bool is_read = check->http->is_head || check->http->request.method == HTTP_METHOD_GET;
+    if (!is_known && (is_read || sent->is_header)) {
         if (check->ignored_count < IGNORED_COUNT_MAX) {
             check->ignored[check->ignored_count] = sent->name;
         }
         check->ignored_count++;
         return true;
     }
-    const bool is_declared = (check->declared >> id & 1) != 0;
+    const bool is_declared = is_known && (check->declared >> id & 1) != 0;
     const char *why = is_declared ? why_not(check, sent, id) : " does not apply to this request";
-    if (why == NULL) {
+    if (is_declared && why == NULL) {
         check->found |= UINT64_C(1) << id;
         check->values[id] = sent->value;
         return true;
     }
     struct buf message = {0};
     buf_append_text(&message, "nothing was done: ");
-    append_name(&message, &inputs[id]);
+    if (is_known) {
+        append_name(&message, &inputs[id]);
+    } else {
+        buf_append_text(&message, "the unknown parameter ?");
+        append_unknown(&message, sent->name);
+    }
     buf_append_text(&message, why);
     append_declared(&message, is_declared ? 0 : check->declared);
     buf_append(&message, bytes_of("", 1));
@@ -258,21 +274,12 @@ static bool check_body(const struct check *check)
 
 /* ---- unknown names ---- */
 
-/* The name comes from the client, so everything but letters, digits and "-._%" is
- * percent-encoded. */
-static void append_ignored(struct buf *out, struct bytes name)
-{
-    const size_t size = name.size < IGNORED_SIZE_MAX ? name.size : IGNORED_SIZE_MAX;
-    percent_encode(out, bytes_of(name.data, size), "-._%");
-    buf_append_text(out, name.size > IGNORED_SIZE_MAX ? "..." : "");
-}
-
 static void report_ignored(const struct check *check)
 {
     struct buf *out = &check->http->headers;
     for (size_t i = 0; i < check->ignored_count && i < IGNORED_COUNT_MAX; i++) {
         buf_append_text(out, i == 0 ? "Quorate-Ignored: " : ", ");
-        append_ignored(out, check->ignored[i]);
+        append_unknown(out, check->ignored[i]);
     }
     buf_append_text(out, check->ignored_count > IGNORED_COUNT_MAX ? ", ...\r\n" : "\r\n");
 }

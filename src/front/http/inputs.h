@@ -5,8 +5,9 @@
  *
  * Each route declares a set of inputs (routes.h). A name that is known here, in any letter case, is
  * refused unless the route declares it and it is spelled exactly as the handler looks it up. So no
- * handler can silently ignore a TTL or a condition. An unknown name is accepted, and reported in
- * the response header Quorate-Ignored.
+ * handler can silently ignore a TTL or a condition. An unknown parameter may be meant as one, so
+ * only GET and HEAD accept it. They report it in the response header Quorate-Ignored, as every
+ * method does for an unknown header, which a proxy may have added.
  */
 #ifndef Q_FRONT_HTTP_INPUTS_H
 #define Q_FRONT_HTTP_INPUTS_H

@@ -50,6 +50,11 @@ def refused():
             ("If-Match", "POST", "", {**JSON, "If-Match": '"1.0"'}, PUT),
             ("atomic", "POST", "?atomic=true", JSON, PUT),
             ("Quorate-Level", "PUT", "/k", {"Quorate-Level": "all"}, "x"),
+            ("nx", "PUT", "/k?nx=1", {}, "x"),
+            ("ex", "PUT", "/k?ttl=90000&ex=10", {}, "x"),
+            ("dry-run", "DELETE", "/k?dry-run"),
+            ("max", "POST", "/k?increment=1&max=41", BYTES),
+            ("nx", "POST", "?nx=1", JSON, PUT),
             ("inspect", "GET", "/k?inspect=perhaps")):
         status, _, body = ask(*request)
         error = json.loads(body)
@@ -73,10 +78,15 @@ def bodies():
     equal(ask("PUT", "/k", {"Content-Encoding": "identity"}, b"41")[0], 200)
 
 
-@case("unknown names are accepted and named; general headers are not named")
+@case("unknown headers, and a read's unknown parameters, are named; general headers are not")
 def unknown():
-    status, told, _ = ask("PUT", "/k?ttl_ms=500&a%0d%0a<b>", {"X-Trace": "1"}, b"41")
-    equal((status, told.get("Quorate-Ignored")), (200, "ttl_ms, a%0d%0a%3Cb%3E, X-Trace"))
+    for method in ("GET", "HEAD"):
+        status, told, _ = ask(method, "/k?ttl_ms=500&a%0d%0a<b>", {"X-Trace": "1"})
+        equal((status, told.get("Quorate-Ignored")), (200, "ttl_ms, a%0d%0a%3Cb%3E, X-Trace"))
+    status, told, _ = ask("PUT", "/k?", {"X-Trace": "1"}, b"41")
+    equal((status, told.get("Quorate-Ignored")), (200, "X-Trace"))
+    contains(ask("PUT", "/k?ttl_ms=500", {}, b"x")[2].decode(),
+             "unknown parameter ?ttl_ms does not apply to this request; it takes ?level")
     status, told, body = ask("GET", "/k?inspect=0", {"User-Agent": "x", "X-Forwarded-For": "y",
                                                      "Idempotency-Key": "1700000000000-read"})
     equal((status, told.get("Quorate-Ignored"), body), (200, None, b"41"))
