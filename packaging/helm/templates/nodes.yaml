@@ -35,6 +35,8 @@ spec:
         - topologyKey: topology.kubernetes.io/zone
           maxSkew: 1
           whenUnsatisfiable: DoNotSchedule
+          # A zone whose machines take no pod, such as one with only a control plane, does not count.
+          nodeTaintsPolicy: Honor
           labelSelector:
             matchLabels: {app.kubernetes.io/name: {{ $name }}}
       {{- end }}

@@ -157,6 +157,14 @@ def no_zone():
     expect(code != 0 and "PodTopologyLabelsAdmission" in err, err)
 
 
+@case("a zone whose machines are all tainted, as for a control plane, does not keep pods pending")
+def witness_zone():
+    pod = pod_of(render("{zones: true, replicas: 4}")["StatefulSet", "quorate"])
+    [spread] = pod["topologySpreadConstraints"]
+    equal([spread.get(key) for key in ("nodeTaintsPolicy", "maxSkew", "whenUnsatisfiable")],
+          ["Honor", 1, "DoNotSchedule"])
+
+
 def pods_of(objects):
     owners = [each["spec"].get("jobTemplate", each) for (kind, _), each in objects.items()
               if kind in ("StatefulSet", "Deployment", "Job", "CronJob")]
