@@ -5,6 +5,7 @@
 #include "base/os/log.h"
 
 #include <inttypes.h>
+#include <stdio.h>
 #include <sys/stat.h>
 
 /* A failed load is retried, because a certificate that is not valid yet becomes valid without a
@@ -90,18 +91,28 @@ const struct tls_policy *certificates_for_clients(const struct certificates *cer
     return certificates->clients.context != NULL ? &certificates->clients : NULL;
 }
 
+static struct certificate_expiry expiry_of_ca(const char *name, const struct tls_expiry *expiry)
+{
+    struct certificate_expiry ca = {.name = name, .unix_s = expiry->ca};
+    (void)snprintf(ca.subject, sizeof ca.subject, "%s", expiry->ca_name);
+    return ca;
+}
+
 size_t certificates_expiries(const struct certificates *certificates,
                              struct certificate_expiry out[CERTIFICATE_EXPIRIES_MAX])
 {
     size_t count = 0;
     if (certificates->peers.context != NULL) {
         const struct tls_expiry expiry = tls_context_expiry(certificates->peers.context);
-        out[count++] = (struct certificate_expiry){"node", expiry.own};
-        out[count++] = (struct certificate_expiry){"ca", expiry.ca};
+        out[count++] = (struct certificate_expiry){"node", expiry.own, ""};
+        out[count++] = expiry_of_ca("ca", &expiry);
     }
     if (certificates->clients.context != certificates->peers.context) {
-        out[count++] = (struct certificate_expiry){
-            "serving", tls_context_expiry(certificates->clients.context).own};
+        const struct tls_expiry expiry = tls_context_expiry(certificates->clients.context);
+        out[count++] = (struct certificate_expiry){"serving", expiry.own, ""};
+        if (expiry.ca_name[0] != '\0') {
+            out[count++] = expiry_of_ca("serving_ca", &expiry);
+        }
     }
     return count;
 }
@@ -146,7 +157,11 @@ static void warn_of_expiry(const struct certificates *certificates)
     const size_t count = certificates_expiries(certificates, expiries);
     for (size_t i = 0; i < count; i++) {
         const int64_t days = days_until(expiries[i].unix_s);
-        if (days < WARN_AHEAD_DAYS) {
+        if (days < WARN_AHEAD_DAYS && expiries[i].subject[0] != '\0') {
+            log_event(LOG_WARN, "tls_expiring",
+                      "certificate=%s days_left=%" PRId64 " subject=\"%s\"", expiries[i].name, days,
+                      expiries[i].subject);
+        } else if (days < WARN_AHEAD_DAYS) {
             log_event(LOG_WARN, "tls_expiring", "certificate=%s days_left=%" PRId64,
                       expiries[i].name, days);
         }

@@ -33,14 +33,16 @@ void certificates_close(struct certificates *certificates);
 const struct tls_policy *certificates_for_peers(const struct certificates *certificates);
 const struct tls_policy *certificates_for_clients(const struct certificates *certificates);
 
-/* An expiry time. `name` is "node" (the node certificate), "ca" (the first of its CAs to expire) or
- * "serving" (the certificate shown to clients). */
+/* An expiry time. `name` is "node" (the node certificate), "ca" (the first of its CAs to expire),
+ * "serving" (the certificate shown to clients) or "serving_ca" (the first in its chain to expire).
+ */
 struct certificate_expiry {
     const char *name;
     int64_t unix_s;
+    char subject[128]; /* Of a CA; else empty. */
 };
 
-#define CERTIFICATE_EXPIRIES_MAX 3
+#define CERTIFICATE_EXPIRIES_MAX 4
 
 /* Lists the expiry times of the certificates in use, and returns their count. */
 size_t certificates_expiries(const struct certificates *certificates,

@@ -36,6 +36,7 @@ struct tls_settings {
 struct tls_expiry {
     int64_t own;
     int64_t ca; /* The earliest expiry among the CAs that this side's certificate depends on. */
+    char ca_name[128]; /* The subject of that CA; empty if the path has only the certificate. */
 };
 
 /* Reads the files, and completes this side's chain with intermediate CAs from `ca`. A context that

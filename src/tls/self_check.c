@@ -11,10 +11,14 @@
 static void note_expiry(struct tls_context *context, const certificate_list *path)
 {
     context->expiry.own = certificate_expiry(sk_X509_value(path, 0));
-    context->expiry.ca = certificate_expiry(sk_X509_value(path, sk_X509_num(path) - 1));
+    context->expiry.ca = context->expiry.own;
     for (int i = 1; i < sk_X509_num(path); i++) {
-        const int64_t expiry = certificate_expiry(sk_X509_value(path, i));
-        context->expiry.ca = expiry < context->expiry.ca ? expiry : context->expiry.ca;
+        const X509 *ca = sk_X509_value(path, i);
+        if (i == 1 || certificate_expiry(ca) < context->expiry.ca) {
+            context->expiry.ca = certificate_expiry(ca);
+            (void)X509_NAME_oneline(X509_get_subject_name(ca), context->expiry.ca_name,
+                                    sizeof context->expiry.ca_name);
+        }
     }
 }
 
@@ -68,7 +72,17 @@ static bool check_node(struct tls_context *context,
     return true;
 }
 
-/* Which CAs clients trust is unknown here, so this checks only the dates and the purpose. */
+/* A client ignores the part of a chain above the CA that it trusts, such as a cross-signed copy of
+ * its root. So the dates of a CA do not show that the chain is unusable. */
+static int forgive_dates_of_cas(int is_valid, X509_STORE_CTX *check)
+{
+    const int fault = X509_STORE_CTX_get_error(check);
+    return is_valid != 0 ||
+           (X509_STORE_CTX_get_error_depth(check) > 0 &&
+            (fault == X509_V_ERR_CERT_HAS_EXPIRED || fault == X509_V_ERR_CERT_NOT_YET_VALID));
+}
+
+/* Which CAs clients trust is unknown here, so the certificate itself is the one that is trusted. */
 static bool check_serving(struct tls_context *context,
                           const struct tls_settings *settings,
                           char *error,
@@ -78,6 +92,7 @@ static bool check_serving(struct tls_context *context,
     int result = X509_V_ERR_OUT_OF_MEM;
     if (itself != NULL && X509_STORE_set_flags(itself, X509_V_FLAG_PARTIAL_CHAIN) == 1 &&
         X509_STORE_add_cert(itself, SSL_CTX_get0_certificate(context->ssl)) == 1) {
+        X509_STORE_set_verify_cb(itself, forgive_dates_of_cas);
         result = verify_own(context, itself, X509_PURPOSE_SSL_SERVER);
     }
     X509_STORE_free(itself);

@@ -30,8 +30,8 @@ static void print_expiries(const struct certificates *certificates, struct buf *
 {
     const char *name = "quorate_tls_expiry_timestamp_seconds";
     metrics_family(out, name, "gauge",
-                   "When the node's certificate, the first of the CAs above it, and the serving "
-                   "certificate expire.");
+                   "When the node's certificate, the serving certificate, and the first of the CAs "
+                   "above each expire.");
     struct certificate_expiry expiries[CERTIFICATE_EXPIRIES_MAX];
     const size_t count = certificates_expiries(certificates, expiries);
     for (size_t i = 0; i < count; i++) {

@@ -71,6 +71,41 @@ def serving_certificate():
         contains(out, "its serving certificate expires in 4 days")
 
 
+def reissue(authority, name, issuer, days):
+    """Another certificate for the name and key of a CA."""
+    cert, key = authority.pair(name)
+    request, settings, copy = (new_directory() / file for file in ("request", "settings", "copy"))
+    settings.write_text(INTERMEDIATE + "\n")
+    must("openssl", "x509", "-x509toreq", "-in", cert, "-signkey", key, "-out", request)
+    must("openssl", "x509", "-req", "-in", request, "-CA", authority.pair(issuer)[0], "-CAkey",
+         authority.pair(issuer)[1], "-days", days, "-extfile", settings, "-out", copy)
+    return copy
+
+
+@case("an expired cross-signed root does not stop a start, and each CA of a chain is warned of")
+def chain_expiry():
+    def days_left(name):
+        end = one.metric(1, f'quorate_tls_expiry_timestamp_seconds{{certificate="{name}"}}')
+        return round((end - time.time()) / 86400)
+    public.openssl("older", INTERMEDIATE, issuer=None)
+    flags = install("crossed")
+    chain, leaf, lower = flags[1], public.pair("crossed")[0], public.pair("lower")[0]
+    replace(chain, chain, reissue(public, "ca", "older", -1))
+    with TlsServe(1, context(public.ca), flags) as one:
+        one.start_all()
+        wait_until(lambda: 'certificate=serving_ca days_left=-1 subject="/CN=ca"' in one.log(1), 10,
+                   "a warning of the copy")
+        replace(chain, leaf, lower, reissue(public, "upper", "ca", 3))
+        wait_until(lambda: 'subject="/CN=upper"' in one.log(1), 10, "a warning of the intermediate")
+        wait_until(lambda: days_left("serving_ca") == 3, 10, "the metric")
+        equal(days_left("serving"), 30)
+        out = run([QUORATE, "doctor", "--url", f"https://127.0.0.1:{one.http(1)}"],
+                  env={"SSL_CERT_FILE": str(public.ca)})[1]
+        contains(out, "its serving chain's CA expires in ")
+    replace(chain, public.openssl("lapsed", SERVER, issuer="lower", days=-1)[0], lower)
+    contains(check_config(*flags[:3], public.pair("lapsed")[1])[1], "certificate has expired")
+
+
 @case("a single node needs only a serving certificate, and checks clients against tls-ca")
 def serving_alone():
     flags = install("alone")

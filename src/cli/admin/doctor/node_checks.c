@@ -223,8 +223,13 @@ static void check_tls(struct doctor *doctor, int64_t node, const struct doctor_p
     const double ca = metric(page, "quorate_tls_expiry_timestamp_seconds{certificate=\"ca\"}");
     const double serving =
         metric(page, "quorate_tls_expiry_timestamp_seconds{certificate=\"serving\"}");
+    const double serving_ca =
+        metric(page, "quorate_tls_expiry_timestamp_seconds{certificate=\"serving_ca\"}");
     if (own >= 0) {
         check_expiry(doctor, node, own < ca ? "certificate" : "CA", fmin(own, ca));
+    }
+    if (serving_ca >= 0 && serving_ca < serving) {
+        check_expiry(doctor, node, "serving chain's CA", serving_ca);
     }
     if (serving >= 0) {
         check_expiry(doctor, node, "serving certificate", serving);
