@@ -336,6 +336,9 @@ int serve_main(int argc, char *const *argv, char *const *environment)
     }
     if (!config_from_options(&options, &config, error, sizeof error)) {
         (void)fprintf(stderr, "quorate serve: %s\n", error);
+        const bool only_checks =
+            options_switch(&options, "check-config") || options_switch(&options, "print-config");
+        code = config.failure_may_pass && !only_checks ? EXIT_TRY_AGAIN : EXIT_USAGE;
         goto out;
     }
     unused_settings_warn(&options);

@@ -447,7 +447,6 @@ def bad_flags():
         config = other.directory / "quorate.conf"
         for words, part in (((), ""), (("fly",), "fly"), (("serve", "--nope", "1"), "--nope"),
                             (("serve", "--listen"), "--listen"), (("serve", "extra"), "extra"),
-                            (("serve", "--listen", "nowhere"), "nowhere"),
                             (("serve", "--listen", "127.0.0.1:99999"), "99999"),
                             (("serve", "--heartbeat-ms", "x"), "heartbeat-ms"),
                             (("serve", "--heartbeat-ms", "0"), "heartbeat-ms"),

@@ -170,10 +170,16 @@ static bool read_contacts(const struct options *options,
     return true;
 }
 
-static bool can_listen(const char *name, const struct address *address, char *error, size_t size)
+/* Any failure may pass: a resolver that has no network yet can also deny that a name exists. */
+static bool resolve(struct config *config,
+                    const char *name,
+                    const struct address *address,
+                    struct sockaddr_storage *out_where,
+                    char *error,
+                    size_t size)
 {
-    struct sockaddr_storage where;
-    if (!address_resolve(address, &where)) {
+    if (!address_resolve(address, out_where)) {
+        config->failure_may_pass = true;
         (void)snprintf(error, size, "%s: no such host: %.200s", name, address->host);
         return false;
     }
@@ -183,13 +189,14 @@ static bool can_listen(const char *name, const struct address *address, char *er
 /* Refuses an address that other hosts can reach unless it is protected. Without TLS, anyone who can
  * eavesdrop or reach the peer port controls the data, even if passwords are set. */
 static bool check_address(const struct options *options,
+                          struct config *config,
                           const char *name,
                           const struct address *address,
                           char *error,
                           size_t size)
 {
     struct sockaddr_storage where;
-    if (!can_listen(name, address, error, size) || !address_resolve(address, &where)) {
+    if (!resolve(config, name, address, &where, error, size)) {
         return false;
     }
     const char *missing = tls_config_exposure(options, strcmp(name, "peer") == 0);
@@ -204,6 +211,7 @@ static bool check_address(const struct options *options,
 }
 
 static bool check_exposure(const struct options *options,
+                           struct config *config,
                            const char *name,
                            struct address *out_address,
                            char *error,
@@ -214,7 +222,7 @@ static bool check_exposure(const struct options *options,
         (void)snprintf(error, size, "%s: not an address HOST:PORT: %.200s", name, text);
         return false;
     }
-    return check_address(options, name, out_address, error, size);
+    return check_address(options, config, name, out_address, error, size);
 }
 
 static bool read_listeners(const struct options *options,
@@ -234,7 +242,7 @@ static bool read_listeners(const struct options *options,
     struct http_addresses http = {0};
     (void)address_parse(config->node.self, &own); /* Validated by read_cluster. */
     config->has_default_shards = !options_is_given(options, "shards");
-    if (!check_exposure(options, "listen", &default_listen, error, size) ||
+    if (!check_exposure(options, config, "listen", &default_listen, error, size) ||
         !listeners_from_options(options, own.host, config->listeners, &config->listener_count,
                                 &http, (struct option_error){error, size})) {
         return false;
@@ -244,7 +252,7 @@ static bool read_listeners(const struct options *options,
     for (size_t i = 1; i < config->listener_count; i++) {
         char name[LISTENER_NAME_SIZE + 16];
         (void)snprintf(name, sizeof name, "listener '%s'", config->listeners[i].name);
-        if (!check_address(options, name, &config->listeners[i].listen, error, size)) {
+        if (!check_address(options, config, name, &config->listeners[i].listen, error, size)) {
             return false;
         }
     }
@@ -266,7 +274,7 @@ static bool read_native_http(const struct options *options,
                                               .name = LISTENER_HTTP,
                                               .kind = SESSION_HTTP,
                                               .dialect = &http_native};
-    if (!check_exposure(options, "http", &listener->listen, error, size)) {
+    if (!check_exposure(options, config, "http", &listener->listen, error, size)) {
         return false;
     }
     struct address own = {0};
@@ -305,8 +313,9 @@ static bool read_profile_ports(const struct options *options,
     if (profile->tune != NULL) {
         profile->tune(&config->node);
     }
-    return can_listen(profile->name, &listener->listen, error, size) &&
-           can_listen("peer", &config->peer, error, size);
+    struct sockaddr_storage where;
+    return resolve(config, profile->name, &listener->listen, &where, error, size) &&
+           resolve(config, "peer", &config->peer, &where, error, size);
 }
 
 /* The longest leader lease (for --lease-reads) that does not delay an election. */
@@ -398,6 +407,23 @@ static void read_disk(const struct options *options, struct config *config)
     config->heals_damage = options_switch(options, "heal-damage");
 }
 
+/* Any failure may pass: a file may be late or half written, and the clock may not be set yet. */
+static bool check_tls_files(struct config *config, char *error, size_t size)
+{
+    char reason[700];
+    struct tls_context *for_peers = NULL;
+    struct tls_context *for_clients = NULL;
+    if (config->tls.is_on &&
+        !tls_config_load(&config->tls, &for_peers, &for_clients, reason, sizeof reason)) {
+        (void)snprintf(error, size, "tls: %s", reason);
+        config->failure_may_pass = true;
+        return false;
+    }
+    tls_context_release(for_peers);
+    tls_context_release(for_clients);
+    return true;
+}
+
 static bool read_admin_password(struct options *options,
                                 struct config *config,
                                 char *error,
@@ -420,6 +446,7 @@ static bool read_admin_password(struct options *options,
         }
     } else {
         (void)snprintf(error, size, "admin-password-file: %s", reason);
+        config->failure_may_pass = true;
     }
     buf_deinit(&password);
     return is_read;
@@ -459,67 +486,68 @@ static bool read_upgrade_without(const struct options *options,
 }
 
 bool config_from_options(struct options *options,
-                         struct config *out_config,
+                         struct config *config,
                          char *error,
                          size_t error_size)
 {
-    struct config config = {0};
+    *config = (struct config){0};
     const struct profile *profile = NULL;
     struct profile_start start;
     if (!profile_apply(options, &profile, &start, error, error_size)) {
         return false;
     }
     const bool is_log_limited = options_is_given(options, "log-keep-bytes");
-    config.node.log_retain_min = is_log_limited ? 0 : LOG_RETAIN_MIN;
-    if (!memory_budget_plan(options, cgroup_memory_limit(""), &config.memory, error, error_size)) {
+    config->node.log_retain_min = is_log_limited ? 0 : LOG_RETAIN_MIN;
+    if (!memory_budget_plan(options, cgroup_memory_limit(""), &config->memory, error, error_size)) {
         return false;
     }
-    read_numbers(options, &config.node);
-    if (!check_times(&config.node, error, error_size) ||
+    read_numbers(options, &config->node);
+    if (!check_times(&config->node, error, error_size) ||
         !probe_name_check(options_text(options, "probe-socket"), error, error_size) ||
-        !read_cluster(options, &config.node, error, error_size) ||
-        !read_contacts(options, &config.node, error, error_size) ||
-        !tls_config_read(options, config.node.self, &config.tls, error, error_size) ||
-        !read_admin_password(options, &config, error, error_size) ||
-        !read_listeners(options, &config, error, error_size) ||
-        !read_native_http(options, &config, error, error_size)) {
+        !read_cluster(options, &config->node, error, error_size) ||
+        !read_contacts(options, &config->node, error, error_size) ||
+        !tls_config_read(options, config->node.self, &config->tls, error, error_size) ||
+        !check_tls_files(config, error, error_size) ||
+        !read_admin_password(options, config, error, error_size) ||
+        !read_listeners(options, config, error, error_size) ||
+        !read_native_http(options, config, error, error_size)) {
         return false;
     }
-    if (profile != NULL ? !read_profile_ports(options, profile, &start, &config, error, error_size)
-                        : !check_exposure(options, "peer", &config.peer, error, error_size)) {
+    if (profile != NULL
+            ? !read_profile_ports(options, profile, &start, config, error, error_size)
+            : !check_exposure(options, config, "peer", &config->peer, error, error_size)) {
         return false;
     }
-    if (!absolute_path(options_text(options, "data-dir"), config.data_directory,
-                       sizeof config.data_directory)) {
+    if (!absolute_path(options_text(options, "data-dir"), config->data_directory,
+                       sizeof config->data_directory)) {
         (void)snprintf(error, error_size, "data-dir: the path is too long");
         return false;
     }
-    config.connections_max = options_number(options, "clients-max");
-    config.table_memory = options_number(options, "table-memory");
-    read_disk(options, &config);
-    read_founding(options, &config.node);
-    config.client_memory_max = options_number(options, "client-memory-max");
-    config.idle_timeout_ms = (uint32_t)options_number(options, "idle-timeout-ms");
-    config.slow_log_us = options_number(options, "slow-log-us");
-    config.is_insecure = options_switch(options, "insecure");
-    config.skips_auth = options_switch(options, "skip-auth");
-    (void)snprintf(config.probe_socket, sizeof config.probe_socket, "%s",
+    config->connections_max = options_number(options, "clients-max");
+    config->table_memory = options_number(options, "table-memory");
+    read_disk(options, config);
+    read_founding(options, &config->node);
+    config->client_memory_max = options_number(options, "client-memory-max");
+    config->idle_timeout_ms = (uint32_t)options_number(options, "idle-timeout-ms");
+    config->slow_log_us = options_number(options, "slow-log-us");
+    config->is_insecure = options_switch(options, "insecure");
+    config->skips_auth = options_switch(options, "skip-auth");
+    (void)snprintf(config->probe_socket, sizeof config->probe_socket, "%s",
                    options_text(options, "probe-socket"));
-    config.drain_ms = (uint32_t)options_number(options, "drain-ms");
-    config.log_level = config_log_level(options_text(options, "log-level"));
-    config.log_json = strcmp(options_text(options, "log-format"), "json") == 0;
-    config.cell_count = options_number(options, "cells");
+    config->drain_ms = (uint32_t)options_number(options, "drain-ms");
+    config->log_level = config_log_level(options_text(options, "log-level"));
+    config->log_json = strcmp(options_text(options, "log-format"), "json") == 0;
+    config->cell_count = options_number(options, "cells");
     /* With a profile, a request may make the node restart right after its reply. So replies are
      * written at once, not by the send thread. */
-    config.has_send_thread = profile == NULL && options_switch(options, "send-thread");
-    config.gives_up_cells = options_switch(options, "give-up-cells");
-    config.cell_port_step = (uint32_t)options_number(options, "cell-port-step");
-    if (!read_http_hosts(options, &config, error, error_size) ||
-        !read_upgrade_without(options, &config, error, error_size) ||
-        !cell_config_check(&config, error, error_size) ||
-        !address_check(options, &config, error, error_size)) {
+    config->has_send_thread = profile == NULL && options_switch(options, "send-thread");
+    config->gives_up_cells = options_switch(options, "give-up-cells");
+    config->cell_port_step = (uint32_t)options_number(options, "cell-port-step");
+    if (!read_http_hosts(options, config, error, error_size) ||
+        !read_upgrade_without(options, config, error, error_size) ||
+        !cell_config_check(config, error, error_size) ||
+        !address_check(options, config, error, error_size)) {
         return false;
     }
-    *out_config = config;
     return true;
 }

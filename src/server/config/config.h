@@ -14,7 +14,7 @@
 #include "server/config/tls_config.h"
 
 /* Exit codes (docs/reference/cli.md). Those of the tools are in enum cli_exit. */
-enum exit_code { EXIT_OK = 0, EXIT_ERROR = 1, EXIT_USAGE = 2, EXIT_LOCKED = 3 };
+enum exit_code { EXIT_OK = 0, EXIT_ERROR = 1, EXIT_USAGE = 2, EXIT_LOCKED = 3, EXIT_TRY_AGAIN = 7 };
 
 extern const struct option_table serve_options;
 
@@ -69,12 +69,15 @@ struct config {
     int log_level; /* An enum log_level. */
     bool log_json;
     bool has_send_thread;
+    /* config_from_options failed on a host name or a file that a setting names, so the same
+     * settings may work later. */
+    bool failure_may_pass;
 };
 
 /* `options` must be loaded. A profile fills in its own values for settings that were not given.
- * After false, `error` says which settings conflict. */
+ * After false, `error` says what is wrong, and only `failure_may_pass` is valid. */
 bool config_from_options(struct options *options,
-                         struct config *out_config,
+                         struct config *config,
                          char *error,
                          size_t error_size);
 

@@ -91,15 +91,6 @@ bool tls_config_read(const struct options *options,
     memcpy(config.host, own.host, sizeof config.host);
     (void)snprintf(config.peer_names, sizeof config.peer_names, "%s",
                    options_text(options, "tls-peer-names"));
-    char reason[700];
-    struct tls_context *for_peers = NULL;
-    struct tls_context *for_clients = NULL;
-    if (!tls_config_load(&config, &for_peers, &for_clients, reason, sizeof reason)) {
-        (void)snprintf(error, error_size, "tls: %s", reason);
-        return false;
-    }
-    tls_context_release(for_peers);
-    tls_context_release(for_clients);
     *out_config = config;
     return true;
 }

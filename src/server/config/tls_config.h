@@ -22,8 +22,7 @@ struct tls_config {
     char peer_names[OPTION_VALUE_SIZE_MAX];
 };
 
-/* `self` is the advertised peer address. Reads the files too, so that --check-config finds what is
- * wrong with them. False: `error` says what. */
+/* `self` is the advertised peer address. Opens no file. False: `error` says what is wrong. */
 bool tls_config_read(const struct options *options,
                      const char *self,
                      struct tls_config *out_config,

@@ -384,7 +384,7 @@ static bool supervise_children(struct dev *dev)
             }
             report_end(dev, child, status);
             if (!dev->is_ready && !child->was_ready &&
-                (code == EXIT_USAGE || code == EXIT_LOCKED)) {
+                (code == EXIT_USAGE || code == EXIT_LOCKED || code == EXIT_TRY_AGAIN)) {
                 return false;
             }
             dev_child_plan_restart(child, now_ms);
