@@ -1,65 +1,27 @@
 #!/usr/bin/python3
 """`quorate shell`: through a pipe, and at a terminal with editing, completion and history."""
 import os
-import pty
-import select
 import signal
 import stat
+import subprocess
 import time
 
-from harness import (QUORATE, Dev, case, contains, equal, expect, main, new_directory, run,
+from harness import (QUORATE, Dev, case, contains, equal, expect, main, new_directory, resp, run,
                      wait_until)
+from helpers.shell_terminal import Terminal
 
 dev = Dev(3)
 RED = "\x1b[31m(error)\x1b[0m "
 
 
 def piped(text, *words, code=0):
-    got, out, err = run([QUORATE, "shell", f"127.0.0.1:{dev.resp(1)}", *words],
-                        stdin=text.encode())
+    got, out, err = run([QUORATE, "shell", address(), *words], stdin=text.encode())
     equal(got, code, out + err)
     return out
 
 
-class Terminal:
-    """Types, and reads what appears until a prompt does."""
-
-    def __init__(self, home, typed_ahead=b""):
-        self.address = f"127.0.0.1:{dev.resp(1)}"
-        self.pid, self.fd = pty.fork()
-        if self.pid == 0:
-            if typed_ahead:
-                select.select([0], [], [], 20)
-            os.execve(QUORATE, [QUORATE, "shell", self.address],
-                      {"HOME": str(home), "TERM": "xterm", "PATH": "/usr/bin:/bin",
-                       "LC_ALL": "C.UTF-8"})
-        if typed_ahead:
-            os.write(self.fd, typed_ahead)
-        else:
-            self.until("> ")
-
-    def until(self, end):
-        shown = ""
-        deadline = time.monotonic() + 20
-        while not shown.endswith(end):
-            expect(time.monotonic() < deadline, f"no {end!r} after {shown!r}")
-            if select.select([self.fd], [], [], 0.2)[0]:
-                shown += os.read(self.fd, 65536).decode()
-        return shown.replace("\r\n", "\n")
-
-    def type(self, text, end="> "):
-        os.write(self.fd, text.encode())
-        return self.until(end)
-
-    def close(self):
-        os.write(self.fd, b"\x04")
-        return self.exit_code()
-
-    def exit_code(self):
-        def has_ended():
-            pid, status = os.waitpid(self.pid, os.WNOHANG)
-            return pid and [os.waitstatus_to_exitcode(status)]
-        return wait_until(has_ended, 20, "the shell ends")[0]
+def address():
+    return f"127.0.0.1:{dev.resp(1)}"
 
 
 @case("through a pipe each line is answered as it is, and the last one gives the exit code")
@@ -80,7 +42,7 @@ def pipe():
 @case("passwords stay out of the history")
 def passwords():
     home = new_directory()
-    shell = Terminal(home)
+    shell = Terminal(home, address())
     for line in ("auth default secret", ' "AUTH" "secret"x', "hello 2 auth default secret",
                  "acl setuser u nope >secret", "get author"):
         shell.type(line + "\n")
@@ -92,7 +54,7 @@ def passwords():
 @case("at a terminal there are a prompt, completion, history and words of its own")
 def terminal():
     home = new_directory()
-    shell = Terminal(home)
+    shell = Terminal(home, address())
     contains(shell.type("set a 'it''s'\n"), "a blank belongs")
     contains(shell.type('set a "x \\" y"\n'), "OK\n")
     contains(shell.type("get a\n"), '"x \\" y"\n')
@@ -101,7 +63,7 @@ def terminal():
     contains(shell.type("persi\ta\n"), "(integer) 0\n")  # PERSIST, completed.
     contains(shell.type("getex nothing\n"), "(nil)\n")
     contains(shell.type("get\n"), RED + "ERR wrong number")
-    contains(shell.type("level local\n"), f"{shell.address} local> ")
+    contains(shell.type("level local\n"), f"{address()} local> ")
     wait_until(lambda: '"x' in shell.type("get a\n"), 10, "the replica has it")
     shell.type("timing\n")
     contains(shell.type("get a\n"), " ms)\n")
@@ -111,16 +73,16 @@ def terminal():
     equal(shell.close(), 0)
     history = home / ".quorate_history"
     equal(stat.S_IMODE(history.stat().st_mode), 0o600)
-    again = Terminal(home)
+    again = Terminal(home, address())
     again.type("\x10\x10\x10\x10\n")
     equal(again.close(), 0)
 
 
 @case("Ctrl-D ends the shell also when it is typed before the prompt, and NUL is ignored")
 def early_end():
-    equal(Terminal(new_directory(), b"\x04").exit_code(), 0)
-    equal(Terminal(new_directory(), b"set early yes\n\x04").exit_code(), 0)
-    shell = Terminal(new_directory())
+    for typed in (b"\x04", b"set early yes\n\x04"):
+        equal(Terminal(new_directory(), address(), typed_ahead=typed).exit_code(), 0)
+    shell = Terminal(new_directory(), address())
     contains(shell.type("\x00get\x00 early\n"), '"yes"\n')
     os.write(shell.fd, b"\x00")
     equal(shell.close(), 0)
@@ -131,18 +93,61 @@ def completion():
     equal(run([QUORATE, "keyspace", "create", "carts", "--shards", "1", "--number", "12", "--http",
                f"127.0.0.1:{dev.http(1)}"])[0], 0)
     wait_until(lambda: "carts" in piped("INFO keyspace\n"), 10, "the node knows the keyspace")
-    shell = Terminal(new_directory())
+    shell = Terminal(new_directory(), address())
     contains(shell.type("get Müller level linea\t\n"), "(nil)\n")
     contains(shell.type("keyspace ca\t\n"), "[12]> ")
     contains(shell.type("level ca\t\n"), "[12] causal> ")
     contains(shell.type("keyspace nothing\n"), "no keyspace of that name")
-    contains(shell.type("keyspace 0\n"), f"{shell.address} causal> ")
+    contains(shell.type("keyspace 0\n"), f"{address()} causal> ")
+    equal(shell.close(), 0)
+
+
+def break_connections():
+    expect(resp(dev.resp(1), "CLIENT", "KILL", "TYPE", "normal") >= 1, "a connection is closed")
+
+
+@case("a script stops when its connection breaks, so nothing runs without its WATCH")
+def broken_script():
+    for rest in ("MULTI\nSET w mine\nEXEC\n", "GET w\nMULTI\nSET w mine\nEXEC\n"):
+        with subprocess.Popen([QUORATE, "shell", address()], text=True, stdin=subprocess.PIPE,
+                              stdout=subprocess.PIPE, stderr=subprocess.PIPE) as shell:
+            print("WATCH w", file=shell.stdin, flush=True)
+            equal(shell.stdout.readline(), "OK\n")
+            break_connections()
+            contains(shell.communicate(rest, 20)[1], "line 2: stopped here")
+        equal((shell.returncode, piped("GET w\n")), (5, "\n"))
+
+
+@case("at a terminal, a transaction that lost a line or its WATCH is refused up to its EXEC")
+def cancelled():
+    shell = Terminal(new_directory(), address())
+    for before, breaks, failing in ((["watch t"], True, ["get t", "multi"]),
+                                    (["watch t"], True, ["multi"]),
+                                    (["ping"], True, ["multi"]),
+                                    (["ping"], True, ["watch t", "multi"]),
+                                    (["watch t"], False, ["multi now"]),
+                                    ([], False, ["watch o'brien", "multi"]),
+                                    (["multi", "incr t"], False, ["incr o'brien"])):
+        for line in before:
+            shell.type(line + "\n")
+        if breaks:
+            break_connections()
+        for line in failing:
+            shell.type(line + "\n")
+        contains(shell.type("incr t\n"), "nothing was done")
+        contains(shell.type("exec\n"), "nothing was done")
+        contains(shell.type("get t\n"), "(nil)")
+    for line in ("watch t", "unwatch"):
+        contains(shell.type(line + "\n"), "OK")
+    break_connections()
+    contains(shell.type("ping\n"), "no answer")
+    contains(shell.type("incr t\n"), "(integer) 1")
     equal(shell.close(), 0)
 
 
 @case("a node that goes is told of, and the shell goes on when it is back")
 def lost():
-    shell = Terminal(new_directory())
+    shell = Terminal(new_directory(), address())
     contains(shell.type("level local\n"), "OK")
     contains(shell.type("multi\n"), "OK")
     os.kill(dev.pid_of(1), signal.SIGKILL)

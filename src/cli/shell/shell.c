@@ -1,11 +1,11 @@
 #include "cli/shell/shell.h"
 
-#include "base/check.h"
 #include "base/err.h"
 #include "base/limits.h"
 #include "base/os/clock.h"
 #include "base/os/heap.h"
 #include "base/text/glob.h"
+#include "base/text/text.h"
 #include "cli/connect/cluster_session.h"
 #include "cli/connect/credentials.h"
 #include "cli/text/terminal.h"
@@ -23,7 +23,9 @@ struct talk {
     struct cluster_session session;
     char number[8]; /* The number of a keyspace that was given by name; `words` may borrow it. */
     bool tells_time;
-    bool is_in_multi;          /* Stays set even if the connection that began the MULTI is gone. */
+    bool is_in_multi; /* This and `is_watching` stay set even if the connection is gone. */
+    bool is_watching;
+    bool is_cancelled;         /* The transaction lacks a line, so none of it may run. */
     struct text_reader script; /* The input, when it is not a terminal. */
     size_t line_number;        /* Where the current command begins in the script. */
     const char *mistake;       /* Why the current command cannot be split into words, or NULL. */
@@ -33,6 +35,20 @@ struct talk {
 static bool is_word(struct bytes word, const char *text)
 {
     return word.size == strlen(text) && strncasecmp((const char *)word.data, text, word.size) == 0;
+}
+
+/* Returns the command's name, which may follow Q.WITH and its options. */
+static struct bytes name_of(const struct shell_words *words)
+{
+    static const char *const WITH_VALUE[] = {"LEVEL", "MAXSTALE", "REQID", "AFTER", "STAMP"};
+    size_t at = is_word(words->words[0], "Q.WITH") ? 1 : 0;
+    for (size_t width = at; width > 0 && at < words->count; at += width) {
+        width = is_word(words->words[at], "WITHMETA") ? 1 : 0;
+        for (size_t i = 0; i < sizeof WITH_VALUE / sizeof WITH_VALUE[0]; i++) {
+            width = is_word(words->words[at], WITH_VALUE[i]) ? 2 : width;
+        }
+    }
+    return words->words[at < words->count ? at : 0];
 }
 
 /* ---- failures ---- */
@@ -71,33 +87,76 @@ static bool show_reply(const struct talk *talk, bool is_page)
 
 /* ---- sending commands ---- */
 
-/* Prints an error and returns false on failure. Inside MULTI, the connection is never replaced. */
+static bool is_in_transaction(const struct talk *talk)
+{
+    return talk->is_in_multi || talk->is_watching;
+}
+
+static void end_transaction(struct talk *talk)
+{
+    talk->is_in_multi = false;
+    talk->is_watching = false;
+    talk->is_cancelled = false;
+}
+
+/* Tracks the transaction after a command. A MULTI or WATCH that failed begins a cancelled one,
+ * since the lines that follow rely on it. */
+static void note_transaction(struct talk *talk, bool has_succeeded)
+{
+    const struct bytes name = name_of(&talk->words);
+    const bool ends = is_word(name, "DISCARD") || is_word(name, "RESET") ||
+                      (is_word(name, "UNWATCH") && !talk->is_in_multi);
+    if ((ends && has_succeeded) || (is_word(name, "EXEC") && talk->is_in_multi)) {
+        end_transaction(talk);
+    }
+    talk->is_watching |= is_word(name, "WATCH");
+    talk->is_in_multi |= is_word(name, "MULTI");
+    talk->is_cancelled |= !has_succeeded && (is_word(name, "MULTI") || is_word(name, "WATCH"));
+}
+
+/* Refuses a command of a transaction that can no longer run as written. */
+static void refuse_in_transaction(struct talk *talk)
+{
+    const struct bytes name = name_of(&talk->words);
+    const char *reason = talk->is_cancelled ? "a line of the transaction failed"
+                                            : "the connection broke after WATCH or MULTI";
+    const bool ends = is_word(name, "EXEC") || is_word(name, "DISCARD");
+    char text[160];
+    (void)snprintf(text, sizeof text, "nothing was done: %s; %s", reason,
+                   ends ? "the transaction has ended" : "end the transaction with DISCARD");
+    print_error(talk, text);
+    if (!ends) {
+        return;
+    }
+    /* If MULTI itself failed, DISCARD does too and leaves the watches. */
+    const struct bytes commands[] = {bytes_of_text("DISCARD"), bytes_of_text("UNWATCH")};
+    for (size_t i = 0; i < 2 && talk->session.connection != NULL; i++) {
+        if (resp_connection_ask(talk->session.connection, &commands[i], 1,
+                                talk->shell->timeout_ms) != Q_OK) {
+            cluster_session_close(&talk->session);
+        }
+    }
+    end_transaction(talk);
+}
+
+/* Prints an error and returns false on failure. A transaction's connection is never replaced. */
 static bool open_session(struct talk *talk)
 {
-    if (talk->is_in_multi || cluster_session_open(&talk->session) == Q_OK) {
+    if (is_in_transaction(talk) || cluster_session_open(&talk->session) == Q_OK) {
         return true;
     }
     print_error(talk, talk->session.error);
     return false;
 }
 
-/* Tracks the keyspace, level, login and MULTI state after a command, for the prompt and for the
- * next connection. */
+/* Tracks the keyspace, level and login after a command, for the prompt and the next connection. */
 static void note_choice(struct talk *talk)
 {
     const struct shell_words *words = &talk->words;
-    if (words->count == 1 &&
-        (is_word(words->words[0], "EXEC") || is_word(words->words[0], "DISCARD"))) {
-        talk->is_in_multi = false;
-    }
     if (talk->session.connection->items[0].type != RESP_TYPE_STATUS) {
         return;
     }
-    if (is_word(words->words[0], "MULTI")) {
-        talk->is_in_multi = true;
-    }
     if (is_word(words->words[0], "RESET")) {
-        talk->is_in_multi = false;
         (void)snprintf(talk->session.label, sizeof talk->session.label, "0");
         talk->session.level[0] = '\0';
         credentials_replace(bytes_of(NULL, 0), bytes_of(NULL, 0));
@@ -164,13 +223,8 @@ static enum cli_exit listen_until_interrupted(struct talk *talk)
 static enum cli_exit run_command(struct talk *talk)
 {
     const struct shell *shell = talk->shell;
-    if (talk->session.connection == NULL && talk->is_in_multi) {
-        /* The queued commands were lost with the connection, so the rest must not run without
-         * them. */
-        talk->is_in_multi =
-            !is_word(talk->words.words[0], "DISCARD") && !is_word(talk->words.words[0], "EXEC");
-        print_error(talk, "nothing was done: the connection broke after MULTI; end the transaction "
-                          "with EXEC or DISCARD");
+    if (talk->is_cancelled || (talk->session.connection == NULL && is_in_transaction(talk))) {
+        refuse_in_transaction(talk);
         return CLI_ERROR;
     }
     if (!open_session(talk)) {
@@ -207,10 +261,9 @@ static struct bytes ask_keyspaces(struct talk *talk)
 {
     const struct bytes words[] = {bytes_of_text("INFO"), bytes_of_text("keyspace"),
                                   bytes_of_text("keyspaces")};
-    if (talk->is_in_multi || !open_session(talk)) {
+    if (talk->is_in_multi || !open_session(talk) || talk->session.connection == NULL) {
         return bytes_of(NULL, 0);
     }
-    Q_CHECK(talk->session.connection != NULL);
     if (resp_connection_ask(talk->session.connection, words, 3, talk->shell->timeout_ms) != Q_OK) {
         cluster_session_close(&talk->session);
         return bytes_of(NULL, 0);
@@ -239,7 +292,7 @@ static bool resolve_keyspace(struct talk *talk, struct bytes *word)
     }
     /* A keyspace without a number is not listed, so try to select it by name. */
     const struct bytes words[] = {bytes_of_text("SELECT"), *word};
-    if (talk->session.connection != NULL && !talk->is_in_multi) {
+    if (talk->session.connection != NULL && !talk->is_in_multi && !talk->is_cancelled) {
         if (resp_connection_ask(talk->session.connection, words, 2, talk->shell->timeout_ms) !=
             Q_OK) {
             cluster_session_close(&talk->session);
@@ -394,6 +447,10 @@ static bool read_command(struct talk *talk)
     if (talk->shell->is_terminal && !may_have_password(buf_bytes(&text))) {
         shell_line_remember(buf_bytes(&text));
     }
+    const struct bytes line = text_trim_start(buf_bytes(&text));
+    talk->is_cancelled |=
+        cut != SHELL_WHOLE && (glob_matches(bytes_of_text("watch*"), line, GLOB_IGNORE_CASE) ||
+                               glob_matches(bytes_of_text("multi*"), line, GLOB_IGNORE_CASE));
     buf_deinit(&text);
     talk->mistake = talk->script.problem != NULL ? talk->script.problem
                     : cut == SHELL_OPEN          ? "a quote is not closed"
@@ -407,13 +464,18 @@ static bool read_command(struct talk *talk)
 
 _Static_assert(SHELL_WORDS_MAX == 1024, "read_command names the limit");
 
-/* Returns whether the command selects a keyspace, level or user. If such a command fails, later
- * ones would run in the wrong context. Call this after serve_here, which translates the shell's own
- * commands. */
-static bool chooses_context(const struct shell_words *words)
+/* Returns whether the rest of a script must not run after the current command has failed: the node
+ * did not get or know the command, or later ones rely on its keyspace, level, user or transaction.
+ * Call this after serve_here, which translates the shell's own commands. */
+static bool stops_script(const struct talk *talk)
 {
-    const struct bytes name = words->words[0];
-    return is_word(name, "SELECT") || is_word(name, "AUTH") ||
+    const struct resp_connection *reply = talk->session.connection;
+    const struct shell_words *words = &talk->words;
+    const struct bytes name = name_of(words);
+    return reply == NULL || resp_connection_failed(reply, "ERR unknown command") ||
+           resp_connection_failed(reply, "ERR unknown subcommand") || talk->is_in_multi ||
+           is_word(name, "WATCH") || is_word(name, "SELECT") || is_word(name, "AUTH") ||
+           is_word(name, "HELLO") ||
            (is_word(name, "CLIENT") && words->count > 1 && is_word(words->words[1], "LEVEL"));
 }
 
@@ -423,30 +485,35 @@ static bool read_and_run(struct talk *talk, enum cli_exit *code)
     const struct shell *shell = talk->shell;
     const struct shell_words *words = &talk->words;
     const bool is_there = read_command(talk);
+    enum cli_exit result = CLI_ERROR;
+    bool is_skipped = true; /* The line is wrong, and the node does not know of it. */
     if (talk->mistake != NULL) {
         print_error(talk, talk->mistake);
-        *code = CLI_ERROR;
-        return is_there;
-    }
-    if (!is_there || words->count == 0) {
-        return is_there;
-    }
-    if (is_word(words->words[0], "exit") || is_word(words->words[0], "quit")) {
+    } else if (is_there && words->count == 0) {
+        return true;
+    } else if (!is_there || is_word(words->words[0], "exit") || is_word(words->words[0], "quit")) {
+        if (!shell->is_terminal && talk->is_in_multi) {
+            print_error(talk, "the script ends inside MULTI, so its transaction was not run");
+            *code = CLI_ERROR;
+        }
         return false;
-    }
-    enum cli_exit result = CLI_OK;
-    if (!serve_here(talk, &result)) {
+    } else if (serve_here(talk, &result)) {
+        is_skipped = result != CLI_OK;
+    } else {
+        is_skipped = false;
         result = run_command(talk);
+        note_transaction(talk, result == CLI_OK);
     }
     (void)fflush(shell->out);
+    talk->is_cancelled |= is_skipped && talk->is_in_multi;
     if (shell->is_terminal || result != CLI_OK) {
         *code = result;
     }
-    if (!shell->is_terminal && result != CLI_OK && chooses_context(words)) {
+    if (!shell->is_terminal && result != CLI_OK && (is_skipped || stops_script(talk))) {
         name_line(talk, bytes_of_text("stopped here; the rest of the script was not run"));
         return false;
     }
-    return true;
+    return is_there;
 }
 
 enum cli_exit shell_run(const struct shell *shell)

@@ -4,6 +4,7 @@
 import base64
 import codecs
 import json
+import time
 
 import e2e_path  # noqa: F401
 from harness import (QUORATE, Process, Serve, case, contains, equal, expect, http_get, main,
@@ -170,6 +171,25 @@ def failing_scripts():
         equal((code, ask("GET", "cart:7")), (1, None), repr(choice))
         contains(err, "line 1: stopped here")
     contains(shell(b"RPUSH l" + b" x" * 1023)[2], "at most 1024 words")
+
+
+@case("a script stops at a line that cannot be sent, and runs no part of its transaction")
+def stopped_scripts():
+    for lines in (b"SELECT 5'", b'SET a "b"c', b"SLECT 5", b"CLIENT LEVL local", b"WATCH",
+                  b"MULTI now", b"HELLO 2 AUTH nobody x", b"MULTI\nSET ran 1\nINCR o'brien",
+                  b"MULTI\nSET ran 1\nMULTI", b"MULTI\nSET ran 1\nINCR"):
+        code, _, err = shell(lines + b"\nSET ran 1\nEXEC\nSET ran 1\n")
+        equal((code, ask("GET", "ran")), (1, None), repr(lines))
+        contains(err, f"line {len(lines.splitlines())}: stopped here")
+    for end in (b"", b"exit\nEXEC\n"):
+        code, _, err = shell(b"MULTI\nSET ran 1\n" + end)
+        equal((code, ask("GET", "ran")), (1, None), repr(end))
+        contains(err, "ends inside MULTI")
+    now = b"%d" % (time.time() * 1000)
+    for end in (b"EXEC", b"DISCARD", b"RESET", b"EXEC REQID %s-a" % now,
+                b"Q.WITH REQID %s-b EXEC" % now):
+        equal(shell(b"WATCH ran\nMULTI\nINCR sound\n" + end)[::2], (0, ""), repr(end))
+    equal(ask("GET", "sound"), b"3")
 
 
 @case("the shell prints the messages of a subscription as they come")

@@ -15,6 +15,7 @@ import e2e_path  # noqa: F401
 from harness import (LONG, QUORATE, STEADY_LEADERS, Process, Resp, Serve, case, contains, equal,
                      expect, http_get, main, new_directory, resp, run, settled, wait_until)
 from helpers.peer_server import start_peer
+from helpers.shell_terminal import Terminal
 
 ONE_SHARD = ["--shards", "1"]
 KEYS = 3000
@@ -89,13 +90,17 @@ def other_cluster():
         for words, trigger, wanted in (
                 (tools()["redis"] + prune, b"RPUSH", 1), (tools()["rdb"] + prune, b"RPUSH", 1),
                 (tools()["redis"] + prune + ["--force"], b"SCAN", 1),
-                (["delete", "own"], b"DEL", 5), (["scan"], b"SCAN", 1), (["shell"], b"ECHO", 1)):
+                (["delete", "own"], b"DEL", 5), (["scan"], b"SCAN", 1)):
             forward = Forward(meant.resp(1), trigger, other.resp(1))
-            code, _, err = run([QUORATE, *words, "--url", f"redis://app:any@{forward.address}"],
-                               stdin=b"ECHO a\nFLUSHDB\n")
+            code, _, err = run([QUORATE, *words, "--url", f"redis://app:any@{forward.address}"])
             equal(resp(other.resp(1), "KEYS", "*")[:5], [b"own"], words)
             equal(code, wanted, err)
             contains(err, "another cluster")
+        forward = Forward(meant.resp(1), b"ECHO", other.resp(1))
+        shell = Terminal(new_directory(), "--url", f"redis://app:any@{forward.address}")
+        contains(shell.type("ECHO a\n"), "no answer")
+        contains(shell.type("FLUSHDB\n"), "another cluster")
+        equal((shell.close(), resp(other.resp(1), "KEYS", "*")), (1, [b"own"]))
         settled(meant.resp(1), "FLUSHDB")
         forward = Forward(meant.http(1), b"PATCH", other.http(1))
         code, _, err = run([QUORATE, *tools()["restore"], "--http", forward.address,

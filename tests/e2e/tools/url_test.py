@@ -6,13 +6,13 @@ import select
 import signal
 import socket
 import socketserver
-import subprocess
 import threading
 
 import e2e_path  # noqa: F401
 from harness import (QUORATE, STEADY_LEADERS, Process, Resp, Serve, answers_ping, case, contains,
                      equal, expect, free_base_port, main, need, new_directory, resp, run,
                      wait_until)
+from helpers.shell_terminal import Terminal
 
 # A node that holds an election is not ready, so a list would pass over it.
 cluster = Serve(4, ["--shards", "2", *STEADY_LEADERS])
@@ -186,20 +186,15 @@ def failover():
     contains(err, "127.0.0.1:2: Connection refused")
 
 
-@case("a shell goes on at the next node when its node dies")
+@case("a shell at a terminal goes on at the next node when its node dies")
 def shell_failover():
     url = f"{redis(4)},{redis(1)}"
-    with subprocess.Popen([QUORATE, "shell", "--url", url, *map(str, LIST_TIMEOUT)], text=True,
-                          stdin=subprocess.PIPE, stdout=subprocess.PIPE,
-                          stderr=subprocess.DEVNULL, bufsize=1) as shell:
-        def ask(line):
-            shell.stdin.write(line + "\n")
-            return shell.stdout.readline()
-        equal(ask("PING"), "PONG\n")
-        cluster.processes[4].stop(signal.SIGKILL)
-        contains(ask("PING"), "no answer")
-        equal(ask("PING"), "PONG\n")
-        shell.stdin.close()
+    shell = Terminal(new_directory(), "--url", url, *LIST_TIMEOUT)
+    contains(shell.type("PING\n"), "PONG")
+    cluster.processes[4].stop(signal.SIGKILL)
+    contains(shell.type("PING\n"), "no answer")
+    contains(shell.type("PING\n"), "PONG")
+    equal(shell.close(), 0)
     cli("bench", "--fill", "--keys", "5", "--clients", "2", *LIST_TIMEOUT, url=url)
 
 
