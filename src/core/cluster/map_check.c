@@ -131,9 +131,10 @@ static bool span_zones_is_valid(const struct cluster_map *map,
                                 const struct cluster_keyspace *keyspace)
 {
     return !keyspace->must_span_zones ||
-           (keyspace->engine == CLUSTER_ENGINE_RAFT && !keyspace->is_provisional &&
+           (keyspace->engine == CLUSTER_ENGINE_RAFT &&
             keyspace->replication <= CLUSTER_REPLICAS_MAX &&
-            map->cluster_version >= CLUSTER_VERSION_7);
+            map->cluster_version >=
+                (keyspace->is_provisional ? CLUSTER_VERSION_8 : CLUSTER_VERSION_7));
 }
 
 static bool replication_is_valid(const struct cluster_map *map,

@@ -32,6 +32,18 @@ bool replication_allows(const struct cluster_keyspace *keyspace, size_t processe
            (processes >= CLUSTER_RF_DEFAULT || keyspace->replication < CLUSTER_RF_DEFAULT);
 }
 
+bool replication_fits(const struct cluster_map *map,
+                      const struct cluster_keyspace *keyspace,
+                      const bool *may_take)
+{
+    const size_t replicas = cluster_map_replication(map, keyspace);
+    struct zone_sizes sizes;
+    zone_sizes_count(map, may_take, &sizes);
+    return keyspace->must_span_zones && !zones_rule_is_suspended(map, keyspace)
+               ? zone_sizes_fit(&sizes, replicas)
+               : cluster_count_processes(map, may_take) >= replicas;
+}
+
 bool replication_is_raised_by_finalize(const struct cluster_map *map,
                                        const struct cluster_keyspace *keyspace)
 {

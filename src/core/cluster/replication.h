@@ -24,6 +24,10 @@ void replication_ask(const struct cluster_map *map,
  * one for each replica. One with a goal shrinks with the cluster, but never below
  * CLUSTER_RF_DEFAULT once it has that many. */
 bool replication_allows(const struct cluster_keyspace *keyspace, size_t processes);
+/* Whether the nodes map->nodes[i] with may_take[i] true can hold a new shard's replicas. */
+bool replication_fits(const struct cluster_map *map,
+                      const struct cluster_keyspace *keyspace,
+                      const bool *may_take);
 /* Whether finalizing gives the keyspace a goal, unless the command keeps its factor. */
 bool replication_is_raised_by_finalize(const struct cluster_map *map,
                                        const struct cluster_keyspace *keyspace);

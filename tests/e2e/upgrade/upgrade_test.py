@@ -251,6 +251,8 @@ def two_sites():
             sites.processes[node].stop()
         sites.start_all()
         sites.wait_for_the_rule(3)
+        equal(settled(sites.resp(3), "COPY", "before", "copy", "DB", 1), 1)
+        equal([rule["keyspace"] for rule in sites.status(3)["span_zones"]], ["default", "db1"])
         sites.wait_for_tool(3, "upgrade", "finalize")
         wait_finalized(sites, NODES)
         sites.wait_for_the_rule(1)

@@ -1,6 +1,7 @@
 /* Validates and applies the map commands that create, alter and drop keyspaces. */
 #include "base/check.h"
 #include "base/err.h"
+#include "base/min_max.h"
 #include "core/cluster/change/change_private.h"
 #include "core/cluster/change/map_edit.h"
 #include "core/cluster/leadership.h"
@@ -8,6 +9,7 @@
 #include "core/cluster/placement.h"
 #include "core/cluster/processes.h"
 #include "core/cluster/replication.h"
+#include "core/cluster/zones.h"
 
 void change_print_keyspace(struct change *change, const struct cluster_keyspace *keyspace)
 {
@@ -184,12 +186,45 @@ static int check_levels(struct change *change)
     return Q_OK;
 }
 
-/* A keyspace may keep a zone whose last node has left. */
+/* Returns keyspace 0 if the command creates a database that inherits its settings, and may
+ * therefore have those for which nodes are lacking now. Else NULL. */
+static const struct cluster_keyspace *find_model(const struct change *change)
+{
+    const bool inherits = change->command->kind == CLUSTER_COMMAND_CREATE &&
+                          change->command->keyspace.is_provisional &&
+                          change->map->cluster_version >= CLUSTER_VERSION_8;
+    return inherits ? cluster_map_keyspace_by_number(change->map, 0) : NULL;
+}
+
+/* Whether a new database inherits --span-zones while a zone is lost. Like keyspace 0, it then
+ * serves on the nodes that there are, and gets its other replicas when the zone returns. */
+static bool inherits_lost_zone(const struct change *change)
+{
+    const struct cluster_map *map = change->map;
+    const struct cluster_keyspace *asked = &change->command->keyspace;
+    const struct cluster_keyspace *model = find_model(change);
+    if (model == NULL || !model->must_span_zones || zones_rule_is_in_force(map, model)) {
+        return false;
+    }
+    bool is_normal[CLUSTER_NODES_MAX] = {false};
+    for (size_t i = 0; i < map->node_count; i++) {
+        is_normal[i] = map->nodes[i].state == CLUSTER_NODE_NORMAL;
+    }
+    struct zone_sizes sizes;
+    zone_sizes_count(map, is_normal, &sizes);
+    return asked->must_span_zones && asked->engine == model->engine &&
+           asked->replication == model->replication &&
+           asked->replication_goal == model->replication_goal &&
+           !zone_sizes_fit(&sizes, asked->replication);
+}
+
+/* A keyspace may keep or inherit a zone whose last node has left. */
 static int check_leader_zone(struct change *change, keyspace_id self)
 {
     const struct cluster_map *map = change->map;
     const struct cluster_keyspace *asked = &change->command->keyspace;
-    const struct cluster_keyspace *present = cluster_map_keyspace(map, self);
+    const struct cluster_keyspace *present =
+        self == KEYSPACE_NONE ? find_model(change) : cluster_map_keyspace(map, self);
     const struct cluster_name *zone = &asked->leader_zone;
     if (zone->text[0] == '\0' ||
         (present != NULL && memcmp(zone, &present->leader_zone, sizeof *zone) == 0)) {
@@ -236,14 +271,15 @@ static int check_eviction(struct change *change, keyspace_id self)
 /* The checks that create and alter share. `self` is KEYSPACE_NONE for a new keyspace. */
 static int check_description(struct change *change, keyspace_id self)
 {
+    const bool needs_nodes = !inherits_lost_zone(change);
     int result = check_name(change, self);
     if (result == Q_OK) {
         result = check_number(change, self);
     }
-    if (result == Q_OK) {
+    if (result == Q_OK && needs_nodes) {
         result = change_check_span_zones(change, self);
     }
-    if (result == Q_OK) {
+    if (result == Q_OK && needs_nodes) {
         result = check_replication(change, self);
     }
     if (result == Q_OK) {
@@ -421,6 +457,17 @@ void change_set_placement(struct change *change, keyspace_id id)
     }
 }
 
+static void let_go(struct cluster_map *map, const struct cluster_keyspace *keyspace)
+{
+    const keyspace_id id = keyspace->id;
+    const bool had_rule = keyspace->must_span_zones;
+    successor_end(map, id);
+    map_edit_let_go(map, CLUSTER_GONE_KEYSPACE, id);
+    if (had_rule) {
+        change_note_span_zones(map, id);
+    }
+}
+
 /* Drops the provisional keyspaces that have the name or the number of `wanted`. Pointers into the
  * map's keyspaces are not valid afterwards. */
 static void drop_provisional(struct cluster_map *map, const struct cluster_keyspace *wanted)
@@ -430,7 +477,7 @@ static void drop_provisional(struct cluster_map *map, const struct cluster_keysp
         if (other->is_provisional && other->id != wanted->id &&
             (other->number == wanted->number ||
              memcmp(&other->name, &wanted->name, sizeof other->name) == 0)) {
-            map_edit_let_go(map, CLUSTER_GONE_KEYSPACE, other->id);
+            let_go(map, other);
         }
     }
 }
@@ -441,7 +488,8 @@ static void derive_fields(const struct cluster_map *map, struct cluster_keyspace
     const struct cluster_keyspace *first = cluster_map_keyspace_by_number(map, 0);
     wanted->has_legacy_numbers = first != NULL && first->has_legacy_numbers;
     wanted->is_provisional =
-        wanted->is_provisional && wanted->eviction == EVICTION_NONE && !wanted->must_span_zones;
+        wanted->is_provisional && wanted->eviction == EVICTION_NONE &&
+        (!wanted->must_span_zones || map->cluster_version >= CLUSTER_VERSION_8);
     wanted->has_cross_slot = false;
     wanted->restore_id = 0;
     wanted->import = (struct import_record){0};
@@ -485,23 +533,30 @@ int change_create(struct change *change)
     if (result != Q_OK) {
         return result;
     }
+    struct cluster_keyspace placed = wanted; /* What the first replicas must satisfy. */
+    if (inherits_lost_zone(change)) {
+        placed.must_span_zones = false;
+        placed.replication =
+            (uint8_t)min_u64(wanted.replication, cluster_map_normal_count(change->map));
+    }
     bool is_dead[CLUSTER_NODES_MAX];
-    if (!change_mark_dead(change, wanted.replication, is_dead)) {
+    if (!change_mark_dead(change, placed.replication, is_dead)) {
         return change_refuse(change,
                              "too few nodes are alive for the replicas: bring the others back "
                              "first, or ask for fewer replicas");
     }
-    result = change_check_live_zones(change, &wanted, is_dead);
+    result = change_check_live_zones(change, &placed, is_dead);
     if (result != Q_OK) {
         return result;
     }
     wanted.id = change->map->next_keyspace++;
+    placed.id = wanted.id;
     wanted.created = change_begin(change, wanted.id);
     wanted.changed = wanted.created;
     drop_provisional(change->map, &wanted);
     const bool put = map_edit_put_keyspace(change->map, &wanted);
     Q_CHECK(put);
-    map_edit_add_shards(change->map, &wanted, 0, is_dead);
+    map_edit_add_shards(change->map, &placed, 0, is_dead);
     change_set_splits(change, wanted.id, 1);
     if (wanted.replication == CLUSTER_RF_GIVEN) {
         change_set_placement(change, wanted.id);
@@ -634,13 +689,8 @@ int change_drop(struct change *change)
         text_word(&change->text, command->key_count == 1 ? " key" : " keys");
         return change_refuse(change, "; delete them first, or drop it with --force");
     }
-    const bool had_rule = keyspace->must_span_zones;
     (void)change_begin(change, id);
-    successor_end(change->map, id);
-    map_edit_let_go(change->map, CLUSTER_GONE_KEYSPACE, id);
-    if (had_rule) {
-        change_note_span_zones(change->map, id);
-    }
+    let_go(change->map, keyspace);
     return Q_OK;
 }
 

@@ -3,7 +3,6 @@
 #include "base/err.h"
 #include "base/inline.h"
 #include "base/os/heap.h"
-#include "front/dead_nodes.h"
 #include "front/resp/commands/swap_gate.h"
 #include "front/resp/commands/transfer.h"
 #include "front/resp/handlers.h"
@@ -12,6 +11,7 @@
 #include "node/router/request/keyspaces.h"
 
 #include <stdio.h>
+#include <string.h>
 
 struct database_change {
     struct map_change change;
@@ -68,38 +68,70 @@ static void name_database(const struct cluster_map *map, struct cluster_keyspace
     }
 }
 
-/* Builds the command for a provisional keyspace with one shard and keyspace 0's other settings. */
+/* A new database has every setting of database 0, `first`, except those listed here. What is state
+ * and not a setting is reset when the command is applied. */
+static struct cluster_keyspace inherit(const struct cluster_map *map,
+                                       const struct cluster_keyspace *first,
+                                       uint16_t number)
+{
+    struct cluster_keyspace keyspace = *first;
+    keyspace.number = number;
+    name_database(map, &keyspace);
+    keyspace.placement = CLUSTER_PLACEMENT_SLOTS;
+    keyspace.shard_count = 1;
+    keyspace.virtual_nodes = 0;
+    keyspace.prefixes = (struct prefix_rules){0};
+    keyspace.quota = 0;
+    keyspace.eviction = EVICTION_NONE;
+    return keyspace;
+}
+
+/* Keeps the replicas off as many dead nodes as the others can stand in for. A replica on a dead
+ * node is better than a refusal, or than fewer replicas with CLUSTER_RF_ALL. */
+static void avoid_dead_nodes(const struct node *node, struct cluster_command *command)
+{
+    const struct cluster_map *map = node_map(node->ctx);
+    bool may_take[CLUSTER_NODES_MAX] = {false};
+    for (size_t i = 0; i < map->node_count; i++) {
+        may_take[i] = map->nodes[i].state == CLUSTER_NODE_NORMAL;
+    }
+    for (size_t i = 0; i < map->node_count; i++) {
+        if (!may_take[i] || node_is_alive(node->control, map->nodes[i].id)) {
+            continue;
+        }
+        may_take[i] = false;
+        may_take[i] = !replication_fits(map, &command->keyspace, may_take);
+        if (!may_take[i]) {
+            command->dead[command->dead_count++] = map->nodes[i].id;
+        }
+    }
+}
+
+/* Builds the command for a provisional keyspace. */
 static void fill_create(const struct node *node, uint16_t number, struct cluster_command *command)
 {
     const struct cluster_map *map = node_map(node->ctx);
     const struct cluster_keyspace *first = cluster_map_keyspace_by_number(map, 0);
     *command = (struct cluster_command){.kind = CLUSTER_COMMAND_CREATE,
                                         .made_for = map->version,
-                                        .keyspace = {.number = number,
-                                                     .engine = CLUSTER_ENGINE_RAFT,
-                                                     .placement = CLUSTER_PLACEMENT_SLOTS,
-                                                     .level = first->level,
-                                                     .floor = first->floor,
-                                                     .is_provisional = true,
-                                                     .shard_count = 1,
-                                                     .value_size_max = first->value_size_max}};
-    if (map->cluster_version < CLUSTER_VERSION_8) {
-        command->keyspace.replication = first->replication; /* A lowered factor would stay. */
+                                        .keyspace = inherit(map, first, number)};
+    struct cluster_keyspace *keyspace = &command->keyspace;
+    keyspace->is_provisional = true;
+    /* Fewer replicas may not span zones, and a lowered factor would stay in an older cluster. */
+    const bool is_old = map->cluster_version < CLUSTER_VERSION_8;
+    if (!is_old && !first->must_span_zones) {
+        keyspace->replication = 0;
+        replication_ask(map, keyspace, replication_wanted(first));
     }
-    replication_ask(map, &command->keyspace, replication_wanted(first));
-    name_database(map, &command->keyspace);
-    dead_nodes_name(node->control, map, command);
-    size_t processes = 0;
+    /* An older cluster refuses a leader zone that has no node. */
+    bool has_zone = false;
     for (size_t i = 0; i < map->node_count; i++) {
-        processes += node_is_alive(node->control, map->nodes[i].id) &&
-                     map->nodes[i].state == CLUSTER_NODE_NORMAL && map->nodes[i].first_cell == 0;
+        has_zone |= strcmp(map->nodes[i].zone.text, first->leader_zone.text) == 0;
     }
-    /* With too few nodes alive, a replica on a dead node is better than a refusal. The retry
-     * in request_map_change() does not cover CLUSTER_RF_ALL, which would be accepted with fewer
-     * replicas. */
-    if (processes < cluster_map_replication(map, &command->keyspace)) {
-        command->dead_count = 0;
+    if (is_old && !has_zone) {
+        keyspace->leader_zone = (struct cluster_name){0};
     }
+    avoid_dead_nodes(node, command);
 }
 
 /* A write that a restore keeps out must not claim a database, whose number the restore may need. */
@@ -163,6 +195,15 @@ static void on_map_changed(struct map_change *change)
     session_wake(database->session);
 }
 
+static enum access_verdict refuse(struct resp_session *resp, const char *code, const char *reason)
+{
+    buf_clear(&resp->scratch);
+    resp->transaction.is_aborted |= resp->transaction.is_open;
+    resp_print_error_format(&resp->scratch, code,
+                            "this database cannot be set up, nothing was written: %s", reason);
+    return ACCESS_REFUSED;
+}
+
 /* Proposes the change and holds the command. A committed change is proposed again, harmlessly,
  * until this node's map shows it. */
 static enum access_verdict request_map_change(struct resp_session *resp,
@@ -179,16 +220,18 @@ static enum access_verdict request_map_change(struct resp_session *resp,
     const int result = database->change.result;
     /* A refused claim is no error: the keyspace was replaced, and the next map will show that. */
     const bool is_refused = result == Q_EINVAL && command->kind == CLUSTER_COMMAND_CREATE;
+    /* In an older cluster, --span-zones makes the database permanent at once. */
+    const struct cluster_map *map = node_map(front->node->ctx);
+    if (command->keyspace.must_span_zones && map->cluster_version < CLUSTER_VERSION_8 &&
+        restore_mark_find(map, &command->keyspace) != NULL) {
+        return refuse(resp, "ERR", "an unfinished restore may need its number");
+    }
     if (is_refused && database->avoids_dead_nodes && now_ms < database->until_ms) {
         command->dead_count = 0; /* A drain may have left too few live nodes since fill_create. */
     } else if (is_refused || result == Q_EUNAVAILABLE || now_ms >= database->until_ms) {
-        buf_clear(&resp->scratch);
-        resp->transaction.is_aborted |= resp->transaction.is_open;
-        resp_print_error_format(&resp->scratch, is_refused ? "ERR" : "CLUSTERDOWN",
-                                "this database cannot be set up, nothing was written: %s",
-                                database->change.text[0] != '\0' ? database->change.text
-                                                                 : "the cluster map is behind");
-        return ACCESS_REFUSED;
+        return refuse(resp, is_refused ? "ERR" : "CLUSTERDOWN",
+                      database->change.text[0] != '\0' ? database->change.text
+                                                       : "the cluster map is behind");
     }
     database->is_under_way = true;
     database->avoids_dead_nodes = command->dead_count > 0;

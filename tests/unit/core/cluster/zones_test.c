@@ -410,3 +410,55 @@ TEST(no_random_change_gives_a_zone_the_majority_and_the_planner_finishes)
         }
     }
 }
+
+/* Creates database 1 as SELECT does. */
+static int select_database(void)
+{
+    struct cluster_command command = {
+        .kind = CLUSTER_COMMAND_CREATE, .made_for = map.version, .keyspace = map.keyspaces[0]};
+    command.keyspace.name = (struct cluster_name){"db1"};
+    command.keyspace.number = 1;
+    command.keyspace.shard_count = 1;
+    command.keyspace.is_provisional = true;
+    return apply(&command);
+}
+
+TEST(a_database_with_the_rule_is_provisional_only_since_cluster_version_8)
+{
+    for (uint16_t version = CLUSTER_VERSION_7; version <= CLUSTER_VERSION_8; version++) {
+        begin_in_force("aaabb", 4);
+        map.cluster_version = version;
+        REQUIRE(select_database() == Q_OK);
+        EXPECT(map.keyspaces[1].is_provisional == (version == CLUSTER_VERSION_8));
+        EXPECT(zones_rule_is_in_force(&map, &map.keyspaces[1]));
+    }
+}
+
+TEST(replacing_the_last_keyspace_with_the_rule_frees_group_0)
+{
+    begin_in_force("aabb", 4);
+    map.cluster_version = CLUSTER_VERSION_8;
+    REQUIRE(select_database() == Q_OK && alter(false, 4) == Q_OK && map.root.spans_zones);
+    struct cluster_command command = {
+        .kind = CLUSTER_COMMAND_CREATE, .made_for = map.version, .keyspace = map.keyspaces[0]};
+    command.keyspace.name = (struct cluster_name){"jobs"};
+    command.keyspace.number = 1;
+    EXPECT(apply(&command) == Q_OK && map.keyspace_count == 2 && !map.root.spans_zones);
+}
+
+TEST(a_database_inherits_a_suspended_rule_only_since_cluster_version_8)
+{
+    begin("bb", 2);
+    map.keyspaces[0].must_span_zones = true;
+    map.keyspaces[0].replication = 4;
+    map.keyspaces[0].leader_zone.text[0] = 'a';
+    EXPECT(is_refused(select_database(), "4 replicas need 2 nodes in each of two zones"));
+    map.cluster_version = CLUSTER_VERSION_8;
+    REQUIRE(select_database() == Q_OK);
+    const struct cluster_shard *shard = &map.shards[map.shard_count - 1];
+    EXPECT(shard->replicas.count == 2 && !shard->spans_zones);
+    add_node('a');
+    add_node('a');
+    settle();
+    EXPECT(shard->replicas.count == 4 && zones_rule_is_in_force(&map, &map.keyspaces[1]));
+}
