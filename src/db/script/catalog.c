@@ -87,6 +87,12 @@ static int compare_entries(const void *left, const void *right)
     return order != 0 ? order : (a > b) - (a < b);
 }
 
+static void add_entry(struct function_index *index, size_t *capacity, struct function_entry entry)
+{
+    ARRAY_RESERVE(index->entries, index->count, *capacity, 1);
+    index->entries[index->count++] = entry;
+}
+
 void function_index_init(struct function_index *index, struct bytes catalog)
 {
     struct reader libraries = reader_of(catalog);
@@ -98,9 +104,8 @@ void function_index_init(struct function_index *index, struct bytes catalog)
         struct catalog_function function;
         index->library_count++;
         while (catalog_read_function(&functions, &function)) {
-            ARRAY_RESERVE(index->entries, index->count, capacity, 1);
-            index->entries[index->count++] =
-                (struct function_entry){function.name, library.sha, function.flags};
+            add_entry(index, &capacity,
+                      (struct function_entry){function.name, library.sha, function.flags});
         }
     }
     if (index->count > 0) {

@@ -719,6 +719,7 @@ void dispatch_end_input(struct resp_session *resp)
 
 bool dispatch_parsed(struct call *call, const struct parsed_options *options)
 {
+    Q_CHECK(call->command != NULL);
     const struct resp_session *resp = call->resp;
     const enum run run = run_of(call->command);
     if (resp->in_flight > 0 && (is_of_other_run(call, run, false) ||

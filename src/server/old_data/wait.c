@@ -16,7 +16,7 @@
 #include <unistd.h>
 
 /* The addresses in the map, those in the settings, and those that members have moved to. */
-#define LINKS_MAX (4 * CLUSTER_NODES_MAX)
+#define LINKS_MAX ((size_t)4 * CLUSTER_NODES_MAX)
 /* The first line waits for the answers of members that already run. */
 #define LOG_FIRST_MS 1000
 #define LOG_EVERY_MS 10000

@@ -111,14 +111,14 @@ struct cluster_command {
     struct bytes seats;
     /* Masters: shards and their masters, see cluster_command_add_master. Borrowed. */
     struct bytes masters;
-    keyspace_id partner; /* Swap. */
-    uint64_t key_count;  /* Drop: number of keys found in the keyspace. */
-    uint64_t epoch;      /* Target, placed, filled: the shard's epoch. Passed: keyspace.reshard. */
+    uint64_t key_count; /* Drop: number of keys found in the keyspace. */
+    uint64_t epoch;     /* Target, placed, filled: the shard's epoch. Passed: keyspace.reshard. */
     /* Filled: the seal that the report is for (0 = none yet), a time above all the replica's
      * writes, and the replica's node. */
     uint64_t sealed;
     hlc_time time;
     node_id filler;
+    keyspace_id partner;            /* Swap. */
     group_id group;                 /* Target, placed, passed, filled. */
     struct cluster_members members; /* Target, placed. */
     /* Create, reshard: dead nodes, which get no replica at first. */

@@ -219,9 +219,10 @@ TEST(no_messages_of_node_2_below_the_version_make_up_for_a_silent_node_3)
         member_wait_announce(&waits[2], prng_chance(&prng, 1, 2) ? PEER_JOIN : PEER_VERSION,
                              &whole);
         const struct bytes bytes = buf_bytes(&whole);
+        REQUIRE(bytes.size >= PEER_HEADER_SIZE);
         const size_t size = prng_below(&prng, bytes.size + 1);
         struct buf message = {0};
-        for (size_t at = 0; at < size; at++) {
+        for (size_t at = 0; at < size && at < bytes.size; at++) {
             const bool is_changed = at >= PEER_HEADER_SIZE && prng_chance(&prng, 1, 20);
             buf_append_uint(&message, is_changed ? prng_below(&prng, 256) : bytes.data[at], 1);
         }
