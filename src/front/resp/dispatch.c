@@ -396,6 +396,7 @@ static void submit_call(struct call *call,
     if (resp->tracker != NULL) {
         tracking_submit(slot, call);
     }
+    Q_CHECK(call->command != NULL);
     if (call->command != batch->last || resp->in_flight == 0) {
         note_in_flight(call, run);
     }
@@ -719,7 +720,6 @@ void dispatch_end_input(struct resp_session *resp)
 
 bool dispatch_parsed(struct call *call, const struct parsed_options *options)
 {
-    Q_CHECK(call->command != NULL);
     const struct resp_session *resp = call->resp;
     const enum run run = run_of(call->command);
     if (resp->in_flight > 0 && (is_of_other_run(call, run, false) ||
