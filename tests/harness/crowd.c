@@ -162,6 +162,7 @@ void crowd_open_map(struct crowd *crowd, const struct cluster_map *map, uint32_t
     crowd->last = &crowd->first;
     crowd->map = heap_alloc(sizeof *crowd->map);
     cluster_map_copy(crowd->map, map);
+    crowd->map->cluster_version = CLUSTER_VERSION_MAX;
     crowd->places = heap_alloc(count * sizeof *crowd->places);
     for (size_t i = 0; i < count; i++) {
         crowd->places[i].crowd = crowd;

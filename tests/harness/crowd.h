@@ -10,7 +10,7 @@
 #include "node/links/peer_message.h"
 #include "node/node.h"
 
-#define CROWD_TYPES_MAX 64 /* Above every enum peer_message_type. */
+#define CROWD_TYPES_MAX 128 /* Above every enum peer_message_type. */
 
 struct crowd;
 struct disk;

@@ -3,6 +3,8 @@
 #include "harness/test.h"
 
 #define IDLE_S 5
+/* The messages in a second to each peer, with or without a common shard (docs/internals/net.md). */
+#define PEER_MESSAGES 2
 
 /* Messages a node sends in a second while nothing happens. */
 static double idle_messages(size_t nodes, uint16_t shards, double *out_turns)
@@ -41,8 +43,8 @@ TEST(idle_shards_cost_a_node_the_same_however_many_nodes_there_are)
 {
     double few_turns = 0;
     double many_turns = 0;
-    const double few = idle_messages(8, 40, &few_turns);
-    const double many = idle_messages(32, 160, &many_turns);
+    const double few = idle_messages(8, 40, &few_turns) - 7 * PEER_MESSAGES;
+    const double many = idle_messages(32, 160, &many_turns) - 31 * PEER_MESSAGES;
     EXPECT(few > 1 && many <= 1.5 * few && many_turns <= 1.5 * few_turns);
 }
 
