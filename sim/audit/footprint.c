@@ -57,7 +57,7 @@ void footprint_of(const struct sim_options *options,
     const uint64_t data = options->data_size + (uint64_t)load->filler_size * load->filler_keys +
                           (uint64_t)options->keys_per_class * 4 * options->value_padding_max +
                           load->operations * 24 + options->model_client_count * MODEL_VALUES_SIZE +
-                          LARGE_LISTS * options->command_memory +
+                          load->model_row_max + LARGE_LISTS * options->command_memory +
                           (options->evicts ? CACHE_DATA_SIZE : 0);
     /* The log that is kept for all groups together. */
     const uint64_t keep = options->log_keep_bytes << (options->log_keep_differs ? 4 : 0);
@@ -118,6 +118,7 @@ void footprint_of_world(const struct world *world, struct footprint *out)
         .filler_size = world->workload.filler_size,
         .log_retained = world->log_retained,
         .filler_keys = WORKLOAD_FILLER_KEYS,
+        .model_row_max = world->model_row_max,
         .request_size_max = world->request_size_max};
     for (group_id group = CLUSTER_GROUP_ROOT; group < world->group_end; group++) {
         load.uncommitted_count += world->uncommitted[group].count;

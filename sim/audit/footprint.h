@@ -19,6 +19,7 @@ struct footprint_load {
     uint64_t operations;
     uint32_t filler_size;
     uint32_t filler_keys;
+    uint64_t model_row_max;    /* The largest row that a model client's BITOP has stored. */
     uint64_t request_size_max; /* The most bytes that one client sent at once. */
     /* The most uncommitted entries and bytes that a leader's log has held. The number of clients
      * does not bound these: a client that times out retries, and its first attempt stays in the log

@@ -152,6 +152,7 @@ struct world {
     uint32_t operations_left;
     uint32_t operations_done;
     size_t request_size_max; /* Largest batch that a client has sent, in bytes. */
+    uint64_t model_row_max;  /* The largest model_step.row_size so far. */
     struct uncommitted uncommitted[SIM_GROUPS_MAX];
     uint64_t log_retained; /* See struct footprint_load. */
     uint32_t closing_next; /* The key whose final read comes next. */

@@ -2,6 +2,7 @@
 #include "sim/check/models/value_model.h"
 
 #include "base/check.h"
+#include "base/limits.h"
 
 #include <stdarg.h>
 #include <stdio.h>
@@ -25,6 +26,7 @@ static void clear_step(struct model_step *step)
     buf_clear(&step->command);
     buf_clear(&step->expected);
     step->expectation = EXPECT_TEXT;
+    step->row_size = 0;
     step->writes = false;
 }
 
@@ -88,6 +90,8 @@ static void combine_bits(struct value_model *model, struct prng *prng, struct mo
                       model->key, model->key);
     model_expect(step, "%u", model->size);
     step->writes = true;
+    /* Up to this size the result is one row, with all its zeros. */
+    step->row_size = model->size <= VALUE_SIZE_MAX ? model->size : 0;
     model->bits = clears ? 0 : model->bits;
 }
 

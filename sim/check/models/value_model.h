@@ -75,6 +75,7 @@ struct model_step {
     int64_t min;         /* For EXPECT_RANGE. */
     int64_t max;
     enum model_expectation expectation;
+    uint32_t row_size; /* The size of a result that is stored in one row, if that may be large. */
     bool writes;
 };
 

@@ -1,6 +1,7 @@
 #include "sim/workload/commands/model_client.h"
 
 #include "base/hash.h"
+#include "base/min_max.h"
 #include "sim/world/world.h"
 
 #include <stdio.h>
@@ -35,7 +36,7 @@ static bool has_work(const struct actor *actor)
 
 static void draw_step(struct actor *actor)
 {
-    const struct world *world = actor->world;
+    struct world *world = actor->world;
     struct model_client *client = client_of(actor);
     const bool is_early = world->options.database != 0 && client->steps < PROVISIONAL_STEPS;
     client->next = client->model;
@@ -45,6 +46,7 @@ static void draw_step(struct actor *actor)
     } else {
         value_model_draw(&client->next, &actor->prng, &client->step);
     }
+    world->model_row_max = max_u64(world->model_row_max, client->step.row_size);
     client->request_id[0] = '\0';
     if (client->step.writes && prng_chance(&actor->prng, 7, 8)) {
         (void)snprintf(client->request_id, sizeof client->request_id, "%llu-m%u-%u",
