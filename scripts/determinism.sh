@@ -40,6 +40,8 @@ allowed+='|log_event'
 allowed+='|strtod|sqrt|fmin|fmax|__errno_location'
 # Decompression of RESTORE's payloads.
 allowed+='|lzf_decompress'
+# Base64 and hexadecimal digits, which depend on their input alone.
+allowed+='|EVP_(En|De)codeBlock|sodium_bin2hex'
 # The lock of the write-back cache, which one thread always gets.
 allowed+='|pthread_mutex_(lock|unlock)'
 # Compression of snapshots.
