@@ -13,6 +13,9 @@ from helpers.archiver import Archiver, url_of
 from helpers.old_clusters import OLDEST, RELEASES, upgrade
 from helpers.released import NEWEST
 
+# collection_sizes of the data of 0.1.0, from an unfinalized 0.7.0, which converts nothing.
+UNCONVERTED_SIZES = [235, 446, 187, 231, 443, 184]
+
 
 def unpack(release, name, directory):
     with tarfile.open(released.FIXTURES / release / f"{name}.tar.xz") as archive:
@@ -39,17 +42,8 @@ def collection_sizes(server):
             for generation in released.GENERATIONS for name in ("list", "hash", "set")]
 
 
-def sizes_before_conversion():
-    """The previous release converts nothing until it is finalized."""
-    with released.Mixed(1) as server:
-        unpack("0.1.0", "data", server.directory).rename(server.data_directory(1))
-        server.start_all_released()
-        return collection_sizes(server)
-
-
 @case("a data directory of 0.1.0 opens with all its data, before and after finalizing")
 def data_directory():
-    before = sizes_before_conversion()
     with released.Mixed(1) as server:
         unpack("0.1.0", "data", server.directory).rename(server.data_directory(1))
         server.start_all()
@@ -61,7 +55,7 @@ def data_directory():
                    and json.loads(run(status)[1])["nodes"][0]["converting"] == 0, 60,
                    "the conversion is done")
         after = collection_sizes(server)
-        expect(all(new < old for new, old in zip(after, before)), (after, before))
+        expect(all(new < old for new, old in zip(after, UNCONVERTED_SIZES)), after)
         contains(http_get(server.http(1), "/metrics")[2], "\nquorate_converting_shards 0\n")
         released.check(server.resp(1))
         quorate(server, "upgrade", "finalize")
