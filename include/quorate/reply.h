@@ -22,8 +22,8 @@ enum quorate_reply_type {
 };
 
 /* Sends a command of docs/reference/commands.md and waits for its answer: words[0] is its name. The
- * library adds level and request id from `options`, so leave LEVEL, MAXSTALE and REQID out. The
- * last words may be trailing options; where they are arbitrary data, put the word Q.WITH first.
+ * library adds level and request id from `options`, so leave LEVEL, MAXSTALE and REQID out. A list
+ * of keys, elements or pairs is all data; other options go first, after the word Q.WITH.
  * Commands that change a connection are refused with QUORATE_MISUSE (SELECT, MULTI, WATCH, CLIENT
  * REPLY ...): the library has several. QUORATE_OK: *out_reply is the caller's; out_reply may be
  * NULL. */

@@ -17,17 +17,18 @@ void multi_key_encode(const struct multi_key *many, const char *request_id, stru
 {
     const bool has_values = many->kind == MULTI_KEY_SET;
     const bool has_id = request_id[0] != '\0';
-    buf_append_format(out, "*%zu\r\n", 1 + many->count * (has_values ? 2 : 1) + (has_id ? 2 : 0));
+    buf_append_format(out, "*%zu\r\n", 1 + many->count * (has_values ? 2 : 1) + (has_id ? 3 : 0));
+    if (has_id) {
+        add_text(out, "Q.WITH");
+        add_text(out, "REQID");
+        add_text(out, request_id);
+    }
     add_text(out, multi_key_name(many));
     for (size_t i = 0; i < many->count; i++) {
         add_text(out, many->parts[i].key);
         if (has_values) {
             add_text(out, many->parts[i].value);
         }
-    }
-    if (has_id) {
-        add_text(out, "REQID");
-        add_text(out, request_id);
     }
 }
 

@@ -467,18 +467,19 @@ static void encode_reuse(const struct operation *operation, struct buf *out)
 static void add_command_and_key(struct buf *out, const struct operation *operation, size_t words)
 {
     const char *command = form_of(operation).command;
-    if (operation->wrapper != WRAPPER_SCRIPT) {
-        buf_append_format(out, "*%zu\r\n", 2 + words);
-        add_text(out, command);
-        add_text(out, operation->key);
-        return;
-    }
-    const bool has_id = operation->request_id[0] != '\0';
-    buf_append_format(out, "*%zu\r\n", (has_id ? 8 : 5) + words);
+    const bool is_script = operation->wrapper == WRAPPER_SCRIPT;
+    /* EXEC takes the request id of a transaction. */
+    const bool has_id = operation->request_id[0] != '\0' && operation->wrapper != WRAPPER_MULTI;
+    buf_append_format(out, "*%zu\r\n", (has_id ? 3U : 0U) + (is_script ? 5U : 2U) + words);
     if (has_id) {
         add_text(out, "Q.WITH");
         add_text(out, "REQID");
         add_text(out, operation->request_id);
+    }
+    if (!is_script) {
+        add_text(out, command);
+        add_text(out, operation->key);
+        return;
     }
     add_text(out, "EVAL");
     add_text(out, NO_OPS_SCRIPT);
@@ -513,11 +514,9 @@ void operation_encode(const struct operation *operation, struct buf *out)
         return;
     }
     const struct form form = form_of(operation);
-    /* A wrapper takes the request id itself. */
-    const bool has_id = operation->request_id[0] != '\0' && operation->wrapper == WRAPPER_NONE;
     add_command_and_key(out, operation,
-                        form.words + expiring_words(operation) + (has_id ? 2 : 0) +
-                            (operation->is_local ? 2 : 0) + (operation->max_stale_ms > 0 ? 2 : 0) +
+                        form.words + expiring_words(operation) + (operation->is_local ? 2 : 0) +
+                            (operation->max_stale_ms > 0 ? 2 : 0) +
                             (operation->asks_version ? 1 : 0));
     if (operation->kind == HISTORY_RANGE) {
         add_text(out, "0");
@@ -535,10 +534,6 @@ void operation_encode(const struct operation *operation, struct buf *out)
         add_bulk(out, bytes_of(operation->expected, operation->expected_size));
     }
     expiring_encode(operation, out);
-    if (has_id) {
-        add_text(out, "REQID");
-        add_text(out, operation->request_id);
-    }
     if (operation->is_local) {
         add_level(out, operation);
     }

@@ -25,7 +25,6 @@
 enum ticket_kind {
     TICKET_REQUEST,
     TICKET_NOTE,      /* The reply is ignored. */
-    TICKET_OPTIONS,   /* CLIENT TRAILING-OPTIONS. */
     TICKET_SETUP,     /* Must succeed before anything else is sent. */
     TICKET_LOGIN,     /* Like SETUP, but slow: the node hashes the password. */
     TICKET_QUEUED,    /* Part of a transaction; the next TICKET_REQUEST is its EXEC. */
@@ -60,7 +59,6 @@ struct node_connection {
     bool is_silent;      /* The node is unresponsive; cleared when data arrives. */
     bool is_outdated;    /* The selected keyspace was dropped. */
     bool is_dead;        /* Closed; freed once no pointers to it are in use. */
-    bool reads_trailing; /* The node looks for options at the end of a command. */
     bool is_halted;      /* After an error, the node refuses commands until CLIENT ON-ERROR. */
     uint64_t resumed_at; /* Ticket number of the CLIENT ON-ERROR that last resumed it. */
     uint32_t watched;

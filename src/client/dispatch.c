@@ -34,8 +34,8 @@ static void introduce(const struct quorate *db, struct node_connection *connecti
     (void)snprintf(number, sizeof number, "%u", (unsigned)db->keyspace.number);
     connection_ask(connection, TICKET_NOTE,
                    (const char *[]){"CLIENT", "SETINFO", "LIB-NAME", "libquorate", NULL});
-    connection_ask(connection, TICKET_OPTIONS,
-                   (const char *[]){"CLIENT", "TRAILING-OPTIONS", NULL});
+    connection_ask(connection, TICKET_NOTE,
+                   (const char *[]){"CLIENT", "TRAILING-OPTIONS", "ON", NULL});
     resume(db, connection);
     if (connection->route == ROUTE_DIRECT) {
         /* The only effect of ASKING is that the node replies MOVED instead of forwarding. */
@@ -171,15 +171,6 @@ static int level_of(const struct quorate *db, const struct client_request *reque
                : level;
 }
 
-static bool is_level_served(const struct quorate *db,
-                            const struct client_request *request,
-                            int level)
-{
-    const bool is_of_raft = level == QUORATE_LINEARIZABLE || level == QUORATE_LOCAL;
-    return level == QUORATE_CAUSAL || (is_of_raft != db->keyspace.is_leaderless &&
-                                       !(level == QUORATE_LOCAL && request->tries.writes));
-}
-
 static void write_request(struct quorate *db,
                           struct node_connection *connection,
                           struct client_request *request)
@@ -197,7 +188,6 @@ static void write_request(struct quorate *db,
     }
     const struct added_options added = {
         .level = level != QUORATE_LEVEL_DEFAULT ? level_text(level) : NULL,
-        .is_level_served = is_level_served(db, request, level),
         .max_stale_ms = level == QUORATE_LOCAL ? request->max_stale_ms : 0,
         .id = request->id[0] != '\0' ? request->id : NULL};
     struct byte_queue *out = &connection->out;
@@ -205,7 +195,7 @@ static void write_request(struct quorate *db,
     for (size_t i = 0; i < request->before_count; i++) {
         connection_expect(connection, TICKET_QUEUED, NULL);
     }
-    encode_append(command, &added, connection->reads_trailing, out);
+    encode_append(command, &added, out);
     request->tries.is_repeatable = !request->tries.writes || added.id != NULL || command->has_id;
 }
 

@@ -38,18 +38,23 @@ size_t encode_name_position(const struct quorate_bytes *words, size_t count)
     return at < count ? at : 0; /* Malformed: let the node report the error. */
 }
 
-/* Returns whether a node could mistake the last words for an option. Required arguments are never
- * read as options. */
-static bool ends_like_option(const struct quorate_bytes *words, size_t count)
+/* Returns whether the last words look like an option. Required arguments never do. `name` is NULL
+ * for an unknown command. */
+static bool ends_like_option(const struct command *name,
+                             const struct quorate_bytes *words,
+                             size_t count)
 {
-    const struct command *name = commands_find(word_at(words, 0));
-    if (name != NULL && command_takes_options(name) && !command_takes_trailing_options(name)) {
-        return false;
-    }
     const int arity = name != NULL ? name->arity : 1;
     const size_t needed = (size_t)(arity < 0 ? -arity : arity);
     return (count >= needed + 1 && option_width(word_at(words, count - 1)) == 1) ||
            (count >= needed + 2 && option_width(word_at(words, count - 2)) == 2);
+}
+
+bool encode_list_ends_like_option(const struct quorate_bytes *words, size_t count)
+{
+    const struct command *name = commands_find(word_at(words, 0));
+    return name != NULL && (name->flags & COMMAND_DATA_LIST) != 0 &&
+           ends_like_option(name, words, count);
 }
 
 void encode_prepare(struct encoded_command *command, const struct command_line *line)
@@ -67,8 +72,12 @@ void encode_prepare(struct encoded_command *command, const struct command_line *
         byte_queue_word(&command->words, word_at(line->words, i));
     }
     command->word_count = line->count - first;
-    command->ends_like_option = ends_like_option(line->words + first, command->word_count);
-    command->may_have_trailing = line->is_raw && first == 0 && command->ends_like_option;
+    const struct quorate_bytes *own = line->words + first;
+    const struct command *name = commands_find(word_at(own, 0));
+    const bool may_trail = (name == NULL || command_takes_trailing_options(name)) &&
+                           ends_like_option(name, own, command->word_count);
+    command->may_have_trailing = may_trail && line->is_raw && first == 0;
+    command->needs_prefix = may_trail || encode_list_ends_like_option(own, command->word_count);
 }
 
 void encode_deinit(struct encoded_command *command)
@@ -103,22 +112,17 @@ static void append_added(const struct added_options *added, struct byte_queue *o
 
 void encode_append(const struct encoded_command *command,
                    const struct added_options *added,
-                   bool reads_trailing,
                    struct byte_queue *out)
 {
     const struct bytes words = byte_queue_bytes(&command->words);
-    /* A node takes a trailing LEVEL that the keyspace's engine does not support for ordinary
-     * arguments. After Q.WITH, it refuses such a level. */
-    const bool is_level_safe = added->level == NULL || added->is_level_served;
-    if (reads_trailing && command->may_have_trailing && is_level_safe) {
+    if (command->may_have_trailing) {
         byte_queue_command(out, command->word_count + count_added(added));
         byte_queue_append(out, words);
         append_added(added, out);
         return;
     }
     const size_t option_count = command->option_count + count_added(added);
-    const bool is_data_at_risk = command->ends_like_option && reads_trailing;
-    if (option_count > 0 || is_data_at_risk) {
+    if (option_count > 0 || command->needs_prefix) {
         byte_queue_command(out, 1 + option_count + command->word_count);
         byte_queue_word_text(out, "Q.WITH");
         byte_queue_append(out, byte_queue_bytes(&command->options));

@@ -2,7 +2,7 @@
  *
  * Normally the options come first, as in `Q.WITH LEVEL local GET key`, so the node cannot mistake
  * an argument for an option. The options follow the arguments only if the program chose the
- * command's words, and may itself have ended them with options.
+ * command's words, and may itself have ended them with options. A list of arguments is all data.
  */
 #ifndef Q_CLIENT_ENCODE_H
 #define Q_CLIENT_ENCODE_H
@@ -27,13 +27,12 @@ struct encoded_command {
     bool has_level; /* `options` includes LEVEL. */
     bool has_id;
     bool may_have_trailing;
-    bool ends_like_option;
+    bool needs_prefix; /* Even without options, because its data ends like one. */
 };
 
 /* The options that the library adds; NULL or 0 = none. */
 struct added_options {
     const char *level;
-    bool is_level_served; /* The keyspace's engine supports the level for this command. */
     uint32_t max_stale_ms;
     const char *id;
 };
@@ -41,13 +40,13 @@ struct added_options {
 /* Returns the index of the command's name: after the Q.WITH prefix if there is one, else 0. `count`
  * is at least 1. */
 size_t encode_name_position(const struct quorate_bytes *words, size_t count);
+/* Whether a node would refuse the command's list of arguments, unless Q.WITH precedes it. */
+bool encode_list_ends_like_option(const struct quorate_bytes *words, size_t count);
 /* Fills an empty command. Out of memory is reported through `has_failed` of its byte queues. */
 void encode_prepare(struct encoded_command *command, const struct command_line *line);
 void encode_deinit(struct encoded_command *command);
-/* `reads_trailing` is whether the node looks for options at the end of a command. */
 void encode_append(const struct encoded_command *command,
                    const struct added_options *added,
-                   bool reads_trailing,
                    struct byte_queue *out);
 
 #endif

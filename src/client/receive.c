@@ -124,7 +124,7 @@ static bool is_turned_away(struct quorate *db,
                            enum ticket_kind kind,
                            const struct quorate_reply *reply)
 {
-    const bool is_needed = kind != TICKET_NOTE && kind != TICKET_OPTIONS && kind != TICKET_TIME;
+    const bool is_needed = kind != TICKET_NOTE && kind != TICKET_TIME;
     const bool is_denied =
         is_needed && (reply_has_prefix(reply, "WRONGPASS") || reply_has_prefix(reply, "NOAUTH") ||
                       reply_has_prefix(reply, "NOPERM"));
@@ -173,9 +173,6 @@ static bool dispatch_reply(struct quorate *db,
         }
         break;
     case TICKET_NOTE: break;
-    case TICKET_OPTIONS:
-        connection->reads_trailing = !bytes_equal_word(reply_text(reply), "OFF");
-        break;
     case TICKET_LOGIN:
     case TICKET_SETUP:
         if (quorate_reply_type(reply) == QUORATE_ERROR) {

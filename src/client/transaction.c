@@ -50,7 +50,12 @@ static int begin(struct quorate *db,
     for (size_t i = 0; i < count; i++) {
         request->has_other_slots |=
             request_slot(commands[i].words, commands[i].count) != request->slot;
-        byte_queue_command(&request->before, commands[i].count);
+        const bool needs_prefix =
+            encode_list_ends_like_option(commands[i].words, commands[i].count);
+        byte_queue_command(&request->before, needs_prefix + commands[i].count);
+        if (needs_prefix) {
+            byte_queue_word_text(&request->before, "Q.WITH");
+        }
         for (size_t j = 0; j < commands[i].count; j++) {
             const struct quorate_bytes word = commands[i].words[j];
             if (i == 0 && j == key_position) {

@@ -16,13 +16,12 @@ enum command_flag {
     COMMAND_ADMIN = 1 << 3,      /* About the server, not about data. */
     COMMAND_NOT_QUEUED = 1 << 4, /* Served at once even between MULTI and EXEC. */
     COMMAND_LATE = 1 << 5,       /* Answered only after all earlier requests of its connection. */
-    /* With COMMAND_TRAILING: the command takes any number of keys, elements or pairs, so the parser
-     * has to guess whether the last words are options. */
-    COMMAND_GUESSES = 1 << 6,
+    /* Takes any number of keys, elements or pairs, and had trailing options until release 0.7.0. */
+    COMMAND_DATA_LIST = 1 << 6,
     COMMAND_SUBSCRIBED = 1 << 7, /* Allowed on a subscribed RESP2 connection. */
     COMMAND_NO_AUTH = 1 << 8,    /* Allowed for every user, even before login. */
-    /* Accepts trailing options although its arity is variable. Only for commands of release 0.1.0:
-     * newer ones take options through Q.WITH. */
+    /* Accepts trailing options although its arity is variable. Only for commands of release 0.1.0
+     * without a list: others take options through Q.WITH. */
     COMMAND_TRAILING = 1 << 9,
     COMMAND_UNLOCKS = 1 << 10,    /* Operations only: it releases the locks of a transaction. */
     COMMAND_SESSION = 1 << 11,    /* Changes or depends on its connection's state. */

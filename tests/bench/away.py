@@ -75,7 +75,7 @@ def has_the_same(cluster):
     for node in (1, 3):
         with Resp(cluster.resp(node)) as connection:
             connection.ok("SELECT", "1")
-            found.append(connection.command("MGET", *keys, "LEVEL", "one"))
+            found.append(connection.command("Q.WITH", "LEVEL", "one", "MGET", *keys))
     return found[0] == found[1]
 
 

@@ -120,7 +120,7 @@ class Client(threading.Thread):
 def state(cluster, node):
     with cluster.connect(node) as connection:
         connection.ok("SELECT", "1")
-        return connection.ok("MGET", *(f"k{i}" for i in range(KEYS)), "LEVEL", "one")
+        return connection.ok("Q.WITH", "LEVEL", "one", "MGET", *(f"k{i}" for i in range(KEYS)))
 
 
 def judge_quorums(cluster, links):

@@ -65,7 +65,7 @@ class Writer(threading.Thread):
         number = self.asked
         self.asked += 1
         request = f"{int(time.time() * 1000)}-{self.name}_{number}"
-        for words in (("RPUSH", f"list:{self.name}", str(number), "REQID", request),
+        for words in (("Q.WITH", "REQID", request, "RPUSH", f"list:{self.name}", str(number)),
                       ("SET", f"register:{self.name}", str(number))):
             self.insist(words)
         self.acknowledged = number + 1
@@ -131,7 +131,7 @@ def fill():
                      for word in (f"filler{i}", filler.randbytes(FILLER_SIZE))]
             connection.ok("MSET", *words)
         connection.ok("SET", "large", LARGE)
-        connection.ok("RPUSH", "odd", *ODD_LIST, "LEVEL", "linearizable")
+        connection.ok("Q.WITH", "LEVEL", "linearizable", "RPUSH", "odd", *ODD_LIST)
         connection.ok("SET", bytes(range(256)), "binary")
         connection.ok("SET", "for an hour", "x", "PX", "3600000")
         connection.ok("SET", "hardly", "x", "PX", "500")
@@ -143,7 +143,7 @@ def fill():
             connection.ok("HSET", "hash", *[str(i) for i in range(first, first + 500)])
         # What reads like an option.
         connection.ok("SADD", "set", "WITHMETA")
-        connection.ok("SADD", "set", "LEVEL", "one", "LEVEL", "linearizable")
+        connection.ok("Q.WITH", "SADD", "set", "LEVEL", "one")
         connection.ok("HSET", "hash", "LEVEL", "one")
         connection.ok("HSET", "hash", "level", "5")
 

@@ -81,7 +81,7 @@ def outcome():
     equal(resp(port, "GET", "n"), b"7")
     many = new_id("many")
     equal(resp(port, "Q.OUTCOME", "a", many), ["never", None])
-    late = resp(port, "DEL", "a", "{a}b", "REQID", many)
+    late = resp(port, "Q.WITH", "REQID", many, "DEL", "a", "{a}b")
     expect(isinstance(late, Error) and str(late).startswith("WITHDRAWN "), repr(late))
     equal(resp(port, "Q.OUTCOME", "n", "1000-old"), ["expired", None])
     cli("keyspace", "create", "whole", "--placement", "full", "--rf", "2", "--number", "5")

@@ -194,7 +194,7 @@ def hashes():
                  ("HSTRLEN", a), ("HLEN",), ("HGETALL",), ("HKEYS",), ("HVALS",), ("TYPE",),
                  ("HSCAN", 0, "MATCH", "a*"), ("SSCAN", 0), ("EXISTS",), ("GET",), ("DEL",),
                  draw.choice([("SET", a), ("SADD", a), ("INCR",)])])
-            equal(*(canonical(command, each.command(command, "drawn", *rest))
+            equal(*(canonical(command, each.command("Q.WITH", command, "drawn", *rest))
                     for each in (loose, ordered)), f"{command} {rest}")
         for command in ("HSETNX", "HINCRBY"):
             refused(loose.command(command, "drawn", "a", 1), "ERR this command needs an order")
@@ -210,7 +210,7 @@ def large_hash():
         refused(connection.command("HSET", "large", "g", ""), "TOOBIG")
         refused(connection.command("HMGET", "large", *["f"] * 1000), "TOOBIG")
         equal(connection.command("HSET", "large", "f", "y"), 0)
-        equal(connection.command("HDEL", "large", "f", "LEVEL", "all"), 1)
+        equal(connection.command("Q.WITH", "LEVEL", "all", "HDEL", "large", "f"), 1)
 
 
 PROFILE = [b"both", b"second", b"left", b"1", b"right", b""]
@@ -218,7 +218,7 @@ PROFILE = [b"both", b"second", b"left", b"1", b"right", b""]
 
 @case("fields of a hash that are written at different nodes merge one by one")
 def fields():
-    equal(at(1, "HSET", "profile", "old", "x", "both", "first", "LEVEL", "all"), 2)
+    equal(at(1, "Q.WITH", "LEVEL", "all", "HSET", "profile", "old", "x", "both", "first"), 2)
     apart(1, lambda: equal(at(1, "HSET", "profile", "left", "1"), 1))
     apart(2, lambda: equal(at(2, "HSET", "profile", "right", "", "both", "second"), 1))
     apart(3, lambda: equal(at(3, "HDEL", "profile", "old"), 1))
@@ -276,7 +276,8 @@ def away():
 
     def is_there():
         with client(3) as connection:
-            found = connection.command("MGET", *(f"key{i}" for i in range(KEYS)), "LEVEL", "one")
+            found = connection.command("Q.WITH", "LEVEL", "one", "MGET",
+                                       *(f"key{i}" for i in range(KEYS)))
         return all((value is None) == (i % 3 == 0) and value != b"old"
                    for i, value in enumerate(found))
     wait_until(is_there, 30, "the node that was away has what the others have")

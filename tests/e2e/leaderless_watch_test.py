@@ -46,7 +46,7 @@ def kinds():
             ("HSET b f 1 g 2", "b hset"), ("HDEL b f", "b hdel"), ("SET b x", "b set"),
             ("SADD c m n", "c sadd"), ("SREM c m", "c srem"), ("SREM c n", "c del"),
             ("SET d x PX 50", "d set", "d expired")]):
-        at(1 + i % 2, *command.split(), "LEVEL", "all")
+        at(1 + i % 2, "Q.WITH", "LEVEL", "all", *command.split())
         position, changes = follow(1 + i % 3, position, len(told))
         equal(changes, told, command)
 

@@ -340,8 +340,8 @@ def audit(node, book, stop):
     while not stop.is_set():
         try:
             with Resp(dev.resp(node), limit_s=8) as connection:
-                for level in ([], ["LEVEL", "local"]):
-                    reply = connection.command("MGET", "{bank}a", "{bank}b", *level)
+                for level in ([], ["Q.WITH", "LEVEL", "local"]):
+                    reply = connection.command(*level, "MGET", "{bank}a", "{bank}b")
                     if not isinstance(reply, Error) and reply[0] is not None:
                         expect(sum(int(x) for x in reply) == 1000, f"torn: {reply}")
                         book.add("done")

@@ -81,12 +81,12 @@ static void send_raft_write(struct pipeliner *pipeliner, enum order_key key)
     char id[ID_SIZE];
     draw_request_id(pipeliner, value, id);
     if (key == ORDER_LIST) {
-        send_command(pipeliner, command, "RPUSH {p%u}%s %u%s", tag, name, value, id);
+        send_command(pipeliner, command, "Q.WITH%s RPUSH {p%u}%s %u", id, tag, name, value);
     } else if (key == ORDER_STRING) {
         send_command(pipeliner, command, "APPEND {p%u}%s %u,%s", tag, name, value, id);
     } else if (prng_chance(&pipeliner->prng, 1, 4)) { /* Often spans two shards. */
-        send_command(pipeliner, command, "MSET {q%u}other %u {p%u}%s %u%s", value % 2, value, tag,
-                     name, value, id);
+        send_command(pipeliner, command, "Q.WITH%s MSET {q%u}other %u {p%u}%s %u", id, value % 2,
+                     value, tag, name, value);
     } else {
         /* REQID and WITHMETA are never combined: a repeated request reports the version of the
          * repetition, not of the write. */
@@ -112,7 +112,7 @@ static void send_leaderless(struct pipeliner *pipeliner, bool reads)
     const char *meta = prng_chance(prng, 1, 2) ? " WITHMETA" : "";
     const struct pipelined command = new_write(pipeliner, ORDER_LEADERLESS, deletes);
     if (deletes) {
-        send_command(pipeliner, command, "DEL %s LEVEL %s%s", key, LEVELS[level], meta);
+        send_command(pipeliner, command, "Q.WITH LEVEL %s%s DEL %s", LEVELS[level], meta, key);
     } else {
         send_command(pipeliner, command, "SET %s %u LEVEL %s%s", key, command.write, LEVELS[level],
                      meta);

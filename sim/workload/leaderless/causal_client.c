@@ -153,6 +153,14 @@ static void add_command(struct buf *out, const char *const *words, size_t count)
     }
 }
 
+/* Adds a command of at most six words, with a level and WITHMETA. */
+static void add_at_level(struct buf *out, const char *level, const char *const *words, size_t count)
+{
+    const char *line[10] = {"Q.WITH", "LEVEL", level, "WITHMETA"};
+    memcpy(line + 4, words, count * sizeof *words);
+    add_command(out, line, 4 + count);
+}
+
 /* Writes keys that no client reads, so that sim/fault/silent_corruption.c can corrupt them without
  * causing a wrong reply. */
 static void write_unread_keys(struct causal_client *client)
@@ -249,15 +257,12 @@ static void send_siblings(struct causal_client *client)
     (void)snprintf(context, sizeof context, "%.*s", (int)size, (const char *)seen.data);
     (void)snprintf(member, sizeof member, "m%u", ask->member);
     const bool reads = ask->op == MERGED_SMEMBERS;
-    const char *words[7] = {reads                    ? "Q.SIBLINGS"
-                            : ask->op == MERGED_SADD ? "Q.REPLACE"
-                                                     : "Q.REMOVE",
-                            "set", context, member};
-    size_t count = reads ? 2 : ask->op == MERGED_SADD ? 4 : 3;
-    words[count++] = "LEVEL";
-    words[count++] = LEVELS[ask->level];
-    words[count++] = "WITHMETA";
-    add_command(&client->request, words, count);
+    const char *words[] = {reads                    ? "Q.SIBLINGS"
+                           : ask->op == MERGED_SADD ? "Q.REPLACE"
+                                                    : "Q.REMOVE",
+                           "set", context, member};
+    const size_t count = reads ? 2 : ask->op == MERGED_SADD ? 4 : 3;
+    add_at_level(&client->request, LEVELS[ask->level], words, count);
     world_trace(client->world, "rover %u -> node %u: %s %s %s level %s", client->number,
                 client->host, words[0], reads ? "" : member, context, LEVELS[ask->level]);
     buf_clear(&client->siblings);
@@ -272,17 +277,14 @@ static void send_hash(struct causal_client *client)
     (void)snprintf(field, sizeof field, "m%u", ask->member);
     (void)snprintf(writer, sizeof writer, "w%u", ask->member);
     const bool reads = ask->op == MERGED_SMEMBERS;
-    const char *words[9] = {reads ? "HGETALL" : ask->op == MERGED_SADD ? "HSET" : "HDEL",
-                            "set",
-                            field,
-                            "x",
-                            "last",
-                            writer};
-    size_t count = reads ? 2 : ask->op == MERGED_SADD ? 6 : 3;
-    words[count++] = "LEVEL";
-    words[count++] = LEVELS[ask->level];
-    words[count++] = "WITHMETA";
-    add_command(&client->request, words, count);
+    const char *words[] = {reads ? "HGETALL" : ask->op == MERGED_SADD ? "HSET" : "HDEL",
+                           "set",
+                           field,
+                           "x",
+                           "last",
+                           writer};
+    const size_t count = reads ? 2 : ask->op == MERGED_SADD ? 6 : 3;
+    add_at_level(&client->request, LEVELS[ask->level], words, count);
     world_trace(client->world, "rover %u -> node %u: %s %s level %s", client->number, client->host,
                 words[0], reads ? "set" : field, LEVELS[ask->level]);
 }
@@ -303,12 +305,9 @@ static void send_merging(struct causal_client *client)
     const bool has_member = ask->op == MERGED_SADD || ask->op == MERGED_SREM;
     char member[16];
     (void)snprintf(member, sizeof member, "m%u", ask->member);
-    const char *words[6] = {NAMES[ask->op], is_of_set ? "set" : "counter", member};
-    size_t count = has_member ? 3 : 2;
-    words[count++] = "LEVEL";
-    words[count++] = LEVELS[ask->level];
-    words[count++] = "WITHMETA";
-    add_command(&client->request, words, count);
+    const char *words[] = {NAMES[ask->op], is_of_set ? "set" : "counter", member};
+    const size_t count = has_member ? 3 : 2;
+    add_at_level(&client->request, LEVELS[ask->level], words, count);
     world_trace(client->world, "rover %u -> node %u: %s %s level %s", client->number, client->host,
                 words[0], has_member ? member : words[1], LEVELS[ask->level]);
 }
@@ -387,14 +386,11 @@ static void send_erasure(struct causal_client *client)
 {
     const char *words[6];
     char argument[24] = "";
-    size_t count = causal_client_send_erasure(client, words, argument);
+    const size_t count = causal_client_send_erasure(client, words, argument);
     const char *level = LEVELS[client->erasing.ask.level];
     world_trace(client->world, "rover %u -> node %u: %s %s %s level %s", client->number,
                 client->host, words[0], words[1], argument, level);
-    words[count++] = "LEVEL";
-    words[count++] = level;
-    words[count++] = "WITHMETA";
-    add_command(&client->request, words, count);
+    add_at_level(&client->request, level, words, count);
 }
 
 static void send_operation(struct causal_client *client)
@@ -415,11 +411,11 @@ static void send_operation(struct causal_client *client)
     const char *level = (is_ordered(client) ? ORDERED_LEVELS : LEVELS)[ask->level];
     const char *const get[] = {"GET", key, "LEVEL", level, "WITHMETA"};
     const char *const set[] = {"SET", key, value, "LEVEL", level, "WITHMETA"};
-    const char *const del[] = {"DEL", key, "LEVEL", level, "WITHMETA"};
+    const char *const del[] = {"DEL", key};
     if (ask->write == 0) {
         add_command(&client->request, get, 5);
     } else if (client->is_deletion) {
-        add_command(&client->request, del, 5);
+        add_at_level(&client->request, level, del, 2);
     } else {
         add_command(&client->request, set, 6);
     }

@@ -258,8 +258,8 @@ static void send_request(struct actor *actor)
     if (contender->kind == HISTORY_WRITE) {
         actor_send(actor, "SET %s %s LEVEL %s", key, value, level);
     } else {
-        actor_send(actor, "%s %s LEVEL %s", contender->kind == HISTORY_READ ? "GET" : "DEL", key,
-                   level);
+        actor_send(actor, "Q.WITH LEVEL %s %s %s", level,
+                   contender->kind == HISTORY_READ ? "GET" : "DEL", key);
     }
     if (contender->key != CONTENDED_ANY_LEVEL) {
         record_request(actor, value);

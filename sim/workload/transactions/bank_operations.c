@@ -122,8 +122,8 @@ static void send_audit(struct bank_client *client)
         send_command(client, "EXEC");
         return;
     }
-    send_command(client, "MGET {t%u}n {t%u}a {t%u}b%s", line, line, line,
-                 client->is_local ? " LEVEL local" : "");
+    send_command(client, "%sMGET {t%u}n {t%u}a {t%u}b",
+                 client->is_local ? "Q.WITH LEVEL local " : "", line, line, line);
 }
 
 /* One command of an edge-case transaction that must have no effect. `answer` is the expected prefix

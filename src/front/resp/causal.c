@@ -27,7 +27,8 @@ bool resp_causal_after(struct call *call, struct bytes text)
     return take(call, text);
 }
 
-bool resp_causal_has_meta(const struct call *call)
+/* Returns whether the command supports WITHMETA in its keyspace. */
+static bool has_meta(const struct call *call)
 {
     const enum op op = call->command->op;
     const bool has_more = call->keyspace->engine == CLUSTER_ENGINE_LEADERLESS &&
@@ -38,7 +39,7 @@ bool resp_causal_has_meta(const struct call *call)
 
 bool resp_causal_may_have_meta(struct call *call)
 {
-    if (resp_causal_has_meta(call) && call->arg_count >= 2) {
+    if (has_meta(call) && call->arg_count >= 2) {
         call->resp->session->pipeline.shows_versions = true;
         return true;
     }

@@ -12,8 +12,6 @@ struct token *resp_causal_token(struct resp_session *resp);
 
 /* Handles a command's option AFTER. Returns false after printing an error. */
 bool resp_causal_after(struct call *call, struct bytes text);
-/* Does the command support WITHMETA in its keyspace? */
-bool resp_causal_has_meta(const struct call *call);
 /* Checks the option WITHMETA. Returns false after printing an error. */
 bool resp_causal_may_have_meta(struct call *call);
 /* Prints what WITHMETA adds after the value: version, token, level and age in ms. */

@@ -8,7 +8,6 @@
 #include "front/resp/causal.h"
 #include "front/resp/handlers.h"
 #include "front/resp/session.h"
-#include "node/context/causal.h"
 
 /* ---- levels ---- */
 
@@ -153,43 +152,6 @@ static bool take_stamp(struct call *call, struct bytes value)
     return true;
 }
 
-/* ---- validity checks, which tell a variadic command's trailing options from its data ---- */
-
-/* A level below the keyspace's minimum (its floor) counts as valid here, and is refused later.
- * Raising the floor must not turn a running program's options into data. */
-static bool is_valid_level(const struct call *call, struct bytes value)
-{
-    enum cluster_level level = 0;
-    return cluster_level_parse(value, &level) &&
-           !(level == CLUSTER_LEVEL_LOCAL && op_writes(call->command->op)) &&
-           (call->keyspace == NULL || cluster_engine_serves(call->keyspace->engine, level));
-}
-
-static bool is_valid_max_stale(const struct call *call, struct bytes value)
-{
-    int64_t ms = 0;
-    return !op_writes(call->command->op) && bytes_to_int64(value, &ms) && ms > 0;
-}
-
-/* A request id counts as valid even in leaderless keyspaces, which refuse it later: `quorate del`
- * relies on that error. */
-static bool is_valid_request_id(const struct call *call, struct bytes value)
-{
-    return op_writes(call->command->op) && request_id_is_sound(value);
-}
-
-static bool is_valid_token(const struct call *call, struct bytes value)
-{
-    struct token token = {0};
-    return value.size > 0 && causal_take(session_cluster(call->resp->session), value, &token);
-}
-
-static bool is_valid_meta(const struct call *call, struct bytes value)
-{
-    (void)value;
-    return call->keyspace == NULL || resp_causal_has_meta(call);
-}
-
 /* ---- the table ---- */
 
 enum option_id {
@@ -206,14 +168,13 @@ static const struct option {
     const char *name;
     size_t width; /* Words, including the name. */
     bool (*take)(struct call *call, struct bytes value);
-    bool (*is_valid)(const struct call *call, struct bytes value);
 } options[OPTION_COUNT] = {
-    [OPTION_LEVEL] = {"LEVEL", 2, take_level, is_valid_level},
-    [OPTION_MAX_STALE] = {"MAXSTALE", 2, take_max_stale, is_valid_max_stale},
-    [OPTION_REQUEST_ID] = {"REQID", 2, take_request_id, is_valid_request_id},
-    [OPTION_AFTER] = {"AFTER", 2, resp_causal_after, is_valid_token},
-    [OPTION_META] = {"WITHMETA", 1, take_meta, is_valid_meta},
-    [OPTION_STAMP] = {"STAMP", 2, take_stamp, NULL},
+    [OPTION_LEVEL] = {"LEVEL", 2, take_level},
+    [OPTION_MAX_STALE] = {"MAXSTALE", 2, take_max_stale},
+    [OPTION_REQUEST_ID] = {"REQID", 2, take_request_id},
+    [OPTION_AFTER] = {"AFTER", 2, resp_causal_after},
+    [OPTION_META] = {"WITHMETA", 1, take_meta},
+    [OPTION_STAMP] = {"STAMP", 2, take_stamp},
 };
 
 /* The options of one command line. */
@@ -269,43 +230,39 @@ static bool allows_trailing(const struct resp_session *resp)
                                                   : resp->trailing == TRAILING_ON;
 }
 
-/* A cheap test that rules out most lines. The line has two words or more. */
-static bool may_end_with_option(const struct call *call)
+/* Returns the option that the first `count` arguments end with, of which the first `reserved` are
+ * the command's own. WITHMETA is tried first, because it could also be read as the value of the
+ * word before it. */
+static enum option_id last_option(const struct call *call, size_t count, size_t reserved)
 {
-    for (size_t id = 0; id < OPTION_STAMP; id++) {
-        const struct bytes word = call->args[call->arg_count - options[id].width];
-        if (bytes_equal_word(word, options[id].name)) {
-            return true;
+    for (size_t id = OPTION_STAMP; id-- > 0;) {
+        if (count >= reserved + options[id].width &&
+            bytes_equal_word(call->args[count - options[id].width], options[id].name)) {
+            return (enum option_id)id;
         }
     }
-    return false;
+    return OPTION_COUNT;
 }
 
-static bool reads_trailing(const struct call *call)
+static size_t count_required(const struct command *command)
 {
-    const int arity = call->command->arity;
-    return call->prefix == NULL && call->arg_count > (size_t)(arity < 0 ? -arity : arity) &&
-           command_takes_trailing_options(call->command) && allows_trailing(call->resp) &&
-           may_end_with_option(call);
+    return (size_t)(command->arity < 0 ? -command->arity : command->arity);
 }
 
-/* Returns whether the command takes a list of arbitrary words, which may happen to end like an
- * option. */
-static bool is_variadic(const struct command *command)
+/* A cheap test that rules out most lines. */
+static bool may_end_with_option(const struct call *call)
 {
-    return (command->flags & COMMAND_GUESSES) != 0 || command->keys.last < 0;
+    const size_t required = count_required(call->command);
+    return call->prefix == NULL && call->arg_count > required && allows_trailing(call->resp) &&
+           last_option(call, call->arg_count, required) != OPTION_COUNT;
 }
 
 /* How many arguments cannot be options: those the command needs, and the free text after IFEQ,
  * IFNE and MATCH. */
 static size_t count_reserved(const struct call *call)
 {
-    const int arity = call->command->arity;
-    size_t reserved = (size_t)(arity < 0 ? -arity : arity);
-    if (arity > 0 || is_variadic(call->command)) {
-        return reserved;
-    }
-    for (size_t at = reserved; at + 1 < call->arg_count; at++) {
+    size_t reserved = count_required(call->command);
+    for (size_t at = reserved; call->command->arity < 0 && at + 1 < call->arg_count; at++) {
         const struct bytes word = call->args[at];
         if (bytes_equal_word(word, "IFEQ") || bytes_equal_word(word, "IFNE") ||
             bytes_equal_word(word, "MATCH")) {
@@ -316,68 +273,47 @@ static size_t count_reserved(const struct call *call)
     return reserved;
 }
 
-/* Returns whether a trailing WITHMETA is an option. For other commands it is a key or a member. */
-static bool may_end_with_meta(enum op op, size_t count)
+/* Reads options from the end of the line, until a word is no option or repeats one. */
+static struct found find_trailing(const struct call *call)
 {
-    /* HSET's pairs and other options give an even count, so WITHMETA is an option only if the count
-     * is odd. */
-    const bool follows_pairs = op == OP_HSET && count % 2 == 1;
-    return op == OP_GET || op == OP_SET || op == OP_DEL || op == OP_INCRBY ||
-           (request_merges_as_set(op) && op != OP_SSCAN) || op == OP_HGETALL || op == OP_HDEL ||
-           request_is_about_siblings(op) || follows_pairs;
-}
-
-/* Returns whether the first `count` arguments end with this option. `count` must be at least its
- * width. */
-static bool ends_with(const struct call *call, size_t count, enum option_id id)
-{
-    const struct option *option = &options[id];
-    const struct bytes name = call->args[count - option->width];
-    const bool is_named = (call->command->flags & COMMAND_GUESSES) != 0
-                              ? bytes_equal(name, bytes_of_text(option->name))
-                              : bytes_equal_word(name, option->name);
-    return is_named && (id != OPTION_META || may_end_with_meta(call->command->op, count)) &&
-           (!is_variadic(call->command) || option->is_valid(call, call->args[count - 1]));
-}
-
-/* Reads options from the end of the line, until a word is no option, repeats one, or is
- * `excluded`. */
-static struct found scan_trailing(const struct call *call, enum option_id excluded)
-{
-    const size_t reserved = count_reserved(call);
     struct found found = {.own_count = call->arg_count};
-    /* WITHMETA is tried first, because the word could also be read as the value of the word before
-     * it. */
-    size_t untried = found.own_count > reserved ? OPTION_STAMP : 0;
-    while (untried > 0) {
-        const enum option_id id = (enum option_id)(untried - 1);
-        untried--;
-        if (id != excluded && !found.has[id] && found.own_count >= reserved + options[id].width &&
-            ends_with(call, found.own_count, id)) {
-            found.has[id] = true;
-            found.values[id] = call->args[found.own_count - 1];
-            found.own_count -= options[id].width;
-            untried = OPTION_STAMP;
-        }
+    if (!command_takes_trailing_options(call->command)) {
+        return found;
+    }
+    const size_t reserved = count_reserved(call);
+    enum option_id id = last_option(call, found.own_count, reserved);
+    while (id != OPTION_COUNT && !found.has[id]) {
+        found.has[id] = true;
+        found.values[id] = call->args[found.own_count - 1];
+        found.own_count -= options[id].width;
+        id = last_option(call, found.own_count, reserved);
     }
     return found;
 }
 
-static bool reads_locally(const struct call *call, const struct found *found)
+/* A list of arguments is all data. But the clients of the tools' port, and those that have asked
+ * for trailing options, may mean an option by its name in capitals, so there such a list is
+ * refused. False after printing an error. */
+static bool check_list_end(const struct call *call)
 {
-    if (found->has[OPTION_LEVEL]) {
-        return bytes_equal_word(found->values[OPTION_LEVEL], "LOCAL");
+    const bool may_mean_option = call->resp->trailing == TRAILING_ON ||
+                                 call->resp->session->listener->mode == LISTENER_CLUSTER;
+    if (!may_mean_option || (call->command->flags & COMMAND_DATA_LIST) == 0) {
+        return true;
     }
-    return call->keyspace == NULL || call->keyspace->level == CLUSTER_LEVEL_LOCAL ||
-           preferred_level(call) == CLUSTER_LEVEL_LOCAL;
-}
-
-static struct found find_trailing(const struct call *call)
-{
-    const struct found found = scan_trailing(call, OPTION_COUNT);
-    const bool has_useless_age =
-        found.has[OPTION_MAX_STALE] && is_variadic(call->command) && !reads_locally(call, &found);
-    return has_useless_age ? scan_trailing(call, OPTION_MAX_STALE) : found;
+    for (size_t id = 0; id < OPTION_STAMP; id++) {
+        const struct option *option = &options[id];
+        const size_t at = call->arg_count - option->width;
+        if (at >= count_required(call->command) &&
+            bytes_equal(call->args[at], bytes_of_text(option->name))) {
+            resp_print_error_format(call->out, "ERR",
+                                    "'%s' ends like the option %s: put Q.WITH and its options "
+                                    "before the command, or Q.WITH alone if all of it is data",
+                                    call->command->name, option->name);
+            return false;
+        }
+    }
+    return true;
 }
 
 /* ---- both forms ---- */
@@ -430,7 +366,8 @@ Q_NOINLINE static bool take_options(struct call *call, enum level default_level)
     struct found found = {.own_count = call->arg_count};
     if (call->prefix == NULL) {
         found = find_trailing(call);
-    } else if (!find_in_prefix(call, &found)) {
+    }
+    if (!(call->prefix == NULL ? check_list_end(call) : find_in_prefix(call, &found))) {
         return false;
     }
     call->arg_count = found.own_count;
@@ -450,7 +387,7 @@ Q_NOINLINE static bool take_options(struct call *call, enum level default_level)
 
 bool resp_options_take(struct call *call, enum level default_level)
 {
-    if (call->prefix != NULL || reads_trailing(call)) {
+    if (call->prefix != NULL || may_end_with_option(call)) {
         return take_options(call, default_level);
     }
     take_default_level(call, default_level);
@@ -459,7 +396,7 @@ bool resp_options_take(struct call *call, enum level default_level)
 
 size_t resp_options_begin(const struct call *call)
 {
-    return reads_trailing(call) ? find_trailing(call).own_count : call->arg_count;
+    return may_end_with_option(call) ? find_trailing(call).own_count : call->arg_count;
 }
 
 /* ---- commands ---- */

@@ -3,7 +3,7 @@
  * There are two forms (docs/decisions/0042-option-prefix.md):
  *
  *     Q.WITH LEVEL quorum SADD key a b     prefix: every argument of the command is data
- *     SADD key a b LEVEL quorum            trailing: can be turned off per connection or listener
+ *     GET key LEVEL quorum                 trailing: never after a list of arguments
  *
  * The prefix is removed before a command is dispatched, so access control, transactions, redirects
  * and the slow log only ever see the inner command.
@@ -23,8 +23,7 @@ enum level resp_options_default_level(const struct call *call);
 /* Applies the options of a resolved call to call->request, and removes trailing ones from
  * call->arg_count. Needs call->keyspace. False after printing an error to call->out. */
 bool resp_options_take(struct call *call, enum level default_level);
-/* Returns the argument count of a resolved call without its trailing options. If call->keyspace is
- * NULL, options count as valid whatever the keyspace. */
+/* Returns the argument count of a resolved call without its trailing options. */
 size_t resp_options_begin(const struct call *call);
 
 #endif

@@ -223,7 +223,7 @@ def still_logged():
                         for name in ("in a script", "in a function")}
             actions["PUBLISH in a transaction"] = lambda: transaction(
                 client, ("DEL", "none"), ("PUBLISH", "news", "x"))
-            actions["REQID"] = lambda: client.ok("DEL", "none", "REQID", new_id())
+            actions["REQID"] = lambda: client.ok("Q.WITH", "REQID", new_id(), "DEL", "none")
             for name, action in actions.items():
                 before = cluster.entries(), cluster.unlogged()
                 action()
@@ -237,10 +237,10 @@ def repeated_id():
     for node in cluster.both:
         with cluster.log_in(node) as client:
             key, deletion, taking = f"repeated{node}", new_id(), new_id()
-            equal(client.ok("DEL", key, "REQID", deletion), 0)
+            equal(client.ok("Q.WITH", "REQID", deletion, "DEL", key), 0)
             for _ in range(2):
                 equal(client.ok("SET", key, "mine", "NX", "REQID", taking), "OK")
-            equal(client.ok("DEL", key, "REQID", deletion), 0)
+            equal(client.ok("Q.WITH", "REQID", deletion, "DEL", key), 0)
             equal(client.ok("GET", key), b"mine")
 
 

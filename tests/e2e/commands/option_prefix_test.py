@@ -8,7 +8,21 @@ import redis.cluster
 from harness import QUORATE, Error, Resp, Serve, case, contains, equal, main, run, wait_until
 
 NODES = 4
-cluster = Serve(NODES, options=["--shards", "4"])
+
+
+class WithListeners(Serve):
+    """Has three more listeners, on the ports that follow a node's own."""
+
+    def command(self, node, **changes):
+        words = super().command(node, **changes)
+        for offset, parts in enumerate(("trailing-options=off", "mode=standalone",
+                                        "mode=redis-cluster,moved=never"), 3):
+            words += ["--listener",
+                      f"name=at{offset},listen=127.0.0.1:{self.resp(node) + offset},{parts}"]
+        return words
+
+
+cluster = WithListeners(NODES, options=["--shards", "4"])
 library = lib.load(lib.install())
 
 
@@ -19,9 +33,7 @@ def strict_port(node):
 
 def started():
     if not cluster.processes:
-        for node in cluster.all_nodes():
-            cluster.start(node, listener=f"name=strict,listen=127.0.0.1:{strict_port(node)},"
-                                         "trailing-options=off")
+        cluster.start_all()
         cluster.wait_ready()
         tool("keyspace", "create", "carts", "--engine", "leaderless", "--rf", 3, "--shards", 2,
              "--number", 1, "--http", f"127.0.0.1:{cluster.http(1)}")
@@ -38,12 +50,26 @@ def new_id(name):
     return f"{int(time.time() * 1000)}-{name}"
 
 
-@case("data that is no valid option is stored, and the prefix stores any data")
+@case("a list is all data on the ports for applications, and the tools' port names Q.WITH")
+def lists():
+    own = new_id("field")
+    for offset in 4, 5:
+        with Resp(started().resp(1) + offset) as client:
+            key = f"job{offset}"
+            for state in "queued", "done":
+                client.ok("HSET", key, "STATE", state, "REQID", own)
+            equal(client.ok("HMGET", key, "STATE", "REQID", "LEVEL", "local"),
+                  [b"done", own.encode(), None, None])
+            equal(client.ok("RPUSH", f"words{offset}", "THE", "LEVEL", "causal"), 3)
+            equal(client.ok("LLEN", f"words{offset}", "LEVEL", "linearizable"), 3)
+    with Resp(cluster.resp(1)) as client:
+        contains(str(client.command("HSET", "job", "STATE", "queued", "REQID", own)), "Q.WITH")
+        equal(client.ok("EXISTS", "job"), 0)
+
+
+@case("the prefix stores any data")
 def data():
     with Resp(started().resp(1)) as client:
-        equal(client.ok("HSET", "h", "BEFORE", "2026-01-01T10:00", "AFTER", "2026-01-02T10:00"), 2)
-        equal(client.ok("RPUSH", "l", "a", "LEVEL", "local"), 3)
-        equal(client.ok("SADD", "s", "a", "WITHMETA"), 2)
         token = client.ok("SET", "k", "v", "WITHMETA")[2]
         own = new_id("once")
         for _ in range(2):
@@ -51,7 +77,6 @@ def data():
                             "RPUSH", "l2", "a", "AFTER", token, "REQID", own), 5)
         equal(client.ok("LLEN", "l2"), 5)
         wait_until(lambda: client.command("SELECT", 1) == "OK", 10, "the keyspace is known")
-        equal(client.ok("SADD", "s", "a", "LEVEL", "linearizable", "LEVEL", "all"), 3)
         equal(client.ok("Q.WITH", "LEVEL", "all", "SADD", "s2", "a", "LEVEL", "one"), 3)
         equal(client.ok("Q.WITH", "LEVEL", "all", "WITHMETA", "SCARD", "s2")[::3], [3, b"all"])
 
@@ -99,12 +124,14 @@ def inner_command():
     client.close()
 
 
-@case("libquorate's raw calls and the shell take both forms")
+@case("libquorate's raw calls send a list as data, and they and the shell take the prefix")
 def raw_calls():
     with lib.Handle(library, lib.addresses(started(), 4)) as db:
         equal(db.command("SET", "raw", 1, "WITHMETA")[1][0], b"OK")
         equal(db.command("GET", "raw", "LEVEL", "local")[0], lib.OK)
-        equal(db.command("RPUSH", "raw1", "a", "LEVEL", "linearizable"), (lib.OK, 1))
+        equal(db.command("RPUSH", "raw1", "a", "LEVEL", "linearizable"), (lib.OK, 3))
+        equal(db.command("MGET", "none", "LEVEL", "local"), (lib.OK, [None] * 3))
+        equal(db.transaction(("SADD", "raw6", "a", "WITHMETA")), (lib.OK, [2]))
         equal(db.command("RPUSH", "raw1", "a", "WITHMETA", level=lib.ALL)[0], lib.REFUSED)
         equal(db.command("Q.WITH", "RPUSH", "raw2", "a", "LEVEL", "linearizable"), (lib.OK, 3))
         own = new_id("raw")
@@ -114,7 +141,7 @@ def raw_calls():
         equal(db.transaction(("Q.WITH", "RPUSH", "raw4", "a", "REQID", own)), (lib.OK, [3]))
         equal(db.set("raw5", "WITHMETA"), lib.OK)
         equal(db.set("raw5", "x", condition=lib.IF_EQUAL, expected="WITHMETA"), lib.OK)
-    lines = b"RPUSH sh a LEVEL linearizable\nQ.WITH RPUSH sh a LEVEL linearizable\n"
+    lines = b"Q.WITH LEVEL linearizable RPUSH sh a\nQ.WITH RPUSH sh a LEVEL linearizable\n"
     equal(tool("shell", f"127.0.0.1:{cluster.resp(2)}", stdin=lines), "1\n4\n")
 
 

@@ -38,7 +38,7 @@ def command(node, request_id, *words, queued=(), keyspace=0):
                 return None
             for line in [("MULTI",), *queued] if queued else []:
                 connection.ok(*line)
-            reply = connection.command(*words, "REQID", request_id)
+            reply = connection.command("Q.WITH", "REQID", request_id, *words)
         return not (isinstance(reply, Error) and str(reply).startswith(PASSING)) and [reply]
     return wait_until(attempt, 60, f"{words} is served")[0]
 

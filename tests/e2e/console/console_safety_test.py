@@ -178,7 +178,7 @@ def lost_reply():
 @case("after a lost reply, a write that has no request id cannot be sent again")
 def lost_reply_without_id():
     browser = start()
-    ask("carts", "HSET", "cart", "figs", 1, "LEVEL", "all")
+    ask("carts", "Q.WITH", "LEVEL", "all", "HSET", "cart", "figs", 1)
     browser.open_dialog(key="cart", keyspace="carts", opens="Remove figs")
     browser.lose_reply_to("HDEL")
     browser.confirm(action="Remove", error="The outcome is unknown.*check before")

@@ -59,9 +59,9 @@ class Writer(threading.Thread):
                     ("HDEL", f"{tag}emptied", i)]
         if self.keyspace == LEADERLESS:
             # Weaker levels take other paths. Only the comparison of replicas judges these.
-            commands += [(*words, "LEVEL", level) for level in ("one", "causal") for words in (
-                ("SADD", "weak", i), ("SREM", "weak", i), ("SET", f"weak:{i}", i),
-                ("DEL", f"weak:{i}"))]
+            commands += [("Q.WITH", "LEVEL", level, *words) for level in ("one", "causal")
+                         for words in (("SADD", "weak", i), ("SREM", "weak", i),
+                                       ("SET", f"weak:{i}", i), ("DEL", f"weak:{i}"))]
         return commands
 
     def send(self, client, commands):

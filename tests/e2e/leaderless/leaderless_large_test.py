@@ -65,8 +65,9 @@ def repair():
                90, "the other keys have come")
     wait_until(lambda: shows_all(away, "one"), 60, "the large key has come")
     wait_until(lambda: shows_all(outsider, "quorum"), 60, "a node without a replica reads it")
-    wait_until(lambda: at(outsider, "DEL", "paper", "LEVEL", "quorum") in (0, 1), 60, "DEL")
-    wait_until(lambda: at(away, "EXISTS", "paper", "LEVEL", "all") == 0, 60, "it is gone")
+    wait_until(lambda: at(outsider, "Q.WITH", "LEVEL", "quorum", "DEL", "paper") in (0, 1), 60,
+               "DEL")
+    wait_until(lambda: at(away, "Q.WITH", "LEVEL", "all", "EXISTS", "paper") == 0, 60, "it is gone")
     for process in cluster.processes.values():
         expect("peer_message_too_big" not in process.stderr(), "a message was dropped for its size")
 

@@ -89,7 +89,7 @@ def finalized():
         equal(command(NEW, "INCR", f"k{first}", "REQID", request_id), 1)
     request_id = f"{int(time.time() * 1000)}-new"
     equal(command(NEW, "INCR", "k1", "REQID", request_id), 2)
-    expect(str(command(NEW, "DEL", "k1", "REQID", request_id)).startswith("REQIDREUSED "))
+    expect(str(command(NEW, "Q.WITH", "REQID", request_id, "DEL", "k1")).startswith("REQIDREUSED "))
 
 
 @case("a leader of the previous release serves the pages that a transaction fetches ahead")

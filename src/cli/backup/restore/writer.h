@@ -11,7 +11,7 @@
  * limits.
  *
  * The session turns off trailing options (LEVEL or REQID at the end of a command), so that no
- * data is mistaken for one.
+ * list is refused for ending like one.
  */
 #ifndef Q_CLI_BACKUP_RESTORE_WRITER_H
 #define Q_CLI_BACKUP_RESTORE_WRITER_H

@@ -41,7 +41,7 @@ RAFT_ONLY = [
     (2, "LRANGE K 0 -1"), (1, "LTRIM K 1 -1"), (1, "SET K V NX"), (1, "SET K V XX GET"),
     (1, "SET K N KEEPTTL"), (1, "GETDEL K"), (1, f"EXPIRE K {LONG_TTL_S}"), (1, "PERSIST K"),
     (1, "HINCRBY K M N"), (1, "HSETNX K M V"), (1, "SETRANGE K 0 x"),
-    (1, "RPUSH K V AFTER twelve-or-more-bytes"),
+    (1, "RPUSH K V after twelve-or-more-bytes"),
 ]
 
 

@@ -166,7 +166,7 @@ TEST(no_way_leads_to_the_keys_of_others)
                                         "SORT a:{1} STORE b{1}",
                                         "SINTERCARD 2 a:{1} b{1}",
                                         "WATCH b",
-                                        "MGET a:1 LEVEL local LEVEL local",
+                                        "Q.WITH MGET a:1 LEVEL local",
                                         "OBJECT ENCODING b",
                                         "MEMORY USAGE b",
                                         "Q.INSPECT b",
@@ -191,7 +191,7 @@ TEST(no_way_leads_to_the_keys_of_others)
         EXPECT(says(lines[i], "-NOPERM") && bench->node.submitted == 0);
     }
     EXPECT(says("SORT a:1 GET b*", "-ERR GET option of SORT denied due to insufficient ACL"));
-    bench_send(bench, "MGET a:1 LEVEL local\r\nSCAN 0 MATCH a:x* LEVEL local\r\n");
+    bench_send(bench, "GET a:1 LEVEL local\r\nSCAN 0 MATCH a:x* LEVEL local\r\n");
     EXPECT(bench->node.submitted == 2);
     end();
 }

@@ -42,27 +42,47 @@ static bool is(struct bytes bytes, const char *text)
     return bytes_equal(bytes, bytes_of_text(text));
 }
 
-TEST(a_trailing_option_needs_a_value_that_is_valid_there)
+static const char *const LISTS[] = {
+    "HSET h n x AFTER 2026-01-02T10:00", "HSET h STATE done REQID 1700000000000-a",
+    "RPUSH l THE WORD LEVEL causal",     "SADD s a b c WITHMETA",
+    "MGET {a}1 {a}2 {a}3 MAXSTALE 5",    "DEL a b c LEVEL quorom"};
+
+TEST(a_list_is_all_data_on_a_port_for_applications)
 {
     struct bench *bench = bench_new(SESSION_RESP);
-    EXPECT(sent(bench, "HSET h BEFORE 2026-01-01T10:00 AFTER 2026-01-02T10:00")->arg_count == 5);
-    EXPECT(sent(bench, "RPUSH l a LEVEL local")->arg_count == 4);
-    EXPECT(sent(bench, "HSET h n x LEVEL all")->arg_count == 5);
-    EXPECT(sent(bench, "SADD s a WITHMETA")->arg_count == 3);
-    EXPECT(sent(bench, "HDEL h a WITHMETA")->arg_count == 3);
-    EXPECT(sent(bench, "MGET a MAXSTALE 5")->arg_count == 3);
-    EXPECT(sent(bench, "MGET a MAXSTALE 5 LEVEL linearizable")->arg_count == 3);
-    EXPECT(sent(bench, "RPUSH l x AFTER twelve-chars-or-more LEVEL linearizable")->arg_count == 4);
-    EXPECT(sent(bench, "WATCH {level} level {level}b")->arg_count == 3);
-    char token[CAUSAL_TEXT_MAX];
-    char line[CAUSAL_TEXT_MAX + 32];
-    for (uint64_t other = 0; other < 2; other++) {
-        make_token(bench, other, token);
-        (void)snprintf(line, sizeof line, "SADD s a AFTER %s", token);
-        EXPECT(sent(bench, line)->arg_count == (other == 0 ? 2 : 4));
+    bench->front.listeners[0].mode = LISTENER_STANDALONE;
+    for (size_t i = 0; i < sizeof LISTS / sizeof LISTS[0]; i++) {
+        const struct request *r = sent(bench, LISTS[i]);
+        EXPECT(r->arg_count == 5 && r->level == LEVEL_DEFAULT && r->request_id.size == 0);
     }
-    EXPECT(bench_says(bench, "CLIENT LEVEL local\r\n", "+OK\r\n"));
-    EXPECT(sent(bench, "MGET a MAXSTALE 5")->max_stale_ms == 5);
+    EXPECT(sent(bench, "GET k LEVEL local")->level == LEVEL_LOCAL);
+    bench_free(bench);
+}
+
+static bool is_refused_for_its_end(struct bench *bench, const char *line)
+{
+    const size_t before = bench->node.submitted;
+    struct buf *output = session_output(bench->session);
+    bench_send(bench, line);
+    bench_send(bench, "\r\n");
+    const struct bytes reply = buf_bytes(output);
+    const bool names_prefix = reply.size > 0 && memmem(reply.data, reply.size, "Q.WITH", 6) != NULL;
+    buf_clear(output);
+    return names_prefix && bench->node.submitted == before;
+}
+
+TEST(the_port_of_the_tools_refuses_a_list_that_ends_like_an_option)
+{
+    struct bench *bench = bench_new(SESSION_RESP);
+    for (size_t i = 0; i < sizeof LISTS / sizeof LISTS[0]; i++) {
+        EXPECT(is_refused_for_its_end(bench, LISTS[i]));
+    }
+    EXPECT(is_refused_for_its_end(bench, "WATCH k LEVEL linearizable"));
+    /* Neither required arguments nor names in lower case are meant as options. */
+    EXPECT(sent(bench, "HSET h LEVEL one")->arg_count == 3);
+    EXPECT(sent(bench, "SADD s WITHMETA")->arg_count == 2);
+    EXPECT(sent(bench, "HSET h n x level 5")->arg_count == 5);
+    EXPECT(sent(bench, "WATCH {level} level {level}b")->arg_count == 3);
     bench_free(bench);
 }
 
@@ -145,13 +165,13 @@ TEST(connection_and_listener_turn_trailing_options_off)
     EXPECT(bench_says(bench, "COMMAND GETKEYS DEL a REQID 1-a\r\n",
                       "*3\r\n$1\r\na\r\n$5\r\nREQID\r\n$3\r\n1-a\r\n"));
     EXPECT(bench_says(bench, "RESET\r\n", "+RESET\r\n"));
-    EXPECT(sent(bench, LINE)->arg_count == 2);
+    EXPECT(is_refused_for_its_end(bench, LINE));
     bench->front.listeners[0].ignores_trailing = true;
     EXPECT(bench_says(bench, "CLIENT TRAILING-OPTIONS\r\n", "$3\r\noff\r\n"));
     EXPECT(sent(bench, LINE)->arg_count == 4);
     EXPECT(sent(bench, "Q.WITH LEVEL local GET k")->level == LEVEL_LOCAL);
     EXPECT(bench_says(bench, "CLIENT TRAILING-OPTIONS ON\r\n", "+OK\r\n"));
-    EXPECT(sent(bench, LINE)->arg_count == 2);
+    EXPECT(is_refused_for_its_end(bench, LINE));
     bench_free(bench);
 }
 
@@ -175,9 +195,8 @@ TEST(only_released_commands_of_variable_arity_take_trailing_options)
         }
     }
     EXPECT(is(buf_bytes(&names),
-              "delex getex mget mset msetnx set del exists expire expireat pexpire pexpireat scan "
-              "touch unlink lpop lpush lpushx rpop rpush rpushx hdel hmget hmset hscan hset sadd "
-              "smismember spop srandmember srem sscan zrank zrevrank watch usage "));
+              "delex getex set expire expireat pexpire pexpireat scan lpop rpop hscan spop "
+              "srandmember sscan zrank zrevrank usage "));
     buf_deinit(&names);
 }
 
@@ -189,7 +208,7 @@ TEST(no_command_is_named_like_an_option)
     }
 }
 
-enum form { FORM_PREFIX, FORM_TRAILING_OFF, FORM_TRAILING_ON, FORM_COUNT };
+enum form { FORM_PREFIX, FORM_TRAILING_OFF, FORM_STANDALONE, FORM_COUNT };
 
 /* Draws data that looks like options, sends it in one of the forms, and compares the request. */
 static bool survives_random_line(struct prng *prng)
@@ -205,6 +224,9 @@ static bool survives_random_line(struct prng *prng)
     const bool has_level = form == FORM_PREFIX && prng_chance(prng, 1, 2);
     const size_t count = (size_t)prng_between(prng, 2, WORDS_MAX);
     const char *words[WORDS_MAX];
+    if (form == FORM_STANDALONE) {
+        bench->front.listeners[0].mode = LISTENER_STANDALONE;
+    }
     if (form == FORM_TRAILING_OFF) {
         REQUIRE(bench_says(bench, "CLIENT TRAILING-OPTIONS OFF\r\n", "+OK\r\n"));
     }
@@ -218,14 +240,10 @@ static bool survives_random_line(struct prng *prng)
     }
     /* Whatever the data is, it is never refused as a bad option. */
     const struct request *r = sent(bench, "");
-    bool is_intact = r->arg_count <= count;
+    bool is_intact = r->arg_count == count && r->request_id.size == 0 && r->max_stale_ms == 0 &&
+                     r->level == (has_level ? LEVEL_LINEARIZABLE : LEVEL_DEFAULT);
     for (size_t i = 0; is_intact && i < r->arg_count; i++) {
         is_intact = is(r->args[i], words[i]);
-    }
-    if (form != FORM_TRAILING_ON) {
-        is_intact = is_intact && r->arg_count == count && r->request_id.size == 0 &&
-                    r->max_stale_ms == 0 &&
-                    r->level == (has_level ? LEVEL_LINEARIZABLE : LEVEL_DEFAULT);
     }
     bench_free(bench);
     return is_intact;

@@ -251,7 +251,7 @@ TEST(a_watch_that_failed_stops_exec_until_it_is_repeated_or_taken_back)
     EXPECT(bench_says(b, "watch k other\r\nmulti\r\nset k 1\r\nexec\r\n",
                       "-CROSSSLOT Keys in request don't hash to the same slot\r\n+OK\r\n+QUEUED\r\n"
                       "-EXECABORT Transaction discarded because of previous errors.\r\n"));
-    EXPECT(bench_says(b, "watch k LEVEL local\r\nmulti\r\nexec\r\n",
+    EXPECT(bench_says(b, "q.with LEVEL local watch k\r\nmulti\r\nexec\r\n",
                       "-LEVEL local is not possible; a WATCH here can be: linearizable\r\n+OK\r\n"
                       "-EXECABORT Transaction discarded because of previous errors.\r\n"));
     bench_free(b);

@@ -190,9 +190,10 @@ TEST(an_operation_is_written_with_all_it_carries)
     memcpy(operation.request_id, "9-c1-4", 7);
     struct buf out = {0};
     operation_encode(&operation, &out);
-    EXPECT(bytes_equal(buf_bytes(&out),
-                       bytes_of_text("*7\r\n$3\r\nSET\r\n$2\r\nr1\r\n$3\r\nv2.\r\n$4\r\nIFEQ\r\n"
-                                     "$3\r\nv1.\r\n$5\r\nREQID\r\n$6\r\n9-c1-4\r\n")));
+    EXPECT(bytes_equal(
+        buf_bytes(&out),
+        bytes_of_text("*8\r\n$6\r\nQ.WITH\r\n$5\r\nREQID\r\n$6\r\n9-c1-4\r\n$3\r\nSET\r\n"
+                      "$2\r\nr1\r\n$3\r\nv2.\r\n$4\r\nIFEQ\r\n$3\r\nv1.\r\n")));
     buf_clear(&out);
     memset(&operation, 0, sizeof operation);
     operation.kind = HISTORY_RANGE;

@@ -505,7 +505,7 @@ TEST(keys_of_several_slots_are_refused_only_to_who_asked_for_a_cluster)
     EXPECT(bench_says(bench, "exists foo bar\r\n", cross));
     EXPECT(is_served(bench, "mget foo {foo}x\r\n"));
     /* The options at the end are no keys. */
-    EXPECT(is_served(bench, "mget foo {foo}x LEVEL linearizable\r\n"));
+    EXPECT(is_served(bench, "q.with LEVEL linearizable mget foo {foo}x\r\n"));
     EXPECT(bench_says(bench, "mget {bar}1 {bar}2\r\n", MOVED_BAR));
     EXPECT(is_served(bench, "dbsize\r\n")); /* No key, no slot. */
     bench_free(bench);
