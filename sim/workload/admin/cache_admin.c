@@ -98,7 +98,7 @@ static bool may_propose(const struct replica *replica)
     const struct raft *raft = &replica->raft;
     return replica->group != CLUSTER_GROUP_ROOT && raft->role == RAFT_LEADER &&
            raft->applied_index >= raft->term_start_index && raft->transfer_target == NODE_NONE &&
-           !replica_is_installing(replica) && !replica->quarantine.is_up;
+           replica_is_usable(replica);
 }
 
 static void draw_victims(struct host *host, group_id group, struct prng *prng, struct buf *victims)

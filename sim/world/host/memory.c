@@ -131,8 +131,7 @@ static void check_bystanders(struct host *host)
     for (size_t i = 0; i < groups_replica_count(groups); i++) {
         const struct replica *replica = groups_replica_at(groups, i);
         if (replica->is_stalled && !replica->awaits_memory && !replica->awaits_scan &&
-            replica_is_running(replica) && !replica->quarantine.is_up &&
-            !replica_is_installing(replica) &&
+            replica_is_running(replica) && replica_is_usable(replica) &&
             replica->raft.applied_index < replica->raft.applying_index &&
             !is_at_long_entry(replica)) {
             violation_report(&host->world->violation, "ledger",

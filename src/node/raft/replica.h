@@ -28,6 +28,12 @@ static inline struct payload **replica_payload_slot(struct replica *replica, raf
 void replica_touch(struct replica *replica);
 /* True while a snapshot of the group is being installed: its state machine is not usable. */
 bool replica_is_installing(const struct replica *replica);
+/* Whether the state machine may be read and applied to: it is neither being replaced by a snapshot
+ * nor quarantined. */
+static inline bool replica_is_usable(const struct replica *replica)
+{
+    return !replica_is_installing(replica) && !replica->quarantine.is_up;
+}
 /* Whether Raft may run: the rollback check is done, and no snapshot is being installed. */
 bool replica_is_running(const struct replica *replica);
 /* The replies of the batch that is being applied, one after the other. */

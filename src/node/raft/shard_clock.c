@@ -196,8 +196,8 @@ void shard_clock_applied(struct replica *replica)
 
 static bool may_act(const struct replica *replica)
 {
-    return replica->raft.role == RAFT_LEADER && !replica_is_installing(replica) &&
-           !replica->quarantine.is_up && cluster_clock_is_settled(replica->groups->links);
+    return replica->raft.role == RAFT_LEADER && replica_is_usable(replica) &&
+           cluster_clock_is_settled(replica->groups->links);
 }
 
 void shard_clock_turn(struct replica *replica)

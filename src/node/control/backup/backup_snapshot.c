@@ -404,8 +404,7 @@ static void decide_opening(struct backup_opening *opening, bool is_confirmed)
     struct control *control = opening->control;
     struct replica *replica = groups_replica(control->groups, opening->group);
     const struct route *route = groups_route(control->groups, opening->group);
-    const bool is_sound =
-        replica != NULL && !replica_is_installing(replica) && !replica->quarantine.is_up;
+    const bool is_sound = replica != NULL && replica_is_usable(replica);
     if (route == NULL) {
         refuse_opening(opening, Q_ENOTFOUND, NODE_NONE);
     } else if (!is_sound || replica->raft.role != RAFT_LEADER) {

@@ -151,8 +151,7 @@ static bool is_behind(const struct control *control, const struct cluster_shard 
         return is_used && (leaderless == NULL || !leaderless_has_state(leaderless));
     }
     const struct replica *replica = groups_replica(control->groups, shard->group);
-    return replica == NULL || replica_is_installing(replica) || replica->quarantine.is_up ||
-           replica_age_ms(replica) == UINT64_MAX;
+    return replica == NULL || !replica_is_usable(replica) || replica_age_ms(replica) == UINT64_MAX;
 }
 
 static bool has_caught_up(const struct control *control, char *out_reason)

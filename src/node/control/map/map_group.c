@@ -74,7 +74,7 @@ void map_group_has_newer_map(struct control *control)
 void map_group_turn(struct control *control)
 {
     const struct replica *replica = groups_replica(control->groups, CLUSTER_GROUP_ROOT);
-    if (replica == NULL || replica_is_installing(replica) || replica->quarantine.is_up) {
+    if (replica == NULL || !replica_is_usable(replica)) {
         return;
     }
     const struct raft *raft = &replica->raft;

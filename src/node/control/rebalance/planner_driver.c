@@ -51,8 +51,7 @@ static bool leads_root(const struct groups *groups)
 {
     const struct replica *root = groups_replica(groups, CLUSTER_GROUP_ROOT);
     return root != NULL && root->raft.role == RAFT_LEADER &&
-           root->raft.applied_index >= root->raft.term_start_index &&
-           !replica_is_installing(root) && !root->quarantine.is_up &&
+           root->raft.applied_index >= root->raft.term_start_index && replica_is_usable(root) &&
            root->machine.map->version > 0;
 }
 

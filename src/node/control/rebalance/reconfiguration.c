@@ -430,7 +430,7 @@ static bool may_act(const struct replica *replica)
 {
     const struct raft *raft = &replica->raft;
     return raft->commit_index >= raft->term_start_index && raft->transfer_target == NODE_NONE &&
-           !replica_is_installing(replica) && !replica->quarantine.is_up;
+           replica_is_usable(replica);
 }
 
 /* Whether the map waits for a PLACED report of the shard. */

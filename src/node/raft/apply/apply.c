@@ -421,7 +421,7 @@ static void announce_long_entry(const struct replica *replica)
 void replica_apply(struct replica *replica, raft_index first, raft_index last)
 {
     struct groups *groups = replica->groups;
-    if (replica_is_installing(replica) || replica->quarantine.is_up) {
+    if (!replica_is_usable(replica)) {
         return; /* The snapshot holds these entries' effects; raft_restore moves past them. */
     }
     last = disk_admission_applicable(replica, first, last);

@@ -58,8 +58,7 @@ static bool has_work(struct replica *replica)
     const struct raft *raft = &replica->raft;
     const struct layout_migration *migration = &replica->layout_migration;
     return raft->role == RAFT_LEADER && raft->applied_index >= raft->term_start_index &&
-           raft->transfer_target == NODE_NONE && !replica_is_installing(replica) &&
-           !replica->quarantine.is_up &&
+           raft->transfer_target == NODE_NONE && replica_is_usable(replica) &&
            (migration->term != raft->hard.term || raft->applied_index >= migration->index) &&
            (machine_needs_maintenance(&replica->machine) || has_old_keys(replica));
 }

@@ -221,7 +221,7 @@ void reply_cache_find(const struct replica *replica,
 
 static bool is_sound(const struct replica *replica)
 {
-    return is_current(replica) && !replica->quarantine.is_up && !replica_is_installing(replica);
+    return is_current(replica) && replica_is_usable(replica);
 }
 
 /* A reshard removes its shard and has frozen all its keys: no later entry can change one. */

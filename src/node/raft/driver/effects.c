@@ -195,8 +195,7 @@ void replica_collect_output(struct replica *replica)
 /* Raft hands out no further entries until those of its last APPLY are applied. */
 static bool has_apply_left(const struct replica *replica)
 {
-    return replica->raft.applied_index < replica->raft.applying_index &&
-           !replica->quarantine.is_up && !replica_is_installing(replica);
+    return replica->raft.applied_index < replica->raft.applying_index && replica_is_usable(replica);
 }
 
 bool replica_collect(struct replica *replica)

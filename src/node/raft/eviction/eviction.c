@@ -98,7 +98,7 @@ static void note_growth(struct keyspace_usage *keyspace, uint64_t added, uint64_
 
 static void follow_shard(struct shard_usage *shard, struct replica *replica)
 {
-    const bool is_sound = !replica_is_installing(replica) && !replica->quarantine.is_up;
+    const bool is_sound = replica_is_usable(replica);
     const bool leads = is_sound && replica->raft.role == RAFT_LEADER;
     if (leads != (shard->lead.replica != NULL) ||
         (leads && shard->lead.term != replica->raft.hard.term)) {

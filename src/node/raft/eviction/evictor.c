@@ -63,8 +63,7 @@ static bool may_evict(const struct shard_usage *shard, uint64_t now_ms)
     return shard->size.has_victims && replica->raft.role == RAFT_LEADER &&
            machine_eviction_policy(&replica->machine) == shard->keyspace->policy &&
            replica->raft.transfer_target == NODE_NONE && !replica->is_log_held &&
-           replica->machine.meter.long_entry == NULL && !replica->quarantine.is_up &&
-           !replica_is_installing(replica) &&
+           replica->machine.meter.long_entry == NULL && replica_is_usable(replica) &&
            (lead->step_count == 0 || now_ms < lead->steps[0].proposed_ms + PATIENCE_MS);
 }
 

@@ -11,7 +11,7 @@ static bool knows_policy(const struct replica *replica)
 {
     const struct raft *raft = &replica->raft;
     if (raft->role != RAFT_LEADER || raft->applied_index < raft->term_start_index ||
-        replica_is_installing(replica) || replica->quarantine.is_up) {
+        !replica_is_usable(replica)) {
         return false;
     }
     for (raft_index i = raft->applied_index + 1; i <= raft->log.last_index; i++) {

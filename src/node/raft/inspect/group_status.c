@@ -78,8 +78,7 @@ bool node_is_quarantined(const struct groups *groups, group_id group)
 uint64_t node_state_hash(struct groups *groups, group_id group)
 {
     struct replica *replica = groups_replica(groups, group);
-    const bool is_whole =
-        replica != NULL && !replica_is_installing(replica) && !replica->quarantine.is_up;
+    const bool is_whole = replica != NULL && replica_is_usable(replica);
     return is_whole ? machine_hash(&replica->machine) : 0;
 }
 

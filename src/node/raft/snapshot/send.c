@@ -160,7 +160,7 @@ static bool may_begin(struct replica *replica, node_id to)
     const struct peer *peer = links_peer(groups->links, to);
     const struct transfer_record *record = transfer_find(groups, replica->group, to);
     return peer != NULL && (record == NULL || groups->ctx->now_ms >= record->retry_at_ms) &&
-           !replica_is_installing(replica) && !replica->quarantine.is_up;
+           replica_is_usable(replica);
 }
 
 /* ---- ending ---- */

@@ -77,8 +77,7 @@ static void reset_session(struct wait_session *session)
 
 static bool can_serve(const struct replica *replica)
 {
-    return replica != NULL && replica->raft.role == RAFT_LEADER && !replica->quarantine.is_up &&
-           !replica_is_installing(replica) &&
+    return replica != NULL && replica->raft.role == RAFT_LEADER && replica_is_usable(replica) &&
            replica->machine.meta.applied_term == replica->raft.hard.term;
 }
 

@@ -217,8 +217,8 @@ static bool run(void *context, keyspace_id id, struct workspace *workspace, enum
 
 static struct machine *machine_if_led(struct replica *replica)
 {
-    const bool leads = replica != NULL && replica->raft.role == RAFT_LEADER &&
-                       !replica_is_installing(replica) && !replica->quarantine.is_up;
+    const bool leads =
+        replica != NULL && replica->raft.role == RAFT_LEADER && replica_is_usable(replica);
     return leads ? &replica->machine : NULL;
 }
 

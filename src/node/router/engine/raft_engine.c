@@ -172,7 +172,7 @@ Q_FLATTEN static void take(void *state, struct route *route, struct node_request
     }
     causality_ask_leader(router->ctx, request);
     const bool leads = replica != NULL && replica->raft.role == RAFT_LEADER;
-    if (leads && !replica_is_installing(replica) && !replica->quarantine.is_up) {
+    if (leads && replica_is_usable(replica)) {
         outcome_lookup_note_attempt(router, route, request);
         take_as_leader(router, replica, request);
         return;

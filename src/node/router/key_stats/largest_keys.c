@@ -84,8 +84,7 @@ static void record_key(struct key_ranking *ranking, struct ranked_key key)
 static bool has_data(const struct router *router, group_id group)
 {
     const struct replica *replica = groups_replica(router->groups, group);
-    return replica != NULL ? group != CLUSTER_GROUP_ROOT && !replica_is_installing(replica) &&
-                                 !replica->quarantine.is_up
+    return replica != NULL ? group != CLUSTER_GROUP_ROOT && replica_is_usable(replica)
                            : groups_leaderless(router->groups, group) != NULL;
 }
 

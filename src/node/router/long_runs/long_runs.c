@@ -133,7 +133,7 @@ struct replica *long_run_replica(const struct long_run *run)
 bool long_run_has_sound_replica(const struct long_run *run)
 {
     const struct replica *replica = long_run_replica(run);
-    return replica != NULL && !replica_is_installing(replica) && !replica->quarantine.is_up;
+    return replica != NULL && replica_is_usable(replica);
 }
 
 void long_runs_init(struct router *router)

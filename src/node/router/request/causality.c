@@ -86,8 +86,7 @@ bool causality_is_here(const struct replica *replica, const struct node_request 
 {
     const struct node_context *ctx = replica->ctx;
     if (!is_causal_read(request) || request_is_remote(request) || request->turned_away > 0 ||
-        replica_is_installing(replica) || replica->quarantine.is_up ||
-        replica_is_filling(replica)) {
+        !replica_is_usable(replica) || replica_is_filling(replica)) {
         return false;
     }
     const struct cluster_keyspace *keyspace = keyspace_of(ctx, replica->group);

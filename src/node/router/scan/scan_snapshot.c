@@ -97,7 +97,7 @@ static bool check_shards(struct scan_snapshot *snapshot)
             fail_scan(snapshot,
                       "this node has no replica of some shard of the keyspace; ask one that "
                       "has them all, or scan without a snapshot");
-        } else if (replica_is_installing(replica) || replica->quarantine.is_up) {
+        } else if (!replica_is_usable(replica)) {
             fail_scan(snapshot, "a replica on this node is being rebuilt; ask another node");
         } else if (job > router->ctx->view.map->version ||
                    (snapshot->state != NULL && job != part->job)) {
