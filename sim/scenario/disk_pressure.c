@@ -92,7 +92,8 @@ static void power_on(struct scenario *scenario, node_id id)
                                      .measure = measure,
                                      .is_stalled = is_stalled,
                                      .log_shrink_min = LOG_MIN,
-                                     .idle_after_ms = 300};
+                                     .idle_after_ms = 300,
+                                     .patience_ms = 200};
     node_watch_disk(node_at(scenario, id)->groups, &probe);
 }
 

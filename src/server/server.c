@@ -270,6 +270,8 @@ static void fill_front(struct server *server)
     front->bitmap_size_max = server->config.node.bitmap_size_max;
     front->clients_max = server->config.connections_max;
     front->share.memory = &server->client_memory;
+    front->share.writes_max =
+        min_u64(FAIR_WRITES_MAX, server->config.memory.requests / FAIR_WRITES_PART);
     front->idle_timeout_ms = server->config.idle_timeout_ms;
     front->next_session_id = 1;
     front->slow_log.least_us = server->config.slow_log_us;

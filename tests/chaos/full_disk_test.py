@@ -132,6 +132,14 @@ def fill_all():
         wait_until(lambda: answer(client, "SET", "again", "v") == "OK", LIMIT_S, "a write")
 
 
+@case("overwrites that outrun compaction wait, and are not refused")
+def overwrite():
+    with on_small_disks(["64m"]) as (cluster, _), Resp(cluster.resp(1), LIMIT_S) as client:
+        for number in range(1000):
+            equal(answer(client, "SET", f"k{number % 80}", os.urandom(VALUE_SIZE)), "OK")
+        contains(cluster.processes[1].stderr(), "disk_space_low")
+
+
 @case("one full disk of three stops no write; two stop those that add data, in both engines")
 def full_followers():
     with on_small_disks(["64m"] * 3) as (cluster, disks), Resp(cluster.resp(1), LIMIT_S) as raft, \

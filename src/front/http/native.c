@@ -336,7 +336,7 @@ static void serve(struct http_session *http)
     for (size_t i = first; i < ROUTE_COUNT && strcmp(routes[i].path, routes[first].path) == 0;
          i++) {
         if (routes[i].method == method) {
-            if (!awaits_swap(http, &routes[i], &words) &&
+            if (!awaits_swap(http, &routes[i], &words) && !http_awaits_turn(http) &&
                 http_access_admits(http, routes[i].need) &&
                 http_inputs_admit(http, routes[i].inputs)) {
                 routes[i].serve(http, &words);

@@ -31,10 +31,26 @@ struct http_session *http_session_new(struct session *session)
     }
     struct http_session *http = heap_alloc(sizeof *http);
     http->session = session;
+    http->place.session = session;
     http->dialect = &http_native;
     session->pipeline.keeps_writes = true;
     http_parser_init(&http->parser, HTTP_BODY_MAX);
     return http;
+}
+
+static size_t body_weight(const struct http_session *http)
+{
+    const struct front *front = http->session->front;
+    return fair_share_weigh(&front->share, http->request.body.size, 0, front->session_count);
+}
+
+static void end_write(struct http_session *http)
+{
+    if (http->write_size > 0) {
+        fair_share_end_write(&http->session->front->share, http->write_size);
+        http->write_size = 0;
+        fair_share_call(&http->session->front->share, session_wake_waiter);
+    }
 }
 
 void http_session_free(struct http_session *http)
@@ -52,6 +68,8 @@ void http_session_free(struct http_session *http)
     } else if (http->is_waiting) {
         router_cancel(http->session->front->node->router, &http->node_request);
     }
+    fair_share_leave(&http->session->front->share, &http->place, session_wake_waiter);
+    end_write(http);
     http_overflow_release(http);
     buf_deinit(&http->output);
     buf_deinit(&http->headers);
@@ -67,6 +85,7 @@ static void on_answer(struct node_request *request, struct bytes reply)
 {
     struct http_session *http = request->owner;
     metrics_check(http->session->front->metrics, reply);
+    end_write(http);
     http->answered(request, reply);
 }
 
@@ -79,6 +98,8 @@ void http_ask_node(struct http_session *http,
     http->node_request.owner = http;
     http->node_request.pipeline = &http->session->pipeline;
     http->is_waiting = true;
+    http->write_size = body_weight(http);
+    http->session->front->share.writes += http->write_size;
     http_timer_start(http, &http->timer, &http->node_request);
     router_submit(http->session->front->node->router, &http->node_request);
 }
@@ -184,21 +205,31 @@ bool http_awaits_swap(struct http_session *http, const struct cluster_keyspace *
     return http->awaits_swap;
 }
 
+bool http_awaits_turn(struct http_session *http)
+{
+    struct fair_share *share = &http->session->front->share;
+    http->awaits_turn = !fair_share_admits_write(share, &http->place, body_weight(http)) ||
+                        !fair_share_admits(share, &http->place, &(struct expectation){0});
+    return http->awaits_turn;
+}
+
 static bool must_hold(const struct http_session *http)
 {
-    return http->session->login.is_waiting || http->awaits_swap;
+    return http->session->login.is_waiting || http->awaits_swap || http->awaits_turn;
 }
 
 static void serve(struct http_session *http)
 {
     http->awaits_swap = false;
+    http->awaits_turn = false;
     if (!http_origin_admits(http)) {
         return;
     }
     /* The requests of other dialects name no keyspace, so they wait for any SWAPDB. */
     const bool is_native = http->dialect == &http_native;
     http->awaits_swap = !is_native && http->session->front->swapping.closed_until_ms != 0;
-    if (is_native || (!http->awaits_swap && http_access_admits_dialect(http))) {
+    if (is_native ||
+        (!http->awaits_swap && !http_awaits_turn(http) && http_access_admits_dialect(http))) {
         http->dialect->serve(http);
     }
 }
@@ -259,6 +290,7 @@ void http_session_process(struct http_session *http)
     if (http->is_closing) {
         buf_clear(input);
     }
+    fair_share_served(&http->session->front->share, &http->place, session_wake_waiter);
 }
 
 bool http_session_probe(struct http_session *http)

@@ -48,9 +48,12 @@ struct http_session {
     struct buf output;          /* Not sent yet. */
     struct buf headers;         /* Extra headers for the next answer. */
     struct buf kept;            /* Request data that the dialect keeps until it answers. */
-    struct buf held;  /* The bytes of `request` while it waits for its login or for SWAPDB. */
-    bool awaits_swap; /* `request` is held until SWAPDB ends. */
-    bool is_waiting;  /* Waits for the node or for the task. */
+    struct buf held; /* The bytes of `request` while it waits for its login, SWAPDB or its turn. */
+    struct fair_place place;
+    size_t write_size;        /* What `node_request` counts for in the fair share of writes. */
+    bool awaits_turn;         /* `request` is held until its body fits into that share. */
+    bool awaits_swap;         /* `request` is held until SWAPDB ends. */
+    bool is_waiting;          /* Waits for the node or for the task. */
     enum http_framing stream; /* Framing of the answer that http_stream_begin began. */
     bool is_head;             /* The current request is HEAD, so its answer has no body. */
     bool close_after;         /* Close the connection after the current answer. */
@@ -75,6 +78,8 @@ void http_begin_early_answer(struct http_session *http);
 /* Returns whether the current request must wait for a SWAPDB of the keyspace, after which it is
  * served again. `keyspace` is NULL if it does not exist. */
 bool http_awaits_swap(struct http_session *http, const struct cluster_keyspace *keyspace);
+/* Likewise while its body does not fit into the fair share of writes (fair_share.h). */
+bool http_awaits_turn(struct http_session *http);
 /* Writes a harmless "100 Continue", to test whether a waiting client is still connected. Returns
  * false if that is not possible now. */
 bool http_session_probe(struct http_session *http);

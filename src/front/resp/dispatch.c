@@ -28,18 +28,13 @@
 
 /* --- Replies --- */
 
-static void wake_waiter(struct fair_place *place)
-{
-    session_wake(LIST_ITEM(place, struct resp_session, place)->session);
-}
-
-static void end_large_write(struct slot *slot)
+static void end_write(struct slot *slot)
 {
     struct fair_share *share = &slot->resp->session->front->share;
     if (slot->write_size > 0) {
         fair_share_end_write(share, slot->write_size);
         slot->write_size = 0;
-        fair_share_call(share, wake_waiter);
+        fair_share_call(share, session_wake_waiter);
     }
 }
 
@@ -72,7 +67,7 @@ static bool is_error(struct bytes reply)
 bool front_call_waiting(struct front *front)
 {
     if (front->sessions.next != NULL) {
-        fair_share_call(&front->share, wake_waiter);
+        fair_share_call(&front->share, session_wake_waiter);
     }
     return front->sessions.next != NULL && !list_is_empty(&front->share.memory_ones);
 }
@@ -126,7 +121,7 @@ Q_FLATTEN static void on_reply(struct node_request *request, struct bytes reply)
     resp->in_flight--;
     slot->is_silent |= resp_blocking_is_abandoned(slot, reply);
     end_request(slot);
-    fair_share_call(&resp->session->front->share, wake_waiter);
+    fair_share_call(&resp->session->front->share, session_wake_waiter);
     resp_count_answered(slot, reply);
     if (op_writes(request->request.op) && !is_error(reply)) {
         written_note(&resp->written, resp->session->front->node->ctx, request, slot->level);
@@ -162,7 +157,7 @@ Q_FLATTEN static void on_reply(struct node_request *request, struct bytes reply)
     if (slot->tracked != NULL) {
         tracking_answered(slot, is_refused || is_error(reply));
     }
-    end_large_write(slot);
+    end_write(slot);
     slot_finish(slot);
     session_wake(resp->session);
 }
@@ -181,8 +176,8 @@ void dispatch_cancel_all(struct resp_session *resp)
             router_cancel(resp->session->front->node->router, &slot->node_request);
         }
     }
-    fair_share_leave(share, &resp->place, wake_waiter);
-    fair_share_call(share, wake_waiter);
+    fair_share_leave(share, &resp->place, session_wake_waiter);
+    fair_share_call(share, session_wake_waiter);
 }
 
 /* --- Replies of the front end itself --- */
@@ -291,14 +286,24 @@ static enum run run_of(const struct command *command)
 /* Storing one element costs about as much as storing this many bytes of a value. */
 #define WRITE_WORD_WEIGHT 256
 
-/* Returns the command's weight for the limit on large writes. A blocking command counts as 0, or it
- * would keep other writes waiting. */
+/* Returns the command's weight in the fair share of writes. The node keeps a read's arguments too.
+ * A blocking command counts as 0, or it would keep other writes waiting. */
 static size_t write_size_of(const struct call *call, enum run run)
 {
-    const bool counts = run == RUN_WRITES && (call->command->flags & COMMAND_BLOCKING) == 0;
-    const size_t words =
-        call->command->id == CMD_EXEC ? call->resp->transaction.queued_count : call->arg_count;
-    return counts ? call->resp->command_size + words * WRITE_WORD_WEIGHT : 0;
+    const struct resp_session *resp = call->resp;
+    size_t size = resp->command_size;
+    if ((run != RUN_WRITES && size < WRITE_WORD_WEIGHT) ||
+        (call->command->flags & COMMAND_BLOCKING) != 0) {
+        return 0;
+    }
+    if (call->command->id == CMD_EXEC) {
+        size = resp->transaction.bytes + resp->transaction.queued_count * WRITE_WORD_WEIGHT;
+    } else if (size == 0) { /* Another protocol has parsed it, and its last word is the value. */
+        size = call->args[call->arg_count - 1].size;
+    }
+    size += run == RUN_WRITES ? call->arg_count * WRITE_WORD_WEIGHT : 0;
+    const struct front *front = resp->session->front;
+    return fair_share_weigh(&front->share, size, resp->in_flight, front->session_count);
 }
 
 static bool has_its_turn(const struct call *call, enum run run)
@@ -400,9 +405,9 @@ static void submit_call(struct call *call,
     if (call->command != batch->last || resp->in_flight == 0) {
         note_in_flight(call, run);
     }
+    slot->write_size = write_size_of(call, run);
+    resp->session->front->share.writes += slot->write_size;
     const size_t in_flight = ++resp->in_flight;
-    slot->write_size =
-        fair_share_begin_write(&resp->session->front->share, write_size_of(call, run));
     resp->session->listener->requests++;
     begin_request(slot, call, batch);
     router_submit(resp->session->front->node->router, &slot->node_request);
@@ -713,7 +718,7 @@ bool dispatch_command(struct resp_session *resp, struct dispatch_batch *batch)
 
 void dispatch_end_input(struct resp_session *resp)
 {
-    fair_share_served(&resp->session->front->share, &resp->place, wake_waiter);
+    fair_share_served(&resp->session->front->share, &resp->place, session_wake_waiter);
 }
 
 /* --- Commands that another protocol has parsed --- */
@@ -722,8 +727,12 @@ bool dispatch_parsed(struct call *call, const struct parsed_options *options)
 {
     const struct resp_session *resp = call->resp;
     const enum run run = run_of(call->command);
-    if (resp->in_flight > 0 && (is_of_other_run(call, run, false) ||
-                                resp_session_is_full(resp, session_output_limit(resp->session)))) {
+    const struct fair_share *share = &resp->session->front->share;
+    /* The HTTP request has waited for its turn, and each of its replies makes it try again. */
+    if (resp->in_flight > 0 &&
+        (is_of_other_run(call, run, false) ||
+         (share->writes >= share->writes_max && write_size_of(call, run) > 0) ||
+         resp_session_is_full(resp, session_output_limit(resp->session)))) {
         return false;
     }
     struct dispatch_batch batch;

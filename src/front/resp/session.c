@@ -30,6 +30,7 @@ struct resp_session *resp_session_new(struct session *session)
 {
     struct resp_session *resp = heap_alloc(sizeof *resp);
     resp->session = session;
+    resp->place.session = session;
     resp->protocol = RESP2;
     resp->replies[RUN_READS].size = SESSION_OUTPUT_MAX / FIRST_READS;
     resp->replies[RUN_WRITES].size = SESSION_OUTPUT_MAX / FIRST_WRITES;

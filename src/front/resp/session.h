@@ -64,7 +64,7 @@ struct slot {
     enum run run;
     uint64_t began_us;          /* From metrics_begin. */
     size_t bulk;                /* From fair_share_begin. */
-    size_t write_size;          /* From fair_share_begin_write; 0 once the write is done. */
+    size_t write_size;          /* From fair_share_weigh; 0 once the write is done. */
     struct slow_command what;   /* For the slow log. */
     reply_adapter_fn *adapters; /* EXEC: the reply adapters of the queued commands; owned. */
     size_t adapter_count;

@@ -14,6 +14,7 @@ size_t fair_share_commands(const struct fair_share *share)
 
 void fair_share_init(struct fair_share *share)
 {
+    share->writes_max = share->writes_max > 0 ? share->writes_max : FAIR_WRITES_MAX;
     list_init(&share->write_ones);
     list_init(&share->turn_ones);
     list_init(&share->memory_ones);
@@ -76,11 +77,10 @@ void fair_share_end(struct fair_share *share, size_t begun)
     share->bulk -= begun;
 }
 
-bool fair_share_admits_write(struct fair_share *share, struct fair_place *place, size_t size)
+bool fair_share_admits_write(struct fair_share *share, struct fair_place *place, size_t weight)
 {
     const bool is_next = place->is_called || list_is_empty(&share->write_ones);
-    if (size < FAIR_BULK_MIN || share->writes == 0 ||
-        (is_next && share->writes < FAIR_WRITES_MAX)) {
+    if (weight == 0 || share->writes == 0 || (is_next && share->writes < share->writes_max)) {
         return true; /* fair_share_admits removes the connection from the queue. */
     }
     if (!is_waiting(place)) {
@@ -89,17 +89,10 @@ bool fair_share_admits_write(struct fair_share *share, struct fair_place *place,
     return false;
 }
 
-size_t fair_share_begin_write(struct fair_share *share, size_t size)
+void fair_share_end_write(struct fair_share *share, size_t weight)
 {
-    const size_t counted = size < FAIR_BULK_MIN ? 0 : size;
-    share->writes += counted;
-    return counted;
-}
-
-void fair_share_end_write(struct fair_share *share, size_t begun)
-{
-    Q_CHECK(share->writes >= begun);
-    share->writes -= begun;
+    Q_CHECK(share->writes >= weight);
+    share->writes -= weight;
 }
 
 /* Calls one connection at a time, because its needs are known only after it has retried. */
@@ -115,7 +108,7 @@ static void call(struct list *link, void (*wake)(struct fair_place *place))
 
 void fair_share_call(struct fair_share *share, void (*wake)(struct fair_place *place))
 {
-    if (share->writes < FAIR_WRITES_MAX) {
+    if (share->writes < share->writes_max) {
         call(list_first(&share->write_ones), wake);
     }
     if (share->bulk >= FAIR_BULK_MAX) {

@@ -1,4 +1,4 @@
-/* Limits the work that one Redis connection may have in flight in the node, so that thousands of
+/* Limits the work that one connection may have in flight in the node, so that thousands of
  * demanding connections do not starve the others.
  *
  * DESIGN
@@ -18,10 +18,10 @@
  * a called connection calls the next one when it is done. The invariant is that while any
  * connection waits, either replies are in flight or some connection has been called.
  *
- * Large writes. Above FAIR_WRITES_MAX in flight, the next large write waits in its connection,
- * where its timeout has not started yet. In the node such writes would queue ahead of heartbeats
- * and end with an unknown outcome. A write with many elements also counts as large
- * (resp/dispatch.c).
+ * Writes. The node refuses requests beyond a limit on their bytes, which would leave holes in a
+ * pipeline. So each connection has an equal allowance of `writes_max`, and the writes beyond it
+ * share another `writes_max`. When that is in flight, the next such write waits in its connection,
+ * where its timeout has not started yet. Small writes within an allowance never wait for others.
  *
  * Memory. While client memory is short (base/resources/budget.h), no command is started whose reply
  * is known to be large. Connections that have read a large reply before are exempt from that rule.
@@ -40,10 +40,15 @@
 #define FAIR_COMMANDS_MIN ((size_t)4)
 /* Expected bytes of all large replies in flight. Copying this much takes a few milliseconds. */
 #define FAIR_BULK_MAX ((size_t)16 * 1024 * 1024)
-/* Bytes of all large writes in flight. Storing this much takes a few log syncs. */
+/* The default and largest `writes_max`. Storing this much takes a few log syncs. */
 #define FAIR_WRITES_MAX ((size_t)8 * 1024 * 1024)
+/* `writes_max` is at most this part of the node's limit on the bytes of requests. The rest is for
+ * writes that other nodes forward. */
+#define FAIR_WRITES_PART 8
 /* A write or an expected reply of at least this size is large. */
 #define FAIR_BULK_MIN ((size_t)32 * 1024)
+
+struct session;
 
 /* The totals of all connections, in struct front. All zero: nothing is in flight. */
 struct fair_share {
@@ -51,10 +56,11 @@ struct fair_share {
      * tracked. */
     const struct budget *memory;
     size_t commands;
-    size_t bulk;   /* Expected bytes of large replies. */
-    size_t writes; /* Bytes of large writes. */
+    size_t bulk;       /* Expected bytes of large replies. */
+    size_t writes;     /* Bytes of the writes beyond their connections' allowances. */
+    size_t writes_max; /* fair_share_init replaces 0 with FAIR_WRITES_MAX. */
     /* Queues of struct fair_place. */
-    struct list write_ones;  /* Waiting for large writes to finish. */
+    struct list write_ones;  /* Waiting for writes to finish. */
     struct list turn_ones;   /* Waiting for room for a large reply. */
     struct list memory_ones; /* Waiting for room and for memory. */
 };
@@ -68,6 +74,7 @@ struct expectation {
 /* A connection's place in the queues; part of its session. Zero-initialise. */
 struct fair_place {
     struct list link;
+    struct session *session; /* Borrowed, for `wake`. */
     bool is_called;
     bool has_large; /* The connection has been sent a large reply. */
     bool is_reader; /* The client has read a large reply to its end. */
@@ -88,11 +95,22 @@ bool fair_share_admits(struct fair_share *share,
 size_t fair_share_begin(struct fair_share *share, size_t size);
 /* Call when the command was answered or cancelled. */
 void fair_share_end(struct fair_share *share, size_t begun);
-/* The counterparts of the three functions above for a write of `size` bytes. A write must pass
- * fair_share_admits_write before fair_share_admits. */
-bool fair_share_admits_write(struct fair_share *share, struct fair_place *place, size_t size);
-size_t fair_share_begin_write(struct fair_share *share, size_t size);
-void fair_share_end_write(struct fair_share *share, size_t begun);
+/* Returns the bytes that a write of `size` adds to `writes`: 0 if it is within the allowance of its
+ * connection, which has `in_flight` commands and is one of `connection_count`. */
+static inline size_t fair_share_weigh(const struct fair_share *share,
+                                      size_t size,
+                                      size_t in_flight,
+                                      size_t connection_count)
+{
+    const bool is_allowed =
+        size < FAIR_BULK_MIN && size * (in_flight + 1) * connection_count <= share->writes_max;
+    return is_allowed ? 0 : size;
+}
+
+/* The counterparts of fair_share_admits and fair_share_end for a write of that `weight`, which the
+ * caller adds to `writes`. A write must pass fair_share_admits_write before fair_share_admits. */
+bool fair_share_admits_write(struct fair_share *share, struct fair_place *place, size_t weight);
+void fair_share_end_write(struct fair_share *share, size_t weight);
 /* Calls the next waiting connection if there is room. `wake` must only schedule the connection, not
  * serve it. */
 void fair_share_call(struct fair_share *share, void (*wake)(struct fair_place *place));

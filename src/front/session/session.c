@@ -285,7 +285,7 @@ bool session_is_busy(const struct session *session)
                (session->has_ended && session->resp->is_held) ||
                (!session->is_finishing &&
                 (subscriptions_are_there(session->resp) || monitor_is_on(session->resp)));
-    case SESSION_HTTP: return session->http->is_waiting || session->http->awaits_swap;
+    case SESSION_HTTP: return session->http->is_waiting || session->http->held.data != NULL;
     case SESSION_RING: return session->ring->is_waiting;
     }
     return false;
@@ -366,4 +366,9 @@ void session_wake(struct session *session)
     if (!session->is_reading && session->wake != NULL) {
         session->wake(session->context, session);
     }
+}
+
+void session_wake_waiter(struct fair_place *place)
+{
+    session_wake(place->session);
 }

@@ -46,6 +46,8 @@ struct session {
 /* Tells the owner that output has appeared or that held input can continue. Does nothing inside
  * session_input_added. */
 void session_wake(struct session *session);
+/* The `wake` of fair_share.h. */
+void session_wake_waiter(struct fair_place *place);
 
 /* The cluster id that causal tokens carry; 0 while it is not known. */
 uint64_t session_cluster(const struct session *session);

@@ -16,11 +16,12 @@ struct disk_space {
     uint64_t reported_at_ms;
     uint32_t reports_left;
     uint32_t report_count;
-    uint64_t short_until_ms; /* Until then some peer may be short of space. */
-    uint64_t calm_since_ms;  /* Little has been logged since this time. */
-    wal_lsn calm_from;       /* The log position at calm_since_ms. */
-    uint64_t refill_size;    /* Bytes of the snapshots that dropped replicas wait for. */
-    uint64_t stuck_ms;       /* See disk_admission_is_stuck. */
+    uint64_t short_until_ms;   /* Until then some peer may be short of space. */
+    uint64_t patient_until_ms; /* See disk_space_may_return. */
+    uint64_t calm_since_ms;    /* Little has been logged since this time. */
+    wal_lsn calm_from;         /* The log position at calm_since_ms. */
+    uint64_t refill_size;      /* Bytes of the snapshots that dropped replicas wait for. */
+    uint64_t stuck_ms;         /* See disk_admission_is_stuck. */
     struct {
         keyspace_id id;
         uint64_t size;

@@ -41,6 +41,12 @@ static bool is_watched(const struct groups *groups)
     return groups->disk_space->probe.measure != NULL;
 }
 
+static void renew_patience(struct groups *groups)
+{
+    struct disk_space *space = groups->disk_space;
+    space->patient_until_ms = groups->ctx->now_ms + space->probe.patience_ms;
+}
+
 /* ---- this node's disk ---- */
 
 static bool is_below(uint64_t free, uint64_t threshold, bool was_below)
@@ -112,6 +118,10 @@ Q_NOINLINE static void measure(struct groups *groups)
     status->level = is_below(status->room, usage.floor, before == DISK_EXHAUSTED) ? DISK_EXHAUSTED
                     : is_below(status->room, usage.reserve, before != DISK_OK)    ? DISK_LOW
                                                                                   : DISK_OK;
+    if (usage.is_reclaiming || usage.compacting > 0 ||
+        (before == DISK_OK && status->level != DISK_OK)) {
+        renew_patience(groups);
+    }
     if (status->level != before) {
         log_level(status);
         space->report_at_ms = groups->ctx->now_ms;
@@ -166,6 +176,19 @@ static uint64_t measure_keyspace(struct groups *groups, keyspace_id id, bool mea
     return size;
 }
 
+/* Records the size of the map's keyspace at `index`. */
+static void note_keyspace_size(struct groups *groups, size_t index, bool measures_all)
+{
+    struct disk_space *space = groups->disk_space;
+    const struct cluster_keyspace *keyspace = &groups->ctx->view.map->keyspaces[index];
+    const uint64_t size = measure_keyspace(groups, keyspace->id, measures_all);
+    if (space->sizes[index].size < stored_quota_of(keyspace) && size >= keyspace->quota) {
+        renew_patience(groups);
+    }
+    space->sizes[index].id = keyspace->id;
+    space->sizes[index].size = size;
+}
+
 static void measure_keyspaces(struct groups *groups)
 {
     struct disk_space *space = groups->disk_space;
@@ -178,8 +201,7 @@ static void measure_keyspaces(struct groups *groups)
         const uint64_t quota = stored_quota_of(keyspace);
         if (quota > 0 || space->report_count % SIZES_EVERY == 0 ||
             space->sizes[i].id != keyspace->id) {
-            space->sizes[i].id = keyspace->id;
-            space->sizes[i].size = measure_keyspace(groups, keyspace->id, false);
+            note_keyspace_size(groups, i, false);
             space->has_new_sizes = true;
         }
         space->status.is_over_quota |= quota > 0 && space->sizes[i].size >= quota;
@@ -254,6 +276,9 @@ void disk_space_receive(struct groups *groups, node_id from, struct reader *r)
     const uint8_t level = read_u8(r);
     if (r->failed || level > DISK_EXHAUSTED || reader_left(r) % 12 != 0) {
         return;
+    }
+    if (level != DISK_OK && node_disk_level(groups, from) == DISK_OK) {
+        renew_patience(groups);
     }
     struct peer *peer = links_peer(groups->links, from);
     peer->raft->disk_level = level;
@@ -355,8 +380,7 @@ void node_measure_keyspaces(struct groups *groups)
     space->sizes_at_ms = groups->ctx->now_ms + map->shard_count;
     space->size_count = map->keyspace_count;
     for (size_t i = 0; i < map->keyspace_count; i++) {
-        space->sizes[i].id = map->keyspaces[i].id;
-        space->sizes[i].size = measure_keyspace(groups, map->keyspaces[i].id, true);
+        note_keyspace_size(groups, i, true);
     }
 }
 
@@ -450,6 +474,11 @@ bool disk_space_is_short(const struct groups *groups,
                    "keys, or raise it with quorate keyspace alter --quota",
                    keyspace->name.text, (unsigned long long)keyspace->quota);
     return true;
+}
+
+bool disk_space_may_return(const struct groups *groups)
+{
+    return groups->ctx->now_ms < groups->disk_space->patient_until_ms;
 }
 
 void disk_space_count_refusal(struct groups *groups)

@@ -51,6 +51,7 @@ struct disk_probe {
     bool (*compactions_are_behind)(void *context);
     uint64_t log_shrink_min; /* A smaller log is never truncated to free space. */
     uint32_t idle_after_ms;  /* Idle = under log_shrink_min / 4 bytes logged in this time. */
+    uint32_t patience_ms;    /* See disk_space_may_return. */
 };
 
 struct disk_status {
@@ -116,6 +117,9 @@ bool disk_space_is_short(const struct groups *groups,
                          group_id group,
                          uint64_t size,
                          char out_why[DISK_REFUSAL_SIZE]);
+/* Whether writes that lack room should wait for it: a shortage here, at a peer or of a quota has
+ * begun, or a compaction has been freeing space, within the last `patience_ms`. */
+bool disk_space_may_return(const struct groups *groups);
 void disk_space_count_refusal(struct groups *groups);
 /* Counts bytes that are being stored, and measures the disk early if they could change its level.
  */

@@ -1,6 +1,8 @@
 /* Ends requests when their deadline passes and cannot be extended, or when the node stops. */
 #include "base/mark.h"
+#include "db/out_of_memory.h"
 #include "node/context/context.h"
+#include "node/groups/disk_space.h"
 #include "node/groups/groups.h"
 #include "node/raft/eviction/write_gate.h"
 #include "node/raft/stall_keepalive.h"
@@ -52,11 +54,23 @@ static bool waits_for_busy_node(struct router *router, struct node_request *requ
            request_wait_for_busy_node(router, request) > 0;
 }
 
-/* A write that waits for evictions is slowed, not refused, while they make room for others. */
+/* Whether the write's shard lacks disk space or quota that a compaction may yet free. */
+static bool waits_for_space(const struct router *router,
+                            const struct node_request *request,
+                            char out_why[DISK_REFUSAL_SIZE])
+{
+    return op_adds_data(request->request.op) && disk_space_may_return(router->groups) &&
+           disk_space_is_short(router->groups, request->group, 0, out_why);
+}
+
+/* A write is slowed, not refused, while evictions or compactions make room. */
 static bool waits_for_room(struct router *router, struct node_request *request)
 {
+    char why[DISK_REFUSAL_SIZE];
     return (request->state == REQUEST_PARKED || request->state == REQUEST_FORWARDED) &&
-           request_is_write(request) && write_gate_is_moving(router->groups, request->group) &&
+           request_is_write(request) &&
+           (write_gate_is_moving(router->groups, request->group) ||
+            waits_for_space(router, request, why)) &&
            request_advance_in_queue(router, request) > 0;
 }
 
@@ -86,6 +100,31 @@ static const char *overrun_text(const struct node_request *request)
                : "the command took longer than the request may";
 }
 
+/* Ends a request that no leader has taken in time. */
+static void refuse_waiting(struct router *router, struct node_request *request)
+{
+    char text[DISK_REFUSAL_SIZE];
+    if (is_behind_busy_leader(router, request)) {
+        request_refuse(router, request, ERROR_TRYAGAIN, BUSY_SHARD_TEXT "; nothing was done");
+    } else if (request_is_write(request) &&
+               write_gate_is_delaying(router->groups, request->group)) {
+        request_refuse(router, request, ERROR_BUSY,
+                       "writes arrive faster than keys can be evicted; nothing was done");
+    } else if (waits_for_space(router, request, text) &&
+               request_adds_data(&request->request, router->ctx->args, REQUEST_ARGS_MAX)) {
+        disk_space_count_refusal(router->groups);
+        request_refuse(router, request, ERROR_NOSPACE, text);
+    } else {
+        Q_MARK(REQUEST_EXPIRED_WAITING);
+        const uint32_t timeout_ms =
+            request->timeout_ms > 0 ? request->timeout_ms : router->ctx->options.request_timeout_ms;
+        (void)snprintf(text, sizeof text,
+                       "no leader confirmed by a majority within %u ms; nothing was done",
+                       timeout_ms);
+        request_refuse(router, request, ERROR_CLUSTERDOWN, text);
+    }
+}
+
 static void expire(struct router *router, struct node_request *request)
 {
     if (request->state == REQUEST_COORDINATED) {
@@ -100,11 +139,6 @@ static void expire(struct router *router, struct node_request *request)
         return;
     }
     doubt_hint(router->groups, request);
-    char text[128];
-    const uint32_t timeout_ms =
-        request->timeout_ms > 0 ? request->timeout_ms : router->ctx->options.request_timeout_ms;
-    (void)snprintf(text, sizeof text,
-                   "no leader confirmed by a majority within %u ms; nothing was done", timeout_ms);
     if (op_has(request->request.op, COMMAND_POLLS) && request->state == REQUEST_DUE) {
         end_poll(router, request);
     } else if (request_may_be_logged(request)) {
@@ -143,15 +177,8 @@ static void expire(struct router *router, struct node_request *request)
         Q_MARK(REQUEST_EXPIRED_UNBOOTED);
         request_refuse(router, request, ERROR_CLUSTERDOWN,
                        "the cluster has not formed yet; see /status");
-    } else if (is_behind_busy_leader(router, request)) {
-        request_refuse(router, request, ERROR_TRYAGAIN, BUSY_SHARD_TEXT "; nothing was done");
-    } else if (request_is_write(request) &&
-               write_gate_is_delaying(router->groups, request->group)) {
-        request_refuse(router, request, ERROR_BUSY,
-                       "writes arrive faster than keys can be evicted; nothing was done");
     } else {
-        Q_MARK(REQUEST_EXPIRED_WAITING);
-        request_refuse(router, request, ERROR_CLUSTERDOWN, text);
+        refuse_waiting(router, request);
     }
 }
 

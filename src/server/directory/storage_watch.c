@@ -42,6 +42,8 @@
 #define FREED_PART     16         /* A busy node must also free 1/FREED_PART of its data. */
 #define BUSY_FREED_MIN (64 * MIB) /* Minimum for a busy node with ample space. */
 #define FLUSH_EVERY_MS 1000
+/* Writes wait for this long for a flush, and for the compaction that its garbage starts. */
+#define PATIENCE_MS (3 * FLUSH_EVERY_MS)
 /* After space has been short for this long, the estimates of garbage are no longer trusted. */
 #define THOROUGH_AFTER_MS 5000
 
@@ -165,7 +167,8 @@ void storage_watch_start(struct server *server)
                                      .is_stalled = is_stalled,
                                      .compactions_are_behind = compactions_are_behind,
                                      .log_shrink_min = LOG_SHRINK_MIN,
-                                     .idle_after_ms = IDLE_AFTER_MS};
+                                     .idle_after_ms = IDLE_AFTER_MS,
+                                     .patience_ms = PATIENCE_MS};
     node_watch_disk(server->node->groups, &probe);
 }
 

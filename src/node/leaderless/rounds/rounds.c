@@ -418,7 +418,7 @@ void rounds_take(struct leaderless_shards *shards,
         if (is_feed) {
             leaderless_feed_read(replica, request);
         } else if (op_writes(request->request.op) &&
-                   !admission_takes_write(shards->router, request)) {
+                   !admission_takes_write(shards->router, request, request_delay)) {
             return;
         } else if (needs_round(shards->ctx, request)) {
             advance_round(round_new(shards, request));

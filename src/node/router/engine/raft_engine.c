@@ -58,7 +58,8 @@ Q_FLATTEN Q_NOINLINE static void propose(struct router *router,
         request_refuse(router, request, ERROR_ERR, "this request is malformed; nothing was done");
         return;
     }
-    if (!admission_takes_write(router, request) || !quota_admits_write(router, replica, request) ||
+    if (!admission_takes_write(router, request, request_delay) ||
+        !quota_admits_write(router, replica, request) ||
         !fits_in_memory(router, replica, request)) {
         return;
     }

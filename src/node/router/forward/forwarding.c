@@ -18,6 +18,7 @@
 
 #include "base/inline.h"
 #include "base/mark.h"
+#include "base/min_max.h"
 #include "base/os/heap.h"
 #include "core/raft/shortcuts.h"
 #include "node/context/context.h"
@@ -627,6 +628,21 @@ static void answer_without_request(struct router *router,
     }
 }
 
+/* Many nodes can forward more bytes than a leader holds. While its shard commits other writes, a
+ * forward then goes back to wait at its origin, and a quarter stays for this node's clients. */
+static bool must_wait_at_origin(const struct router *router,
+                                const struct remote_request *remote,
+                                size_t size)
+{
+    const size_t bytes_max = min_u64(requests_bytes_max(router), UNCOMMITTED_BYTES_MAX);
+    if (router->request_bytes + size <= bytes_max / 4 * 3 ||
+        !op_adds_data(remote->base.request.op)) {
+        return false;
+    }
+    const struct replica *replica = groups_replica(router->groups, remote->base.group);
+    return replica != NULL && !list_is_empty(&replica->requests->proposed);
+}
+
 /* Returns false, after replying, if this node cannot take the ordered forward now. */
 static bool admit_ordered(struct router *router,
                           const struct remote_request *remote,
@@ -694,7 +710,8 @@ struct node_request *forward_receive(struct router *router,
     if (groups_route(router->groups, group) == NULL ||
         (restore_guard_is_needed(router) &&
          restore_guard_outdates(router, group, header->map_version)) ||
-        request_decode(body, &remote->base.request, router->ctx->args) != Q_OK) {
+        request_decode(body, &remote->base.request, router->ctx->args) != Q_OK ||
+        (remote->is_ordered && must_wait_at_origin(router, remote, body.size))) {
         answer_without_request(router, remote, body);
         heap_free(remote);
         return NULL;

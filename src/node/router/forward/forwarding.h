@@ -56,6 +56,8 @@ bool route_knows_leader(const struct route *route);
 /* retry.c */
 /* Makes an unlisted request wait for a leader. */
 void request_park(struct router *router, struct node_request *request);
+/* Makes an unlisted write that cannot be logged yet wait, here or on its client's node. */
+void request_delay(struct router *router, struct node_request *request);
 /* Whether request_handle_unknown would retry this write or look up its outcome, and not end it. */
 bool request_is_retryable(const struct node_request *request);
 /* Retries a write in doubt if that is safe, or looks up its outcome, or answers OUTCOMEUNKNOWN. */

@@ -63,3 +63,12 @@ Q_NOINLINE void request_park(struct router *router, struct node_request *request
     router->parked_count++;
     forward_check_arm(router);
 }
+
+void request_delay(struct router *router, struct node_request *request)
+{
+    /* Later ordered forwards would pass it here, and a leaderless shard has other replicas. */
+    const bool waits_at_origin =
+        forward_is_ordered(request) ||
+        (request_is_remote(request) && group_is_leaderless(router->groups, request->group));
+    (waits_at_origin ? forward_reply_retry : request_park)(router, request);
+}

@@ -87,8 +87,11 @@ bool request_is_client_write(const struct node_request *request)
            !is_pause(&request->request);
 }
 
-/* Returns false after refusing the write. */
-static bool has_space_in(struct router *router, struct node_request *request, group_id group)
+/* Returns false after refusing the write, or passing it to `delay`, which may be NULL. */
+static bool has_space_in(struct router *router,
+                         struct node_request *request,
+                         group_id group,
+                         write_delay_fn delay)
 {
     char why[DISK_REFUSAL_SIZE];
     disk_space_charge(router->groups, request->body_size);
@@ -96,8 +99,12 @@ static bool has_space_in(struct router *router, struct node_request *request, gr
         !request_adds_data(&request->request, router->ctx->args, REQUEST_ARGS_MAX)) {
         return true;
     }
-    disk_space_count_refusal(router->groups);
-    request_refuse(router, request, ERROR_NOSPACE, why);
+    if (delay != NULL && disk_space_may_return(router->groups)) {
+        delay(router, request);
+    } else {
+        disk_space_count_refusal(router->groups);
+        request_refuse(router, request, ERROR_NOSPACE, why);
+    }
     return false;
 }
 
@@ -125,10 +132,12 @@ bool admission_expects_space(struct router *router, struct node_request *request
         return true;
     }
     (void)request_all_keys(asked, ctx->args, REQUEST_ARGS_MAX, key_has_space, &search);
-    return has_space_in(router, request, search.group);
+    return has_space_in(router, request, search.group, NULL);
 }
 
-bool admission_takes_write(struct router *router, struct node_request *request)
+bool admission_takes_write(struct router *router,
+                           struct node_request *request,
+                           write_delay_fn delay)
 {
     if (router->ctx->has_split_brain && request_is_client_write(request)) {
         request_refuse(router, request, ERROR_CLUSTERDOWN,
@@ -136,16 +145,21 @@ bool admission_takes_write(struct router *router, struct node_request *request)
                        "writes; nothing was done; see `quorate split-brain status`");
         return false;
     }
-    if (!has_space_in(router, request, request->group)) {
+    if (!has_space_in(router, request, request->group, delay)) {
         return false;
     }
-    if (request->group != CLUSTER_GROUP_ROOT && op_adds_data(request->request.op) &&
-        is_overloaded(router)) {
+    if (request->group == CLUSTER_GROUP_ROOT || !op_adds_data(request->request.op) ||
+        !is_overloaded(router)) {
+        return true;
+    }
+    /* The last third of the timeout is too short to be sure of the write's outcome. */
+    if (request->deadline_ms > router->ctx->now_ms + router->ctx->options.request_timeout_ms / 3) {
+        delay(router, request);
+    } else {
         request_refuse(router, request, ERROR_BUSY,
                        "writes arrive faster than they can be stored; nothing was done");
-        return false;
     }
-    return true;
+    return false;
 }
 
 void admission_trim_arguments(struct node_context *ctx)

@@ -67,7 +67,7 @@ void request_turn_down(struct router *router,
 {
     if (err == Q_EBUSY && replica->raft.transfer_target != NODE_NONE) {
         Q_MARK(REQUEST_PARKED_IN_TRANSFER);
-        (forward_is_ordered(request) ? forward_reply_retry : request_park)(router, request);
+        request_delay(router, request);
         return;
     }
     request_refuse(router, request, ERROR_BUSY, "too many writes are waiting to be committed");

@@ -22,12 +22,6 @@ static bool follows_write(struct node_request *request)
                : request->order.previous != NULL;
 }
 
-/* An ordered forward cannot wait at the leader, because later ones would pass it. */
-static void delay_write(struct router *router, struct node_request *request)
-{
-    (forward_is_ordered(request) ? forward_reply_retry : request_park)(router, request);
-}
-
 static bool takes_write_out_of_memory(struct router *router,
                                       struct node_request *request,
                                       keyspace_id keyspace)
@@ -36,7 +30,7 @@ static bool takes_write_out_of_memory(struct router *router,
         return true;
     }
     if (follows_write(request)) {
-        delay_write(router, request); /* That write may be a deletion that makes room. */
+        request_delay(router, request); /* That write may be a deletion that makes room. */
     } else {
         write_gate_count_refusal(router->groups, keyspace);
         request_refuse(router, request, ERROR_OOM, OUT_OF_MEMORY_TEXT);
@@ -73,7 +67,7 @@ Q_NOINLINE static bool fits_quota(struct router *router,
     if (write_gate_admits(replica, &write)) {
         return true;
     }
-    delay_write(router, request);
+    request_delay(router, request);
     return false;
 }
 

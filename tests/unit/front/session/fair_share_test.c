@@ -110,19 +110,31 @@ TEST(large_writes_wait_for_their_turn_and_hold_up_neither_small_ones_nor_reads)
     struct client clients[3] = {0};
     fair_share_init(&share);
     EXPECT(fair_share_admits_write(&share, &clients[0].place, 2 * FAIR_WRITES_MAX));
-    const size_t begun = fair_share_begin_write(&share, FAIR_WRITES_MAX);
+    share.writes += FAIR_WRITES_MAX;
     EXPECT(!fair_share_admits_write(&share, &clients[1].place, LARGE));
     EXPECT(!fair_share_admits_write(&share, &clients[2].place, LARGE));
-    EXPECT(fair_share_admits_write(&share, &clients[0].place, FAIR_BULK_MIN - 1));
+    EXPECT(fair_share_admits_write(&share, &clients[0].place,
+                                   fair_share_weigh(&share, FAIR_BULK_MIN - 1, 0, 3)));
     EXPECT(fair_share_admits(&share, &clients[0].place, &UNKNOWN));
     fair_share_call(&share, wake);
     EXPECT(clients[1].calls == 0);
-    fair_share_end_write(&share, begun);
+    fair_share_end_write(&share, FAIR_WRITES_MAX);
     fair_share_call(&share, wake);
     EXPECT(clients[1].calls == 1 && clients[2].calls == 0);
     EXPECT(fair_share_admits_write(&share, &clients[1].place, LARGE));
-    (void)fair_share_begin_write(&share, LARGE);
+    share.writes += LARGE;
     EXPECT(!fair_share_admits_write(&share, &clients[0].place, LARGE)); /* No overtaking. */
     fair_share_served(&share, &clients[1].place, wake);
     EXPECT(clients[2].calls == 1 && clients[0].calls == 0);
+}
+
+TEST(small_writes_count_once_their_connection_has_used_its_allowance)
+{
+    struct fair_share share = {.writes_max = 100000};
+    fair_share_init(&share);
+    EXPECT(fair_share_weigh(&share, 10000, 9, 1) == 0);
+    EXPECT(fair_share_weigh(&share, 10000, 10, 1) == 10000);
+    EXPECT(fair_share_weigh(&share, 10000, 0, 10) == 0);
+    EXPECT(fair_share_weigh(&share, 10000, 0, 11) == 10000);
+    EXPECT(fair_share_weigh(&share, FAIR_BULK_MIN, 0, 1) == FAIR_BULK_MIN);
 }

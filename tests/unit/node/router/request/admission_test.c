@@ -95,7 +95,33 @@ TEST(below_the_reserve_only_writes_that_add_data_are_refused_also_in_transaction
     world_close(&world);
 }
 
-TEST(a_stalled_engine_costs_no_term_and_later_writes_are_told_busy_instead_of_ending_in_doubt)
+TEST(a_write_waits_while_a_compaction_frees_space_and_is_refused_if_none_does)
+{
+    (void)open_watched(1);
+    struct disk_probe probe = fake_disk_probe(&disk);
+    probe.patience_ms = 200;
+    node_watch_disk(world.places[1].node->groups, &probe);
+    const struct bytes args[] = {bytes_of_text("k"), bytes_of_text("v")};
+    const struct request set = {.op = OP_SET, .args = args, .arg_count = 2};
+    for (int helps = 1; helps >= 0; helps--) {
+        disk.usage.free = 99;
+        disk.usage.is_reclaiming = true;
+        world_run_for(&world, 50);
+        struct answer answer = {0};
+        answer_ask(&world, 1, &answer, set, 0);
+        world_run_for(&world, 2 * (uint64_t)node_request_timeout_ms(world.places[1].node->ctx));
+        EXPECT(answer.count == 0);
+        EXPECT(is_answered(1, (struct request){.op = OP_DEL, .args = args, .arg_count = 1}, NULL));
+        disk.usage.free = helps ? 1000 : 99;
+        disk.usage.is_reclaiming = false;
+        answer_wait(&world, &answer);
+        EXPECT(answer_starts(&answer, helps ? "OK" : "NOSPACE the disk of node 1"));
+        answer_deinit(&answer);
+    }
+    world_close(&world);
+}
+
+TEST(a_stalled_engine_costs_no_term_and_later_writes_wait_instead_of_ending_in_doubt)
 {
     enum { COUNT = 17 };
     const node_id leader = open_watched(3);
@@ -113,8 +139,19 @@ TEST(a_stalled_engine_costs_no_term_and_later_writes_are_told_busy_instead_of_en
     }
     world_run_for(&world, timeout_ms / 2);
     EXPECT(raft->applied_index == applied && raft->commit_index > applied);
-    EXPECT(is_answered(leader, set, "BUSY writes arrive faster"));
+    const raft_index logged = raft->log.last_index;
+    struct answer hasty = {0};
+    struct answer patient = {0};
+    answer_ask(&world, leader, &hasty, set, timeout_ms / 4);
+    answer_ask(&world, leader, &patient, set, 0);
+    world_run_for(&world, timeout_ms / 4);
+    EXPECT(answer_starts(&hasty, "BUSY writes arrive faster"));
+    EXPECT(patient.count == 0 && raft->log.last_index == logged);
     disk.is_stalled = false;
+    answer_wait(&world, &patient);
+    EXPECT(answer_starts(&patient, "OK"));
+    answer_deinit(&hasty);
+    answer_deinit(&patient);
     for (size_t i = 0; i < COUNT; i++) {
         answer_wait(&world, &answers[i]);
         EXPECT(answer_starts(&answers[i], "OK"));
