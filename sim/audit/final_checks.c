@@ -10,6 +10,7 @@
 #include "sim/fault/budget.h"
 #include "sim/workload/admin/archiver.h"
 #include "sim/workload/admin/leader_moves.h"
+#include "sim/workload/sequence/sequencer.h"
 #include "sim/world/world.h"
 
 #define STEPS_MAX           500000 /* Linearizability search steps per key: about 0.5 s. */
@@ -351,6 +352,7 @@ void final_check_run(struct world *world)
         check_states(world);
         check_history(world);
         contenders_check(world);
+        sequencers_check(world->sequencers);
         check_local_reads(world);
         watch_client_check(&world->watcher);
         archiver_check(world->archiver);

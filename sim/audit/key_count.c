@@ -3,6 +3,7 @@
 #include "base/hash.h"
 #include "db/machine/keys.h"
 #include "sim/fault/budget.h"
+#include "sim/workload/sequence/sequencer.h"
 #include "sim/world/world.h"
 
 #include <stdio.h>
@@ -48,14 +49,15 @@ static void count_group(struct host *host, group_id group, struct key_audit_keys
 }
 
 /* Whether the group is in a keyspace that is not counted: the model clients', the SWAPDB
- * client's or the cache. */
+ * client's, the sequencers' or the cache. */
 static bool is_of_database(const struct world *world, group_id group)
 {
     const struct cluster_map *map = world->maps.map;
     const struct cluster_shard *shard = map->version > 0 ? cluster_map_shard(map, group) : NULL;
     const uint16_t number = shard != NULL ? cluster_map_keyspace(map, shard->keyspace)->number : 0;
     return number != 0 && (number == world->options.database || number == SWAP_DB_DATABASE ||
-                           number == SWAP_DB_DATABASE + 1 || number == CACHE_DATABASE);
+                           number == SWAP_DB_DATABASE + 1 || number == CACHE_DATABASE ||
+                           number == SEQUENCER_DATABASE);
 }
 
 /* Counts each group on the healthy node that has applied the most of its entries. */

@@ -5,6 +5,7 @@
 #include "core/raft/configuration.h"
 #include "db/machine/memory/meter.h"
 #include "sim/workload/commands/swap_db.h"
+#include "sim/workload/sequence/sequencer.h"
 #include "sim/workload/transactions/bank_client.h"
 #include "sim/world/draw.h"
 #include "sim/world/world.h"
@@ -81,6 +82,12 @@ void features_draw_pipeliners(struct sim_options *out, uint64_t seed)
     if (out->no_ops && out->pipeliner_count == 0) {
         out->pipeliner_count = 1;
     }
+}
+
+uint32_t features_draw_sequence_uses(struct prng *prng)
+{
+    const uint64_t some = prng_next(prng);
+    return (uint32_t)(some | prng_next(prng)) & USES_ALL;
 }
 
 void features_draw_commands(struct sim_options *out, uint64_t seed)

@@ -5,6 +5,7 @@
 #ifndef Q_SIM_RUN_FEATURES_H
 #define Q_SIM_RUN_FEATURES_H
 
+#include "base/prng.h"
 #include "sim/run/options.h"
 
 /* Client-side faults, idle connections and bank clients. */
@@ -17,6 +18,8 @@ void features_draw_functions_and_mover(struct sim_options *out, uint64_t seed);
 /* Clients whose pipelines are checked for order, and requests that often change nothing. The
  * numbers of nodes and replicas, and `steward_every_us`, must be drawn already. */
 void features_draw_pipeliners(struct sim_options *out, uint64_t seed);
+/* Returns `sequence_uses`, with each bit set in three draws of four. */
+uint32_t features_draw_sequence_uses(struct prng *prng);
 /* Workloads for Redis commands beyond strings. Sets `database`. */
 void features_draw_commands(struct sim_options *out, uint64_t seed);
 /* Transactions across shards. `shard_count` and `steward_every_us` must be drawn already. */

@@ -3,6 +3,7 @@
 #include "base/hash.h"
 #include "sim/fault/benign.h"
 #include "sim/run/features.h"
+#include "sim/workload/sequence/sequencer.h"
 #include "sim/world/draw.h"
 #include "sim/world/world.h"
 
@@ -233,6 +234,42 @@ void focused_draw_mixed(struct sim_options *out)
             out->fault_interval_us[FAULTS[i]] = draw_log_uniform(&prng, 2 * SECOND, 12 * SECOND);
         }
     }
+}
+
+void focused_draw_sequence(struct sim_options *out)
+{
+    static const enum fault_class FAULTS[] = {
+        FAULT_PARTITION, FAULT_LINK,      FAULT_CLOG,   FAULT_RESET,        FAULT_KILL,
+        FAULT_KILL_ALL,  FAULT_POWER,     FAULT_STOP,   FAULT_PAUSE,        FAULT_STARVED,
+        FAULT_HALF_OPEN, FAULT_DISK_SLOW, FAULT_RESIGN, FAULT_STALE_LEADER, FAULT_REDELIVER};
+    struct prng prng;
+    prng_init(&prng, hash_bytes_seeded(bytes_of_text("sequence focus"), out->seed));
+    out->sequence_focus = true;
+    out->sequencer_count = (uint32_t)prng_between(&prng, 3, 5);
+    out->sequence_uses = features_draw_sequence_uses(&prng);
+    out->operation_count = 1200;
+    out->duration_us = 12 * SECOND;
+    out->node_count = prng_chance(&prng, 1, 4) ? 5 : 3;
+    out->replication = 3;
+    out->shard_count = (uint32_t)prng_between(&prng, 2, 6);
+    out->request_timeout_ms = (uint32_t)draw_log_uniform(&prng, 300, 3000);
+    out->sync_mean_us = draw_log_uniform(&prng, 100, 5000);
+    out->network.delay_mean_us = draw_log_uniform(&prng, 100, 3000);
+    out->network.loss_ppm = prng_chance(&prng, 1, 4) ? 5000 : 0;
+    out->network.duplicate_ppm = prng_chance(&prng, 1, 4) ? 10000 : 0;
+    out->turn_delay_us = prng_chance(&prng, 1, 2) ? 300 : 0;
+    out->steward_every_us = prng_chance(&prng, 1, 2) ? SECOND / 2 : 0;
+    out->upgrades = out->steward_every_us > 0 && prng_chance(&prng, 1, 3);
+    if (out->upgrades) {
+        out->steward_every_us = out->duration_us / 50; /* Enough steps to finalize in most runs. */
+    }
+    for (size_t i = 0; i < sizeof FAULTS / sizeof FAULTS[0]; i++) {
+        if (prng_chance(&prng, 1, 6)) {
+            out->fault_interval_us[FAULTS[i]] = draw_log_uniform(&prng, 2 * SECOND, 12 * SECOND);
+        }
+    }
+    features_draw_hot_path(out, out->seed);
+    features_draw_quiet(out, out->seed);
 }
 
 void focused_add_mixed(struct sim_options *out)

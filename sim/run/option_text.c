@@ -289,6 +289,9 @@ bool option_changes_resolve(const struct option_changes *changes,
     } else if (changes->values[option_find("mixed_focus")] != 0) {
         sim_options_plain(out, seed);
         focused_draw_mixed(out);
+    } else if (changes->values[option_find("sequence_focus")] != 0) {
+        sim_options_plain(out, seed);
+        focused_draw_sequence(out);
     } else if (nodes > 0) {
         out->partition_nodes = nodes;
         partitions_options(out, seed);

@@ -9,6 +9,7 @@
 #define Q_SIM_RUN_OPTIONS_H
 
 #include "base/ids.h"
+#include "sim/run/fault_classes.h"
 #include "sim/world/limits.h"
 
 #include <stdbool.h>
@@ -24,6 +25,7 @@
 #define CROSSERS_MAX        5
 #define MODEL_CLIENTS_MAX   4
 #define MIXED_CLIENTS_MAX   4
+#define SEQUENCERS_MAX      6
 #define PUBLISHERS_MAX      2
 #define IDLE_MAX            20
 #define FAULTS_NAMED_MAX    1024 /* Faults of one class that can be left out by number. */
@@ -129,6 +131,10 @@
       "clients that mix features on one connection; nodes check access")                           \
     X(uint32_t, mixed_bursts, "mixed_bursts", 1, 1000, 20, "pipelines that each of them sends")    \
     X(bool, mixed_focus, "mixed_focus", 0, 1, 0, "draws a short run for them, without scenarios")  \
+    X(uint32_t, sequencer_count, "sequencers", 0, SEQUENCERS_MAX, 0,                               \
+      "clients whose commands must form one sequence")                                             \
+    X(uint32_t, sequence_uses, "sequence_uses", 0, 1023, 0, "their commands: enum sequence_use")   \
+    X(bool, sequence_focus, "sequence_focus", 0, 1, 0, "draws a short run with no other client")   \
     X(uint32_t, keys_per_class, "keys", 1, 8, 1, "of each class of the workload")                  \
     X(uint64_t, turn_delay_us, "turn_delay_us", 0, 1000000, 0, "gathers events before a turn")     \
     X(uint32_t, engine_flush_ppm, "engine_flush_ppm", 0, 1000000, 10000,                           \
@@ -202,58 +208,6 @@
     X(uint32_t, replay_ppm, "replay_ppm", 0, 1000000, 0, "frames that come again seconds later")   \
     X(uint32_t, flip_ppm, "flip_ppm", 0, 1000000, 0, "frames with one flipped bit")                \
     X(bool, reorder, "reorder", 0, 1, 0, "else a link delivers in order, as TCP does")
-
-/* Each row is a class of fault, whose mean interval is the option <name>_every_us. */
-#define FAULT_MAP(X)                                                                               \
-    X(PARTITION, "partition")       /* A group of nodes is cut off from the rest. */               \
-    X(LINK, "link")                 /* Single links are cut, one way or both. */                   \
-    X(ONE_WAY, "one_way")           /* A group hears the rest and is not heard, or the reverse. */ \
-    X(BRIDGE, "bridge")             /* Groups that one node connects, chains and rings. */         \
-    X(FLAP, "flap")                 /* Links go up and down repeatedly. */                         \
-    X(HALF_OPEN, "half_open")       /* A connection is gone and one end does not know. */          \
-    X(CUT, "cut")                   /* A connection breaks in the middle of a frame. */            \
-    X(FOREIGN, "foreign")           /* A frame has the wrong cluster, receiver or sender. */       \
-    X(BANDWIDTH, "bandwidth")       /* Links carry few bytes a second for a while. */              \
-    X(CLOG, "clog")                 /* All links of a node hold everything back for a while. */    \
-    X(RESET, "reset")               /* A connection between two nodes breaks and comes back. */    \
-    X(KILL, "kill")                 /* A process dies; the page cache stays. */                    \
-    X(POWER, "power")               /* A machine loses power, and with it what was not synced. */  \
-    X(POWER_ALL, "power_all")       /* All machines lose power at once. */                         \
-    X(KILL_ALL, "kill_all")         /* All processes die at once; machines keep power. */          \
-    X(CRASH_LOOP, "crash_loop")     /* A process dies during or soon after each start. */          \
-    X(STOP, "stop")                 /* A process is stopped gracefully. */                         \
-    X(ROLLING, "rolling")           /* All processes restart, one after the other. */              \
-    X(PAUSE, "pause")               /* A process is paused and resumed. */                         \
-    X(SUSPEND, "suspend")           /* A machine is paused, with its monotonic clock. */           \
-    X(STARVED, "starved")           /* A process gets almost no CPU time. */                       \
-    X(DISK_SLOW, "disk_slow")       /* The syncs of a machine take long for a while. */            \
-    X(DISK_ERROR, "disk_error")     /* A write or sync fails. */                                   \
-    X(DISK_FULL, "disk_full")       /* No space for a while. */                                    \
-    X(CLOCK, "clock")               /* A wall clock jumps, up to an hour. */                       \
-    X(CLOCK_FREEZE, "clock_freeze") /* A wall clock stands still. */                               \
-    X(CLOCK_JITTER, "clock_jitter") /* Readings of a wall clock go back and forth. */              \
-    X(CLOCK_DRIFT, "clock_drift")   /* A monotonic clock changes its rate. */                      \
-    X(RESIGN, "resign")             /* A leader is asked to transfer its leadership. */            \
-    X(STALE_LEADER, "stale_leader") /* Replies reach a leader after it was deposed. */             \
-    X(REDELIVER, "redeliver")       /* Forwarded requests arrive again after a restart. */         \
-    X(DISK_HUNG, "disk_hung")       /* A sync hangs for up to two minutes. */                      \
-    X(DISK_READ, "disk_read")       /* Reads fail at a start. */                                   \
-    X(ROT, "rot")                   /* A bit of a file flips while its machine is off. */          \
-    X(LOST, "lost")                 /* A synced write never reached the disk. */                   \
-    X(MISDIRECT, "misdirect")       /* A synced write reached the wrong place. */                  \
-    X(FILES, "files")               /* A file or directory is gone, short, or old. */              \
-    X(ENGINE_ROT, "engine_rot")     /* A part of the state fails its checksum when it is read. */  \
-    X(WIPE, "wipe")                 /* A machine comes back with an empty disk. */                 \
-    X(BACKUP, "backup")             /* A machine comes back with an old copy of its disk. */       \
-    X(SWAP, "swap")                 /* A machine comes back with another's disk. */                \
-    X(SILENT, "silent")             /* A stored value changes without any error. */
-
-enum fault_class {
-#define X(name, text) FAULT_##name,
-    FAULT_MAP(X)
-#undef X
-        FAULT_CLASSES
-};
 
 struct network_options {
 #define X(type, field, ...) type field;

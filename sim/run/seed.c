@@ -129,8 +129,8 @@ void seed_run(const struct sim_options *options, struct world_result *out_result
         return;
     }
     world_run(options, out_result);
-    if (options->skips_scenarios || options->mixed_focus || options->partition_nodes > 0 ||
-        options->catch_up != CATCH_UP_OFF) {
+    if (options->skips_scenarios || options->mixed_focus || options->sequence_focus ||
+        options->partition_nodes > 0 || options->catch_up != CATCH_UP_OFF) {
         return;
     }
     struct violation *violation = &out_result->violation;

@@ -4,6 +4,7 @@
 #include "base/err.h"
 #include "base/hash.h"
 #include "sim/fault/budget.h"
+#include "sim/workload/http_reader.h"
 #include "sim/world/draw.h"
 #include "sim/world/world.h"
 
@@ -13,7 +14,7 @@
 #define POLL_US (100 * MILLISECOND)
 /* Added to the request timeout, because PUBLISH waits 2 s for a silent node. */
 #define PATIENCE_US      (3 * SECOND)
-#define COMMAND_SIZE_MAX 4096
+#define COMMAND_SIZE_MAX 8192
 #define SHOWN_SIZE_MAX   160
 
 void actor_wake_after(struct actor *actor, uint64_t delay_us)
@@ -103,6 +104,26 @@ void actor_send(struct actor *actor, const char *format, ...)
     actor->reply_count++;
 }
 
+void actor_send_bytes(struct actor *actor, struct bytes request)
+{
+    buf_append(&actor->connection.request, request);
+    actor->reply_count++;
+}
+
+void actor_deliver(struct actor *actor, const struct event *event)
+{
+    struct sim_connection *connection = &actor->connection;
+    const size_t size = buf_size(&connection->request);
+    if (!actor->role->sends_pieces || size < 2 || !connection_takes(connection, event) ||
+        prng_chance(&actor->prng, 1, 2)) {
+        connection_deliver(connection, event);
+        return;
+    }
+    connection_feed(connection, (size_t)prng_between(&actor->prng, 1, size - 1));
+    connection_post(connection, EVENT_ACTOR_REQUEST, actor->place, &actor->prng);
+    host_touch(&actor->world->hosts[event->node]);
+}
+
 static void send_batch(struct actor *actor)
 {
     struct world *world = actor->world;
@@ -121,6 +142,7 @@ static void send_batch(struct actor *actor)
         connection->host = id;
     }
     actor->reply_count = 0;
+    actor->patience_us = PATIENCE_US + MILLISECOND * world->options.request_timeout_ms;
     actor->role->fill_batch(actor);
     if (actor->reply_count > 0) {
         actor->replies_due = actor->reply_count;
@@ -153,8 +175,7 @@ void actor_wake(struct actor *actor, const struct event *event)
     }
     const bool has_faults = world->phase == PHASE_FIRE;
     const node_id host = actor->connection.host;
-    const uint64_t patience_us = PATIENCE_US + MILLISECOND * world->options.request_timeout_ms;
-    if ((actor->replies_due > 0 && world->now_us >= actor->sent_us + patience_us) ||
+    if ((actor->replies_due > 0 && world->now_us >= actor->sent_us + actor->patience_us) ||
         (host != NODE_NONE && !has_faults && !budget_is_in_core(world, host))) {
         world_trace(actor->world, "%s %u leaves node %u", actor->role->name, actor->number, host);
         disconnect(actor);
@@ -163,7 +184,9 @@ void actor_wake(struct actor *actor, const struct event *event)
         (has_faults || (world->phase == PHASE_CLOSING && has_work(actor)))) {
         send_batch(actor);
     }
-    actor_wake_after(actor, draw_gap(actor));
+    const uint64_t gap_us = draw_gap(actor);
+    const bool is_hasty = actor->replies_due > 0 && actor->patience_us < PATIENCE_US;
+    actor_wake_after(actor, is_hasty && actor->patience_us < gap_us ? actor->patience_us : gap_us);
 }
 
 /* ---- replies ---- */
@@ -189,7 +212,12 @@ static void collect(struct actor *actor)
     while (buf_size(output) > 0 && !world->violation.found) {
         struct resp_reply reply;
         size_t consumed = 0;
-        const int err = resp_read(buf_bytes(output), &world->actors.joined, &reply, &consumed);
+        const bool is_http = actor->connection.kind == SESSION_HTTP;
+        const int err = (is_http ? http_read : resp_read)(buf_bytes(output), &world->actors.joined,
+                                                          &reply, &consumed);
+        if (err == Q_EAGAIN && is_http) {
+            break; /* The rest of a streamed response comes later. */
+        }
         if (err != Q_OK || (actor->replies_due == 0 && !actor->role->takes_pushes)) {
             violation_report(&world->violation, "protocol", "%s %u: %s", actor->role->name,
                              actor->number,

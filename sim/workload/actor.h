@@ -9,7 +9,7 @@
 #include "sim/workload/connection.h"
 #include "sim/workload/resp_reader.h"
 
-#define ACTORS_MAX 50
+#define ACTORS_MAX 56
 /* Passed in place of a reply's number, for a pushed message. */
 #define ACTOR_PUSH UINT32_MAX
 
@@ -32,6 +32,7 @@ struct actor_role {
     bool stays;         /* The actor changes its node only when it must. */
     bool gathers;       /* The actor mostly connects to the node of its role's first actor. */
     bool wakes_in_step; /* All actors of the role send their batches at the same moments. */
+    bool sends_pieces;  /* A batch often reaches the node in several pieces. */
 };
 
 struct actor {
@@ -42,6 +43,7 @@ struct actor {
     uint64_t gap_mean_us; /* Mean time between batches during the faults. */
     uint64_t wake_number;
     uint64_t sent_us;     /* When the last batch was sent. */
+    uint64_t patience_us; /* When it hangs up on the last batch; fill_batch may lower it. */
     uint32_t place;       /* Index among all actors. */
     uint32_t number;      /* Index among the actors of its role. */
     uint32_t reply_count; /* Replies expected to the last batch. */
@@ -69,11 +71,16 @@ void actors_collect(struct world *world, uint32_t host);
 void actors_disconnect(struct world *world, uint32_t host);
 /* Handles EVENT_ACTOR. */
 void actor_wake(struct actor *actor, const struct event *event);
+/* Handles EVENT_ACTOR_REQUEST. */
+void actor_deliver(struct actor *actor, const struct event *event);
 /* Reschedules the actor's next batch. */
 void actor_wake_after(struct actor *actor, uint64_t delay_us);
 
 /* Adds a command to the batch. Its words are separated by single spaces. */
 void actor_send(struct actor *actor, const char *format, ...) __attribute__((format(printf, 2, 3)));
+/* Adds an encoded request that gets one reply. If the connection's kind is SESSION_HTTP, replies
+ * are those of http_read. */
+void actor_send_bytes(struct actor *actor, struct bytes request);
 /* Reports a reply that is impossible for its command. */
 void actor_report_reply(const struct actor *actor, const struct resp_reply *reply);
 

@@ -52,7 +52,7 @@ void connection_feed(struct sim_connection *connection, size_t size)
     struct host *host = &connection->world->hosts[connection->host];
     if (connection->session == NULL) {
         connection->session =
-            session_new(&host->front, SESSION_RESP, "10.1.0.5:1", wake_session, connection);
+            session_new(&host->front, connection->kind, "10.1.0.5:1", wake_session, connection);
         if (connection->listener != NULL) {
             session_set_listener(connection->session, connection->listener);
         }

@@ -1,4 +1,4 @@
-/* A simulated client's RESP connection to one node. Bytes reach the node as an event. */
+/* A simulated client's connection to one node. Bytes reach the node as an event. */
 #ifndef Q_SIM_WORKLOAD_CONNECTION_H
 #define Q_SIM_WORKLOAD_CONNECTION_H
 
@@ -16,6 +16,7 @@ struct sim_connection {
     struct buf request;              /* Owned: bytes on their way to the host. */
     uint64_t epoch;                  /* Counts closes, so that late events are ignored. */
     uint32_t host;                   /* NODE_NONE = closed. */
+    enum session_kind kind;          /* For the next session. */
     bool has_output;
 };
 

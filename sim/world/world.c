@@ -14,6 +14,7 @@
 #include "sim/workload/admin/archiver.h"
 #include "sim/workload/admin/leader_moves.h"
 #include "sim/workload/mixed/mixed.h"
+#include "sim/workload/sequence/sequencer.h"
 #include "sim/world/draw.h"
 #include "sim/world/host/access.h"
 #include "sim/world/host/retained_log.h"
@@ -494,9 +495,7 @@ static void dispatch_event(struct world *world, struct event *event)
         connection_deliver(&world->consumers.all[event->a].connection, event);
         break;
     case EVENT_ACTOR: actor_wake(&world->actors.all[event->a], event); break;
-    case EVENT_ACTOR_REQUEST:
-        connection_deliver(&world->actors.all[event->a].connection, event);
-        break;
+    case EVENT_ACTOR_REQUEST: actor_deliver(&world->actors.all[event->a], event); break;
     case EVENT_MIXED: mixed_happen(world->mixed, event); break;
     case EVENT_PASSWORD: host_access_hashed(host); break;
     case EVENT_ADMIN: admin_client_wake(world); break;
@@ -629,6 +628,7 @@ struct world *world_new(const struct sim_options *options)
     cache_writers_init(world);
     backup_moment_init(world);
     world->mixed = mixed_new(world);
+    world->sequencers = sequencers_new(world);
     enter_phase(world, PHASE_FIRE, options->duration_us);
     wake_clients(world);
     faults_init(world);
@@ -650,6 +650,7 @@ void world_free(struct world *world)
     consumers_deinit(world);
     actors_deinit(world);
     mixed_free(world->mixed);
+    sequencers_free(world->sequencers);
     model_clients_deinit(world);
     cross_clients_deinit(world);
     contenders_deinit(world);

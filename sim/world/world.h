@@ -191,8 +191,9 @@ struct world {
     struct admin_client admin;
     struct backup_client backup;
     struct backup_moment moment;
-    struct archiver *archiver; /* Owned; NULL = none. */
-    struct mixed *mixed;       /* Owned; NULL = none. */
+    struct archiver *archiver;     /* Owned; NULL = none. */
+    struct mixed *mixed;           /* Owned; NULL = none. */
+    struct sequencers *sequencers; /* Owned; NULL = none. */
     struct watch_client watcher;
     struct benign benign;
     struct catch_up catch_up;

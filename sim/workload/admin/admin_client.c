@@ -5,6 +5,7 @@
 #include "sim/fault/budget.h"
 #include "sim/operator/keyspace_commands.h"
 #include "sim/workload/admin/leader_moves.h"
+#include "sim/workload/sequence/sequencer.h"
 #include "sim/world/draw.h"
 #include "sim/world/host/process.h"
 #include "sim/world/world.h"
@@ -49,8 +50,9 @@ static size_t groups_for_restarts(const struct world *world, size_t removals, si
  * keyspaces at any time. */
 static bool has_room(const struct world *world, const struct cluster_map *map, size_t groups)
 {
-    const size_t databases =
-        (world->options.database != 0 ? 1u : 0) + (world->options.swapper ? 2u : 0);
+    const size_t databases = (world->options.database != 0 ? 1u : 0) +
+                             (world->options.swapper ? 2u : 0) +
+                             (sequencers_have_database(&world->options) ? 1u : 0);
     /* The node that is asked may have an old map. */
     const group_id next = map->next_group > world->group_end ? map->next_group : world->group_end;
     return next + groups + databases + groups_for_restarts(world, 0, 0) <= SIM_GROUPS_MAX;

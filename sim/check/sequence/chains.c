@@ -1,0 +1,162 @@
+#include "sim/check/sequence/chains.h"
+
+#include "base/os/heap_array.h"
+
+/* Returns the next token of `text` from `*at` on, and moves `*at` past it; 0 at the end. Skips the
+ * token 0. */
+static uint32_t next_token(struct bytes text, size_t *at)
+{
+    for (uint32_t number = 0; *at < text.size;) {
+        const uint8_t byte = text.data[(*at)++];
+        if (byte == ';' && number > 0) {
+            return number;
+        }
+        const bool is_digit = byte >= '0' && byte <= '9' && number <= SEQUENCE_TOKENS_MAX;
+        number = is_digit ? number * 10 + (uint32_t)(byte - '0') : 0;
+    }
+    return 0;
+}
+
+static uint32_t keys_of(const struct sequence_command *command)
+{
+    uint32_t keys = 0;
+    for (uint32_t i = 0; i < command->step_count; i++) {
+        const struct sequence_step *step = &command->steps[i];
+        keys |= 1U << step->key | 1U << step->other;
+        if (step->verb == STEP_KEYS || step->verb == STEP_SIZE || step->verb == STEP_FLUSH) {
+            keys |= ((1U << SEQUENCE_NAMES) - 1) << (step->key - step->key % SEQUENCE_NAMES);
+        }
+    }
+    return keys;
+}
+
+static void add_link(struct chains *chains,
+                     const struct sequence *sequence,
+                     const struct sequence_record *record)
+{
+    const bool is_answered = record->outcome == SEQUENCE_ANSWERED;
+    const bool writes = sequence_command_writes(&record->command);
+    if (record->outcome == SEQUENCE_REFUSED || (!is_answered && !writes)) {
+        return;
+    }
+    struct chain *chain = &chains->all[record->command.connection];
+    ARRAY_RESERVE(chain->links, chain->count, chain->capacity, 8);
+    chain->links[chain->count++] = (struct chain_link){
+        .record = *record,
+        .reply = record->reply_size > 0
+                     ? bytes_of(buf_bytes(&sequence->replies).data + record->reply_from,
+                                record->reply_size)
+                     : bytes_of("", 0),
+        .deadline = is_answered ? record->ended_stamp : DEADLINE_NONE,
+        .keys = keys_of(&record->command),
+        .writes = writes,
+        .may_skip = record->outcome == SEQUENCE_UNKNOWN};
+    chains->link_count++;
+    for (uint32_t i = 0; i < record->command.step_count; i++) {
+        const struct sequence_step *step = &record->command.steps[i];
+        if (step->verb == STEP_COPY) {
+            chains->copied_names |=
+                1U << step->key % SEQUENCE_NAMES | 1U << step->other % SEQUENCE_NAMES;
+        }
+    }
+}
+
+/* Notes the tokens in one reply. `seen_at` has each token's earliest stamp, or 0. */
+static void add_witnesses(struct chains *chains,
+                          struct witness witness,
+                          uint32_t token_count,
+                          uint32_t *seen_at)
+{
+    const struct chain_link *link = &chains->all[witness.chain].links[witness.index];
+    size_t at = 0;
+    for (uint32_t token = next_token(link->reply, &at); token != 0 && token <= token_count;
+         token = next_token(link->reply, &at)) {
+        if (seen_at[token] == 0 || link->record.ended_stamp < seen_at[token]) {
+            seen_at[token] = link->record.ended_stamp;
+        }
+        /* A repeat's reply may be a stored one, whose tokens are long gone. */
+        if (link->record.command.repeats == 0) {
+            witness.next = chains->first_witnesses[token];
+            ARRAY_RESERVE(chains->witnesses, chains->witness_count, chains->witness_capacity, 256);
+            chains->witnesses[chains->witness_count++] = witness;
+            chains->first_witnesses[token] = (uint32_t)chains->witness_count;
+        }
+    }
+}
+
+/* Once a repeat was sent, a token does not tell which of the two attempts has stored it. */
+static void apply_sightings(struct chain_link *link, const uint32_t *seen_at)
+{
+    struct sequence_record *record = &link->record;
+    for (uint32_t i = 0; i < record->command.step_count; i++) {
+        struct sequence_step *step = &record->command.steps[i];
+        const uint32_t stamp = seen_at[step->token];
+        if (stamp == 0) {
+            step->token = 0;
+        } else if (record->id_slot == 0 || stamp < record->repeated_stamp) {
+            link->may_skip = false;
+            link->deadline = stamp < link->deadline ? stamp : link->deadline;
+        }
+    }
+}
+
+static void pass_deadlines_back(struct chain *chain)
+{
+    for (size_t i = chain->count; i > 1; i--) {
+        const struct chain_link *next = &chain->links[i - 1];
+        struct chain_link *link = &chain->links[i - 2];
+        link->deadline = next->deadline < link->deadline ? next->deadline : link->deadline;
+        link->is_likely = link->may_skip && next->record.outcome != SEQUENCE_ANSWERED &&
+                          (chain_link_is_required(next) || next->is_likely);
+    }
+}
+
+void chains_init(struct chains *chains, const struct sequence *sequence)
+{
+    const size_t by_token_size = ((size_t)sequence->token_count + 1) * sizeof(uint32_t);
+    *chains = (struct chains){.count = sequence->connection_count};
+    chains->all = heap_alloc(((size_t)chains->count + 1) * sizeof *chains->all);
+    chains->first_witnesses = heap_alloc(by_token_size);
+    for (size_t i = 0; i < sequence->count; i++) {
+        add_link(chains, sequence, &sequence->records[i]);
+    }
+    uint32_t *seen_at = heap_alloc(by_token_size);
+    for (uint32_t chain = 0; chain < chains->count; chain++) {
+        for (uint32_t i = 0; i < chains->all[chain].count; i++) {
+            add_witnesses(chains, (struct witness){.chain = chain, .index = i},
+                          sequence->token_count, seen_at);
+        }
+    }
+    for (uint32_t chain = 0; chain < chains->count; chain++) {
+        for (uint32_t i = 0; i < chains->all[chain].count; i++) {
+            apply_sightings(&chains->all[chain].links[i], seen_at);
+        }
+        pass_deadlines_back(&chains->all[chain]);
+    }
+    heap_free(seen_at);
+}
+
+void chains_deinit(struct chains *chains)
+{
+    for (uint32_t i = 0; i < chains->count; i++) {
+        heap_free(chains->all[i].links);
+    }
+    heap_free(chains->all);
+    heap_free(chains->first_witnesses);
+    heap_free(chains->witnesses);
+}
+
+bool chains_await_any(const struct chains *chains, const uint16_t *positions, struct bytes tokens)
+{
+    size_t at = 0;
+    for (uint32_t token = next_token(tokens, &at); token != 0; token = next_token(tokens, &at)) {
+        for (uint32_t number = chains->first_witnesses[token]; number != 0;
+             number = chains->witnesses[number - 1].next) {
+            const struct witness *witness = &chains->witnesses[number - 1];
+            if (witness->index >= positions[witness->chain]) {
+                return true;
+            }
+        }
+    }
+    return false;
+}

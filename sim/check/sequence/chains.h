@@ -1,0 +1,62 @@
+/* Prepares a recorded history for the search: one chain of commands for each connection, and what
+ * the replies reveal about the commands that got none.
+ *
+ * Refused commands, and reads without a result, are left out. A write whose token was seen has
+ * happened by then, and so have the unanswered commands before it. Tokens that nobody has seen are
+ * all replaced by 0, so that states which differ only in them are equal.
+ */
+#ifndef Q_SIM_CHECK_SEQUENCE_CHAINS_H
+#define Q_SIM_CHECK_SEQUENCE_CHAINS_H
+
+#include "sim/check/sequence/sequence.h"
+
+#define DEADLINE_NONE UINT32_MAX
+
+struct chain_link {
+    struct sequence_record record;
+    struct bytes reply; /* Borrowed from the history. */
+    /* The stamp before which it, or a later command of its chain, has taken effect. */
+    uint32_t deadline;
+    uint32_t keys; /* A bit for each key that it reads or writes. */
+    bool writes;
+    bool may_skip;  /* Its chain may go on without it. */
+    bool is_likely; /* It may be skipped, but a command in doubt right behind it has happened. */
+};
+
+struct chain {
+    struct chain_link *links; /* Owned. */
+    size_t count;
+    size_t capacity;
+};
+
+/* A command whose reply has some token. */
+struct witness {
+    uint32_t chain;
+    uint32_t index;
+    uint32_t next; /* The token's next witness; 0 = none. */
+};
+
+struct chains {
+    struct chain *all; /* Owned; by connection. */
+    uint32_t count;
+    uint32_t link_count;
+    uint32_t copied_names;     /* See struct redis_model. */
+    uint32_t *first_witnesses; /* Owned; by token. */
+    struct witness *witnesses; /* Owned; numbered from 1. */
+    size_t witness_count;
+    size_t witness_capacity;
+};
+
+void chains_init(struct chains *chains, const struct sequence *sequence);
+void chains_deinit(struct chains *chains);
+/* Whether a command that is still to come has seen one of `tokens`. `positions` has the index of
+ * each chain's next command. */
+bool chains_await_any(const struct chains *chains, const uint16_t *positions, struct bytes tokens);
+
+/* Whether every sequence has this command. */
+static inline bool chain_link_is_required(const struct chain_link *link)
+{
+    return link->deadline != DEADLINE_NONE && !link->may_skip;
+}
+
+#endif
