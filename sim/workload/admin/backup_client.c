@@ -110,6 +110,7 @@ static bool add_tree(struct backup_client *backup,
     struct collection collection;
     collection_open_stored(&collection, engine, NULL, backup->opening.cut.group, contents);
     struct dump dump = dump_begin(&collection, type, backup->opening.cut.time_ms);
+    dump.keeps_order = backup->opening.cut.keeps_order;
     record->kind = dump.kind;
     record->count = dump.count;
     uint64_t digest = digest_of_head(record);

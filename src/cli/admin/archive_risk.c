@@ -92,7 +92,9 @@ static bool add_ranges(const struct cluster_client *client, const json_t *node, 
     return has_answered;
 }
 
-static size_t count_shards_at_risk(const struct cluster_client *client, int64_t number)
+static size_t count_shards_at_risk(const struct cluster_client *client,
+                                   int64_t number,
+                                   bool *out_answers)
 {
     json_t *status = cluster_fetch_members(client, NULL);
     const json_t *nodes = json_object_get(status, "nodes");
@@ -114,19 +116,21 @@ static size_t count_shards_at_risk(const struct cluster_client *client, int64_t 
         }
     }
     const size_t count = archive_risk_count(staying, knows_leaving ? leaving : NULL);
+    *out_answers = knows_leaving;
     json_decref(leaving);
     json_decref(staying);
     json_decref(status);
     return count;
 }
 
-void archive_risk_warn(const struct cluster_client *client, int64_t number, bool stays)
+bool archive_risk_warn(const struct cluster_client *client, int64_t number, bool stays)
 {
     json_t *answer = NULL;
     const json_t *archive = cluster_ask(client, "GET", ARCHIVES_PATH, NULL, &answer) == 200
                                 ? find_lagging(json_object_get(answer, "archives"))
                                 : NULL;
-    const size_t count = archive != NULL ? count_shards_at_risk(client, number) : 0;
+    bool answers = false;
+    const size_t count = archive != NULL ? count_shards_at_risk(client, number, &answers) : 0;
     if (count > 0) {
         cluster_error(client,
                       "warning: archive %s is %lld s behind, and needs log entries of %zu %s that "
@@ -140,4 +144,5 @@ void archive_risk_warn(const struct cluster_client *client, int64_t number, bool
                               "node has left");
     }
     json_decref(answer);
+    return count > 0 && answers && !stays;
 }

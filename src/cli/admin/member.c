@@ -412,10 +412,14 @@ static enum cli_exit change_members(const struct member_request *request, const 
     if ((!names_node || check_node(request, cluster, step->wait == WAIT_GONE)) &&
         (step->change != QUORUM_REPLACED || check_no_other_replacement(request, cluster)) &&
         (is_repeat || check_quorum(request, cluster, step->change, &quorum))) {
-        if (names_node) {
-            archive_risk_warn(&request->client, request->node, step->wait == WAIT_EMPTY);
+        if (names_node &&
+            archive_risk_warn(&request->client, request->node, step->wait == WAIT_EMPTY) &&
+            !request->is_forced) {
+            cluster_error(&request->client,
+                          "not done: let the archiver catch up; --force accepts the gap");
+        } else {
+            result = apply_step(request, step, &quorum);
         }
-        result = apply_step(request, step, &quorum);
     }
     quorum_deinit(&quorum);
     json_decref(cluster);

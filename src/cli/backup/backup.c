@@ -73,6 +73,7 @@ static json_t *make_manifest(const struct backup *backup)
     (void)json_object_set_new(json, "format", json_integer(backup->format));
     (void)json_object_set_new(json, "program", json_string(QUORATE_VERSION));
     (void)json_object_set(json, "cluster", json_object_get(backup->map, "cluster"));
+    (void)json_object_set(json, "cluster_version", json_object_get(backup->map, "cluster_version"));
     (void)json_object_set_new(json, "began_ms", json_integer((json_int_t)backup->began_ms));
     (void)json_object_set_new(json, "cut_ms", json_integer((json_int_t)backup->cut_ms));
     (void)json_object_set_new(json, "keyspaces", keyspaces);

@@ -56,8 +56,8 @@ struct cluster_time cluster_time_ask(const struct cluster_client *client,
     uint64_t told_ms = ask_metrics(client);
     told_ms = told_ms != 0 ? told_ms : ask_node_clock(session);
     if (told_ms == 0) {
-        cluster_error(client, "warning: the cluster answers neither /metrics nor TIME, so this "
-                              "machine's clock decides which keys have expired");
+        cluster_error(client, "the cluster answers neither /metrics nor TIME, so it is unknown "
+                              "which keys have expired. Allow one of them, and repeat the command");
     }
     return (struct cluster_time){.told_ms = told_ms, .monotonic_ms = clock_monotonic_ms()};
 }

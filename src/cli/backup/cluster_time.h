@@ -12,8 +12,8 @@ struct cluster_time {
     uint64_t monotonic_ms; /* The local monotonic clock at that moment. */
 };
 
-/* Asks a node for cluster time, or for its own clock if it reports none. If both fail, prints a
- * warning and returns a zeroed result. */
+/* Asks a node for cluster time, or for its own clock if it reports none. If both fail, prints an
+ * error and returns a zeroed result. */
 struct cluster_time cluster_time_ask(const struct cluster_client *client,
                                      struct cluster_session *session);
 /* Returns milliseconds since 1970. If the cluster reported its time, steps of this machine's clock

@@ -295,11 +295,13 @@ enum cli_exit export_report(const struct exporting *exporting, const char *targe
     if (export_has_unfinished_import(exporting)) {
         cluster_error(client, "warning: " EXPORT_UNFINISHED);
     }
+    const bool lacks_siblings = encoder->with_siblings > 0 && !exporting->request->skips_siblings;
     if (encoder->with_siblings > 0) {
         cluster_error(client,
-                      "warning: %" PRIu64 " %s had concurrent values; each has the one that a "
-                      "read returns",
-                      encoder->with_siblings, plural(encoder->with_siblings, "key", "keys"));
+                      "%" PRIu64
+                      " %s had concurrent values; each has only the one that a read returns%s",
+                      encoder->with_siblings, plural(encoder->with_siblings, "key", "keys"),
+                      lacks_siblings ? ". Resolve them, or accept that with --skip-siblings" : "");
     }
     for (size_t i = 0; i < json_array_size(exporting->unnumbered); i++) {
         const char *name = json_string_value(json_array_get(exporting->unnumbered, i));
@@ -328,5 +330,5 @@ enum cli_exit export_report(const struct exporting *exporting, const char *targe
                       plural(exporting->function_count, "library", "libraries"), target,
                       encoder->expired, plural(encoder->expired, "key", "keys"));
     }
-    return json_array_size(exporting->unnumbered) == 0 ? CLI_OK : CLI_ERROR;
+    return json_array_size(exporting->unnumbered) == 0 && !lacks_siblings ? CLI_OK : CLI_ERROR;
 }

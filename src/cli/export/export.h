@@ -19,7 +19,8 @@ struct export_request {
     const char *keyspace; /* Name or number; NULL = all, each as the database of its number. */
     int64_t database;     /* The database for `keyspace`; -1 = its number, or 0 if it has none. */
     bool skips_functions;
-    bool is_forced; /* Replace data even if the checks of guard.h object. */
+    bool skips_siblings; /* Dropping concurrent values is no failure. */
+    bool is_forced;      /* Replace data even if the checks of guard.h object. */
 };
 
 /* `path` may be "-". A file appears only when it is complete. */

@@ -172,10 +172,18 @@ static int check_holds(struct cut_over *cut_over)
 
 static int check_counts(struct cut_over *cut_over)
 {
-    const int result = open_keyspaces(cut_over);
-    return result == Q_OK
-               ? completeness_check_counts(cut_over->observer, &cut_over->lanes, cut_over->left_out)
-               : result;
+    int result = open_keyspaces(cut_over);
+    result = result == Q_OK ? completeness_check_counts(cut_over->observer, &cut_over->lanes,
+                                                        cut_over->left_out)
+                            : result;
+    if (result == Q_OK && json_array_size(cut_over->left_out) > 0 &&
+        !cut_over->request->skips_databases) {
+        return target_fail(&cut_over->observer->target, Q_EINVAL,
+                           "database %lld has keys that were not imported. Import with --all, or "
+                           "leave them behind with --skip-databases",
+                           json_integer_value(json_array_get(cut_over->left_out, 0)));
+    }
+    return result;
 }
 
 /* Checks the key counts, and tells the importer to replace a copy that lacks keys. */

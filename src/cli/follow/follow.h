@@ -18,6 +18,7 @@ struct follow_request {
     int pause_ms;
     bool is_forced; /* Finish without contacting the source. */
     bool skips_replicas;
+    bool skips_databases; /* Close the source even if databases with keys were not imported. */
 };
 
 /* Runs the importer. Returns after a cut-over, or after an error that retrying cannot fix. */

@@ -98,6 +98,17 @@ static enum cli_exit may_begin(struct import *import)
     if (!is_source_distinct(import)) {
         return CLI_ERROR;
     }
+    /* Renaming a key to itself changes nothing. Any other failure shows again in the import. */
+    if (request->skips &&
+        cluster_session_ask(&import->reader, bytes_of_text("RENAMENX a a\r\n"), 1, NULL, NULL) ==
+            Q_OK &&
+        resp_connection_failed(import->reader.connection, "ERR this command needs an order")) {
+        cluster_error(&request->client,
+                      "keyspace %s is leaderless, so --skip could overwrite a key that a client "
+                      "creates meanwhile. Nothing was done",
+                      import->reader.label);
+        return CLI_ERROR;
+    }
     if (request->replaces || request->skips) {
         return CLI_OK;
     }
@@ -133,8 +144,10 @@ static bool write_all(struct import *import)
     if (pass(import, "import", &sink, import->reader.error)) {
         return true;
     }
-    cluster_error(&request->client, "only some of the keys were imported. Repeat the command with "
-                                    "--replace: it starts over, and duplicates nothing");
+    cluster_error(&request->client,
+                  "only some of the keys were imported. Repeat the command with "
+                  "%s: it starts over, and duplicates nothing",
+                  request->skips ? "--skip" : "--replace");
     return false;
 }
 

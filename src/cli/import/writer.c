@@ -49,6 +49,9 @@ void import_writer_init(struct import_writer *writer, struct cluster_session *re
 void import_writer_deinit(struct import_writer *writer)
 {
     restore_writer_deinit(&writer->writer);
+    resp_batch_deinit(&writer->renames);
+    resp_batch_deinit(&writer->leftovers);
+    buf_deinit(&writer->key);
     buf_deinit(&writer->last_refused);
 }
 
@@ -86,13 +89,41 @@ int import_writer_choose(void *context, struct import_key *keys, size_t count)
     return result;
 }
 
+/* Writes a record under its key's temporary name. That begins with the key, for the sake of access
+ * rules, and has the same hash slot unless the key is very long or has stray braces. */
+static int take_aside(struct import_writer *writer, struct record record)
+{
+    struct restore_writer *restore = &writer->writer;
+    struct buf name = {0};
+    if (record.kind != RECORD_ELEMENT) {
+        buf_clear(&writer->key);
+        buf_append(&writer->key, record.key);
+        buf_append(&name, record.key);
+        buf_append_text(&name, "{");
+        buf_append(&name, bytes_of(record.key.data,
+                                   record.key.size < KEY_SIZE_MAX / 4 ? record.key.size : 0));
+        buf_append_text(&name, "}quorate-import");
+        record.key = buf_bytes(&name);
+    }
+    const uint64_t written = restore->written;
+    const int result = restore_writer_take(restore, &record);
+    if (restore->written > written) {
+        const struct bytes aside = buf_bytes(&restore->key);
+        const struct bytes rename[] = {bytes_of_text("RENAMENX"), aside, buf_bytes(&writer->key)};
+        resp_batch_add(&writer->renames, rename, 3);
+        resp_batch_add(&writer->leftovers, (struct bytes[]){bytes_of_text("DEL"), aside}, 2);
+    }
+    buf_deinit(&name);
+    return result;
+}
+
 int import_writer_take(void *context, const struct record *record)
 {
     struct import_writer *writer = context;
     struct restore_writer *restore = &writer->writer;
     const char *limits = "a key may have 16 KiB, and a value 16 MiB";
     if (record->value.size <= VALUE_SIZE_MAX && record->key.size <= KEY_SIZE_MAX) {
-        return restore_writer_take(restore, record);
+        return writer->skips ? take_aside(writer, *record) : restore_writer_take(restore, record);
     }
     if (record->kind != RECORD_ELEMENT) {
         note_refusal(writer, record->key, limits);
@@ -104,8 +135,31 @@ int import_writer_take(void *context, const struct record *record)
     return Q_OK;
 }
 
+/* A session_reply_fn for RENAMENX. A missing key has expired, was given up, or was renamed by an
+ * attempt whose reply was lost. */
+static bool take_rename(void *context, size_t place, const struct resp_connection *connection)
+{
+    struct import_writer *writer = context;
+    const struct resp_reply_item *answer = &connection->items[0];
+    const bool is_taken = answer->type == RESP_TYPE_INTEGER && answer->number == 0;
+    writer->overtaken = (place > 0 ? writer->overtaken : 0) + is_taken;
+    return answer->type == RESP_TYPE_INTEGER ||
+           bytes_starts_with(answer->bytes, "ERR no such key") ||
+           resp_connection_failed(connection, "TOOBIG");
+}
+
 int import_writer_end_page(void *context)
 {
     struct import_writer *writer = context;
-    return restore_writer_flush(&writer->writer);
+    int result = restore_writer_flush(&writer->writer);
+    if (result != Q_OK || writer->renames.count == 0) {
+        return result;
+    }
+    result = cluster_session_ask(writer->reader, buf_bytes(&writer->renames.bytes),
+                                 writer->renames.count, take_rename, writer);
+    writer->kept += writer->overtaken;
+    resp_batch_deinit(&writer->renames);
+    const int cleaned =
+        cluster_session_write(writer->reader, &writer->leftovers, take_refusal, writer);
+    return result != Q_OK ? result : cleaned;
 }

@@ -2,6 +2,9 @@
  *
  * The writing itself is done by the writer of `quorate restore`. This module adds the choice of
  * which keys to import, and continues after a key that the keyspace refuses.
+ *
+ * With `skips`, a key is written under a temporary name, and RENAMENX then gives it its own. So a
+ * key that a client creates meanwhile stays. A repeated import reuses the temporary names.
  */
 #ifndef Q_CLI_IMPORT_WRITER_H
 #define Q_CLI_IMPORT_WRITER_H
@@ -19,6 +22,10 @@ struct import_writer {
     bool skips;                     /* Existing keys are left unchanged. */
     struct import_key *choices;     /* Borrowed: the keys whose existence is being queried. */
     uint64_t kept;                  /* Keys that existed, and were left unchanged. */
+    struct resp_batch renames;      /* Owned: a RENAMENX for each complete key of the page. */
+    struct resp_batch leftovers;    /* Owned: a DEL for each of their temporary names. */
+    struct buf key;                 /* Owned: the own name of the key that is being written. */
+    uint64_t overtaken;             /* Those of `renames` that found the name taken. */
     uint64_t refused;
     char refused_key[IMPORT_EXAMPLE_SIZE]; /* The first refused key. */
     char refusal[IMPORT_ERROR_SIZE];       /* Why that key was refused. */

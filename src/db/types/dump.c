@@ -1,5 +1,6 @@
 #include "db/types/dump.h"
 
+#include "db/types/fields/fields.h"
 #include "db/types/hash/field_expiry.h"
 #include "db/types/string/chunks.h"
 
@@ -26,7 +27,9 @@ bool dump_next(struct dump *dump, struct buf *scratch, struct bytes *out_value)
     const struct type *type = dump->type;
     struct tree_entry entry = {0};
     buf_clear(scratch);
-    if (type->dump_at == NULL) {
+    if (dump->keeps_order && type->dump_entry == fields_dump_entry) {
+        fields_entry_by_age(dump->collection, dump->index, &entry);
+    } else if (type->dump_at == NULL) {
         (void)tree_at(&dump->collection->trees[0], dump->index, &entry); /* An error is sticky. */
     }
     const bool has_times = dump->kind == RECORD_EXPIRING_HASH;

@@ -9,6 +9,8 @@ struct dump {
     enum record_kind kind; /* The kind of the record. */
     uint64_t count;        /* The number of its values. */
     uint64_t index;        /* Index of the next element. */
+    /* Set by the caller: a small hash or set is in insertion order, as from cluster version 8. */
+    bool keeps_order;
     /* The rest is private. */
     struct collection *collection; /* Borrowed. */
     const struct type *type;

@@ -16,7 +16,9 @@
     {"backup", OPTION_PATH, false, "", "read this backup instead of a cluster", 0, 0, NULL},       \
     STORAGE_OPTIONS,                                                                               \
     {"skip-functions", OPTION_SWITCH, false, "false", "leave out the function libraries", 0, 0,    \
-     NULL}
+     NULL},                                                                                        \
+    {"skip-siblings", OPTION_SWITCH, false, "false",                                               \
+     "succeed although only one of a key's concurrent values is exported", 0, 0, NULL}
 /* clang-format on */
 
 static const struct option_spec rdb_specs[] = {
@@ -85,6 +87,7 @@ static enum cli_exit read_request(const struct options *options,
         .storage = storage_options_read(options),
         .keyspace = is_all ? NULL : options_text(options, "keyspace"),
         .database = has_database ? (int64_t)options_number(options, "db") : -1,
+        .skips_siblings = options_switch(options, "skip-siblings"),
         .is_forced = options_switch(options, "force"),
         .skips_functions = options_switch(options, "skip-functions")};
     return CLI_OK;

@@ -36,6 +36,8 @@ static const struct option_spec redis_specs[] = {
      "let a source that --cut-over has closed take writes again", 0, 0, NULL},
     {"skip-replicas", OPTION_SWITCH, false, "false",
      "with --cut-over or --reopen: leave the source's replicas as they are", 0, 0, NULL},
+    {"skip-databases", OPTION_SWITCH, false, "false",
+     "with --cut-over: close the source even if databases with keys were not imported", 0, 0, NULL},
     {"force", OPTION_SWITCH, false, "false",
      "with --cut-over: the source is gone; with --prune: delete even most of a keyspace", 0, 0,
      NULL},
@@ -186,6 +188,8 @@ static bool is_sound(const struct options *options, const struct cluster_client 
     } else if (is_on(options, "skip-replicas") && !is_on(options, "cut-over") &&
                !is_on(options, "reopen")) {
         problem = "--skip-replicas needs --cut-over or --reopen";
+    } else if (is_on(options, "skip-databases") && !is_on(options, "cut-over")) {
+        problem = "--skip-databases needs --cut-over";
     }
     if (problem != NULL) {
         cluster_error(client, "%s", problem);
@@ -225,14 +229,15 @@ static enum cli_exit run_mode(const struct options *options,
         cluster_error(client, "give only one of --all and --db");
         return CLI_USAGE;
     }
-    const struct follow_request following = {.client = client,
-                                             .source = source,
-                                             .keyspace = options_text(options, "keyspace"),
-                                             .is_all = is_all,
-                                             .pause_ms = pause_ms,
-                                             .is_forced = options_switch(options, "force"),
-                                             .skips_replicas =
-                                                 options_switch(options, "skip-replicas")};
+    const struct follow_request following = {
+        .client = client,
+        .source = source,
+        .keyspace = options_text(options, "keyspace"),
+        .is_all = is_all,
+        .pause_ms = pause_ms,
+        .skips_databases = options_switch(options, "skip-databases"),
+        .is_forced = options_switch(options, "force"),
+        .skips_replicas = options_switch(options, "skip-replicas")};
     if (options_switch(options, "reopen")) {
         return reopen_run(&following);
     }

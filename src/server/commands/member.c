@@ -11,8 +11,8 @@
 #define FORCE                                                                                      \
     {                                                                                              \
         "force", OPTION_SWITCH, false, "false",                                                    \
-            "proceed even if a replica group would lose its majority, or the change might not "    \
-            "finish",                                                                              \
+            "proceed even if a replica group would lose its majority, an archive would get a "     \
+            "gap, or the change might not finish",                                                 \
             0, 0, NULL                                                                             \
     }
 #define NO_WAIT                                                                                    \

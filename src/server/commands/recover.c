@@ -43,6 +43,9 @@ static const struct option_spec plan_specs[] = {
     DATA_DIR("a surviving data directory; may be repeated"),
     {"output", OPTION_CHOICE, false, "table", "output format, also -o; `recover apply` reads json",
      0, 0, "table|json|plain"},
+    {"reshard", OPTION_CHOICE, false, "ask",
+     "if both sets of shards of an interrupted reshard have keys: keep the old or the new ones", 0,
+     0, "ask|cancel|finish"},
     TIMEOUT,
     TLS_FILES,
     FORCE,
@@ -316,6 +319,8 @@ static enum cli_exit collect_directories(struct recover_case *all, const struct 
 static enum cli_exit run_plan(const struct options *options, const struct cluster_client *client)
 {
     struct recover_case *all = recover_case_new(client);
+    const char *reshard = options_text(options, "reshard");
+    all->reshard = strcmp(reshard, "ask") != 0 ? reshard : NULL;
     enum cli_exit result = configure_tls(options, client);
     if (result == CLI_OK) {
         result = collect_directories(all, options);
@@ -357,6 +362,10 @@ static enum cli_exit check_plan(const struct recover_case *all, const char *path
                       "refused: every group still has its majority on these disks. Start the "
                       "nodes as they are; quorate member replace gives the lost ones' places to "
                       "others");
+        return CLI_ERROR;
+    }
+    if (all->plan.torn_keyspace != KEYSPACE_NONE) {
+        cluster_error(all->client, "refused: %s was made without --reshard", path);
         return CLI_ERROR;
     }
     return CLI_OK;

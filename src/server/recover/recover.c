@@ -280,9 +280,25 @@ enum cli_exit recover_decide(struct recover_case *all)
 {
     char error[400];
     Q_CHECK(all->count > 0);
-    if (recover_plan_make(all->surveys, all->count, &all->plan, error, sizeof error) != Q_OK) {
+    int err = recover_plan_make(all->surveys, all->count, &all->plan, error, sizeof error);
+    while (err == Q_OK && all->plan.torn_keyspace != KEYSPACE_NONE && all->reshard != NULL) {
+        recover_choose_shards(all->surveys, all->count, all->plan.torn_keyspace,
+                              strcmp(all->reshard, "finish") == 0);
+        recover_plan_deinit(&all->plan);
+        err = recover_plan_make(all->surveys, all->count, &all->plan, error, sizeof error);
+    }
+    if (err != Q_OK) {
         cluster_error(all->client, "%s", error);
         return CLI_ERROR;
+    }
+    if (all->plan.torn_keyspace != KEYSPACE_NONE) {
+        cluster_error(
+            all->client,
+            "keyspace %s was at the end of a reshard. Its old shards and its new ones may "
+            "each have keys that the others lack, and a plan keeps one set. If no "
+            "directory is missing, copy them all, and choose with `recover plan --reshard "
+            "cancel` or `finish`. A recovery of the copies gives the other set",
+            cluster_map_keyspace(all->plan.old_map, all->plan.torn_keyspace)->name.text);
     }
     if (!recover_keeps_functions(&all->plan) && !recover_is_needless(all)) {
         cluster_error(

@@ -28,6 +28,7 @@ struct recover_case {
     struct recover_place places[CLUSTER_NODES_MAX];
     size_t count;
     struct recover_plan plan; /* Owned, once recover_decide has made it. */
+    const char *reshard;      /* Borrowed: "finish", "cancel", or NULL if nothing is chosen. */
     uint64_t named_plan;      /* Plan hash of the last report read; 0 = none. */
 };
 

@@ -63,6 +63,8 @@ static int add_scripts(struct machine *root, const struct cluster_client *client
 
 int map_manifest_fill(struct machine *root, const struct cluster_client *client, json_t *manifest)
 {
+    (void)json_object_set_new(manifest, "cluster_version",
+                              json_integer(root->map->cluster_version));
     (void)json_object_set_new(manifest, "keyspaces", make_keyspaces(root->map));
     (void)json_object_set_new(manifest, "users", http_users_records(root->map));
     return add_scripts(root, client, manifest);

@@ -95,6 +95,11 @@ def warnings():
                        LIMIT_S, "a write")
             only, = page(cluster, 1, "")["shards"][-1]["replicas"]
             for verb, advice in (("drain", "Keep that node running"), ("remove", "has left")):
+                if verb == "remove":
+                    code, _, err = run([QUORATE, "member", verb, only], LIMIT_S,
+                                       env=url_of(cluster, only % 4 + 1))
+                    equal(code, 1, err)
+                    contains(err, "--force accepts the gap")
                 err = member(cluster, only % 4 + 1, verb, only, "--force", "--no-wait")
                 contains(err, "warning: archive")
                 contains(err, f"that no answering node has, apart from node {only}")

@@ -93,7 +93,7 @@ def guarded_export():
             contains(tool(cluster, "export", "rdb", path), "exported 1 key of")
             expect(b"__quorate" not in path.read_bytes())
             contains(tool(cluster, "export", "rdb", path, "--replace", code=6), "not replaced")
-            contains(importer.run(*CUT_OVER), "every change of database 0 of")
+            contains(importer.run(*CUT_OVER, "--skip-databases"), "every change of database 0 of")
             importer.run("--reopen")
         contains(tool(cluster, *export, "--all", code=6), "the 2 keys of database 2")
         contains(tool(cluster, *export), "deleting the 1 key of database 0 at " + source.address)

@@ -286,10 +286,9 @@ def from_backup():
         backup = new_directory()
         quorate("backup", backup)
         path = backup.parent / f"{backup.name}.rdb"
-        code, out, err = run([QUORATE, "export", "rdb", path, "--backup", backup, "--keyspace",
-                              "carts", "--db", 0])
-        equal(code, 0, out + err)
-        contains(err, "1 key had concurrent values")
+        words = ["export", "rdb", path, "--backup", backup, "--keyspace", "carts", "--db", 0]
+        contains(quorate(*words, code=1), "1 key had concurrent values")
+        quorate(*words, "--replace", "--skip-siblings")
         with Peer(data=path.read_bytes()) as copy:
             equal([contents(copy, key) for key in "shm"],
                   [ours.ok("GET", "s"), {b"f": b"v"}, [b"a"]])

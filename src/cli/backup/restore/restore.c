@@ -301,7 +301,21 @@ static void close_session(struct restore *restore)
     json_decref(restore->cluster);
 }
 
-static void begin_writing(struct restore *restore)
+/* An earlier cluster version lists small hashes in another order, so the comparison would fail. */
+static bool is_finalized_enough(const struct restore *restore)
+{
+    const int64_t wanted = cluster_number(restore->manifest, "cluster_version");
+    if (wanted <= cluster_number(restore->cluster, "cluster_version")) {
+        return true;
+    }
+    cluster_error(&restore->request->client,
+                  "the backup is of cluster version %lld, which this cluster has not reached. "
+                  "Nothing was changed: upgrade it, and run `quorate upgrade finalize`",
+                  (long long)wanted);
+    return false;
+}
+
+static bool begin_writing(struct restore *restore)
 {
     const struct cluster_time time = cluster_time_ask(&restore->request->client, &restore->session);
     const uint64_t now_ms = cluster_time_now_ms(time);
@@ -313,6 +327,7 @@ static void begin_writing(struct restore *restore)
     if (restore->request->shifts_deadlines) {
         restore->shift_ms = now_ms - min_u64(now_ms, restore->source->time_ms);
     }
+    return time.told_ms != 0;
 }
 
 static bool restore_all(struct restore *restore)
@@ -323,12 +338,10 @@ static bool restore_all(struct restore *restore)
     restore->numbers = heap_alloc((json_array_size(keyspaces) + 1) * sizeof *restore->numbers);
     open_session(restore);
     restore_choose_marker(restore);
-    bool is_done = restore->cluster != NULL &&
+    bool is_done = restore->cluster != NULL && is_finalized_enough(restore) &&
                    (is_single ? restore_single_may_begin(restore) : restore_may_begin(restore)) &&
-                   restore_close_first(restore) && restore_make_keyspaces(restore);
-    if (is_done) {
-        begin_writing(restore);
-    }
+                   restore_close_first(restore) && restore_make_keyspaces(restore) &&
+                   begin_writing(restore);
     progress_begin(&restore->progress, request->client.errors, "restore");
     is_done = is_done && run_pass(restore, "restore", restore->total_keys, fill) &&
               run_pass(restore, "compare", restore->total_keys, restore_check) &&

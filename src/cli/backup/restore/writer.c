@@ -12,6 +12,8 @@
 /* Limits of one RPUSH or similar command, far below those of a request. */
 #define ELEMENTS_MAX  1000
 #define ELEMENTS_SIZE ((size_t)512 * 1024)
+/* A hash or set of up to this many elements keeps its insertion order. */
+#define ORDERED_MAX 128
 /* Limits of one MSET, and of a value in it. */
 #define STRINGS_SIZE    ((size_t)64 * 1024)
 #define STRINGS_MAX     1000
@@ -52,63 +54,10 @@ static void push_strings(struct restore_writer *writer)
     writer->string_count = 0;
 }
 
-int restore_writer_flush(struct restore_writer *writer)
-{
-    push_strings(writer);
-    int result = write_batch(writer, &writer->removals);
-    result = result == Q_OK ? write_batch(writer, &writer->writes) : result;
-    result = result == Q_OK ? write_batch(writer, &writer->expiries) : result;
-    /* Delete the keys that were given up during the writes. */
-    return result == Q_OK ? write_batch(writer, &writer->removals) : result;
-}
-
-static int flush_if_full(struct restore_writer *writer)
-{
-    const bool is_full =
-        writer->writes.count >= COMMANDS_MAX || buf_size(&writer->writes.bytes) >= BATCH_SIZE;
-    return is_full ? restore_writer_flush(writer) : Q_OK;
-}
-
 static bool is_over(const struct restore_writer *writer, uint64_t expires_ms)
 {
     return expires_ms != 0 && expires_ms <= writer->now_ms;
 }
-
-/* ---- strings ---- */
-
-static int take_string(struct restore_writer *writer, const struct record_part *part)
-{
-    uint8_t expiry_text[20];
-    uint8_t position_text[20];
-    const struct bytes key = buf_bytes(&writer->key);
-    const struct bytes expiry = resp_number((int64_t)part->expires_ms, expiry_text);
-    const bool is_alone = writer->parts.kind == RECORD_STRING;
-    if (writer->merges && (writer->keeps_siblings || !is_alone)) {
-        const struct bytes words[] = {bytes_of_text("Q.RESTORE"),
-                                      key,
-                                      bytes_of_text("STRING"),
-                                      resp_number((int64_t)writer->position, position_text),
-                                      expiry,
-                                      part->value};
-        resp_batch_add(&writer->writes, words, 6);
-        return flush_if_full(writer);
-    }
-    if (is_alone && writer->joins_strings && part->expires_ms == 0 &&
-        part->value.size <= JOINED_SIZE_MAX) {
-        resp_word(&writer->strings, key);
-        resp_word(&writer->strings, part->value);
-        if (++writer->string_count >= STRINGS_MAX || buf_size(&writer->strings) >= STRINGS_SIZE) {
-            push_strings(writer);
-        }
-        return flush_if_full(writer);
-    }
-    const struct bytes words[] = {bytes_of_text("SET"), key, part->value, bytes_of_text("PXAT"),
-                                  expiry};
-    resp_batch_add(&writer->writes, words, part->expires_ms != 0 ? 5 : 3);
-    return flush_if_full(writer);
-}
-
-/* ---- collections ---- */
 
 /* RPUSH is the one command that must not take effect twice. */
 static void push_list(struct restore_writer *writer, struct resp_pieces pieces)
@@ -148,11 +97,67 @@ static void push(struct restore_writer *writer)
     writer->element_count = 0;
 }
 
-/* Like push, when more of the collection follows. A list is flushed, to keep its order. */
+int restore_writer_flush(struct restore_writer *writer)
+{
+    push_strings(writer);
+    push(writer);
+    int result = write_batch(writer, &writer->removals);
+    result = result == Q_OK ? write_batch(writer, &writer->writes) : result;
+    result = result == Q_OK ? write_batch(writer, &writer->expiries) : result;
+    /* Delete the keys that were given up during the writes. */
+    return result == Q_OK ? write_batch(writer, &writer->removals) : result;
+}
+
+static int flush_if_full(struct restore_writer *writer)
+{
+    const bool is_full = writer->writes.count + writer->expiries.count >= COMMANDS_MAX ||
+                         buf_size(&writer->writes.bytes) >= BATCH_SIZE;
+    return is_full ? restore_writer_flush(writer) : Q_OK;
+}
+
+/* ---- strings ---- */
+
+static int take_string(struct restore_writer *writer, const struct record_part *part)
+{
+    uint8_t expiry_text[20];
+    uint8_t position_text[20];
+    const struct bytes key = buf_bytes(&writer->key);
+    const struct bytes expiry = resp_number((int64_t)part->expires_ms, expiry_text);
+    const bool is_alone = writer->parts.kind == RECORD_STRING;
+    if (writer->merges && (writer->keeps_siblings || !is_alone)) {
+        const struct bytes words[] = {bytes_of_text("Q.RESTORE"),
+                                      key,
+                                      bytes_of_text("STRING"),
+                                      resp_number((int64_t)writer->position, position_text),
+                                      expiry,
+                                      part->value};
+        resp_batch_add(&writer->writes, words, 6);
+        return flush_if_full(writer);
+    }
+    if (is_alone && writer->joins_strings && part->expires_ms == 0 &&
+        part->value.size <= JOINED_SIZE_MAX) {
+        resp_word(&writer->strings, key);
+        resp_word(&writer->strings, part->value);
+        if (++writer->string_count >= STRINGS_MAX || buf_size(&writer->strings) >= STRINGS_SIZE) {
+            push_strings(writer);
+        }
+        return flush_if_full(writer);
+    }
+    const struct bytes words[] = {bytes_of_text("SET"), key, part->value, bytes_of_text("PXAT"),
+                                  expiry};
+    resp_batch_add(&writer->writes, words, part->expires_ms != 0 ? 5 : 3);
+    return flush_if_full(writer);
+}
+
+/* ---- collections ---- */
+
+/* Like push, when more of the collection follows. A list is flushed to keep its order, and so is a
+ * hash or set that may be small enough to have one. */
 static int push_partial(struct restore_writer *writer)
 {
     push(writer);
-    return writer->kind == RECORD_LIST ? restore_writer_flush(writer) : flush_if_full(writer);
+    const bool has_order = writer->kind == RECORD_LIST || writer->parts_taken <= ORDERED_MAX;
+    return has_order ? restore_writer_flush(writer) : flush_if_full(writer);
 }
 
 static int take_element(struct restore_writer *writer, const struct record_part *part)
@@ -171,22 +176,17 @@ static int take_element(struct restore_writer *writer, const struct record_part 
     }
     resp_word(&writer->elements, part->value);
     writer->element_count += has_name ? 2 : 1;
+    if (part->expires_ms != 0) {
+        uint8_t text[20];
+        const struct bytes words[] = {bytes_of_text("HPEXPIREAT"),
+                                      buf_bytes(&writer->key),
+                                      resp_number((int64_t)part->expires_ms, text),
+                                      bytes_of_text("FIELDS"),
+                                      bytes_of_text("1"),
+                                      part->name};
+        resp_batch_add(&writer->expiries, words, sizeof words / sizeof words[0]);
+    }
     return Q_OK;
-}
-
-static int take_expiring_field(struct restore_writer *writer, const struct record_part *part)
-{
-    uint8_t text[20];
-    const struct bytes words[] = {bytes_of_text("HSETEX"),
-                                  buf_bytes(&writer->key),
-                                  bytes_of_text("PXAT"),
-                                  resp_number((int64_t)part->expires_ms, text),
-                                  bytes_of_text("FIELDS"),
-                                  bytes_of_text("1"),
-                                  part->name,
-                                  part->value};
-    resp_batch_add(&writer->writes, words, sizeof words / sizeof words[0]);
-    return flush_if_full(writer);
 }
 
 void restore_writer_give_up(struct restore_writer *writer, struct bytes key)
@@ -259,7 +259,7 @@ static int take_part(struct restore_writer *writer, const struct record_part *pa
     if (part->kind == RECORD_STRING) {
         return take_string(writer, part);
     }
-    return part->expires_ms != 0 ? take_expiring_field(writer, part) : take_element(writer, part);
+    return take_element(writer, part);
 }
 
 int restore_writer_add_part(struct restore_writer *writer, const struct record_part *part)

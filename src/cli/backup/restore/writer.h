@@ -4,8 +4,8 @@
  * and each command of a list waits for the previous one, so neither a retry nor an unknown outcome
  * duplicates or reorders elements. When a whole restore is repeated, a list is deleted first.
  *
- * Sorted sets use ZADD, streams Q.XRESTORE, large bitmaps Q.BITRESTORE and expiring fields HSETEX,
- * all of which may be repeated in any order.
+ * Sorted sets use ZADD, streams Q.XRESTORE, large bitmaps Q.BITRESTORE and the times of fields
+ * HPEXPIREAT, all of which may be repeated in any order.
  *
  * Siblings, sets and hashes of leaderless keyspaces use Q.RESTORE, which is idempotent and has no
  * limits.

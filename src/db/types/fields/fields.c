@@ -347,6 +347,23 @@ void fields_walk_all(struct fields *fields, fields_visit_fn visit, void *context
     }
 }
 
+void fields_entry_by_age(struct collection *collection, uint64_t rank, struct tree_entry *out_entry)
+{
+    struct tree_entry named;
+    if (!tree_at(&collection->trees[BY_AGE], rank, &named)) {
+        (void)tree_at(&collection->trees[BY_HASH], rank, out_entry); /* An error is sticky. */
+        return;
+    }
+    struct prefixed_key key = {0};
+    if (!tree_find(&collection->trees[BY_HASH],
+                   prefixed_key_build(&key, field_hash(named.value), named.value), NULL,
+                   out_entry) &&
+        collection->err == Q_OK) {
+        collection->err = Q_ECORRUPT;
+    }
+    buf_deinit(&key.large);
+}
+
 struct bytes fields_dump_entry(const struct tree_entry *entry, size_t part, struct buf *scratch)
 {
     (void)scratch;

@@ -98,6 +98,12 @@ bool fields_at(struct fields *fields, uint64_t rank, struct tree_entry *out_fiel
 bool fields_size(struct bytes contents, struct extent *out_extent);
 struct bytes fields_dump_entry(const struct tree_entry *entry, size_t part, struct buf *scratch);
 
+/* Outputs the stored entry with this rank in insertion order, or in the order of hashes if that is
+ * not known. It is borrowed as from tree_at. */
+void fields_entry_by_age(struct collection *collection,
+                         uint64_t rank,
+                         struct tree_entry *out_entry);
+
 /* field_hash orders the fields. It is below FIELD_HASH_END, so that a scan cursor can hold it. */
 #define FIELD_HASH_END ((uint64_t)1 << 62)
 uint64_t field_hash(struct bytes name);

@@ -35,6 +35,7 @@ struct backup_stream {
     struct sort_limits sort_limits;
     uint64_t spool_read_size; /* Out: bytes read from a sort's temporary file. */
     enum backup_content content;
+    bool keeps_order; /* As in struct dump. */
     unsigned format;
     uint64_t alive_ms; /* Keys that expire by this time, on the shard's clock, are skipped. */
     uint64_t lead_ms;  /* How far the shard's clock is ahead of the real times in records. */

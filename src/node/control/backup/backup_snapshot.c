@@ -337,6 +337,7 @@ static struct backup_snapshot *take_snapshot(struct control *control,
     cut->about = *about;
     cut->about.id = id > 0 ? id : 1;
     cut->about.size = disk_space_shard_size(control->groups, about->group);
+    cut->about.keeps_order = node_has_version(control->ctx, CLUSTER_VERSION_8);
     cut->is_leaderless = group_is_leaderless(control->groups, about->group);
     cut->is_of_rows = opening->is_of_rows;
     cut->control = control;
@@ -601,6 +602,7 @@ static void begin_stream(struct node_context *ctx,
         .is_leaderless = cut->is_leaderless,
         .share = &cut->share,
         .content = page->content,
+        .keeps_order = cut->about.keeps_order,
         .format = page->format,
         .alive_ms = leaderless_time_from_real(
             page->alive_ms > cut->about.time_ms ? page->alive_ms : cut->about.time_ms,

@@ -56,7 +56,8 @@ struct node_backup {
     uint64_t reshard;
     uint16_t passed;
     uint16_t frozen;
-    uint64_t size; /* An estimate of the shard's bytes on disk; 0 = unknown. */
+    uint64_t size;    /* An estimate of the shard's bytes on disk; 0 = unknown. */
+    bool keeps_order; /* Small hashes and sets are in insertion order. */
     /* The newest record format that any key in the pages so far has needed. */
     unsigned record_format;
 };

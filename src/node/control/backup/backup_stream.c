@@ -248,6 +248,7 @@ static int begin_tree(struct backup_stream *stream,
                               read_bytes(contents, reader_left(contents)), &stream->sort_limits);
     stream->dump =
         dump_begin(collection_reader_collection(stream->tree), type_of(tag), stream->alive_ms);
+    stream->dump.keeps_order = stream->keeps_order;
     record->kind = stream->dump.kind;
     record->count = stream->dump.count;
     stream->elements_left = record->count;

@@ -143,6 +143,9 @@ struct recover_plan {
     struct cluster_map *map;      /* Owned. The new cluster's map. */
     struct recover_group *groups; /* Owned. Group 0 first, then as in the map. */
     size_t group_count;
+    /* A keyspace in a sealed reshard, whose old shards and whose new ones both may have writes that
+     * the others lack; KEYSPACE_NONE = none. The plan keeps only one of the two sets. */
+    keyspace_id torn_keyspace;
     uint64_t hash; /* Hash of all decisions; equal plans have equal hashes. */
 };
 
@@ -153,6 +156,12 @@ int recover_plan_make(struct recover_survey *surveys,
                       struct recover_plan *out_plan,
                       char *error,
                       size_t error_size);
+/* Makes the surveys disown the complete replicas of a torn keyspace's old shards, or unless
+ * `finishes` those of its new ones, so that the next plan keeps the other set. */
+void recover_choose_shards(struct recover_survey *surveys,
+                           size_t count,
+                           keyspace_id torn,
+                           bool finishes);
 void recover_plan_deinit(struct recover_plan *plan);
 /* Returns NULL if the node was not surveyed. */
 const struct recover_survey *recover_plan_survey(const struct recover_plan *plan, node_id id);

@@ -4,8 +4,10 @@
 #include "node/offline/recover/leaderless.h"
 
 #include "base/mark.h"
+#include "base/os/heap.h"
 #include "core/cluster/change/map_edit.h"
 #include "node/control/disaster/recover.h"
+#include "node/offline/recover/map.h"
 
 const struct recover_leaderless *recover_survey_leaderless(const struct recover_survey *survey,
                                                            group_id group)
@@ -55,6 +57,41 @@ static size_t count_complete(const struct recover_plan *plan,
     return count;
 }
 
+static bool has_lost_replica(const struct recover_plan *plan, keyspace_id id)
+{
+    for (size_t i = 0; i < plan->old_map->shard_count; i++) {
+        const struct cluster_shard *shard = &plan->old_map->shards[i];
+        for (size_t k = 0; k < shard->replicas.count && shard->keyspace == id; k++) {
+            const struct recover_leaderless *copy =
+                copy_at(plan, shard->replicas.nodes[k], shard->group);
+            if (copy == NULL || !is_whole(plan, copy)) {
+                return true;
+            }
+        }
+    }
+    return false;
+}
+
+void recover_choose_shards(struct recover_survey *surveys,
+                           size_t count,
+                           keyspace_id torn,
+                           bool finishes)
+{
+    struct cluster_map *map = recover_last_map(surveys, count);
+    const keyspace_id dropped = finishes ? torn : cluster_map_successor(map, torn)->id;
+    for (size_t i = 0; i < count; i++) {
+        for (size_t k = 0; k < surveys[i].leaderless_count; k++) {
+            struct recover_leaderless *copy = &surveys[i].leaderless[k];
+            const struct cluster_shard *shard = cluster_map_shard(map, copy->group);
+            if (shard != NULL && shard->keyspace == dropped) {
+                copy->is_whole = false;
+                copy->filled = 0;
+            }
+        }
+    }
+    heap_free(map);
+}
+
 void recover_finish_reshards(struct recover_plan *plan)
 {
     struct cluster_map *map = plan->old_map;
@@ -66,6 +103,9 @@ void recover_finish_reshards(struct recover_plan *plan)
         }
         const struct cluster_keyspace *keyspace = cluster_map_keyspace(map, successor->succeeds);
         const size_t old_count = count_complete(plan, keyspace);
+        if (old_count > 0 && has_lost_replica(plan, keyspace->id)) {
+            plan->torn_keyspace = keyspace->id;
+        }
         if (old_count == 0 ||
             (old_count < keyspace->shard_count && new_count == successor->shard_count)) {
             map_edit_take_over(map, successor);

@@ -40,6 +40,8 @@ int replay_export(struct replay *replay,
                                    .includes = machine->ownership.tables != NULL ? owns_key : NULL,
                                    .includes_context = &exported,
                                    .content = BACKUP_RECORDS,
+                                   .keeps_order = replay_root(replay)->map->cluster_version >=
+                                                  CLUSTER_VERSION_8,
                                    .alive_ms = is_idle ? until_ms : machine_ms(machine)};
     struct buf page = {0};
     int err = Q_OK;

@@ -64,6 +64,8 @@ TEST(the_second_copy_of_a_leaderless_shard_is_drained)
 #define NEW_GROUP 3
 #define SEAL      1
 
+static bool is_torn; /* Of the last plan. */
+
 /* Recovers node 1 alone, while the leaderless shard OLD_GROUP is sealed for its successor. Returns
  * the group that has the keyspace's keys afterwards. */
 static group_id recover_sealed(struct recover_leaderless *copies, size_t count)
@@ -91,6 +93,7 @@ static group_id recover_sealed(struct recover_leaderless *copies, size_t count)
     REQUIRE(recover_plan_make(&survey, 1, &plan, error, sizeof error) == Q_OK);
     REQUIRE(plan.map->shard_count == 2 && plan.map->shards[1].keyspace == map.keyspaces[1].id);
     const group_id group = plan.map->shards[1].group;
+    is_torn = plan.torn_keyspace == map.keyspaces[1].id;
     recover_plan_deinit(&plan);
     return group;
 }
@@ -98,7 +101,7 @@ static group_id recover_sealed(struct recover_leaderless *copies, size_t count)
 TEST(a_sealed_reshard_is_finished_if_only_its_new_shard_survives)
 {
     struct recover_leaderless copy = {.group = NEW_GROUP, .filled = SEAL};
-    EXPECT(recover_sealed(&copy, 1) == NEW_GROUP);
+    EXPECT(recover_sealed(&copy, 1) == NEW_GROUP && !is_torn);
 }
 
 TEST(a_sealed_reshard_is_cancelled_if_its_old_shard_survives_or_the_new_one_is_not_filled)
@@ -108,4 +111,17 @@ TEST(a_sealed_reshard_is_cancelled_if_its_old_shard_survives_or_the_new_one_is_n
     EXPECT(recover_sealed(copies, 2) == OLD_GROUP);
     copies[0].filled = 0;
     EXPECT(recover_sealed(copies, 1) == OLD_GROUP);
+}
+
+TEST(if_both_sets_of_shards_may_have_writes_of_their_own_the_operator_chooses_one)
+{
+    for (int finishes = 0; finishes <= 1; finishes++) {
+        struct recover_leaderless copies[] = {{.group = OLD_GROUP, .is_whole = true},
+                                              {.group = NEW_GROUP, .filled = SEAL}};
+        (void)recover_sealed(copies, 2);
+        EXPECT(is_torn);
+        struct recover_survey survey = {.map = &map, .leaderless = copies, .leaderless_count = 2};
+        recover_choose_shards(&survey, 1, map.keyspaces[1].id, finishes);
+        EXPECT(recover_sealed(copies, 2) == (finishes ? NEW_GROUP : OLD_GROUP) && !is_torn);
+    }
 }
