@@ -15,6 +15,8 @@ x-node: &node
   restart: unless-stopped
 
 x-environment: &environment
+  # A cluster is founded only when all of these are empty. So if you add a node, list it here too,
+  # and give it QUORATE_AUTO_JOIN.
   QUORATE_CLUSTER: node1:7482,node2:7482,node3:7482
   QUORATE_PEER: 0.0.0.0:7482
   QUORATE_LISTEN: 0.0.0.0:7480

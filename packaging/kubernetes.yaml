@@ -11,8 +11,9 @@ spec:
   selector:
     matchLabels: {app.kubernetes.io/name: quorate}
 ---
-# What pods read at run time: the size that hooks compare with, the pods held for maintenance, and
-# whether the last change was an installation that had to restore.
+# What pods read at run time: the size that hooks compare with, a comma and a full name for each pod
+# after the third, the pods held for maintenance, and whether the last change was an installation
+# that had to restore.
 apiVersion: v1
 kind: ConfigMap
 metadata:
@@ -20,6 +21,7 @@ metadata:
   labels: {app.kubernetes.io/name: quorate-state}
 data:
   replicas: "3"
+  furtherPods: ""
   maintenance: ""
   restore: "false"
 ---
@@ -134,11 +136,13 @@ spec:
           env:
             - name: POD
               valueFrom: {fieldRef: {fieldPath: metadata.name}}
+            - name: FURTHER_PODS
+              valueFrom: {configMapKeyRef: {name: quorate-state, key: furtherPods}}
             - name: NAMESPACE
               valueFrom: {fieldRef: {fieldPath: metadata.namespace}}
             - {name: DOMAIN, value: quorate-nodes.$(NAMESPACE).svc}
             - name: QUORATE_CLUSTER
-              value: quorate-0.$(DOMAIN),quorate-1.$(DOMAIN),quorate-2.$(DOMAIN)
+              value: quorate-0.$(DOMAIN),quorate-1.$(DOMAIN),quorate-2.$(DOMAIN)$(FURTHER_PODS)
             - {name: QUORATE_AUTO_JOIN, value: "true"}
             - {name: QUORATE_ADVERTISE, value: $(POD).$(DOMAIN)}
             - {name: QUORATE_URL, value: "https://$(POD).$(DOMAIN)"}
@@ -180,11 +184,13 @@ spec:
           env:
             - name: POD
               valueFrom: {fieldRef: {fieldPath: metadata.name}}
+            - name: FURTHER_PODS
+              valueFrom: {configMapKeyRef: {name: quorate-state, key: furtherPods}}
             - name: NAMESPACE
               valueFrom: {fieldRef: {fieldPath: metadata.namespace}}
             - {name: DOMAIN, value: quorate-nodes.$(NAMESPACE).svc}
             - name: QUORATE_CLUSTER
-              value: quorate-0.$(DOMAIN),quorate-1.$(DOMAIN),quorate-2.$(DOMAIN)
+              value: quorate-0.$(DOMAIN),quorate-1.$(DOMAIN),quorate-2.$(DOMAIN)$(FURTHER_PODS)
             - {name: QUORATE_AUTO_JOIN, value: "true"}
             - {name: QUORATE_ADVERTISE, value: $(POD).$(DOMAIN)}
             - {name: QUORATE_URL, value: "https://$(POD).$(DOMAIN)"}

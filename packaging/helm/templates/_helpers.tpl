@@ -29,8 +29,8 @@ metadata:
 {{ replace "$" "$$" . | quote }}
 {{- end }}
 
-{{/* The first three pods form the cluster, and never leave it. */}}
-{{- define "quorate.founders" -}}
+{{/* The first three pods never leave the cluster. */}}
+{{- define "quorate.firstPods" -}}
 {{ $name := include "quorate.name" . -}}
 {{ $name }}-0.$(DOMAIN),{{ $name }}-1.$(DOMAIN),{{ $name }}-2.$(DOMAIN)
 {{- end }}

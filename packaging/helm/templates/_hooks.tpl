@@ -67,7 +67,7 @@ command:
   valueFrom: {configMapKeyRef: {name: {{ $name }}-state, key: maintenance, optional: true}}
 - {name: PATIENCE_S, value: {{ .Values.unreachableSeconds | default 60 | int | quote }}}
 - name: ADMIN_URL
-  value: https://{{ include "quorate.founders" . }}
+  value: https://{{ include "quorate.firstPods" . }}
 - {name: ADMIN_CA, value: {{ include "quorate.toolCa" . }}}
 {{- end }}
 

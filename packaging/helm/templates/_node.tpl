@@ -20,11 +20,29 @@
 {{- end }}
 {{- end }}
 
-{{/* The variables that follow POD. [::] serves both address families. */}}
+{{/* The end of the list of founders: a comma and a name for each pod after the third. */}}
+{{- define "quorate.furtherPods" -}}
+{{ $name := include "quorate.name" . }}
+{{- range untilStep 3 (int .Values.replicas) 1 }},{{ $name }}-{{ . }}.{{ $name }}-nodes.{{ $.Release.Namespace }}.svc{{ end }}
+{{- end }}
+
+{{/*
+A pod reads that list when it starts, so that scaling restarts none. A cluster is founded only when
+all listed pods are empty, so emptied pods cannot start a second one beside those that have data.
+*/}}
+{{- define "quorate.podEnv" -}}
+- name: POD
+  valueFrom: {fieldRef: {fieldPath: metadata.name}}
+- name: FURTHER_PODS
+  valueFrom: {configMapKeyRef: {name: {{ include "quorate.name" . }}-state, key: furtherPods}}
+{{ include "quorate.nodeEnv" . }}
+{{- end }}
+
+{{/* The variables that follow POD and FURTHER_PODS. [::] serves both address families. */}}
 {{- define "quorate.nodeEnv" -}}
 {{ include "quorate.commonEnv" . }}
 - name: QUORATE_CLUSTER
-  value: {{ include "quorate.founders" . }}
+  value: {{ include "quorate.firstPods" . }}$(FURTHER_PODS)
 - {name: QUORATE_AUTO_JOIN, value: "true"}
 - {name: QUORATE_ADVERTISE, value: $(POD).$(DOMAIN)}
 - {name: QUORATE_URL, value: "https://$(POD).$(DOMAIN)"}

@@ -22,7 +22,7 @@ env:
   {{- end }}
   - {name: QUORATE_TLS_CA, value: {{ include "quorate.toolCa" $root }}}
   - name: QUORATE_URL
-    value: https://{{ include "quorate.founders" $root }}
+    value: https://{{ include "quorate.firstPods" $root }}
   - {name: QUORATE_USER, value: {{ include "quorate.literal" ($tool.user | default "admin") }}}
   - {name: QUORATE_PASSWORD_FILE, value: /etc/quorate/admin/password}
   - {name: TMPDIR, value: /var/tmp}

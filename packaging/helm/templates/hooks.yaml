@@ -15,6 +15,7 @@
           {{- include "quorate.container" (list . $resources) | nindent 10 }}
           env:
             - {name: POD, value: {{ $name }}-0}
+            - {name: FURTHER_PODS, value: {{ include "quorate.furtherPods" . | quote }}}
             {{- include "quorate.nodeEnv" . | nindent 12 }}
             {{- include "quorate.scriptEnv" . | nindent 12 }}
             - {name: TMPDIR, value: /var/tmp}

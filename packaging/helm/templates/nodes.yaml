@@ -55,9 +55,7 @@ spec:
           {{- include "quorate.script" (list . "maintenance") | nindent 10 }}
           {{- include "quorate.container" (list . .Values.resources) | nindent 10 }}
           env:
-            - name: POD
-              valueFrom: {fieldRef: {fieldPath: metadata.name}}
-            {{- include "quorate.nodeEnv" . | nindent 12 }}
+            {{- include "quorate.podEnv" . | nindent 12 }}
             {{- /* So that `quorate serve` in this container starts the same node. */}}
             {{- range $key, $value := omit .Values.settings "log-format" "probe-socket" "tls-peer-names" }}
             - {name: QUORATE_{{ upper $key | replace "-" "_" }}, value: {{ include "quorate.literal" (include "quorate.settingText" $value) }}}
@@ -74,9 +72,7 @@ spec:
             {{- include "quorate.settingFlags" . | replace "\n" "\n            " }}
           {{- include "quorate.container" (list . .Values.resources) | nindent 10 }}
           env:
-            - name: POD
-              valueFrom: {fieldRef: {fieldPath: metadata.name}}
-            {{- include "quorate.nodeEnv" . | nindent 12 }}
+            {{- include "quorate.podEnv" . | nindent 12 }}
           {{- /* The node sizes its caches by its memory limit when it starts. */}}
           resizePolicy:
             - {resourceName: memory, restartPolicy: RestartContainer}

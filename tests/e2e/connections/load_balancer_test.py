@@ -257,6 +257,32 @@ def behind_nginx():
     run_behind(start_nginx)
 
 
+@case("nginx repeats no write that a node has read, and passes over a node that is down")
+def no_repeats():
+    """In place of nodes 2 and 3 are servers that hang up after they have read a request."""
+    seen = []
+
+    def hang_up(listener):
+        while True:
+            with listener.accept()[0] as connection:
+                seen.append(connection.recv(65536).split()[0].decode())
+
+    nodes, port = Serve(3), free_base_port(1)
+    for node in (2, 3):
+        listener = socket.create_server(("127.0.0.1", nodes.http(node)))
+        threading.Thread(target=hang_up, args=(listener,), daemon=True).start()
+    proxy = start_nginx(nodes, port)
+    try:
+        wait_until(lambda: socket.create_connection(("127.0.0.1", port)).close() is None, LIMIT_S,
+                   "the proxy listens")
+        methods = ["PUT", "DELETE", "POST"] * 3
+        equal([http_get(port, "/v1/default/k", method, body=b"v")[0] for method in methods],
+              [502] * len(methods))
+        equal(seen, methods)
+    finally:
+        proxy.kill()
+
+
 @case("a rolling restart behind HAProxy loses no acknowledged write")
 def behind_haproxy():
     def redis_port(port):

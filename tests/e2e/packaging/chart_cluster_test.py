@@ -120,7 +120,7 @@ def guards(cluster):
     cluster.install(replicas=4)
     cluster.write_some()
     before = cluster.pod("quorate-3")
-    cluster.refused(f"{UPGRADE} --set image=quorate:missing --timeout 10s")
+    cluster.refused(f"{UPGRADE} --set image=quorate:missing --timeout 10s")  # No hook can start.
     contains(cluster.refused(f"{UPGRADE} --set secrets.tls=misspelt"),
              "secret misspelt does not exist")
     expect(not before.is_deleted.is_set(), "a pod was replaced")
@@ -275,9 +275,13 @@ def volumes(cluster):
 @cluster_case("of two clusters, the one that the founders formed on empty volumes is kept")
 def split_brain(cluster):
     cluster.install(replicas=4)
+    listed = cluster.api.call("GET", "configmaps/quorate-state")["data"]["furtherPods"]
+    patch = """kubectl patch configmap quorate-state -p '{"data": {"furtherPods": "%s"}}'"""
+    cluster.shell(patch % "")  # As if `kubectl scale` had added the last pod.
     cluster.crash(3, 0, 1, 2)
     cluster.lose_volumes(0, 1, 2)
     poll(lambda: "every shard has a leader" in cluster.attempt("admin status")[1], "a new cluster")
+    cluster.shell(patch % listed)
     cluster.write_some()
     cluster.shell("kubectl delete pod quorate-3")
     status = poll(lambda: re.search(r"^own\t(\w+).*^other", cluster.shell(

@@ -259,17 +259,14 @@ def cell(action, state, cluster):
 
 
 def recover_without_founders(cluster, state):
-    """The three empty founders form a second cluster, while the last pod has all data."""
+    """The three empty pods wait for the last one, which has all data."""
     prepare(cluster, state, replicas=4)
     cluster.shell("admin keyspace alter default --rf all")
     poll(lambda: all(node["replicas"] > 0 for node in cluster.members()), "all have the data", 2)
     cluster.settle(4)
     cluster.crash(3)
     cluster.lose_volumes(0, 1, 2)
-    poll(lambda: "cluster_formed" in cluster.pod("quorate-0").log(), "a second cluster")
-    cluster.set_values(settings=cluster.values["settings"] | {"bootstrap": "never"})
-    cluster.shell("pods=quorate-3", GUIDE["Recover"][0].split("\n")[0])
-    cluster.lose_volumes(0, 1, 2)
+    poll(lambda: re.search("cluster_boot.*quorate-3", cluster.pod("quorate-0").log()), "they wait")
     recover_from(cluster, [3]).succeeds()
 
 

@@ -147,7 +147,8 @@ def kubernetes():
                     host.root.write(path, content, volume["secret"]["defaultMode"])
                     do(*host.command("chgrp", "7480", path))
             metadata = {"name": pod, "namespace": "default"}
-            containers.append(Container(host, pod_environment(container, metadata)))
+            variables = pod_environment(container, metadata, lambda _: objects["ConfigMap"]["data"])
+            containers.append(Container(host, variables))
         password = secrets["quorate-admin"]["password"].strip()
         check_and_back_up(containers, ["QUORATE_USER=admin", f"QUORATE_PASSWORD={password}"])
         (job,) = objects["CronJob"]["spec"]["jobTemplate"]["spec"]["template"]["spec"]["containers"]
