@@ -173,6 +173,37 @@ def large_replies():
     equal(commands(["DEL", "large"]), [1])
 
 
+@case("a batch of commands delivers whatever it pops, and does nothing beyond its limit")
+def large_pops():
+    port, value = cluster().resp(1), "x" * 2**20
+    for _ in range(40):
+        resp(port, "RPUSH", "jobs", value)
+    replies = commands(*[["LPOP", "jobs"]] * 40)
+    count = replies.count(value)
+    expect(16 <= count < 40, count)
+    equal({reply["error"] for reply in replies[count:]},
+          {"TOOBIG the replies exceed 16 MiB; this command did nothing"})
+    equal(commands(["LLEN", "jobs"], ["DEL", "jobs"]), [40 - count, 1])
+    nest = "local t = redis.call('INCR', KEYS[1]) for i = 1, 40 do t = {t} end return t"
+    equal(json.dumps(commands(["EVAL", nest, 1, "deep"], ["GETDEL", "deep"])),
+          f'[{"[" * 40}1{"]" * 40}, "1"]')
+
+
+@case("a batch of operations deletes no value that it has left out of its answer")
+def large_batch():
+    port, value = cluster().resp(1), "x" * 2**20
+    for is_atomic in False, True:
+        keys = [f"{{taken}}{number}" for number in range(24)]
+        for key in keys:
+            resp(port, "SET", key, value)
+        operations = [{"op": op, "key": key} for key in keys for op in ("get", "delete")]
+        status, answer = post("/v1/default", {"operations": operations, "atomic": is_atomic})
+        equal(status, 200)
+        for key, result in zip(keys, answer["results"][::2]):
+            expect(result.get("value") == value or resp(port, "DEL", key) == 1, key)
+        resp(port, "DEL", *keys)
+
+
 @case("a key is located in the range that has its point, in every placement")
 def placements():
     for name, fields in (("slots", {"shards": 3}), ("ring", {"shards": 3}), ("mod", {"shards": 3}),

@@ -17,6 +17,9 @@
 /* Reads that may be in flight before the first reply shows their size. */
 #define FIRST_READS 16
 
+static const struct http_refusal TOO_BIG = {
+    413, "too_big", "the results of this batch exceed 16 MiB; this operation did nothing"};
+
 /* ---- results ---- */
 
 static void print_refusal(struct buf *out, const struct http_refusal *refusal, struct bytes detail)
@@ -51,8 +54,6 @@ void batch_note(struct batch *batch,
                 const struct http_outcome *outcome)
 {
     static const struct http_refusal no_key = {404, "no_key", "there is no such key"};
-    static const struct http_refusal too_big = {
-        413, "too_big", "the results of this batch exceed 16 MiB: ask for this key by itself"};
     const struct reply_item *item = &outcome->item;
     const enum op op = operation->command->op;
     struct buf *out = &operation->result;
@@ -71,8 +72,9 @@ void batch_note(struct batch *batch,
         print_refusal(out, &refusal, bytes_of_text(version));
     } else if ((op == OP_GET && item->kind == REPLY_NIL) || (op == OP_DEL && item->integer == 0)) {
         print_refusal(out, &no_key, bytes_of(NULL, 0));
-    } else if (op == OP_GET && batch->results_size + item->bytes.size > BATCH_RESULTS_SIZE_MAX) {
-        print_refusal(out, &too_big, bytes_of(NULL, 0));
+    } else if (!batch->writes && batch->results_size + item->bytes.size > BATCH_RESULTS_SIZE_MAX) {
+        /* In a batch with writes, a later operation may have removed the value. */
+        print_refusal(out, &TOO_BIG, bytes_of(NULL, 0));
     } else {
         print_done(out, op, outcome);
     }
@@ -185,6 +187,10 @@ static bool submit_next(struct batch_task *task)
         const struct http_refusal refusal = is_dropped ? http_refusal_of(why) : late;
         print_refusal(&operation->result, &refusal, why);
         task->batch.results_size += buf_size(&operation->result);
+        return true;
+    }
+    if (task->batch.writes && task->batch.results_size > BATCH_RESULTS_SIZE_MAX) {
+        print_refusal(&operation->result, &TOO_BIG, bytes_of(NULL, 0));
         return true;
     }
     const bool writes = op_writes(call.request.op);

@@ -53,7 +53,8 @@ bool batch_read(struct http_session *http,
                 const struct cluster_keyspace *keyspace,
                 struct batch *out_batch);
 void batch_deinit(struct batch *batch);
-/* Records an operation's result, or an error if its value would exceed BATCH_RESULTS_SIZE_MAX. */
+/* Records an operation's result. In a batch without writes, a value that would exceed
+ * BATCH_RESULTS_SIZE_MAX is replaced by an error. */
 void batch_note(struct batch *batch,
                 struct batch_operation *operation,
                 const struct http_outcome *outcome);

@@ -3,25 +3,31 @@
 #include "base/check.h"
 #include "base/err.h"
 #include "base/os/binary_text.h"
-#include "base/os/heap.h"
+#include "base/os/heap_array.h"
 #include "db/command_options.h"
 #include "front/http/answer.h"
 #include "front/http/json_text.h"
 #include "front/http/keys/command_filter.h"
 #include "front/http/keys/options.h"
+#include "front/resp/reply_queue.h"
 #include "front/resp/session.h"
 #include "wire/resp_reply.h"
 
 #include <stdio.h>
+
+/* Commands that may be in flight before the first reply shows their size. */
+#define FIRST_COMMANDS 16
+#define TOO_BIG_TEXT   "TOOBIG the replies exceed 16 MiB; this command did nothing"
 
 struct commands {
     struct http_task task; /* Must be first: the task is cast to struct commands. */
     struct http_session *http;
     struct session *inner; /* Owned. */
     struct front_listener listener;
-    struct resp_reply_scanner scanner;
     size_t count;
+    size_t writes_end; /* The commands from this one on only read. */
     size_t answered;
+    bool is_full;    /* The replies have passed their limit, and no further command begins. */
     struct buf body; /* Owned. */
 };
 
@@ -32,6 +38,8 @@ struct translation {
     struct bytes level; /* The value of ?level=; empty = none. */
     uint16_t database;
     bool allows_server;
+    size_t count;       /* Commands so far. */
+    size_t writes_end;  /* As in struct commands. */
     struct buf scratch; /* Owned. */
 };
 
@@ -93,6 +101,10 @@ static const char *print_command(struct buf *out,
     const struct command_verdict verdict = command_filter_check(line, translation->allows_server);
     if (verdict.refusal != NULL) {
         return verdict.refusal;
+    }
+    translation->count++;
+    if (verdict.on_data == NULL || (verdict.on_data->flags & COMMAND_READONLY) == 0) {
+        translation->writes_end = translation->count;
     }
     const bool has_level = translation->level.size > 0 && verdict.on_data != NULL &&
                            accepts_level(translation, verdict.on_data, line);
@@ -182,10 +194,24 @@ static void print_item(struct buf *out, const struct resp_reply_item *item)
     }
 }
 
-/* `reply` has been validated by resp_reply_scan. */
+/* Finds the size of the first reply, however deeply a script has nested it. Returns Q_OK, Q_EAGAIN
+ * if it is incomplete, or another error if it is unreadable. */
+static int measure_reply(struct bytes output, size_t *out_size)
+{
+    int result = Q_OK;
+    for (int64_t left = 1; left > 0 && result == Q_OK; left--) {
+        struct resp_reply_item item;
+        result = resp_reply_item(output, out_size, &item);
+        left += result == Q_OK && item.type == RESP_TYPE_ARRAY ? item.number : 0;
+    }
+    return result;
+}
+
+/* `reply` has been validated by measure_reply. */
 static void print_reply(struct buf *out, struct bytes reply)
 {
-    int64_t left[RESP_DEPTH_MAX + 1];
+    int64_t *left = NULL; /* The items that each open array lacks. */
+    size_t capacity = 0;
     size_t depth = 0;
     for (size_t at = 0; at < reply.size;) {
         struct resp_reply_item item;
@@ -193,7 +219,7 @@ static void print_reply(struct buf *out, struct bytes reply)
         Q_CHECK(result == Q_OK);
         print_item(out, &item);
         if (item.type == RESP_TYPE_ARRAY && item.number > 0) {
-            Q_CHECK(depth <= RESP_DEPTH_MAX);
+            ARRAY_RESERVE(left, depth, capacity, 8);
             left[depth++] = item.number;
             continue;
         }
@@ -206,6 +232,7 @@ static void print_reply(struct buf *out, struct bytes reply)
             buf_append_text(out, ",");
         }
     }
+    heap_free(left);
 }
 
 /* --- The task --- */
@@ -222,23 +249,24 @@ static int take_replies(struct commands *commands)
 {
     struct buf *output = session_output(commands->inner);
     while (commands->answered < commands->count) {
-        const int result = resp_reply_scan(&commands->scanner, buf_bytes(output));
+        size_t size = 0;
+        const int result = measure_reply(buf_bytes(output), &size);
         if (result != Q_OK) {
             return result;
         }
-        const struct bytes reply = bytes_of(buf_bytes(output).data, commands->scanner.size);
         begin_result(commands);
-        /* Short replies, such as those of writes, are never left out. */
-        if (reply.size > 1024 &&
-            buf_size(&commands->body) + reply.size > HTTP_COMMANDS_REPLIES_MAX) {
-            print_error(&commands->body,
-                        bytes_of_text("TOOBIG the command was executed, but the replies exceed "
-                                      "16 MiB: ask for less at a time"));
+        const bool is_over =
+            size > 1024 && buf_size(&commands->body) + size > HTTP_COMMANDS_REPLIES_MAX;
+        if (is_over && commands->answered > commands->writes_end) {
+            print_error(&commands->body, bytes_of_text(TOO_BIG_TEXT));
         } else {
-            print_reply(&commands->body, reply);
+            print_reply(&commands->body, bytes_of(buf_bytes(output).data, size));
+            commands->is_full |= is_over;
         }
-        buf_trim(output, reply.size);
-        commands->scanner = (struct resp_reply_scanner){0};
+        if (commands->is_full) {
+            reply_queue_close(commands->inner->resp);
+        }
+        buf_trim(output, size);
     }
     return Q_EAGAIN;
 }
@@ -255,10 +283,13 @@ static void finish_commands(struct commands *commands)
 {
     struct http_session *http = commands->http;
     while (commands->answered < commands->count) {
+        const char *error =
+            commands->answered < commands->inner->resp->served
+                ? "OUTCOMEUNKNOWN the session was closed; the command may have been executed"
+            : commands->is_full ? TOO_BIG_TEXT
+                                : "TRYAGAIN the session was closed; nothing was done";
         begin_result(commands);
-        print_error(&commands->body,
-                    bytes_of_text("OUTCOMEUNKNOWN the session was closed, or a reply is nested too "
-                                  "deeply; the command may have been executed"));
+        print_error(&commands->body, bytes_of_text(error));
     }
     buf_append_text(&commands->body, "]}\n");
     http_task_ended(http);
@@ -295,7 +326,7 @@ static void wake_session(void *context, struct session *inner)
 static void start_commands(struct http_session *http,
                            const struct cluster_keyspace *keyspace,
                            struct bytes input,
-                           size_t count)
+                           const struct translation *translation)
 {
     const struct session *outer = http->session;
     struct commands *commands = heap_alloc(sizeof *commands);
@@ -303,7 +334,8 @@ static void start_commands(struct http_session *http,
         .task = {.abandon = abandon, .advance = advance},
         .http = http,
         .listener = {.name = "http", .moved = MOVED_NEVER, .ignores_trailing = true},
-        .count = count};
+        .count = translation->count,
+        .writes_end = translation->writes_end};
     buf_append_text(&commands->body, "{\"results\":[");
     struct session *inner =
         session_new(outer->front, SESSION_RESP, outer->peer, wake_session, commands);
@@ -313,6 +345,8 @@ static void start_commands(struct http_session *http,
     inner->login.proof = outer->login.proof;
     inner->resp->keyspace = keyspace->id;
     inner->resp->keyspace_number = keyspace->number;
+    inner->resp->replies[RUN_READS].size = SESSION_OUTPUT_MAX / FIRST_COMMANDS;
+    inner->resp->replies[RUN_WRITES].size = SESSION_OUTPUT_MAX / FIRST_COMMANDS;
     http_await(http, &commands->task);
     if (input.size > 0) {
         memcpy(session_input_reserve(inner, input.size), input.data, input.size);
@@ -346,7 +380,7 @@ void http_commands_post(struct http_session *http, const struct http_words *word
     const bool is_printed = print_commands(http, lines, &translation, &input);
     buf_deinit(&translation.scratch);
     if (is_printed) {
-        start_commands(http, keyspace, buf_bytes(&input), json_array_size(lines));
+        start_commands(http, keyspace, buf_bytes(&input), &translation);
     }
     buf_deinit(&input);
     json_decref(lines);

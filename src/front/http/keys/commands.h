@@ -12,7 +12,8 @@
 #include "front/http/routes.h"
 
 #define HTTP_COMMANDS_MAX 1000
-/* Limit on the total size of the replies. Large replies beyond it are replaced by an error. */
+/* Limit on the total size of the replies. Beyond it, a large reply is replaced by an error, unless
+ * its command or a later one may write: then it is kept, and no further command begins. */
 #define HTTP_COMMANDS_REPLIES_MAX ((size_t)16 * 1024 * 1024)
 
 void http_commands_post(struct http_session *http, const struct http_words *words);
