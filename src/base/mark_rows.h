@@ -94,6 +94,7 @@
     X(REQUEST_JUMPED, "a snapshot passes over the entry of a request")                             \
     X(REQUEST_READ_WAITS_FOR_APPLY, "a confirmed read waits for entries to be applied")            \
     X(REQUEST_READ_REROUTED, "a read is sent on its way again because the leader changed")         \
+    X(POP_OUTLASTS_DEADLINE, "a blocking pop in doubt waits on for its outcome")                   \
     X(REQUEST_EXPIRED_IN_DOUBT, "a proposed or forwarded write meets its deadline")                \
     X(REQUEST_EXPIRED_WAITING, "a request that waited meets its deadline")                         \
     X(REQUEST_EXPIRED_UNBOOTED, "a request meets its deadline before the cluster has formed")      \
@@ -260,6 +261,7 @@
     X(MESSAGE_DEFERRED, "a logged message waits for its writer's earlier broadcasts")              \
     X(MESSAGE_OVERTAKEN, "a message arrives after a later one of its connection")                  \
     X(MESSAGE_GAP, "a replica lacks logged messages that a node asks for")                         \
+    X(MESSAGE_LOSS_REPEATED, "a node passes on that another may have missed a message")            \
     X(MESSAGE_MISSED, "a subscriber that may have missed a message is disconnected")               \
     X(CHANGES_FORGOTTEN, "the oldest changes are forgotten, for want of room")                     \
     X(CHANGES_TOO_OLD, "a watcher comes for changes that are forgotten")                           \

@@ -359,7 +359,6 @@ int wait_supply(struct machine *machine,
                 enum wait_kind kind,
                 struct bytes key,
                 struct bytes detail,
-                uint64_t now_ms,
                 struct supply *out_supply)
 {
     *out_supply = (struct supply){0};
@@ -369,7 +368,12 @@ int wait_supply(struct machine *machine,
     case WAIT_SORTED_SET: return length_of(machine, command_rows[CMD_ZCARD].op, key, count);
     case WAIT_STREAM: return stream_has_entry_after(machine, key, detail, count);
     case WAIT_GROUP: return stream_count_undelivered(machine, key, detail, NULL, count);
-    case WAIT_CLAIM: return stream_count_claimable(machine, key, detail, now_ms, out_supply);
+    case WAIT_CLAIM: {
+        struct reader r = reader_of(detail);
+        const uint64_t idle_ms = read_u64(&r);
+        return stream_count_claimable(machine, key, read_bytes(&r, reader_left(&r)), idle_ms, 0,
+                                      out_supply);
+    }
     case WAIT_LAST_ID: break;
     }
     return Q_OK;
@@ -388,7 +392,7 @@ int condition_peek(struct machine *machine, const struct request *request, struc
             reply_bulk(reply, buf_bytes(&id));
         } else {
             err = wait_supply(machine, (enum wait_kind)request->a, request->args[i],
-                              request->args[i + 1], 0, &supply);
+                              request->args[i + 1], &supply);
             reply_integer(reply, supply.count);
         }
     }

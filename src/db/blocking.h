@@ -104,13 +104,11 @@ struct supply {
     uint64_t grows_in_ms; /* When time alone will add one; 0 = never. */
 };
 
-/* Finds the supply for a waiter of this kind and detail, at `now_ms` or at the machine's time if
- * that is later. Returns Q_OK or the engine's error. */
+/* Finds the supply for a waiter of this kind and detail. Returns Q_OK or the engine's error. */
 int wait_supply(struct machine *machine,
                 enum wait_kind kind,
                 struct bytes key,
                 struct bytes detail,
-                uint64_t now_ms,
                 struct supply *out_supply);
 
 #endif

@@ -3,6 +3,7 @@
  *   - A job is taken at most once, and only if its push was not refused.
  *   - An acknowledged job is taken or still there, unless a pop in doubt can have taken it. A pop
  *     that timed out or was unblocked is not in doubt.
+ *   - A blocking pop in doubt waits for its outcome (sim/workload/commands/consumer.c).
  *   - No pop times out while a job is in one of its lists from its start to its end.
  */
 #ifndef Q_SIM_CHECK_MODELS_DELIVERIES_H

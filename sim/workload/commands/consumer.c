@@ -2,6 +2,7 @@
 
 #include "base/err.h"
 #include "base/hash.h"
+#include "node/context/facts.h"
 #include "sim/fault/budget.h"
 #include "sim/workload/resp_reader.h"
 #include "sim/world/draw.h"
@@ -148,6 +149,7 @@ static void pop(struct consumer *consumer)
     const char *keys = consumer->list_count > 1 ? "{queue}0 {queue}1" : "{queue}0";
     const uint32_t ms =
         TIMEOUTS_MS[prng_below(&consumer->prng, sizeof TIMEOUTS_MS / sizeof TIMEOUTS_MS[0])];
+    consumer->may_block = true;
     if (type == QUEUE_STREAM) {
         /* No job is idle for so long, so CLAIM changes only how the leader queues the reader. */
         const bool claims = consumer->number % 2 == 0;
@@ -156,6 +158,7 @@ static void pop(struct consumer *consumer)
                        consumer->list_count > 1 ? "> >" : ">");
     } else if (consumer->world->options.no_ops && prng_chance(&consumer->prng, 1, 2)) {
         consumer->list_count = 1;
+        consumer->may_block = false;
         (void)snprintf(text, sizeof text, "%s {queue}0", type == QUEUE_LIST ? "LPOP" : "ZPOPMIN");
     } else {
         (void)snprintf(text, sizeof text, "%s %s %u.%03u",
@@ -273,10 +276,29 @@ static void find_jobs(struct consumer *consumer, struct bytes text)
     }
 }
 
+/* A blocking pop in doubt waits for its outcome while its client and its node stay. Only if the
+ * replicas have forgotten it may it give up, which takes two request timeouts, less the drift of
+ * clocks. */
+static void check_patience(const struct consumer *consumer)
+{
+    struct world *world = consumer->world;
+    const char *failure = NULL;
+    const uint64_t waited_ms = (world->now_us - consumer->began_us) / MILLISECOND;
+    if (consumer->task == CONSUMER_POP && consumer->may_block &&
+        waited_ms < (uint64_t)world->options.request_timeout_ms * 3 / 2 &&
+        !session_wants_close(consumer->connection.session) &&
+        node_health(world->hosts[consumer->connection.host].node->ctx, &failure) == Q_OK) {
+        violation_report(&world->violation, "deliveries",
+                         "the blocking pop of consumer %u has given up in doubt after %llu ms",
+                         consumer->number, (unsigned long long)waited_ms);
+    }
+}
+
 static void take_error(struct consumer *consumer, const struct resp_reply *reply)
 {
     struct consumers *consumers = &consumer->world->consumers;
     if (resp_is_error(reply, "OUTCOMEUNKNOWN")) {
+        check_patience(consumer);
         note_doubt(consumer);
     } else if (consumer->task == CONSUMER_PUSH) {
         deliveries_refused(&consumers->deliveries, consumer->job);

@@ -35,6 +35,7 @@ struct consumer {
     enum consumer_task task;
     uint32_t job;        /* CONSUMER_PUSH: the job's number. */
     uint32_t list_count; /* CONSUMER_POP: it waits on this many of the first queues. */
+    bool may_block;      /* The pop is a blocking command. */
 };
 
 struct consumers {

@@ -139,6 +139,9 @@ static void expire(struct router *router, struct node_request *request)
         return;
     }
     doubt_hint(router->groups, request);
+    if (request_may_be_logged(request) && outcome_lookup_extend(router, request)) {
+        return;
+    }
     if (op_has(request->request.op, COMMAND_POLLS) && request->state == REQUEST_DUE) {
         end_poll(router, request);
     } else if (request_may_be_logged(request)) {

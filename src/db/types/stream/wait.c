@@ -59,22 +59,20 @@ int stream_count_undelivered(struct machine *machine,
 
 int stream_count_claimable(struct machine *machine,
                            struct bytes key,
-                           struct bytes detail,
+                           struct bytes name,
+                           uint64_t idle_ms,
                            uint64_t now_ms,
                            struct supply *out_supply)
 {
-    struct reader r = reader_of(detail);
-    const int64_t idle_min_ms = (int64_t)(read_u64(&r) & INT64_MAX);
     struct stream stream;
     struct stream_group group;
-    if (!open_quietly(&stream, machine, key) ||
-        !stream_name_set(&group.name, read_bytes(&r, reader_left(&r))) ||
+    if (!open_quietly(&stream, machine, key) || !stream_name_set(&group.name, name) ||
         !stream_group_find(&stream, &group)) {
         *out_supply = (struct supply){.count = WAIT_FAILS};
         return stream_close(&stream);
     }
     const int64_t until_ms =
-        (int64_t)max_u64(now_ms, (uint64_t)stream_now_ms(&stream)) - idle_min_ms;
+        (int64_t)max_u64(now_ms, (uint64_t)stream_now_ms(&stream)) - (int64_t)(idle_ms & INT64_MAX);
     /* Without a time index, any pending entry counts. The attempt then builds the index. */
     struct pending_run run = stream_has_time_index(&stream, &group)
                                  ? stream_pending_until(&stream, &group, until_ms)

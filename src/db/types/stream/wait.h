@@ -22,11 +22,13 @@ int stream_count_undelivered(struct machine *machine,
                              struct bytes group,
                              const struct bytes *consumer,
                              int64_t *out_count);
-/* As wait_supply for WAIT_CLAIM. The count may include entries that were deleted, until a read has
- * passed over them. */
+/* As wait_supply for WAIT_CLAIM, at `now_ms` or at the machine's time if that is later. `name` is
+ * the group's. The count may include entries that were deleted, until a read has passed over them.
+ */
 int stream_count_claimable(struct machine *machine,
                            struct bytes key,
-                           struct bytes detail,
+                           struct bytes name,
+                           uint64_t idle_ms,
                            uint64_t now_ms,
                            struct supply *out_supply);
 /* Runs a stream read on the committed rows, even if the key is locked by a transaction or frozen by

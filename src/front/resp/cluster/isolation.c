@@ -66,10 +66,12 @@ void isolation_note_reply(struct resp_session *resp, struct bytes printed)
     }
 }
 
+/* A blocking pop that may have taken an element waits on: an error would lose the element. */
 static bool waits_in_vain(const struct slot *slot)
 {
     const struct request *request = &slot->node_request.request;
-    return !slot->is_done && slot->task == NULL && needs_leader(request->op, slot->level) &&
+    return !slot->is_done && slot->task == NULL && !slot->node_request.is_taking &&
+           needs_leader(request->op, slot->level) &&
            is_unreachable(slot->resp->session->front, request->keyspace);
 }
 

@@ -6,6 +6,7 @@
 #include "base/min_max.h"
 #include "base/os/heap.h"
 #include "db/reply.h"
+#include "db/types/stream/wait.h"
 #include "node/context/context.h"
 #include "node/context/payload.h"
 #include "node/groups/groups.h"
@@ -15,6 +16,8 @@
 
 /* The longest delay of a queue's timer, because the shard's clock can be stepped. */
 #define RECHECK_MS_MAX 10000
+/* The idle time of a waiter that claims no pending entries. */
+#define NO_CLAIM UINT64_MAX
 
 struct wait_queue {
     struct hash_link bucket_link;
@@ -27,12 +30,13 @@ struct wait_queue {
      * confirmed sending it (WAIT_TRYING). Valid while `awaited_count` is above 0. */
     const struct wait_session *awaited;
     size_t awaited_count;
-    int64_t demand;      /* Elements that all its waiters want. */
-    int64_t promised;    /* Elements reserved for the waiters that were granted this key. */
-    struct bytes key;    /* Points into `text`. */
-    struct bytes detail; /* Points into `text`. */
+    int64_t demand;       /* Elements that all its waiters want. */
+    int64_t promised;     /* Elements reserved for the waiters that were granted this key. */
+    uint64_t idle_min_ms; /* The least `idle_ms` that any of its waiters has had. */
+    struct bytes key;     /* Points into `text`. */
+    struct bytes detail;  /* Points into `text`. */
     group_id group;
-    enum wait_kind kind;
+    enum wait_kind kind; /* WAIT_GROUP also for the waiters of WAIT_CLAIM. */
     uint8_t text[];
 };
 
@@ -58,6 +62,7 @@ struct wait_entry {
     uint64_t waiter;
     int64_t since_ms;
     int64_t demand;
+    uint64_t idle_ms; /* It also takes pending entries that are idle for this long. */
     uint32_t place_count;
     bool is_awaited;
     bool is_captured_sent;
@@ -85,13 +90,9 @@ static void mark_uncaptured(struct waits *waits, struct wait_queue *queue)
     }
 }
 
-static struct wait_queue *queue_for(struct waits *waits,
-                                    group_id group,
-                                    enum wait_kind kind,
-                                    const struct bytes pair[2])
+static struct wait_queue *queue_for(
+    struct waits *waits, group_id group, enum wait_kind kind, struct bytes key, struct bytes detail)
 {
-    const struct bytes key = pair[0];
-    const struct bytes detail = pair[1];
     for (struct hash_entry *link = hash_table_chain(&waits->queues, hash_bytes(key)); link != NULL;
          link = link->next) {
         struct wait_queue *queue = LIST_ITEM(link, struct wait_queue, bucket_link);
@@ -108,6 +109,7 @@ static struct wait_queue *queue_for(struct waits *waits,
     queue->detail = bytes_of(queue->text + key.size, detail.size);
     queue->group = group;
     queue->kind = kind;
+    queue->idle_min_ms = NO_CLAIM;
     queue->timer.rank = ++waits->last_id;
     list_init(&queue->changed_link);
     list_init(&queue->uncaptured_link);
@@ -137,6 +139,7 @@ static void enqueue_place(struct wait_queue *queue, struct wait_place *place)
     place->queue = queue;
     queue->last_added = &place->link;
     queue->demand += place->entry->demand;
+    queue->idle_min_ms = min_u64(queue->idle_min_ms, place->entry->idle_ms);
 }
 
 static void dequeue_place(struct wait_place *place)
@@ -245,17 +248,24 @@ void queues_expire(struct waits *waits, uint64_t now_ms)
 
 /* ---- grants ---- */
 
-/* A key that cannot be read is left to the waiter's attempt, which reports the error. Also sets
- * the queue's timer. */
-static int64_t supply_of(struct router *router, struct replica *replica, struct wait_queue *queue)
+/* Returns the supply for the queue's waiters with that `idle_ms`, and makes the queue's timer due
+ * by the time that it grows. A key that cannot be read is left to the waiter's attempt, which
+ * reports the error. */
+static int64_t supply_of(struct router *router,
+                         struct replica *replica,
+                         struct wait_queue *queue,
+                         uint64_t idle_ms)
 {
-    const uint64_t now_ms = queue->kind == WAIT_CLAIM ? time_tick_clock_ms(router, replica) : 0;
     struct supply supply;
     const int err =
-        wait_supply(&replica->machine, queue->kind, queue->key, queue->detail, now_ms, &supply);
-    const uint64_t delay_ms = min_u64(supply.grows_in_ms, RECHECK_MS_MAX);
-    timer_heap_set(&waits_of(router)->queue_timers, &queue->timer,
-                   delay_ms > 0 ? router->ctx->now_ms + delay_ms : UINT64_MAX);
+        idle_ms == NO_CLAIM
+            ? wait_supply(&replica->machine, queue->kind, queue->key, queue->detail, &supply)
+            : stream_count_claimable(&replica->machine, queue->key, queue->detail, idle_ms,
+                                     time_tick_clock_ms(router, replica), &supply);
+    const uint64_t due_ms = router->ctx->now_ms + min_u64(supply.grows_in_ms, RECHECK_MS_MAX);
+    if (supply.grows_in_ms > 0 && (!timer_is_set(&queue->timer) || due_ms < queue->timer.due_ms)) {
+        timer_heap_set(&waits_of(router)->queue_timers, &queue->timer, due_ms);
+    }
     return err == Q_OK ? supply.count : INT64_MAX;
 }
 
@@ -298,16 +308,22 @@ static void take_back_grant(struct wait_entry *entry)
 
 static void serve_queue(struct router *router, struct replica *replica, struct wait_queue *queue)
 {
-    int64_t supply = supply_of(router, replica, queue);
+    uint64_t idle_ms = queue->idle_min_ms;
+    int64_t supply = supply_of(router, replica, queue, idle_ms);
     /* As in Redis, only a consumer group's waiters are woken when their key has become unusable. */
-    if (supply == WAIT_FAILS && wait_is_for_group(queue->kind)) {
+    if (supply == WAIT_FAILS && queue->kind == WAIT_GROUP) {
         supply = INT64_MAX;
     }
-    for (struct list *link = queue->places.next; link != &queue->places && supply > queue->promised;
-         link = link->next) {
+    const int64_t supply_max = supply;
+    for (struct list *link = queue->places.next;
+         link != &queue->places && supply_max > queue->promised; link = link->next) {
         struct wait_place *place = place_at(link);
         struct wait_entry *entry = place->entry;
-        if (entry->granted != NULL) {
+        if (entry->granted == NULL && entry->idle_ms != idle_ms && supply_max != INT64_MAX) {
+            idle_ms = entry->idle_ms;
+            supply = supply_of(router, replica, queue, idle_ms);
+        }
+        if (entry->granted != NULL || supply <= queue->promised) {
             continue;
         }
         if (queue->awaited_count > 0 && queue->awaited != entry->session) {
@@ -348,7 +364,7 @@ static bool grant_on_arrival(struct router *router,
     bool has_passed_supply = false;
     for (uint32_t i = 0; i < entry->place_count; i++) {
         struct wait_queue *queue = entry->places[i].queue;
-        const int64_t supply = supply_of(router, replica, queue);
+        const int64_t supply = supply_of(router, replica, queue, entry->idle_ms);
         if (supply == WAIT_FAILS || supply > queue->demand - entry->demand) {
             grant_place(replica, &entry->places[i], has_passed_supply ? i : WAIT_ALL_KEYS);
             return true;
@@ -475,6 +491,8 @@ static struct wait_entry *entry_new(struct wait_session *session,
 {
     struct router *router = session->router;
     const size_t count = condition->arg_count / 2;
+    const enum wait_kind kind =
+        wait_is_for_group(condition->a) ? WAIT_GROUP : (enum wait_kind)condition->a;
     struct wait_entry *entry = heap_alloc(sizeof *entry + count * sizeof *entry->places);
     entry->session = session;
     entry->waiter = message->waiter;
@@ -484,8 +502,10 @@ static struct wait_entry *entry_new(struct wait_session *session,
     entry->place_count = (uint32_t)count;
     for (size_t i = 0; i < count; i++) {
         entry->places[i].entry = entry;
-        enqueue_place(queue_for(waits_of(router), session->group, (enum wait_kind)condition->a,
-                                &condition->args[2 * i]),
+        struct reader detail = reader_of(condition->args[2 * i + 1]);
+        entry->idle_ms = condition->a == WAIT_CLAIM ? read_u64(&detail) & INT64_MAX : NO_CLAIM;
+        enqueue_place(queue_for(waits_of(router), session->group, kind, condition->args[2 * i],
+                                read_bytes(&detail, reader_left(&detail))),
                       &entry->places[i]);
     }
     hash_link_add(&waits_of(session->router)->entries, &entry->bucket_link,

@@ -1,5 +1,5 @@
 /* A leader's queues of waiters (blocked commands): one for each key and kind of wait, first come,
- * first served.
+ * first served. The readers of a consumer group share one, with or without CLAIM.
  *
  * When a key has elements, the leader *grants* a waiter an attempt to take them. The grant reserves
  * the elements that the waiter wants until it leaves or registers again, so no more waiters are

@@ -2,8 +2,9 @@
  *
  * The shard's leader *grants* the waiter an *attempt*: the command's non-blocking form. Only an
  * attempt takes an element, and only this node sends one. So a waiter that has been cancelled or
- * timed out takes nothing, and one whose attempt is under way ends with that attempt. A waiter with
- * keys in several shards has a *child* waiter for each key.
+ * timed out takes nothing, and one whose attempt is under way ends with that attempt, which waits
+ * for its outcome as long as the client does. A waiter with keys in several shards has a *child*
+ * waiter for each key.
  *
  * A waiter's requests (*steps*) may be answered from within router_submit, which may free the
  * waiter. So sending a step is always a function's last action.
@@ -156,6 +157,15 @@ static void on_stamped(struct node_request *step, group_id shard, hlc_time versi
     waiter->request->stamped(waiter->request, shard, version);
 }
 
+/* An attempt in doubt may have taken an element, which only its reply can deliver. The command
+ * counts as blocked from now on, so that it is unblocked when its client leaves. */
+static bool awaits_outcome(struct node_request *step)
+{
+    struct waiter *waiter = step->owner;
+    waiter_blocked(waiter); /* Does not free a waiter that is TRYING. */
+    return buf_size(&waiter->last_reply) == 0;
+}
+
 static void send_step(struct waiter *waiter, enum waiter_state state, struct request request)
 {
     router_cancel(waiter->router, &waiter->step);
@@ -165,6 +175,10 @@ static void send_step(struct waiter *waiter, enum waiter_state state, struct req
     waiter->step.pipeline = waiter->parent == NULL ? waiter->request->pipeline : NULL;
     waiter->step.may_skip_log = waiter->parent == NULL && waiter->request->may_skip_log;
     waiter->step.stamped = waiter->request->stamped != NULL ? on_stamped : NULL;
+    if (op_writes(request.op)) {
+        waiter->step.awaits_outcome = awaits_outcome;
+        waiter->request->is_taking = true;
+    }
     dispatch_submit(waiter->router, &waiter->step);
 }
 
@@ -438,6 +452,7 @@ static void on_step(struct node_request *step, struct bytes reply)
     struct node_request *request = waiter->request;
     request->group = step->group;
     request->forwarded_to = step->forwarded_to;
+    request->is_taking &= step->awaits_outcome == NULL;
     const bool has_failed = step->error != ERROR_NONE;
     const bool has_looked = waiter->is_looking;
     waiter->is_looking = false;
@@ -453,6 +468,8 @@ static void on_step(struct node_request *step, struct bytes reply)
         put_aside(waiter, PLACE_PAUSE_MS);
     } else if (can_outlast(waiter, step)) {
         resume_waiting(waiter);
+    } else if (step->error == ERROR_TRYAGAIN && buf_size(&waiter->last_reply) > 0) {
+        interrupt_pipeline(waiter, buf_bytes(&waiter->last_reply));
     } else if (has_lost_group(waiter, step)) {
         refuse_waiter(
             waiter, ERROR_NOGROUP,

@@ -487,6 +487,7 @@ static uint32_t transaction_delayed(void *router, void *owner, enum transaction_
     switch (delay) {
     case DELAY_ADVANCED: return request_advance_in_queue(router, request);
     case DELAY_BUSY: return request_wait_for_busy_node(router, request);
+    case DELAY_IN_DOUBT: return request_await_outcome(router, request);
     case DELAY_PAUSED: request_wait_for_pause(router, request); break;
     }
     return request->extended_ms - before_ms;

@@ -188,9 +188,28 @@ void commit_group_cancel(struct commit_group *group, struct member *member)
 
 /* ---- while the group runs ---- */
 
+/* The members have one outcome. So if one of them waits on for it, as a blocking pop does, all do.
+ */
+static void share_wait_for_outcome(void *context, struct commit_group *group)
+{
+    uint64_t until_ms = 0;
+    for (struct list *link = group->members.next; link != &group->members; link = link->next) {
+        const struct transaction_order *order = &member_at(link)->order;
+        const uint32_t added_ms =
+            order->done != NULL ? order->delayed(context, order->owner, DELAY_IN_DOUBT) : 0;
+        until_ms = max_u64(until_ms, added_ms > 0 ? order->deadline_ms + added_ms : 0);
+    }
+    for (struct list *link = group->members.next; link != &group->members; link = link->next) {
+        member_at(link)->order.deadline_ms = max_u64(member_at(link)->order.deadline_ms, until_ms);
+    }
+}
+
 static uint32_t group_delayed(void *context, void *owner, enum transaction_delay delay)
 {
     struct commit_group *group = owner;
+    if (delay == DELAY_IN_DOUBT) {
+        share_wait_for_outcome(context, group);
+    }
     const uint64_t now_ms = grouping_now_ms(group->grouping);
     uint64_t deadline_ms = UINT64_MAX;
     group->moved_ms = delay == DELAY_BUSY ? group->moved_ms : now_ms;
@@ -198,7 +217,8 @@ static uint32_t group_delayed(void *context, void *owner, enum transaction_delay
         struct transaction_order *order = &member_at(link)->order;
         if (order->done != NULL) {
             const bool has_time =
-                delay == DELAY_BUSY && order->deadline_ms >= now_ms + BUSY_MARGIN_MS;
+                delay == DELAY_IN_DOUBT ||
+                (delay == DELAY_BUSY && order->deadline_ms >= now_ms + BUSY_MARGIN_MS);
             order->deadline_ms += has_time ? 0 : order->delayed(context, order->owner, delay);
             deadline_ms = min_u64(deadline_ms, order->deadline_ms);
         }

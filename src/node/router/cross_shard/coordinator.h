@@ -32,6 +32,7 @@ enum transaction_outcome {
 enum transaction_delay {
     DELAY_PAUSED,   /* It waits behind a lock on a whole shard. */
     DELAY_ADVANCED, /* It has moved up in a queue for a lock. */
+    DELAY_IN_DOUBT, /* Its time is up, and its decision has no answer. */
     DELAY_BUSY      /* One of its shards is stalled, and less than BUSY_MARGIN_MS is left. */
 };
 

@@ -601,6 +601,15 @@ static void commit_transaction(struct coordination *transaction)
     end_transaction(transaction, TRANSACTION_DONE);
 }
 
+/* Asks for more time to repeat DECIDE, unless the home shard can no longer answer. */
+static bool outlasts_doubt(struct coordination *transaction)
+{
+    const struct cross_shard_host *host = transaction->coordinator->host;
+    return host->keyspace(host->context, transaction->order.keyspace) != NULL &&
+           !host->is_gone(host->context, transaction->workspace.shards[0]->group, 0) &&
+           coordination_extend(transaction, DELAY_IN_DOUBT);
+}
+
 /* Adds the duration of the phase that has ended to the request's times, by cause. */
 static void charge_wait(struct coordination *transaction)
 {
@@ -630,7 +639,7 @@ void coordination_advance(struct coordination *transaction)
     } else if (transaction->phase == PHASE_COMMITTING ||
                (transaction->phase == PHASE_DECIDING && verdict == VERDICT_GO_ON)) {
         commit_transaction(transaction);
-    } else if (verdict == VERDICT_FAIL || is_late(transaction)) {
+    } else if (verdict == VERDICT_FAIL || (is_late(transaction) && !outlasts_doubt(transaction))) {
         end_in_doubt(transaction);
     } else if (transaction->phase == PHASE_DECIDING) {
         coordination_wait(transaction, PHASE_IN_DOUBT, REPEAT_MS);

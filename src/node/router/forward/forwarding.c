@@ -364,7 +364,7 @@ static void take_answer(struct router *router,
     }
     const struct bytes answer = read_bytes(&r, reader_left(&r));
     if (request_is_retryable(request) && reply_outcome_of(answer) == REPLY_OUTCOME_IN_DOUBT &&
-        !is_past_leaders_deadline(router->ctx, request)) {
+        (request->awaits_outcome != NULL || !is_past_leaders_deadline(router->ctx, request))) {
         request_handle_unknown(router,
                                request); /* The leader stops, or has lost track of the entry. */
         return;

@@ -145,6 +145,18 @@ void outcome_lookup_begin(struct router *router, struct node_request *request)
     }
 }
 
+bool outcome_lookup_extend(struct router *router, struct node_request *request)
+{
+    if (request->of_forward.is_last_wait || request_await_outcome(router, request) == 0) {
+        return false;
+    }
+    request->of_forward.is_last_wait = request->of_forward.resolved != 0;
+    if (request->state == REQUEST_FORWARDED) {
+        request_handle_unknown(router, request); /* The leader's own deadline has passed. */
+    }
+    return true;
+}
+
 static void take_outcome(struct inquiry *inquiry,
                          struct node_request *request,
                          struct reply_lookup outcome)

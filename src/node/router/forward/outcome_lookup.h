@@ -35,6 +35,10 @@ bool outcome_lookup_lacks_recent_commit(const struct router *router, group_id gr
 /* Starts the lookup for a write (see request_has_origin) that was proposed or forwarded. A late
  * answer to its forward is still accepted. */
 void outcome_lookup_begin(struct router *router, struct node_request *request);
+/* Call it at the deadline of a write that may be in a log. Returns true after extending the
+ * deadline for a caller that `awaits_outcome`. Once no leader can tell the outcome, it does so only
+ * once. */
+bool outcome_lookup_extend(struct router *router, struct node_request *request);
 /* Call it when the group has left the map. Returns false while writes to it wait for their
  * outcome. */
 bool outcome_lookup_group_gone(struct router *router, group_id group);

@@ -49,6 +49,12 @@ void request_retry(struct router *router, struct node_request *request)
         return;
     }
     request->index = 0;
+    /* A pop that has outlasted its deadline is sent again only for a client that still waits. */
+    if (request->awaits_outcome != NULL && request->extended_ms > 0 &&
+        request_await_outcome(router, request) == 0) {
+        request_refuse(router, request, ERROR_TRYAGAIN, "the wait has ended; nothing was done");
+        return;
+    }
     request_reroute(router, request);
 }
 

@@ -1,5 +1,7 @@
 #include "node/router/request/deadlines.h"
 
+#include "base/mark.h"
+#include "base/min_max.h"
 #include "db/script/lua/sandbox.h"
 #include "node/context/context.h"
 #include "node/router/request/router_state.h"
@@ -78,6 +80,21 @@ uint32_t request_wait_for_busy_node(struct router *router, struct node_request *
     }
     extend_deadline(router, request);
     return EXTENSION_MS;
+}
+
+uint32_t request_await_outcome(struct router *router, struct node_request *request)
+{
+    if (request->awaits_outcome == NULL || !request->awaits_outcome(request)) {
+        return 0;
+    }
+    Q_MARK(POP_OUTLASTS_DEADLINE);
+    const uint32_t timeout_ms = router->ctx->options.request_timeout_ms;
+    const uint64_t deadline_ms =
+        max_u64(router->ctx->now_ms + timeout_ms, request->deadline_ms + 1);
+    const uint32_t added_ms = (uint32_t)(deadline_ms - request->deadline_ms);
+    request->extended_ms = (uint32_t)max_u64(request->extended_ms, timeout_ms);
+    request_set_deadline(router, request, deadline_ms);
+    return added_ms;
 }
 
 static bool has_transfer_time_left(const struct node_request *request)

@@ -40,5 +40,8 @@ uint32_t request_wait_for_busy_node(struct router *router, struct node_request *
 /* Extends the deadline of a large write that is on its way, so that it can cross slow links, unless
  * its timeout is explicit. Returns whether the write got more time. */
 bool request_wait_for_transfer(struct router *router, struct node_request *request);
+/* Gives a write in doubt a new request timeout, if its caller still `awaits_outcome`. Returns the
+ * ms added. */
+uint32_t request_await_outcome(struct router *router, struct node_request *request);
 
 #endif

@@ -43,6 +43,7 @@ struct node_request {
     bool may_skip_log;
     bool only_here;     /* In, leaderless SCAN: skip the shards without a local replica. */
     bool is_of_restore; /* In: it may use a keyspace whose restore is unfinished. */
+    bool is_taking;     /* Out: a blocking command has a pop under way. */
     /* In: the shard of an OP_CHANGES, an OP_ACKNOWLEDGED (WAIT) or an OP_DBSIZE; 0 = the whole
      * keyspace. */
     group_id only_group;
@@ -62,6 +63,9 @@ struct node_request {
     /* In: called at most once, when a blocking command starts to wait; it may call router_unblock.
      * NULL = the command never waits, as in a transaction. */
     void (*blocked)(struct node_request *request);
+    /* In, may be NULL: called when a write is still in doubt at its deadline. If it returns true,
+     * the write gets another request timeout, as long as its outcome may still be found. */
+    bool (*awaits_outcome)(struct node_request *request);
     /* In, may be NULL: a transaction across shards reports the version of its writes in each shard,
      * before they can appear in a change feed. A further attempt reports new versions. */
     void (*stamped)(struct node_request *request, group_id shard, hlc_time version);

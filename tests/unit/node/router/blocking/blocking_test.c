@@ -164,6 +164,55 @@ TEST(an_element_in_flight_survives_the_timeout_an_unblock_and_the_leader)
     close_all();
 }
 
+static enum world_verdict lose_raft(struct world *same, const struct world_message *message)
+{
+    (void)same;
+    const enum peer_message_type type = world_message_type(message);
+    return type == PEER_RAFT || type == PEER_RAFT_BATCH ? WORLD_DROP : WORLD_PASS;
+}
+
+/* Returns a waiter on `node` whose pop the leader has logged, but cannot commit. */
+static struct answer *pop_in_doubt(node_id node, const char *command)
+{
+    world.judge = lose_raft;
+    struct answer *waiter = block(node, command);
+    world_run_for(&world, 4 * (uint64_t)world.options.request_timeout_ms);
+    return waiter;
+}
+
+TEST(a_pop_in_doubt_waits_for_its_outcome_beyond_every_timeout)
+{
+    for (int is_forwarded = 0; is_forwarded <= 1; is_forwarded++) {
+        const node_id leader = open_one_shard(&world, 3);
+        EXPECT(node_says(&world, leader, "RPUSH q a", "1"));
+        const struct answer *waiter =
+            pop_in_doubt(is_forwarded ? node_beside(&world, leader, true) : leader, "BRPOP q 1");
+        EXPECT(waiter->count == 0);
+        world.judge = NULL;
+        EXPECT(says(waiter, "q a") && node_says(&world, leader, "LLEN q", "0"));
+        close_all();
+    }
+}
+
+TEST(a_pop_in_doubt_is_not_sent_again_for_a_client_that_has_left)
+{
+    const node_id leader = open_one_shard(&world, 3);
+    const node_id follower = node_beside(&world, leader, true);
+    EXPECT(node_says(&world, leader, "RPUSH q a", "1"));
+    struct answer *waiter = pop_in_doubt(leader, "BRPOP q 0");
+    isolate(&world, leader, true);
+    world.judge = NULL;
+    world_run_for(&world, 4000);
+    /* Let the next deadline pass, so that the one after it does not end the wait first. */
+    EXPECT(node_says(&world, follower, "LLEN q", "1"));
+    world_run_for(&world, 1100);
+    const uint8_t nil = REPLY_NIL_ARRAY;
+    EXPECT(router_unblock(world.places[leader].node->router, &waiter->request, bytes_of(&nil, 1)));
+    isolate(&world, leader, false);
+    EXPECT(says(waiter, "nil") && node_says(&world, follower, "LLEN q", "1"));
+    close_all();
+}
+
 TEST(a_timeout_is_not_answered_by_a_deposed_leader)
 {
     const node_id leader = open_one_shard(&world, 3);
@@ -569,4 +618,79 @@ TEST(a_reader_with_claim_wakes_when_an_entry_is_released_or_has_become_idle)
         EXPECT(has_entry(second, "1-0"));
         close_all();
     }
+}
+
+TEST(readers_of_a_group_are_served_in_order_with_and_without_claim)
+{
+    static const char *const reads[] = {
+        "XREADGROUP GROUP g a COUNT 1 BLOCK 0 CLAIM 900000 STREAMS s >",
+        "XREADGROUP GROUP g b COUNT 1 BLOCK 0 STREAMS s >",
+        "XREADGROUP GROUP g c COUNT 1 BLOCK 0 CLAIM 800000 STREAMS s >"};
+    for (size_t first = 0; first < 3; first++) {
+        const node_id leader = open_one_shard(&world, 3);
+        EXPECT(node_says(&world, leader, "XGROUP CREATE s g 0 MKSTREAM", "OK"));
+        const struct answer *readers[3];
+        for (size_t i = 0; i < 3; i++) {
+            readers[i] = block(leader, reads[(first + i) % 3]);
+        }
+        EXPECT(node_says(&world, leader, "XADD s 1 f v", "1-0") &&
+               node_says(&world, leader, "XADD s 2 f v", "2-0"));
+        world_run_for(&world, 200);
+        EXPECT(has_entry(readers[0], "1-0") && has_entry(readers[1], "2-0"));
+        EXPECT(readers[2]->count == 0);
+        close_all();
+    }
+}
+
+TEST(a_reader_with_claim_takes_an_idle_entry_past_earlier_readers_that_cannot)
+{
+    const node_id leader = open_one_shard(&world, 3);
+    EXPECT(node_says(&world, leader, "XADD s 1 f v", "1-0"));
+    EXPECT(node_says(&world, leader, "XGROUP CREATE s g 1", "OK"));
+    EXPECT(node_says(&world, leader, "XCLAIM s g c 0 1 FORCE JUSTID", "1-0"));
+    const struct answer *plain = block(leader, "XREADGROUP GROUP g a BLOCK 0 STREAMS s >");
+    const struct answer *slow =
+        block(leader, "XREADGROUP GROUP g b BLOCK 0 CLAIM 3000 STREAMS s >");
+    const struct answer *quick =
+        block(leader, "XREADGROUP GROUP g d BLOCK 0 CLAIM 1000 STREAMS s >");
+    world_run_for(&world, 1500);
+    EXPECT(has_entry(quick, "1-0") && slow->count == 0);
+    world_run_for(&world, 3000);
+    EXPECT(has_entry(slow, "1-0") && plain->count == 0);
+    close_all();
+}
+
+/* Passes as many Raft messages as the context says. */
+static enum world_verdict lose_later_raft(struct world *same, const struct world_message *message)
+{
+    size_t *left = same->judge_context;
+    if (lose_raft(same, message) == WORLD_PASS) {
+        return WORLD_PASS;
+    }
+    *left -= *left > 0;
+    return *left > 0 ? WORLD_PASS : WORLD_DROP;
+}
+
+TEST(a_pop_across_shards_loses_no_element_wherever_the_shards_stall)
+{
+    world_prepare(&world, 3);
+    root_open(&world);
+    reshard(4);
+    size_t waited_count = 0;
+    for (size_t passed = 1; passed < 40; passed += 2) {
+        EXPECT(node_says(&world, 1, "RPUSH b 1", "1"));
+        size_t left = passed;
+        world.judge = lose_later_raft;
+        world.judge_context = &left;
+        const struct answer *waiter = block(1, "BLPOP a b 0");
+        world_run_for(&world, 2 * (uint64_t)world.options.request_timeout_ms);
+        waited_count += waiter->count == 0;
+        world.judge = NULL;
+        world_run_for(&world, 4000);
+        REQUIRE(waiter->count == 1 && waiter->request.error != ERROR_OUTCOMEUNKNOWN);
+        EXPECT(node_says(&world, 1, "DEL b", waiter->request.error == ERROR_NONE ? "0" : "1"));
+        caller_close(&callers[--caller_count]);
+    }
+    EXPECT(waited_count > 0);
+    close_all();
 }
