@@ -14,22 +14,24 @@
 static void receive(void *context, struct bytes message, size_t room, struct buf *answer)
 {
     struct front *front = context;
-    if (message.size > 0 && message.data[0] == CLIENT_ADMIN_TAG) {
+    const uint8_t tag = message.size > 0 ? message.data[0] : 0;
+    if (tag == CLIENT_ADMIN_TAG) {
         client_admin_receive(front, message, room, answer);
-    } else if (message.size > 0 && message.data[0] == TRACKING_REDIRECT_TAG) {
+    } else if (tag == TRACKING_REDIRECT_TAG) {
         tracking_receive(front, message, answer);
-    } else if (message.size > 0 && message.data[0] == SWAP_TAG) {
+    } else if (tag == BROADCAST_NOTICE_TAG) {
+        inbox_note_loss(front, message);
+    } else if (tag == SWAP_TAG) {
         swap_gate_receive(front, message, answer);
-    } else if (message.size > 0 && message.data[0] == AUDIENCE_TAG) {
+    } else if (tag == AUDIENCE_TAG) {
         audience_receive(front, message, answer);
-    } else if (message.size > 0 && message.data[0] == AUDIENCE_QUESTION_TAG) {
+    } else if (tag == AUDIENCE_QUESTION_TAG) {
         audience_answer(front, message, answer);
-    } else if (message.size > 0 && message.data[0] == REVOCATION_TAG) {
+    } else if (tag == REVOCATION_TAG) {
         revocation_receive(front, answer);
-    } else if (message.size > 0 && message.data[0] == RUNNING_FUNCTION_TAG) {
+    } else if (tag == RUNNING_FUNCTION_TAG) {
         resp_functions_report_running(front, answer);
-    } else if (message.size > 0 &&
-               (message.data[0] == PUBLICATION_TAG || message.data[0] == ANNOUNCEMENT_TAG)) {
+    } else if (tag == PUBLICATION_TAG || tag == ANNOUNCEMENT_TAG) {
         inbox_receive(front, message, answer);
     } else {
         pubsub_receive(front, message, room, answer);

@@ -74,6 +74,7 @@ static bool note_incarnation(struct node *node, node_id from, const struct peer_
         if (known_before) {
             Q_MARK(NODE_PEER_RESTARTED);
             router_peer_lost(node->router, from);
+            broadcasts_peer_lost(node->links, from);
             node_peer_exited(node->groups, from);
         }
         liveness_renewed(node->ctx, peer);
@@ -381,5 +382,6 @@ void node_peer_changed(struct node *node, node_id id, bool connected)
         rollback_driver_ask_now(node->groups); /* The peer may have missed the last query. */
     } else {
         router_peer_lost(node->router, id);
+        broadcasts_peer_lost(node->links, id);
     }
 }

@@ -69,6 +69,11 @@ void key_events_answered(struct key_events *events, enum key_write_outcome outco
     check_refused(events, events->write_count);
 }
 
+void key_events_subscribed(struct key_events *events, uint32_t subscriber)
+{
+    events->received[subscriber].owed_from = events->write_count + 1;
+}
+
 void key_events_delivered(struct key_events *events,
                           uint32_t subscriber,
                           uint32_t write,
@@ -87,9 +92,6 @@ void key_events_delivered(struct key_events *events,
         return;
     }
     received->of_write[write] |= event;
-    if (received->owed_from == 0) {
-        received->owed_from = events->write_count + 1;
-    }
     check_refused(events, write);
     const uint32_t missing = is_ordered ? find_missing(events, subscriber, write - 1) : 0;
     if (missing != 0) {

@@ -4,8 +4,8 @@
  * One client sends numbered writes, one at a time. Each is a transaction that deletes the key of
  * the last acknowledged write, sets a new key with a short TTL, and appends to it. So a committed
  * write's key has the events `set`, `expire` and `append`, and later `del` or `expired`. A refused
- * write has none. A connection must get the events of all writes that were sent after its first
- * event had arrived.
+ * write has none. A connection must get the events of all writes that were sent after its
+ * subscription was confirmed.
  */
 #ifndef Q_SIM_CHECK_MODELS_KEY_EVENTS_H
 #define Q_SIM_CHECK_MODELS_KEY_EVENTS_H
@@ -21,7 +21,7 @@ enum key_write_outcome { KEY_WRITE_UNKNOWN, KEY_WRITE_ACKNOWLEDGED, KEY_WRITE_RE
 /* What a subscriber has received on its current connection. */
 struct received_events {
     uint8_t of_write[KEY_EVENTS_WRITES_MAX + 1]; /* A bit for each event. */
-    uint32_t owed_from; /* The first write whose events must arrive; 0 = nothing has arrived yet. */
+    uint32_t owed_from; /* The first write whose events must arrive; 0 = not subscribed yet. */
 };
 
 /* Writes are numbered from 1. */
@@ -35,6 +35,8 @@ struct key_events {
 
 /* Records the reply to the last write. */
 void key_events_answered(struct key_events *events, enum key_write_outcome outcome);
+/* Records that the subscription of the current connection is confirmed. */
+void key_events_subscribed(struct key_events *events, uint32_t subscriber);
 /* Records that `name` has arrived for the key of `write`. `is_ordered` says that all writes so far
  * went to one shard, so that the events of earlier writes must have arrived. */
 void key_events_delivered(struct key_events *events,

@@ -62,6 +62,40 @@ static bool is_received(const struct publications *publications,
     return receipt.number != 0 && receipt.connection == publications->connections[subscriber];
 }
 
+bool publications_lacks(const struct publications *publications,
+                        uint32_t subscriber,
+                        uint32_t message)
+{
+    const struct published *published = &publications->all[message];
+    return published->is_guaranteed &&
+           published->owed_to[subscriber] == publications->connections[subscriber] &&
+           !is_received(publications, published, subscriber);
+}
+
+bool publications_is_held(const struct publications *publications, uint32_t message)
+{
+    bool is_held = false;
+    for (uint32_t subscriber = 0; subscriber < SUBSCRIBERS; subscriber++) {
+        is_held |= is_received(publications, &publications->all[message], subscriber);
+    }
+    return is_held;
+}
+
+/* The plain messages of one process take one path, so a later one shows that an earlier is lost. */
+static void check_gap(struct publications *publications, uint32_t subscriber, uint32_t later)
+{
+    const struct published *own = &publications->all[later];
+    for (uint32_t i = 0; own->logs == 0 && i < later; i++) {
+        const struct published *earlier = &publications->all[i];
+        if (earlier->is_acknowledged && earlier->publisher == own->publisher &&
+            earlier->connection == own->connection &&
+            publications_lacks(publications, subscriber, i)) {
+            report(publications, i,
+                   "was acknowledged, but a subscriber got a later one without it");
+        }
+    }
+}
+
 /* A subscriber has got `later` before `message`. */
 static void check_overtaking(struct publications *publications, int64_t message, int64_t later)
 {
@@ -92,6 +126,7 @@ void publications_delivered(struct publications *publications,
             check_overtaking(publications, message, i);
         }
     }
+    check_gap(publications, subscriber, (uint32_t)message);
     own->receipts[subscriber] =
         (struct receipt){publications->connections[subscriber], ++publications->delivery_count};
     own->delivered_us = own->delivered_us == 0 ? now_us : own->delivered_us;

@@ -9,6 +9,8 @@
  *   - The messages of one publisher's connection arrive in the order sent. As long as all nodes
  * acknowledge all messages, no subscriber is disconnected to keep that order.
  *   - A message that all nodes have acknowledged precedes all that are sent after its reply.
+ *   - A connection gets each plain message that was sent after it had subscribed, or is closed.
+ * This holds from cluster version 8 on, while any node that is known to have the message lives.
  */
 #ifndef Q_SIM_CHECK_MODELS_PUBLICATIONS_H
 #define Q_SIM_CHECK_MODELS_PUBLICATIONS_H
@@ -29,12 +31,16 @@ struct receipt {
 struct published {
     uint64_t connection;   /* The publisher's connection. */
     uint64_t delivered_us; /* Time of the first delivery; 0 = never. */
+    uint64_t incarnation;  /* The process of `host` that got it. */
     uint32_t publisher;
+    uint32_t host;
     uint32_t logs;                 /* One bit for each log that it is appended to. */
     uint32_t confirmed_at;         /* Messages sent when its reply came; 0 = not confirmed. */
     uint32_t owed_to[SUBSCRIBERS]; /* Each subscriber's connection when it was sent. */
     struct receipt receipts[SUBSCRIBERS];
     bool is_refused;
+    bool is_acknowledged; /* Its PUBLISH has returned a count. */
+    bool is_guaranteed;   /* It is a plain message, and all nodes were at cluster version 8. */
 };
 
 struct publications {
@@ -66,6 +72,13 @@ bool publications_have_reached(const struct publications *publications,
                                uint32_t subscriber,
                                uint32_t publisher,
                                uint32_t first);
+/* Whether the subscriber's current connection lacks a plain message that was sent after it had
+ * subscribed. */
+bool publications_lacks(const struct publications *publications,
+                        uint32_t subscriber,
+                        uint32_t message);
+/* Whether the current connection of any subscriber has got the message. */
+bool publications_is_held(const struct publications *publications, uint32_t message);
 /* Checks a read of `log` that began at `began_us` and found these numbers, joined by ','. Returns
  * whether the subscribers' current connections have received all of those messages that they must
  * get. */

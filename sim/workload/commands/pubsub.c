@@ -1,5 +1,7 @@
 #include "sim/workload/commands/pubsub.h"
 
+#include "node/context/facts.h"
+#include "sim/fault/budget.h"
 #include "sim/world/world.h"
 
 /* The part of PUBLICATIONS_MAX that is reserved for the closing phase. */
@@ -35,6 +37,16 @@ static const struct host *host_of(const struct actor *actor)
     return &actor->world->hosts[actor->connection.host];
 }
 
+static bool are_all_at_version_8(const struct world *world)
+{
+    bool are_all = true;
+    for (uint32_t id = 1; id <= SIM_NODES_MAX; id++) {
+        const struct node *node = world->hosts[id].node;
+        are_all &= node == NULL || node_has_version(node->ctx, CLUSTER_VERSION_8);
+    }
+    return are_all;
+}
+
 static void send_message(struct actor *actor, enum message_form form)
 {
     struct publisher *publisher = publisher_of(actor);
@@ -44,6 +56,10 @@ static void send_message(struct actor *actor, enum message_form form)
     const uint32_t message =
         publications_add(&actor->world->pubsub.publications,
                          (struct published){.publisher = actor->number,
+                                            .host = actor->connection.host,
+                                            .incarnation = host_of(actor)->incarnation,
+                                            .is_guaranteed = form == FORM_ALONE &&
+                                                             are_all_at_version_8(actor->world),
                                             .logs = form != FORM_ALONE ? logs : 0,
                                             .connection = actor->connection.epoch,
                                             .is_refused = form == FORM_DISCARDED});
@@ -76,6 +92,27 @@ static void read_log(struct actor *actor, uint32_t log)
 {
     publisher_of(actor)->log = log;
     actor_send(actor, "LRANGE {%s}log 0 -1", TAGS[log]);
+}
+
+/* Whether a subscriber still lacks a plain message that it must get unless it is disconnected: from
+ * the publisher's node or, if that has died, because another subscriber's node has it. */
+static bool is_any_owed(const struct world *world)
+{
+    const struct publications *publications = &world->pubsub.publications;
+    for (uint32_t i = 0; i < publications->count; i++) {
+        const struct published *published = &publications->all[i];
+        const struct host *host = &world->hosts[published->host];
+        const bool lives = host->node != NULL && host->incarnation == published->incarnation;
+        const bool is_known =
+            lives ? published->is_acknowledged && budget_is_in_core(world, published->host)
+                  : publications_is_held(publications, i);
+        for (uint32_t subscriber = 0; is_known && subscriber < SUBSCRIBERS; subscriber++) {
+            if (publications_lacks(publications, subscriber, i)) {
+                return true;
+            }
+        }
+    }
+    return false;
 }
 
 static bool has_reached_all(const struct actor *actor)
@@ -128,10 +165,12 @@ static void publisher_on_reply(struct actor *actor, uint32_t at, const struct re
     if (publisher->count == 0 && reply->kind == RESP_ARRAY) {
         const bool is_complete =
             publications_log_read(publications, publisher->log, actor->sent_us, reply->text);
-        publisher->logs_closed +=
-            is_complete && actor->world->phase == PHASE_CLOSING && has_reached_all(actor);
+        publisher->logs_closed += is_complete && actor->world->phase == PHASE_CLOSING &&
+                                  has_reached_all(actor) && !is_any_owed(actor->world);
     }
     for (uint32_t i = 0; i < publisher->count; i++) {
+        publications->all[publisher->first + i].is_acknowledged |=
+            publisher->ends[i] == at && reply->kind == RESP_INTEGER;
         if (publisher->ends[i] == at && (is_refused || reply->kind == RESP_NIL)) {
             publications_refused(publications, publisher->first + i);
         } else if (publisher->ends[i] == at && reply->kind != RESP_ERROR &&

@@ -3,7 +3,7 @@
  * A publisher pipelines messages: with a plain PUBLISH, in transactions that commit, fail or are
  * discarded, and in scripts, also across shards. Transactions and scripts also append the message
  * to a list (a "log"), which shows what was committed. After the faults, a publisher keeps
- * publishing until every subscriber has received one of its new messages and all committed ones.
+ * publishing until every subscriber has received one of its new messages and all that it is owed.
  * Otherwise the run cannot end.
  */
 #ifndef Q_SIM_WORKLOAD_COMMANDS_PUBSUB_H

@@ -207,6 +207,7 @@ static void subscriber_on_reply(struct actor *actor, uint32_t at, const struct r
     struct work_limit *state = &actor->world->work_limit;
     actor->is_greeted = true;
     if (at != ACTOR_PUSH && reply->kind == RESP_ARRAY) {
+        key_events_subscribed(&state->events, actor->number);
         return;
     }
     /* The rest is "<write>,<event>". */

@@ -385,6 +385,8 @@ struct subscriber *subscriber_new(struct resp_session *resp)
     }
     struct subscriber *subscriber = heap_alloc(sizeof *subscriber);
     subscriber->resp = resp;
+    subscriber->since_ms = front_now_ms(front);
+    subscriber->since_wall_ms = front_wall_ms(front);
     subscriber->master_changes = front->failover.change_count;
     for (size_t kind = 0; kind < TOPIC_KIND_COUNT; kind++) {
         list_init(&subscriber->subscriptions[kind]);

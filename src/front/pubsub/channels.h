@@ -33,6 +33,9 @@ struct subscriber {
     struct list subscriptions[TOPIC_KIND_COUNT]; /* Oldest first. */
     size_t counts[TOPIC_KIND_COUNT];
     size_t bytes; /* Approximate memory of the subscriptions. */
+    /* When it first subscribed, by the monotonic and the wall clock. */
+    uint64_t since_ms;
+    uint64_t since_wall_ms;
     /* Count of announced master changes when it subscribed (front/session/failover.h). */
     uint64_t master_changes;
     struct list link;          /* In the node's list of subscribers. */

@@ -1,6 +1,7 @@
 #include "front/pubsub/inbox.h"
 
 #include "base/mark.h"
+#include "base/min_max.h"
 #include "base/os/heap.h"
 #include "front/pubsub/channels.h"
 #include "front/pubsub/message_feed.h"
@@ -182,15 +183,35 @@ static struct inbox *need_feed(struct front *front)
     return inbox;
 }
 
-static void end_feed(struct front *front, const char *cause, uint64_t now_ms)
+/* Drops the connections that have been subscribed for `least_ms` or longer. */
+static void drop_subscribers(struct front *front, uint64_t least_ms, const char *cause)
 {
     struct subscriber *subscriber = subscriber_next(front, NULL);
     for (; subscriber != NULL; subscriber = subscriber_next(front, subscriber)) {
-        if (subscriber_needs_feed(subscriber)) {
+        /* The monotonic clock stands still while the machine is suspended. A wall clock that was
+         * set back gives a huge age, which is safe. */
+        const uint64_t age_ms = max_u64(front_now_ms(front) - subscriber->since_ms,
+                                        front_wall_ms(front) - subscriber->since_wall_ms);
+        if (age_ms >= least_ms && subscriber_needs_feed(subscriber)) {
             Q_MARK(MESSAGE_MISSED);
             resp_drop(subscriber->resp, DROP_MISSED_MESSAGES, cause);
         }
     }
+}
+
+void inbox_note_loss(struct front *front, struct bytes notice)
+{
+    struct reader r = reader_of(notice);
+    (void)read_u8(&r);
+    const uint64_t age_ms = read_u64(&r);
+    /* The quarter allows for clock drift, and the last ms for rounding. */
+    drop_subscribers(front, minus_u64(age_ms, age_ms / 4 + 1),
+                     "a message of another node has not arrived");
+}
+
+static void end_feed(struct front *front, const char *cause, uint64_t now_ms)
+{
+    drop_subscribers(front, 0, cause);
     message_feed_free(front->inbox->feed);
     front->inbox->feed = NULL;
     buf_deinit(&front->inbox->deferred);

@@ -34,6 +34,10 @@ struct front;
 /* Handles one of the two broadcasts, and appends its answer. */
 void inbox_receive(struct front *front, struct bytes message, struct buf *answer);
 
+/* Handles the notice of a publication that this node has missed (node/links/broadcast.h): drops
+ * the connections that were subscribed when it was published. */
+void inbox_note_loss(struct front *front, struct bytes notice);
+
 /* Call for a command that a subscriber may send. Returns true if it must wait for the queued
  * messages or for the feed to start; its session is woken later. */
 bool inbox_holds_command(const struct call *call);

@@ -28,16 +28,22 @@ struct candidate {
     struct buf prefix; /* Owned. A common prefix of their keys; not lengthened after a removal. */
 };
 
+enum following {
+    FOLLOWING_STARTS, /* The first read finds the position of each shard. */
+    FOLLOWING_READS,
+    FOLLOWING_PAUSED /* Waits for the client to read its output. */
+};
+
 /* A keyspace that a candidate can match. */
 struct followed {
     struct list link;
     struct feed feed;
     struct subscriber *subscriber;
+    enum following state;
     uint16_t number;
-    bool is_named;  /* A subscription names it by number, not by a wildcard. */
-    bool is_paused; /* Waits for the client to read its output. */
-    bool is_going;  /* advance_feed is on the stack. */
-    bool goes_on;   /* advance_feed should start another read. */
+    bool is_named; /* A subscription names it by number, not by a wildcard. */
+    bool is_going; /* advance_feed is on the stack. */
+    bool goes_on;  /* advance_feed should start another read. */
 };
 
 struct notifier {
@@ -56,12 +62,10 @@ static struct followed *followed_at(struct list *link)
 
 /* ---- what a subscription can match ---- */
 
-static int64_t number_of(const struct subscription *subscription)
+static int64_t number_of(enum topic_kind kind, struct bytes name)
 {
-    const enum topic_kind kind = subscription_kind(subscription);
-    return kind == TOPIC_SHARD_CHANNEL
-               ? NOTIFICATION_DATABASE_NONE
-               : notification_database(subscription_name(subscription), kind == TOPIC_PATTERN);
+    return kind == TOPIC_SHARD_CHANNEL ? NOTIFICATION_DATABASE_NONE
+                                       : notification_database(name, kind == TOPIC_PATTERN);
 }
 
 /* Notifications are on by default, unlike in Redis. So a pattern like `*` gets them only after
@@ -146,10 +150,13 @@ static void advance_feed(struct followed *followed)
         return;
     }
     followed->is_going = true;
-    while (followed->goes_on && !followed->is_paused) {
+    while (followed->goes_on) {
         followed->goes_on = false;
-        followed->is_paused = buf_size(followed->subscriber->resp->session->output) >= OUTPUT_MAX;
-        if (!followed->is_paused) {
+        const bool starts = followed->state == FOLLOWING_STARTS;
+        if (!starts && buf_size(followed->subscriber->resp->session->output) >= OUTPUT_MAX) {
+            followed->state = FOLLOWING_PAUSED;
+        } else {
+            followed->feed.wait_ms = starts ? 0 : WAIT_MS;
             feed_start(&followed->feed);
         }
     }
@@ -160,10 +167,14 @@ static void on_done(struct feed *feed, struct bytes error)
 {
     struct followed *followed = feed->owner;
     const struct node_context *ctx = feed->front->node->ctx;
+    struct resp_session *resp = followed->subscriber->resp;
+    if (followed->state == FOLLOWING_STARTS) {
+        followed->state = FOLLOWING_READS;
+        session_wake(resp->session);
+    }
     if (error.size > 0 && !followed->is_named && node_keyspace(ctx, feed->keyspace) == NULL) {
         return; /* The keyspace was dropped. */
     }
-    struct resp_session *resp = followed->subscriber->resp;
     if (error.size > 0) {
         char cause[256];
         (void)snprintf(cause, sizeof cause, "%.*s", (int)error.size, (const char *)error.data);
@@ -180,6 +191,9 @@ static void on_done(struct feed *feed, struct bytes error)
 
 static void unfollow(struct followed *followed)
 {
+    if (followed->state == FOLLOWING_STARTS && followed->subscriber->resp->is_held) {
+        session_wake(followed->subscriber->resp->session);
+    }
     list_remove(&followed->link);
     feed_deinit(&followed->feed);
     heap_free(followed);
@@ -196,7 +210,6 @@ static struct followed *follow_keyspace(struct subscriber *subscriber,
         (struct feed){.front = subscriber->resp->session->front,
                       .keyspace = keyspace->id,
                       .count_max = PAGE_COUNT,
-                      .wait_ms = WAIT_MS,
                       .wants_events = true,
                       .outlasts_restore = true,
                       .from_first = notifier->has_updated && keyspace->id > notifier->known_max &&
@@ -314,14 +327,14 @@ void notifier_resume(struct subscriber *subscriber)
     }
     const struct list *end = &subscriber->notifier->followed;
     for (struct list *at = end->next; at != end; at = at->next) {
-        if (followed_at(at)->is_paused) {
-            followed_at(at)->is_paused = false;
+        if (followed_at(at)->state == FOLLOWING_PAUSED) {
+            followed_at(at)->state = FOLLOWING_READS;
             advance_feed(followed_at(at));
         }
     }
 }
 
-bool notifier_is_paused(const struct subscriber *subscriber)
+static bool has_feed(const struct subscriber *subscriber, enum following state)
 {
     if (subscriber->notifier == NULL) {
         return false;
@@ -329,9 +342,19 @@ bool notifier_is_paused(const struct subscriber *subscriber)
     const struct list *end = &subscriber->notifier->followed;
     bool is_any = false;
     for (struct list *at = end->next; at != end; at = at->next) {
-        is_any |= followed_at(at)->is_paused;
+        is_any |= followed_at(at)->state == state;
     }
     return is_any;
+}
+
+bool notifier_is_paused(const struct subscriber *subscriber)
+{
+    return has_feed(subscriber, FOLLOWING_PAUSED);
+}
+
+bool notifier_is_starting(const struct subscriber *subscriber)
+{
+    return has_feed(subscriber, FOLLOWING_STARTS);
 }
 
 /* ---- candidates ---- */
@@ -357,34 +380,49 @@ static struct candidate *new_candidate(struct notifier *notifier, int64_t number
     return candidate;
 }
 
-void notifier_add(struct subscriber *subscriber, const struct subscription *subscription)
+/* Returns NULL if the name can match no notification. */
+static struct candidate *need_candidate(struct subscriber *subscriber,
+                                        enum topic_kind kind,
+                                        struct bytes name)
 {
-    const struct bytes name = subscription_name(subscription);
-    const int64_t number = number_of(subscription);
+    const int64_t number = number_of(kind, name);
     if (number == NOTIFICATION_DATABASE_NONE || number > CLUSTER_NUMBER_MAX) {
-        return;
+        return NULL;
     }
     if (subscriber->notifier == NULL) {
         subscriber->notifier = heap_alloc(sizeof *subscriber->notifier);
         list_init(&subscriber->notifier->followed);
     }
     const bool is_explicit = is_notification_channel(name);
-    const struct bytes prefix =
-        notification_key_prefix(name, subscription_kind(subscription) == TOPIC_PATTERN);
+    const struct bytes prefix = notification_key_prefix(name, kind == TOPIC_PATTERN);
     struct candidate *candidate = find_candidate(subscriber->notifier, number, is_explicit);
     if (candidate == NULL) {
         candidate = new_candidate(subscriber->notifier, number, is_explicit);
         buf_append(&candidate->prefix, prefix);
     }
     buf_chop_to(&candidate->prefix, common_size(buf_bytes(&candidate->prefix), prefix));
-    candidate->count++;
+    return candidate;
+}
+
+void notifier_expect(struct subscriber *subscriber, enum topic_kind kind, struct bytes name)
+{
+    (void)need_candidate(subscriber, kind, name); /* It counts no subscription yet. */
+}
+
+void notifier_add(struct subscriber *subscriber, const struct subscription *subscription)
+{
+    struct candidate *candidate = need_candidate(subscriber, subscription_kind(subscription),
+                                                 subscription_name(subscription));
+    if (candidate != NULL) {
+        candidate->count++;
+    }
 }
 
 void notifier_remove(struct subscriber *subscriber, const struct subscription *subscription)
 {
     struct notifier *notifier = subscriber->notifier;
     const struct bytes name = subscription_name(subscription);
-    const int64_t number = number_of(subscription);
+    const int64_t number = number_of(subscription_kind(subscription), name);
     struct candidate *candidate =
         notifier != NULL ? find_candidate(notifier, number, is_notification_channel(name)) : NULL;
     if (candidate != NULL && --candidate->count == 0) {

@@ -6,13 +6,17 @@
  * Each keyspace that the subscriptions can match is read through a change feed
  * (front/watch/feed.h), only as fast as the client takes its messages. So a slow client costs a
  * position, not a queue. If a client is so slow that events are forgotten before it reads them, it
- * gets an error and is disconnected.
+ * is disconnected. A subscription is confirmed only when its feeds have their positions.
  */
 #ifndef Q_FRONT_PUBSUB_NOTIFIER_H
 #define Q_FRONT_PUBSUB_NOTIFIER_H
 
 #include "front/pubsub/channels.h"
 
+/* Prepares for a subscription that is about to be added. May be repeated. Then call
+ * notifier_update, and wait until notifier_is_starting is false; the session is woken. */
+void notifier_expect(struct subscriber *subscriber, enum topic_kind kind, struct bytes name);
+bool notifier_is_starting(const struct subscriber *subscriber);
 /* Call these after a subscription is added, and before one is removed. Then call
  * notifier_update. */
 void notifier_add(struct subscriber *subscriber, const struct subscription *subscription);

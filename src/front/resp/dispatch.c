@@ -6,7 +6,6 @@
 #include "base/os/heap.h"
 #include "db/reply.h"
 #include "front/acl/resp_access.h"
-#include "front/pubsub/inbox.h"
 #include "front/request_level.h"
 #include "front/resp/causal.h"
 #include "front/resp/cluster/isolation.h"
@@ -591,7 +590,8 @@ static bool has_to_wait(struct call *call, enum way way)
            ((call->resp->session->front->pause.until_ms != 0 && pause_holds(call)) ||
             ((call->resp->tracker != NULL || call->command->id == CMD_CLIENT) &&
              tracking_holds_command(call)) ||
-            ((call->command->flags & COMMAND_SUBSCRIBED) != 0 && inbox_holds_command(call)) ||
+            ((call->command->flags & COMMAND_SUBSCRIBED) != 0 &&
+             subscriptions_hold_command(call)) ||
             (way != WAY_ERROR && resp_scripts_hold(call)));
 }
 

@@ -176,12 +176,6 @@ void feed_print_position(const struct feed *feed, struct buf *out)
     }
 }
 
-void feed_set_prefix(struct feed *feed, struct bytes prefix)
-{
-    buf_clear(&feed->prefix);
-    buf_append(&feed->prefix, prefix);
-}
-
 void feed_deinit(struct feed *feed)
 {
     if (feed->state == FEED_ASKING) {
@@ -411,6 +405,19 @@ void feed_woken(struct feed *feed, struct bytes error)
     feed->at = 0;
     follow_map(feed);
     advance_feed(feed);
+}
+
+void feed_set_prefix(struct feed *feed, struct bytes prefix)
+{
+    const bool is_wider = !bytes_has_prefix(prefix, buf_bytes(&feed->prefix));
+    buf_clear(&feed->prefix);
+    buf_append(&feed->prefix, prefix);
+    if (is_wider && feed->state == FEED_ASKING && !feed->is_stepping) {
+        /* The read under way would pass over changes to the added keys. */
+        router_cancel(feed->front->node->router, &feed->request);
+        feed->state = FEED_IDLE;
+        advance_feed(feed);
+    }
 }
 
 void feed_stop_waiting(struct feed *feed)

@@ -97,7 +97,7 @@ bool feed_hub_has_nothing(const struct feed *feed, const struct feed_place *plac
 bool feed_hub_has_lost(const struct feed *feed, const struct feed_place *place);
 /* Whether the hub knows of entries of that shard which the feed has not read. */
 bool feed_hub_is_ahead(const struct feed *feed, const struct feed_place *place);
-/* Changes the prefix of the keys that the feed reports. */
+/* Changes the prefix of the keys whose changes from now on the feed reports. May call `done`. */
 void feed_set_prefix(struct feed *feed, struct bytes prefix);
 void feed_woken(struct feed *feed, struct bytes error);
 

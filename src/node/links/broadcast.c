@@ -1,9 +1,12 @@
 #include "node/links/broadcast.h"
 
 #include "base/check.h"
+#include "base/mark.h"
 #include "base/min_max.h"
 #include "base/os/heap.h"
+#include "db/pubsub/publication.h"
 #include "node/context/context.h"
+#include "node/context/facts.h"
 #include "node/links/incarnation_order.h"
 #include "node/links/peers.h"
 #include "node/links/private.h"
@@ -16,6 +19,15 @@
 #define RESEND_FIRST_MS 250
 #define RESEND_MAX_MS   1000
 #define BUFFER_KEEP     ((size_t)64 * 1024)
+#define NOTICE_SIZE     29
+
+/* What a notice says: a process has sent a publication with this number, by `at_ms`. */
+struct notice {
+    uint64_t at_ms;
+    node_id sender;
+    uint64_t incarnation;
+    uint64_t number; /* 0 = there is nothing to say. */
+};
 
 struct message {
     struct broadcast *broadcast; /* NULL = ended or cancelled. */
@@ -37,10 +49,13 @@ struct exchange {
     uint64_t sent_at_ms;
     uint64_t resend_at_ms;
     uint64_t silent_at_ms; /* When waiting for the peer ends; 0 = no answer is due. */
+    struct notice missed;  /* The last publication that the peer has missed, until it knows. */
     /* Receiving. */
     uint64_t delivered;
-    uint64_t answered_first; /* First message of the last batch received. */
-    struct buf answers;      /* The answers to that batch, in case it is resent. */
+    struct notice unreported; /* The last publication received, until the others are told of it. */
+    struct notice former;     /* The last message delivered from the peer's previous process. */
+    uint64_t answered_first;  /* First message of the last batch received. */
+    struct buf answers;       /* The answers to that batch, in case it is resent. */
     bool is_silent;
 };
 
@@ -55,6 +70,9 @@ struct broadcasts {
     uint64_t peers_version;
     bool is_idle; /* broadcasts_turn has nothing to do. */
     uint64_t dropped;
+    struct notice published;  /* This process's last publication. */
+    struct notice unreported; /* The last one that a peer has missed, until the others are told. */
+    uint64_t report_number;   /* The last message that has told them. */
     broadcast_receiver_fn receive;
     void *receiver;
 };
@@ -70,18 +88,89 @@ static struct message *message_at(const struct broadcasts *all, uint64_t number)
     return message;
 }
 
-static void skip_to(struct broadcasts *all, struct exchange *exchange, uint64_t number)
+static struct message *enqueue(struct links *links, struct bytes message)
 {
+    struct broadcasts *all = links->broadcasts;
+    struct message *queued = heap_alloc_raw(sizeof *queued + message.size);
+    queued->broadcast = NULL;
+    queued->queued_at_ms = links->ctx->env->monotonic_ms(links->ctx->env->context);
+    queued->is_advisory = true;
+    queued->size = message.size;
+    memcpy(queued->data, message.data, message.size);
+    buf_append(&all->queue, bytes_of(&queued, sizeof(struct message *)));
+    all->queued_bytes += sizeof *queued + message.size;
+    all->last++;
+    all->is_idle = false;
+    return queued;
+}
+
+/* ---- notices ---- */
+
+/* Returns an empty notice while some nodes may not understand one. */
+static struct notice notice_of_own(const struct links *links, uint64_t number)
+{
+    const struct node_context *ctx = links->ctx;
+    return (struct notice){.at_ms = message_at(links->broadcasts, number)->queued_at_ms,
+                           .sender = ctx->self,
+                           .incarnation = ctx->identity.incarnation,
+                           .number = node_has_version(ctx, CLUSTER_VERSION_8) ? number : 0};
+}
+
+static struct bytes encode_notice(const struct links *links,
+                                  const struct notice *notice,
+                                  uint8_t room[NOTICE_SIZE])
+{
+    struct writer w = writer_of(room, NOTICE_SIZE);
+    write_u8(&w, BROADCAST_NOTICE_TAG);
+    write_u64(&w, minus_u64(links->ctx->now_ms, notice->at_ms));
+    write_u32(&w, notice->sender);
+    write_u64(&w, notice->incarnation);
+    write_u64(&w, notice->number);
+    return bytes_of(room, NOTICE_SIZE);
+}
+
+/* Broadcasts the notice, unless it is empty, and empties it. */
+static void report(struct links *links, struct notice *notice)
+{
+    uint8_t room[NOTICE_SIZE];
+    if (notice->number != 0 && node_has_version(links->ctx, CLUSTER_VERSION_8)) {
+        (void)enqueue(links, encode_notice(links, notice, room));
+    }
+    notice->number = 0;
+}
+
+/* ---- dropping ---- */
+
+/* Whether the message is a publication, or names one of another node than `peer`. */
+static bool is_about_publication(const struct message *message, node_id peer)
+{
+    struct reader r = reader_of(bytes_of(message->data, message->size));
+    const uint8_t tag = read_u8(&r);
+    (void)read_u64(&r);
+    return tag == PUBLICATION_TAG || (tag == BROADCAST_NOTICE_TAG && read_u32(&r) != peer);
+}
+
+static void skip_to(struct links *links, struct exchange *exchange, uint64_t number)
+{
+    struct broadcasts *all = links->broadcasts;
     while (exchange->acknowledged < number) {
-        all->dropped += !message_at(all, ++exchange->acknowledged)->is_advisory;
+        const struct message *message = message_at(all, ++exchange->acknowledged);
+        all->dropped += !message->is_advisory;
+        if (is_about_publication(message, exchange->id)) {
+            exchange->missed = notice_of_own(links, exchange->acknowledged);
+        }
+        if (message->data[0] == PUBLICATION_TAG) {
+            all->unreported = exchange->missed;
+        }
     }
 }
 
-static void drop_first(struct broadcasts *all)
+static void drop_first(struct links *links)
 {
+    struct broadcasts *all = links->broadcasts;
     struct message *message = message_at(all, all->first);
     for (size_t i = 0; i < all->exchange_count; i++) {
-        skip_to(all, &all->exchanges[i], all->first);
+        skip_to(links, &all->exchanges[i], all->first);
     }
     all->queued_bytes -= sizeof *message + message->size;
     heap_free(message);
@@ -148,12 +237,15 @@ static void follow_peers(struct links *links)
     for (size_t i = 0; i < count; i++) {
         const struct peer *peer = links_peer_at(links, i);
         struct exchange *known = find_exchange(all, peer->id);
-        exchanges[i] = (struct exchange){
-            .id = peer->id, .incarnation = peer->incarnation, .acknowledged = all->last};
+        exchanges[i] = (struct exchange){.id = peer->id,
+                                         .incarnation = peer->incarnation,
+                                         .acknowledged = all->last,
+                                         .missed = all->published};
         if (known != NULL) {
             exchanges[i] = *known;
             known->answers = (struct buf){0};
         }
+        all->is_idle &= exchanges[i].missed.number == 0;
     }
     free_exchanges(all);
     all->exchanges = exchanges;
@@ -175,7 +267,10 @@ static struct exchange *exchange_of_sender(struct links *links, node_id from, ui
     if (incarnation != exchange->incarnation && exchange->incarnation != 0) {
         /* The peer has restarted. Its new subscribers must not get the broadcasts that have already
          * ended. */
-        skip_to(all, exchange, exchange->excused);
+        skip_to(links, exchange, exchange->excused);
+        report(links, &exchange->unreported);
+        exchange->former =
+            (struct notice){.incarnation = exchange->incarnation, .number = exchange->delivered};
         exchange->sent = 0;
         exchange->resend_at_ms = 0;
         exchange->delivered = 0;
@@ -191,7 +286,8 @@ static uint64_t end_of_batch(const struct broadcasts *all, uint64_t after)
 {
     uint64_t end = after;
     size_t size = 0;
-    while (end < all->last && size < BATCH_SIZE && end - after < BATCH_COUNT_MAX) {
+    /* One place stays free for a notice. */
+    while (end < all->last && size < BATCH_SIZE && end - after < BATCH_COUNT_MAX - 1) {
         size += message_at(all, ++end)->size;
     }
     return end;
@@ -226,8 +322,13 @@ static void send_batch(struct links *links, struct exchange *exchange)
         return;
     }
     buf_append_uint(out, exchange->incarnation, 8);
-    buf_append_uint(out, exchange->acknowledged + 1, 8);
-    buf_append_uint(out, exchange->sent - exchange->acknowledged, 4);
+    const bool has_notice = exchange->missed.number != 0;
+    buf_append_uint(out, exchange->acknowledged + 1 - has_notice, 8);
+    buf_append_uint(out, exchange->sent - exchange->acknowledged + has_notice, 4);
+    if (has_notice) {
+        uint8_t room[NOTICE_SIZE];
+        buf_append_sized(out, encode_notice(links, &exchange->missed, room));
+    }
     for (uint64_t number = exchange->acknowledged + 1; number <= exchange->sent; number++) {
         const struct message *message = message_at(all, number);
         buf_append_sized(out, bytes_of(message->data, message->size));
@@ -243,7 +344,8 @@ static bool is_connected(const struct links *links, const struct exchange *excha
 
 static bool has_to_send(const struct links *links, const struct exchange *exchange)
 {
-    return (exchange->acknowledged < links->broadcasts->last || exchange->is_silent) &&
+    return (exchange->acknowledged < links->broadcasts->last || exchange->is_silent ||
+            exchange->missed.number != 0) &&
            is_connected(links, exchange);
 }
 
@@ -311,19 +413,25 @@ void broadcasts_turn(struct links *links)
     }
     follow_peers(links);
     uint64_t acknowledged = all->last;
-    bool has_silent = false;
     for (size_t i = 0; i < all->exchange_count; i++) {
         struct exchange *exchange = &all->exchanges[i];
         exchange_turn(links, exchange);
         acknowledged = min_u64(acknowledged, exchange->acknowledged);
-        has_silent |= exchange->is_silent;
     }
     end_up_to(all, last_settled(all));
     while (all->first <= all->ended &&
            (all->first <= acknowledged || links->ctx->now_ms >= keep_until_ms(links))) {
-        drop_first(all);
+        drop_first(links);
     }
-    all->is_idle = all->first > all->last && !has_silent;
+    /* One report at a time, because a dead peer misses every publication. */
+    if (all->report_number < all->first && all->unreported.number != 0) {
+        report(links, &all->unreported);
+        all->report_number = all->last;
+    }
+    all->is_idle = all->first > all->last;
+    for (size_t i = 0; i < all->exchange_count; i++) {
+        all->is_idle &= !all->exchanges[i].is_silent && all->exchanges[i].missed.number == 0;
+    }
 }
 
 static uint64_t exchange_deadline(const struct links *links, const struct exchange *exchange)
@@ -386,6 +494,9 @@ void broadcasts_acknowledged(struct links *links,
     if (first > exchange->acknowledged + 1 || first + count > all->last + 1) {
         return;
     }
+    if (count > 0 && first + count > exchange->acknowledged) {
+        exchange->missed.number = 0;
+    }
     for (uint64_t number = first; number < first + count; number++) {
         const struct bytes answer = read_sized(r);
         if (number > exchange->acknowledged) {
@@ -404,27 +515,59 @@ void broadcasts_acknowledged(struct links *links,
 
 /* ---- receiving ---- */
 
-static void deliver_batch(const struct broadcasts *all,
+/* Returns whether this node lacks the publication that a notice names. If it has it, it repeats a
+ * notice from the sender itself, who may not reach the node that lacks it. */
+static bool take_notice(struct links *links, const struct exchange *from, struct bytes message)
+{
+    struct reader r = reader_of(message);
+    (void)read_bytes(&r, 1 + 8);
+    const struct exchange *sender = find_exchange(links->broadcasts, read_u32(&r));
+    const uint64_t incarnation = read_u64(&r);
+    const uint64_t number = read_u64(&r);
+    if (!reader_is_done(&r) || sender == NULL) {
+        return false;
+    }
+    const uint64_t delivered = incarnation == sender->incarnation          ? sender->delivered
+                               : incarnation == sender->former.incarnation ? sender->former.number
+                                                                           : 0;
+    if (number <= delivered && sender == from) {
+        Q_MARK(MESSAGE_LOSS_REPEATED);
+        (void)enqueue(links, message);
+    }
+    return number > delivered;
+}
+
+static void deliver_batch(struct links *links,
                           struct exchange *exchange,
                           uint64_t first,
                           uint32_t count,
                           struct reader *r)
 {
+    const struct broadcasts *all = links->broadcasts;
     struct buf *answers = &exchange->answers;
     buf_recycle(answers, BUFFER_KEEP);
     for (uint64_t number = first; number < first + count; number++) {
         const struct bytes message = read_sized(r);
         buf_append_uint(answers, 0, 4);
         const size_t begin = buf_size(answers);
-        if (number > exchange->delivered && all->receive != NULL) {
+        const bool is_new = number > exchange->delivered && message.size > 0;
+        if (is_new && message.data[0] == PUBLICATION_TAG) {
+            exchange->unreported =
+                (struct notice){links->ctx->now_ms, exchange->id, exchange->incarnation, number};
+        }
+        if (is_new && all->receive != NULL &&
+            (message.data[0] != BROADCAST_NOTICE_TAG || take_notice(links, exchange, message))) {
             const size_t room = begin < BROADCAST_ANSWERS_MAX ? BROADCAST_ANSWERS_MAX - begin : 0;
             all->receive(all->receiver, message, room, answers);
         }
         struct writer w = writer_of(answers->data + answers->start + begin - 4, 4);
         write_u32(&w, (uint32_t)(buf_size(answers) - begin));
+        exchange->delivered = max_u64(exchange->delivered, number);
     }
-    exchange->delivered = first + count - 1;
     exchange->answered_first = first;
+    if (!is_connected(links, exchange)) {
+        report(links, &exchange->unreported); /* The batch has come after broadcasts_peer_lost. */
+    }
 }
 
 void broadcasts_receive(struct links *links,
@@ -447,7 +590,7 @@ void broadcasts_receive(struct links *links,
     }
     if (count > 0) {
         if (first + count - 1 > exchange->delivered) {
-            deliver_batch(links->broadcasts, exchange, first, count, r);
+            deliver_batch(links, exchange, first, count, r);
         }
         /* A repeat gets the answers to the last batch. */
         first = exchange->answered_first;
@@ -464,6 +607,14 @@ void broadcasts_receive(struct links *links,
         buf_append(out, buf_bytes(&exchange->answers));
     }
     links_send_end(links, from);
+}
+
+void broadcasts_peer_lost(struct links *links, node_id peer)
+{
+    struct exchange *exchange = find_exchange(links->broadcasts, peer);
+    if (exchange != NULL) {
+        report(links, &exchange->unreported);
+    }
 }
 
 /* ---- callers ---- */
@@ -486,7 +637,7 @@ bool links_broadcast_has_room(struct links *links, size_t size)
 {
     struct broadcasts *all = links->broadcasts;
     while (all->first <= all->ended && all->queued_bytes + size > BROADCAST_QUEUE_MAX) {
-        drop_first(all);
+        drop_first(links);
     }
     return all->queued_bytes + size <= BROADCAST_QUEUE_MAX;
 }
@@ -507,16 +658,13 @@ void links_broadcast(struct links *links, struct broadcast *broadcast, struct by
         return;
     }
     (void)links_broadcast_has_room(links, message.size); /* Frees as much room as possible. */
-    struct message *queued = heap_alloc_raw(sizeof *queued + message.size);
+    struct message *queued = enqueue(links, message);
     queued->broadcast = broadcast;
-    queued->queued_at_ms = links->ctx->env->monotonic_ms(links->ctx->env->context);
     queued->is_advisory = broadcast->is_advisory;
-    queued->size = message.size;
-    memcpy(queued->data, message.data, message.size);
-    buf_append(&all->queue, bytes_of(&queued, sizeof(struct message *)));
-    all->queued_bytes += sizeof *queued + message.size;
-    broadcast->number = ++all->last;
-    all->is_idle = false;
+    broadcast->number = all->last;
+    if (message.data[0] == PUBLICATION_TAG) {
+        all->published = notice_of_own(links, all->last);
+    }
 }
 
 void links_broadcast_cancel(struct links *links, struct broadcast *broadcast)
@@ -536,7 +684,7 @@ void broadcasts_deinit(struct links *links)
     struct broadcasts *all = links->broadcasts;
     while (all->first <= all->last) {
         end_up_to(all, all->first);
-        drop_first(all);
+        drop_first(links);
     }
     buf_deinit(&all->queue);
     free_exchanges(all);

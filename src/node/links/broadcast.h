@@ -10,6 +10,12 @@
  * A broadcast ends when every peer has answered or is excused: it is disconnected, or has been
  * silent for BROADCAST_PATIENCE_MS. An excused peer still gets the messages if it comes back before
  * they are dropped, by age or to make room.
+ *
+ * A node that misses a publication learns so from a *notice*, which names the publication:
+ *
+ *   - The sender begins its next batch to that node with one, in place of the last dropped message.
+ *   - In case their link stays down, the sender also broadcasts one, which the others repeat.
+ *   - In case the sender has died, a node that loses it broadcasts one for the last that it got.
  */
 #ifndef Q_NODE_LINKS_BROADCAST_H
 #define Q_NODE_LINKS_BROADCAST_H
@@ -29,6 +35,10 @@ struct peer_header;
 #define BROADCAST_QUEUE_MAX ((size_t)32 * 1024 * 1024)
 /* Size limit of a node's answers to one batch. */
 #define BROADCAST_ANSWERS_MAX ((size_t)16 * 1024 * 1024)
+
+/* The first byte of a notice. The publication's age in ms follows, u64. A receiver gets only the
+ * notices of publications that it lacks. */
+#define BROADCAST_NOTICE_TAG 'G'
 
 /* Owned by the caller until `done` or links_broadcast_cancel. Both functions may be called from
  * within links_broadcast. */
@@ -69,6 +79,8 @@ void broadcasts_init(struct links *links);
 void broadcasts_deinit(struct links *links);
 void broadcasts_turn(struct links *links);
 uint64_t broadcasts_deadline(const struct links *links);
+/* Call it when the peer has restarted or its connection has broken. */
+void broadcasts_peer_lost(struct links *links, node_id peer);
 /* Messages that were dropped before a peer had acknowledged them, once for each peer. */
 uint64_t broadcasts_dropped(const struct links *links);
 /* PEER_BROADCAST and PEER_BROADCAST_ACK (docs/formats/peer-messages.md). */

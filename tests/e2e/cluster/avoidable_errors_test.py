@@ -1,5 +1,5 @@
 #!/usr/bin/python3
-# takes: 25 s
+# takes: 45 s
 # time limit: 900 s
 """A client gets no error that the cluster could have avoided, and no silence that hides a fault."""
 import contextlib
@@ -290,6 +290,72 @@ def delayed_messages():
                 if not has_other_writer:
                     equal([subscriber.read()[2] for _ in range(2)], [b"first", b"second"])
             equal(subscriber.file.read(), b"", "it is closed without an error")
+
+
+def start_standalone(cluster):
+    for node in cluster.all_nodes():
+        cluster.start(node, listener="name=one,mode=standalone,"
+                                     f"listen=127.0.0.1:{cluster.standalone(node)}")
+    cluster.wait_ready()
+
+
+@case("a subscriber is dropped if its node has missed a message of a node that dies")
+def missed_message():
+    with Proxied(3, PATIENT) as cluster:
+        cluster.start_led_by_1()
+        with Resp(cluster.resp(1), LIMIT_S) as reached, Resp(cluster.resp(3), LIMIT_S) as cut_off:
+            for subscriber in reached, cut_off:
+                subscriber.ok("SSUBSCRIBE", "ch")
+            cluster.cut(2, 3)
+            equal(resp(cluster.resp(2), "SPUBLISH", "ch", "first"), 1)
+            cluster.processes[2].kill()
+            equal(cut_off.file.read(), b"", "it is closed without an error")
+            equal(resp(cluster.resp(3), "SPUBLISH", "ch", "second"), 1)
+            equal([reached.read()[2] for _ in range(2)], [b"first", b"second"])
+
+
+@case("on the stand-alone port of a node that is cut off, a pop in doubt waits, and PUBLISH fails")
+def stalled_followers():
+    with Serve(3, ["--shards", 1, "--request-timeout-ms", 2000]) as cluster:
+        start_standalone(cluster)
+        leader = cluster.leader()
+        followers = [cluster.processes[node] for node in cluster.all_nodes() if node != leader]
+        with Resp(cluster.standalone(leader), LIMIT_S) as worker:
+            worker.ok("RPUSH", "jobs", "first")
+            for process in followers:
+                process.send_signal(signal.SIGSTOP)
+            try:
+                worker.send(encode("BRPOP", "jobs", 0))
+                wait_until(lambda: resp(cluster.standalone(leader), "ROLE")[0] == b"slave", LIMIT_S,
+                           "the node is cut off")
+                published = resp(cluster.standalone(leader), "PUBLISH", "ch", 1)
+                contains(str(published), "OUTCOMEUNKNOWN")
+            finally:
+                for process in followers:
+                    process.send_signal(signal.SIGCONT)
+            reply = worker.read()
+        if isinstance(reply, Error):  # The leader had stepped down before the pop arrived.
+            contains(str(reply), "CLUSTERDOWN")
+        else:
+            equal(reply, [b"jobs", b"first"])
+        wait_until(lambda: resp(cluster.resp(leader), "LLEN", "jobs") == isinstance(reply, Error),
+                   LIMIT_S, "the job is in one place")
+
+
+@case("the writes right after the confirmation of a subscription send their notifications")
+def first_notifications():
+    with Serve(4, ["--shards", 8, "--replication", 1]) as cluster:
+        cluster.start_all()
+        with Resp(cluster.resp(1), LIMIT_S) as writer:
+            keys = [f"key{number}" for number in range(20)]
+            writes = b"".join(encode("SET", key, 1) for key in keys)
+            wait_until(lambda: writer.command("DEL", *keys) == 0, LIMIT_S, "all shards serve")
+            for number in range(12):
+                with Resp(cluster.resp(number % 4 + 1), 20) as subscriber:
+                    subscriber.ok("SUBSCRIBE", "__keyevent@0__:set")
+                    writer.send(writes)
+                    equal([writer.read() for _ in keys], ["OK"] * len(keys))
+                    equal({subscriber.read()[2].decode() for _ in keys}, set(keys))
 
 
 if __name__ == "__main__":

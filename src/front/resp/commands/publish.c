@@ -16,6 +16,7 @@ struct delivery {
     struct broadcast broadcast;
     struct publishing *publishing;
     uint64_t receivers;
+    size_t node_count; /* Nodes that have it, including this one. */
     bool is_open;
 };
 
@@ -42,17 +43,22 @@ static void close_one(struct publishing *publishing)
 static void on_answer(struct broadcast *broadcast, struct bytes answer)
 {
     struct reader r = reader_of(answer);
-    LIST_ITEM(broadcast, struct delivery, broadcast)->receivers += read_u64(&r);
+    struct delivery *delivery = LIST_ITEM(broadcast, struct delivery, broadcast);
+    delivery->receivers += read_u64(&r);
+    delivery->node_count++;
+}
+
+static bool is_unconfirmed(const struct broadcast *broadcast)
+{
+    return broadcast->silent != NODE_NONE || broadcast->disconnected != NODE_NONE;
 }
 
 static void on_done(struct broadcast *broadcast)
 {
     struct delivery *delivery = LIST_ITEM(broadcast, struct delivery, broadcast);
     delivery->is_open = false;
-    const bool is_unconfirmed =
-        broadcast->silent != NODE_NONE || broadcast->disconnected != NODE_NONE;
-    delivery->publishing->front->unconfirmed_messages += is_unconfirmed;
-    delivery->publishing->base.slot->resp->has_unconfirmed = is_unconfirmed;
+    delivery->publishing->front->unconfirmed_messages += is_unconfirmed(broadcast);
+    delivery->publishing->base.slot->resp->has_unconfirmed = is_unconfirmed(broadcast);
     close_one(delivery->publishing);
 }
 
@@ -130,10 +136,27 @@ bool call_can_broadcast(struct call *call, size_t size)
     return false;
 }
 
+/* Whether a node that is cut off is alone with the message. If it dies, the other nodes cannot tell
+ * that their subscribers have missed one. Only a stand-alone listener promises that. */
+static bool may_vanish(const struct publishing *publishing)
+{
+    const struct delivery *delivery = &publishing->deliveries[0];
+    return delivery->node_count == 1 && is_unconfirmed(&delivery->broadcast) &&
+           publishing->base.slot->resp->session->listener->mode == LISTENER_STANDALONE &&
+           cluster_map_shard(node_map(publishing->front->node->ctx), CLUSTER_GROUP_ROOT)
+                   ->replicas.count > 1;
+}
+
 static void finish_alone(struct publishing *publishing)
 {
     struct buf out = {0};
-    resp_print_integer(&out, (int64_t)publishing->deliveries[0].receivers);
+    if (may_vanish(publishing)) {
+        resp_print_error_format(&out, "OUTCOMEUNKNOWN",
+                                "- this node reaches no other; their subscribers may or may not "
+                                "get the message");
+    } else {
+        resp_print_integer(&out, (int64_t)publishing->deliveries[0].receivers);
+    }
     resp_task_ended(&publishing->base, buf_bytes(&out));
     buf_deinit(&out);
 }

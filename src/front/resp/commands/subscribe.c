@@ -30,7 +30,7 @@ void subscriptions_resume(struct resp_session *resp)
 
 bool subscriptions_are_there(const struct resp_session *resp)
 {
-    return resp->subscriber != NULL;
+    return resp->subscriber != NULL && resp->subscriber->bytes > 0;
 }
 
 bool subscriptions_are_paused(const struct resp_session *resp)
@@ -103,6 +103,26 @@ static bool has_room(struct call *call, struct bytes name)
         return false;
     }
     return true;
+}
+
+bool subscriptions_hold_command(const struct call *call)
+{
+    const enum command_id id = call->command->id;
+    if (inbox_holds_command(call)) {
+        return true;
+    }
+    if ((id != CMD_SUBSCRIBE && id != CMD_PSUBSCRIBE) || call->arg_count < 2 ||
+        call->resp->transaction.is_open) {
+        return false;
+    }
+    struct subscriber *subscriber = begin(call->resp);
+    for (size_t i = 1; i < call->arg_count; i++) {
+        notifier_expect(subscriber, id == CMD_SUBSCRIBE ? TOPIC_CHANNEL : TOPIC_PATTERN,
+                        call->args[i]);
+    }
+    notifier_update(subscriber);
+    /* A feed that has failed at once has dropped the connection. */
+    return notifier_is_starting(subscriber) || resp_is_dropped(call->resp);
 }
 
 static void subscribe(struct call *call, enum topic_kind kind)

@@ -5,6 +5,7 @@
 
 #include "front/commands.h"
 
+struct call;
 struct resp_session;
 struct subscriber;
 
@@ -17,6 +18,9 @@ void subscriptions_end(struct resp_session *resp);
 /* Resumes the notifications that were waiting for the client to read. */
 void subscriptions_resume(struct resp_session *resp);
 bool subscriptions_are_there(const struct resp_session *resp);
+/* Call for a command that a subscriber may send. Returns true if it must wait for earlier messages,
+ * or until no later message can be missed; its session is woken later. */
+bool subscriptions_hold_command(const struct call *call);
 /* Returns whether notifications are waiting for the client to read earlier ones. */
 bool subscriptions_are_paused(const struct resp_session *resp);
 size_t subscriptions_memory(const struct resp_session *resp);

@@ -94,3 +94,26 @@ TEST(a_shard_that_is_merged_away_while_it_is_asked_is_a_gap_and_no_error)
     feed_deinit(&feed);
     bench_free(bench);
 }
+
+TEST(a_read_under_way_is_repeated_when_the_prefix_gets_shorter)
+{
+    struct bench *bench = bench_new(SESSION_RESP);
+    bench->node.map = heap_alloc(sizeof *bench->node.map);
+    maps_init(bench->node.map, 3, 0, 1, 3);
+    bool is_done = false;
+    struct feed feed = {.front = &bench->front,
+                        .keyspace = bench->node.map->shards[0].keyspace,
+                        .count_max = 10,
+                        .done = on_done,
+                        .owner = &is_done};
+    EXPECT(feed_init(&feed, bytes_of_text("ka"), bytes_of_text("")));
+    feed_start(&feed);
+    feed_set_prefix(&feed, bytes_of_text("kab"));
+    EXPECT(bench->node.submitted == 1);
+    feed_set_prefix(&feed, bytes_of_text("k"));
+    REQUIRE(bench->node.cancelled == 1 && bench->node.submitted == 2);
+    EXPECT(bytes_equal(bench->node.requests[1].args[0], bytes_of_text("k")));
+    EXPECT(answer(bench, false, 5, true) && is_done);
+    feed_deinit(&feed);
+    bench_free(bench);
+}

@@ -1,5 +1,6 @@
 /* node/links: order, answers, outages and bounds, on three nodes. */
 #include "base/os/heap.h"
+#include "db/pubsub/publication.h"
 #include "harness/node_inside.h"
 #include "harness/node_world.h"
 #include "harness/test.h"
@@ -9,10 +10,12 @@
 #define CALLS_MAX  200
 #define LARGE_SIZE ((size_t)4 * 1024 * 1024)
 
-/* What one node has received. Messages begin with their number, from 1. */
+/* What one node has received. Messages begin with a tag and their number, from 1. */
 struct inbox {
     uint64_t last;
     uint64_t count;
+    uint64_t notices;
+    uint64_t age_ms; /* In the last notice. */
     node_id id;
 };
 
@@ -28,13 +31,20 @@ struct scene {
     struct inbox inboxes[NODES + 1];
     struct call calls[CALLS_MAX + 1];
     uint64_t sent;
-    node_id deaf; /* Gets no message, though its links are up. */
+    uint8_t tag;
+    node_id deaf;      /* Gets no message, though its links are up. */
+    bool hears_others; /* It misses only the messages of node 1. */
 };
 
 static void receive(void *context, struct bytes message, size_t room, struct buf *answer)
 {
     struct inbox *inbox = context;
     struct reader r = reader_of(message);
+    if (read_u8(&r) == BROADCAST_NOTICE_TAG) {
+        inbox->notices++;
+        inbox->age_ms = read_u64(&r);
+        return;
+    }
     const uint64_t number = read_u64(&r);
     REQUIRE(number > inbox->last && room > 0);
     inbox->last = number;
@@ -63,8 +73,9 @@ static void on_done(struct broadcast *broadcast)
 static enum world_verdict judge(struct world *world, const struct world_message *message)
 {
     const struct scene *scene = world->judge_context;
-    const bool is_lost =
-        message->to == scene->deaf && world_message_type(message) == PEER_BROADCAST;
+    const bool is_lost = message->to == scene->deaf &&
+                         (message->from == 1 || !scene->hears_others) &&
+                         world_message_type(message) == PEER_BROADCAST;
     return is_lost ? WORLD_DROP : WORLD_PASS;
 }
 
@@ -104,10 +115,11 @@ static struct call *send_sized(struct scene *scene, size_t size)
 {
     struct call *call = &scene->calls[++scene->sent];
     *call = (struct call){{.answered = on_answer, .done = on_done}, .number = scene->sent};
-    uint8_t *message = heap_alloc(size);
-    struct writer w = writer_of(message, size);
+    uint8_t *message = heap_alloc(1 + size);
+    struct writer w = writer_of(message, 1 + size);
+    write_u8(&w, scene->tag);
     write_u64(&w, call->number);
-    links_broadcast(sender(scene)->links, &call->broadcast, bytes_of(message, size));
+    links_broadcast(sender(scene)->links, &call->broadcast, bytes_of(message, 1 + size));
     heap_free(message);
     return call;
 }
@@ -171,6 +183,82 @@ TEST(old_messages_are_dropped_and_their_node_is_counted_again_when_it_is_back)
     world_run_for(&scene->world, 1100);
     (void)wait_for(scene, send_sized(scene, 8));
     EXPECT(scene->calls[2].answered_by == ALL_NODES && scene->inboxes[3].count == 1);
+    close_scene(scene);
+}
+
+TEST(a_node_learns_of_a_dropped_publication_though_nothing_follows_it)
+{
+    for (int publishes = 0; publishes <= 1; publishes++) {
+        struct scene *scene = open_scene();
+        scene->tag = publishes ? PUBLICATION_TAG : 0;
+        scene->deaf = 3;
+        (void)send_sized(scene, 8);
+        world_run_for(&scene->world, 3 * BROADCAST_KEEP_MS);
+        scene->deaf = NODE_NONE;
+        world_run_for(&scene->world, 1100);
+        EXPECT((scene->inboxes[3].notices > 0) == publishes && scene->inboxes[3].count == 0);
+        EXPECT(scene->inboxes[1].notices == 0 && scene->inboxes[2].notices == 0);
+        EXPECT(broadcasts_deadline(sender(scene)->links) == UINT64_MAX);
+        close_scene(scene);
+    }
+}
+
+TEST(a_node_that_the_sender_cannot_reach_learns_of_its_loss_from_another)
+{
+    struct scene *scene = open_scene();
+    scene->tag = PUBLICATION_TAG;
+    scene->deaf = 3;
+    scene->hears_others = true;
+    (void)send_sized(scene, 8);
+    world_run_for(&scene->world, BROADCAST_KEEP_MS - 100);
+    EXPECT(scene->inboxes[3].notices == 0);
+    world_run_for(&scene->world, 200);
+    EXPECT(scene->inboxes[3].notices == 1 && scene->inboxes[3].age_ms >= BROADCAST_KEEP_MS);
+    close_scene(scene);
+}
+
+TEST(only_a_node_that_lacks_the_last_publication_of_a_dead_sender_learns_of_it)
+{
+    for (node_id deaf = 0; deaf <= 3; deaf += 3) {
+        struct scene *scene = open_scene();
+        scene->tag = PUBLICATION_TAG;
+        scene->deaf = deaf;
+        scene->hears_others = true;
+        (void)wait_for(scene, send_sized(scene, 8));
+        world_crash(&scene->world, 1, SIZE_MAX);
+        world_run_for(&scene->world, 1000);
+        EXPECT(scene->inboxes[3].notices == (deaf == 3) && scene->inboxes[2].notices == 0);
+        close_scene(scene);
+    }
+}
+
+TEST(a_sender_that_was_cut_off_has_missed_none_of_its_own_publications)
+{
+    struct scene *scene = open_scene();
+    scene->tag = PUBLICATION_TAG;
+    (void)wait_for(scene, send_sized(scene, 8));
+    scene->deaf = 1;
+    broadcasts_peer_lost(scene->world.places[2].node->links, 1);
+    world_run_for(&scene->world, 2 * BROADCAST_KEEP_MS);
+    scene->deaf = NODE_NONE;
+    world_run_for(&scene->world, 2000);
+    EXPECT(scene->inboxes[1].notices == 0 && scene->inboxes[3].notices == 0);
+    close_scene(scene);
+}
+
+TEST(a_restarted_node_learns_when_it_has_last_missed_a_publication)
+{
+    struct scene *scene = open_scene();
+    scene->tag = PUBLICATION_TAG;
+    world_crash(&scene->world, 3, SIZE_MAX);
+    (void)wait_for(scene, send_sized(scene, 8));
+    world_run_for(&scene->world, 3000);
+    world_start(&scene->world, 3);
+    listen_at(scene, 3);
+    world_run_for(&scene->world, 1000);
+    const struct inbox *inbox = &scene->inboxes[3];
+    EXPECT(inbox->notices == 1 && inbox->age_ms >= 3000 && inbox->age_ms < 4100 &&
+           inbox->count == 0);
     close_scene(scene);
 }
 
