@@ -2,9 +2,9 @@
  *
  * quorate_send begins a request; its callback is called once, from inside quorate_poll (or a call
  * that waits on the same handle), never from inside quorate_send. Requests on keys take effect in
- * the order in which they were begun, also when they are repeated: per shard in a Raft keyspace,
- * per key in a leaderless one, and across all keys in a keyspace with full order. Callbacks may
- * come in any order.
+ * the order in which they were begun, also when they are repeated. In a keyspace with `--order
+ * shard` that holds only within each Raft shard, or for each leaderless key. Callbacks may come in
+ * any order.
  *
  * Without an event loop:
  *

@@ -1,12 +1,16 @@
 /* Checks key expiry: a leader proposes a tick (an entry that only advances the shard's time) only
  * if some key expires, and overdue keys are removed. */
+#include "base/err.h"
 #include "db/request.h"
 #include "sim/check/checks.h"
 
+/* A tick with a = 1 is a connection's barrier behind a write in doubt. */
 static bool is_tick(const struct raft_entry *entry)
 {
-    return entry->kind == RAFT_ENTRY_COMMAND && entry->payload.size > 0 &&
-           entry->payload.data[0] == OP_TICK;
+    struct request tick;
+    struct bytes no_args;
+    return entry->kind == RAFT_ENTRY_COMMAND && request_peek_op(entry->payload) == OP_TICK &&
+           request_decode(entry->payload, &tick, &no_args) == Q_OK && tick.a == 0;
 }
 
 void check_ticks(struct oracle *oracle,

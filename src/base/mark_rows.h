@@ -134,6 +134,8 @@
     X(WAITER_REGISTERED_AGAIN, "a blocked command is registered with a leader again")              \
     X(ATTACHED_READ_AT_FOLLOWER, "a follower serves a read before the write that it forwarded")    \
     X(ATTACHED_READ_RELEASED, "the write that a read was attached to is not taken")                \
+    X(READ_OVERLAPPED, "a read's reply has waited for the reads of other shards before it")        \
+    X(READ_BEHIND_LATE_ONE, "reads run again, because the keys of an earlier one have changed")    \
     X(FORWARD_FOUND_LOST, "a peer's list of pending forwards shows that one was lost")             \
     X(MESSAGE_RELAYED, "a node passes a forward or its answer on")                                 \
     X(LEADER_NAMED_BY_PEER, "a replica that hears no leader is told who leads")                    \
@@ -156,6 +158,8 @@
     X(STAGED_PAGES_DISCARDED, "a shard discards the staged pages of an aborted transaction")       \
     X(GROUP_COMMITTED, "several transactions commit as one")                                       \
     X(GROUP_OF_PIPELINE, "requests of one pipeline commit as one")                                 \
+    X(GROUP_OF_COMMANDS, "a shard runs the commands of a group")                                   \
+    X(GROUP_HOME_LOCKED, "a group finds its home's keys locked, and must lock them too")           \
     X(GROUP_MEMBER_EXPELLED, "a transaction cannot run in its group")                              \
     X(GROUP_MEMBER_RETRIED, "a transaction is tried again after its group has ended")              \
     X(GROUP_DISSOLVED, "a group gives up because some of its members are held up")                 \

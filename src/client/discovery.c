@@ -56,7 +56,7 @@ static bool take_keyspace(struct keyspace *keyspace, struct bytes line)
     keyspace->number = (uint16_t)number;
     keyspace->is_leaderless = bytes_equal(field_of(line, "engine="), bytes_of_text("leaderless"));
     keyspace->has_slots = bytes_equal(field_of(line, "placement="), bytes_of_text("slots"));
-    keyspace->is_fully_ordered = bytes_equal(field_of(line, "order="), bytes_of_text("full"));
+    keyspace->orders_by_shard = bytes_equal(field_of(line, "order="), bytes_of_text("shard"));
     keyspace->is_causal = bytes_equal(field_of(line, "level="), bytes_of_text("causal"));
     return true;
 }
@@ -86,7 +86,7 @@ bool discovery_is_same_keyspace(const struct quorate *db, const struct quorate_r
     (void)find_keyspace(&now, reply_text(reply), &is_found);
     return is_found && now.number == db->keyspace.number &&
            now.is_leaderless == db->keyspace.is_leaderless &&
-           now.is_fully_ordered == db->keyspace.is_fully_ordered;
+           now.orders_by_shard == db->keyspace.orders_by_shard;
 }
 
 /* Closes the discovery connection after success. The node is evidently alive, so its other

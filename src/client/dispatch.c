@@ -123,8 +123,10 @@ static struct node_connection *choose(struct quorate *db,
                                       const struct client_request *request,
                                       uint64_t now_ms)
 {
-    /* Only one connection can keep order across shards. */
-    const bool is_routed = order_slot(db, request) != SLOT_NONE && !db->keyspace.is_fully_ordered;
+    /* Only one connection can keep order across shards, so a pipeline stays with one node. */
+    const bool is_alone = db->unfinished.next == db->unfinished.previous;
+    const bool is_routed = order_slot(db, request) != SLOT_NONE &&
+                           (is_alone || db->keyspace.orders_by_shard || db->routes.run_count == 1);
     const uint16_t leader = is_routed ? db->routes.leaders[request->slot] : PLACE_NONE;
     /* After 5 redirects in a row, give up on direct routing and let a node forward the request. */
     if (leader != PLACE_NONE && leader != request->shunned && request->moved_count < 5 &&

@@ -90,9 +90,9 @@ struct keyspace {
     char name[64]; /* As given by the user: a name or a number. */
     uint16_t number;
     bool is_leaderless;
-    bool has_slots; /* Keys are placed by hash slots. */
-    bool is_fully_ordered;
-    bool is_causal; /* The default level for reads is causal. */
+    bool has_slots;       /* Keys are placed by hash slots. */
+    bool orders_by_shard; /* Requests keep their order only within a shard, or for a key. */
+    bool is_causal;       /* The default level for reads is causal. */
 };
 
 struct quorate {

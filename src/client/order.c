@@ -1,10 +1,11 @@
 /* Keeps a handle's requests in order, across several connections and through retries.
  *
- * Requests that must stay in order share a "lane", which is derived from their slot. A node keeps
- * the order of one connection, and halts the connection after any error that a retry might not get
- * again. So a request may be sent while earlier ones of its lane are unfinished only if they were
- * all sent on the same connection, in order, since it was last resumed. Otherwise the request
- * waits. A write also waits for earlier reads, because a retried read must not see it.
+ * Requests that must stay in order share a "lane": one for all, or with `--order shard` one that is
+ * derived from their slot. A node keeps the order of one connection, and halts the connection after
+ * any error that a retry might not get again. So a request may be sent while earlier ones of its
+ * lane are unfinished only if they were all sent on the same connection, in order, since it was
+ * last resumed. Otherwise the request waits. A write also waits for earlier reads, because a
+ * retried read must not see it.
  *
  * A write that was abandoned with unknown outcome ("in doubt") may still be in the socket of a
  * paused node. Before a later write of its lane is sent, Q.OUTCOME withdraws its id.
@@ -45,7 +46,7 @@ struct walk {
 
 static int lane_of_slot(const struct quorate *db, int32_t slot)
 {
-    if (db->keyspace.is_fully_ordered) {
+    if (!db->keyspace.orders_by_shard) {
         return 0;
     }
     if (db->keyspace.is_leaderless) {

@@ -106,6 +106,12 @@ static inline bool op_adds_data(enum op op)
     return op_writes(op) && !op_has(op, COMMAND_FREES);
 }
 
+/* Whether the operation is the decision of a transaction across shards. */
+static inline bool op_decides(enum op op)
+{
+    return op == OP_DECIDE || op == OP_DECIDE_COMMANDS;
+}
+
 /* The cluster version that the operation needs. */
 static inline uint16_t op_cluster_version(enum op op)
 {

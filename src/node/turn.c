@@ -322,7 +322,7 @@ uint64_t node_next_deadline(const struct node *node)
         return UINT64_MAX; /* A failed node has no work. */
     }
     const bool is_stopped = node->ctx->is_stopped_for_failover;
-    if ((schedule_has_work(node->groups) && !is_stopped) || lanes_have_work(node->router)) {
+    if ((schedule_has_work(node->groups) && !is_stopped) || requests_have_work(node->router)) {
         return node->ctx->now_ms;
     }
     uint64_t at_ms = UINT64_MAX;

@@ -112,10 +112,10 @@ static bool draw_replication(struct world *world,
         out->keyspace.replication = 3; /* With fewer, isolating one node would break a majority. */
     }
     /* The order within a shard holds with either setting, and while it changes. */
-    out->keyspace.is_fully_ordered = world->options.pipeliner_count > 0 &&
+    const bool is_full = world->options.pipeliner_count > 0 &&
 
-                                     prng_chance(&world->prng, 1, 2);
-    world->admin.has_asked_full_order |= out->keyspace.is_fully_ordered;
+                         prng_chance(&world->prng, 1, 2);
+    out->keyspace.order = is_full ? CLUSTER_ORDER_FULL : CLUSTER_ORDER_PARTIAL;
     return true;
 }
 

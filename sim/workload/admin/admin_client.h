@@ -18,8 +18,7 @@ struct admin_client {
     struct rolling_upgrade rolling_upgrade;
     uint32_t extra_wakes; /* Pending events besides the regular one. */
     bool is_busy;
-    bool has_asked_full_order; /* Full ordering was requested for some keyspace. */
-    uint64_t asked;            /* Changes requested so far; the next fields count their outcomes. */
+    uint64_t asked; /* Changes requested so far; the next fields count their outcomes. */
     uint64_t done;
     uint64_t stale;
     uint64_t refused;

@@ -291,12 +291,7 @@ static void check_state(struct host *host, group_id group, const struct raft *ra
     /* A key may get its time to live and expire within one turn. */
     const uint64_t expiring_before = of->expiring_keys;
     of->expiring_keys = node_expiring_keys(host->node->groups, group);
-    /* The tick check expects tick entries only for expiring keys. In a fully ordered keyspace,
-     * connections also append them as barriers after writes with unknown outcome, so the check is
-     * skipped. */
-    if (!world->admin.has_asked_full_order) {
-        check_ticks(oracle, mirror, raft, expiring_before + of->expiring_keys);
-    }
+    check_ticks(oracle, mirror, raft, expiring_before + of->expiring_keys);
     /* A stopping node begins no new election, but still counts the votes of its last one. */
     if (raft->role == RAFT_CANDIDATE && !raft->forced_election && host->stop.stage == STOP_NONE) {
         check_candidate_contact(oracle, mirror, heard_by(host, 3));

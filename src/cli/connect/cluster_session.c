@@ -12,6 +12,7 @@ struct cluster_session cluster_session_for(struct locator *locator, const char *
                                       .timeout_ms = locator->timeout_ms,
                                       .max_idle_ms = locator->timeout_ms * 3 / 4,
                                       .learns_members = true,
+                                      .orders_by_shard = true,
                                       .stops_trailing_options = true};
     cluster_session_select(&session, keyspace);
     return session;
@@ -122,6 +123,10 @@ static int connect_to_node(struct cluster_session *session)
             resp_connection_failed(connection, "ERR Unknown subcommand")) {
             (void)snprintf(session->error, sizeof session->error, "this is no node of Quorate");
         }
+    }
+    if (result == Q_OK && session->orders_by_shard && /* Release 0.7.0 has no other order. */
+        prepare(session, "CLIENT", "ORDER", "SHARD") == Q_EUNAVAILABLE) {
+        result = Q_EUNAVAILABLE;
     }
     if (result == Q_OK && session->max_idle_ms > 0) {
         char ms[12];

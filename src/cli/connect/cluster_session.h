@@ -23,6 +23,7 @@ struct cluster_session {
     bool learns_members;         /* The session may move to nodes that the user did not list. */
     bool stops_trailing_options; /* The last words of a command are never options. */
     int max_idle_ms;             /* For CLIENT MAX-IDLE: below timeout_ms; 0 = none. */
+    bool orders_by_shard;        /* Its commands need their order only within each shard. */
     bool is_restore;             /* The session may use keyspaces whose restore is unfinished. */
     /* Output. */
     struct resp_connection *connection; /* Owned; NULL if closed. Holds the last reply. */

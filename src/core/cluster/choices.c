@@ -53,6 +53,13 @@ const char *cluster_level_text(enum cluster_level level)
     return "unknown";
 }
 
+const char *cluster_order_text(enum cluster_order order)
+{
+    return order == CLUSTER_ORDER_FULL    ? "full"
+           : order == CLUSTER_ORDER_SHARD ? "shard"
+                                          : "partial";
+}
+
 /* Compares `text` with the lower-case `word`, ignoring case. */
 static bool is_word(struct bytes text, const char *word)
 {

@@ -23,6 +23,13 @@ enum cluster_level {
     CLUSTER_LEVEL_ALL
 };
 
+/* Which connections' commands keep their order across shards and keys. */
+enum cluster_order {
+    CLUSTER_ORDER_PARTIAL, /* All but those that have chosen less, by their port or by name. */
+    CLUSTER_ORDER_FULL,    /* All. */
+    CLUSTER_ORDER_SHARD    /* None. Since cluster version 8. */
+};
+
 enum cluster_placement {
     CLUSTER_PLACEMENT_SLOTS = 1, /* 16384 slots of CRC16, as Redis Cluster. */
     CLUSTER_PLACEMENT_RING,      /* Consistent hashing with virtual nodes. */
@@ -41,6 +48,7 @@ bool cluster_engine_serves(enum cluster_engine engine, enum cluster_level level)
 /* Each returns the user-visible name, such as "slots" or "causal": a static string, never NULL. */
 const char *cluster_placement_text(enum cluster_placement placement);
 const char *cluster_level_text(enum cluster_level level);
+const char *cluster_order_text(enum cluster_order order);
 const char *cluster_engine_text(enum cluster_engine engine);
 /* Each returns false if `text` names no value. */
 bool cluster_level_parse(struct bytes text, enum cluster_level *out_level);

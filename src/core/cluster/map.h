@@ -86,8 +86,8 @@ struct cluster_keyspace {
     enum cluster_placement placement;
     enum cluster_level level; /* Default for requests; not below `floor`. */
     enum cluster_level floor; /* The weakest level a request may ask for. */
-    bool keeps_siblings;      /* Leaderless: concurrent writes are all kept. */
-    bool is_fully_ordered;    /* A connection's commands keep their order across shards and keys. */
+    enum cluster_order order;
+    bool keeps_siblings; /* Leaderless: concurrent writes are all kept. */
     /* Made by SELECT and never written to: a new keyspace may take its name or number. */
     bool is_provisional;
     /* The keyspace has one shard, and has served an atomic operation that would be refused with

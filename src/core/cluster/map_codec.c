@@ -101,8 +101,10 @@ static void write_node(struct writer *w, const struct cluster_node *node)
 /* For must_span_zones; since cluster version 7. */
 #define MORE_SPAN_ZONES 0x02U
 /* The replication goal follows; since cluster version 8. */
-#define MORE_GOAL  0x04U
-#define MORE_KNOWN (MORE_EVICTION | MORE_SPAN_ZONES | MORE_GOAL)
+#define MORE_GOAL 0x04U
+/* For CLUSTER_ORDER_SHARD; since cluster version 8. */
+#define MORE_SHARD_ORDER 0x08U
+#define MORE_KNOWN       (MORE_EVICTION | MORE_SPAN_ZONES | MORE_GOAL | MORE_SHARD_ORDER)
 /* Bits of the placement byte; since cluster version 2. */
 #define PLACEMENT_PROVISIONAL 0x80U
 #define PLACEMENT_CROSS_SLOT  0x40U
@@ -114,7 +116,8 @@ static unsigned more_flags_of(const struct cluster_keyspace *keyspace)
 {
     return (keyspace->eviction != EVICTION_NONE ? MORE_EVICTION : 0) |
            (keyspace->must_span_zones ? MORE_SPAN_ZONES : 0) |
-           (keyspace->replication_goal != 0 ? MORE_GOAL : 0);
+           (keyspace->replication_goal != 0 ? MORE_GOAL : 0) |
+           (keyspace->order == CLUSTER_ORDER_SHARD ? MORE_SHARD_ORDER : 0);
 }
 
 /* Writes the MORE_* flags and the fields that they announce, unless there are none. */
@@ -141,7 +144,7 @@ void map_write_keyspace(struct writer *w, const struct cluster_keyspace *keyspac
     write_u64(w, keyspace->changed);
     const int engine = keyspace->keeps_siblings ? ENGINE_WITH_SIBLINGS : (int)keyspace->engine;
     const struct bytes zone = cluster_name_bytes(&keyspace->leader_zone);
-    write_u8(w, (uint8_t)(engine + (keyspace->is_fully_ordered ? ENGINE_FULL_ORDER : 0) +
+    write_u8(w, (uint8_t)(engine + (keyspace->order == CLUSTER_ORDER_FULL ? ENGINE_FULL_ORDER : 0) +
                           (zone.size > 0 ? ENGINE_LEADER_ZONE : 0) +
                           (keyspace->has_legacy_numbers ? ENGINE_LEGACY_NUMBERS : 0) +
                           (keyspace->restore_id != 0 ? ENGINE_RESTORE_ID : 0) +
@@ -412,6 +415,8 @@ static void read_more(struct reader *r, struct cluster_keyspace *out_keyspace)
     const unsigned flags = read_u8(r);
     r->failed = r->failed || flags == 0 || (flags & ~MORE_KNOWN) != 0;
     out_keyspace->must_span_zones = (flags & MORE_SPAN_ZONES) != 0;
+    out_keyspace->order =
+        (flags & MORE_SHARD_ORDER) != 0 ? CLUSTER_ORDER_SHARD : CLUSTER_ORDER_PARTIAL;
     if ((flags & MORE_EVICTION) != 0) {
         out_keyspace->eviction = (enum eviction_policy)map_read_choice(r, EVICTION_POLICY_MAX);
     }
@@ -453,8 +458,11 @@ void map_read_keyspace(struct reader *r, struct cluster_keyspace *out_keyspace)
     }
     r->failed = r->failed || engine < 1 || engine > ENGINE_WITH_SIBLINGS + ENGINE_FULL_ORDER;
     engine = r->failed ? 1 : engine;
-    out_keyspace->is_fully_ordered = engine > ENGINE_WITH_SIBLINGS;
-    engine -= out_keyspace->is_fully_ordered ? ENGINE_FULL_ORDER : 0;
+    if (engine > ENGINE_WITH_SIBLINGS) {
+        r->failed = r->failed || out_keyspace->order == CLUSTER_ORDER_SHARD;
+        out_keyspace->order = CLUSTER_ORDER_FULL;
+        engine -= ENGINE_FULL_ORDER;
+    }
     out_keyspace->keeps_siblings = engine == ENGINE_WITH_SIBLINGS;
     out_keyspace->engine =
         out_keyspace->keeps_siblings ? CLUSTER_ENGINE_LEADERLESS : (enum cluster_engine)engine;

@@ -8,10 +8,6 @@
 #include "db/cross_shard/workspace_private.h"
 #include "db/transaction.h"
 
-/* A log entry with an id evicts up to eight old ids (ids_evict.c), which must outpace the ids that
- * it adds. */
-#define IDS_PER_ENTRY 6
-
 struct member_id {
     struct workspace_shard *shard;
     struct member_id *next_asked; /* The next id in the same LOOK_UP_IDS. */

@@ -158,13 +158,16 @@ bool write_set_read(struct bytes in, struct write_set *out_set)
         set.messages = read_sized(&r);
     }
     struct reader changes = reader_of(set.changes);
+    const bool has_commands = set.flags == WRITES_COMMANDS;
+    while (has_commands && !changes.failed && reader_left(&changes) > 0) {
+        (void)read_sized(&changes);
+    }
     while (!changes.failed && reader_left(&changes) > 0) {
         const struct key_change change = key_change_read(&changes);
         changes.failed = changes.failed || !change_is_sound(&change);
     }
-    if (!reader_is_done(&r) || changes.failed ||
-        set.flags > (WRITES_FLUSH | WRITES_SET_HOLD | WRITES_PUBLISH) || !ids_are_sound(set.ids) ||
-        !notifications_are_sound(set.events)) {
+    if (!reader_is_done(&r) || changes.failed || set.flags > WRITES_COMMANDS ||
+        !ids_are_sound(set.ids) || !notifications_are_sound(set.events)) {
         return false;
     }
     *out_set = set;

@@ -70,7 +70,8 @@ enum {
 enum row_detail {
     ROWS_WHOLE,
     ROWS_WITHOUT_VALUES,
-    ROWS_WITH_STRINGS /* Only strings are sent; a chunked string comes in one piece. */
+    ROWS_WITH_STRINGS, /* Only strings are sent; a chunked string comes in one piece. */
+    ROWS_NONE          /* The shard runs the commands itself. Since cluster version 8. */
 };
 
 /* A special value of shard_state.key_count. */
@@ -100,7 +101,12 @@ struct shard_state {
 };
 
 /* The first byte of a write set. */
-enum { WRITES_FLUSH = 1, WRITES_SET_HOLD = 2, WRITES_PUBLISH = 4 };
+enum {
+    WRITES_FLUSH = 1,
+    WRITES_SET_HOLD = 2,
+    WRITES_PUBLISH = 4,
+    WRITES_COMMANDS = 8 /* Alone: `changes` has encoded requests, each with a size u32. */
+};
 
 /* What a transaction does to one key. */
 struct key_change {

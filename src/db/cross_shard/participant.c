@@ -8,6 +8,7 @@
 
 #include "base/err.h"
 #include "base/mark.h"
+#include "db/cross_shard/shard_commands.h"
 #include "db/old_data/convert.h"
 #include "db/types/fields/fields.h"
 
@@ -87,7 +88,8 @@ static int make_all_ready(struct machine *machine, const struct request *lock, b
 {
     int err = Q_OK;
     *out_are_ready = true;
-    if (machine->meta.list_count == 0 && machine->meta.expiring_count == 0) {
+    if ((machine->meta.list_count == 0 && machine->meta.expiring_count == 0) ||
+        row_detail_of(lock) == ROWS_NONE) {
         return Q_OK;
     }
     for (struct reader r = reader_of(lock->args[lock->arg_count - 1]);
@@ -232,6 +234,19 @@ static bool deliveries_are_sound(struct bytes deliveries)
     return !iterator.rest.failed;
 }
 
+/* Applies the writes of a decision or a commit. Commands add their replies to the answer. */
+static int apply_writes(struct machine *machine,
+                        const struct outcome *outcome,
+                        size_t stamp_size,
+                        struct buf *reply)
+{
+    if (outcome->writes.flags == WRITES_COMMANDS) {
+        return shard_commands_apply(machine, outcome->writes.changes, reply);
+    }
+    (void)answer_with(reply, ANSWER_OK, machine->meta.shard_time, stamp_size);
+    return write_set_apply(machine, &outcome->writes, outcome->stamp);
+}
+
 int cross_shard_decide(struct machine *machine, const struct request *request, struct buf *reply)
 {
     struct outcome outcome;
@@ -254,9 +269,39 @@ int cross_shard_decide(struct machine *machine, const struct request *request, s
     lock_owner_set(machine, owner, LOCK_COMMITTED, owner->head.scope);
     restart_recovery(owner);
     lock_owner_store_decision(machine, owner, request->args[2]);
-    (void)answer_with(reply, ANSWER_OK, machine->meta.shard_time, stamp_size);
-    const int err = write_set_apply(machine, &outcome.writes, outcome.stamp);
+    const int err = apply_writes(machine, &outcome, stamp_size, reply);
     return err == Q_OK ? locks_grant(machine) : err;
+}
+
+/* With stamp 0 the group has no lock here, and is decided if its keys are free. a = 1: an earlier
+ * copy may still arrive, so a refusal must be final. b = the group's patience. */
+int cross_shard_decide_commands(struct machine *machine,
+                                const struct request *request,
+                                struct buf *reply)
+{
+    struct outcome outcome;
+    struct layout *layout = &machine->meta.layout;
+    if (!outcome_read(request, &outcome) || !deliveries_are_sound(request->args[2]) ||
+        !machine_has_trees(machine)) {
+        return reply_answer(reply, ANSWER_MALFORMED);
+    }
+    const bool is_repeated = request->a != 0;
+    if (outcome.stamp != 0 || lock_owner_find(machine, outcome.id) != NULL ||
+        (is_repeated && outcome.id.number <= layout->forgotten_to)) {
+        return cross_shard_decide(machine, request, reply);
+    }
+    if (outcome.id.number <= layout->aborted_to) {
+        return answer_aborted(machine, reply);
+    }
+    if (!shard_commands_are_admitted(machine, outcome.writes.changes)) {
+        Q_MARK(GROUP_HOME_LOCKED);
+        raise_to(&layout->aborted_to, is_repeated ? outcome.id.number : 0);
+        return is_repeated ? answer_aborted(machine, reply) : reply_answer(reply, ANSWER_CHANGED);
+    }
+    const struct lock_head head = {
+        .id = outcome.id, .home = machine->group, .round = 1, .patience_ms = (uint32_t)request->b};
+    lock_owner_set(machine, lock_owner_add(machine, &head), LOCK_HELD, LOCK_KEYS);
+    return cross_shard_decide(machine, request, reply);
 }
 
 /* With stamp 0 a COMMIT only releases the locks. A stamp other than the grant's shows that the
@@ -267,15 +312,15 @@ int cross_shard_commit(struct machine *machine, const struct request *request, s
     if (!outcome_read(request, &outcome)) {
         return reply_answer(reply, ANSWER_MALFORMED);
     }
-    (void)reply_answer(reply, ANSWER_OK);
     struct lock_owner *owner = lock_owner_find(machine, outcome.id);
     if (owner == NULL || owner->state == LOCK_COMMITTED) {
-        return Q_OK;
+        return reply_answer(reply, ANSWER_OK);
     }
     const bool is_granted = owner->state == LOCK_HELD && owner->stamp == outcome.stamp;
     owner->staged_id = is_granted ? 0 : owner->staged_id;
     lock_owner_remove(machine, owner);
-    const int err = is_granted ? write_set_apply(machine, &outcome.writes, outcome.stamp) : Q_OK;
+    const int err =
+        is_granted ? apply_writes(machine, &outcome, 0, reply) : reply_answer(reply, ANSWER_OK);
     return err == Q_OK ? locks_grant(machine) : err;
 }
 

@@ -41,7 +41,7 @@ int answer_moved(const struct machine *machine, struct buf *reply);
 bool shard_has_keys(const struct machine *machine, struct bytes keys);
 static inline enum row_detail row_detail_of(const struct request *request)
 {
-    return (uint64_t)request->a <= ROWS_WITH_STRINGS ? (enum row_detail)request->a : ROWS_WHOLE;
+    return (uint64_t)request->a <= ROWS_NONE ? (enum row_detail)request->a : ROWS_WHOLE;
 }
 /* Answers ACQUIRE or READ_KEYS with the rows of the keys in the request's last argument, or of as
  * many of the first keys as fit. */

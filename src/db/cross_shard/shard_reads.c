@@ -237,7 +237,7 @@ int answer_rows(struct machine *machine,
     const size_t first_row = buf_size(reply);
     int err = Q_OK;
     for (struct reader r = reader_of(request->args[request->arg_count - 1]);
-         err == Q_OK && reader_left(&r) > 0;) {
+         detail != ROWS_NONE && err == Q_OK && reader_left(&r) > 0;) {
         const struct bytes key = read_sized(&r);
         const size_t row = buf_size(reply);
         err = append_key(machine, key, detail, reply);

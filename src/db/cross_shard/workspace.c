@@ -344,6 +344,7 @@ bool workspace_load(struct workspace *workspace, struct workspace_shard *shard, 
         workspace_note_time(workspace, shard, 0);
     }
     shard->is_loaded = true;
+    shard->first_missing = workspace->detail != ROWS_NONE ? shard->first_missing : NULL;
     while (shard->first_missing != NULL && reader_left(&r) > 0) {
         if (!load_key(shard->first_missing, &r)) {
             return false;
@@ -371,6 +372,7 @@ void workspace_unload(struct workspace *workspace, struct workspace_shard *shard
     }
     shard->first_missing = shard->keys;
     shard->is_loaded = false;
+    shard->skips_lock = false;
     shard->bytes = 0;
     shard->wanting = NULL;
     workspace->time = 0;

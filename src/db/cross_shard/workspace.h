@@ -22,8 +22,10 @@ struct workspace_shard {
     group_id group;
     struct shard_state state;
     bool is_loaded;                /* `state` is that of a read or a grant that still holds. */
+    bool skips_lock;               /* The home of a group of commands, which needs no ACQUIRE. */
     bool is_uncounted;             /* Input: DBSIZE leaves this shard's keys out. */
     struct buf writes;             /* After a complete run: the shard's write set. */
+    struct bytes oldest_id;        /* Among the request ids of its commands; borrowed. */
     struct workspace_key *wanting; /* List of the keys whose pages the last run has missed. */
 
     /* For the coordinator (node/router/cross_shard/lock_wait.c). */
@@ -45,6 +47,8 @@ struct workspace_shard {
     size_t bytes;
     struct buf listed;      /* The ranges of places whose keys are known: struct place_range. */
     uint64_t listed_due_ms; /* The earliest expiry time among the listed keys; 0 = none. */
+    uint64_t last_id_ms;
+    uint32_t id_rows; /* The rows that the request ids of its commands take. */
     struct buf changes;
     struct buf ids;
     struct buf events;

@@ -67,8 +67,7 @@ static bool command_may_join(void *context, const struct request *command)
 
 bool request_may_join_group(const struct request *request, struct bytes *spare)
 {
-    return takes_no_version(request) &&
-           request_all_commands(request, spare, REQUEST_ARGS_MAX, command_may_join, NULL);
+    return request_all_commands(request, spare, REQUEST_ARGS_MAX, command_may_join, NULL);
 }
 
 bool workspace_next_request(struct workspace *workspace, size_t *at)
@@ -126,6 +125,7 @@ static int execute_member(struct group_run *run, const struct request *request)
     struct shard_meta *meta = &machine->meta;
     machine->entry_hlc = (machine->entry_hlc + 1) | WORKSPACE_PROVISIONAL;
     machine->meter.is_exceeded = false;
+    machine->shares_version = true;
     meta->shard_time += hlc_to_ms(meta->shard_time + 1) == hlc_to_ms(meta->shard_time);
     meta->id_evicted_ms = member_ids_are_admitted(workspace->group) ? 0 : UINT64_MAX;
     evaluation->usage = (struct script_usage){.slice = run->used.slice};

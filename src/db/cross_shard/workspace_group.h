@@ -21,6 +21,7 @@ struct workspace_member {
     struct bytes request; /* Encoded; borrowed. */
     bool follows;         /* Leave this member out if the member before it is left out. */
     bool halts;           /* If this member is refused, also leave out those that follow it. */
+    bool shows_version;   /* Its client may see the version of its write. */
     bool is_withdrawn;    /* May be set at any time: later runs leave the member out. */
 
     /* Outputs. */
@@ -37,7 +38,8 @@ struct workspace_member {
 struct workspace_group {
     struct workspace_member *members; /* Input; owned. */
     size_t member_count;
-    bool must_rerun; /* Output: the last run has expelled a member, so its result is void. */
+    bool sends_commands; /* Input: see shard_commands.h. */
+    bool must_rerun;     /* Output: the last run has expelled a member, so its result is void. */
 
     /* Private. */
     bool needs_checks; /* A member has a request id, or watches an absent key. */

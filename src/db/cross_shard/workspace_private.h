@@ -19,6 +19,10 @@
  * No real timestamp has this bit. */
 #define WORKSPACE_PROVISIONAL ((hlc_time)1 << 62)
 
+/* A log entry with an id evicts up to eight old ids (ids_evict.c), which must outpace the ids that
+ * it adds. */
+#define IDS_PER_ENTRY 6
+
 /* What one run has done with the pages of a collection. */
 struct page_use {
     uint32_t run;
@@ -43,6 +47,10 @@ struct workspace_key {
     size_t page_bytes;  /* Bytes of the loaded pages. */
     size_t fetch_count; /* Number of rounds that have fetched pages of this key. */
     struct page_use use;
+    /* For a group of commands, by the members so far. */
+    uint32_t command_count;
+    bool has_shown_version;
+    bool has_new_entry;
 };
 
 /* A page that is loaded, or that a loaded one refers to. */

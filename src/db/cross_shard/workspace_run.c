@@ -3,6 +3,7 @@
 #include "base/check.h"
 #include "base/err.h"
 #include "db/command.h"
+#include "db/cross_shard/shard_commands.h"
 #include "db/cross_shard/workspace_group.h"
 #include "db/cross_shard/workspace_private.h"
 #include "db/machine/notify.h"
@@ -427,6 +428,9 @@ enum run_result workspace_run(struct workspace *workspace,
                               struct evaluation *evaluation,
                               struct workspace_scratch *scratch)
 {
+    if (workspace->detail == ROWS_NONE) {
+        return workspace_deal_commands(workspace);
+    }
     if (workspace->has_lost_transfers || workspace_is_transferring(workspace)) {
         return workspace->has_lost_transfers ? RUN_IS_STALE : RUN_NEEDS_TRANSFER;
     }

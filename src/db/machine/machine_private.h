@@ -238,6 +238,8 @@ void ids_remember(struct machine *machine,
  * ids_apply_many is ids_apply for such a request (ids_multi_key.c). */
 bool ids_are_many(const struct request *request);
 int ids_apply_many(struct machine *machine, const struct request *request, struct buf *reply);
+/* Runs a command inside an entry that cannot be undone, unless its id is known. Evicts no ids. */
+int ids_apply_once(struct machine *machine, const struct request *request, struct buf *reply);
 /* The reply that is remembered, and returned, for a request id that Q.OUTCOME has withdrawn before
  * its write ran. */
 void ids_reply_withdrawn(struct buf *reply);

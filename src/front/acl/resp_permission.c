@@ -28,7 +28,8 @@ static bool may_run(const struct call *call, const struct user *user)
     return command_set_has(&user->commands, parent, command) || command->id == CMD_Q_TOKEN ||
            command->id == CMD_Q_AFTER || command->id == CMD_Q_WITH ||
            command->id == CMD_Q_IDENTITY || command->id == CMD_CLIENT_MAX_IDLE ||
-           command->id == CMD_CLIENT_ON_ERROR || command->id == CMD_CLIENT_TRAILING_OPTIONS;
+           command->id == CMD_CLIENT_ON_ERROR || command->id == CMD_CLIENT_ORDER ||
+           command->id == CMD_CLIENT_TRAILING_OPTIONS;
 }
 
 /* ---- keyspaces ---- */

@@ -313,27 +313,39 @@ static bool has_its_turn(const struct call *call, enum run run)
            fair_share_admits(share, &resp->place, &resp->replies[run]);
 }
 
+/* Whether the router's lanes order the command: not a task, nor a read of all keys. */
+static bool takes_lane(const struct command *command, bool by_task)
+{
+    return !by_task && (key_spec_has_keys(&op_infos[command->op].keys) ||
+                        op_has(command->op, COMMAND_WRITE | COMMAND_MAY_HAVE_SCRIPT));
+}
+
 /* Returns whether the command must wait for those in flight, because the node would not keep their
  * order. A "run" is a sequence of commands of one kind, such as reads or writes (session.h). */
 static bool is_of_other_run(const struct call *call, enum run run, bool by_task)
 {
     const struct resp_session *resp = call->resp;
+    if (takes_lane(call->command, by_task) != resp->is_in_lanes) {
+        return true;
+    }
     if (run == resp->run && !resp->is_mixed) {
         return by_task && run == RUN_WRITES; /* MOVE and COPY begin with a read of their own. */
     }
     const struct node_context *ctx = resp->session->front->node->ctx;
     return by_task || resp->lane_keyspace == KEYSPACE_NONE ||
-           resp->lane_keyspace !=
-               pipeline_single_lane(call->command->op, node_keyspace(ctx, resp->keyspace));
+           resp->lane_keyspace != pipeline_single_lane(&resp->session->pipeline, call->command->op,
+                                                       node_keyspace(ctx, resp->keyspace));
 }
 
 static void note_in_flight(const struct call *call, enum run run)
 {
     struct resp_session *resp = call->resp;
-    const keyspace_id keyspace = pipeline_single_lane(call->command->op, call->keyspace);
+    const keyspace_id keyspace =
+        pipeline_single_lane(&resp->session->pipeline, call->command->op, call->keyspace);
     const bool is_first = resp->in_flight == 0;
     resp->lane_keyspace = is_first || resp->lane_keyspace == keyspace ? keyspace : KEYSPACE_NONE;
     resp->is_mixed = !is_first && (resp->is_mixed || run != resp->run);
+    resp->is_in_lanes = takes_lane(call->command, false);
     resp->run = run;
 }
 
@@ -504,6 +516,7 @@ Q_NOINLINE static void serve_by_task(struct call *call)
     resp->run = task->runs_alone ? RUN_ALONE : RUN_READS;
     resp->lane_keyspace = KEYSPACE_NONE;
     resp->is_mixed = false;
+    resp->is_in_lanes = false;
     if (task->weight > 0) {
         expect_replies_like(resp, resp->run, task->weight);
     }

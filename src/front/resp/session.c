@@ -62,6 +62,8 @@ void resp_session_reset(struct resp_session *resp)
     resp->trailing = TRAILING_AS_LISTENER;
     resp->session->login.user = NULL;
     pipeline_resume(&resp->session->pipeline, ON_ERROR_CONTINUE);
+    resp->session->pipeline.orders_by_shard =
+        resp->session->listener->mode == LISTENER_REDIS_CLUSTER;
     if (resp->token != NULL) {
         *resp->token = (struct token){0};
     }

@@ -108,9 +108,10 @@ struct resp_session {
     struct client_name library_version;
     struct hash_entry by_id; /* In front->clients. */
 
-    enum run run;  /* The kind of commands in flight. */
-    bool is_mixed; /* Both reads and writes are in flight. */
-    /* The one-shard keyspace of all requests in flight; else KEYSPACE_NONE. */
+    enum run run;     /* The kind of commands in flight. */
+    bool is_mixed;    /* Both reads and writes are in flight. */
+    bool is_in_lanes; /* The router orders the commands in flight with later ones. */
+    /* The keyspace of all requests in flight, if they share a lane; else KEYSPACE_NONE. */
     keyspace_id lane_keyspace;
     size_t in_flight;         /* Requests and tasks that are not answered yet. */
     size_t yielded_count;     /* Tasks that wait to be resumed. */

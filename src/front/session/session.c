@@ -98,6 +98,7 @@ struct session *session_new(struct front *front,
 void session_set_listener(struct session *session, struct front_listener *listener)
 {
     session->listener = listener;
+    session->pipeline.orders_by_shard = listener->mode == LISTENER_REDIS_CLUSTER;
 }
 
 void session_set_socket(struct session *session, const char *local, int fd)
@@ -263,7 +264,7 @@ void session_resume(struct session *session)
 
 bool session_wants_close(const struct session *session)
 {
-    if (session->is_killed) {
+    if (session->is_killed || (session->pipeline.is_stuck && !session_is_busy(session))) {
         return true;
     }
     switch (session->kind) {

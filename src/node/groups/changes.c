@@ -1,8 +1,11 @@
 #include "node/groups/changes.h"
 
 #include "base/check.h"
+#include "base/hash.h"
 #include "base/mark.h"
+#include "base/min_max.h"
 #include "base/os/heap.h"
+#include "db/machine/machine_private.h"
 #include "db/machine/memory/long_entry.h"
 #include "node/context/context.h"
 #include "node/groups/private.h"
@@ -18,6 +21,8 @@
  */
 #define RECORD_HEAD_SIZE 29
 enum { RECORD_GONE = 1, RECORD_ONLY_EVENT = 2 };
+
+#define TIME_COUNT 8192 /* In change_memory.times. */
 
 struct change_block {
     struct list link;       /* In changes->blocks. */
@@ -59,6 +64,7 @@ static void reset_changes(struct change_memory *memory, struct changes *changes,
     changes->first = first;
     changes->last = first - 1;
     changes->flushed = 0;
+    changes->timed_from = 0;
 }
 
 void changes_clear(struct groups *groups, struct changes *changes)
@@ -159,6 +165,10 @@ void changes_note(struct replica *replica, raft_index index)
         change.is_gone = written.is_gone;
         change.key = written.key;
         change.events = is_same_key ? next.events : 0;
+        if (changes->timed_from != 0) {
+            hlc_time *time = &memory->times[hash_bytes(written.key) % TIME_COUNT];
+            *time = max_u64(*time, replica->machine.meta.shard_time);
+        }
         append_change(memory, changes, &change);
         has_next = is_same_key ? notification_read(&notifications, &next) : has_next;
     }
@@ -170,6 +180,7 @@ void changes_note(struct replica *replica, raft_index index)
     }
     if (machine_has_flushed(&replica->machine)) {
         changes->flushed = index;
+        changes->timed_from = 0;
     }
     changes->last = index;
     keep_within_limit(&replica->groups->change_memory);
@@ -319,6 +330,25 @@ bool changes_may_have_touched(const struct replica *replica, struct absent_key *
         }
     }
     return false;
+}
+
+hlc_time changes_last_time(struct replica *replica, struct bytes key)
+{
+    struct changes *changes = &replica->changes;
+    struct change_memory *memory = &replica->groups->change_memory;
+    const struct machine *machine = &replica->machine;
+    const hlc_time now = machine->meta.shard_time;
+    /* A key that has left in one reshard and come back in another has changed elsewhere. */
+    const uint64_t job = migration_job(&machine->ownership);
+    if (changes->timed_from == 0 || changes->timed_job != job) {
+        memory->times = memory->times != NULL ? memory->times : heap_alloc(TIME_COUNT * sizeof now);
+        changes->timed_from = now;
+        changes->timed_job = job;
+    }
+    if (changes->last != machine->meta.applied_index || expiry_is_due(machine, now)) {
+        return now;
+    }
+    return min_u64(now, max_u64(changes->timed_from, memory->times[hash_bytes(key) % TIME_COUNT]));
 }
 
 uint64_t changes_expired_count(const struct groups *groups)

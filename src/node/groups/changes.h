@@ -51,6 +51,9 @@ struct changes {
     raft_index first;   /* All changes of the entries `first` to `last` are remembered. */
     raft_index last;    /* first - 1 if no entry is remembered. */
     raft_index flushed; /* Last entry that removed all keys without listing them; 0 = none. */
+    /* From this shard time on, `change_memory.times` has the changes; 0 = it does not get them. */
+    hlc_time timed_from;
+    uint64_t timed_job; /* The shard's reshard at that time. */
     struct change_source source;
 };
 
@@ -59,6 +62,7 @@ struct change_memory {
     struct list blocks; /* The blocks of all replicas, the oldest first. */
     size_t bytes;
     size_t bytes_max;
+    hlc_time *times; /* Owned: the latest shard time of a change, by hash of the key; or NULL. */
     struct notifications *notifications; /* Owned: raised by the entry being applied. */
 };
 
@@ -84,6 +88,9 @@ struct absent_key {
 /* Whether any of the keys was changed by an applied entry after the key's `since`, or too little is
  * remembered to rule that out. Reorders the keys. */
 bool changes_may_have_touched(const struct replica *replica, struct absent_key *keys, size_t count);
+/* Returns a shard time after which the key has neither changed nor expired. It is too late for keys
+ * whose hashes collide, and for what happened before the first call. */
+hlc_time changes_last_time(struct replica *replica, struct bytes key);
 /* The page that OP_CHANGES asks for. It borrows from `out_events`, which the caller then owns. */
 struct change_page changes_page(const struct changes *changes,
                                 const struct request *asked,

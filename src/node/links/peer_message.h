@@ -103,7 +103,9 @@ enum forward_status {
     FORWARD_TIMED = 7,
     /* request_times.heaviest u32 (a transaction's slowest command), then
      * FORWARD_TIMED and what follows it. */
-    FORWARD_HEAVIEST = 8
+    FORWARD_HEAVIEST = 8,
+    /* The keys of a read have not changed since the time that it names. Another status follows. */
+    FORWARD_UNCHANGED = 9
 };
 
 /* One piece of a snapshot stream; data follows it to the end of the body. */

@@ -81,7 +81,9 @@ void requests_begin_turn(struct router *router)
     requests_dispatch(router);
     struct node_request *held = lanes_next_start(router);
     while (held != NULL) {
-        request_first_try(router, held);
+        if (!cross_shard_lead_group(router, held)) {
+            request_first_try(router, held);
+        }
         requests_dispatch(router);
         held = lanes_next_start(router);
     }

@@ -39,6 +39,11 @@ static void doubt_hint(struct groups *groups, const struct node_request *request
     }
 }
 
+static bool is_held(const struct node_request *request)
+{
+    return request->state == REQUEST_HELD || request->state == REQUEST_ANSWERED;
+}
+
 /* Extends the deadline of a request that a stalled node holds up. Entries of coordinators and
  * reshards get no more time: their senders repeat them, so the copies would pile up at the
  * leader. */
@@ -46,10 +51,9 @@ static bool waits_for_busy_node(struct router *router, struct node_request *requ
 {
     const enum op op = request->request.op;
     /* The earlier commands of its connection may be waiting for any shard. */
-    const bool is_held_up = request->state == REQUEST_HELD
-                                ? stall_holds_up_any_node(router->groups)
-                                : stall_holds_up_group(router->groups, request->group);
-    return !op_has(op, COMMAND_POLLS | COMMAND_LOCKS | COMMAND_UNLOCKS) && op != OP_DECIDE &&
+    const bool is_held_up = is_held(request) ? stall_holds_up_any_node(router->groups)
+                                             : stall_holds_up_group(router->groups, request->group);
+    return !op_has(op, COMMAND_POLLS | COMMAND_LOCKS | COMMAND_UNLOCKS) && !op_decides(op) &&
            op != OP_STAGE_PAGES && !op_takes_keys(op) && is_held_up &&
            request_wait_for_busy_node(router, request) > 0;
 }
@@ -131,7 +135,7 @@ static void expire(struct router *router, struct node_request *request)
         router->leaderless->expire(router->leaderless_shards, request);
         return;
     }
-    if (request->state == REQUEST_HELD && lanes_extend_deadline(router, request)) {
+    if (is_held(request) && lanes_extend_deadline(router, request)) {
         return;
     }
     if (waits_for_busy_node(router, request) || request_wait_for_transfer(router, request) ||
@@ -151,9 +155,7 @@ static void expire(struct router *router, struct node_request *request)
         request_refuse(router, request, ERROR_CLUSTERDOWN, "the node did not answer in time");
     } else if (request->state == REQUEST_HELD &&
                keyspace_is_leaderless(router->ctx, request->request.keyspace)) {
-        request_refuse(router, request, ERROR_TRYAGAIN,
-                       "an earlier command of this connection did not end in time; nothing was "
-                       "done");
+        request_refuse(router, request, ERROR_TRYAGAIN, PIPELINE_LATE_TEXT);
     } else if (request->state == REQUEST_FETCHING) {
         request_refuse(
             router, request, ERROR_TRYAGAIN,

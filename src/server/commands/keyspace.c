@@ -20,8 +20,9 @@
     {"floor", OPTION_CHOICE, false, "", "the weakest level that a request may ask for", 0, 0,      \
      LEVELS},                                                                                      \
     {"order", OPTION_CHOICE, false, "",                                                            \
-     "partial keeps a connection's commands in order per shard (Raft) or per key (leaderless); "   \
-     "full does so across all keys", 0, 0, "partial|full"},                                        \
+     "partial keeps each connection's commands in order, unless it has chosen less; full does so " \
+     "even then; shard keeps them in order only per shard (Raft) or per key (leaderless)",         \
+     0, 0, "partial|full|shard"},                                                                  \
     {"cross-shard", OPTION_CHOICE, false, "",                                                      \
      "refuse: with several shards, keys that are used together must share a hash slot", 0, 0,      \
      "allow|refuse"},                                                                              \

@@ -288,6 +288,10 @@ static int check_description(struct change *change, keyspace_id self)
     if (result == Q_OK) {
         result = check_levels(change);
     }
+    if (result == Q_OK && change->command->keyspace.order == CLUSTER_ORDER_SHARD &&
+        change->map->cluster_version < CLUSTER_VERSION_8) {
+        result = change_refuse(change, "--order shard needs a finalized upgrade");
+    }
     if (result == Q_OK) {
         result = check_eviction(change, self);
     }
@@ -422,7 +426,7 @@ static bool is_same(const struct cluster_keyspace *a, const struct cluster_keysp
            a->engine == b->engine && a->keeps_siblings == b->keeps_siblings &&
            a->placement == b->placement && a->level == b->level && a->floor == b->floor &&
            replication_wanted(a) == replication_wanted(b) && placement_is_same(a, b) &&
-           a->is_fully_ordered == b->is_fully_ordered && a->virtual_nodes == b->virtual_nodes &&
+           a->order == b->order && a->virtual_nodes == b->virtual_nodes &&
            a->value_size_max == b->value_size_max && a->quota == b->quota &&
            a->eviction == b->eviction && a->refuses_cross_shard == b->refuses_cross_shard &&
            memcmp(&a->leader_zone, &b->leader_zone, sizeof a->leader_zone) == 0 &&
@@ -639,7 +643,7 @@ int change_alter(struct change *change)
     keyspace->name = command->keyspace.name;
     keyspace->level = command->keyspace.level;
     keyspace->floor = command->keyspace.floor;
-    keyspace->is_fully_ordered = command->keyspace.is_fully_ordered;
+    keyspace->order = command->keyspace.order;
     keyspace->replication = command->keyspace.replication;
     keyspace->replication_goal = command->keyspace.replication_goal;
     keyspace->value_size_max = command->keyspace.value_size_max;

@@ -231,6 +231,9 @@ static int remember_reply(struct machine *machine,
     const int err = row.fingerprint != 0 && request_takes_version(request)
                         ? key_read_version(machine, request_first_key(request), &row.version)
                         : Q_OK;
+    if (machine->shares_version && row.version != 0) {
+        row.version = 1; /* No condition may take it for the key's present version. */
+    }
     if (err == Q_OK) {
         ids_remember(machine, key, &row, (request->flags & REQUEST_PACK_ID) != 0);
     }
@@ -243,35 +246,46 @@ int ids_remember_reply(struct machine *machine, const struct request *request, s
     return remember_reply(machine, request, &key, reply);
 }
 
-int ids_apply(struct machine *machine, const struct request *request, struct buf *reply)
+/* *out_has_run tells whether the request was new. */
+static int apply_with_id(struct machine *machine,
+                         const struct request *request,
+                         struct buf *reply,
+                         bool *out_has_run)
 {
     const struct id_key key = key_of_request(request);
-    const uint64_t id_ms = key.name.size > 0 ? key.ms : UINT64_MAX; /* A malformed id has no row. */
-    const bool passes_id = (op_infos[request->op].flags & COMMAND_PASSES_ID) != 0;
-    if (passes_id || ids_are_many(request) || request->op == OP_OUTCOME) {
-        const operation_fn apply = passes_id                   ? machine_operate
-                                   : request->op == OP_OUTCOME ? ids_reply_outcome
-                                                               : ids_apply_many;
-        const int err = apply(machine, request, reply);
-        if (err == Q_OK) {
-            ids_evict(machine, id_ms);
-        }
-        return err;
-    }
     bool answered = false;
     int err = look_up_id(machine, request, &key, reply, &answered);
+    *out_has_run = !answered;
     if (err != Q_OK || answered) {
         return err;
     }
     const size_t before = buf_size(reply);
     err = machine_operate(machine, request, reply);
-    if (err != Q_OK) {
-        return err;
-    }
     const struct bytes all = buf_bytes(reply);
-    err = remember_reply(machine, request, &key, bytes_of(all.data + before, all.size - before));
-    if (err == Q_OK) {
-        ids_evict(machine, id_ms);
+    return err != Q_OK ? err
+                       : remember_reply(machine, request, &key,
+                                        bytes_of(all.data + before, all.size - before));
+}
+
+int ids_apply_once(struct machine *machine, const struct request *request, struct buf *reply)
+{
+    bool has_run = false;
+    return ids_are_many(request) ? ids_apply_many(machine, request, reply)
+                                 : apply_with_id(machine, request, reply, &has_run);
+}
+
+int ids_apply(struct machine *machine, const struct request *request, struct buf *reply)
+{
+    bool has_run = true;
+    const int err = op_has(request->op, COMMAND_PASSES_ID)
+                        ? machine_operate(machine, request, reply)
+                    : request->op == OP_OUTCOME ? ids_reply_outcome(machine, request, reply)
+                    : ids_are_many(request)     ? ids_apply_many(machine, request, reply)
+                                                : apply_with_id(machine, request, reply, &has_run);
+    if (err == Q_OK && has_run) {
+        const struct id_key key = id_key_of(0, request->request_id);
+        ids_evict(machine,
+                  key.name.size > 0 ? key.ms : UINT64_MAX); /* A malformed id has no row. */
     }
     return err;
 }

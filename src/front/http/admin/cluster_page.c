@@ -168,7 +168,7 @@ json_t *http_keyspace_json(const struct control *control,
     http_json_set(json, "level", json_string(cluster_level_text(keyspace->level)));
     http_json_set(json, "floor", json_string(cluster_level_text(keyspace->floor)));
     http_json_set_count(json, "value_size_max", keyspace->value_size_max);
-    http_json_set(json, "order", json_string(keyspace->is_fully_ordered ? "full" : "partial"));
+    http_json_set(json, "order", json_string(cluster_order_text(keyspace->order)));
     http_json_set(json, "cross_slot", json_boolean(keyspace->has_cross_slot));
     if (keyspace->is_provisional) {
         http_json_set(json, "provisional", json_true());

@@ -121,8 +121,10 @@ static bool take_order(const json_t *value, void *out)
 {
     struct http_keyspace *keyspace = out;
     keyspace->has_order = true;
-    keyspace->said.is_fully_ordered = is_word(value, "full");
-    return keyspace->said.is_fully_ordered || is_word(value, "partial");
+    keyspace->said.order = is_word(value, "full")    ? CLUSTER_ORDER_FULL
+                           : is_word(value, "shard") ? CLUSTER_ORDER_SHARD
+                                                     : CLUSTER_ORDER_PARTIAL;
+    return is_word(value, cluster_order_text(keyspace->said.order));
 }
 
 static bool take_force(const json_t *value, void *out)
@@ -277,7 +279,7 @@ static const struct http_field fields[] = {
     {"number", "a number from 0 to 9999, or null for none", take_select_number},
     {"engine", "\"raft\" or \"leaderless\"", take_engine},
     {"conflicts", "\"lww\" or \"siblings\"", take_conflicts},
-    {"order", "\"partial\" or \"full\"", take_order},
+    {"order", "\"partial\", \"full\" or \"shard\"", take_order},
     {"cross_shard", "\"allow\" or \"refuse\"", take_cross_shard},
     {"rf", "a number from 1 to 7, or \"all\"", take_replication},
     {"rf_wanted", "a number from 1 to 7", take_goal},
@@ -429,7 +431,7 @@ void http_keyspace_create(const struct http_keyspace *wanted,
     keyspace->name = said->name;
     keyspace->number = wanted->has_number ? said->number : CLUSTER_NUMBER_NONE;
     keyspace->keeps_siblings = said->keeps_siblings;
-    keyspace->is_fully_ordered = said->is_fully_ordered;
+    keyspace->order = said->order;
     keyspace->engine = wanted->has_engine         ? said->engine
                        : keyspace->keeps_siblings ? CLUSTER_ENGINE_LEADERLESS
                                                   : CLUSTER_ENGINE_RAFT;
@@ -481,8 +483,7 @@ void http_keyspace_alter(const struct http_keyspace *wanted,
         wanted->has_conflicts ? said->keeps_siblings : present->keeps_siblings;
     keyspace->virtual_nodes =
         wanted->has_virtual_nodes ? said->virtual_nodes : present->virtual_nodes;
-    keyspace->is_fully_ordered =
-        wanted->has_order ? said->is_fully_ordered : present->is_fully_ordered;
+    keyspace->order = wanted->has_order ? said->order : present->order;
     keyspace->level = wanted->has_level ? said->level : present->level;
     keyspace->floor = wanted->has_floor ? said->floor : present->floor;
     keyspace->value_size_max =

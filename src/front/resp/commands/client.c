@@ -154,6 +154,17 @@ void answer_client_on_error(struct call *call)
     resp_print_ok(call->out);
 }
 
+void answer_client_order(struct call *call)
+{
+    const bool by_shard = bytes_equal_word(call->args[2], "SHARD");
+    if (!by_shard && !bytes_equal_word(call->args[2], "FULL")) {
+        (void)call_syntax_error(call);
+        return;
+    }
+    call->resp->session->pipeline.orders_by_shard = by_shard;
+    resp_print_ok(call->out);
+}
+
 /* OFF and SKIP have no reply themselves. */
 void answer_client_reply(struct call *call)
 {

@@ -337,10 +337,12 @@ static void print_description(struct buf *out,
     } else {
         buf_append_format(out, "replication=%u", (unsigned)keyspace->replication);
     }
-    buf_append_format(out, ",level=%s,floor=%s,value_size_max=%u%s",
+    buf_append_format(out, ",level=%s,floor=%s,value_size_max=%u",
                       cluster_level_text(keyspace->level), cluster_level_text(keyspace->floor),
-                      (unsigned)keyspace->value_size_max,
-                      keyspace->is_fully_ordered ? ",order=full" : "");
+                      (unsigned)keyspace->value_size_max);
+    if (keyspace->order != CLUSTER_ORDER_PARTIAL) {
+        buf_append_format(out, ",order=%s", cluster_order_text(keyspace->order));
+    }
     if (keyspace->eviction != EVICTION_NONE) {
         buf_append_format(out, ",eviction=%s,quota=%" PRIu64 ",live_bytes=%" PRIu64,
                           eviction_policy_name(keyspace->eviction), keyspace->quota,

@@ -37,6 +37,7 @@ struct round {
     uint64_t alone_until_ms;
     bool is_begun;     /* False while waiting for a newer map or for a timestamp. */
     bool is_going_on;  /* advance_round is running, and will handle immediate answers. */
+    bool awaits_turn;  /* It waits for an earlier request of its connection. */
     bool is_streamed;  /* Writes: durable here, and the stream was sent early. */
     bool has_replaced; /* Writes: the key had a value. */
     int64_t answer;    /* The integer reply of an operation on a CRDT value. */
@@ -98,6 +99,13 @@ void round_take_query_answer(struct round *round,
 bool round_find_gap(const struct round *round,
                     const struct leaderless_replica *replica,
                     struct cover_gap *out_gap);
+
+/* Whether the round may take effect now, by its place in its pipeline; it then has the causal token
+ * of the requests before it. If not, *out_is_over tells whether it has ended. */
+bool round_has_turn(struct round *round, bool *out_is_over);
+/* Call it when the round has logged its write. The next round of its pipeline then depends on it.
+ */
+void round_pass_turn(struct round *round);
 
 /* Indexes the round by its write's timestamp, so that peers' receipts (confirmations) can find
  * it. */

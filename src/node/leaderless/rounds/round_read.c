@@ -192,6 +192,25 @@ static void finish_read(struct round *round)
     buf_deinit(&reply);
 }
 
+/* The reads before this one may have shown its client writes that the answers lack. It then runs
+ * again. Returns true if the round has ended. */
+static bool finish_in_turn(struct round *round, const struct holders *holders)
+{
+    const struct node_request *request = round->request;
+    bool is_over = false;
+    struct dot missing;
+    if (!round_has_turn(round, &is_over)) {
+        return is_over;
+    }
+    if (request->order.overlaps &&
+        !token_is_covered(&round->token, request->group, holders, &round->read.seen, &missing)) {
+        round_reroute(round);
+    } else {
+        finish_read(round);
+    }
+    return true;
+}
+
 static void refuse_unsatisfied(struct round *round)
 {
     Q_MARK(LEADERLESS_UNSATISFIED);
@@ -291,7 +310,7 @@ bool round_advance_read(struct round *round)
         return round_advance_scan(round, replica);
     }
     switch (outcome) {
-    case READ_DONE: finish_read(round); return true;
+    case READ_DONE: return finish_in_turn(round, &holders);
     case READ_UNSATISFIED: refuse_unsatisfied(round); return true;
     case READ_UNAVAILABLE:
         Q_MARK(LEADERLESS_READ_LATE);

@@ -106,6 +106,14 @@ static enum written write_once(struct round *round, struct leaderless_replica *r
     return WRITTEN;
 }
 
+static void depend_on_write(struct round *round)
+{
+    token_need(&round->token, round->request->group, round->write.dot);
+    if (round->is_addition) {
+        token_need_merged(&round->token, round->write.dot.hlc);
+    }
+}
+
 /* Runs the checks and the query phase, then logs the write. Returns false if the round has to wait
  * or has ended; *over tells which. */
 static bool begin_write(struct round *round,
@@ -132,7 +140,7 @@ static bool begin_write(struct round *round,
                      "too few replicas have answered in time; nothing was done");
         *over = true;
     }
-    if (past != QUERY_PHASE_DONE) {
+    if (past != QUERY_PHASE_DONE || !round_has_turn(round, over)) {
         return false;
     }
     const enum written written = write_once(round, replica);
@@ -140,6 +148,8 @@ static bool begin_write(struct round *round,
     if (written == WRITTEN) {
         round->is_begun = true;
         round->request->maybe_executed = true; /* The request can no longer be refused. */
+        depend_on_write(round);
+        round_pass_turn(round);
     }
     return written == WRITTEN;
 }
@@ -216,10 +226,7 @@ void round_end_write(struct round *round)
     } else {
         reply_status(&reply, "OK");
     }
-    token_need(&round->token, round->request->group, round->write.dot);
-    if (round->is_addition) {
-        token_need_merged(&round->token, round->write.dot.hlc);
-    }
+    depend_on_write(round);
     round->request->version = round->copy.kind != COPY_NONE ? round->copy.stamp : round->write.dot;
     if (round->record != NULL) {
         hints_offer(round);

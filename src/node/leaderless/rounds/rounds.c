@@ -16,6 +16,7 @@
 #include "node/router/dispatch/dispatch.h"
 #include "node/router/forward/forwarding.h"
 #include "node/router/request/admission.h"
+#include "node/router/request/pipeline_lanes.h"
 #include "node/router/request/requests.h"
 #include "node/router/scan/key_count.h"
 
@@ -79,6 +80,38 @@ void rounds_deinit(struct leaderless_shards *shards)
     shards->rounds = NULL;
 }
 
+/* ---- the order of a pipeline ---- */
+
+bool round_has_turn(struct round *round, bool *out_is_over)
+{
+    const struct node_request *request = round->request;
+    const enum lane_turn turn = lanes_turn_of(request);
+    round->awaits_turn = turn == TURN_WAITS;
+    *out_is_over = turn == TURN_IS_LOST;
+    if (turn == TURN_IS_LOST) {
+        round_reroute(round);
+    } else if (turn == TURN_HAS_COME && request->order.overlaps) {
+        token_merge(&round->token, request->token);
+    }
+    return turn == TURN_HAS_COME;
+}
+
+static void wake_next(const struct round *round)
+{
+    const struct node_request *next = round->request->order.next;
+    if (next != NULL && next->state == REQUEST_COORDINATED && next->round->awaits_turn) {
+        round->shards->rounds->look_at_ms = round->shards->ctx->now_ms;
+    }
+}
+
+void round_pass_turn(struct round *round)
+{
+    if (round->request->order.overlaps) {
+        token_merge(round->request->token, &round->token);
+        wake_next(round);
+    }
+}
+
 /* ---- ending a round ---- */
 
 void round_drop(struct node_request *request)
@@ -87,6 +120,7 @@ void round_drop(struct node_request *request)
     if (round == NULL) {
         return;
     }
+    wake_next(round);
     request->round = NULL;
     round_scan_free(round);
     list_remove(&round->link);
@@ -440,7 +474,10 @@ void rounds_take(struct leaderless_shards *shards,
      * retry delay, so wait for the local one. */
     const bool waits = replica != NULL && successor_is_activating(replica) &&
                        request->only_to == NODE_NONE && !leaderless_shards_are_stalled(shards);
-    const node_id to = waits ? NODE_NONE : leaderless_choose_replica(shards, request);
+    /* Another node must not learn of this connection's earlier writes before they are durable. */
+    const node_id to = waits || request->order.previous != NULL
+                           ? NODE_NONE
+                           : leaderless_choose_replica(shards, request);
     if (to == NODE_NONE || !forward_send(shards->router, request, to)) {
         request_park(shards->router, request);
     }
@@ -450,7 +487,9 @@ void round_expire(struct leaderless_shards *shards, struct node_request *request
 {
     struct round *round = request->round;
     const struct holders holders = leaderless_holders(shards, request->group);
-    if (round->is_begun) {
+    if (round->awaits_turn) {
+        round_refuse(round, ERROR_TRYAGAIN, PIPELINE_LATE_TEXT);
+    } else if (round->is_begun) {
         advance_round(round); /* Core's round has the same deadline, and ends now. */
     } else if (round->token.map_version > holders.map_version) {
         round_refuse(round, ERROR_TRYAGAIN,

@@ -55,7 +55,7 @@ static bool may_decide(const struct replay *replay,
                        const struct replay_shard *home,
                        const struct request *decide)
 {
-    if (writer_of_outcome(home, decide) == NULL) {
+    if (decide->op == OP_DECIDE && writer_of_outcome(home, decide) == NULL) {
         return true;
     }
     struct delivery_iterator iterator = delivery_iterator_of(decide->args[2]);
@@ -243,12 +243,12 @@ bool replay_may_apply(const struct replay *replay,
     const bool moves_slots = op == OP_HAND_OVER || op_takes_keys(op);
     struct request request;
     if (entry->kind != RAFT_ENTRY_COMMAND ||
-        (!moves_slots && op != OP_DECIDE && op != OP_COMMIT && op != OP_FORGET) ||
+        (!moves_slots && !op_decides(op) && op != OP_COMMIT && op != OP_FORGET) ||
         request_decode(entry->payload, &request, replay->shared.args) != Q_OK) {
         return true;
     }
     return moves_slots       ? may_move_slots(replay, shard, &request)
-           : op == OP_DECIDE ? may_decide(replay, shard, &request)
+           : op_decides(op)  ? may_decide(replay, shard, &request)
            : op == OP_COMMIT ? may_commit(replay, shard, &request)
                              : may_forget(replay, shard, &request);
 }

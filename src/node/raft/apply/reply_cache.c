@@ -3,6 +3,7 @@
 #include "base/min_max.h"
 #include "base/os/heap.h"
 #include "core/cluster/slot.h"
+#include "db/cross_shard/shard_commands.h"
 #include "db/reply_outcome.h"
 #include "node/context/context.h"
 #include "node/raft/private.h"
@@ -118,6 +119,27 @@ static struct reply_block *block_for(struct replica *replica, size_t size)
     return block;
 }
 
+/* The replies of a group's commands are kept under its attempt, whoever has delivered them. No
+ * write's own sequence number has the top bit. */
+static struct request_origin origin_of_attempt(struct attempt_id attempt)
+{
+    return (struct request_origin){attempt.process, attempt.number | UINT64_C(1) << 63};
+}
+
+static struct request_origin origin_of_entry(const struct replica *replica,
+                                             struct bytes payload,
+                                             struct bytes reply)
+{
+    const enum op op = request_peek_op(payload);
+    struct request request;
+    struct attempt_id attempt;
+    const bool has_commands = (op == OP_COMMIT || op == OP_DECIDE_COMMANDS) &&
+                              answer_has_replies(reply) &&
+                              request_decode(payload, &request, replica->ctx->args) == Q_OK &&
+                              request_has_commands(&request, &attempt);
+    return has_commands ? origin_of_attempt(attempt) : request_origin_of(payload);
+}
+
 void reply_cache_note(struct replica *replica,
                       raft_index index,
                       const struct raft_entry *entry,
@@ -134,7 +156,7 @@ void reply_cache_note(struct replica *replica,
         return;
     }
     const struct record record = {
-        .origin = request_origin_of(entry->payload),
+        .origin = origin_of_entry(replica, entry->payload, reply),
         .version = entry->hlc,
         .reply_size = reply.size <= OUTCOME_REPLY_MAX ? (uint32_t)reply.size : 0,
     };
@@ -217,6 +239,20 @@ void reply_cache_find(const struct replica *replica,
                       size_t count)
 {
     search_cache(&replica->reply_cache, is_current(replica), process, questions, count);
+}
+
+struct bytes reply_cache_complete(const struct replica *replica,
+                                  const struct request *request,
+                                  struct bytes reply)
+{
+    struct attempt_id attempt;
+    if (!request_has_commands(request, &attempt) || answer_has_replies(reply)) {
+        return reply;
+    }
+    const struct request_origin origin = origin_of_attempt(attempt);
+    struct reply_lookup first = {.sequence = origin.sequence};
+    reply_cache_find(replica, origin.process, &first, 1);
+    return first.kind == OUTCOME_APPLIED ? first.reply : reply;
 }
 
 static bool is_sound(const struct replica *replica)

@@ -18,6 +18,7 @@
 #include "node/parts.h"
 
 struct replica;
+struct request;
 
 /* Above this total, the replicas of a node that hold more than an equal share drop replies. */
 #define REPLY_CACHE_BYTES_MAX ((size_t)8 * 1024 * 1024)
@@ -61,6 +62,11 @@ void reply_cache_find(const struct replica *replica,
                       uint64_t process,
                       struct reply_lookup *questions,
                       size_t count);
+/* Returns the reply for a request whose entry has given `reply`. If that entry has repeated the
+ * commands of a group, it is the reply of the entry that ran them, unless that is forgotten. */
+struct bytes reply_cache_complete(const struct replica *replica,
+                                  const struct request *request,
+                                  struct bytes reply);
 /* Like reply_cache_find, but uses the cache of any replica of the group that this node has or had.
  * Such a cache may end before a question's `resolved`. If the write is absent from it, `resolved`
  * is lowered to the timestamp up to which the write is known to be absent. */

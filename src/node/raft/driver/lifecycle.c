@@ -129,6 +129,7 @@ void groups_free(struct groups *groups)
     long_entry_free(groups->long_entry);
     payload_unref(groups->long_entry_payload);
     notifications_free(groups->change_memory.notifications);
+    heap_free(groups->change_memory.times);
     heap_free(groups->replicas);
     heap_free(groups->routes);
     heap_free(groups->trace);

@@ -15,6 +15,7 @@
 #include "node/router/cross_shard/grouping.h"
 #include "node/router/cross_shard/lock_recovery.h"
 #include "node/router/cross_shard/pause.h"
+#include "node/router/cross_shard/pipeline_groups.h"
 #include "node/router/key_stats/key_stats.h"
 #include "node/router/request/moved_keys.h"
 #include "node/router/request/origin.h"
@@ -24,10 +25,6 @@
 #include "node/router/scripts/long_scripts.h"
 #include "node/router/scripts/scripting.h"
 #include "node/router/write/quota.h"
-
-/* Limit on the single-shard writes that a commit group includes between two transactions of a
- * pipeline. */
-#define PIPELINE_GAP_MAX 16
 
 struct cross_shard {
     struct router *router;
@@ -475,7 +472,7 @@ static void transaction_done(void *owner, const struct transaction_end *end)
     const enum error_code code = reply_error_code(reply);
     quota_note_error(router, request->request.keyspace, code);
     request_body_release(request);
-    lanes_end_transaction(router, request, error_outcome(code));
+    lanes_end_transaction(router, request, error_outcome(code), end->attempt);
     request_answer(request, code, reply);
     buf_deinit(&error);
 }
@@ -516,20 +513,10 @@ static struct member_order order_of(const struct node_context *ctx, struct node_
                   .owner = request},
         .decoded = &request->request,
         .renewal_ms = request->timeout_ms == 0 ? ctx->options.request_timeout_ms : 0,
+        .kind = request->order.group,
+        .shows_version = request_shows_version(request),
         .has_undeclared_keys = request->turned_away > 0,
         .halts = request->pipeline != NULL && request->pipeline->on_error != ON_ERROR_CONTINUE};
-}
-
-/* Whether the request may join a commit group (grouping.h). One with a short timeout may not,
- * because it would cut the time of the other members. Nor may one whose client sees the version of
- * its write, as with HTTP. */
-static bool may_be_member(const struct node_context *ctx, const struct node_request *request)
-{
-    const struct pipeline *pipeline = request->pipeline;
-    const bool shows_version =
-        pipeline == NULL || pipeline->shows_versions || pipeline->keeps_writes;
-    return !request->is_part && !(shows_version && request_takes_version(&request->request)) &&
-           (request->timeout_ms == 0 || request->timeout_ms >= ctx->options.request_timeout_ms / 2);
 }
 
 static void cancel_transaction(struct router *router, struct node_request *request)
@@ -567,8 +554,9 @@ void cross_shard_take(struct cross_shard *cross_shard, struct node_request *requ
         return;
     }
     struct member_order order = order_of(router->ctx, request);
-    struct member *member =
-        may_be_member(router->ctx, request) ? grouping_begin(cross_shard->grouping, &order) : NULL;
+    struct member *member = request_may_be_member(router->ctx, request, request->order.group)
+                                ? grouping_begin(cross_shard->grouping, &order)
+                                : NULL;
     if (member == NULL) {
         coordinator_begin(cross_shard->coordinator, &order.order);
     }
@@ -596,17 +584,19 @@ Q_NOINLINE void cross_shard_route(struct router *router, struct node_request *re
 
 /* ---- pipelines ---- */
 
-/* Whether a transaction follows soon in the pipeline. A write to one shard is cheaper outside a
- * commit group, unless it stands between two transactions. A script behind a transaction is likely
- * to cross shards too. */
-static bool leads_to_transaction(const struct node_request *request)
+bool cross_shard_lead_group(struct router *router, struct node_request *request)
 {
-    for (size_t i = 0; i <= PIPELINE_GAP_MAX && request != NULL; i++) {
-        if (request->group == GROUP_SEVERAL || request->request.op == OP_SCRIPT) {
-            return true;
-        }
-        request = request_is_write(request) ? lanes_successor(request) : NULL;
+    const struct node_context *ctx = router->ctx;
+    if (request->order.previous != NULL || request->order.next == NULL) {
+        return false;
     }
+    request->order.group = pipeline_group_plan(ctx, request);
+    if (request->order.group != PIPELINE_NO_GROUP && cross_shard_can_take(ctx, request) &&
+        !router->cross_shard->is_stopping && !is_full(router->cross_shard)) {
+        cross_shard_take(router->cross_shard, request);
+        return true;
+    }
+    request->order.group = PIPELINE_NO_GROUP;
     return false;
 }
 
@@ -616,12 +606,12 @@ static bool peek_follower(void *context, void *owner, struct member_order *out_n
     const struct node_context *ctx = router->ctx;
     const struct node_request *request = owner;
     struct node_request *next = lanes_successor(request);
-    if (next == NULL || next->order.starts_alone ||
-        next->request.keyspace != request->request.keyspace || !leads_to_transaction(next) ||
-        !may_be_member(ctx, next) || !cross_shard_can_take(ctx, next) ||
-        is_full(router->cross_shard) || !request_is_well_formed(&next->request, ctx->args)) {
+    if (next == NULL || !pipeline_group_takes(ctx, request, next) ||
+        !cross_shard_can_take(ctx, next) || is_full(router->cross_shard) ||
+        !request_is_well_formed(&next->request, ctx->args)) {
         return false;
     }
+    next->order.group = request->order.group;
     *out_next = order_of(ctx, next);
     return true;
 }

@@ -28,6 +28,9 @@ bool cross_shard_can_take(const struct node_context *ctx, const struct node_requ
 /* Runs the request as a transaction. The request is in no list but the router's `deadlines`, and
  * keeps its place in its pipeline. */
 void cross_shard_take(struct cross_shard *cross_shard, struct node_request *request);
+/* Starts a request that its lane has released as a group with those behind it. Returns false,
+ * having done nothing, if that would not pay. */
+bool cross_shard_lead_group(struct router *router, struct node_request *request);
 /* Routes a request of GROUP_SEVERAL. */
 void cross_shard_route(struct router *router, struct node_request *request);
 

@@ -5,6 +5,7 @@
  * coordinator. A *transfer* moves a large collection between shards, in parts.
  */
 #include "base/min_max.h"
+#include "db/cross_shard/shard_commands.h"
 #include "db/cross_shard/workspace_group.h"
 #include "node/router/cross_shard/coordination.h"
 
@@ -472,6 +473,18 @@ static struct bytes outcome_head(const struct coordination *transaction, hlc_tim
     return buf_bytes(head);
 }
 
+static bool sends_commands(const struct coordination *transaction)
+{
+    return transaction->workspace.detail == ROWS_NONE;
+}
+
+/* An entry evicts old request ids only if it carries one, which must be the oldest that it adds. */
+static struct bytes id_for(const struct coordination *transaction,
+                           const struct workspace_shard *shard)
+{
+    return sends_commands(transaction) ? shard->oldest_id : buf_bytes(&transaction->request_id);
+}
+
 static void decision_answered(void *owner, void *shard, const struct call_result *result)
 {
     struct coordination *transaction = owner;
@@ -479,12 +492,17 @@ static void decision_answered(void *owner, void *shard, const struct call_result
     const bool is_aborted =
         is_answered && (result->answer == ANSWER_ABORTED || result->answer == ANSWER_MALFORMED);
     const bool is_refused = !is_answered && result->outcome != CALL_IN_DOUBT;
-    if (is_aborted || (is_refused && !transaction->has_lost_answer)) {
+    if (is_answered && result->answer == ANSWER_CHANGED) {
+        workspace_unload(&transaction->workspace, shard); /* The home must be locked after all. */
+        transaction->may_be_decided = false;
+    } else if (is_aborted || (is_refused && !transaction->has_lost_answer)) {
         take_setback(transaction, shard, result);
         transaction->may_be_decided = false;
     } else if (!is_ok(result)) {
         transaction->has_lost_answer = true;
         conclude_call(transaction, is_answered ? VERDICT_FAIL : VERDICT_WAIT);
+    } else if (sends_commands(transaction)) {
+        workspace_take_replies(&transaction->workspace, shard, result->rest);
     } else if (result->rest.size > 0) {
         struct reader r = reader_of(result->rest);
         transaction->decided_at = read_u64(&r);
@@ -508,8 +526,10 @@ void call_to_decide(struct coordination *transaction)
                                  buf_bytes(&home->writes), buf_bytes(deliveries)};
     transaction->may_be_decided = true;
     send(transaction, home,
-         &(struct request){.op = OP_DECIDE,
-                           .request_id = buf_bytes(&transaction->request_id),
+         &(struct request){.op = sends_commands(transaction) ? OP_DECIDE_COMMANDS : OP_DECIDE,
+                           .a = home->skips_lock && transaction->has_lost_answer,
+                           .b = home->skips_lock ? transaction->head.patience_ms : 0,
+                           .request_id = id_for(transaction, home),
                            .args = args,
                            .arg_count = 3},
          decision_answered);
@@ -519,6 +539,9 @@ static void commit_answered(void *owner, void *shard, const struct call_result *
 {
     struct coordination *transaction = owner;
     if (is_ok(result)) {
+        if (sends_commands(transaction)) {
+            workspace_take_replies(&transaction->workspace, shard, result->rest);
+        }
         workspace_unload(&transaction->workspace, shard);
     } else {
         conclude_call(transaction, VERDICT_WAIT);
@@ -534,7 +557,7 @@ void call_to_commit(struct coordination *transaction, struct workspace_shard *sh
          &(struct request){.op = OP_COMMIT,
                            .a = (int64_t)transaction->decided_at,
                            .b = transaction->decided_at != 0 ? transaction->head.home : 0,
-                           .request_id = buf_bytes(&transaction->request_id),
+                           .request_id = id_for(transaction, shard),
                            .args = args,
                            .arg_count = 2},
          commit_answered);

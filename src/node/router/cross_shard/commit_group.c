@@ -109,7 +109,13 @@ static void answer_member(struct commit_group *group,
     struct cross_shard_stats *stats = &group->grouping->stats;
     const struct transaction_order order = member->order;
     if (group->count > 1 && end.outcome == TRANSACTION_DONE) {
-        const struct workspace_member *result = &group->shared.members[member->index];
+        struct workspace_member *result = &group->shared.members[member->index];
+        if (buf_size(&result->reply) == 0) {
+            reply_error(&result->reply, "OUTCOMEUNKNOWN",
+                        "- the write takes effect, but its shard has not given its reply");
+            end.outcome = TRANSACTION_IN_DOUBT;
+            end.attempt = (struct attempt_id){0};
+        }
         end.reply = buf_bytes(&result->reply);
         end.home = result->shard;
         end.version = result->version;
@@ -347,7 +353,9 @@ static void fill_group(struct commit_group *group)
 {
     struct list *waiting = &group->queue->waiting;
     while (!list_is_empty(waiting) && has_room(group, 0) &&
-           member_at(waiting->next)->group_max > group->count) {
+           member_at(waiting->next)->group_max > group->count &&
+           (group->count == 0 || member_at(waiting->next)->sends_commands ==
+                                     member_at(group->members.next)->sends_commands)) {
         add_member(group, member_at(waiting->next), &group->members);
     }
     struct list *link = group->members.next;
@@ -368,9 +376,12 @@ static void share_workspace(struct commit_group *group, struct token *token)
         struct member *member = member_at(link);
         const struct token *own = member->order.token;
         member->index = (uint32_t)shared->member_count++;
-        shared->members[member->index] = (struct workspace_member){.request = member->order.request,
-                                                                   .follows = is_follower(member),
-                                                                   .halts = member->halts};
+        shared->sends_commands = member->sends_commands;
+        shared->members[member->index] =
+            (struct workspace_member){.request = member->order.request,
+                                      .follows = is_follower(member),
+                                      .shows_version = member->shows_version,
+                                      .halts = member->halts};
         if (own != NULL && (own->is_bound || own->seen != 0)) {
             token_merge(token, own);
             token->is_bound |= own->is_bound;

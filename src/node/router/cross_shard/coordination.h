@@ -92,9 +92,10 @@ struct coordinator {
     size_t bytes;     /* Bytes of all requests. */
     size_t row_bytes; /* Bytes of all workspaces. */
     uint64_t last_number;
-    struct buf finished;   /* Decisions to be forgotten: struct finished. */
-    uint64_t forget_at_ms; /* When to send `finished`; UINT64_MAX = it is empty. */
-    struct buf head;       /* Scratch for the arguments of a call. */
+    uint64_t contended_until_ms; /* Until then, groups of commands lock their homes. */
+    struct buf finished;         /* Decisions to be forgotten: struct finished. */
+    uint64_t forget_at_ms;       /* When to send `finished`; UINT64_MAX = it is empty. */
+    struct buf head;             /* Scratch for the arguments of a call. */
     struct buf body;
     struct cross_shard_stats stats;
     struct key_uses uses;

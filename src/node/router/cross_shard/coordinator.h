@@ -45,6 +45,7 @@ struct transaction_end {
     enum transaction_outcome outcome;
     struct bytes reply;        /* Borrowed. */
     const struct token *token; /* The causal token; NULL if the transaction_order had none. */
+    struct attempt_id attempt;
     group_id home;
     group_id decided_in; /* With decided_at: as in struct node_request. */
     hlc_time decided_at;

@@ -8,7 +8,8 @@ static void check_decision(const struct coordination *transaction)
     const enum phase phase = transaction->phase;
     const bool has_sent_decide = phase == PHASE_IN_DOUBT || phase == PHASE_COMMITTING;
     if (phase == PHASE_DECIDING) {
-        Q_CHECK(transaction->may_be_decided || transaction->verdict != VERDICT_GO_ON);
+        Q_CHECK(transaction->may_be_decided || transaction->verdict != VERDICT_GO_ON ||
+                !transaction->workspace.shards[0]->is_loaded);
     } else {
         Q_CHECK(transaction->may_be_decided == has_sent_decide);
     }
@@ -16,9 +17,10 @@ static void check_decision(const struct coordination *transaction)
         return;
     }
     const struct workspace *workspace = &transaction->workspace;
-    Q_CHECK(transaction->may_hold_locks && workspace->long_script == NULL);
+    Q_CHECK((transaction->may_hold_locks || workspace->shards[0]->skips_lock) &&
+            workspace->long_script == NULL);
     for (size_t i = 0; i < workspace->shard_count; i++) {
-        Q_CHECK(workspace->shards[i]->state.stamp != 0);
+        Q_CHECK(workspace->shards[i]->state.stamp != 0 || workspace->shards[i]->skips_lock);
         Q_CHECK(phase == PHASE_COMMITTING || workspace->shards[i]->is_loaded);
     }
 }

@@ -5,8 +5,6 @@
 #include "db/transaction.h"
 #include "node/router/cross_shard/grouping_private.h"
 
-/* A larger request gains little from a group. */
-#define MEMBER_SIZE_MAX ((size_t)128 * 1024)
 #define MEMBER_KEYS_MAX 256
 
 /* A key that members of one queue name. Keys with the same hash count as one. */
@@ -42,7 +40,7 @@ static bool survey_key(void *context, struct bytes key)
     struct key_survey *survey = context;
     const struct cross_shard_host *host = survey->host;
     survey->shards |= shard_set_of(host->locate(host->context, survey->order->order.keyspace, key));
-    return add_hash(survey, key);
+    return survey->order->kind != PIPELINE_NO_GROUP || add_hash(survey, key);
 }
 
 static bool survey_command(void *context, const struct request *command)
@@ -64,13 +62,16 @@ struct member *member_new(struct grouping *grouping, const struct member_order *
                                 .seed = host->process(host->context) + order->order.keyspace,
                                 .hashes = hashes};
     if (request.size > MEMBER_SIZE_MAX || order->order.stamped != NULL ||
-        !request_may_join_group(order->decoded, host->args) ||
+        (order->kind != PIPELINE_COMMANDS && !request_may_join_group(order->decoded, host->args)) ||
         !request_all_keys(order->decoded, host->args, REQUEST_ARGS_MAX, survey_key, &survey)) {
         return NULL;
     }
     const uint32_t named_count = survey.count;
-    if (!request_all_commands(order->decoded, host->args, REQUEST_ARGS_MAX, survey_command,
-                              &survey)) {
+    if (order->kind != PIPELINE_NO_GROUP) {
+        /* The keys of its followers are unknown, so pipelines meet under the name of their kind. */
+        survey.writes = add_hash(&survey, bytes_of(&order->kind, sizeof order->kind));
+    } else if (!request_all_commands(order->decoded, host->args, REQUEST_ARGS_MAX, survey_command,
+                                     &survey)) {
         return NULL;
     }
     const uint32_t key_count = survey.writes ? survey.count : 0;
@@ -82,6 +83,8 @@ struct member *member_new(struct grouping *grouping, const struct member_order *
                               .shards = survey.shards,
                               .size = size,
                               .renewal_ms = order->renewal_ms,
+                              .sends_commands = order->kind == PIPELINE_COMMANDS,
+                              .shows_version = order->shows_version,
                               .halts = order->halts,
                               .group_max = GROUP_MEMBERS_MAX,
                               .key_count = key_count,

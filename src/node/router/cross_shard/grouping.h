@@ -9,6 +9,11 @@
 #define Q_NODE_ROUTER_CROSS_SHARD_GROUPING_H
 
 #include "node/router/cross_shard/coordinator.h"
+#include "node/router/request/pipeline.h"
+
+/* A larger request gains little from a group. */
+#define MEMBER_SIZE_MAX   ((size_t)128 * 1024)
+#define GROUP_MEMBERS_MAX 512
 
 struct grouping;
 struct member;
@@ -19,6 +24,8 @@ struct member_order {
     /* The timeout that the member gets anew while the groups before it commit; 0 = its deadline is
      * fixed. */
     uint32_t renewal_ms;
+    enum pipeline_group kind; /* The members of one kind and keyspace share a queue. */
+    bool shows_version;       /* As in struct workspace_member. */
     bool has_undeclared_keys; /* Calls of the same script count as conflicting. */
     bool halts;               /* A refusal may halt the member's pipeline. */
 };

@@ -6,8 +6,6 @@
 #include "db/cross_shard/workspace_group.h"
 #include "node/router/cross_shard/grouping.h"
 
-#define GROUP_MEMBERS_MAX 512
-
 /* A set of shards, each as the bit of its id modulo 64. */
 typedef uint64_t shard_set;
 
@@ -30,7 +28,10 @@ struct member {
     uint32_t key_count; /* 0 = it waits for no other member. */
     /* Number of real keys at the start of `keys`; the rest stand for scripts. */
     uint32_t named_count;
-    bool halts; /* As in its member_order. */
+    /* As in its member_order. */
+    bool sends_commands;
+    bool shows_version;
+    bool halts;
     struct member_key keys[];
 };
 

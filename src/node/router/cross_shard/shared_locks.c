@@ -28,8 +28,9 @@ void shared_locks_begin(struct shared_keys *shared, const struct workspace *work
 {
     buf_clear(&shared->keys);
     /* MSET and DEL look at no values, and write all their keys. */
-    const bool may_only_read =
-        !workspace->has_all_shards && workspace->detail != ROWS_WITHOUT_VALUES;
+    const bool may_only_read = !workspace->has_all_shards &&
+                               workspace->detail != ROWS_WITHOUT_VALUES &&
+                               workspace->detail != ROWS_NONE;
     shared->mode = workspace->is_read_only ? SHARES_ALL
                    : may_only_read         ? SHARES_PREDICTED
                                            : SHARES_NOTHING;

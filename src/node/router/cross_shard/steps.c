@@ -7,6 +7,8 @@
  */
 #include "base/check.h"
 #include "base/min_max.h"
+#include "db/cross_shard/shard_commands.h"
+#include "db/cross_shard/workspace_group.h"
 #include "db/keys/slot_set.h"
 #include "node/router/cross_shard/coordination.h"
 
@@ -14,6 +16,9 @@
 #define PAUSE_MS_MAX 50
 /* Delay before a DECIDE or a COMMIT is repeated. */
 #define REPEAT_MS 10
+/* After a group of commands has waited for a lock outside its home, later ones lock their homes at
+ * once for this long. */
+#define CONTENDED_MS 100
 /* After this many rounds that found new keys, a timeout is attributed to them. */
 #define KEY_ROUNDS_MANY 16
 /* Waiting for memory extends a deadline as far as a script may, and by at least this much. This
@@ -146,7 +151,8 @@ void coordination_stop(struct coordination *transaction)
 {
     const bool is_committed =
         transaction->phase == PHASE_COMMITTING ||
-        (transaction->phase == PHASE_DECIDING && transaction->verdict == VERDICT_GO_ON);
+        (transaction->phase == PHASE_DECIDING && transaction->may_be_decided &&
+         transaction->verdict == VERDICT_GO_ON);
     if (is_committed) {
         end_transaction(transaction, TRANSACTION_DONE);
     } else if (transaction->may_be_decided) {
@@ -178,7 +184,7 @@ static void ask_for_rows(struct coordination *transaction, bool asks_all)
     for (size_t i = 0; i < workspace->shard_count; i++) {
         struct workspace_shard *shard = workspace->shards[i];
         if (probes ? shard->group == transaction->unreached
-                   : asks_all || workspace_needs_rows(shard)) {
+                   : (asks_all && !shard->skips_lock) || workspace_needs_rows(shard)) {
             call_for_rows(transaction, shard);
         }
     }
@@ -226,7 +232,11 @@ static void begin_attempt(struct coordination *transaction)
                                     .locate = locate,
                                     .context = transaction,
                                     .seed = transaction->head.age ^ host->process(host->context)};
-    if (!is_pause(transaction)) {
+    if (workspace->group != NULL && workspace->group->sends_commands) {
+        workspace_init_commands(workspace,
+                                transaction->attempt_count > 0 ||
+                                    now_ms_of(transaction) < coordinator->contended_until_ms);
+    } else if (!is_pause(transaction)) {
         workspace_init(workspace);
     }
     if (transaction->head.scope != LOCK_KEYS) {
@@ -526,6 +536,17 @@ static void advance_transaction(struct coordination *transaction)
     }
 }
 
+/* With hot keys in several shards, a home without a lock would seldom find its keys free. */
+static void note_contention(const struct coordination *transaction)
+{
+    const struct workspace *workspace = &transaction->workspace;
+    for (size_t i = 1; workspace->detail == ROWS_NONE && i < workspace->shard_count; i++) {
+        if (!workspace->shards[i]->is_loaded) {
+            transaction->coordinator->contended_until_ms = now_ms_of(transaction) + CONTENDED_MS;
+        }
+    }
+}
+
 static void await_grants(struct coordination *transaction, enum verdict verdict)
 {
     if (verdict > VERDICT_WAIT) {
@@ -535,6 +556,7 @@ static void await_grants(struct coordination *transaction, enum verdict verdict)
     transaction->unreached = 0;
     if (verdict == VERDICT_WAIT) {
         transaction->key_rounds /= 2;
+        note_contention(transaction);
         transaction->coordinator->stats.waits += crosses_shards(transaction);
     }
     if (queue_advance(transaction)) {
@@ -595,7 +617,8 @@ static void commit_transaction(struct coordination *transaction)
         coordination_wait(transaction, PHASE_COMMITTING, 0);
         return;
     }
-    if (is_delivered) {
+    /* Without a lock, only the decision's row stops a late copy of the DECIDE_COMMANDS. */
+    if (is_delivered && !(transaction->has_lost_answer && workspace->shards[0]->skips_lock)) {
         coordination_forget(transaction);
     }
     end_transaction(transaction, TRANSACTION_DONE);

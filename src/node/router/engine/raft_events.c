@@ -4,6 +4,7 @@
 #include "base/mark.h"
 #include "node/context/context.h"
 #include "node/groups/groups.h"
+#include "node/raft/apply/reply_cache.h"
 #include "node/router/cross_shard/adapter.h"
 #include "node/router/engine/raft_engine.h"
 #include "node/router/forward/forwarding.h"
@@ -96,9 +97,12 @@ void requests_deliver(struct router *router, struct replica *replica)
         } else {
             const struct bytes all = replica_batch_replies(replica);
             Q_CHECK(request->completing.reply_start + request->completing.reply_size <= all.size);
+            const struct bytes reply = bytes_of(all.data + request->completing.reply_start,
+                                                request->completing.reply_size);
             request_finish(router, request,
-                           bytes_of(all.data + request->completing.reply_start,
-                                    request->completing.reply_size));
+                           op_has(request->request.op, COMMAND_PASSES_ID)
+                               ? reply_cache_complete(replica, &request->request, reply)
+                               : reply);
         }
         link = list_first(&replica->requests->completing);
     }

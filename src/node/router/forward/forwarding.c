@@ -51,7 +51,7 @@
 #define HOPS_MAX 2
 
 /* The size of the fields before the request in a FORWARD_ORDERED. */
-#define FORWARD_HEAD_MAX 35
+#define FORWARD_HEAD_MAX 41
 
 /* A larger write that the leader would reject for lack of a term is sent without its body. */
 #define TERM_QUERY_BODY_MAX 256
@@ -67,6 +67,9 @@
 #define SKIP_IS_ALLOWED    (UINT64_C(1) << 63)
 #define SKIP_FOLLOWS_DOUBT (UINT64_C(1) << 62) /* See write_follows_doubt. */
 #define SKIP_CONFIRMS_TERM (UINT64_C(1) << 61) /* The sender's replica follows in that term. */
+
+/* A flag in a read's predecessor: its `unchanged_since` follows the stream number, as a u64. */
+#define READ_HAS_SINCE (UINT64_C(1) << 60)
 
 static enum forward_status done_status(const struct remote_request *remote)
 {
@@ -168,12 +171,17 @@ static void write_order(struct router *router,
     request->order.is_chainable = request->order.term != 0;
     write_u64(w, is_write ? request->order.term
                           : term_as_follower(router->groups, request->group, to));
-    write_u64(w, previous != NULL ? previous->id : skip_flags(router, request, to));
+    const bool has_since = request->order.unchanged_since != 0;
+    write_u64(w, (previous != NULL ? previous->id : skip_flags(router, request, to)) |
+                     (has_since ? READ_HAS_SINCE : 0));
     const uint64_t stream = (request->pipeline->id * 7 + request->group) % FORWARD_STREAMS;
     const bool has_reads = is_write && attached_reads_add(router, request);
     const bool has_waited = is_write && request->of_forward.sent_ms != 0;
     write_u8(w, (uint8_t)(stream | (has_reads ? STREAM_HAS_READS : 0) |
                           (has_waited ? STREAM_HAS_WAITED : 0)));
+    if (has_since) {
+        write_u64(w, request->order.unchanged_since);
+    }
     if (has_waited) {
         write_u16(w, request_waited_ms(router->ctx, request));
     }
@@ -337,7 +345,11 @@ static bool take_token(struct router *router,
     if (request->token != NULL) {
         token_merge(request->token, &token);
     }
-    causality_confirmed(router, request, token_raft_time(&token, request->group));
+    const hlc_time time = token_raft_time(&token, request->group);
+    causality_confirmed(router, request, time);
+    if (request->order.overlaps && time != 0) {
+        outcome_lookup_note_committed(router, request->group, time);
+    }
     return true;
 }
 
@@ -390,6 +402,8 @@ void forward_reply_receive(struct router *router, node_id from, struct reader *r
     links_peer(router->links, from)->asked_at_ms = 0;
     const uint64_t id = read_u64(r);
     uint8_t status = read_u8(r);
+    const bool is_unchanged = status == FORWARD_UNCHANGED;
+    status = is_unchanged ? read_u8(r) : status;
     struct request_times times = {0};
     if (status == FORWARD_HEAVIEST) {
         times.slowest = read_u32(r);
@@ -408,6 +422,7 @@ void forward_reply_receive(struct router *router, node_id from, struct reader *r
         return; /* The reply is malformed, a duplicate, or too late. */
     }
     request_times_add(&request->times, &times);
+    request->order.unchanged_since = is_unchanged ? request->order.unchanged_since : 0;
     if (status == FORWARD_DONE || status == FORWARD_DONE_TOKEN || status == FORWARD_DONE_TIME) {
         take_answer(router, request, (enum forward_status)status, reply);
         return;
@@ -472,6 +487,9 @@ static void send_reply(struct router *router,
         return;
     }
     buf_append_uint(out, remote->origin_id, 8);
+    if (remote->base.order.unchanged_since != 0) {
+        buf_append_uint(out, FORWARD_UNCHANGED, 1);
+    }
     append_times(&remote->base.times, out);
     if (buf_size(&remote->hint) > 0) {
         buf_append_uint(out, FORWARD_HINTED, 1);
@@ -573,6 +591,7 @@ struct forward_order {
     raft_term term;
     uint64_t predecessor; /* Id of the forward that it must follow; 0 = none. */
     uint64_t skip_flags;
+    hlc_time unchanged_since;
     uint16_t waited_ms;
     uint8_t stream;
 };
@@ -581,8 +600,10 @@ static struct forward_order read_order_fields(struct reader *r)
 {
     struct forward_order order = {.term = read_u64(r)};
     const uint64_t word = read_u64(r);
-    *((word & SKIP_IS_ALLOWED) != 0 ? &order.skip_flags : &order.predecessor) = word;
+    *((word & SKIP_IS_ALLOWED) != 0 ? &order.skip_flags : &order.predecessor) =
+        word & ~READ_HAS_SINCE;
     order.stream = read_u8(r);
+    order.unchanged_since = (word & READ_HAS_SINCE) != 0 ? read_u64(r) : 0;
     order.waited_ms = (order.stream & STREAM_HAS_WAITED) != 0 ? read_u16(r) : 0;
     return order;
 }
@@ -703,6 +724,7 @@ struct node_request *forward_receive(struct router *router,
     const bool confirms = order.skip_flags == 0 || (order.skip_flags & SKIP_CONFIRMS_TERM) != 0;
     remote->origin_term = confirms ? order.term : 0;
     remote->waited_ms = order.waited_ms;
+    remote->base.order.unchanged_since = order.unchanged_since;
     remote->base.is_remote = true;
     remote->base.done = remote_done;
     remote->base.owner = router;

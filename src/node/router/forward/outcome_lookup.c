@@ -48,12 +48,10 @@ void outcome_lookup_note_attempt(const struct router *router,
                                  const struct route *route,
                                  struct node_request *request)
 {
-    const hlc_time here = route->replica != NULL ? route->replica->machine.meta.shard_time : 0;
     request->of_read = (struct read_attempt){0};
-    request->of_forward = (struct forward_attempt){
-        .sent_ms = router->ctx->now_ms,
-        .hops = request->of_forward.hops,
-        .after = here > route->router->committed_time ? here : route->router->committed_time};
+    request->of_forward = (struct forward_attempt){.sent_ms = router->ctx->now_ms,
+                                                   .hops = request->of_forward.hops,
+                                                   .after = route_committed_time(route)};
 }
 
 void outcome_lookup_note_committed(struct router *router, group_id group, hlc_time time)

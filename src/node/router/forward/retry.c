@@ -16,7 +16,9 @@
 
 bool request_is_retryable(const struct node_request *request)
 {
+    /* The coordinator must know of every copy of a DECIDE_COMMANDS. */
     return request_is_write(request) && !request_is_remote(request) &&
+           request->request.op != OP_DECIDE_COMMANDS &&
            (request->request.request_id.size > 0 || request_has_origin(request) ||
             op_has(request->request.op, COMMAND_REPEATABLE));
 }

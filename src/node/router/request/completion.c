@@ -28,6 +28,8 @@ void request_unlink_state(struct router *router, struct node_request *request)
         router->parked_count--;
     } else if (request->state == REQUEST_ROUTING) {
         payload_unref(request->routing.redirect);
+    } else if (request->state == REQUEST_ANSWERED) {
+        payload_unref(request->early_reply);
     } else if (request->state == REQUEST_COUNTING) {
         request->work.stop(router, request);
     } else if (request->state == REQUEST_COORDINATED) {
@@ -102,7 +104,7 @@ Q_NOINLINE Q_FLATTEN static void end_request(struct router *router,
         request_finish_unknown(router, request);
         return;
     }
-    if (!lanes_accept_reply(router, request, outcome)) {
+    if (!lanes_accept_reply(router, request, outcome, reply)) {
         return;
     }
     if (request->token != NULL && request->state != REQUEST_FORWARDED) {

@@ -115,6 +115,7 @@ struct node_request {
             enum dispatch_step step;
             struct payload *redirect; /* One reference to the reply, or NULL. */
         } routing;                    /* ROUTING */
+        struct payload *early_reply;  /* ANSWERED: one reference. */
         uint64_t again_ms;            /* UNSETTLED: time of the next try. */
         struct {
             size_t reply_start; /* Offset in replica_batch_replies. */

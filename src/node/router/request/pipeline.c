@@ -38,12 +38,15 @@ enum error_code pipeline_halt_error(const struct pipeline *pipeline)
     return reply_outcome_is_transient(pipeline->halt_cause) ? ERROR_TRYAGAIN : ERROR_HALTED;
 }
 
-keyspace_id pipeline_single_lane(enum op op, const struct cluster_keyspace *keyspace)
+keyspace_id pipeline_single_lane(const struct pipeline *pipeline,
+                                 enum op op,
+                                 const struct cluster_keyspace *keyspace)
 {
     const bool is_plain = key_spec_has_keys(&op_infos[op].keys) &&
                           !op_has(op, COMMAND_NO_MULTI | COMMAND_MAY_HAVE_SCRIPT);
     return is_plain && keyspace != NULL && keyspace->engine == CLUSTER_ENGINE_RAFT &&
-                   keyspace->shard_count == 1 && keyspace->next_count == 0
+                   (pipeline_spans_shards(pipeline, keyspace) ||
+                    (keyspace->shard_count == 1 && keyspace->next_count == 0))
                ? keyspace->id
                : KEYSPACE_NONE;
 }

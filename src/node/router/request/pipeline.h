@@ -2,16 +2,20 @@
  *
  * DESIGN (docs/decisions/0040-pipeline-order.md)
  *
- * Requests that must stay in order share a lane: one per Raft shard, one per leaderless key, and
- * one for all keyspaces with full order (`--order full`, which orders requests across shards). Only
- * the head of a lane is routed freely: it may be parked (made to wait for a leader), retried or
- * sent to another shard. A request behind it goes out early only if it can follow its predecessor
- * exactly: to the same leader, in the same term. Otherwise it is held until it is the head.
+ * Requests that must stay in order share a lane: by default one for the whole connection. If it or
+ * its keyspace has chosen order per shard, there is one per Raft shard and one per leaderless key,
+ * as there is at the level `one`. Only the head of a lane is routed freely: it may be parked (made
+ * to wait for a leader), retried or sent to another shard. A request behind it goes out early only
+ * if it can follow its predecessor exactly: to the same leader, in the same term. Otherwise it is
+ * held until it is the head.
  *
  * - The leader appends a write only behind its predecessor (node/router/forward/forwarding.c), and
  * Raft commits a log prefix, so the write cannot take effect without it.
  * - No write follows one that gets no entry (node/router/engine/unlogged_write.h).
  * - A read whose answer comes before its predecessor's runs again.
+ * - Reads of several shards go out together, and are checked afterwards (pipeline_reads.c).
+ * - Leaderless rounds on this node run together, and take effect in turn (lanes_turn_of).
+ * - Writes to several shards may commit as a group (node/router/cross_shard/pipeline_groups.h).
  * - A held read need not hold up the write behind it (node/router/request/attached_reads.h).
  *
  * While a keyspace is resharded, a key stays in the lane of its old shard. Keys are assigned to new
@@ -47,6 +51,8 @@ enum on_error {
     ON_ERROR_STRICT
 };
 
+#define PIPELINE_LATE_TEXT                                                                         \
+    "an earlier command of this connection did not end in time; nothing was done"
 #define PIPELINE_HALTED_TEXT                                                                       \
     "an earlier command of this connection failed; nothing was done. Send CLIENT ON-ERROR HALT "   \
     "or STRICT again, then repeat the commands in order"
@@ -58,12 +64,17 @@ struct pipeline {
     /* In: the connection's requests share no causal token, so the pipeline itself remembers their
      * writes, in `newest_write` and `raft_writes`. */
     bool keeps_writes;
-    bool shows_versions; /* In: its client may see the version of any write. */
+    bool shows_versions;  /* In: its client may see the version of any write. */
+    bool orders_by_shard; /* In: its client needs no order across shards. */
+    /* Out: a write in doubt keeps the connection from shards that may serve others. Its owner
+     * should close it, so that the client gets a new one. */
+    bool is_stuck;
+    bool holds_up_other_shard; /* The barrier's shard is not that of the request behind it. */
     bool is_halted;
     bool has_had_doubt;  /* A write of the connection has ended with an unknown outcome. */
     bool is_exclusive;   /* The only queued request has keys of several lanes. */
     bool has_moved_keys; /* Held requests may name groups that no longer have their keys. */
-    bool keeps_one_lane; /* A queued request may cross shards or publish. */
+    bool keeps_one_lane; /* A queued request has full order, may cross shards, or may publish. */
     /* In: the number of replies whose published messages are still being sent to subscribers, and
      * the shard of the last such reply. Until router_resume_pipeline, requests for other shards
      * wait. */
@@ -83,9 +94,16 @@ struct pipeline {
     hlc_time newest_write;     /* Largest timestamp of its acknowledged leaderless writes. */
     struct token *raft_writes; /* Owned: its acknowledged writes to Raft shards; NULL = none. */
     struct list backlog;
-    struct buf doubts; /* Full order: group_id of each shard that has a write in doubt. */
+    struct buf doubts; /* Full order: the writes in doubt (pipeline_barrier.c). */
     /* Owned: the empty write that settles one of `doubts`, or NULL. */
     struct node_request *barrier;
+};
+
+/* How a request commits with its neighbours in the pipeline, to keep their order across shards. */
+enum pipeline_group {
+    PIPELINE_NO_GROUP,
+    PIPELINE_COMMANDS, /* The shards run the commands (db/cross_shard/shard_commands.h). */
+    PIPELINE_ROWS      /* The coordinator runs them, as it does transactions. */
 };
 
 /* A request's place in its pipeline. Zeroed = none. */
@@ -99,13 +117,26 @@ struct pipeline_place {
     uint64_t lane;
     raft_term term;   /* For a write in flight: the only term in which it can enter the log. */
     uint64_t carrier; /* For a read: id of the write that it is attached to; 0 = none. */
-    bool is_queued;   /* The request is in a lane. */
+    /* For a read that others may overlap: a time that its shard had committed when it started. It
+     * becomes 0 if the read's keys may have changed since. */
+    hlc_time unchanged_since;
+    enum pipeline_group group;
+    bool is_queued; /* The request is in a lane. */
     bool is_in_backlog;
     bool is_exempt;    /* In: bypass the lanes, because another request holds this one's place. */
     bool is_chainable; /* The next request of the lane may follow this attempt. */
     bool is_stale;     /* This attempt followed one that was given up. */
+    bool overlaps;     /* It may be in flight together with requests for other shards. */
     bool starts_alone; /* Do not join the predecessor's transaction again. */
 };
+
+/* Whether the pipeline's requests to the keyspace keep their order across its shards. */
+static inline bool pipeline_spans_shards(const struct pipeline *pipeline,
+                                         const struct cluster_keyspace *keyspace)
+{
+    return keyspace->order == CLUSTER_ORDER_PARTIAL ? !pipeline->orders_by_shard
+                                                    : keyspace->order == CLUSTER_ORDER_FULL;
+}
 
 /* Releases what the pipeline owns. None of its connection's requests may be in flight. */
 void pipeline_deinit(struct pipeline *pipeline);
@@ -119,8 +150,10 @@ void pipeline_resume(struct pipeline *pipeline, enum on_error on_error);
 /* The error for the requests of a halted pipeline. */
 enum error_code pipeline_halt_error(const struct pipeline *pipeline);
 /* Returns the keyspace's id if all requests like `op` share one lane, and so may be in flight
- * together. That holds for reads and writes of named keys in a keyspace of a single Raft shard.
- * Otherwise returns KEYSPACE_NONE. `keyspace` may be NULL. */
-keyspace_id pipeline_single_lane(enum op op, const struct cluster_keyspace *keyspace);
+ * together. That holds for reads and writes of named keys in a Raft keyspace that has full order or
+ * a single shard. Otherwise returns KEYSPACE_NONE. `keyspace` may be NULL. */
+keyspace_id pipeline_single_lane(const struct pipeline *pipeline,
+                                 enum op op,
+                                 const struct cluster_keyspace *keyspace);
 
 #endif

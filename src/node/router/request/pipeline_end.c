@@ -6,25 +6,27 @@
 
 Q_NOINLINE static void note_error(const struct node_context *ctx,
                                   const struct node_request *request,
-                                  enum reply_outcome outcome)
+                                  enum reply_outcome outcome,
+                                  struct attempt_id attempt)
 {
     /* The error of a write that has run, such as WRONGTYPE, is stored under its request id. */
     if (outcome != REPLY_OUTCOME_FAILED || request->refused) {
         pipeline_note_outcome(request->pipeline, outcome);
     }
     if (outcome == REPLY_OUTCOME_IN_DOUBT) {
-        barrier_note_doubt(ctx, request);
+        barrier_note_doubt(ctx, request, attempt);
     }
 }
 
 static void note_outcome(struct node_context *ctx,
                          const struct node_request *request,
-                         enum reply_outcome outcome)
+                         enum reply_outcome outcome,
+                         struct attempt_id attempt)
 {
     struct pipeline *pipeline = request->pipeline;
     const struct node_request *next = request->order.next;
     if (outcome != REPLY_OUTCOME_DONE) {
-        note_error(ctx, request, outcome);
+        note_error(ctx, request, outcome, attempt);
     }
     if (reply_outcome_is_transient(outcome)) {
         return;
@@ -39,10 +41,14 @@ static void note_outcome(struct node_context *ctx,
 
 bool lanes_accept_reply(struct router *router,
                         struct node_request *request,
-                        enum reply_outcome outcome)
+                        enum reply_outcome outcome,
+                        struct bytes reply)
 {
     struct pipeline *pipeline = request->pipeline;
     const struct pipeline_place *place = &request->order;
+    if (place->unchanged_since != 0) {
+        overlap_check_keys(router, request);
+    }
     if (pipeline == NULL || request == pipeline->barrier) {
         return true;
     }
@@ -50,6 +56,9 @@ bool lanes_accept_reply(struct router *router,
         place->previous != NULL || place->is_stale || (place->is_queued && pipeline->is_halted);
     if (is_early && !request_is_write(request) && !request->refused && place->carrier == 0 &&
         !reply_outcome_is_transient(outcome)) {
+        if (place->overlaps && overlap_keep_reply(router, request, reply)) {
+            return false;
+        }
         request_unlink_state(router, request);
         if (!lanes_take_back(router, request)) {
             request_move(request, REQUEST_HELD);
@@ -57,16 +66,20 @@ bool lanes_accept_reply(struct router *router,
         }
         return false;
     }
-    note_outcome(router->ctx, request, outcome);
+    if (place->overlaps) {
+        overlap_pass_on(request);
+    }
+    note_outcome(router->ctx, request, outcome, (struct attempt_id){0});
     return true;
 }
 
 void lanes_end_transaction(struct router *router,
                            struct node_request *request,
-                           enum reply_outcome outcome)
+                           enum reply_outcome outcome,
+                           struct attempt_id attempt)
 {
     if (request->pipeline != NULL) {
-        note_outcome(router->ctx, request, outcome);
+        note_outcome(router->ctx, request, outcome, attempt);
     }
     request_move(request, REQUEST_DONE);
     lanes_leave(router, request);
@@ -95,4 +108,21 @@ void lanes_hold_again(struct router *router, struct node_request *request)
             : pipeline->queued_count == 0 && lanes_backlog_first(pipeline) == request) {
         lanes_wake(router, request); /* The requests before it were cancelled. */
     }
+}
+
+/* ---- leaderless rounds ---- */
+
+enum lane_turn lanes_turn_of(const struct node_request *request)
+{
+    const struct pipeline_place *place = &request->order;
+    const struct node_request *previous = place->previous;
+    if (!place->overlaps) {
+        return TURN_HAS_COME;
+    }
+    if (place->is_stale || request->pipeline->is_halted) {
+        return TURN_IS_LOST;
+    }
+    const bool is_logged = previous != NULL && request_is_write(previous) &&
+                           previous->state == REQUEST_COORDINATED && previous->maybe_executed;
+    return previous == NULL || is_logged ? TURN_HAS_COME : TURN_WAITS;
 }

@@ -24,7 +24,17 @@ static bool add_key(void *context, struct bytes key)
     return finder->lane != LANE_SEVERAL;
 }
 
-/* The request's group is its lane, unless keys may have moved since the group was chosen. */
+/* Whether the request has a leaderless level that promises no causality. */
+static bool is_at_level_one(const struct request *asked, const struct cluster_keyspace *keyspace)
+{
+    return keyspace->engine == CLUSTER_ENGINE_LEADERLESS && keyspace->order != CLUSTER_ORDER_FULL &&
+           (asked->level == LEVEL_DEFAULT
+                ? keyspace->level == CLUSTER_LEVEL_ONE
+                : asked->level == LEVEL_ONE || asked->level == LEVEL_LOCAL);
+}
+
+/* With order per shard, the request's group is its lane, unless keys may have moved since the group
+ * was chosen. */
 static uint64_t lane_of(const struct router *router,
                         const struct node_request *request,
                         const struct cluster_keyspace *keyspace)
@@ -32,7 +42,8 @@ static uint64_t lane_of(const struct router *router,
     if (keyspace == NULL) {
         return request->group; /* The request will be refused. */
     }
-    if (keyspace->is_fully_ordered) {
+    if (pipeline_spans_shards(request->pipeline, keyspace) &&
+        !is_at_level_one(&request->request, keyspace)) {
         return LANE_FULL_ORDER;
     }
     if (request->group == GROUP_SEVERAL) {
@@ -121,6 +132,7 @@ bool lanes_try_queue(struct router *router, struct node_request *request)
     const struct cluster_keyspace *keyspace = node_keyspace(router->ctx, request->request.keyspace);
     const uint64_t lane = lane_of(router, request, keyspace);
     const bool keeps_one_lane =
+        lane == LANE_FULL_ORDER ||
         (op_has(request->request.op, COMMAND_MAY_HAVE_SCRIPT) &&
          (may_publish(request, keyspace) || may_leave_lane(router->ctx, request, keyspace))) ||
         pipeline->announcing_count > 0 || (pipeline->keeps_one_lane && pipeline->queued_count > 0);
@@ -152,7 +164,8 @@ bool lanes_try_queue(struct router *router, struct node_request *request)
 
 void lanes_wake(struct router *router, struct node_request *request)
 {
-    if (request != NULL && request->state == REQUEST_HELD && list_is_empty(&request->link)) {
+    if (request != NULL && (request->state == REQUEST_HELD || request->state == REQUEST_ANSWERED) &&
+        list_is_empty(&request->link)) {
         list_append(&router->lanes.ready, &request->link);
     }
 }
@@ -190,7 +203,7 @@ void router_resume_pipeline(struct router *router, struct pipeline *pipeline)
     lanes_wake(router, lanes_head(router, pipeline, pipeline->first_lane));
 }
 
-bool lanes_have_work(const struct router *router)
+bool requests_have_work(const struct router *router)
 {
     return !list_is_empty(&router->lanes.ready) || !list_is_empty(&router->routing);
 }

@@ -9,6 +9,14 @@
 #define LANE_KEY_BIT    (UINT64_C(1) << 63)
 #define LANE_SEVERAL    (UINT64_C(2) << 32)
 
+/* Whether the request has been sent to its Raft shard, and has not been taken back. */
+static inline bool lanes_is_in_flight(const struct node_request *request)
+{
+    return request->state == REQUEST_PROPOSED || request->state == REQUEST_FORWARDED ||
+           request->state == REQUEST_READING || request->state == REQUEST_READY ||
+           request->state == REQUEST_ANSWERED;
+}
+
 static inline bool lanes_is_leaderless(const struct node_context *ctx,
                                        const struct node_request *request)
 {
@@ -30,12 +38,29 @@ struct node_request *lanes_backlog_first(struct pipeline *pipeline);
 void lanes_wake(struct router *router, struct node_request *request);
 
 /* pipeline_barrier.c */
-/* Whether the request is a write that must wait for a barrier. */
+/* Whether the request must wait for a barrier. */
 bool barrier_holds_up(const struct node_request *request);
 /* Sends the barrier for the oldest write in doubt, unless one is under way. */
-void barrier_send(struct router *router, struct pipeline *pipeline);
+void barrier_send(struct router *router, const struct node_request *head);
 /* Call it when the request has ended in doubt. */
-void barrier_note_doubt(const struct node_context *ctx, const struct node_request *request);
+void barrier_note_doubt(const struct node_context *ctx,
+                        const struct node_request *request,
+                        struct attempt_id attempt);
+
+/* pipeline_reads.c */
+/* Whether the request is a read that may be in flight with reads of other shards. */
+bool overlap_admits(const struct router *router, const struct node_request *request);
+/* Call it when such a read starts. */
+void overlap_begin(const struct router *router, struct node_request *read);
+/* Call it when a read with `unchanged_since` ends, also on behalf of another node. */
+void overlap_check_keys(struct router *router, struct node_request *read);
+/* Keeps a reply until the read heads its lane. Returns false if the read must run again instead. */
+bool overlap_keep_reply(struct router *router, struct node_request *read, struct bytes reply);
+/* Call it when the head of a lane is about to be answered. */
+void overlap_pass_on(const struct node_request *read);
+/* Answers the ANSWERED head of a lane. If its reply is stale, it and the reads behind it become
+ * HELD instead, and the result is false. */
+bool overlap_deliver(struct router *router, struct node_request *head);
 
 /* pipeline_tokens.c */
 /* Call it before the request starts. */

@@ -9,12 +9,6 @@
 /* Limit on the held requests that start together; more than a session has in flight. */
 #define WINDOW_MAX 2048
 
-static bool is_in_flight(const struct node_request *request)
-{
-    return request->state == REQUEST_PROPOSED || request->state == REQUEST_FORWARDED ||
-           request->state == REQUEST_READING || request->state == REQUEST_READY;
-}
-
 /* Refuses a request of a halted pipeline. If the halt was for lack of disk space, writes that also
  * lack space get that final answer now. Otherwise each would halt the pipeline again, and cost its
  * client a round trip. */
@@ -27,18 +21,74 @@ Q_NOINLINE static void refuse_halted(struct router *router, struct node_request 
     }
 }
 
+/* The request before this one, apart from the reads that are or will be attached to a write. */
+static const struct node_request *skip_attached(const struct node_request *request)
+{
+    const struct node_request *previous = request->order.previous;
+    if (previous == NULL || !request_is_write(request)) {
+        return previous;
+    }
+    while (previous != NULL && previous->group == request->group &&
+           attached_reads_accept(previous)) {
+        previous = previous->order.previous;
+    }
+    /* Also skip reads that are attached to writes which have been answered. */
+    while (previous != NULL && previous->group == request->group && previous->order.carrier != 0) {
+        previous = previous->order.previous;
+    }
+    return previous;
+}
+
+/* Whether the request is for a leaderless keyspace whose rounds may run beside each other. With
+ * `--order full` each waits for the answer of the one before it. */
+static bool rounds_overlap(const struct node_context *ctx, const struct node_request *request)
+{
+    const struct cluster_keyspace *keyspace = node_keyspace(ctx, request->request.keyspace);
+    return request->order.lane == LANE_FULL_ORDER && keyspace != NULL &&
+           keyspace->engine == CLUSTER_ENGINE_LEADERLESS && keyspace->order != CLUSTER_ORDER_FULL &&
+           request->token != NULL && request->retry == NULL;
+}
+
 /* Whether the request might follow its predecessor now. lanes_may_send decides. */
 static bool may_follow(const struct router *router, const struct node_request *request)
 {
-    const struct node_request *previous = lanes_predecessor(request);
+    const struct node_request *previous = skip_attached(request);
     const bool passes_reads = previous != request->order.previous;
-    if (previous != NULL &&
-        (!is_in_flight(previous) || previous->order.is_stale || previous->group != request->group ||
-         request_is_write(previous) != request_is_write(request))) {
+    if (barrier_holds_up(request) ||
+        (previous != NULL &&
+         (previous->order.is_stale || request_is_write(previous) != request_is_write(request)))) {
         return false;
     }
-    return !lanes_is_leaderless(router->ctx, request) && !barrier_holds_up(request) &&
+    if (lanes_is_leaderless(router->ctx, request)) {
+        return previous != NULL && !passes_reads && previous->state == REQUEST_COORDINATED &&
+               previous->order.overlaps && previous->token == request->token &&
+               rounds_overlap(router->ctx, request);
+    }
+    if (previous != NULL && (previous->group != request->group || previous->order.overlaps)) {
+        return lanes_is_in_flight(previous) && previous->order.overlaps &&
+               overlap_admits(router, request);
+    }
+    return (previous == NULL || lanes_is_in_flight(previous)) &&
            (!passes_reads || attached_reads_fit(router, request));
+}
+
+/* Prepares the first attempt of a request that may start. */
+static void begin_attempt(struct router *router, struct node_request *request, bool was_held)
+{
+    pipeline_update_token(router, request, was_held);
+    if (request->order.lane != LANE_FULL_ORDER) {
+        return;
+    }
+    const struct node_request *previous = request->order.previous;
+    const bool is_alone = previous == NULL && !was_held && request->may_skip_log;
+    if (is_alone || (previous != NULL && !previous->order.overlaps)) {
+        return;
+    }
+    if (overlap_admits(router, request)) {
+        overlap_begin(router, request);
+    } else {
+        request->order.overlaps = rounds_overlap(router->ctx, request);
+    }
 }
 
 /* The request must wait while this connection's published messages are being sent to subscribers,
@@ -64,7 +114,7 @@ static bool may_start(struct router *router, struct node_request *request, bool 
     }
     request_move(request, REQUEST_HELD);
     if (is_head && barrier_holds_up(request)) {
-        barrier_send(router, request->pipeline);
+        barrier_send(router, request);
     }
     return false;
 }
@@ -77,7 +127,7 @@ static bool release_held(struct router *router, struct node_request *request)
     if (!may_start(router, request, true)) {
         return false;
     }
-    pipeline_update_token(router, request, true);
+    begin_attempt(router, request, true);
     return true;
 }
 
@@ -97,12 +147,16 @@ static group_id group_of_held(const struct router *router, struct node_request *
 static void wake_followers(struct router *router, struct node_request *head)
 {
     struct pipeline *pipeline = head->pipeline;
-    const uint32_t window = lanes_is_leaderless(router->ctx, head) ? 0 : pipeline->window;
+    const bool overlaps = overlap_admits(router, head) || rounds_overlap(router->ctx, head);
+    const uint32_t window =
+        overlaps || !lanes_is_leaderless(router->ctx, head) ? pipeline->window : 0;
     pipeline->window = pipeline->window < WINDOW_MAX ? pipeline->window * 2 : WINDOW_MAX;
     const group_id group = group_of_held(router, head);
     struct node_request *next = head->order.next;
-    for (uint32_t i = 0; i < window && next != NULL && next->state == REQUEST_HELD &&
-                         group_of_held(router, next) == group;
+    for (uint32_t i = 0;
+         i < window && next != NULL && next->state == REQUEST_HELD && list_is_empty(&next->link) &&
+         (group_of_held(router, next) == group ||
+          (overlaps && request_is_write(next) == request_is_write(head)));
          i++) {
         lanes_wake(router, next);
         next = next->order.next;
@@ -132,6 +186,9 @@ struct node_request *lanes_next_start(struct router *router)
             start_backlog(router, request->pipeline);
             continue;
         }
+        if (request->state == REQUEST_ANSWERED && overlap_deliver(router, request)) {
+            continue;
+        }
         if (request->order.previous == NULL) {
             wake_followers(router, request);
         }
@@ -140,6 +197,20 @@ struct node_request *lanes_next_start(struct router *router)
         }
     }
     return NULL;
+}
+
+bool lanes_span_shards(const struct node_request *request)
+{
+    return request->order.lane == LANE_FULL_ORDER;
+}
+
+/* Whether a write waits for the end of its connection's input, with which it may commit as a group.
+ */
+static bool may_gather(const struct node_context *ctx, const struct node_request *request)
+{
+    return request->order.previous == NULL && !request->may_skip_log && request_is_write(request) &&
+           lanes_span_shards(request) && !lanes_is_leaderless(ctx, request) &&
+           keyspace_has_several_shards(node_keyspace(ctx, request->request.keyspace));
 }
 
 bool lanes_enter(struct router *router, struct node_request *request)
@@ -167,7 +238,12 @@ bool lanes_enter(struct router *router, struct node_request *request)
     if (!may_start(router, request, true)) {
         return false;
     }
-    pipeline_update_token(router, request, false);
+    if (may_gather(router->ctx, request)) {
+        request_move(request, REQUEST_HELD);
+        lanes_wake(router, request);
+        return false;
+    }
+    begin_attempt(router, request, false);
     return true;
 }
 
@@ -189,24 +265,19 @@ Q_NOINLINE bool lanes_take_back(struct router *router, struct node_request *requ
     }
     place->is_stale = false;
     place->is_chainable = false;
+    place->overlaps = false;
+    place->group = PIPELINE_NO_GROUP;
+    place->unchanged_since = 0;
     return !may_start(router, request, false);
 }
 
 const struct node_request *lanes_predecessor(const struct node_request *request)
 {
-    const struct node_request *previous = request->order.previous;
-    if (previous == NULL || !request_is_write(request)) {
-        return previous;
-    }
-    while (previous != NULL && previous->group == request->group &&
-           attached_reads_accept(previous)) {
-        previous = previous->order.previous;
-    }
-    /* Also skip reads that are attached to writes which have been answered. */
-    while (previous != NULL && previous->group == request->group && previous->order.carrier != 0) {
-        previous = previous->order.previous;
-    }
-    return previous;
+    const struct node_request *previous = skip_attached(request);
+    const bool is_apart =
+        previous != NULL && request->order.overlaps &&
+        (previous->group != request->group || previous->state == REQUEST_ANSWERED);
+    return is_apart ? NULL : previous;
 }
 
 void lanes_release_reads(struct router *router, const struct node_request *write)

@@ -18,6 +18,7 @@ static const uint32_t SOURCES[] = {
     [REQUEST_NEW] = 0,
     [REQUEST_SUBMITTED] = IDLE | IN_FLIGHT,
     [REQUEST_HELD] = IN(SUBMITTED) | IN(TRANSACTING),
+    [REQUEST_ANSWERED] = IN(SUBMITTED),
     [REQUEST_ATTACHED] = IN(HELD),
     [REQUEST_ROUTING] = IN(SUBMITTED),
     [REQUEST_PARKED] = IN(SUBMITTED),
@@ -84,7 +85,8 @@ bool request_may_be_logged(const struct node_request *request)
 static void check_lists(const struct node_request *request)
 {
     const bool is_listed = !list_is_empty(&request->link);
-    Q_CHECK(request->state == REQUEST_HELD || is_listed == (request->state != REQUEST_COORDINATED));
+    Q_CHECK(is_in(request, IN(HELD) | IN(ANSWERED)) ||
+            is_listed == (request->state != REQUEST_COORDINATED));
     Q_CHECK(request->id_link.table == NULL ||
             is_in(request, IN(FORWARDED) | IN(RESOLVING) | IN(ATTACHED)));
     Q_CHECK(request->id_link.table != NULL || !is_in(request, IN(FORWARDED) | IN(ATTACHED)));
@@ -94,8 +96,8 @@ static void check_request(const struct groups *groups, const struct node_request
 {
     Q_CHECK(is_in(request, IN_FLIGHT & ~(IN(SUBMITTED) | IN(COMPLETING))));
     check_lists(request);
-    const uint32_t of_reads =
-        IN(ATTACHED) | IN(READING) | IN(READY) | IN(DUE) | IN(FETCHING) | IN(COUNTING);
+    const uint32_t of_reads = IN(ANSWERED) | IN(ATTACHED) | IN(READING) | IN(READY) | IN(DUE) |
+                              IN(FETCHING) | IN(COUNTING);
     const uint32_t of_writes = IN(PROPOSED) | IN(RESOLVING);
     const uint32_t of_unlogged = request->is_unlogged ? IN(READING) | IN(READY) | IN(DUE) : 0;
     Q_CHECK(!is_in(request, request_is_write(request) ? of_reads & ~of_unlogged : of_writes));
@@ -106,7 +108,7 @@ static void check_request(const struct groups *groups, const struct node_request
     Q_CHECK(!is_in(request, at_replica) || groups_replica(groups, request->group) != NULL);
     /* Only the client's node orders a request, forwards it and looks for its keys. */
     const uint32_t at_origin =
-        IN(HELD) | IN(ATTACHED) | IN(UNSETTLED) | IN(FORWARDED) | IN(RESOLVING);
+        IN(HELD) | IN(ANSWERED) | IN(ATTACHED) | IN(UNSETTLED) | IN(FORWARDED) | IN(RESOLVING);
     Q_CHECK(!is_in(request, at_origin) || !request_is_remote(request));
     Q_CHECK(request->state != REQUEST_RESOLVING || request_has_origin(request));
     Q_CHECK(request->state != REQUEST_FORWARDED || request->forwarded_to != NODE_NONE);

@@ -8,6 +8,7 @@
  *
  *   state        waits for                          entered by            list
  *   HELD         earlier requests of its pipeline   pipeline_start.c      lanes.ready, if due
+ *   ANSWERED     earlier reads; it has its reply    pipeline_reads.c      lanes.ready, if due
  *   ATTACHED     the next write to be applied       attached_reads_add    attached.all
  *   ROUTING      dispatch                           dispatch_queue.h      routing
  *   PARKED       a leader or room; nothing was done request_park          shard.parked
@@ -42,6 +43,7 @@ enum request_state {
     REQUEST_NEW,
     REQUEST_SUBMITTED,
     REQUEST_HELD,
+    REQUEST_ANSWERED,
     REQUEST_ATTACHED,
     REQUEST_ROUTING,
     REQUEST_PARKED,

@@ -199,6 +199,12 @@ struct request_load requests_load(const struct router *router)
                                  .served_total = router->served_total};
 }
 
+hlc_time route_committed_time(const struct route *route)
+{
+    const hlc_time here = route->replica != NULL ? route->replica->machine.meta.shard_time : 0;
+    return here > route->router->committed_time ? here : route->router->committed_time;
+}
+
 bool request_keys_stay(const struct replica *replica)
 {
     return replica->machine.meta.applied_term == replica->raft.hard.term &&

@@ -82,6 +82,8 @@ bool write_follows_doubt(const struct node_request *request);
 bool request_enter(struct router *router, struct node_request *request, group_id group);
 /* Whether reads have used up this turn's budget. */
 bool router_has_read_enough(const struct router *router);
+/* The timestamp of the newest entry that this node knows the Raft shard to have committed. */
+hlc_time route_committed_time(const struct route *route);
 /* Refuses a request before request_submit. */
 void request_refuse_unsubmitted(struct node_request *request,
                                 enum error_code error,

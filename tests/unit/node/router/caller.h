@@ -7,7 +7,7 @@
 #include "harness/node_world.h"
 #include "harness/test.h"
 
-#define CALLER_COMMANDS_MAX 8
+#define CALLER_COMMANDS_MAX 24
 #define CALLER_WORDS_MAX    16
 
 /* Zeroed but for the first two = new. */

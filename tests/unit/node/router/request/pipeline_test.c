@@ -470,7 +470,7 @@ static node_id open_fully_ordered(struct world *world,
     }
     world_run_for(world, 2000);
     for (node_id id = 1; id <= 3; id++) {
-        world->places[id].node->ctx->view.map->keyspaces[0].is_fully_ordered = true;
+        world->places[id].node->ctx->view.map->keyspaces[0].order = CLUSTER_ORDER_FULL;
         node_transfer(world->places[id].node->groups, GROUP_FIRST, 1);
         node_transfer(world->places[id].node->groups, GROUP_FIRST + 1, 1);
     }
