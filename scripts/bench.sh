@@ -54,6 +54,8 @@ long-writes   waits of short writes while another database runs a long one
     tests/bench/long_writes.py test-all quorate
 memory        write rates of a container with and without a 256 MB limit (needs root)
     tests/bench/memory.py test-long quorate tools
+ordered       pipelines in order across eight shards, beside order per shard
+    tests/bench/ordered.py test-all quorate delay_relay
 overload      1 MiB writes, a million arguments and long pipelines
     tests/bench/overload.py test-all quorate
 refill        CPU time, memory and disk for sending and receiving one snapshot
