@@ -23,7 +23,7 @@ if(QUORATE_LTO AND CMAKE_C_COMPILER_ID STREQUAL "GNU" AND CMAKE_BUILD_TYPE STREQ
     front/acl/resp_permission.c front/commands.c front/request_level.c front/resp/blocking.c
     front/resp/causal.c front/resp/cluster/isolation.c front/resp/cluster/redirect.c
     front/resp/commands/publish.c front/resp/commands/select.c front/resp/commands/subscribe.c
-    front/resp/commands/swap_gate.c front/resp/commands/transfer.c front/resp/commands/wait.c
+    front/resp/commands/swap_gate.c front/resp/commands/wait.c
     front/resp/deferred.c front/resp/dispatch.c front/resp/observe.c front/resp/options.c
     front/resp/prepare.c front/resp/print.c front/resp/reply_queue.c front/resp/scripts/scripts.c
     front/resp/session.c front/resp/slow_commands.c front/session/failover.c

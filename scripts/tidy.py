@@ -59,7 +59,7 @@ FOLDERS = {
              "raft/retention", "raft/apply", "raft/inspect", "raft/driver"],
     "router": ["router/request", "router/key_stats", "router/forward", "router/write",
                "router/read", "router/long_runs", "router/long_reads", "router/scripts",
-               "router/scatter", "router/scan", "router/map", "router/cross_shard",
+               "router/scatter", "router/map", "router/cross_shard", "router/scan",
                "router/engine", "router/dispatch", "router/blocking", "router"],
 }
 NODE_API = ("node/parts.h", "node/env.h")

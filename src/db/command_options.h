@@ -1,8 +1,8 @@
 /* Tells which command lines accept request options (LEVEL, REQID and the others).
  *
- * Outside a transaction, the front end serves a few data commands in several steps, or without a
- * shard, and refuses options for them. Code that adds options on its caller's behalf checks here
- * first. libquorate links this file.
+ * Outside a transaction, the front end serves a few data commands in several keyspaces or steps, or
+ * without a shard, and refuses options for them. Code that adds options on its caller's behalf
+ * checks here first. libquorate links this file.
  */
 #ifndef Q_DB_COMMAND_OPTIONS_H
 #define Q_DB_COMMAND_OPTIONS_H

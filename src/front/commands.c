@@ -4,7 +4,6 @@
 #include "front/resp/commands/client_admin.h"
 #include "front/resp/commands/info.h"
 #include "front/resp/commands/publish.h"
-#include "front/resp/commands/transfer.h"
 #include "front/resp/handlers.h"
 
 #include <stdio.h>
@@ -15,12 +14,6 @@ const struct handler command_handlers[CMD_LIMIT] = {
     [CMD_##id] = {.how = (function)},
 #include "db/commands.def"
 };
-
-static bool names_database(const struct call *call)
-{
-    int64_t database = 0;
-    return transfer_names_database(call, &database);
-}
 
 static bool names_kill(const struct call *call)
 {
@@ -33,11 +26,9 @@ static const struct task {
     bool (*applies)(const struct call *call); /* NULL = always. */
 } tasks[CMD_LIMIT] = {
     [CMD_CLIENT] = {start_client_admin, client_admin_covers_cluster},
-    [CMD_COPY] = {start_transfer, names_database},
     [CMD_FLUSHDB] = {.start = start_flush},
     [CMD_FUNCTION] = {.start = start_function},
     [CMD_INFO] = {start_info, info_counts_keys},
-    [CMD_MOVE] = {.start = start_transfer},
     [CMD_PUBLISH] = {.start = start_publish},
     [CMD_SCRIPT] = {start_script_kill, names_kill},
     [CMD_SPUBLISH] = {.start = start_publish},

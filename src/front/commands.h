@@ -30,8 +30,9 @@ struct call {
     /* For commands on data: the selected keyspace, which exists. Borrowed. */
     const struct cluster_keyspace *keyspace;
     struct request request;
-    bool wants_meta; /* The option WITHMETA was given. */
-    bool has_stamp;  /* The option STAMP was given; its value is in `copy`. */
+    keyspace_id destination; /* As in struct node_request. */
+    bool wants_meta;         /* The option WITHMETA was given. */
+    bool has_stamp;          /* The option STAMP was given; its value is in `copy`. */
     struct write_copy copy;
     bool is_push; /* The output is sent even under CLIENT REPLY OFF or SKIP. */
     reply_adapter_fn adapt;

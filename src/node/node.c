@@ -21,6 +21,7 @@
 #include "node/raft/snapshot/snapshot.h"
 #include "node/router/lifecycle.h"
 #include "node/router/map/map_change.h"
+#include "node/router/scan/census.h"
 #include "node/router/scan/scan_snapshot.h"
 
 int node_start(const struct node_options *options,
@@ -58,6 +59,7 @@ void node_free(struct node *node)
     join_handler_stop(node->control);
     retry_stop(node->leaderless);
     requests_stop(node->router);
+    censuses_stop(node->router);
     map_change_stop(node->router);
     policy_stop(node->control);
     planner_driver_stop(node->control);

@@ -71,6 +71,7 @@
 #include "node/router/read/time_tick.h"
 #include "node/router/request/pipeline_lanes.h"
 #include "node/router/request/requests.h"
+#include "node/router/scan/census.h"
 #include "node/router/scan/scan_snapshot.h"
 #include "node/router/scripts/scripting.h"
 
@@ -153,6 +154,7 @@ static void start_groups(struct node *node)
     X(router, map_change_turn, map_change_deadline)                                                \
     X(control, policy_turn, policy_deadline)                                                       \
     X(router, redirect_turn, redirect_deadline)                                                    \
+    X(router, censuses_turn, censuses_deadline)                                                    \
     X(router, blocking_turn, blocking_deadline)                                                    \
     X(router, long_runs_turn, long_runs_deadline)                                                  \
     X(router, requests_tick, requests_deadline)                                                    \

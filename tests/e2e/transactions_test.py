@@ -157,10 +157,14 @@ def request_ids():
 @case("FLUSHALL inside MULTI empties every database, and keeps what is written behind it")
 def flush_all():
     with Resp(dev.resp(2)) as connection:
-        for line in ("SET a 1", "SELECT 1", "SET before 1", "MULTI", "FLUSHALL"):
+        for line in ("SET a 1", "SELECT 1", "WATCH before", "SET before 1", "MULTI", "FLUSHALL"):
             connection.ok(*line.split())
-        refusal = connection.command("EXEC", "REQID", f"{int(time.time() * 1000)}-flush")
-        expect(str(refusal).startswith("EXECABORT "), refusal)
+        equal(connection.command("EXEC"), None)
+        for line in ("MULTI", "DBSIZE", "KEYS *", "FLUSHALL", "DBSIZE"):
+            connection.ok(*line.split())
+        equal(connection.ok("EXEC"), [1, [b"before"], "OK", 0])
+        for line in ("SELECT 0", "SET a 1", "SELECT 1"):
+            connection.ok(*line.split())
         for line in ("MULTI", "FLUSHALL", "SET behind 1", "INFO keyspace"):
             connection.ok(*line.split())
         flushed, written, info = connection.ok("EXEC")

@@ -12,7 +12,6 @@
 #include "db/reply.h"
 #include "db/transaction.h"
 #include "front/resp/commands/swap.h"
-#include "front/resp/commands/transfer.h"
 #include "front/session/session.h"
 #include "fuzz/session_replies.h"
 #include "harness/cluster_maps.h"
@@ -709,7 +708,6 @@ static void converse(struct fake_node *node,
     }
     session_free(session);
     swap_stop(&front);
-    transfers_stop(&front);
     Q_CHECK(node->open_count == 0 && front.session_count == 0);
 }
 

@@ -34,11 +34,12 @@ bool entry_is_flush(struct bytes payload, struct bytes *scratch)
 {
     const enum op op = request_peek_op(payload);
     struct request request;
-    if ((op != OP_DECIDE && op != OP_EXEC && op != OP_EFFECTS && op != flush_op()) ||
+    const bool is_outcome = op == OP_DECIDE || op == OP_COMMIT;
+    if ((!is_outcome && op != OP_EXEC && op != OP_EFFECTS && op != flush_op()) ||
         request_decode(payload, &request, scratch) != Q_OK) {
         return false;
     }
-    if (op == OP_DECIDE) {
+    if (is_outcome) {
         return request.args[1].size > 0 && (request.args[1].data[0] & WRITES_FLUSH) != 0;
     }
     return op == OP_EXEC ? transaction_flushes(&request)

@@ -9,8 +9,8 @@
 #include "base/bytes.h"
 #include "base/limits.h"
 
-/* Whether the entry asks to flush its keyspace. In a transaction across shards, only the DECIDE
- * entry counts. The shard may have refused the flush. */
+/* Whether the entry asks to flush its keyspace. A transaction across shards has such an entry in
+ * each shard that it flushes. The shard may have refused the flush. */
 bool entry_is_flush(struct bytes payload, struct bytes *scratch);
 /* Whether the entry only takes or releases locks, as when a backup pauses shards. A transaction
  * that writes has at least one entry for which this is false. */

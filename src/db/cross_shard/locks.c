@@ -39,6 +39,17 @@ bool locks_stop_all_writes(const struct machine *machine)
     return machine->has_locks && machine->locks->wide_holder != NULL;
 }
 
+hlc_time locks_paused_at(const struct machine *machine)
+{
+    const struct lock_owner *holder = machine->has_locks ? machine->locks->wide_holder : NULL;
+    return holder != NULL && holder->head.scope == LOCK_WRITES ? holder->stamp : 0;
+}
+
+bool locks_may_hide_writes(const struct machine *machine)
+{
+    return machine->has_locks && locks_paused_at(machine) == 0;
+}
+
 bool locks_hold_shard(const struct machine *machine)
 {
     const struct lock_owner *holder = machine->has_locks ? machine->locks->wide_holder : NULL;

@@ -164,6 +164,24 @@ struct workspace_shard *workspace_shard_of(struct workspace *workspace, group_id
     return shard;
 }
 
+static struct workspace_key *add_key(struct workspace *workspace, struct bytes name, group_id group)
+{
+    if (workspace->key_count == workspace->key_capacity) {
+        workspace->key_capacity = 4 * workspace->key_capacity + 8;
+        ARRAY_RESIZE(workspace->keys, workspace->key_capacity);
+    }
+    struct workspace_shard *shard = workspace_shard_of(workspace, group);
+    struct workspace_key *key = allocate_bytes(&workspace->blocks, sizeof *key);
+    workspace->keys[workspace->key_count++] = key;
+    *key = (struct workspace_key){.name = copy_bytes(&workspace->blocks, name),
+                                  .shard = shard,
+                                  .number = workspace->key_count};
+    *(shard->keys != NULL ? &shard->last_key->next : &shard->keys) = key;
+    shard->last_key = key;
+    shard->first_missing = shard->first_missing != NULL ? shard->first_missing : key;
+    return key;
+}
+
 struct workspace_key *workspace_key_of(struct workspace *workspace, struct bytes name)
 {
     const uint64_t hash = hash_bytes_seeded(name, workspace->seed);
@@ -173,22 +191,18 @@ struct workspace_key *workspace_key_of(struct workspace *workspace, struct bytes
             return (struct workspace_key *)link;
         }
     }
-    if (workspace->key_count == workspace->key_capacity) {
-        workspace->key_capacity = 4 * workspace->key_capacity + 8;
-        ARRAY_RESIZE(workspace->keys, workspace->key_capacity);
+    if (workspace->destination.keyspace != KEYSPACE_NONE && workspace->key_count == 2) {
+        return workspace->keys[0]; /* Any name but the source's is the alias. */
     }
-    struct workspace_shard *shard =
-        workspace_shard_of(workspace, workspace->locate(workspace->context, name));
-    struct workspace_key *key = allocate_bytes(&workspace->blocks, sizeof *key);
-    workspace->keys[workspace->key_count++] = key;
-    *key = (struct workspace_key){.name = copy_bytes(&workspace->blocks, name),
-                                  .shard = shard,
-                                  .number = workspace->key_count};
+    struct workspace_key *key =
+        add_key(workspace, name, workspace->locate(workspace->context, name));
     hash_table_add(&workspace->by_name, &key->link, hash);
-    *(shard->keys != NULL ? &shard->last_key->next : &shard->keys) = key;
-    shard->last_key = key;
-    shard->first_missing = shard->first_missing != NULL ? shard->first_missing : key;
     return key;
+}
+
+void workspace_add_destination(struct workspace *workspace, struct bytes name, group_id group)
+{
+    (void)add_key(workspace, name, group);
 }
 
 /* Rows of request ids are read in the order of the keys, so the search continues from the last

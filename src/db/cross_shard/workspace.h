@@ -23,7 +23,8 @@ struct workspace_shard {
     struct shard_state state;
     bool is_loaded;                /* `state` is that of a read or a grant that still holds. */
     bool skips_lock;               /* The home of a group of commands, which needs no ACQUIRE. */
-    bool is_uncounted;             /* Input: DBSIZE leaves this shard's keys out. */
+    bool is_hidden;                /* Input: DBSIZE and a flush leave the shard out. */
+    bool is_foreign;               /* Input: of another keyspace; only a flush touches it. */
     struct buf writes;             /* After a complete run: the shard's write set. */
     struct bytes oldest_id;        /* Among the request ids of its commands; borrowed. */
     struct workspace_key *wanting; /* List of the keys whose pages the last run has missed. */
@@ -65,6 +66,7 @@ enum run_result {
     RUN_NEEDS_TRANSFER, /* See workspace_ask_to_stage. */
     RUN_NEEDS_MEMORY,   /* The workspace's `claim` waits for memory in the node's ledger. */
     RUN_IS_STALE,       /* The rows are inconsistent, or the run was interrupted: begin again. */
+    RUN_IS_REFUSED,     /* Nothing is to be written, and `reply` has the error. */
     RUN_TOO_BIG
 };
 
@@ -84,7 +86,12 @@ struct workspace {
     ledger_claim_id claim;      /* Claim in the ledger of `memory`; 0 = cannot wait for memory. */
     uint64_t writes_granted; /* Raised bound from workspace_reserve_writes; 0 = the usual bound. */
     const struct slot_set *slots; /* As in struct evaluation. */
-    bool has_all_shards;          /* All shards are locked as a whole. */
+    struct {
+        keyspace_id keyspace;    /* KEYSPACE_NONE unless the request writes to another one. */
+        uint64_t value_size_max; /* Its limit, if that is lower than the source's; else 0. */
+    } destination;
+    bool splits_slots;   /* Shards have keys outside their slots, by prefix rules. */
+    bool has_all_shards; /* All shards are locked as a whole. */
     bool has_watch_failed;
     bool has_tiny_parts; /* For tests: small collections are transferred in several parts. */
 
@@ -143,6 +150,11 @@ bool request_may_reach_all_keys(const struct request *request, struct bytes *spa
 /* Adds the keys that the request names. The caller has filled the inputs and zeroed the rest. */
 void workspace_init(struct workspace *workspace);
 void workspace_deinit(struct workspace *workspace);
+/* For a MOVE or COPY to another keyspace, before workspace_init: returns the name of the key that
+ * it writes, borrowed from the request, and adds that key in the shard `group`. That shard thus
+ * decides, and a decision that is dropped with its keyspace loses no key. */
+struct bytes workspace_destination_name(const struct workspace *workspace);
+void workspace_add_destination(struct workspace *workspace, struct bytes name, group_id group);
 /* Returns the shard's part, adding it if it is new. The pointer stays valid. */
 struct workspace_shard *workspace_shard_of(struct workspace *workspace, group_id group);
 

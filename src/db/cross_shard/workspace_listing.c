@@ -22,6 +22,7 @@ static uint64_t unlisted_from(const struct workspace_shard *shard, uint64_t plac
 {
     const struct place_range *ranges = (const struct place_range *)(void *)shard->listed.data;
     const size_t count = buf_size(&shard->listed) / sizeof *ranges;
+    place = shard->is_foreign ? KEY_PLACE_END : place; /* The run sees none of its keys. */
     for (size_t i = 0; i < count;) {
         const bool covers = ranges[i].from <= place && place < ranges[i].to;
         place = covers ? ranges[i].to : place;

@@ -99,7 +99,8 @@ static inline bool workspace_has_missed(const struct workspace *workspace)
     return workspace->trial.miss_count > 0;
 }
 
-/* Returns the key called `name`, adding it as not loaded if it is new. */
+/* Returns the key called `name`, adding it as not loaded if it is new. A run has only one keyspace,
+ * so it knows the key of a destination by an alias, which workspace_request puts in its place. */
 struct workspace_key *workspace_key_of(struct workspace *workspace, struct bytes name);
 /* In this engine, reading a page that is not loaded fails with Q_EAGAIN. A key that is not loaded
  * appears absent, so that one run can find many such keys. */

@@ -11,6 +11,7 @@
 #include "db/parse.h"
 #include "db/pubsub/logged_messages.h"
 #include "db/transaction.h"
+#include "db/types/key/transfer.h"
 
 /* Stands in for counts that the workspace does not know, so that they never reach 0. */
 #define MANY ((uint64_t)1 << 40)
@@ -46,11 +47,27 @@ bool request_may_reach_all_keys(const struct request *request, struct bytes *spa
     return request_reaches_all_keys(request);
 }
 
-struct request workspace_request(const struct workspace *workspace)
+static struct request decode_request(const struct workspace *workspace)
 {
     struct request request;
     const int err = request_decode(workspace->request, &request, workspace->args);
     Q_CHECK(err == Q_OK);
+    return request;
+}
+
+struct bytes workspace_destination_name(const struct workspace *workspace)
+{
+    const struct request request = decode_request(workspace);
+    return request.args[request.op == command_rows[CMD_MOVE].op ? 0 : 1];
+}
+
+struct request workspace_request(const struct workspace *workspace)
+{
+    const struct request request = decode_request(workspace);
+    if (workspace->destination.keyspace != KEYSPACE_NONE) {
+        /* The alias need only differ from the source's name. */
+        workspace->args[1] = bytes_of_text(request.args[0].size == 1 ? "to" : ">");
+    }
     return request;
 }
 
@@ -234,7 +251,13 @@ static int operate_without_script(struct workspace *workspace,
     struct slice_plan plan;
     begin_slices(workspace, evaluation, request, &plan);
     machine->meter.claim = workspace->claim;
-    const int err = machine_operate(machine, request, &workspace->reply);
+    const uint64_t limit = workspace->destination.value_size_max;
+    const size_t start = buf_size(&workspace->reply);
+    int err =
+        limit != 0 ? key_check_values(machine, request->args[0], limit, &workspace->reply) : Q_OK;
+    if (err == Q_OK && buf_size(&workspace->reply) == start) {
+        err = machine_operate(machine, request, &workspace->reply);
+    }
     (void)slice_end(&machine->slice); /* The evaluation knows of an interruption. */
     machine->meter.claim = 0;
     if (err == Q_OK && request->op == OP_EXEC) {
@@ -297,21 +320,28 @@ int workspace_execute(struct workspace *workspace,
     return err == Q_OK ? ids_remember_reply(machine, request, buf_bytes(reply)) : err;
 }
 
+/* A flush of no keys would leave no trace, so a foreign shard counts as one hidden key. */
+static uint64_t key_count_of(const struct workspace_shard *shard)
+{
+    return shard->is_foreign ? 1 : shard->state.key_count;
+}
+
 static void count_keys(const struct workspace *workspace, struct layout *layout)
 {
     layout->key_count = 0;
     for (size_t i = 0; i < workspace->shard_count; i++) {
-        const uint64_t count = workspace->shards[i]->state.key_count;
+        const uint64_t count = key_count_of(workspace->shards[i]);
         layout->key_count += count != KEY_COUNT_UNKNOWN ? count : 0;
         layout->counted_to = count != KEY_COUNT_UNKNOWN ? layout->counted_to : 0;
     }
 }
 
-static uint64_t sum_uncounted_keys(const struct workspace *workspace)
+static uint64_t sum_hidden_keys(const struct workspace *workspace)
 {
     uint64_t sum = 0;
-    for (size_t i = 0; workspace->slots != NULL && i < workspace->shard_count; i++) {
-        sum += workspace->shards[i]->is_uncounted ? workspace->shards[i]->state.key_count : 0;
+    for (size_t i = 0; workspace->has_all_shards && i < workspace->shard_count; i++) {
+        const struct workspace_shard *shard = workspace->shards[i];
+        sum += shard->is_hidden || shard->is_foreign ? key_count_of(shard) : 0;
     }
     return sum;
 }
@@ -347,6 +377,9 @@ static void machine_begin(struct machine *machine,
                                              .counted_to = KEY_PLACE_END,
                                              .last_id = WORKSPACE_NEW_IDS}}};
     for (size_t i = 0; i < workspace->shard_count; i++) {
+        if (workspace->shards[i]->is_foreign) {
+            continue;
+        }
         if (!workspace->shards[i]->state.admits_id) {
             machine->meta.id_evicted_ms = UINT64_MAX;
         }
@@ -388,6 +421,27 @@ static void begin_trial(struct workspace *workspace)
     workspace_forget_wants(workspace);
 }
 
+/* A flush that is limited to slots empties whole shards, although the run has seen all keys go.
+ * Returns true after replying why that would be wrong. */
+static bool refuses_flush(struct workspace *workspace)
+{
+    const char *why =
+        workspace->splits_slots
+            ? "with prefix rules one master cannot be flushed alone: use the stand-alone port"
+            : NULL;
+    for (size_t i = 0; why == NULL && i < workspace->key_count; i++) {
+        /* A request without keys has the empty one. */
+        if (workspace->keys[i]->shard->is_hidden && workspace->keys[i]->name.size > 0) {
+            why = "a transaction or script that flushes one master cannot use another's keys";
+        }
+    }
+    if (why != NULL) {
+        buf_clear(&workspace->reply);
+        reply_error(&workspace->reply, "CROSSSLOT", "%s; nothing was done", why);
+    }
+    return why != NULL;
+}
+
 static enum run_result finish_run(struct workspace *workspace,
                                   const struct evaluation *evaluation,
                                   uint64_t held_ms)
@@ -406,6 +460,9 @@ static enum run_result finish_run(struct workspace *workspace,
         machine->overlay.hidden[0] > 0 || machine->meta.layout.expiry_held_ms != held_ms;
     if ((changes_all || evaluation->is_turned_away) && !workspace->has_all_shards) {
         return RUN_NEEDS_SHARDS;
+    }
+    if (machine->overlay.hidden[0] > 0 && refuses_flush(workspace)) {
+        return RUN_IS_REFUSED;
     }
     if (err == Q_OK && !workspace->is_read_only) {
         err = workspace_collect(workspace, machine, held_ms);
@@ -466,7 +523,7 @@ enum run_result workspace_run(struct workspace *workspace,
     evaluation->machine = &machine;
     evaluation->has_all_shards = workspace->has_all_shards;
     evaluation->slots = workspace->slots;
-    evaluation->uncounted_keys = sum_uncounted_keys(workspace);
+    evaluation->uncounted_keys = sum_hidden_keys(workspace);
     request.flags &= ~(uint32_t)REQUEST_PACK_ID;
     buf_clear(&workspace->reply);
     begin_trial(workspace);

@@ -21,7 +21,8 @@ static uint64_t earliest_hold_ms(const struct workspace *workspace)
 {
     uint64_t held_ms = 0;
     for (size_t i = 0; i < workspace->shard_count; i++) {
-        held_ms = min_nonzero(held_ms, workspace->shards[i]->state.expiry_held_ms);
+        const struct workspace_shard *shard = workspace->shards[i];
+        held_ms = min_nonzero(held_ms, shard->is_foreign ? 0 : shard->state.expiry_held_ms);
     }
     return held_ms;
 }

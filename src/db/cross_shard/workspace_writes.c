@@ -9,6 +9,7 @@
 #include "base/os/heap.h"
 #include "core/cluster/slot.h"
 #include "db/collection/rows.h"
+#include "db/command.h"
 #include "db/cross_shard/workspace_group.h"
 #include "db/cross_shard/workspace_private.h"
 #include "db/keys/slot_set.h"
@@ -135,15 +136,28 @@ static int gather_all_pages(struct collector *collector, struct bytes contents)
     return buf_size(&collector->pages) > size_max ? Q_ETOOBIG : err;
 }
 
+/* Returns the operation that change feeds report for a row with this tag. */
+static uint16_t reported_op(const struct workspace *workspace,
+                            const struct workspace_key *key,
+                            uint16_t tag)
+{
+    const uint16_t op = (uint16_t)(tag & ~NOTIFY_TAG_EXPIRED);
+    if (workspace->destination.keyspace == KEYSPACE_NONE) {
+        return op;
+    }
+    const enum op arrival = op == command_rows[CMD_MOVE].op ? OP_MOVE_TO : OP_KEY_IMPORT;
+    return (uint16_t)(key == workspace->keys[0] ? arrival : OP_MOVE_FROM);
+}
+
 static int add_change(struct collector *collector,
                       struct bytes name,
                       struct bytes row,
                       uint16_t tag)
 {
     const struct workspace_key *key = workspace_key_of(collector->workspace, name);
-    struct key_change change = {.key = name,
+    struct key_change change = {.key = key->name,
                                 .row = row,
-                                .op = (uint16_t)(tag & ~NOTIFY_TAG_EXPIRED),
+                                .op = reported_op(collector->workspace, key, tag),
                                 .keeps_old_pages = key->keeps_pages};
     struct bytes contents;
     const uint64_t id = id_in_row(row, &contents);
@@ -227,9 +241,9 @@ static void add_events(struct workspace *workspace, struct machine *machine)
 {
     struct reader r = notifications_take(machine);
     struct notification notification;
-    for (const uint8_t *record = r.at; notification_read(&r, &notification); record = r.at) {
-        buf_append(&workspace_key_of(workspace, notification.key)->shard->events,
-                   bytes_of(record, (size_t)(r.at - record)));
+    while (notification_read(&r, &notification)) {
+        const struct workspace_key *key = workspace_key_of(workspace, notification.key);
+        notification_write(&key->shard->events, notification.events, key->name);
     }
 }
 
@@ -259,8 +273,14 @@ static int encode_sets(struct workspace *workspace, struct write_set set)
         set.changes = buf_bytes(&shard->changes);
         set.ids = buf_bytes(&shard->ids);
         set.events = buf_bytes(&shard->events);
+        struct write_set own = set;
+        if (shard->is_hidden && (set.flags & WRITES_FLUSH) != 0) {
+            own.flags &= (uint8_t) ~(WRITES_FLUSH | WRITES_SET_HOLD);
+        } else if (shard->is_foreign) {
+            own.flags &= WRITES_FLUSH;
+        }
         buf_clear(&shard->writes);
-        write_set_write(&shard->writes, &set);
+        write_set_write(&shard->writes, &own);
         size += buf_size(&shard->writes);
         buf_deinit(&shard->changes);
         set.flags &= (uint8_t)~WRITES_PUBLISH;

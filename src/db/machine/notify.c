@@ -4,6 +4,7 @@
 #include "base/inline.h"
 #include "base/os/heap.h"
 #include "base/short_bytes.h"
+#include "db/command.h"
 #include "db/machine/machine.h"
 
 /* An event's number is its index in EVENTS. Cross-shard transactions log these numbers, so new
@@ -195,7 +196,7 @@ void stream_events_add(struct stream_events *sum, event_list events)
 
 /* ---- records ---- */
 
-static void append_record(struct buf *records, event_list events, struct bytes key)
+void notification_write(struct buf *records, event_list events, struct bytes key)
 {
     const size_t size = RECORD_HEAD_SIZE + key.size;
     struct writer w = writer_of(buf_reserve(records, size), RECORD_HEAD_SIZE);
@@ -243,7 +244,7 @@ Q_NOINLINE static void add_event(struct notifications *all, uint8_t event, struc
         }
     }
     all->last = size;
-    append_record(&all->records, event, key);
+    notification_write(&all->records, event, key);
 }
 
 static void add_events(struct notifications *all, event_list events, struct bytes key)
@@ -275,7 +276,7 @@ void notify_event(struct machine *machine, const char *name, struct bytes key)
     if (*event == EVENT_NONE || strcmp(name, EVENTS[*event].name) != 0) {
         *event = find_event(bytes_of_text(name));
     }
-    append_record(&all->named, *event, key);
+    notification_write(&all->named, *event, key);
 }
 
 void notify_no_event(struct machine *machine)
@@ -342,7 +343,7 @@ Q_FLATTEN Q_NOINLINE void notify_created(struct machine *machine, struct bytes k
     const uint8_t event = all->defaults[machine->overlay.tag % OP_LIMIT];
     if (event == EVENT_RENAME_TO || event == EVENT_COPY_TO || event == EVENT_RESTORE ||
         !is_overwritten(machine, key)) {
-        append_record(&all->created, EVENT_NEW, key);
+        notification_write(&all->created, EVENT_NEW, key);
     }
 }
 
@@ -397,9 +398,10 @@ static void add_pairs(struct notifications *all, const struct request *request)
 static void add_written(const struct machine *machine, const struct request *request)
 {
     struct notifications *all = machine->notifications;
-    if (all->defaults[request->op] == EVENT_RENAME_TO) {
-        add_event(all, EVENT_RENAME_FROM, request->args[0]);
-        add_event(all, EVENT_RENAME_TO, request->args[1]);
+    const bool moves = request->op == command_rows[CMD_MOVE].op;
+    if (moves || all->defaults[request->op] == EVENT_RENAME_TO) {
+        add_event(all, moves ? EVENT_MOVE_FROM : EVENT_RENAME_FROM, request->args[0]);
+        add_event(all, moves ? EVENT_MOVE_TO : EVENT_RENAME_TO, request->args[1]);
         return;
     }
     for (size_t i = first_uncovered(machine); i < machine->overlay.operation_count; i++) {
@@ -452,7 +454,7 @@ static bool add_only_write(const struct machine *machine, const struct request *
         return true;
     }
     all->last = buf_size(&all->records);
-    append_record(&all->records, events, write.key);
+    notification_write(&all->records, events, write.key);
     return true;
 }
 

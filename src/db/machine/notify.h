@@ -12,6 +12,7 @@
 #include "base/cursor.h"
 #include "db/op.h"
 
+struct buf;
 struct machine;
 struct notifications;
 struct request;
@@ -65,6 +66,7 @@ struct reader notifications_taken(const struct machine *machine);
 uint64_t notifications_expired_count(const struct notifications *notifications);
 /* Whether records that came from elsewhere are well formed. */
 bool notifications_are_sound(struct bytes records);
+void notification_write(struct buf *records, event_list events, struct bytes key);
 bool notification_read(struct reader *r, struct notification *out_notification);
 
 /* The default events of an operation on a key. */

@@ -395,9 +395,7 @@ static bool execute_command(struct calls *calls, struct parse *parse)
 {
     const enum command_id id = parse->command->id;
     struct evaluation *evaluation = calls->evaluation;
-    if (evaluation->host->has_several_shards && !evaluation->has_all_shards && walks_keys(id)) {
-        evaluation->is_turned_away = true;
-        reply_redirect(&calls->reply, (struct reply_redirect){.cause = REDIRECT_SPANS});
+    if (walks_keys(id) && !calls_see_all_keys(calls)) {
         return false;
     }
     if (is_served_here(parse->command) && id != CMD_SCAN) {

@@ -93,6 +93,9 @@ bool script_may_read_any_key(const struct request *script,
 /* Whether that ACL allows a notification channel, and the keyspace and keys that it refers to. */
 bool script_may_notify(const struct request *script, struct bytes channel);
 
+/* whole_shard.c: whether the machine shows all keys of its keyspace as they are now. If not, the
+ * request is turned away, with a redirect in calls->reply. */
+bool calls_see_all_keys(struct calls *calls);
 /* whole_shard.c: KEYS, RANDOMKEY and DBSIZE, and the SCAN that is `asked` for. They see the
  * script's own writes. The reply goes to calls->reply. */
 void calls_list_keys(struct calls *calls, struct bytes pattern);

@@ -1,8 +1,9 @@
 /* Runs commands on all keys (KEYS, SCAN, RANDOMKEY, DBSIZE) inside a script or transaction.
- * Outside, the front end serves them with many requests. Here the state machine has the whole
+ * Outside, the node serves them with many requests. Here the state machine has the whole
  * keyspace, and walks it at once. */
 #include "base/err.h"
 #include "base/min_max.h"
+#include "db/cross_shard/locks.h"
 #include "db/keys/key_cursor.h"
 #include "db/keys/slot_set.h"
 #include "db/machine/layers/layered_engine.h"
@@ -187,6 +188,22 @@ void calls_count_keys(struct calls *calls)
     end_walk(calls);
 }
 
+bool calls_see_all_keys(struct calls *calls)
+{
+    struct evaluation *evaluation = calls->evaluation;
+    const struct machine *machine = evaluation->machine;
+    const bool lacks_shards =
+        !evaluation->has_all_shards &&
+        (evaluation->host->has_several_shards || machine->engine->trial != NULL);
+    if (!lacks_shards && !locks_may_hide_writes(machine)) {
+        return true;
+    }
+    evaluation->is_turned_away = true;
+    reply_redirect(&calls->reply, (struct reply_redirect){.cause = lacks_shards ? REDIRECT_SPANS
+                                                                                : REDIRECT_PAUSED});
+    return false;
+}
+
 bool calls_walk_keys(struct calls *calls, const struct request *command, struct buf *reply)
 {
     struct evaluation *evaluation = calls->evaluation;
@@ -196,9 +213,7 @@ bool calls_walk_keys(struct calls *calls, const struct request *command, struct 
             reply,
             "a command on all keys inside MULTI needs a keyspace of one shard; nothing was done");
     }
-    if (evaluation->host->has_several_shards && !evaluation->has_all_shards) {
-        evaluation->is_turned_away = true;
-        reply_redirect(&calls->reply, (struct reply_redirect){.cause = REDIRECT_SPANS});
+    if (!calls_see_all_keys(calls)) {
         buf_append(reply, buf_bytes(&calls->reply));
         return false;
     }

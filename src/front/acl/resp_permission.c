@@ -5,7 +5,7 @@
 #include "db/pubsub/notification_channel.h"
 #include "front/acl/directory.h"
 #include "front/resp/cluster/sentinel.h"
-#include "front/resp/commands/transfer.h"
+#include "front/resp/commands/select.h"
 #include "front/resp/handlers.h"
 #include "front/subcommand.h"
 
@@ -80,7 +80,7 @@ Q_NOINLINE static bool has_keyspace(const struct call *call, const struct user *
 Q_NOINLINE static bool has_destination(const struct call *call, const struct user *user)
 {
     int64_t number = 0;
-    return !transfer_names_database(call, &number) ||
+    return !call_names_database(call, &number) ||
            has_database(call->resp->session->front->node->ctx, user, number);
 }
 

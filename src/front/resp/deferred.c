@@ -80,8 +80,7 @@ static struct resp_task *start_line(struct deferred *deferred)
     call.args = args;
     resp_options_resolve(&call);
     Q_CHECK(!r.failed && call.command != NULL);
-    const start_fn start =
-        call.command->id == CMD_FLUSHALL ? start_flush_others : call_start(&call);
+    const start_fn start = call_start(&call);
     struct resp_task *task = NULL;
     if (may_run(deferred, &call) && call_find_keyspace(&call)) {
         if (start != NULL) {

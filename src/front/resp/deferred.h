@@ -4,8 +4,6 @@
  * No shard can run them, so each has a placeholder in the transaction. Once the transaction has
  * committed, the front end runs them in order, and their replies replace the placeholders. They do
  * not run if the transaction is discarded or refused. Commands after EXEC wait until they have run.
- *
- * FLUSHALL is queued as FLUSHDB, and its effect on the other databases is deferred.
  */
 #ifndef Q_FRONT_RESP_DEFERRED_H
 #define Q_FRONT_RESP_DEFERRED_H

@@ -325,11 +325,13 @@ static bool takes_lane(const struct command *command, bool by_task)
 static bool is_of_other_run(const struct call *call, enum run run, bool by_task)
 {
     const struct resp_session *resp = call->resp;
-    if (takes_lane(call->command, by_task) != resp->is_in_lanes) {
+    if (takes_lane(call->command, by_task) != resp->is_in_lanes ||
+        (!resp->is_in_lanes &&
+         (call->command->id == CMD_KEYS || call->command->id == CMD_DBSIZE))) {
         return true;
     }
     if (run == resp->run && !resp->is_mixed) {
-        return by_task && run == RUN_WRITES; /* MOVE and COPY begin with a read of their own. */
+        return by_task && run == RUN_WRITES; /* A task's requests are outside the pipeline. */
     }
     const struct node_context *ctx = resp->session->front->node->ctx;
     return by_task || resp->lane_keyspace == KEYSPACE_NONE ||
@@ -359,6 +361,16 @@ Q_NOINLINE static void add_retry(struct slot *slot, const struct write_copy *cop
     slot->level = CLUSTER_LEVEL_ONE; /* WAIT must not assume a stronger level. */
 }
 
+static void take_transaction(struct slot *slot, struct transaction *transaction)
+{
+    slot->adapters = transaction_adapters(transaction);
+    slot->adapter_count = transaction->queued_count;
+    slot->node_request.flushes_all = transaction->flushes_all;
+    slot_take_slow_notes(slot, &transaction->slow_notes);
+    slot->resp->deferred =
+        deferred_new(slot, buf_bytes(&transaction->deferred), slot->adapter_count);
+}
+
 /* `parsed` is NULL for a command from the connection's input. */
 static void submit_call(struct call *call,
                         enum run run,
@@ -370,19 +382,16 @@ static void submit_call(struct call *call,
     slot->command = call->command;
     slot->adapt = call->adapt;
     slot->asked = resp->transaction.last_asked;
+    node_request_init(&slot->node_request, &call->request);
     if (call->request.op == OP_EXEC) {
-        slot->adapters = transaction_adapters(&resp->transaction);
-        slot->adapter_count = resp->transaction.queued_count;
-        slot_take_slow_notes(slot, &resp->transaction.slow_notes);
-        resp->deferred =
-            deferred_new(slot, buf_bytes(&resp->transaction.deferred), slot->adapter_count);
+        take_transaction(slot, &resp->transaction);
     }
     slot->is_silent = is_silent(resp);
     slot->wants_meta = call->wants_meta;
     slow_command_note(&slot->what, call);
-    node_request_init(&slot->node_request, &call->request);
     slot->node_request.done = on_reply;
     slot->node_request.owner = slot;
+    slot->node_request.destination = call->destination;
     slot->node_request.pipeline = &resp->session->pipeline;
     slot->node_request.may_skip_log =
         buf_size(&resp->session->input) == resp->command_size && !call->wants_meta;

@@ -16,8 +16,8 @@ void answer_command(struct call *call); /* COMMAND without a subcommand. */
 /* Runs the `answer` handler of the command, or of its subcommand. */
 void call_answer(struct call *call);
 void call_print_unknown(const struct call *call);
-/* The part of a FLUSHALL inside MULTI that flushes the databases other than the selected one. */
-struct resp_task *start_flush_others(struct call *call);
+/* Whether FLUSHALL would have to empty a leaderless keyspace. */
+bool flushall_meets_leaderless(const struct call *call);
 
 /* Whether the command comes from `quorate restore` (cluster/identity.c). */
 bool call_is_of_restore(const struct call *call);

@@ -8,6 +8,7 @@
 #include "front/acl/selectors.h"
 #include "front/memory_limit.h"
 #include "front/resp/cluster/cluster.h"
+#include "front/resp/commands/select.h"
 #include "front/resp/handlers.h"
 #include "front/resp/options.h"
 #include "front/resp/session.h"
@@ -214,6 +215,11 @@ bool resp_session_prepare_in(struct call *call, struct call_scope *scope)
     if (!is_admissible(call, scope)) {
         transaction_refuse_arguments(call);
         return false;
+    }
+    int64_t database = 0;
+    if ((call->command->id == CMD_MOVE || call_names_database(call, &database)) &&
+        !call->resp->transaction.is_open) {
+        return call_find_destination(call);
     }
     if (!parse_arguments(call, scope)) {
         return false;

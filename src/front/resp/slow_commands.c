@@ -115,8 +115,7 @@ void slow_command_answered(const struct slot *slot, uint64_t took_us)
  * arguments. */
 static bool is_task_on_data(enum command_id id)
 {
-    return id == CMD_KEYS || id == CMD_RANDOMKEY || id == CMD_FLUSHDB || id == CMD_FLUSHALL ||
-           id == CMD_MOVE || id == CMD_COPY;
+    return id == CMD_KEYS || id == CMD_RANDOMKEY || id == CMD_FLUSHDB || id == CMD_FLUSHALL;
 }
 
 void slow_task_note(struct slot *slot, const struct call *call)

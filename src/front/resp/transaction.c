@@ -472,7 +472,7 @@ static bool queue_flushall(struct transaction *transaction, struct call *call)
     selected.command = &command_rows[CMD_FLUSHDB];
     transaction->flushes_all = true;
     return has_raft_keyspace(call) && reaches_all_keys(call) && resp_session_prepare(&selected) &&
-           queue_request(transaction, &selected) && defer(transaction, call);
+           queue_request(transaction, &selected);
 }
 
 /* Queues DBSIZE, KEYS, RANDOMKEY or SCAN. */
@@ -644,8 +644,8 @@ static const char *find_obstacle(const struct call *call)
     if (transaction->writes_all_keys && keyspace_has_slot_rule(call->keyspace)) {
         return "the keyspace was resharded, and FLUSHDB inside MULTI needs one shard";
     }
-    if (transaction->flushes_all && call->request.request_id.size > 0) {
-        return "REQID does not cover the other databases of FLUSHALL";
+    if (transaction->flushes_all && flushall_meets_leaderless(call)) {
+        return "FLUSHALL inside MULTI cannot empty a leaderless keyspace atomically; send it alone";
     }
     return NULL;
 }

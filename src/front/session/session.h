@@ -178,7 +178,6 @@ struct front {
     struct drops drops;
     struct client_pause pause;
     struct swapping swapping;
-    struct list transfers;     /* MOVEs and COPYs in progress; zeroed until first used. */
     struct audience *audience; /* Owned (front/pubsub/audience.h); NULL before the first turn. */
     struct tracking *tracking; /* Owned (front/tracking/tracking.h); NULL = nobody tracks keys. */
     struct inbox *inbox; /* Owned (front/pubsub/inbox.h); NULL = nobody has subscribed lately. */

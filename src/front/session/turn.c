@@ -10,7 +10,6 @@
 #include "front/resp/commands/pause.h"
 #include "front/resp/commands/swap.h"
 #include "front/resp/commands/swap_gate.h"
-#include "front/resp/commands/transfer.h"
 #include "front/resp/scripts/functions.h"
 #include "front/resp/scripts/script_caches.h"
 #include "front/stats/metrics.h"
@@ -33,7 +32,6 @@ void front_turn(struct front *front)
     front_receive_broadcasts(front);
     swap_gate_turn(front, now_ms);
     swap_turn(front, now_ms);
-    transfers_turn(front, now_ms);
     audience_turn(front, now_ms);
     if (front->directory != NULL) {
         directory_turn(front->directory);
@@ -64,9 +62,7 @@ uint64_t front_deadline(const struct front *front)
     const uint64_t caches_ms = script_caches_deadline(front);
     at_ms = caches_ms < at_ms ? caches_ms : at_ms;
     const uint64_t swap_ms = swap_deadline(front);
-    const uint64_t transfers_ms = transfers_deadline(front);
     at_ms = swap_ms < at_ms ? swap_ms : at_ms;
-    at_ms = transfers_ms < at_ms ? transfers_ms : at_ms;
     const uint64_t ring_ms = ring_held_deadline(front);
     at_ms = ring_ms < at_ms ? ring_ms : at_ms;
     const uint64_t inbox_ms = inbox_deadline(front);
@@ -80,7 +76,6 @@ uint64_t front_deadline(const struct front *front)
 void front_stop(struct front *front)
 {
     swap_stop(front);
-    transfers_stop(front);
     audience_stop(front);
     script_caches_stop(front);
     topologies_stop(front);

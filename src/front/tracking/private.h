@@ -60,7 +60,7 @@ struct tracked_request {
     uint64_t ticket;   /* Set while the reply is held. */
     struct buf stamps; /* Owned. For a cross-shard write: pairs of shard u32 and version u64. */
     bool writes;
-    bool has_task_write;
+    bool has_task_write; /* A write that may have reached any keyspace. */
     bool has_leaderless_task_write;
     bool is_error;
     bool is_cacheable;

@@ -149,6 +149,7 @@ void tracking_submit(struct slot *slot, const struct call *call)
     const struct followed *followed = followed_find(tracking_of(tracker), call->keyspace->id);
     struct tracked_request *request = new_request(slot, count);
     request->writes = writes;
+    request->has_task_write = request_crosses_keyspaces(&slot->node_request);
     const bool is_level_enough =
         is_exec || slot->level == CLUSTER_LEVEL_LINEARIZABLE ||
         (tracker->is_broadcast && call->keyspace->engine != CLUSTER_ENGINE_RAFT);

@@ -13,7 +13,7 @@
  *   the client reads its own writes, as on Redis.
  * - A tracking client's PING is held until the feed has been read from the leaders, so that the
  *   invalidations of all acknowledged writes precede its reply. So is the reply to a write that
- *   takes several requests, such as FLUSHALL or MOVE.
+ *   may reach other keyspaces, such as FLUSHALL or MOVE.
  * - When a feed has a gap, fails, or is silent for TRACKING_SILENCE_MS, all caches are flushed.
  */
 #ifndef Q_FRONT_TRACKING_TRACKING_H

@@ -20,6 +20,7 @@
 #include "node/router/request/admission.h"
 #include "node/router/request/router_state.h"
 #include "node/router/request/shard_state.h"
+#include "node/router/scan/census.h"
 #include "node/router/scan/scan_snapshot.h"
 #include "node/router/scatter/gather_memory.h"
 #include "node/router/scripts/long_scripts.h"
@@ -44,6 +45,7 @@ struct router *router_new(struct node_context *ctx, struct links *links, struct 
     forwarding_init(router);
     gather_memory_init(router);
     scan_snapshots_init(router);
+    censuses_init(router);
     map_changes_init(router);
     reservations_init(router);
     router->raft_engine = heap_alloc(sizeof *router->raft_engine);
@@ -67,6 +69,7 @@ void router_free(struct router *router)
     heap_free(router->long_scripts);
     heap_free(router->assemblies);
     heap_free(router->scan_snapshots);
+    heap_free(router->censuses);
     heap_free(router->map_changes);
     heap_free(router->reservations);
     heap_free(router->raft_engine);

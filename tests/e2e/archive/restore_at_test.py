@@ -92,6 +92,24 @@ def everything():
         equal(exact.ok("GET", "cart"), b"in the base")
 
 
+@case("one keyspace is restored across MOVE and FLUSHALL, whichever keyspace has decided them")
+def one_of_two():
+    with started(2) as cluster, Archive(cluster) as archive:
+        keyspace(cluster, "create", "shop", "--number", 1, "--shards", 2)
+        first, shop = select(cluster, 0), select(cluster, 1)
+        first.ok("MSET", "a", 1, "b", 2)
+        shop.ok("MSET", "c", 3, "d", 4)
+        equal([first.ok("MOVE", "a", 1), shop.ok("MOVE", "c", 0)], [1, 1])
+        time.sleep(0.01)
+        first.ok("FLUSHALL")
+        shop.ok("SET", "e", 5)
+        archive.catch_up()
+        before = {event["keyspace"]: event["before_ms"] for event in archive.listing()["events"]}
+        for name, at_ms, keys in (("default", before["default"], [b"b", b"c"]),
+                                  ("shop", before["shop"], [b"a", b"d"]), ("shop", None, [b"e"])):
+            equal(sorted(archive.copy(cluster, at_ms, name)[0].ok("KEYS", "*")), keys, name)
+
+
 @case("the listed times undo a FLUSHALL and a drop, and names mean what they meant then")
 def mistakes():
     with started(4) as cluster, Archive(cluster) as archive:

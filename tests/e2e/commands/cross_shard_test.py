@@ -204,15 +204,15 @@ def large_read():
         equal(client.ok("DEL", *values, "{b}edited", "{b}hash"), 5)
 
 
-@case("a DEL that is too large for one transaction is split", long_only=True)
+@case("a DEL of any size is one transaction, or is refused", long_only=True)
 def oversized_delete():
     keys = [f"{i:01000}" for i in range(20000)]
-    with connect() as client:
-        client.ok("MSET", *(word for key in keys for word in (key, 1)))
-        equal(client.ok("DEL", *keys), len(keys))
-        before = transaction_count()
-        equal(client.ok("DEL", *range(100001)), 0)
-        equal(transaction_count(), before)
+    with connect_patiently() as client:
+        for half in keys[:10000], keys[10000:]:
+            client.ok("MSET", *(word for key in half for word in (key, 1)))
+        contains(str(client.command("DEL", *keys)), "TOOBIG")
+        equal(client.ok("DEL", keys[0], *range(100001), keys[1]), 2)
+        equal(client.ok("DBSIZE"), len(keys) - 2)
 
 
 @case("blocking commands wait for keys of several shards, and their writes cause events")

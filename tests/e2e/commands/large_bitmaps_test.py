@@ -80,8 +80,9 @@ def across_shards():
             equal(send(port, f"MULTI; SETBIT a {last} 1; BITOP AND {{a}}2 a {other}; EXEC")[-1],
                   [0, ALL_BITS // 8])
             equal(send(port, f"{script} 2 a {other} {last}"), [1 + len(bits)])
-        for reply in send(port, "GET a; MGET b a; GETDEL a; MOVE a 1; COPY a a DB 1"):
+        for reply in send(port, "GET a; MGET b a; GETDEL a"):
             expect(re.match("TOOBIG .*bitmap", str(reply)), str(reply))
+        equal(send(port, "MOVE a 1; SELECT 1; MOVE a 0"), [1, "OK", 1])
         contains(str(send(port, "BITOP NOT b a")), "with keys of one shard")
         equal(http_get(cluster.http(1), "/v1/default/a")[0], 413)
         expect_bitmap(port, ALL_BITS, bits, "a")

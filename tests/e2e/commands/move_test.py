@@ -5,8 +5,8 @@ import concurrent.futures
 import json
 
 import e2e_path  # noqa: F401
-from harness import (STEADY_LEADERS, Dev, Error, Resp, case, contains, equal, expect, http_get,
-                     main, wait_until)
+from harness import (QUORATE, STEADY_LEADERS, Dev, Error, Resp, case, contains, equal, expect,
+                     http_get, main, run, wait_until)
 
 WAIT_S = 60
 dev = Dev(3, options=["--", *STEADY_LEADERS])
@@ -92,10 +92,41 @@ def no_lost_write():
             writes = pool.submit(lambda k=key: [writer.ok("RPUSH", k, n) for n in range(1, count)])
             reply = mover.command("MOVE", key, 1)
             writes.result(WAIT_S)
-            expect(reply == 1 or str(reply).startswith("TRYAGAIN"), reply)
-            equal(target.ok("EXISTS", key), int(reply == 1))
+            equal(reply, 1)
             found = target.ok("LRANGE", key, 0, -1) + writer.ok("LRANGE", key, 0, -1)
             equal([int(n) for n in found], list(range(count)))
+
+
+@case("of two clients that take a moving key in either database, only one gets it")
+def taken_once():
+    with connect(1, 0) as mover, connect(2, 0) as here, connect(3, 1) as there:
+        for number in range(100):
+            mover.ok("SET", "voucher", "v")
+            mover.send(b"MOVE voucher 1\r\n")
+            for _ in range(number % 8):
+                there.ok("EXISTS", "voucher")
+            there.send(b"GETDEL voucher\r\n")
+            here.send(b"GETDEL voucher\r\n")
+            taken = [here.read(), there.read(), mover.read(), there.ok("GETDEL", "voucher")]
+            equal(taken.count(b"v"), 1, taken)
+
+
+@case("a large collection moves whole, unless a value exceeds the limit of its new database")
+def large():
+    code, _, err = run([QUORATE, "keyspace", "create", "small", "--number", "9", "--shards", "2",
+                        "--value-size-max", "1024", "--http", f"127.0.0.1:{dev.http(1)}"])
+    equal(code, 0, err)
+    elements = [b"%0100d" % number for number in range(3000)]
+    with connect(1, 0) as source, connect(1, 1) as copies, connect(1, 9) as small:
+        source.ok("RPUSH", "k", *elements, b"x" * 1025)
+        source.ok("SET", "string", b"x" * 1025)
+        equal(source.ok("COPY", "k", "k", "DB", 1), 1)
+        for words in ("MOVE", "k", 9), ("COPY", "string", "k", "DB", 9):
+            contains(str(source.command(*words)), "TOOBIG")
+        source.ok("RPOP", "k")
+        equal([source.ok("MOVE", "k", 9), source.ok("EXISTS", "k")], [1, 0])
+        equal(small.ok("LRANGE", "k", 0, -1), elements)
+        equal(copies.ok("LRANGE", "k", 0, -2), elements)
 
 
 @case("a transaction, script or HTTP batch cannot reach another database")

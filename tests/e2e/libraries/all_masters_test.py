@@ -210,6 +210,21 @@ def atomic():
     shared().fill()
 
 
+@case("a master flushes only the keys that it shows")
+def flushes():
+    masters = shared().masters()
+    for flush in (lambda: masters[0].ok("FLUSHDB"), lambda: masters[0].ok("FLUSHALL"),
+                  lambda: masters[0].ok("EVAL", "redis.call('FLUSHDB')", 0)):
+        before = [sorted(master.ok("KEYS", "*")) for master in masters]
+        flush()
+        equal([sorted(master.ok("KEYS", "*")) for master in masters], [[], *before[1:]])
+        shared().fill()
+    refused = masters[0].command("EVAL", "redis.call('SET', ARGV[1], 2) redis.call('FLUSHDB')", 0,
+                                 before[1][0])
+    contains(str(refused), "CROSSSLOT")
+    equal(sum(master.ok("DBSIZE") for master in masters), len(KEYS))
+
+
 @case("changes that are sent to all masters at once succeed at each")
 def changes():
     masters = shared().masters()

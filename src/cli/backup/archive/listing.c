@@ -13,8 +13,7 @@
 
 /* At most this many events are listed, the newest ones. */
 #define EVENTS_MAX ((size_t)100000)
-/* A keyspace without cross-shard commands is flushed shard by shard. Flushes of its shards within
- * this time are listed as one. */
+/* Each shard has its own entry of a flush. Those within this time are listed as one. */
 #define SAME_FLUSH_MS 1000
 /* A warning is given if the latest restorable time before an event precedes it by more than
  * this. */

@@ -9,6 +9,7 @@
 #include "db/text/double.h"
 #include "db/types/fields/fields.h"
 #include "db/types/hash/field_expiry.h"
+#include "db/types/key/transfer.h"
 #include "db/types/stream/group.h"
 #include "db/types/zset/zset.h"
 #include "wire/rdb/read.h"
@@ -391,6 +392,14 @@ static bool parse_options(const struct request *request, struct request *times, 
         has_usage |= is_usage;
     }
     return true;
+}
+
+int key_check_payload(struct machine *machine, const struct request *request, struct buf *reply)
+{
+    struct restoring restoring = {.work = {.machine = machine},
+                                  .value_size_max = (uint64_t)request->a};
+    (void)read_payload(&restoring, request, reply); /* A refusal is in the reply. */
+    return close_value(&restoring);
 }
 
 /* `a` is the size limit of each value, or 0. The payload is checked after the key is read, because

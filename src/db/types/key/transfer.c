@@ -1,5 +1,7 @@
-/* The two halves of MOVE, and of COPY to another database (front/resp/commands/transfer.h): DUMP
- * and RESTORE, extended by the version of the key. */
+/* MOVE, which runs in the workspace of a transaction (db/cross_shard/workspace.h). Release 0.7.0
+ * sends KEY_EXPORT and KEY_IMPORT instead: DUMP and RESTORE, extended by the version of the key. */
+#include "db/types/key/transfer.h"
+
 #include "base/err.h"
 #include "db/machine/machine_private.h"
 
@@ -31,11 +33,39 @@ int key_import(struct machine *machine, const struct request *request, struct bu
     return err;
 }
 
-/* A RESP connection serves MOVE itself, with the operations above. */
+int key_check_values(struct machine *machine, struct bytes key, uint64_t limit, struct buf *reply)
+{
+    struct buf exported = {0};
+    int err = machine_operate(
+        machine, &(struct request){.op = OP_KEY_EXPORT, .args = &key, .arg_count = 1}, &exported);
+    struct reader r = reader_of(buf_bytes(&exported));
+    struct reply_item last = {.kind = REPLY_NIL};
+    for (struct reply_item item; reply_read(&r, &item);) {
+        last = item;
+    }
+    if (err == Q_OK && last.kind == REPLY_ERROR) {
+        reply_write(reply, last);
+    } else if (err == Q_OK && last.kind == REPLY_BULK) {
+        const struct bytes args[] = {key, bytes_of_text("0"), last.bytes};
+        err = key_check_payload(
+            machine, &(struct request){.a = (int64_t)limit, .args = args, .arg_count = 3}, reply);
+    }
+    buf_deinit(&exported);
+    return err;
+}
+
+/* The workspace has replaced the number of the database by its name for the key there. */
 int key_move(struct machine *machine, const struct request *request, struct buf *reply)
 {
-    (void)machine;
-    (void)request;
-    reply_error(reply, "ERR", "MOVE is not allowed in a transaction, script or HTTP batch");
-    return Q_OK;
+    if (machine->engine->trial == NULL) {
+        reply_error(reply, "ERR", "MOVE is not allowed in a transaction, script or HTTP batch");
+        return Q_OK;
+    }
+    struct request rename = *request;
+    rename.flags = REQUEST_NX;
+    struct buf renamed = {0};
+    const int err = key_rename(machine, &rename, &renamed);
+    reply_integer(reply, buf_size(&renamed) > 0 && buf_bytes(&renamed).data[0] == REPLY_STATUS);
+    buf_deinit(&renamed);
+    return err;
 }

@@ -1,4 +1,5 @@
-/* KEYS and RANDOMKEY, implemented as a series of SCAN requests. */
+/* KEYS and RANDOMKEY, implemented as a series of SCAN requests. In a Raft keyspace, KEYS gets all
+ * keys in its first page, as of one moment (node/router/scan/census.h). */
 #include "base/check.h"
 #include "base/min_max.h"
 #include "base/os/heap.h"
@@ -35,6 +36,7 @@ struct key_walk {
     struct slot_set *slots; /* Owned; NULL = all. */
     bool wants_one;
     bool begins_anew; /* RANDOMKEY has not wrapped around to the beginning yet. */
+    bool lists_all;   /* As in struct node_request. */
     int protocol;
     int64_t cursor;
     struct buf found; /* The keys found, printed as RESP. */
@@ -87,6 +89,7 @@ static void end_with_error(struct key_walk *walk, struct bytes error)
 static void end_with_keys(struct key_walk *walk)
 {
     struct buf out = {0};
+    buf_deinit(&walk->answer);
     if (!walk->wants_one) {
         resp_print_array(&out, walk->count);
     } else if (walk->count == 0) {
@@ -119,6 +122,13 @@ static bool sample_page(struct key_walk *walk, struct reader *keys)
         if (!walk->begins_anew) {
             sample_key(&walk->prng, &walk->lap_pick, &walk->lap_count, item.bytes);
         }
+    }
+    if (!walk->begins_anew && walk->cursor == 0 && walk->lap_count == 0) {
+        /* A key that is being renamed can escape a walk, so only a list proves that there is none.
+         */
+        const bool is_sure = walk->count > 0 || walk->lists_all;
+        walk->lists_all = true;
+        return is_sure;
     }
     if (!walk->begins_anew && walk->cursor == 0) {
         buf_clear(&walk->found);
@@ -200,6 +210,7 @@ static void ask_once(struct key_walk *walk)
                                           .b = walk->wants_one ? SAMPLE_COUNT : PAGE_COUNT,
                                           .args = &pattern,
                                           .arg_count = !walk->wants_one},
+                              .lists_all = walk->lists_all && walk->cursor == 0,
                               .slots = walk->slots,
                               .token = walk->token,
                               .done = on_page,
@@ -257,6 +268,7 @@ struct resp_task *start_keys(struct call *call)
 {
     struct key_walk *walk = begin_walk(call);
     buf_append(&walk->pattern, call->args[1]);
+    walk->lists_all = true;
     return &walk->base;
 }
 

@@ -1,12 +1,13 @@
-/* FLUSHDB outside a transaction, and FLUSHALL, which empties one keyspace after the other.
+/* FLUSHDB and FLUSHALL outside a transaction.
  *
- * Each Raft shard is emptied by one log entry. A leaderless keyspace has no total order of writes
- * for such an entry, so its keys are scanned and deleted on all replicas.
+ * One transaction across shards empties all Raft keyspaces concerned. A leaderless keyspace has no
+ * total order of writes, so afterwards its keys are scanned and deleted on all replicas.
  */
 #include "db/types/key/flush.h"
 
 #include "base/os/heap.h"
 #include "front/resp/causal.h"
+#include "front/resp/cluster/topology.h"
 #include "front/resp/handlers.h"
 #include "front/resp/session.h"
 #include "node/router/request/keyspaces.h"
@@ -16,16 +17,18 @@
 struct flushing {
     struct resp_task base;
     struct node *node;
-    struct token *token; /* Borrowed: the session's. */
+    struct token *token;          /* Borrowed: the session's. */
+    const struct slot_set *slots; /* Borrowed; NULL = all. */
     struct node_request request;
     struct buf answer;
     int64_t cursor;  /* SCAN cursor in a leaderless keyspace. */
     bool has_erased; /* Some keys have already been deleted. */
     bool is_asking;  /* A reply that comes during the submit call is handled after it. */
     bool is_of_restore;
+    bool is_of_all; /* FLUSHALL. */
     size_t done;
     size_t count;
-    keyspace_id keyspaces[];
+    keyspace_id keyspaces[]; /* At most one Raft keyspace, and then the leaderless ones. */
 };
 
 static void free_flushing(struct flushing *flushing)
@@ -63,11 +66,14 @@ static void on_answer(struct node_request *request, struct bytes reply);
 static void submit_request(struct flushing *flushing, struct request request)
 {
     request.keyspace = flushing->keyspaces[flushing->done];
-    flushing->request = (struct node_request){.request = request,
-                                              .token = flushing->token,
-                                              .is_of_restore = flushing->is_of_restore,
-                                              .done = on_answer,
-                                              .owner = flushing};
+    flushing->request =
+        (struct node_request){.request = request,
+                              .flushes_all = flushing->is_of_all && request.op == flush_op(),
+                              .slots = flushing->slots,
+                              .token = flushing->token,
+                              .is_of_restore = flushing->is_of_restore,
+                              .done = on_answer,
+                              .owner = flushing};
     flushing->is_asking = true;
     router_submit(flushing->node->router, &flushing->request);
     flushing->is_asking = false;
@@ -161,22 +167,53 @@ static void run(struct resp_task *base)
     advance_flush(LIST_ITEM(base, struct flushing, base));
 }
 
-/* FLUSHALL covers the keyspaces that SELECT can reach. That includes provisional ones, which seem
- * unwritten: this node's map may predate their first write. A keyspace that is being restored has
- * no keys yet, as far as clients can tell. */
-static bool is_wanted(const struct call *call,
-                      const struct cluster_keyspace *keyspace,
-                      bool is_rest)
+/* FLUSHALL covers the keyspaces that SELECT can reach. One that is being restored has no keys yet,
+ * as far as clients can tell. */
+static const struct cluster_keyspace *next_database(const struct call *call, size_t *at)
 {
-    if (keyspace->id == call->keyspace->id) {
-        return !is_rest;
+    const struct node_context *ctx = call->resp->session->front->node->ctx;
+    while (*at < node_keyspace_count(ctx)) {
+        const struct cluster_keyspace *keyspace = node_keyspace_at(ctx, (*at)++);
+        if (keyspace->id == call->keyspace->id ||
+            (keyspace->number != CLUSTER_NUMBER_NONE &&
+             restore_mark_find(node_map(ctx), keyspace) == NULL)) {
+            return keyspace;
+        }
     }
-    return call->command->id == CMD_FLUSHALL && keyspace->number != CLUSTER_NUMBER_NONE &&
-           restore_mark_find(node_map(call->resp->session->front->node->ctx), keyspace) == NULL;
+    return NULL;
 }
 
-/* `is_rest`: the selected keyspace has been emptied already. */
-static struct resp_task *new_flush_task(struct call *call, bool is_rest)
+bool flushall_meets_leaderless(const struct call *call)
+{
+    size_t at = 0;
+    const struct cluster_keyspace *keyspace = next_database(call, &at);
+    while (keyspace != NULL && keyspace->engine == CLUSTER_ENGINE_RAFT) {
+        keyspace = next_database(call, &at);
+    }
+    return keyspace != NULL;
+}
+
+/* Returns false after printing an error. */
+static bool add_keyspace(struct flushing *flushing,
+                         struct call *call,
+                         const struct cluster_keyspace *keyspace)
+{
+    if (keyspace->next_count > 0) {
+        resp_print_error_format(call->out, "TRYAGAIN",
+                                "keyspace '%s' is being resharded; nothing was done",
+                                keyspace->name.text);
+        return false;
+    }
+    if (keyspace->engine != CLUSTER_ENGINE_RAFT) {
+        flushing->keyspaces[flushing->count++] = keyspace->id;
+    } else if (flushing->done > 0 || keyspace->id == call->keyspace->id) {
+        flushing->keyspaces[0] = keyspace->id;
+        flushing->done = 0;
+    }
+    return true;
+}
+
+struct resp_task *start_flush(struct call *call)
 {
     if (!call_has_no_options(call) || !call_may_use(call, call->keyspace)) {
         return NULL;
@@ -186,38 +223,26 @@ static struct resp_task *new_flush_task(struct call *call, bool is_rest)
         return NULL;
     }
     struct node *node = call->resp->session->front->node;
-    const size_t count = node_keyspace_count(node->ctx);
-    struct flushing *flushing = heap_alloc(sizeof *flushing + count * sizeof(keyspace_id));
-    for (size_t i = 0; i < count; i++) {
-        const struct cluster_keyspace *keyspace = node_keyspace_at(node->ctx, i);
-        if (!is_wanted(call, keyspace, is_rest)) {
-            continue;
-        }
-        if (keyspace->next_count > 0) {
-            resp_print_error_format(call->out, is_rest ? "ERR" : "TRYAGAIN",
-                                    "keyspace '%s' is being resharded; %s", keyspace->name.text,
-                                    is_rest ? "only the selected database was emptied"
-                                            : "nothing was done");
+    const size_t room = 1 + node_keyspace_count(node->ctx);
+    struct flushing *flushing = heap_alloc(sizeof *flushing + room * sizeof(keyspace_id));
+    /* The first place stays unused unless there is a Raft keyspace. */
+    flushing->done = 1;
+    flushing->count = 1;
+    flushing->is_of_all = call->command->id == CMD_FLUSHALL;
+    size_t at = 0;
+    for (const struct cluster_keyspace *keyspace = next_database(call, &at); keyspace != NULL;
+         keyspace = next_database(call, &at)) {
+        if ((flushing->is_of_all || keyspace->id == call->keyspace->id) &&
+            !add_keyspace(flushing, call, keyspace)) {
             free_flushing(flushing);
             return NULL;
         }
-        flushing->keyspaces[flushing->count++] = keyspace->id;
     }
     flushing->base =
         (struct resp_task){.run = run, .abandon = abandon, .runs_alone = true, .writes_keys = true};
     flushing->node = node;
-    flushing->has_erased = is_rest;
+    flushing->slots = topology_slots(call->resp);
     flushing->is_of_restore = call_is_of_restore(call);
     flushing->token = resp_causal_token(call->resp);
     return &flushing->base;
-}
-
-struct resp_task *start_flush(struct call *call)
-{
-    return new_flush_task(call, false);
-}
-
-struct resp_task *start_flush_others(struct call *call)
-{
-    return new_flush_task(call, true);
 }

@@ -3,8 +3,8 @@
 #include "base/err.h"
 #include "base/inline.h"
 #include "base/os/heap.h"
+#include "db/command_options.h"
 #include "front/resp/commands/swap_gate.h"
-#include "front/resp/commands/transfer.h"
 #include "front/resp/handlers.h"
 #include "node/control/health/local_status.h"
 #include "node/router/map/map_change.h"
@@ -55,6 +55,56 @@ void answer_select(struct call *call)
     }
     choose(call->resp, keyspace);
     resp_print_ok(call->out);
+}
+
+static struct bytes word_at(const void *list, size_t index)
+{
+    const struct bytes *words = list;
+    return words[index];
+}
+
+Q_NOINLINE static struct destination destination_of(const struct call *call)
+{
+    const struct key_words args = {
+        .list = call->args + 1, .count = call->arg_count - 1, .at = word_at};
+    return command_destination(call->command, &args);
+}
+
+bool call_names_database(const struct call *call, int64_t *out_number)
+{
+    if (call->command->id != CMD_MOVE && call->command->id != CMD_COPY) {
+        return false;
+    }
+    const struct destination destination = destination_of(call);
+    *out_number = destination.database;
+    return destination.is_named && destination.database != call->resp->keyspace_number;
+}
+
+Q_NOINLINE bool call_find_destination(struct call *call)
+{
+    struct destination named = destination_of(call);
+    if (!call_has_no_options(call) ||
+        (!named.is_named && !call_integer(call, call->args[2], &named.database)) ||
+        !call_has_map(call)) {
+        return false;
+    }
+    const struct cluster_keyspace *target =
+        keyspace_numbered(call->resp->session->front->node->ctx, named.database);
+    if (target == NULL) {
+        return call_refuse(call, "DB index is out of range");
+    }
+    if (target->id == call->keyspace->id) {
+        return call_refuse(call, "source and destination objects are the same");
+    }
+    if (target->engine != CLUSTER_ENGINE_RAFT || call->keyspace->engine != CLUSTER_ENGINE_RAFT) {
+        resp_print_error_format(call->out, "ERR", "'%s' needs two raft keyspaces",
+                                call->command->name);
+        return false;
+    }
+    call->destination = target->id;
+    call->request.args = call->args + 1;
+    call->request.arg_count = call->arg_count - 1;
+    return true;
 }
 
 /* Names the keyspace like "db3", with a suffix if another keyspace already has that name. */
@@ -257,7 +307,7 @@ static struct needs needs_of(const struct call *call)
         bytes_to_int64(call->args[1], &first) && bytes_to_int64(call->args[2], &second)) {
         return (struct needs){selected, call->resp->transaction.is_open ? 0 : 2, {first, second}};
     }
-    if (transfer_names_database(call, &first) && !call->resp->transaction.is_open) {
+    if (call_names_database(call, &first) && !call->resp->transaction.is_open) {
         return (struct needs){selected, 1, {first}};
     }
     return (struct needs){.selected = selected};

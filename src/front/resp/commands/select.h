@@ -14,6 +14,11 @@
 /* Call before a known command is served. After ACCESS_HELD the session is woken later. After
  * ACCESS_REFUSED the error is in resp->scratch. */
 enum access_verdict resp_select_prepare(struct call *call);
+/* Returns whether the call is a well-formed MOVE or COPY that names a database other than the
+ * selected one. */
+bool call_names_database(const struct call *call, int64_t *out_number);
+/* Completes the request of such a call, or of any MOVE. Returns false after printing an error. */
+bool call_find_destination(struct call *call);
 /* Abandons a map change in progress. */
 void resp_select_free(struct resp_session *resp);
 

@@ -2,7 +2,7 @@
 
 #include "base/inline.h"
 #include "front/http/session.h"
-#include "front/resp/commands/transfer.h"
+#include "front/resp/commands/select.h"
 #include "front/resp/session.h"
 #include "front/tracking/tracking.h"
 
@@ -100,17 +100,16 @@ static bool is_on_data(const struct command *command)
            (command->flags & (COMMAND_READONLY | COMMAND_WRITE)) != 0;
 }
 
-/* Whether a command in flight may still read or write either keyspace. A transaction's deferred
- * commands may include FLUSHALL. */
+/* Whether a command in flight may still read or write either keyspace. */
 static bool slot_is_busy(const struct front *front, const struct slot *slot)
 {
-    const struct deferred *deferred = slot->resp->deferred;
     if (slot->is_done || slot->command->id == CMD_SWAPDB || !is_on_data(slot->command) ||
         (slot->task != NULL && slot->task->watches_keys)) {
         return false;
     }
-    return slot->command->id == CMD_FLUSHALL ||
-           (slot->command->id == CMD_EXEC && deferred != NULL) ||
+    const keyspace_id destination =
+        slot->task == NULL ? slot->node_request.destination : KEYSPACE_NONE;
+    return (destination != KEYSPACE_NONE && swap_gate_is_closed(front, destination)) ||
            swap_gate_is_closed(front, slot->node_request.request.keyspace);
 }
 
@@ -150,7 +149,7 @@ static enum swap_answer close_gate(struct front *front, uint64_t client, const k
     swapping->opens_at_version = 0;
     swapping->ids[0] = ids[0];
     swapping->ids[1] = ids[1];
-    bool has_busy = transfers_use(front, ids[0]) || transfers_use(front, ids[1]);
+    bool has_busy = false;
     const struct list *end = &front->sessions;
     for (struct list *at = end->next; at != NULL && at != end; at = at->next) {
         const struct session *session = session_at(at);
@@ -204,12 +203,11 @@ void swap_gate_receive(struct front *front, struct bytes message, struct buf *an
         kind == SWAP_CLOSE ? close_gate(front, client, ids) : open_gate(front, client, operand), 1);
 }
 
+/* FLUSHALL need not wait: it does the same before and after a swap. */
 Q_NOINLINE static bool reaches_other_databases(const struct call *call)
 {
-    const enum command_id id = call->command->id;
     int64_t number = 0;
-    return id == CMD_SWAPDB || id == CMD_FLUSHALL || transfer_names_database(call, &number) ||
-           (id == CMD_EXEC && buf_size(&call->resp->transaction.deferred) > 0);
+    return call->command->id == CMD_SWAPDB || call_names_database(call, &number);
 }
 
 bool swap_gate_holds(const struct call *call)

@@ -11,6 +11,9 @@
  * Each of these held in the cluster before the entry was proposed, so there is no cycle. They are
  * tested on the state of the other shard, which also covers the base backup that the replay starts
  * from.
+ *
+ * MOVE, COPY and FLUSHALL span keyspaces, of which some may be dropped or not wanted. Nothing waits
+ * for their shards: a COMMIT with the stamp of its grant proves the decision by itself.
  */
 #include "base/err.h"
 #include "core/cluster/slot.h"
@@ -61,15 +64,45 @@ static bool may_decide(const struct replay *replay,
     struct delivery_iterator iterator = delivery_iterator_of(decide->args[2]);
     for (struct delivery delivery; delivery_next(&iterator, &delivery);) {
         const struct replay_shard *other = replay_find(replay, delivery.group);
-        if (other == NULL || other->machine.meta.shard_time < delivery.stamp) {
+        if (other == NULL ||
+            (!other->is_ignored && other->machine.meta.shard_time < delivery.stamp)) {
             return false;
         }
     }
     return true;
 }
 
+static bool takes_part(const struct replay_shard *shard, keyspace_id keyspace, uint64_t map_version)
+{
+    return shard->keyspace == keyspace && shard->since_version <= map_version &&
+           map_version <= shard->last_version;
+}
+
+/* Without its decision, a flush cannot be completed at the end of the replay. So its COMMITs wait
+ * until all shards of the keyspace have reached theirs. */
+static bool may_flush(const struct replay *replay,
+                      struct replay_shard *shard,
+                      const struct lock_head *head)
+{
+    if (attempt_id_equal(shard->agreed_flush, head->id)) {
+        return true;
+    }
+    shard->reached_flush = head->id;
+    bool is_agreed = head->map_version <= replay->map_version;
+    for (size_t i = 0; is_agreed && i < replay->shard_count; i++) {
+        is_agreed = !takes_part(replay->shards[i], shard->keyspace, head->map_version) ||
+                    attempt_id_equal(replay->shards[i]->reached_flush, head->id);
+    }
+    for (size_t i = 0; is_agreed && i < replay->shard_count; i++) {
+        if (takes_part(replay->shards[i], shard->keyspace, head->map_version)) {
+            replay->shards[i]->agreed_flush = head->id;
+        }
+    }
+    return is_agreed;
+}
+
 static bool may_commit(const struct replay *replay,
-                       const struct replay_shard *shard,
+                       struct replay_shard *shard,
                        const struct request *commit)
 {
     const struct lock_owner *owner = writer_of_outcome(shard, commit);
@@ -79,7 +112,14 @@ static bool may_commit(const struct replay *replay,
     const struct replay_shard *home = replay_find(replay, owner->head.home);
     const struct lock_owner *decision =
         home != NULL ? lock_owner_find(&home->machine, owner->head.id) : NULL;
-    return decision != NULL && decision->state == LOCK_COMMITTED;
+    if (decision != NULL && decision->state == LOCK_COMMITTED) {
+        return true;
+    }
+    /* An archiver of 0.7.0 takes the bases of keyspaces at different moments. */
+    const bool is_unseen =
+        home != NULL && home->keyspace != shard->keyspace &&
+        (home->is_ignored || (decision == NULL && home->base_time > owner->stamp));
+    return is_unseen && (owner->head.scope == LOCK_KEYS || may_flush(replay, shard, &owner->head));
 }
 
 static bool is_delivered(const struct replay *replay, const struct lock_owner *decision)
@@ -87,7 +127,7 @@ static bool is_delivered(const struct replay *replay, const struct lock_owner *d
     struct delivery_iterator iterator = delivery_iterator_of(buf_bytes(&decision->deliveries));
     for (struct delivery delivery; delivery_next(&iterator, &delivery);) {
         const struct replay_shard *other = replay_find(replay, delivery.group);
-        if (holder_of(other, decision->head.id, delivery.stamp) != NULL) {
+        if (holder_of(other, decision->head.id, delivery.stamp) != NULL && !other->is_ignored) {
             return false;
         }
     }
@@ -233,7 +273,7 @@ static bool may_move_slots(const struct replay *replay,
 }
 
 bool replay_may_apply(const struct replay *replay,
-                      const struct replay_shard *shard,
+                      struct replay_shard *shard,
                       const struct raft_entry *entry)
 {
     if (shard != replay->root && shard->keyspace == KEYSPACE_NONE) {

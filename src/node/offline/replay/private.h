@@ -3,6 +3,7 @@
 #define Q_NODE_OFFLINE_REPLAY_PRIVATE_H
 
 #include "base/os/hash_table.h"
+#include "db/cross_shard/messages.h"
 #include "node/offline/replay/queue.h"
 #include "node/offline/replay/replay.h"
 
@@ -28,7 +29,13 @@ struct replay_shard {
     keyspace_id keyspace; /* KEYSPACE_NONE until a map has the shard. */
     uint16_t index;
     uint64_t since_version; /* That map's version; 0 = the base backup has the shard. */
-    bool is_ignored;        /* The keyspace is leaderless, not wanted, or dropped. */
+    uint64_t last_version;  /* The version of the last map that had it. */
+    hlc_time base_time;     /* Its time in the base backup. */
+    /* For a flush that is decided in a shard which is not replayed: the last one whose COMMIT this
+     * shard has reached, and the last one that all shards of its keyspace have reached. */
+    struct attempt_id reached_flush;
+    struct attempt_id agreed_flush;
+    bool is_ignored; /* The keyspace is leaderless, not wanted, or dropped. */
 };
 
 struct replay {
@@ -54,7 +61,7 @@ struct replay {
 struct replay_shard *replay_find(const struct replay *replay, group_id group);
 /* Whether everything in other shards that the shard's next entry depends on has been applied. */
 bool replay_may_apply(const struct replay *replay,
-                      const struct replay_shard *shard,
+                      struct replay_shard *shard,
                       const struct raft_entry *entry);
 /* Returns the slot below which the shard with index `target` has received its keys from `source`,
  * in the source's current reshard. */

@@ -45,6 +45,7 @@ static int find_or_load(struct replay *replay, group_id group, struct replay_sha
     shard->machine.work_max = replay->options.work_max;
     shard->queue = replay_queue_of(engine, group, shard->machine.meta.applied_index + 1);
     shard->last_stamp = shard->machine.meta.shard_time;
+    shard->base_time = shard->machine.meta.shard_time;
     list_init(&shard->waiting_link);
     hash_table_add(&replay->by_group, &shard->link, group);
     ARRAY_APPEND(replay->shards, replay->shard_count, shard);
@@ -81,6 +82,7 @@ static int follow_map(struct replay *replay)
         if (err != Q_OK) {
             return err;
         }
+        shard->last_version = map->version;
         if (shard->keyspace == KEYSPACE_NONE) {
             shard->keyspace = map->shards[i].keyspace;
             set_founders(&shard->machine, &map->shards[i].first);

@@ -2,9 +2,9 @@
 
 #include "base/inline.h"
 #include "base/os/heap.h"
+#include "db/command.h"
 #include "db/cross_shard/workspace_group.h"
 #include "db/transaction.h"
-#include "db/types/key/flush.h"
 #include "node/context/context.h"
 #include "node/context/payload.h"
 #include "node/groups/groups.h"
@@ -175,6 +175,20 @@ static bool next_shard(void *context, keyspace_id id, size_t *at, group_id *out_
     return false;
 }
 
+static keyspace_id next_database(void *context, size_t *at)
+{
+    const struct router *router = context;
+    const struct cluster_map *map = router->ctx->view.map;
+    while (*at < map->keyspace_count) {
+        const struct cluster_keyspace *database = &map->keyspaces[(*at)++];
+        if (database->engine == CLUSTER_ENGINE_RAFT && database->number != CLUSTER_NUMBER_NONE &&
+            restore_mark_find(map, database) == NULL) {
+            return database->id;
+        }
+    }
+    return KEYSPACE_NONE;
+}
+
 static bool is_gone(void *context, group_id group, uint64_t version)
 {
     const struct router *router = context;
@@ -199,7 +213,9 @@ static bool run(void *context, keyspace_id id, struct workspace *workspace, enum
             min_nonzero(workspace->shards_memory_max,
                         memory_limit_of_shard(router->groups, workspace->shards[i]->group));
     }
-    workspace->is_out_of_memory = write_gate_is_out_of_memory(router->groups, id);
+    workspace->is_out_of_memory = write_gate_is_out_of_memory(
+        router->groups,
+        workspace->destination.keyspace != KEYSPACE_NONE ? workspace->destination.keyspace : id);
     workspace->has_tiny_parts = router->ctx->options.purge_max > 0;
     if (!(workspace->has_script ? scripting_run_in : long_scripts_run_commands_in)(
             router, id, workspace, scratch, out)) {
@@ -289,6 +305,7 @@ struct cross_shard *cross_shard_new(struct router *router)
         .locate = locate,
         .placement = placement,
         .next_shard = next_shard,
+        .next_database = next_database,
         .is_gone = is_gone,
         .learn = learn,
         .run = run,
@@ -364,10 +381,6 @@ struct cross_shard_stats node_cross_shard_stats(const struct router *router)
 
 /* ---- which requests ---- */
 
-/* Bytes of a write set for each key, beyond its name and value. */
-#define KEY_CHANGE_OVERHEAD 48
-#define ATOMIC_KEYS_MAX     100000
-
 struct spread {
     const struct router *router;
     keyspace_id keyspace;
@@ -383,35 +396,20 @@ static bool is_in_same_shard(void *context, struct bytes key)
     return is_same;
 }
 
-/* MSET, DEL, MGET and EXISTS are split by shard where one transaction would outlast the request
- * timeout, or its rows and those of its request id might not fit. The rule looks at the request
- * alone, so that a client can know it. */
-static bool stays_split(const struct request *request)
-{
-    if (!request_splits(request)) {
-        return false;
-    }
-    const size_t step = (size_t)op_infos[request->op].keys.step;
-    size_t size = 0;
-    for (size_t i = 0; op_writes(request->op) && i < request->arg_count; i++) {
-        size +=
-            i % step == 0 ? 2 * request->args[i].size + KEY_CHANGE_OVERHEAD : request->args[i].size;
-    }
-    return size > REQUEST_SIZE_MAX || request->arg_count / step > ATOMIC_KEYS_MAX;
-}
-
 /* Whether the request is about keys and may be part of a transaction. A `local` or `causal` read of
- * several keys promises no snapshot, and is split instead. */
+ * several keys promises no snapshot, and is split instead. The slot rule does not apply to MSET,
+ * DEL, MGET and EXISTS. */
 static bool can_run_across(const struct node_context *ctx, const struct request *request)
 {
     const uint64_t flags = op_infos[request->op].flags;
     const bool is_weak_read = request_splits(request) && !op_writes(request->op) &&
                               (request->level == LEVEL_LOCAL || request->level == LEVEL_CAUSAL);
     const bool is_about_keys = (flags & COMMAND_MAY_HAVE_SCRIPT) != 0 ||
-                               request->op == flush_op() ||
                                ((flags & COMMAND_IN_MULTI) == 0 && transaction_takes(request->op));
-    return is_about_keys && !is_weak_read && !stays_split(request) &&
-           keyspace_crosses_shards(node_keyspace(ctx, request->keyspace));
+    return is_about_keys && !is_weak_read &&
+           (request_splits(request)
+                ? !keyspace_is_leaderless(ctx, request->keyspace)
+                : keyspace_crosses_shards(node_keyspace(ctx, request->keyspace)));
 }
 
 /* Whether a request can run only as a transaction, because one shard alone would answer it wrongly
@@ -425,15 +423,18 @@ static bool is_only_way(const struct node_context *ctx, const struct request *re
 
 bool cross_shard_is_needed(const struct router *router, const struct request *request)
 {
+    /* Only a lock on a whole shard finds out that this node's map lacks some shards. */
+    if (request->op == command_rows[CMD_FLUSHDB].op) {
+        return true;
+    }
     if (!keyspace_has_several_shards(node_keyspace(router->ctx, request->keyspace))) {
         return false;
     }
     struct spread spread = {router, request->keyspace, 0};
     return is_only_way(router->ctx, request) ||
            (can_run_across(router->ctx, request) &&
-            (request->op == flush_op() ||
-             !request_all_keys(request, router->ctx->args, REQUEST_ARGS_MAX, is_in_same_shard,
-                               &spread)));
+            !request_all_keys(request, router->ctx->args, REQUEST_ARGS_MAX, is_in_same_shard,
+                              &spread));
 }
 
 bool cross_shard_can_take(const struct node_context *ctx, const struct node_request *request)
@@ -470,7 +471,10 @@ static void transaction_done(void *owner, const struct transaction_end *end)
     request->refused =
         is_lost_read || (end->outcome == TRANSACTION_REFUSED && !request->maybe_executed);
     const enum error_code code = reply_error_code(reply);
-    quota_note_error(router, request->request.keyspace, code);
+    quota_note_error(router,
+                     request->destination != KEYSPACE_NONE ? request->destination
+                                                           : request->request.keyspace,
+                     code);
     request_body_release(request);
     lanes_end_transaction(router, request, error_outcome(code), end->attempt);
     request_answer(request, code, reply);
@@ -501,6 +505,8 @@ static struct member_order order_of(const struct node_context *ctx, struct node_
     const struct bytes encoded = payload_bytes(request_body_payload(request));
     return (struct member_order){
         .order = {.keyspace = node_keyspace(ctx, request->request.keyspace)->id,
+                  .destination = request->destination,
+                  .flushes_all = request->flushes_all,
                   .request = encoded,
                   .request_id = request->request.request_id,
                   .deadline_ms = request->deadline_ms,
@@ -572,7 +578,7 @@ Q_NOINLINE void cross_shard_route(struct router *router, struct node_request *re
     }
     if (view_placement(&ctx->view, request->request.keyspace) == NULL) {
         request_refuse_gone(router, request);
-    } else if (!ctx->booted) {
+    } else if (!ctx->booted || (!ctx->has_real_map && request_is_write(request))) {
         request->turned_away++; /* Wait until the cluster's map is known. */
         request_retry_later(router, request);
     } else if (cross_shard_can_take(ctx, request)) {
@@ -636,6 +642,8 @@ static const struct pipeline_source *pipeline_source(void)
 
 /* ---- pauses ---- */
 
+#define PAUSE_MS_PER_SHARD 5
+
 static void pause_done(void *owner, const struct transaction_end *end)
 {
     struct write_pause *pause = owner;
@@ -659,6 +667,13 @@ void node_pause_begin(struct router *router,
                                                   .owner = pause});
 }
 
+uint32_t node_brief_pause_ms(const struct router *router, keyspace_id id)
+{
+    const struct cluster_keyspace *paused = node_keyspace(router->ctx, id);
+    const size_t shard_count = paused != NULL ? cluster_keyspace_shards(paused) : 0;
+    return 2 * router->ctx->options.election_max_ms + (uint32_t)shard_count * PAUSE_MS_PER_SHARD;
+}
+
 void node_pause_end(struct router *router, struct write_pause *pause)
 {
     pause->is_held = false;
@@ -669,5 +684,10 @@ void node_pause_end(struct router *router, struct write_pause *pause)
 
 void node_pause_cancel(struct router *router, struct write_pause *pause)
 {
+    if (pause->is_held) {
+        /* A pause that has ended by itself is not found. */
+        (void)coordinator_resume(router->cross_shard->coordinator, pause->number, pause_done,
+                                 pause);
+    }
     coordinator_cancel(router->cross_shard->coordinator, pause);
 }

@@ -359,6 +359,28 @@ void call_to_check_watches(struct coordination *transaction, struct workspace_sh
     send_validation(transaction, shard, (struct request){.b = 1});
 }
 
+static void map_answered(void *owner, void *detail, const struct call_result *result)
+{
+    (void)detail;
+    struct coordination *transaction = owner;
+    struct reader r = reader_of(result->rest);
+    struct reply_item version;
+    if (!reply_read(&r, &version) || version.kind != REPLY_INTEGER) {
+        coordination_fail(transaction, "CLUSTERDOWN",
+                          "no majority confirms which databases the cluster map has");
+    } else if ((uint64_t)version.integer > transaction->head.map_version) {
+        conclude_call(transaction, VERDICT_RESTART);
+    }
+    coordination_answered(transaction);
+}
+
+void call_to_check_map(struct coordination *transaction)
+{
+    transaction->map_round = transaction->head.round;
+    send_with_detail(transaction, &(struct workspace_shard){.group = CLUSTER_GROUP_ROOT},
+                     &(struct request){.op = OP_MAP_VERSION}, map_answered, NULL);
+}
+
 /* ---- transfers of large collections ---- */
 
 static uint64_t now_ms_of(const struct coordination *transaction)

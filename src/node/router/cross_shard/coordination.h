@@ -72,6 +72,7 @@ struct coordination {
     struct request_times times;
     uint64_t waiting_since_ms; /* When its phase began. */
     uint64_t polled_ms;        /* When its long script was last asked for the result. */
+    uint32_t map_round;        /* FLUSHALL: the round after which the map was checked. */
     uint32_t renewed_round;    /* The last round that asked all shards. */
     uint64_t renewed_ms;       /* When that round began. */
     uint64_t yields_at_ms;     /* When it must give up its memory for a waiting compaction; or 0. */
@@ -128,6 +129,16 @@ void coordination_advance(struct coordination *transaction);
 /* Ends the transaction because the node stops. */
 void coordination_stop(struct coordination *transaction);
 
+/* ---- reach.c: the keyspaces and shards of a transaction ---- */
+
+/* Returns false, with the reason in `error`, if a keyspace was dropped or a restore closes it. The
+ * other functions need the keyspaces to exist. */
+bool reach_is_open(struct coordination *transaction);
+/* Whether the transaction must lock whole shards, and keys are moving between those. */
+bool reach_is_resharded(const struct coordination *transaction);
+/* Gives a new workspace the request's keys, and the shards that are locked as a whole. */
+void reach_fill_workspace(struct coordination *transaction);
+
 /* ---- lock_wait.c ---- */
 
 /* Returns true if all shards that were asked have granted their keys. Otherwise the transaction
@@ -156,6 +167,8 @@ void call_for_listing(struct coordination *transaction, struct workspace_shard *
 void call_to_validate(struct coordination *transaction, struct workspace_shard *shard);
 /* Checks WATCHed keys. Also looks up the request ids of a commit group. */
 void call_to_check_watches(struct coordination *transaction, struct workspace_shard *shard);
+/* Restarts the transaction if the cluster map has changed since its attempt began. */
+void call_to_check_map(struct coordination *transaction);
 void call_to_decide(struct coordination *transaction);
 /* A successful answer drops the shard's rows from the workspace. */
 void call_to_commit(struct coordination *transaction, struct workspace_shard *shard);

@@ -3,6 +3,7 @@
 #include "base/check.h"
 #include "base/min_max.h"
 #include "base/os/heap.h"
+#include "db/types/key/flush.h"
 #include "node/router/cross_shard/coordination.h"
 
 #include <stdlib.h>
@@ -269,6 +270,9 @@ void coordinator_begin(struct coordinator *coordinator, const struct transaction
 {
     struct coordination *transaction = add_transaction(coordinator, order);
     buf_append(&transaction->request_id, order->request_id);
+    if (order->flushes_all || request_peek_op(order->request) == flush_op()) {
+        transaction->head.scope = LOCK_SHARD;
+    }
 }
 
 void coordinator_pause(struct coordinator *coordinator, const struct transaction_order *order)

@@ -55,6 +55,8 @@ struct transaction_end {
 
 struct transaction_order {
     keyspace_id keyspace;
+    keyspace_id destination;       /* As in struct node_request. */
+    bool flushes_all;              /* As in struct node_request. */
     struct bytes request;          /* Encoded; copied. Empty for coordinator_pause. */
     struct bytes request_id;       /* The id inside `request`. */
     struct workspace_group *group; /* Borrowed until `done`; NULL = it is a single request. */

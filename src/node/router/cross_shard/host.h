@@ -82,6 +82,9 @@ struct cross_shard_host {
     /* Iterates over the keyspace's shards, or with KEYSPACE_NONE over all Raft shards, starting
      * with *at = 0. Returns false when there are no more. */
     bool (*next_shard)(void *context, keyspace_id id, size_t *at, group_id *out_group);
+    /* Iterates likewise over the Raft keyspaces that SELECT can reach and no restore closes.
+     * Returns KEYSPACE_NONE when there are no more. */
+    keyspace_id (*next_database)(void *context, size_t *at);
     /* Whether a shard that this version of the map had has been removed. */
     bool (*is_gone)(void *context, group_id group, uint64_t map_version);
     void (*learn)(void *context, group_id group, uint64_t reshard, uint16_t passed);

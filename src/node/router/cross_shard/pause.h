@@ -24,8 +24,10 @@ void node_pause_begin(struct router *router,
                       struct write_pause *pause,
                       keyspace_id id,
                       uint32_t limit_ms);
+/* Returns a limit for a pause that a node ends itself, after two rounds of reads. */
+uint32_t node_brief_pause_ms(const struct router *router, keyspace_id id);
 void node_pause_end(struct router *router, struct write_pause *pause);
-/* `done` will not be called. */
+/* `done` will not be called. Writes go on, one round sooner than after node_pause_end. */
 void node_pause_cancel(struct router *router, struct write_pause *pause);
 
 #endif

@@ -30,7 +30,8 @@ bool request_may_be_member(const struct node_context *ctx,
                            const struct node_request *request,
                            enum pipeline_group kind)
 {
-    return !request->is_part && (kind == PIPELINE_COMMANDS || !request_shows_version(request)) &&
+    return !request->is_part && !request_crosses_keyspaces(request) &&
+           (kind == PIPELINE_COMMANDS || !request_shows_version(request)) &&
            (request->timeout_ms == 0 || request->timeout_ms >= ctx->options.request_timeout_ms / 2);
 }
 

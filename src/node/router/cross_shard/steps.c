@@ -9,7 +9,6 @@
 #include "base/min_max.h"
 #include "db/cross_shard/shard_commands.h"
 #include "db/cross_shard/workspace_group.h"
-#include "db/keys/slot_set.h"
 #include "node/router/cross_shard/coordination.h"
 
 /* Longest delay between two attempts. */
@@ -55,9 +54,7 @@ static bool is_pause(const struct coordination *transaction)
 /* Whole shards cannot be locked while keys move between them. The keyspace must exist. */
 static bool waits_for_reshard(const struct coordination *transaction)
 {
-    const struct cross_shard_host *host = transaction->coordinator->host;
-    return transaction->phase == PHASE_NEW && transaction->head.scope == LOCK_SHARD &&
-           host->keyspace(host->context, transaction->order.keyspace)->next_count > 0;
+    return transaction->phase == PHASE_NEW && reach_is_resharded(transaction);
 }
 
 /* A transaction whose keys have turned out to be in one shard is left out of the statistics. */
@@ -198,22 +195,6 @@ static group_id locate(void *context, struct bytes key)
     return host->locate(host->context, transaction->order.keyspace, key);
 }
 
-static void add_all_shards(struct coordination *transaction)
-{
-    const struct cross_shard_host *host = transaction->coordinator->host;
-    const struct slot_set *slots = transaction->order.slots;
-    const struct placement *placement =
-        slots != NULL ? host->placement(host->context, transaction->order.keyspace) : NULL;
-    group_id group = 0;
-    for (size_t at = 0;
-         host->next_shard(host->context, transaction->order.keyspace, &at, &group);) {
-        workspace_shard_of(&transaction->workspace, group)->is_uncounted =
-            slots != NULL && !slot_set_counts_shard(slots, placement, group);
-    }
-    transaction->workspace.has_all_shards = true;
-    transaction->workspace.slots = slots;
-}
-
 static void begin_attempt(struct coordination *transaction)
 {
     struct coordinator *coordinator = transaction->coordinator;
@@ -236,11 +217,8 @@ static void begin_attempt(struct coordination *transaction)
         workspace_init_commands(workspace,
                                 transaction->attempt_count > 0 ||
                                     now_ms_of(transaction) < coordinator->contended_until_ms);
-    } else if (!is_pause(transaction)) {
-        workspace_init(workspace);
-    }
-    if (transaction->head.scope != LOCK_KEYS) {
-        add_all_shards(transaction);
+    } else {
+        reach_fill_workspace(transaction);
     }
     if (workspace->shards == NULL) {
         Q_CHECK(is_pause(transaction));
@@ -259,6 +237,7 @@ static void begin_attempt(struct coordination *transaction)
     transaction->head.home = workspace->shards[0]->group;
     transaction->head.map_version = host->map_version(host->context);
     transaction->head.round = 0;
+    transaction->map_round = 0;
     ask_for_rows(transaction, true);
 }
 
@@ -414,6 +393,11 @@ static void act_on_run(struct coordination *transaction, enum run_result result)
         return;
     case RUN_NEEDS_MEMORY: await_memory(transaction); return;
     case RUN_IS_STALE: restart_transaction(transaction); return;
+    case RUN_IS_REFUSED:
+        buf_clear(&transaction->error);
+        buf_append(&transaction->error, buf_bytes(&transaction->workspace.reply));
+        refuse_transaction(transaction);
+        return;
     case RUN_TOO_BIG:
         coordination_fail_too_big(transaction);
         refuse_transaction(transaction);
@@ -531,6 +515,10 @@ static void advance_transaction(struct coordination *transaction)
         await_memory(transaction);
     } else if (!is_loaded) {
         ask_for_rows(transaction, false);
+    } else if (transaction->order.flushes_all &&
+               transaction->map_round != transaction->head.round) {
+        call_to_check_map(transaction); /* This node may not know of a new database yet. */
+        coordination_wait(transaction, PHASE_WATCHING, 0);
     } else {
         (is_pause(transaction) ? hold_pause : run)(transaction);
     }
@@ -566,18 +554,12 @@ static void await_grants(struct coordination *transaction, enum verdict verdict)
 
 static void advance_undecided(struct coordination *transaction, enum verdict verdict)
 {
-    const struct cross_shard_host *host = transaction->coordinator->host;
     const bool is_valid = transaction->phase == PHASE_VALIDATING && verdict == VERDICT_GO_ON;
-    if (host->keyspace(host->context, transaction->order.keyspace) == NULL) {
-        coordination_fail(transaction, "ERR", "the keyspace was dropped");
-        refuse_transaction(transaction);
-    } else if (transaction->workspace.is_killed) {
+    if (transaction->workspace.is_killed) {
         buf_clear(&transaction->error);
         reply_error(&transaction->error, "ERR", SCRIPT_KILLED_TEXT);
         refuse_transaction(transaction);
-    } else if (verdict == VERDICT_FAIL ||
-               (transaction->order.is_guarded &&
-                host->is_closed(host->context, transaction->order.keyspace, &transaction->error))) {
+    } else if (!reach_is_open(transaction) || verdict == VERDICT_FAIL) {
         refuse_transaction(transaction);
     } else if (transaction->order.done == NULL || transaction->has_paused ||
                (is_late(transaction) && !is_valid)) {

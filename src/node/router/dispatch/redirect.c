@@ -10,7 +10,6 @@
 #include "base/mark.h"
 #include "db/reply.h"
 #include "db/script/evaluate.h"
-#include "db/types/key/flush.h"
 #include "node/context/context.h"
 #include "node/context/payload.h"
 #include "node/router/cross_shard/adapter.h"
@@ -46,7 +45,7 @@ static bool is_scan_without_shard(const struct node_context *ctx,
 
 #define SEPARATED_TEXT " have been moved to different shards; nothing was done"
 
-/* Splits a request whose keys are now in several groups. */
+/* Splits a read whose keys are now in several groups. A write needs a transaction. */
 static void split_request(struct router *router, struct node_request *request)
 {
     struct request whole = request->request;
@@ -54,6 +53,11 @@ static void split_request(struct router *router, struct node_request *request)
         request_refuse(router, request, ERROR_CROSSSLOT,
                        whole.op == OP_EXEC ? "the keys of this transaction" SEPARATED_TEXT
                                            : "the keys of this command" SEPARATED_TEXT);
+        return;
+    }
+    if (request_is_write(request)) {
+        request->group = GROUP_SEVERAL;
+        cross_shard_route(router, request);
         return;
     }
     /* The arguments must outlive the request's body. */
@@ -67,15 +71,6 @@ static void split_request(struct router *router, struct node_request *request)
     const bool is_scattered = scatter_submit(router, request);
     Q_CHECK(is_scattered);
     payload_unref(payload);
-}
-
-/* Whether the request is a FLUSHDB that concerns only its shard. A reshard may have ended that
- * while the request waited for a lock. */
-static bool flushes_one_shard(const struct node_context *ctx, const struct node_request *request)
-{
-    return request->request.op == flush_op() &&
-           (request->is_part ||
-            !keyspace_has_several_shards(node_keyspace(ctx, request->request.keyspace)));
 }
 
 Q_NOINLINE void request_regroup(struct router *router, struct node_request *request)
@@ -97,8 +92,7 @@ Q_NOINLINE void request_regroup(struct router *router, struct node_request *requ
         cross_shard_take(router->cross_shard, request);
         return;
     }
-    const bool stays = asked->op == OP_SCAN || request_has_script(asked) ||
-                       flushes_one_shard(router->ctx, request);
+    const bool stays = asked->op == OP_SCAN || request_has_script(asked);
     if (stays && !finder.has_group) {
         finder.group = request->group;
         finder.has_group = cluster_map_shard(router->ctx->view.map, request->group) != NULL;

@@ -11,6 +11,7 @@
 #include "node/router/request/admission.h"
 #include "node/router/request/requests.h"
 #include "node/router/request/router_state.h"
+#include "node/router/scan/census.h"
 #include "node/router/scan/scan.h"
 #include "node/router/scatter/scatter.h"
 #include "node/router/scripts/scripting.h"
@@ -88,10 +89,11 @@ static void place_request(struct router *router, struct node_request *request)
 {
     const struct request *asked = &request->request;
     group_id group = GROUP_SEVERAL;
-    if (names_one_key(asked)) {
+    if (names_one_key(asked) && request->destination == KEYSPACE_NONE) {
         group = node_group_of_key(router->ctx, asked->keyspace, asked->args[0]);
-    } else if (!cross_shard_is_needed(router, asked)) {
-        if (scatter_submit(router, request) || scan_submit(router, request)) {
+    } else if (!request_crosses_keyspaces(request) && !cross_shard_is_needed(router, asked)) {
+        if ((op_has(asked->op, COMMAND_OF_SHARD) && census_submit(router, request)) ||
+            scatter_submit(router, request) || scan_submit(router, request)) {
             return;
         }
         group = keyspace_group_of(router->ctx, asked);

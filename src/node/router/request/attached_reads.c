@@ -2,6 +2,7 @@
 
 #include "base/inline.h"
 #include "base/mark.h"
+#include "db/cross_shard/locks.h"
 #include "db/transaction.h"
 #include "node/context/context.h"
 #include "node/groups/groups.h"
@@ -37,6 +38,7 @@ static bool is_settled(const struct replica *replica)
     const struct cluster_map *map = replica->ctx->view.map;
     const struct cluster_shard *shard = cluster_map_shard(map, replica->group);
     return shard != NULL && !cluster_shard_is_moving(shard) &&
+           !locks_may_exist(&replica->machine) &&
            !keyspace_has_several_shards(cluster_map_keyspace(map, shard->keyspace)) &&
            migration_job(&replica->machine.ownership) <= map->version;
 }

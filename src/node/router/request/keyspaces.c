@@ -133,10 +133,12 @@ keyspace_id keyspace_take_cross_slot(struct router *router)
 
 static void watch_for_cross_slot(struct router *router,
                                  const struct cluster_keyspace *keyspace,
-                                 const struct request *request)
+                                 const struct node_request *whole)
 {
+    const struct request *request = &whole->request;
     const bool has_many = request->op == OP_EXEC || key_spec_has_many(&op_infos[request->op].keys);
-    if (!has_many || keyspace->has_cross_slot || request_splits(request)) {
+    if (!has_many || keyspace->has_cross_slot || request_splits(request) ||
+        whole->destination != KEYSPACE_NONE) {
         return;
     }
     struct same_point keys = {.placement = placement_of(router->ctx, keyspace->id)};
@@ -262,7 +264,7 @@ bool keyspace_admits(struct router *router, struct node_request *request)
                   "that is, or use SCAN");
         return false;
     }
-    watch_for_cross_slot(router, keyspace, &request->request);
+    watch_for_cross_slot(router, keyspace, request);
     return is_understood(router->ctx, request);
 }
 

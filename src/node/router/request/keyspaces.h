@@ -54,7 +54,7 @@ bool keyspace_crosses_shards(const struct cluster_keyspace *keyspace);
 bool keyspace_has_slot_rule(const struct cluster_keyspace *keyspace);
 
 /* A value for the field `a` of OP_DBSIZE, in a Raft keyspace. The reply is
- * then [keys, keys that will expire], or TRYAGAIN if counting would take a scan. */
+ * then [keys, keys that will expire], which is an estimate where counting would take a scan. */
 #define DBSIZE_AT_ONCE 1
 /* A value for the field `a` of OP_DBSIZE, in a Raft keyspace at cluster version 8. The reply is
  * then [live bytes, those of keys with a TTL], as an eviction policy would count them. It takes a

@@ -47,8 +47,12 @@ struct node_request {
     /* In: the shard of an OP_CHANGES, an OP_ACKNOWLEDGED (WAIT) or an OP_DBSIZE; 0 = the whole
      * keyspace. */
     group_id only_group;
-    /* In: the slots (db/keys/slot_set.h) that SCAN, DBSIZE, KEYS and RANDOMKEY cover; NULL = all. A
-     * script or transaction borrows them for as long as the node runs. */
+    /* In: the other Raft keyspace that a MOVE or COPY writes to; KEYSPACE_NONE = there is none. */
+    keyspace_id destination;
+    bool flushes_all; /* In: its flush also empties all other Raft keyspaces with a number. */
+    bool lists_all;   /* In, SCAN from 0: the page may have all keys, as of one moment. */
+    /* In: the slots (db/keys/slot_set.h) that SCAN, DBSIZE, KEYS, RANDOMKEY and a flush cover; NULL
+     * = all. A script, transaction or flush borrows them for as long as the node runs. */
     const struct slot_set *slots;
     /* In and out: the client's causal token, which the reply advances. Borrowed until `done`; may
      * be NULL. */
@@ -142,6 +146,12 @@ void router_cancel(struct router *router, struct node_request *request);
 static inline enum reply_outcome request_outcome(const struct node_request *request)
 {
     return error_outcome(request->error);
+}
+
+/* Whether the request writes to other keyspaces than its own. It then runs as a transaction. */
+static inline bool request_crosses_keyspaces(const struct node_request *request)
+{
+    return request->destination != KEYSPACE_NONE || request->flushes_all;
 }
 
 /* Gives a request that has ended its reply. */

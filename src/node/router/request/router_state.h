@@ -65,6 +65,7 @@ struct router {
     struct long_scripts *long_scripts;
     struct assemblies *assemblies;
     struct scan_snapshots *scan_snapshots;
+    struct censuses *censuses;
     struct map_changes *map_changes;
     struct cross_shard *cross_shard;
     struct reservations *reservations;

@@ -4,9 +4,11 @@
 #include "base/os/heap.h"
 #include "core/cluster/restore_mark.h"
 #include "core/hlc/hlc.h"
+#include "db/cross_shard/locks.h"
 #include "node/context/context.h"
 #include "node/groups/groups.h"
 #include "node/raft/replica.h"
+#include "node/router/cross_shard/pause.h"
 #include "node/router/request/requests.h"
 #include "node/router/request/router_state.h"
 #include "node/router/scan/scan.h"
@@ -17,6 +19,14 @@
 #define WAIT_MS 5
 /* An index that no replica reaches. */
 #define INDEX_UNKNOWN UINT64_MAX
+
+enum stage {
+    STAGE_CATCHING_UP, /* Before any pause, so that a replica that lags holds up no writer. */
+    STAGE_PAUSING,
+    STAGE_PAUSED,
+    STAGE_RESUMING,
+    STAGE_READY
+};
 
 struct part {
     group_id group;
@@ -39,6 +49,8 @@ struct scan_snapshot {
     uint64_t changed;   /* The keyspace's version at the start. */
     struct part *parts; /* Owned: one for each shard. */
     size_t part_count;
+    enum stage stage;
+    struct write_pause pause;
     struct engine_snapshot *state; /* Owned; NULL = not taken yet, or released. */
     uint64_t until_ms;         /* The deadline for taking the snapshot, then for releasing it. */
     struct buf error;          /* Owned: the reply to all reads, once there is one. */
@@ -68,6 +80,7 @@ static void release_snapshot(struct scan_snapshot *snapshot)
     for (size_t i = 0; i < snapshot->part_count; i++) {
         router_cancel(router, &snapshot->parts[i].barrier);
     }
+    node_pause_cancel(router, &snapshot->pause);
     if (snapshot->state != NULL) {
         router->ctx->engine->ops->snapshot_free(router->ctx->engine, snapshot->state);
     }
@@ -138,6 +151,7 @@ static void ask_shards(struct scan_snapshot *snapshot, const struct node_request
     };
     for (size_t i = 0; i < snapshot->part_count && !has_failed(snapshot); i++) {
         struct part *part = &snapshot->parts[i];
+        part->index = INDEX_UNKNOWN;
         part->barrier = (struct node_request){.request = barrier,
                                               .timeout_ms = like->timeout_ms,
                                               .token = like->token,
@@ -195,9 +209,23 @@ struct scan_snapshot *scan_snapshot_new(struct router *router, const struct node
     return snapshot;
 }
 
+static void on_pause(struct write_pause *pause)
+{
+    struct scan_snapshot *snapshot = pause->owner;
+    if (!pause->is_held) {
+        fail_scan(snapshot, "the writes could not be paused for long enough; start again");
+    } else if (snapshot->stage == STAGE_PAUSING) {
+        snapshot->stage = STAGE_PAUSED;
+        ask_shards(snapshot, &(struct node_request){0});
+    } else {
+        snapshot->stage = STAGE_READY;
+    }
+}
+
 static void take_if_caught_up(struct scan_snapshot *snapshot)
 {
     struct router *router = snapshot->router;
+    bool needs_pause = snapshot->part_count > 1;
     for (size_t i = 0; i < snapshot->part_count; i++) {
         struct part *part = &snapshot->parts[i];
         const struct machine *machine = &groups_replica(router->groups, part->group)->machine;
@@ -206,9 +234,21 @@ static void take_if_caught_up(struct scan_snapshot *snapshot)
         }
         part->time = hlc_from_ms(machine_expiry_ms(machine));
         part->job = migration_job(&machine->ownership);
+        needs_pause |= locks_may_hide_writes(machine);
+    }
+    if (needs_pause && snapshot->stage == STAGE_CATCHING_UP) {
+        snapshot->stage = STAGE_PAUSING;
+        snapshot->pause = (struct write_pause){.done = on_pause, .owner = snapshot};
+        node_pause_begin(router, &snapshot->pause, snapshot->keyspace,
+                         node_brief_pause_ms(router, snapshot->keyspace));
+        return;
     }
     snapshot->state = router->ctx->engine->ops->snapshot_new(router->ctx->engine);
     snapshot->until_ms = router->ctx->now_ms + SCAN_SNAPSHOT_MS;
+    snapshot->stage = snapshot->stage == STAGE_PAUSED ? STAGE_RESUMING : STAGE_READY;
+    if (snapshot->stage == STAGE_RESUMING) {
+        node_pause_end(router, &snapshot->pause);
+    }
 }
 
 /* ---- reading the snapshot ---- */
@@ -304,7 +344,7 @@ static void serve_page(struct scan_snapshot *snapshot)
     if (has_failed(snapshot)) {
         release_snapshot(snapshot);
     }
-    if (page == NULL || (snapshot->state == NULL && !has_failed(snapshot))) {
+    if (page == NULL || (snapshot->stage != STAGE_READY && !has_failed(snapshot))) {
         return;
     }
     struct buf reply = {0};
@@ -350,7 +390,7 @@ void scan_snapshots_turn(struct router *router)
     while (link != &router->scan_snapshots->all) {
         struct scan_snapshot *snapshot = LIST_ITEM(link, struct scan_snapshot, link);
         link = link->next;
-        if (snapshot->state == NULL && check_shards(snapshot)) {
+        if (snapshot->state == NULL && check_shards(snapshot) && snapshot->stage != STAGE_PAUSING) {
             take_if_caught_up(snapshot);
         }
         if (router->ctx->now_ms >= snapshot->until_ms) {
@@ -369,8 +409,9 @@ uint64_t scan_snapshots_deadline(const struct router *router)
     const struct list *all = &router->scan_snapshots->all;
     for (struct list *link = all->next; link != all; link = link->next) {
         const struct scan_snapshot *snapshot = LIST_ITEM(link, struct scan_snapshot, link);
-        const uint64_t due =
-            snapshot->state != NULL ? snapshot->until_ms : router->ctx->now_ms + WAIT_MS;
+        const uint64_t due = snapshot->stage == STAGE_READY && snapshot->page == NULL
+                                 ? snapshot->until_ms
+                                 : router->ctx->now_ms + WAIT_MS;
         at = due < at ? due : at;
     }
     return at;

@@ -7,6 +7,9 @@
  * node/control/backup/backup_snapshot.h, is instead of one shard, at its leader.) Keys expire by
  * the time that their shard had when the snapshot was taken.
  *
+ * Several shards, or one with locks, show one moment only while writes are paused. So the node
+ * then pauses them, waits for its replicas once more, and keeps the snapshot if the pause has held.
+ *
  * A snapshot keeps the engine from discarding overwritten data. So there are few, and the node
  * releases one when its time is up, whatever its reader does.
  */

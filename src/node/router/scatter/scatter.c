@@ -1,16 +1,14 @@
 /* Splits a request on keys of several groups into one part for each group (scatter), and combines
- * the replies (gather). This serves the requests that do not run as a transaction
- * (cross_shard/adapter.h).
+ * the replies (gather). This serves the requests that promise no single moment, and so need neither
+ * a transaction (cross_shard/adapter.h) nor a census (scan/census.h).
  *
- * The result is not atomic: each part is a separate request to its group's leader, and another
- * client may see one part done and another not. Each part of a write carries the request's
- * idempotency id, which is stored with the part's first key. So when the whole request is retried,
- * a part that was done repeats its answer. Each part has its own deadline.
+ * Each part is a separate request with its own deadline, and another client may see one part done
+ * and another not. No keys of a Raft keyspace are written this way.
  *
- *   MGET MSET DEL EXISTS VERSIONS   split by key; replies are combined in the order of the keys
- *   PEEK                            split and combined like MGET
+ *   MGET EXISTS VERSIONS PEEK       split by key; replies are combined in the order of the keys
+ *   MSET DEL                        likewise, in a leaderless keyspace
  *   DBSIZE                          every group of the keyspace; the sum
- *   FLUSHDB                         every group of the keyspace
+ *   Q.HOLDEXPIRY Q.RESUMEEXPIRY     likewise
  *   INSPECT                         every replica of the key's group; each replica's answer
  *
  * If some parts of a write were done or are in doubt, and not all succeeded, the reply is
@@ -26,7 +24,6 @@
 #include "db/keys/slot_set.h"
 #include "db/machine/migration/copy_format.h"
 #include "db/reply.h"
-#include "db/types/key/flush.h"
 #include "node/context/context.h"
 #include "node/groups/groups.h"
 #include "node/router/request/pipeline_lanes.h"
@@ -227,8 +224,8 @@ static void gather_done(const struct scatter *scatter, struct buf *out)
 static void gather_doubt(const struct scatter *scatter, struct buf *out)
 {
     if (scatter->spread == SPREAD_SHARDS) {
-        reply_error(out, "OUTCOMEUNKNOWN", "- some shards may not have been %s; repeat the command",
-                    scatter->op == flush_op() ? "flushed" : "reached");
+        reply_error(out, "OUTCOMEUNKNOWN",
+                    "- some shards may not have been reached; repeat the command");
         return;
     }
     char unknown[KEYS_TEXT_MAX];
@@ -405,7 +402,7 @@ static enum spread spread_of(const struct request *request)
     if (op_has(op, COMMAND_SPLITS)) {
         return request->arg_count > stride_of(op) ? SPREAD_KEYS : SPREAD_NONE;
     }
-    if (op == OP_DBSIZE || op == flush_op() || changes_hold(op)) {
+    if (op == OP_DBSIZE || changes_hold(op)) {
         return SPREAD_SHARDS;
     }
     return op_has(op, COMMAND_OF_REPLICA) ? SPREAD_REPLICAS : SPREAD_NONE;

@@ -304,10 +304,11 @@ TEST(info_has_the_counts_of_keyspaces_that_answer_and_a_flush_holds_later_comman
     reply_error(&reply, "CLUSTERDOWN", "no");
     fake_answer(&bench->node, 1, &reply);
     EXPECT(mentions(bench->session, "", "# Keyspace\r\ndb0:keys=7,expires=3\r\ndb0:name=default,"));
+    fake_keyspace(&bench->node, 2, "loose")->engine = CLUSTER_ENGINE_LEADERLESS;
     EXPECT(says(bench->session, "flushall x\nflushall async\nget k", "-ERR syntax error"));
     fake_answer_status(&bench->node, 2, "OK");
     session_resume(bench->session);
-    EXPECT(bench->node.submitted == 4 && bench->node.requests[3].copy.keyspace == 2);
+    EXPECT(bench->node.submitted == 4 && bench->node.requests[3].copy.keyspace == 3);
     fake_answer(&bench->node, 3, &reply);
     EXPECT(mentions(bench->session, "", "-OUTCOMEUNKNOWN - only some keys were removed"));
     EXPECT(bench->node.submitted == 5);

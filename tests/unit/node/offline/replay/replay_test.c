@@ -11,12 +11,14 @@
 #include "unit/db/bench.h"
 
 #define ENTRIES_MAX 8
+#define GROUPS      4
 
-/* Of the groups 0, 1 and 2. */
+/* Of the groups from 0 on. */
 struct logs {
-    struct raft_entry entries[3][ENTRIES_MAX];
-    uint8_t payloads[3][ENTRIES_MAX][1024];
-    size_t counts[3];
+    struct raft_entry entries[GROUPS][ENTRIES_MAX];
+    uint8_t payloads[GROUPS][ENTRIES_MAX][1024];
+    size_t counts[GROUPS];
+    keyspace_id wanted;
 };
 
 static const struct attempt_id ATTEMPT = {7, 1};
@@ -45,6 +47,7 @@ static struct logs *logs_new(struct buf *plan, uint16_t next_count)
     struct cluster_map *map = heap_alloc(sizeof *map);
     struct buf encoded = {0};
     maps_init(map, 1, 0, 2, 1);
+    (void)maps_add_keyspace(map, maps_keyspace(1, CLUSTER_PLACEMENT_SLOTS, 1), NULL); /* Group 3. */
     map_append(&encoded, map, 0);
     append(logs, 0, 1, (struct request){.op = OP_MAP_FOUND, ARGS(buf_bytes(&encoded))});
     if (plan != NULL) {
@@ -91,10 +94,13 @@ static bool gives(const struct logs *logs, uint64_t until_ms, const char *expect
     bool is_same = true;
     for (size_t variant = 0; variant < 4; variant++) {
         struct engine *engine = memory_engine_new();
-        struct replay *replay = replay_new(&(struct replay_options){
-            .engine = engine, .until_ms = until_ms, .queue_size_max = variant < 2 ? 0 : SIZE_MAX});
-        for (group_id turn = 0; turn < 3; turn++) {
-            const group_id group = variant % 2 == 0 ? turn : 2 - turn;
+        struct replay *replay =
+            replay_new(&(struct replay_options){.engine = engine,
+                                                .until_ms = until_ms,
+                                                .keyspace = logs->wanted,
+                                                .queue_size_max = variant < 2 ? 0 : SIZE_MAX});
+        for (group_id turn = 0; turn < GROUPS; turn++) {
+            const group_id group = variant % 2 == 0 ? turn : GROUPS - 1 - turn;
             for (size_t i = 0; i < logs->counts[group]; i++) {
                 REQUIRE(replay_add(replay, group, i + 1, &logs->entries[group][i]) == Q_OK);
             }
@@ -174,6 +180,51 @@ TEST(a_transaction_is_whole_whichever_clock_is_ahead)
     heap_free(logs);
     logs = transaction_logs(500, 10);
     EXPECT(gives(logs, 500, "") && gives(logs, 501, "ty") && gives(logs, 503, "xy"));
+    heap_free(logs);
+}
+
+/* FLUSHALL between two writes in each shard of the first keyspace, which alone is replayed. */
+static struct logs *flush_logs(group_id home)
+{
+    struct logs *logs = logs_new(NULL, 0);
+    struct buf head = {0};
+    struct buf writes = {0};
+    struct buf deliveries = {0};
+    logs->wanted = 1;
+    write_set_write(&writes, &(struct write_set){.flags = WRITES_FLUSH});
+    buf_append_uint(&deliveries, 2, 8);
+    delivery_write(&deliveries, &(struct delivery){2, hlc_from_ms(11), buf_bytes(&writes)});
+    delivery_write(&deliveries, &(struct delivery){3, hlc_from_ms(11), buf_bytes(&writes)});
+    for (group_id group = 1; group < GROUPS; group++) {
+        set(logs, group, 10, "k", "a");
+        buf_clear(&head);
+        lock_head_write(
+            &head,
+            &(struct lock_head){
+                .id = ATTEMPT, .map_version = 2, .home = home, .round = 1, .scope = LOCK_SHARD});
+        append(logs, group, 11, (struct request){.op = OP_LOCK, ARGS(buf_bytes(&head), T(""))});
+        buf_chop_to(&head, sizeof ATTEMPT);
+        buf_append_uint(&head, hlc_from_ms(11), 8);
+        struct request outcome = {
+            .op = group == home ? OP_DECIDE : OP_COMMIT,
+            ARGS(buf_bytes(&head), buf_bytes(&writes), buf_bytes(&deliveries))};
+        outcome.arg_count -= group != home;
+        append(logs, group, 10 + 10 * group, outcome);
+        set(logs, group, 50, "k", "b");
+    }
+    buf_deinit(&head);
+    buf_deinit(&writes);
+    buf_deinit(&deliveries);
+    return logs;
+}
+
+TEST(a_flush_of_all_keyspaces_is_whole_in_a_replay_of_one)
+{
+    struct logs *logs = flush_logs(1);
+    EXPECT(gives(logs, 19, "aa") && gives(logs, 20, "") && gives(logs, 50, "bb"));
+    heap_free(logs);
+    logs = flush_logs(3);
+    EXPECT(gives(logs, 29, "aa") && gives(logs, 30, "") && gives(logs, 50, "bb"));
     heap_free(logs);
 }
 

@@ -1,11 +1,12 @@
 /* node/router/scan/scan_snapshot: when one is taken, and for how long it is held. */
-#include "harness/node_world.h"
 #include "node/router/scan/scan_snapshot.h"
+#include "unit/node/router/two_databases.h"
 
 struct page {
     struct node_request request;
     bool is_answered;
     int64_t keys; /* -1 = NOSNAPSHOT. */
+    int64_t cursor;
 };
 
 static void on_page(struct node_request *request, struct bytes reply)
@@ -15,6 +16,7 @@ static void on_page(struct node_request *request, struct bytes reply)
     struct reply_item item = {.integer = -1};
     for (int i = 0; i < 3 && !reply_is_error(reply, "NOSNAPSHOT"); i++) {
         REQUIRE(reply_read(&r, &item));
+        REQUIRE(i != 1 || bytes_to_int64(item.bytes, &page->cursor));
     }
     page->is_answered = true;
     page->keys = item.integer;
@@ -97,5 +99,38 @@ TEST(a_snapshot_ends_with_its_time_or_its_node)
     EXPECT(count_keys(&world, second) == -1);
     scan_snapshot_free(first);
     scan_snapshot_free(second);
+    world_close(&world);
+}
+
+TEST(a_snapshot_of_several_shards_has_a_renamed_key_once)
+{
+    static struct world world;
+    open_databases(&world, 3, 4);
+    (void)run_in(&world, 0, OP_SET, "k0 1");
+    world.delay_max_ms = 8;
+    struct renamer renamer = {0};
+    const struct bytes all = bytes_of_text("*");
+    for (int i = 0; i < 30; i++) {
+        struct scan_snapshot *snapshot = begin(&world, (node_id)(1 + i % 3), LEVEL_LINEARIZABLE, 0);
+        struct page page = {.request = {.done = on_page, .owner = &page}};
+        int64_t keys = 0;
+        do {
+            page.is_answered = false;
+            page.request.request = (struct request){
+                .op = OP_SCAN, .a = page.cursor, .b = 10, .args = &all, .arg_count = 1};
+            scan_snapshot_read(snapshot, &page.request);
+            for (int step = 0; step < 10000 && !page.is_answered; step++) {
+                keep_renaming(&world, &renamer);
+                world_step(&world);
+            }
+            REQUIRE(page.is_answered && page.keys >= 0);
+            keys += page.keys;
+        } while (page.cursor != 0);
+        EXPECT(keys == 1);
+        scan_snapshot_free(snapshot);
+    }
+    EXPECT(renamer.count > 10);
+    answer_wait(&world, &renamer.answer);
+    answer_deinit(&renamer.answer);
     world_close(&world);
 }

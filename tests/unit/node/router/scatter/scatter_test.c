@@ -1,6 +1,7 @@
 /* Requests on keys of several groups: what comes back, when all goes well and when not. */
 #include "base/err.h"
 #include "base/os/heap.h"
+#include "harness/cluster_maps.h"
 #include "harness/node_inside.h"
 #include "harness/node_world.h"
 #include "harness/root_world.h"
@@ -11,6 +12,7 @@
 struct bench {
     struct world world;
     struct answer answer;
+    keyspace_id keyspace;
 };
 
 static bool has_leaders(const struct world *world)
@@ -30,7 +32,7 @@ static bool has_leaders(const struct world *world)
     return true;
 }
 
-/* Its keyspace has no transactions across shards, so requests on several keys are split. */
+/* Its keyspace keeps the slot rule, from which requests that could be split are exempt. */
 static void bench_open(struct bench *bench, size_t nodes)
 {
     *bench = (struct bench){0};
@@ -68,7 +70,13 @@ static void ask(
         args[count++] = bytes_of(text, size);
         text += size + (text[size] == ' ' ? 1 : 0);
     }
-    const struct request request = {.op = op, .args = args, .arg_count = count};
+    /* A causal read is split, and so is a write in a leaderless keyspace. */
+    const struct request request = {.op = op,
+                                    .level = op_writes(op) || op == OP_VERSIONS ? LEVEL_DEFAULT
+                                                                                : LEVEL_CAUSAL,
+                                    .keyspace = bench->keyspace,
+                                    .args = args,
+                                    .arg_count = count};
     answer_ask(&bench->world, at, answer, request, 0);
 }
 
@@ -244,10 +252,11 @@ TEST(a_second_try_with_an_id_does_no_part_twice)
 }
 
 /* One group has evicted request ids up to the present, so to it the id is an old one. */
-TEST(a_write_that_is_done_in_part_says_why_the_rest_is_not)
+TEST(a_write_that_one_shard_refuses_is_done_in_none)
 {
     struct bench bench;
     bench_open(&bench, 1);
+    (void)run(&bench, 1, OP_MSET, LETTERS);
     const struct node *node = bench.world.places[1].node;
     const group_id group = node_group_of_key(node->ctx, KEYSPACE_NONE, bytes_of_text("a"));
     shard_time_note_evicted(&groups_replica(node->groups, group)->machine,
@@ -259,9 +268,8 @@ TEST(a_write_that_is_done_in_part_says_why_the_rest_is_not)
         .op = OP_DEL, .args = keys, .arg_count = 3, .request_id = bytes_of_text(id)};
     answer_ask(&bench.world, 1, &bench.answer, request, 0);
     answer_wait(&bench.world, &bench.answer);
-    EXPECT(answer_starts(&bench.answer,
-                         "OUTCOMEUNKNOWN - the write of several keys is not whole: it was not done "
-                         "for 'a' (REQIDEXPIRED "));
+    EXPECT(answer_starts(&bench.answer, "REQIDEXPIRED "));
+    EXPECT(run(&bench, 1, OP_EXISTS, "a b c")->integer == 3);
     bench_close(&bench);
 }
 
@@ -279,37 +287,33 @@ TEST(when_no_part_can_be_done_nothing_is_done_and_the_answer_says_so)
     world_run_for(&bench.world, 3000); /* Leaders step down. */
     ask(&bench, &bench.answer, 1, OP_MSET, LETTERS);
     answer_wait(&bench.world, &bench.answer);
-    EXPECT(answer_starts(&bench.answer, "CLUSTERDOWN no leader confirmed"));
+    EXPECT(answer_starts(&bench.answer, "CLUSTERDOWN"));
     EXPECT(bench.answer.request.refused);
-    ask(&bench, &bench.answer, 1, OP_MGET, "a b c");
+    ask(&bench, &bench.answer, 1, OP_VERSIONS, "a b c");
     answer_wait(&bench.world, &bench.answer);
     EXPECT(answer_starts(&bench.answer, "CLUSTERDOWN no leader confirmed"));
     bench_close(&bench);
 }
 
-TEST(a_write_that_is_done_in_part_says_which_keys_are_in_doubt)
+TEST(a_leaderless_write_that_is_done_in_part_names_the_other_keys)
 {
     struct bench bench;
     bench_open(&bench, 3);
-    struct node *node = bench.world.places[1].node;
-    /* One part is in a log that nobody acknowledges, and its replica goes. */
-    const group_id group = node_group_of_key(node->ctx, KEYSPACE_NONE, bytes_of_text("a"));
-    for (int i = 0; i < 3000 && node_raft(node->groups, group)->role != RAFT_LEADER; i++) {
-        for (node_id id = 2; id <= 3; id++) {
-            node_transfer(bench.world.places[id].node->groups, group, 1);
-        }
-        world_step(&bench.world);
-    }
-    world_run_for(&bench.world, 300);
-    REQUIRE(node_raft(node->groups, group)->role == RAFT_LEADER);
-    ask(&bench, &bench.answer, 1, OP_MSET, LETTERS);
-    EXPECT(bench.answer.count == 0);
-    lifecycle_remove_replica(node->control, groups_replica(node->groups, group));
-    answer_wait(&bench.world, &bench.answer);
+    struct cluster_command create = {.kind = CLUSTER_COMMAND_CREATE,
+                                     .made_for = root_map(&bench.world)->version,
+                                     .keyspace = maps_keyspace(1, CLUSTER_PLACEMENT_SLOTS, 3)};
+    create.keyspace.engine = CLUSTER_ENGINE_LEADERLESS;
+    create.keyspace.level = CLUSTER_LEVEL_CAUSAL;
+    create.keyspace.floor = CLUSTER_LEVEL_ONE;
+    REQUIRE(root_change(&bench.world, 1, &create) == Q_OK);
+    world_run_for(&bench.world, 500);
+    bench.keyspace = cluster_map_keyspace_by_number(root_map(&bench.world), 1)->id;
+    world_crash(&bench.world, 3, 0); /* It has the only replica of one shard. */
+    world_run_for(&bench.world, 3000);
+    const struct bytes said = run(&bench, 1, OP_MSET, LETTERS)->bytes;
     EXPECT(answer_starts(&bench.answer,
-                         "OUTCOMEUNKNOWN - the write of several keys is not whole: it may or may "
-                         "not take effect for 'a'"));
-    const struct bytes said = bench.answer.item.bytes;
+                         "OUTCOMEUNKNOWN - the write of several keys is not whole: it was not done "
+                         "for '"));
     char text[512];
     (void)snprintf(text, sizeof text, "%.*s", (int)said.size, (const char *)said.data);
     EXPECT(strstr(text, "done for the others") != NULL);
@@ -325,10 +329,10 @@ TEST(a_cancelled_request_is_not_answered_and_nothing_is_left_of_it)
     struct node_load load;
     struct node *node = bench.world.places[2].node;
     ask(&bench, &answers[0], 2, OP_MSET, LETTERS);
-    ask(&bench, &answers[1], 2, OP_MGET, "a b c d");
+    ask(&bench, &answers[1], 2, OP_VERSIONS, "a b c d e f g h i");
     answer_ask(&bench.world, 2, &answers[2], (struct request){.op = OP_SCAN, .b = 5}, 0);
     node_load(node, &load);
-    EXPECT(load.requests > 5);
+    EXPECT(load.requests > 3);
     for (size_t i = 0; i < 3; i++) {
         EXPECT(answers[i].count == 0);
         router_cancel(node->router, &answers[i].request);
@@ -349,7 +353,7 @@ TEST(where_there_is_no_room_for_all_parts_none_is_begun)
     struct answer first = {0};
     bench.world.places[1].node->ctx->options.parked_max = 2;
     ask(&bench, &first, 1, OP_SET, "x y");
-    ask(&bench, &bench.answer, 1, OP_MSET, LETTERS);
+    ask(&bench, &bench.answer, 1, OP_MGET, "a b c d e f g h i");
     EXPECT(answer_starts(&bench.answer, "BUSY too many requests"));
     EXPECT(bench.answer.request.refused);
     answer_wait(&bench.world, &first);
@@ -406,10 +410,10 @@ TEST(a_node_that_stops_answers_what_is_scattered)
     bench_open(&bench, 3);
     struct answer answers[2] = {0};
     ask(&bench, &answers[0], 2, OP_MSET, LETTERS);
-    ask(&bench, &answers[1], 2, OP_EXISTS, "a b c d e");
+    ask(&bench, &answers[1], 2, OP_VERSIONS, "a b c d e");
     node_free(bench.world.places[2].node);
     bench.world.places[2].node = NULL;
-    EXPECT(answer_starts(&answers[0], "OUTCOMEUNKNOWN"));
+    EXPECT(answer_starts(&answers[0], "CLUSTERDOWN"));
     EXPECT(answer_starts(&answers[1], "CLUSTERDOWN"));
     answer_deinit(&answers[0]);
     answer_deinit(&answers[1]);

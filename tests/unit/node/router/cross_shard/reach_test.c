@@ -1,0 +1,131 @@
+/* Transactions that span keyspaces: MOVE and FLUSHALL. */
+#include "db/keys/slot_set.h"
+#include "db/types/key/flush.h"
+#include "node/router/cross_shard/pause.h"
+#include "unit/node/router/two_databases.h"
+
+#define PAIRS   "a 1 b 1 c 1 d 1"
+#define LETTERS "a b c d"
+
+static struct world world;
+
+static void ask_to_move(node_id id, struct answer *answer)
+{
+    answer->request.destination = database(&world, 1)->id;
+    ask_in(&world, id, answer, (struct request){.op = command_rows[CMD_MOVE].op}, "a 1");
+}
+
+static void ask_to_flush_all(node_id id, struct answer *answer)
+{
+    answer->request.flushes_all = true;
+    ask_in(&world, id, answer, (struct request){.op = flush_op()}, "");
+}
+
+static void restart(node_id id)
+{
+    world_crash(&world, id, 0);
+    world_start(&world, id);
+    world_run_for(&world, 1500);
+}
+
+TEST(a_moved_key_is_in_one_database_whenever_its_coordinator_crashes)
+{
+    open_databases(&world, 3, 1);
+    bool has_seen[2] = {false, false};
+    for (uint64_t ms = 0; ms < 24; ms += 2) {
+        (void)run_in(&world, 0, OP_SET, "a 1");
+        struct answer move = {0};
+        ask_to_move(3, &move);
+        world_run_for(&world, ms);
+        restart(3);
+        const int64_t moved = run_in(&world, 1, OP_DEL, "a");
+        EXPECT(moved + run_in(&world, 0, OP_DEL, "a") == 1);
+        has_seen[moved] = true;
+        answer_deinit(&move);
+    }
+    EXPECT(has_seen[0] && has_seen[1]);
+    world_close(&world);
+}
+
+TEST(flushall_empties_all_shards_or_none_whenever_its_coordinator_crashes)
+{
+    open_databases(&world, 3, 2);
+    bool has_seen[2] = {false, false};
+    for (uint64_t ms = 0; ms < 30; ms += 3) {
+        (void)run_in(&world, 0, OP_MSET, PAIRS);
+        (void)run_in(&world, 1, OP_MSET, PAIRS);
+        struct answer flush = {0};
+        ask_to_flush_all(3, &flush);
+        world_run_for(&world, ms);
+        restart(3);
+        const int64_t left =
+            run_in(&world, 0, OP_EXISTS, LETTERS) + run_in(&world, 1, OP_EXISTS, LETTERS);
+        EXPECT(left == 0 || left == 8);
+        has_seen[left == 0] = true;
+        answer_deinit(&flush);
+    }
+    EXPECT(has_seen[0] && has_seen[1]);
+    world_close(&world);
+}
+
+static void ignore_done(struct write_pause *pause)
+{
+    (void)pause;
+}
+
+TEST(flushall_covers_a_database_that_was_created_while_it_waited)
+{
+    open_databases(&world, 3, 1);
+    struct router *router = world.places[1].node->router;
+    struct write_pause pause = {.done = ignore_done};
+    node_pause_begin(router, &pause, database(&world, 1)->id, 4000);
+    world_run_for(&world, 100);
+    struct answer flush = {0};
+    ask_to_flush_all(2, &flush);
+    create_database(&world, 2, 1);
+    (void)run_in(&world, 2, OP_SET, "a 1");
+    REQUIRE(pause.is_held && flush.count == 0);
+    node_pause_cancel(router, &pause);
+    EXPECT(answer_says(&world, &flush, "OK"));
+    EXPECT(run_in(&world, 2, OP_EXISTS, "a") == 0);
+    answer_deinit(&flush);
+    world_close(&world);
+}
+
+TEST(a_flush_of_some_slots_leaves_the_other_shards_of_every_database)
+{
+    open_databases(&world, 3, 2);
+    struct slot_set lower = {0};
+    slot_set_add_range(&lower, 0, SLOT_COUNT / 2 - 1); /* It has b and c. */
+    (void)run_in(&world, 0, OP_MSET, PAIRS);
+    (void)run_in(&world, 1, OP_MSET, PAIRS);
+    struct answer flush = {.request.slots = &lower};
+    ask_to_flush_all(2, &flush);
+    EXPECT(answer_says(&world, &flush, "OK"));
+    for (uint16_t number = 0; number < 2; number++) {
+        EXPECT(run_in(&world, number, OP_EXISTS, "a d") == 2);
+        EXPECT(run_in(&world, number, OP_EXISTS, "b c") == 0);
+    }
+    answer_deinit(&flush);
+    world_close(&world);
+}
+
+TEST(a_read_between_two_writes_waits_for_the_lock_of_a_move)
+{
+    open_databases(&world, 3, 1);
+    for (uint64_t ms = 0; ms < 12; ms++) {
+        (void)run_in(&world, 0, OP_SET, "a 1");
+        struct answer move = {0};
+        struct caller caller = {.world = &world, .node = (node_id)(1 + ms % 3)};
+        ask_to_move(3, &move);
+        world_run_for(&world, ms);
+        (void)caller_send(&caller, "SET x 1");
+        const struct answer *get = caller_send(&caller, "GET a");
+        EXPECT(answer_says(&world, caller_send(&caller, "SET y 1"), "OK"));
+        EXPECT(get->count == 1 && get->item.kind != REPLY_ERROR);
+        EXPECT(answer_says(&world, &move, "1") && run_in(&world, 1, OP_DEL, "a") == 1);
+        caller_close(&caller);
+        answer_deinit(&move);
+    }
+    world_close(&world);
+}
