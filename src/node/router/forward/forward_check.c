@@ -294,10 +294,9 @@ static bool is_lost(const struct router *router,
         (report->message->kind == CHECK_CONTROL)) {
         return false;
     }
-    /* Questions do not cover a leaderless write, because a lost one could not be repeated. */
+    /* A leaderless request is never relayed, so only the direct path can tell of it. */
     if (group_is_leaderless(router->groups, request->group) &&
-        report->message->kind != CHECK_RECONNECTED &&
-        (report->via != NODE_NONE || request_is_write(request))) {
+        (report->via != NODE_NONE || request->of_forward.is_answered)) {
         return false;
     }
     return request->of_forward.via == report->via
@@ -435,7 +434,7 @@ static void check_route(struct router *router, struct route *route)
             continue;
         }
         if (route->is_leaderless) {
-            peer->router->path.has_late_read |= !request_is_write(request);
+            peer->router->path.has_late_forward = true;
             continue;
         }
         peer->router->path.is_wanted = true;
@@ -469,10 +468,10 @@ void forward_check_tick(struct router *router)
     for (size_t i = 0; i < links_peer_count(router->links); i++) {
         struct peer *peer = links_peer_at(router->links, i);
         struct peer_path *path = &peer->router->path;
-        if ((path->is_wanted || path->has_late_read) && groups_any_is_active(router->groups)) {
+        if ((path->is_wanted || path->has_late_forward) && groups_any_is_active(router->groups)) {
             probe_peer(router, peer);
         }
         path->is_wanted = false;
-        path->has_late_read = false;
+        path->has_late_forward = false;
     }
 }

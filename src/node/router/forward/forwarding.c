@@ -243,6 +243,7 @@ Q_NOINLINE bool forward_send(struct router *router, struct node_request *request
     request->forwarded_to = to;
     outcome_lookup_note_attempt(router, groups_route(router->groups, request->group), request);
     request->of_forward.via = via;
+    request->of_forward.is_answered = false;
     forward_check_arm(router);
     peer->asked_at_ms = peer->asked_at_ms != 0 ? peer->asked_at_ms : router->ctx->now_ms;
     hash_link_add(&router->forwarding->by_id, &request->id_link, request->id);
@@ -428,6 +429,7 @@ void forward_reply_receive(struct router *router, node_id from, struct reader *r
         return;
     }
     if (status == FORWARD_HINTED) {
+        request->of_forward.is_answered = true;
         router->leaderless->take_hinted_reply(router->leaderless_shards, from, id, reply);
         return;
     }

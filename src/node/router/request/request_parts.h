@@ -17,8 +17,9 @@ struct forward_attempt {
     hlc_time after;    /* The write's entry, if any, has a later timestamp. */
     hlc_time resolved; /* The write's entry, if any, has an earlier timestamp; 0 = unknown. */
     node_id via;       /* The node that relayed it; NODE_NONE = none. */
-    uint32_t hops;     /* Consecutive leader hints followed. */
+    uint16_t hops;     /* Consecutive leader hints followed. */
     bool is_last_wait; /* No leader can tell the outcome, and the deadline was extended since. */
+    bool is_answered;  /* The reply has come, and waits for its hint to be stored. */
 };
 
 /* A read's cache misses (read/async_read.h). */

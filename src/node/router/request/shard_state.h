@@ -32,7 +32,7 @@ struct peer_path {
     uint64_t waits_relay_until_ms;
     uint32_t next_relay;     /* Index among the peers of the next relay to try. */
     bool is_wanted;          /* The next forward_check_tick probes the path. */
-    bool has_late_read;      /* The next forward_check_tick asks about a leaderless read. */
+    bool has_late_forward;   /* The next forward_check_tick asks about a leaderless request. */
     uint64_t asked_at_ms;    /* Time of the first unanswered probe; 0 = there is none. */
     uint64_t works_until_ms; /* The path counts as working until then. */
 };
