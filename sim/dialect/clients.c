@@ -86,14 +86,8 @@ static enum history_outcome send_call(struct testbed *bed,
                          driver_method(call->verb), call->key, call->place);
     }
     if (call->is_metadata_refused) {
-        /* After a node has been forced into a single-node cluster, nodes added later refuse older
-         * metadata. */
-        if (!bed->has_gone_alone) {
-            violation_report(&bed->violation, "protocol", "host %u refuses valid causal metadata",
-                             call->place);
-        }
-        buf_clear(&client->metadata);
-        write_order_forget(&bed->order, client->session);
+        violation_report(&bed->violation, "protocol", "host %u refuses valid causal metadata",
+                         call->place);
     }
     return outcome;
 }

@@ -355,6 +355,15 @@ uint64_t session_cluster(const struct session *session)
     return map != NULL ? map->cluster_id : 0;
 }
 
+void session_print_token(const struct session *session,
+                         const struct token *token,
+                         char out[CAUSAL_TEXT_MAX])
+{
+    const bool is_lasting = node_has_version(session->front->node->ctx, CLUSTER_VERSION_8);
+    causal_print(session_cluster(session) & (is_lasting ? CAUSAL_LINEAGE_BITS : UINT64_MAX), token,
+                 out);
+}
+
 bool session_take_token(const struct session *session, struct bytes text, struct token *token)
 {
     const uint64_t former = node_former_cluster(session->front->node->control);

@@ -4,6 +4,7 @@
 
 #include "front/acl/login.h"
 #include "front/session/session.h"
+#include "node/context/causal.h"
 
 #define SESSION_PEER_SIZE 64
 
@@ -51,6 +52,10 @@ void session_wake_waiter(struct fair_place *place);
 
 /* The cluster id that causal tokens carry; 0 while it is not known. */
 uint64_t session_cluster(const struct session *session);
+/* Like causal_print, for a dialect's client, whose token must outlive the cluster's id. */
+void session_print_token(const struct session *session,
+                         const struct token *token,
+                         char out[CAUSAL_TEXT_MAX]);
 /* Like causal_take, for a token from a dialect's client. Accepts tokens of this cluster and of the
  * former cluster that this node continued from (node_former_cluster). */
 bool session_take_token(const struct session *session, struct bytes text, struct token *token);

@@ -8,6 +8,10 @@
 
 #define CAUSAL_TEXT_MAX (TOKEN_TEXT_MAX + 1)
 
+/* The part of its id that a cluster keeps when one of two nodes goes on alone. A token that is
+ * printed with only these bits stays valid, also at the nodes that are added later. */
+#define CAUSAL_LINEAGE_BITS ((UINT64_C(1) << 40) - 1)
+
 /* Writes the token to `out` as NUL-terminated text. */
 void causal_print(uint64_t cluster, const struct token *token, char out[CAUSAL_TEXT_MAX]);
 /* Merges the dependencies in `text` into `token`. Returns false if `text` is not a token of this

@@ -2,6 +2,7 @@
 
 #include "base/err.h"
 #include "base/os/log.h"
+#include "node/context/causal.h"
 #include "node/context/context.h"
 #include "node/context/whole_file.h"
 
@@ -45,6 +46,13 @@ int force_single_node_decide(const struct recover_disk *disk, char *error, size_
     return err;
 }
 
+/* Gives the new cluster's id the bits of the former one that its clients' tokens carry. */
+static void keep_lineage(struct recover_plan *plan)
+{
+    const uint64_t drawn = plan->map->cluster_id & ~CAUSAL_LINEAGE_BITS;
+    plan->map->cluster_id = plan->former_id ^ (drawn != 0 ? drawn : CAUSAL_LINEAGE_BITS + 1);
+}
+
 static int apply_recovery(const struct recover_disk *disk,
                           struct recover_survey *survey,
                           char *error,
@@ -54,6 +62,9 @@ static int apply_recovery(const struct recover_disk *disk,
     int err = recover_plan_make(survey, 1, &plan, error, error_size);
     if (err != Q_OK) {
         return err;
+    }
+    if (plan.map->cluster_version >= CLUSTER_VERSION_8) {
+        keep_lineage(&plan);
     }
     err = recover_apply(disk, &plan, error, error_size);
     if (err == Q_OK) {

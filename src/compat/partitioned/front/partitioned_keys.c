@@ -93,7 +93,7 @@ static void end_answer(struct http_session *http, int status, struct buf *body)
 {
     const struct key_work *work = work_of(http);
     char payload[CAUSAL_TEXT_MAX];
-    causal_print(session_cluster(http->session), http->token, payload);
+    session_print_token(http->session, http->token, payload);
     if (work->op != OP_DEL) {
         buf_append_format(
             body, ",\"partition_id\":%u",

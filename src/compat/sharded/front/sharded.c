@@ -102,7 +102,7 @@ static json_t *shard_id_of(const struct http_session *http, struct bytes key)
 static json_t *make_done(struct http_session *http, const char *result, bool has_value)
 {
     char token[CAUSAL_TEXT_MAX];
-    causal_print(session_cluster(http->session), http->token, token);
+    session_print_token(http->session, http->token, token);
     json_t *json = json_object();
     (void)json_object_set_new(json, "result", json_string(result));
     if (has_value) {

@@ -7,6 +7,7 @@
 #include "harness/fault_world.h"
 #include "harness/node_inside.h"
 #include "harness/rescue_world.h"
+#include "node/context/causal.h"
 #include "node/control/health/local_status.h"
 
 /* Of the interrupted ones so many are looked at by running the node. */
@@ -91,6 +92,7 @@ static bool starts_alone(void)
     const bool is_alone = map->cluster_id != former_id;
     REQUIRE(node_cluster_id(node->ctx) == map->cluster_id &&
             map->node_count == (is_alone ? 1U : 2U));
+    REQUIRE(((map->cluster_id ^ former_id) & CAUSAL_LINEAGE_BITS) == 0);
     REQUIRE(node_former_cluster(node->control) == (is_alone ? former_id : 0));
     fault_world_kill(&f, left, 0);
     return is_alone;
