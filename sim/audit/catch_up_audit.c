@@ -151,7 +151,7 @@ static void check_clock(struct world *world, const struct host *host)
         return;
     }
     const uint64_t wall_ms = SIM_WALL_BASE_MS + world->now_us / MILLISECOND;
-    const uint64_t time_ms = leaderless_clock_peek_ms(host->node->leaderless);
+    const uint64_t time_ms = leaderless_clock_peek_expiry_ms(host->node->leaderless);
     if (time_ms + CLOCK_LAG_MS_MAX < wall_ms) {
         violation_report(&world->violation, "load_clock",
                          "the leaderless time of node %u is %llu ms behind its wall clock",

@@ -112,6 +112,9 @@ uint64_t final_times_apart_us(const struct world *world)
 {
     uint64_t first_ms = UINT64_MAX;
     uint64_t last_ms = 0;
+    if (world->maps.map->cluster_version >= CLUSTER_VERSION_8) {
+        return 0; /* Nodes follow each other's timestamps, so no spread excuses a delay. */
+    }
     for (node_id id = 1; id <= world->options.node_count; id++) {
         const struct node *node = world->hosts[id].node;
         for (size_t i = 0; node != NULL && i < node_leaderless_count(node->leaderless); i++) {

@@ -109,8 +109,10 @@ void timekeeping_final_check(struct world *world)
     if (world->now_us < world->timekeeping.corrected_at_us + FOLLOW_US) {
         return;
     }
-    /* A node that started alone may be ahead of the others, and waits for them. */
+    /* Before cluster version 8, a node that is ahead waits for the others, and cannot go back. */
+    const bool goes_back = world->maps.map->cluster_version >= CLUSTER_VERSION_8;
     int64_t least_ahead_ms = INT64_MAX;
+    int64_t most_ahead_ms = 0;
     size_t votes = 0;
     for (node_id id = 1; id <= world->options.node_count; id++) {
         struct host *host = &world->hosts[id];
@@ -127,14 +129,18 @@ void timekeeping_final_check(struct world *world)
         if (clock.has_leaderless && clock.leaderless_ahead_ms < least_ahead_ms) {
             least_ahead_ms = clock.leaderless_ahead_ms;
         }
+        if (goes_back && clock.leaderless_ahead_ms > most_ahead_ms) {
+            most_ahead_ms = clock.leaderless_ahead_ms;
+        }
     }
     /* The last sample of a node that has gone still confirms cluster time for a minute, but only
      * new samples of a majority move the time of leaderless shards (seed 103000032). */
     const bool is_provable = 2 * votes > count_processes(world->maps.map);
     if (is_provable && least_ahead_ms != INT64_MAX &&
-        (least_ahead_ms > OFF_MAX_MS || least_ahead_ms < -OFF_MAX_MS)) {
+        (least_ahead_ms > OFF_MAX_MS || least_ahead_ms < -OFF_MAX_MS ||
+         most_ahead_ms > OFF_MAX_MS)) {
         violation_report(&world->violation, "time",
-                         "leaderless shards are left %lld ms ahead of cluster time",
-                         (long long)least_ahead_ms);
+                         "leaderless shards are left %lld to %lld ms ahead of cluster time",
+                         (long long)least_ahead_ms, (long long)most_ahead_ms);
     }
 }

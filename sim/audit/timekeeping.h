@@ -22,8 +22,8 @@ struct timekeeping {
     /* The hosts, a bit each, whose leaderless clock is not set yet and has seen a wall clock that
      * is far ahead, with no majority to correct it. */
     uint32_t misled;
-    /* The most that such a host was ahead when it set that clock. The others wait this long for it
-     * (docs/reference/consistency.md, one wrong clock). */
+    /* The most that such a host was ahead when it set that clock. Before cluster version 8, the
+     * others wait this long for it. */
     uint64_t lone_lead_us;
     uint64_t corrected_at_us; /* When a clock was last corrected. */
 };

@@ -3,6 +3,7 @@
 #include "sim/audit/heap_count.h"
 #include "sim/dialect/admin.h"
 #include "sim/dialect/clients.h"
+#include "sim/dialect/clock_fault.h"
 #include "sim/dialect/convergence.h"
 #include "sim/dialect/hosts.h"
 #include "sim/dialect/kept_data.h"
@@ -90,6 +91,20 @@ static void run_replacement(struct testbed *bed,
     }
 }
 
+static void run_clock_fault(struct testbed *bed,
+                            struct dialect_clients *clients,
+                            uint32_t values[ROUND_KEYS])
+{
+    if (testbed_has_failed(bed) || !prng_chance(&bed->prng, 1, 2)) {
+        return;
+    }
+    begin_round(bed, values);
+    dialect_clients_fill(bed, clients, values);
+    clock_fault_run(bed, clients);
+    bed->round.is_healed = true;
+    end_round(bed, clients, values);
+}
+
 static void run_rounds(struct testbed *bed, void *argument)
 {
     struct dialect_clients *clients = argument;
@@ -110,6 +125,9 @@ static void run_rounds(struct testbed *bed, void *argument)
             inject_faults(bed, clients);
         }
         end_round(bed, clients, values);
+        if (round > 0 && round == aimed) {
+            run_clock_fault(bed, clients, values);
+        }
     }
     run_replacement(bed, clients, values);
     if (bed->driver->stop != NULL) {

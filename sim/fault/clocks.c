@@ -32,13 +32,10 @@ static void step_all(struct world *world, bool is_brief)
 }
 
 /* Most steps are small and permanent. A step of an hour, as from a wrong time zone, is corrected
- * later. */
+ * later. The host may be down, so that its node cannot tell the step from its downtime. */
 void fault_clock(struct world *world)
 {
-    struct host *host = fault_pick_host(world);
-    if (host == NULL) {
-        return;
-    }
+    struct host *host = &world->hosts[fault_pick_node(world)];
     struct sim_clock *clock = &host->clock;
     const int64_t step_ms =
         (int64_t)prng_below(&world->prng, 80000) - 40000 - clock->wall_offset_ms / 2;

@@ -272,9 +272,9 @@ void faults_quell(struct world *world);
 void faults_heal(struct world *world);
 
 /* final_checks.c: */
-/* Returns the spread of the nodes' leaderless timestamps. A node that started alone used its own
- * clock, which may be ahead; the others accept its writes only once their time has caught up
- * (docs/internals/leaderless.md, clocks; seeds 4240193, 4240736). */
+/* Returns the spread of the nodes' leaderless timestamps. Before cluster version 8, the others
+ * accept the writes of a node that is ahead only once their time has caught up (seeds 4240193,
+ * 4240736). From then on this returns 0. */
 uint64_t final_times_apart_us(const struct world *world);
 /* Whether all core nodes are up, agree on the group's leader and have applied its whole log. */
 bool final_group_has_converged(struct world *world, group_id group);

@@ -20,8 +20,8 @@ void node_clock_status(const struct node *node, struct node_clock_status *out_st
 {
     const uint64_t now_ms = cluster_clock_peek(node->links);
     const bool has_leaderless = leaderless_clock_is_set(node->leaderless);
-    const uint64_t leaderless_ms =
-        leaderless_clock_peek_ms(node->leaderless) - leaderless_time_lead_ms(node->leaderless);
+    const uint64_t leaderless_ms = leaderless_clock_peek_expiry_ms(node->leaderless) -
+                                   leaderless_time_lead_ms(node->leaderless);
     *out_status = (struct node_clock_status){
         .now_ms = now_ms,
         .sample_count = cluster_clock_sample_count(node->links),

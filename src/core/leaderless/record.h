@@ -19,6 +19,9 @@
 
 struct leaderless_record {
     struct version version;
+    /* Only in stored rows: the next expiry of a string that the rest of the CRDT outlasts, at which
+     * a change is to be reported; 0 = none. */
+    hlc_time part_expires;
     bool is_head;
     bool is_merged; /* `value` is an encoded CRDT. */
     bool has_deps;

@@ -4,19 +4,25 @@
 #include "base/err.h"
 #include "base/hash.h"
 #include "base/mark.h"
+#include "base/min_max.h"
 #include "core/hlc/hlc.h"
 
 #define VALUE_TOMBSTONE    'T'
 #define GONE_SINCE_1970_MS 1
-#define HEAD_MAX           (VALUE_HEADER_SIZE_MAX + 5 + LEADERLESS_STAMP_SIZE + TOKEN_SIZE_MAX)
+#define HEAD_MAX           (VALUE_HEADER_SIZE_MAX + 13 + LEADERLESS_STAMP_SIZE + TOKEN_SIZE_MAX)
 
-enum row_flag { ROW_HAS_TOKEN = 1, ROW_HAS_STAMP = 2 };
+enum row_flag { ROW_HAS_TOKEN = 1, ROW_HAS_STAMP = 2, ROW_HAS_PART = 4 };
 
 /* ---- rows ---- */
 
-/* Returns the earliest time at which a version may be purged, in ms; 0 = never. */
-static uint64_t purge_ms(const struct version *version)
+/* Returns the time of a record's row in EXPIRY, in ms; 0 = it has none. That is when a part of it
+ * expires, or else the earliest time at which it may be purged. */
+static uint64_t purge_ms(const struct leaderless_record *record)
 {
+    const struct version *version = &record->version;
+    if (record->part_expires != 0) {
+        return hlc_to_ms(record->part_expires) + 1;
+    }
     if (!version_exists(version) || (!version->is_tombstone && version->expires == 0)) {
         return 0;
     }
@@ -43,6 +49,7 @@ static int parse_row(const struct value *row,
     if ((flags & ROW_HAS_STAMP) != 0) {
         leaderless_stamp_decode(&r, &out_record->version);
     }
+    out_record->part_expires = (flags & ROW_HAS_PART) != 0 ? read_u64(&r) : 0;
     out_record->has_deps = (flags & ROW_HAS_TOKEN) != 0;
     if (out_record->has_deps) {
         token_decode(&r, &out_record->deps);
@@ -60,6 +67,7 @@ void stored_skip_head(struct reader *r)
     (void)read_u32(r);
     const uint8_t flags = read_u8(r);
     (void)read_bytes(r, (flags & ROW_HAS_STAMP) != 0 ? LEADERLESS_STAMP_SIZE : 0);
+    (void)read_bytes(r, (flags & ROW_HAS_PART) != 0 ? 8 : 0);
     if ((flags & ROW_HAS_TOKEN) != 0) {
         token_decode(r, &deps);
     }
@@ -111,9 +119,13 @@ void stored_write(struct machine *machine,
     value_header_write(&w, &header);
     write_u32(&w, version->dot.origin);
     write_u8(&w, (uint8_t)((record->has_deps ? ROW_HAS_TOKEN : 0) |
-                           (version->stamp.hlc != 0 ? ROW_HAS_STAMP : 0)));
+                           (version->stamp.hlc != 0 ? ROW_HAS_STAMP : 0) |
+                           (record->part_expires != 0 ? ROW_HAS_PART : 0)));
     if (version->stamp.hlc != 0) {
         leaderless_stamp_encode(version, &w);
+    }
+    if (record->part_expires != 0) {
+        write_u64(&w, record->part_expires);
     }
     if (record->has_deps) {
         token_encode(&record->deps, &w);
@@ -128,7 +140,7 @@ void stored_write(struct machine *machine,
     overlay_put(&machine->overlay, storage_key_bytes(&key), buf_bytes(row));
     machine->meta.list_count += record->is_merged;
     machine->meta.list_count -= before->is_merged;
-    expiry_move(machine, record->key, purge_ms(&before->version), purge_ms(version));
+    expiry_move(machine, record->key, purge_ms(before), purge_ms(record));
 }
 
 /* ---- purging ---- */
@@ -142,30 +154,48 @@ static void delete_version(struct machine *machine,
     storage_key_of(&row, machine->group, key);
     overlay_delete(&machine->overlay, storage_key_bytes(&row));
     machine->meta.list_count -= before->is_merged;
-    expiry_move(machine, key, purge_ms(&before->version), 0);
+    expiry_move(machine, key, purge_ms(before), 0);
 }
 
-/* Handles a row of EXPIRY whose time has come. */
+/* Stores `before` with its next `part_expires`. Returns the new time of its row in EXPIRY. */
+static uint64_t pass_part(struct machine *machine, const struct leaderless_record *before)
+{
+    struct crdt crdt = {0};
+    (void)crdt_read(before->value, &crdt); /* Checked when the row was read. */
+    struct leaderless_record after = *before;
+    after.part_expires = crdt_next_expiry(&crdt, before->part_expires, before->version.expires);
+    stored_write(machine, &after, before);
+    return purge_ms(&after);
+}
+
+/* Handles a row of EXPIRY whose time is stable. Returns Q_EAGAIN if its key has yet to expire.
+ * Lowers *moved_ms to the time of a row that replaces it. */
 static int purge_expired_row(struct machine *machine,
                              struct bytes key,
                              uint64_t at_ms,
-                             struct stored_purge *purge)
+                             struct stored_purge *purge,
+                             uint64_t *moved_ms)
 {
     struct stored_version stored;
-    const int err = stored_read(machine, key, &stored);
+    int err = stored_read(machine, key, &stored);
     if (err != Q_OK) {
         return err;
     }
-    if (purge_ms(&stored.record.version) != at_ms) {
+    if (purge_ms(&stored.record) != at_ms) {
         expiry_move(machine, key, at_ms, 0);
         purge->stale_count++;
+    } else if (stored.record.part_expires != 0 && stored.record.part_expires <= purge->now) {
+        purge->tell(purge->context, &stored.record);
+        *moved_ms = min_nonzero(*moved_ms, pass_part(machine, &stored.record));
+    } else if (!version_is_gone(&stored.record.version, purge->now)) {
+        err = Q_EAGAIN;
     } else if (version_may_be_purged(&stored.record.version, purge->stable, false)) {
         Q_MARK(LEADERLESS_PURGED);
         delete_version(machine, key, &stored.record);
         purge->tell(purge->context, &stored.record);
     }
     stored_release(machine, &stored);
-    return Q_OK;
+    return err;
 }
 
 int stored_purge(struct machine *machine, struct stored_purge *purge)
@@ -179,6 +209,7 @@ int stored_purge(struct machine *machine, struct stored_purge *purge)
     struct engine_iterator *iterator =
         space_iterate(machine->engine, machine->group, SPACE_EXPIRY, meta->expiring_from_ms);
     uint64_t next_ms = 0;
+    uint64_t moved_ms = 0;
     size_t looked_at = 0;
     int err = Q_OK;
     while (err == Q_OK && next_ms == 0 && ops->iterator_next(iterator)) {
@@ -189,14 +220,15 @@ int stored_purge(struct machine *machine, struct stored_purge *purge)
         } else if (ms > stable_ms || looked_at == purge->limit) {
             next_ms = ms;
         } else {
-            err = purge_expired_row(machine, key, ms, purge);
+            err = purge_expired_row(machine, key, ms, purge, &moved_ms);
+            next_ms = err == Q_EAGAIN ? ms : 0;
             looked_at++;
         }
     }
-    err = err == Q_OK ? ops->iterator_error(iterator) : err;
+    err = err == Q_OK || next_ms != 0 ? ops->iterator_error(iterator) : err;
     ops->iterator_free(iterator);
     if (err == Q_OK && meta->expiring_count > 0) {
-        meta->expiring_from_ms = next_ms;
+        meta->expiring_from_ms = min_nonzero(next_ms, moved_ms);
     }
     return err == Q_OK ? machine_commit(machine) : err;
 }

@@ -2,13 +2,15 @@
  * the same kinds of rows that a Raft shard has.
  *
  * A KEY row is a value header (machine/keys.h), then
- *     origin u32 | flags u8 | stamp, as in a record, if flag 2 | causal token, if flag 1 | value
+ *     origin u32 | flags u8 | stamp, as in a record, if flag 2 | part_expires u64, if flag 4 |
+ *     causal token, if flag 1 | value
  *
  * A deletion (tombstone) is a row of type 'T' with an expiry time in 1970, so that code that walks
  * over keys (SCAN, DBSIZE) needs to know nothing of deletions. A CRDT value
  * (core/leaderless/crdt/crdt.h) has the type 'M' for a set, 'D' for a hash, else 'C', and has the
  * same expiry time once it is empty. shard_meta.list_count, which has no other use here, counts the
- * CRDT values. A row that can be purged one day has a row in EXPIRY, at the earliest time for that.
+ * CRDT values. A row that can be purged one day has a row in EXPIRY, at the earliest time for that,
+ * or at its `part_expires`.
  *
  * core/leaderless decides which version wins. Replicas log different entries in different orders,
  * so their META counters differ; their KEY rows converge.
@@ -46,6 +48,9 @@ void stored_write(struct machine *machine,
 
 struct stored_purge {
     hlc_time stable;
+    /* Timestamps may be ahead of the time by which keys expire, which this is. Purging stops at
+     * the first key that has not expired by it. */
+    hlc_time now;
     size_t limit;
     void (*tell)(void *context, const struct leaderless_record *record);
     void *context;
@@ -55,7 +60,8 @@ struct stored_purge {
 };
 
 /* Removes up to `limit` keys that are gone on all replicas (version_may_be_purged), and calls
- * `tell` for each. The overlay must be empty, and is committed afterwards. */
+ * `tell` for each, and for values whose `part_expires` has come. The overlay must be empty, and is
+ * committed afterwards. */
 int stored_purge(struct machine *machine, struct stored_purge *purge);
 
 /* stored_walk visits a group's versions from the scan position *place on, until `visit` returns

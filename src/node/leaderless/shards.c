@@ -563,7 +563,8 @@ uint64_t leaderless_shards_deadline(const struct leaderless_shards *shards)
     uint64_t at_ms = min_u64(rounds_deadline(shards), scrubs_deadline(shards));
     at_ms = min_u64(at_ms, stranded_deadline(shards));
     at_ms = min_u64(at_ms, leaderless_shards_push_deadline(shards));
-    const uint64_t clean_at_ms = shards->clean_at_ms - (uint64_t)shards->clock.offset_ms;
+    const uint64_t clean_at_ms = shards->clean_at_ms - (uint64_t)shards->clock.offset_ms -
+                                 median_clock_stamps_ahead_ms(&shards->clock, shards->ctx->now_ms);
     if (leaderless_shards_pace_ms(shards) > 0) {
         at_ms = shards->beat_at_ms < at_ms ? shards->beat_at_ms : at_ms;
     } else if (shards->clean_at_ms != 0 && clean_at_ms < at_ms) {

@@ -176,7 +176,7 @@ static enum world_verdict lose_what_copies_of_3_say(struct world *of,
 }
 
 /* Its clock was wrong when it needed one for the first time, and it heard of no other. */
-TEST(what_was_written_an_hour_ahead_does_not_stop_quorums)
+TEST(what_was_written_an_hour_ahead_is_read_and_overwritten_by_quorums)
 {
     loose_open(3, 3, 1);
     loose_set(1, LEVEL_ALL, "k", "now");
@@ -189,9 +189,10 @@ TEST(what_was_written_an_hour_ahead_does_not_stop_quorums)
     world.judge = NULL;
     root_run_for(&world, 3000);
     for (node_id at = 1; at <= 3; at++) {
-        EXPECT(loose_holds(at, LEVEL_QUORUM, "k", "now"));
+        EXPECT(loose_holds(at, LEVEL_QUORUM, "k", "later"));
     }
-    EXPECT(loose_holds(3, LEVEL_ONE, "k", "later"));
+    loose_set(1, LEVEL_ALL, "k", "last");
+    EXPECT(loose_holds(3, LEVEL_ONE, "k", "last"));
     loose_close();
 }
 

@@ -7,10 +7,13 @@
 #include "base/err.h"
 #include "base/limits.h"
 #include "base/mark.h"
+#include "base/min_max.h"
 
 /* An announcement is STEPPING_BIT | time << 1 | SET_BIT. Only a set clock steps, so beside
- * STEPPING_BIT the lowest bit says instead that the step is durable. */
+ * STEPPING_BIT the lowest bit says instead that the step is durable. Stamp time is announced as
+ * STAMPS_BIT | time << 1. */
 #define STEPPING_BIT (UINT64_C(1) << 63)
+#define STAMPS_BIT   (UINT64_C(1) << 62)
 #define SET_BIT      UINT64_C(1)
 
 #define SAMPLE_AGE_MS_MAX 5000
@@ -36,7 +39,8 @@
 /* The phases that may follow each phase, a bit each. */
 static const unsigned TRANSITIONS[] = {
     [MEDIAN_IDLE] = 1U << MEDIAN_LISTENING,
-    [MEDIAN_LISTENING] = 1U << MEDIAN_FOLLOWING,
+    [MEDIAN_LISTENING] = 1U << MEDIAN_GUESSING | 1U << MEDIAN_FOLLOWING,
+    [MEDIAN_GUESSING] = 1U << MEDIAN_FOLLOWING,
     [MEDIAN_FOLLOWING] = 1U << MEDIAN_STEPPING,
     [MEDIAN_STEPPING] = 1U << MEDIAN_STEPPING | 1U << MEDIAN_FOLLOWING,
 };
@@ -108,12 +112,29 @@ static int64_t target_offset(const struct median_clock *clock, const struct medi
     return view->cluster_offset_ms + (int64_t)clock->lead_ms;
 }
 
-/* ---- LISTENING ---- */
+/* Keeps stamp time at the timestamps that were reserved or issued, though leaderless time is set to
+ * an earlier time. */
+static void keep_stamps(struct median_clock *clock, const struct median_view *view)
+{
+    const uint64_t reserved_ms = hlc_to_ms(clock->stamps.asked);
+    const uint64_t issued_ms = clock->first_stamp != 0 ? hlc_to_ms(clock->stamps.hlc.last) : 0;
+    median_clock_raise_stamps(
+        clock, view->exact_now_ms,
+        max_u64(issued_ms, minus_u64(reserved_ms, ORIGIN_CLOCK_RESERVE_MS_MAX)));
+}
 
-/* The node cannot write before its logged ceiling, so it never starts far behind that. */
+/* ---- LISTENING and GUESSING ---- */
+
+/* The logged ceiling, as far as it binds leaderless time. */
+static uint64_t saved_time_ms(const struct median_clock *clock)
+{
+    return hlc_to_ms(clock->saved.ceiling) - clock->saved.ahead_ms;
+}
+
+/* Keys may have expired by the logged time, so the clock never starts far behind that. */
 static int64_t least_offset(const struct median_clock *clock, const struct median_view *view)
 {
-    return (int64_t)hlc_to_ms(clock->stamps.ceiling) - ORIGIN_CLOCK_RESERVE_MS_MAX -
+    return (int64_t)saved_time_ms(clock) - ORIGIN_CLOCK_RESERVE_MS_MAX -
            (int64_t)view->exact_now_ms;
 }
 
@@ -141,25 +162,48 @@ static bool is_supported(const struct median_clock *clock,
     return count > 1 && 2 * count >= view->node_count;
 }
 
-/* Adopts the median of the peers whose clocks are set, or else that of all estimates. */
+/* Of two middle estimates that disagree, the later one could expire keys early. So the earlier one
+ * counts, unless the log proves it wrong, or the node has had no keys yet. */
+static int64_t median_estimate(const struct median_clock *clock,
+                               const struct median_view *view,
+                               const struct offsets *estimates)
+{
+    const int64_t earlier_ms = estimates->ms[(estimates->count - 1) / 2];
+    const int64_t later_ms = median_offset(estimates);
+    const bool is_plausible = saved_time_ms(clock) != 0 && earlier_ms >= least_offset(clock, view);
+    return is_plausible && earlier_ms + ORIGIN_CLOCK_DRIFT_MS < later_ms ? earlier_ms : later_ms;
+}
+
+/* Adopts the median of the peers that follow one, or else that of all estimates. The result is a
+ * guess as long as nodes are missing whose clocks could contradict it. */
 static void try_to_set(struct median_clock *clock,
                        const struct median_view *view,
                        struct median_effects *effects)
 {
     const bool is_confirmed = view->is_cluster_confirmed;
-    if (is_confirmed && (clock->is_lead_recovered || clock->stamps.ceiling == 0)) {
+    if (is_confirmed && (clock->is_lead_recovered || saved_time_ms(clock) == 0)) {
         clock->offset_ms = target_offset(clock, view);
     }
     const struct offsets set = peer_offsets(clock, view, false);
     struct offsets all = peer_offsets(clock, view, true);
     add_offset(&all, clock->offset_ms);
-    if (all.count < view->awaited_count && view->now_ms < clock->started_at_ms + LISTEN_MS) {
+    const bool is_guess = view->peers_follow_stamps && !is_confirmed && set.count == 0 &&
+                          all.count < view->node_count;
+    if (is_guess && clock->phase == MEDIAN_GUESSING) {
+        clock->listens_until_ms = view->now_ms + LISTEN_MS;
+        return;
+    }
+    if (all.count < view->awaited_count && view->now_ms < clock->listens_until_ms) {
         return;
     }
     const int64_t least_ms = least_offset(clock, view);
-    const int64_t median_ms = median_offset(set.count > 0 ? &set : &all);
+    const int64_t median_ms =
+        set.count > 0 ? median_offset(&set) : median_estimate(clock, view, &all);
     clock->offset_ms = median_ms > least_ms ? median_ms : least_ms;
-    clock->adjusted_at_ms = view->now_ms;
+    if (is_guess) {
+        enter_phase(clock, MEDIAN_GUESSING);
+        return;
+    }
     enter_phase(clock, MEDIAN_FOLLOWING);
     /* An unfinished step outlives a restart, unless the new time is so far past the logged one
      * that it may come from a wrong wall clock. */
@@ -226,15 +270,19 @@ static int64_t correction_ms(const struct median_clock *clock,
     return change_ms < -elapsed_ms ? -elapsed_ms : change_ms;
 }
 
-/* Steps the clock or changes the lead to match cluster time. The change is made only after wall
- * clock samples that are newer than its detection confirm it. */
+/* Steps the clock or changes the lead to match cluster time. A clock that is ahead of both cluster
+ * time and the median goes back. The change is made only after wall clock samples that are newer
+ * than its detection confirm it. */
 static void follow_cluster_time(struct median_clock *clock,
                                 const struct median_view *view,
                                 uint64_t lead_ms,
                                 struct median_effects *effects)
 {
     const bool is_behind = clock->offset_ms < view->cluster_offset_ms - LEAD_UNIT_MS / 2;
-    if (!view->is_cluster_confirmed || (!is_behind && lead_ms == clock->lead_ms)) {
+    const bool is_ahead =
+        view->peers_follow_stamps && clock->phase == MEDIAN_FOLLOWING &&
+        clock->offset_ms > view->cluster_offset_ms + (int64_t)lead_ms + 2 * LEAD_UNIT_MS;
+    if (!view->is_cluster_confirmed || (!is_behind && !is_ahead && lead_ms == clock->lead_ms)) {
         clock->off_since_ms = 0;
         return;
     }
@@ -250,6 +298,10 @@ static void follow_cluster_time(struct median_clock *clock,
     }
     effects->has_new_lead = lead_ms != clock->lead_ms;
     clock->lead_ms = lead_ms;
+    if (is_ahead) {
+        clock->offset_ms = target_offset(clock, view);
+        keep_stamps(clock, view);
+    }
 }
 
 static void follow_median(struct median_clock *clock,
@@ -270,8 +322,26 @@ static void follow_median(struct median_clock *clock,
     }
     clock->offset_ms += correction_ms(clock, view, &all);
     clock->adjusted_at_ms = view->now_ms;
-    follow_cluster_time(clock, view, lead_of(view, median_offset(&all)), effects);
     Q_CHECK((int64_t)(median_clock_time(clock, view->now_ms) - before_ms) >= 0);
+    follow_cluster_time(clock, view, lead_of(view, median_offset(&all)), effects);
+}
+
+/* A guessing clock keeps an unfinished step for the time when it meets the others. */
+static bool has_open_step(const struct median_clock *clock)
+{
+    return clock->phase == MEDIAN_GUESSING ? clock->saved.is_stepping
+                                           : clock->phase == MEDIAN_STEPPING;
+}
+
+/* Returns how much of the newest ceiling is owed to a guess, or to stamp time. */
+static uint64_t ceiling_ahead_ms(const struct median_clock *clock, uint64_t now_ms)
+{
+    const uint64_t ceiling_ms = hlc_to_ms(clock->stamps.asked);
+    if (clock->phase == MEDIAN_GUESSING) {
+        return ceiling_ms - saved_time_ms(clock);
+    }
+    const uint64_t most_ms = median_clock_time(clock, now_ms) + ORIGIN_CLOCK_RESERVE_MS_MAX;
+    return median_clock_stamps_ahead_ms(clock, now_ms) > 0 ? minus_u64(ceiling_ms, most_ms) : 0;
 }
 
 /* ---- the interface ---- */
@@ -290,6 +360,13 @@ void median_clock_init(struct median_clock *clock,
     origin_clock_init(&clock->stamps, clock->saved.ceiling, ORIGIN_CLOCK_DRIFT_MS);
 }
 
+void median_clock_raise_stamps(struct median_clock *clock, uint64_t now_ms, uint64_t time_ms)
+{
+    if (time_ms > median_clock_stamp_time(clock, now_ms)) {
+        clock->slow_offset_ms = (int64_t)(time_ms - now_ms + now_ms / 4);
+    }
+}
+
 struct median_effects median_clock_adjust(struct median_clock *clock,
                                           const struct median_view *view)
 {
@@ -299,19 +376,27 @@ struct median_effects median_clock_adjust(struct median_clock *clock,
         clock->first_offset_ms = first_estimate(clock, view);
         clock->offset_ms = clock->first_offset_ms;
         clock->started_at_ms = view->now_ms;
+        clock->listens_until_ms = view->now_ms + LISTEN_MS;
         enter_phase(clock, MEDIAN_LISTENING);
     }
-    if (median_clock_is_set(clock)) {
+    if (clock->phase >= MEDIAN_FOLLOWING) {
         follow_median(clock, view, &effects);
         return effects;
     }
     /* A later estimate holds only while a majority confirms it: all wall clocks may have been ahead
      * for a moment. */
-    if (!view->is_cluster_confirmed && clock->offset_ms > clock->first_offset_ms) {
+    if (clock->phase == MEDIAN_LISTENING && !view->is_cluster_confirmed &&
+        clock->offset_ms > clock->first_offset_ms) {
         clock->offset_ms = clock->first_offset_ms;
     }
     if (view->is_cluster_settled) {
         try_to_set(clock, view, &effects);
+    }
+    if (median_clock_is_set(clock)) {
+        const int64_t least_ms = least_offset(clock, view);
+        clock->offset_ms = clock->offset_ms > least_ms ? clock->offset_ms : least_ms;
+        clock->adjusted_at_ms = view->now_ms;
+        keep_stamps(clock, view);
     }
     return effects;
 }
@@ -357,10 +442,32 @@ uint64_t median_clock_announce(const struct median_clock *clock,
                                bool tells_volatile)
 {
     if (clock->phase != MEDIAN_STEPPING) {
-        return time_ms << 1 | (median_clock_is_set(clock) ? SET_BIT : 0);
+        return time_ms << 1 | (clock->phase == MEDIAN_FOLLOWING ? SET_BIT : 0);
     }
     const bool is_volatile = tells_volatile && !median_clock_is_step_durable(clock);
     return STEPPING_BIT | time_ms << 1 | (is_volatile ? 0 : SET_BIT);
+}
+
+uint64_t median_clock_announce_stamps(const struct median_clock *clock, uint64_t now_ms)
+{
+    const bool is_needed = median_clock_stamps_ahead_ms(clock, now_ms) > 0 ||
+                           (clock->phase == MEDIAN_GUESSING && clock->first_stamp != 0);
+    return is_needed ? STAMPS_BIT | median_clock_stamp_time(clock, now_ms) << 1 : 0;
+}
+
+uint64_t median_clock_stamps_asked(const struct median_clock *clock,
+                                   uint64_t announced,
+                                   uint64_t now_ms)
+{
+    /* A peer's leaderless time counts only if its writes would be refused here. A peer that steps
+     * takes leaderless time along, and one that listens stamps nothing. */
+    const uint64_t flags = announced & (STEPPING_BIT | STAMPS_BIT | SET_BIT);
+    const uint64_t time_ms = announced >> 1 & HLC_MS_MAX;
+    const uint64_t own_ms = median_clock_stamp_time(clock, now_ms);
+    const bool is_asked = flags == STAMPS_BIT ? time_ms > own_ms
+                                              : flags == SET_BIT && median_clock_is_set(clock) &&
+                                                    time_ms > own_ms + ORIGIN_CLOCK_DRIFT_MS;
+    return is_asked ? time_ms : 0;
 }
 
 void median_sample_update(struct median_sample *sample, uint64_t announced, uint64_t now_ms)
@@ -376,7 +483,7 @@ void median_sample_update(struct median_sample *sample, uint64_t announced, uint
     const int64_t age_ms = (int64_t)(next.expires_at_ms - sample->expires_at_ms);
     const bool is_overtaken = sample->is_set && next.is_set && age_ms < OVERTAKING_MS &&
                               next.offset_ms + age_ms < sample->offset_ms;
-    if (!is_overtaken) {
+    if (!is_overtaken && (announced & STAMPS_BIT) == 0) {
         *sample = next;
     }
 }
@@ -399,10 +506,9 @@ bool median_clock_must_save(const struct median_clock *clock,
                             int64_t wall_offset_ms)
 {
     const int64_t change_ms = wall_offset_ms - clock->offset_ms - clock->saved.wall_error_ms;
-    const bool is_current = change_ms < ORIGIN_CLOCK_DRIFT_MS &&
-                            change_ms > -ORIGIN_CLOCK_DRIFT_MS &&
-                            clock->saved.lead_ms == clock->lead_ms &&
-                            clock->saved.is_stepping == (clock->phase == MEDIAN_STEPPING);
+    const bool is_current =
+        change_ms < ORIGIN_CLOCK_DRIFT_MS && change_ms > -ORIGIN_CLOCK_DRIFT_MS &&
+        clock->saved.lead_ms == clock->lead_ms && clock->saved.is_stepping == has_open_step(clock);
     return median_clock_is_set(clock) && !is_current && now_ms >= clock->saved_at_ms + SAVE_MS;
 }
 
@@ -412,9 +518,10 @@ void median_clock_save(struct median_clock *clock, uint64_t now_ms, int64_t wall
     clock->saved_at_ms = now_ms;
     clock->saved = (struct median_record){
         .ceiling = clock->stamps.asked,
+        .ahead_ms = ceiling_ahead_ms(clock, now_ms),
         .wall_error_ms = wall_offset_ms - clock->offset_ms,
         .lead_ms = clock->lead_ms,
-        .is_stepping = clock->phase == MEDIAN_STEPPING,
+        .is_stepping = has_open_step(clock),
     };
 }
 
@@ -425,6 +532,7 @@ void median_clock_check(const struct median_clock *clock)
     /* Every reservation is logged, and a restart never lowers the ceiling. */
     Q_CHECK(stamps->ceiling <= stamps->asked && stamps->asked == clock->saved.ceiling);
     Q_CHECK(stamps->resume_ms <= hlc_to_ms(stamps->ceiling));
+    Q_CHECK(clock->saved.ahead_ms <= hlc_to_ms(clock->saved.ceiling));
     if (clock->first_stamp != 0) {
         Q_CHECK(median_clock_may_stamp(clock));
         Q_CHECK(hlc_to_ms(clock->first_stamp) >= stamps->resume_ms);
@@ -432,7 +540,7 @@ void median_clock_check(const struct median_clock *clock)
     }
     if (median_clock_is_set(clock)) {
         /* A restarted node waits at most one reservation before it can write. */
-        const uint64_t time_ms = median_clock_time(clock, clock->adjusted_at_ms);
+        const uint64_t time_ms = median_clock_stamp_time(clock, clock->adjusted_at_ms);
         Q_CHECK(time_ms + ORIGIN_CLOCK_RESERVE_MS_MAX >= stamps->resume_ms);
     } else {
         Q_CHECK(clock->stepped_to_ms == 0 && clock->off_since_ms == 0);

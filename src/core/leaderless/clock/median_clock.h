@@ -14,6 +14,12 @@
  * times of day and leaderless time. The lead is in whole seconds, so that all nodes compute the
  * same lead.
  *     IDLE -- first use --> LISTENING -- peers heard, or 2 s --> FOLLOWING <--> STEPPING
+ *                               `--> GUESSING -- confirmed --------^
+ *
+ * A node that starts alone cannot tell its downtime from an error of its wall clock. Its time is a
+ * *guess*, which goes back if the others contradict it. Its timestamps cannot, so they are issued
+ * and accepted by the *stamp time*: leaderless time, or the latest stamp time of any peer if that
+ * is ahead. While it is ahead, it runs at 3/4 of the speed. Keys never expire by it.
  *
  * An `offset_ms` is a time in ms since 1970, minus this node's monotonic clock. The caller owns all
  * memory, and logs `saved` when told to.
@@ -30,6 +36,7 @@
 enum median_phase {
     MEDIAN_IDLE,
     MEDIAN_LISTENING, /* Has only an estimate, and stamps nothing. */
+    MEDIAN_GUESSING,  /* Stamps by an estimate, which no peer adopts as its leaderless time. */
     MEDIAN_FOLLOWING,
     /* The clock has stepped, and asks its peers to follow until all have logged their own step.
      * Without that request, the wall clocks could be set back before the peers notice the jump, and
@@ -40,6 +47,7 @@ enum median_phase {
 /* What survives a restart. */
 struct median_record {
     hlc_time ceiling;
+    uint64_t ahead_ms;     /* The part of the ceiling that does not bind leaderless time. */
     int64_t wall_error_ms; /* The wall clock minus leaderless time. */
     uint64_t lead_ms;
     bool is_stepping;
@@ -49,10 +57,12 @@ struct median_clock {
     struct origin_clock stamps;
     hlc_time first_stamp; /* First timestamp issued by this process; 0 = none yet. */
     int64_t offset_ms;
+    int64_t slow_offset_ms;  /* Stamp time is at least this plus 3/4 of the monotonic clock. */
     int64_t first_offset_ms; /* The estimate with which the clock entered LISTENING. */
     uint64_t lead_ms;
     uint64_t stepped_to_ms; /* The time after this process's last step. */
     uint64_t started_at_ms; /* When the clock entered LISTENING. */
+    uint64_t listens_until_ms;
     uint64_t adjusted_at_ms;
     uint64_t off_since_ms; /* Since when a step or a new lead has seemed due; 0 = none does. */
     uint64_t saved_at_ms;
@@ -85,6 +95,7 @@ struct median_view {
     size_t awaited_count; /* How many of those nodes a starting clock waits for. */
     uint32_t latency_ms;  /* One way, to the farthest peer. */
     bool has_replicas;
+    bool peers_follow_stamps;  /* Without that, the clock neither guesses nor goes back. */
     bool is_cluster_settled;   /* The first vote on cluster time has ended. */
     bool is_cluster_confirmed; /* A majority of wall clocks agrees with cluster time. */
     /* A majority also agrees in samples taken since `off_since_ms`, if that is set. */
@@ -106,7 +117,7 @@ void median_clock_init(struct median_clock *clock,
 
 static inline bool median_clock_is_set(const struct median_clock *clock)
 {
-    return clock->phase >= MEDIAN_FOLLOWING;
+    return clock->phase >= MEDIAN_GUESSING;
 }
 
 static inline bool median_clock_may_stamp(const struct median_clock *clock)
@@ -125,6 +136,21 @@ static inline uint64_t median_clock_time(const struct median_clock *clock, uint6
     return (uint64_t)((int64_t)now_ms + clock->offset_ms);
 }
 
+/* How far stamp time is ahead of leaderless time. */
+static inline uint64_t median_clock_stamps_ahead_ms(const struct median_clock *clock,
+                                                    uint64_t now_ms)
+{
+    const int64_t ahead_ms = clock->slow_offset_ms - (int64_t)(now_ms / 4) - clock->offset_ms;
+    return clock->slow_offset_ms != 0 && ahead_ms > 0 ? (uint64_t)ahead_ms : 0;
+}
+
+static inline uint64_t median_clock_stamp_time(const struct median_clock *clock, uint64_t now_ms)
+{
+    return median_clock_time(clock, now_ms) + median_clock_stamps_ahead_ms(clock, now_ms);
+}
+
+/* Raises stamp time to `time_ms`. A stale `now_ms` would raise it too far. */
+void median_clock_raise_stamps(struct median_clock *clock, uint64_t now_ms, uint64_t time_ms);
 /* Sets or adjusts the clock. Call it before reading the time, if median_clock_is_due. */
 struct median_effects median_clock_adjust(struct median_clock *clock,
                                           const struct median_view *view);
@@ -133,7 +159,7 @@ void median_clock_step(struct median_clock *clock,
                        uint64_t now_ms,
                        int64_t offset_ms,
                        struct median_effects *effects);
-/* As origin_clock_stamp at the leaderless time `time_ms`. False if there is no timestamp yet. */
+/* As origin_clock_stamp at the stamp time `time_ms`. False if there is no timestamp yet. */
 bool median_clock_stamp(struct median_clock *clock,
                         uint64_t time_ms,
                         hlc_time after,
@@ -147,7 +173,13 @@ int64_t median_clock_earliest(const struct median_clock *clock, const struct med
 uint64_t median_clock_announce(const struct median_clock *clock,
                                uint64_t time_ms,
                                bool tells_volatile);
-/* Replaces a peer's sample, unless a later announcement has overtaken this one. */
+/* Returns a second word, with the stamp time, or 0 if the first one is enough for the peers. */
+uint64_t median_clock_announce_stamps(const struct median_clock *clock, uint64_t now_ms);
+/* Returns the time to which either word raises this clock's stamp time; 0 = none. */
+uint64_t median_clock_stamps_asked(const struct median_clock *clock,
+                                   uint64_t announced,
+                                   uint64_t now_ms);
+/* Replaces a peer's sample, unless the word has its stamp time, or a later one has overtaken it. */
 void median_sample_update(struct median_sample *sample, uint64_t announced, uint64_t now_ms);
 /* Whether that peer is so far ahead that this node refuses its writes. */
 bool median_clock_is_behind(const struct median_clock *clock,

@@ -5,6 +5,7 @@
 #include "core/leaderless/crdt/crdt.h"
 
 #include "base/check.h"
+#include "base/min_max.h"
 #include "core/leaderless/crdt/cover.h"
 #include "core/leaderless/empty_copy.h"
 
@@ -17,7 +18,8 @@
 void crdt_write(struct writer *w, const struct crdt_entry *entry)
 {
     const bool is_stamped = entry->kind == CRDT_ENTRY_TEXT && entry->born.hlc != 0;
-    const unsigned flags = (is_stamped ? STAMPED : 0u) | (entry->is_gone ? GONE : 0u) |
+    const unsigned flags = (is_stamped || entry->began != 0 ? STAMPED : 0u) |
+                           (entry->is_gone ? GONE : 0u) |
                            (entry->follows_sibling ? FOLLOWS_SIBLING : 0u);
     write_u8(w, (uint8_t)((unsigned)entry->kind | flags));
     write_u32(w, entry->dot.origin);
@@ -36,6 +38,9 @@ void crdt_write(struct writer *w, const struct crdt_entry *entry)
         write_u64(w, (uint64_t)entry->sum);
         write_u64(w, entry->replaced);
         write_u64(w, (uint64_t)entry->replaced_sum);
+        if (entry->began != 0) {
+            write_u64(w, entry->began);
+        }
         return;
     case CRDT_ENTRY_MEMBER: write_sized(w, entry->name); return;
     case CRDT_ENTRY_FIELD:
@@ -79,8 +84,9 @@ bool crdt_next(struct reader *r, struct crdt_entry *out_entry)
     }
     const unsigned kind = read_u8(r);
     *out_entry = (struct crdt_entry){.kind = kind & ~(unsigned)GONE, .is_gone = (kind & GONE) != 0};
-    if (kind == (CRDT_ENTRY_COUNTER | FOLLOWS_SIBLING)) {
-        *out_entry = (struct crdt_entry){.kind = CRDT_ENTRY_COUNTER, .follows_sibling = true};
+    if ((kind & ~(unsigned)(FOLLOWS_SIBLING | STAMPED)) == CRDT_ENTRY_COUNTER) {
+        out_entry->kind = CRDT_ENTRY_COUNTER;
+        out_entry->follows_sibling = (kind & FOLLOWS_SIBLING) != 0;
     }
     const bool is_stamped = (kind & ~(unsigned)GONE) == (CRDT_ENTRY_TEXT | STAMPED);
     if (is_stamped) {
@@ -103,7 +109,9 @@ bool crdt_next(struct reader *r, struct crdt_entry *out_entry)
         out_entry->sum = (int64_t)read_u64(r);
         out_entry->replaced = read_u64(r);
         out_entry->replaced_sum = (int64_t)read_u64(r);
-        r->failed = r->failed || out_entry->is_gone;
+        out_entry->began = (kind & STAMPED) != 0 ? read_u64(r) : 0;
+        r->failed =
+            r->failed || out_entry->is_gone || ((kind & STAMPED) != 0 && out_entry->began == 0);
         break;
     case CRDT_ENTRY_MEMBER: out_entry->name = read_sized(r); break;
     case CRDT_ENTRY_FIELD:
@@ -245,11 +253,12 @@ static hlc_time count_expiry(const struct crdt *crdt, const struct crdt_entry *c
 {
     struct reader r = reader_of(crdt->bytes);
     struct crdt_entry entry;
+    const hlc_time began = count->began != 0 ? count->began : count->since;
     hlc_time expires = 0;
     while (crdt_next(&r, &entry)) {
         const bool is_string = entry.kind == CRDT_ENTRY_TEXT ||
                                (entry.kind == CRDT_ENTRY_SIBLING && count->follows_sibling);
-        if (is_string && !entry.is_gone && (entry.expires == 0 || count->since <= entry.expires)) {
+        if (is_string && !entry.is_gone && (entry.expires == 0 || began <= entry.expires)) {
             expires = entry.expires;
         }
     }
@@ -449,6 +458,17 @@ static hlc_time latest_expiry(const struct crdt *crdt)
     return latest;
 }
 
+hlc_time crdt_next_expiry(const struct crdt *crdt, hlc_time after, hlc_time end)
+{
+    struct reader r = reader_of(crdt->bytes);
+    struct crdt_entry entry;
+    hlc_time next = end;
+    while (crdt_next(&r, &entry)) {
+        next = !entry.is_gone && entry.expires > after ? min_nonzero(next, entry.expires) : next;
+    }
+    return next != end ? next : 0;
+}
+
 void crdt_describe(const struct crdt *crdt, struct version *version)
 {
     struct crdt_view view;
@@ -613,15 +633,15 @@ void crdt_replace(const struct crdt *held,
 }
 
 /* Writes tombstones for the sibling that reads show, and for the expired ones. */
-static void replace_newest(const struct crdt *held, struct dot dot, struct writer *w)
+static void replace_newest(const struct crdt *held, struct dot dot, hlc_time now, struct writer *w)
 {
     size_t count = 0;
-    const struct crdt_entry newest = newest_sibling(held, dot.hlc, &count);
+    const struct crdt_entry newest = newest_sibling(held, now, &count);
     struct reader r = reader_of(held->bytes);
     struct crdt_entry entry;
     while (crdt_next(&r, &entry)) {
         if (is_sibling(&entry, 0) &&
-            (has_expired(&entry, dot.hlc) || dot_compare(entry.born, newest.born) == 0)) {
+            (has_expired(&entry, now) || dot_compare(entry.born, newest.born) == 0)) {
             write_gone(w, entry, dot);
         }
     }
@@ -629,6 +649,7 @@ static void replace_newest(const struct crdt *held, struct dot dot, struct write
 
 static void replace_some(const struct crdt *held,
                          const struct version *version,
+                         hlc_time now,
                          const struct crdt_context *context,
                          struct writer *w)
 {
@@ -637,7 +658,7 @@ static void replace_some(const struct crdt *held,
         return;
     }
     if (context == NULL) {
-        replace_newest(held, version->dot, w);
+        replace_newest(held, version->dot, now, w);
         return;
     }
     for (size_t i = 0; i < context->count; i++) {
@@ -648,6 +669,7 @@ static void replace_some(const struct crdt *held,
 
 void crdt_replace_siblings(const struct crdt *held,
                            const struct version *version,
+                           hlc_time now,
                            struct bytes text,
                            const struct crdt_context *context,
                            struct writer *w)
@@ -655,7 +677,7 @@ void crdt_replace_siblings(const struct crdt *held,
     write_head(w, version->dot);
     replace_all(held, CRDT_ENTRY_COUNTER, version, w);
     replace_all(held, CRDT_ENTRY_MEMBER, version, w);
-    replace_some(held, version, context, w);
+    replace_some(held, version, now, context, w);
     if (!version->is_tombstone) {
         const struct crdt_entry entry = {.kind = CRDT_ENTRY_SIBLING,
                                          .dot = version->dot,
@@ -697,12 +719,17 @@ static struct crdt_entry own_count(const struct crdt *held, origin_id origin)
     return (struct crdt_entry){.kind = CRDT_ENTRY_COUNTER};
 }
 
-bool crdt_add(
-    const struct crdt *held, struct dot dot, int64_t by, bool follows_sibling, struct writer *w)
+bool crdt_add(const struct crdt *held,
+              struct dot dot,
+              hlc_time now,
+              int64_t by,
+              bool follows_sibling,
+              struct writer *w)
 {
     struct crdt_entry entry = own_count(held, dot.origin);
-    if (!is_counted(held, &entry, dot.hlc)) {
+    if (!is_counted(held, &entry, now)) {
         entry.since = dot.hlc;
+        entry.began = now < dot.hlc ? now : 0;
         entry.sum = 0;
     }
     entry.dot = dot;
@@ -711,7 +738,7 @@ bool crdt_add(
          * value. */
         struct crdt_entry following = entry;
         following.follows_sibling = true;
-        entry.follows_sibling = is_counted(held, &following, dot.hlc);
+        entry.follows_sibling = is_counted(held, &following, now);
     }
     if (__builtin_add_overflow(entry.sum, by, &entry.sum)) {
         return false;

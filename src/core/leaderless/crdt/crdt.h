@@ -42,7 +42,7 @@
  *     text    expires 8, size 4, value; with bit 5 of the kind, the stamp of
  *             a retried write follows: origin 4, hlc 8
  *     count   since 8, sum 8, replaced 8, replaced sum 8; its name is its origin; bit 6 of the
- *             kind: it expires with the sibling that it was added to
+ *             kind: it expires with the sibling that it was added to; with bit 5, began 8 follows
  *     member  size 4, name
  *     sibling origin 4, hlc 8: its write; expires 8, size 4, value
  *     field   size 4, name, size 4, value
@@ -97,6 +97,8 @@ struct crdt_entry {
     int64_t sum;
     hlc_time replaced;
     int64_t replaced_sum;
+    /* Count: `since` in the time by which keys expire, if timestamps were ahead of that; else 0. */
+    hlc_time began;
 };
 
 /* A decoded view of a CRDT value. Empty bytes decode to a value without entries. */
@@ -166,6 +168,8 @@ bool crdt_parts_next(struct crdt_parts *parts, struct bytes *out_part);
 
 /* Sets version->is_tombstone and version->expires from the value. */
 void crdt_describe(const struct crdt *crdt, struct version *version);
+/* The first expiry of a string after `after` and before `end`, unless that is 0; 0 = none. */
+hlc_time crdt_next_expiry(const struct crdt *crdt, hlc_time after, hlc_time end);
 /* The dot of the last SET or DEL, whichever is later; zeroed if there was neither. */
 struct dot crdt_text_dot(const struct crdt *crdt);
 /* The dot and stamp of the last SET or DEL; zeroed if there is none. */
@@ -203,9 +207,11 @@ bool crdt_context_parse(struct bytes text, struct crdt_context *out_context);
 void crdt_context_of(const struct crdt *crdt, hlc_time now, struct crdt_context *out_context);
 
 /* Writes the delta of a SET, or of a DEL if `version` is a tombstone, in a keyspace that keeps
- * siblings. If `context` is NULL, a SET replaces the newest sibling and a DEL all of them. */
+ * siblings. If `context` is NULL, a SET replaces the newest sibling and a DEL all of them. `now` is
+ * as for crdt_add. */
 void crdt_replace_siblings(const struct crdt *held,
                            const struct version *version,
+                           hlc_time now,
                            struct bytes text,
                            const struct crdt_context *context,
                            struct writer *w);
@@ -214,9 +220,14 @@ void crdt_replace(const struct crdt *held,
                   const struct version *version,
                   struct bytes text,
                   struct writer *w);
-/* Writes the delta of an increment. Returns false if the origin's sum would overflow. */
-bool crdt_add(
-    const struct crdt *held, struct dot dot, int64_t by, bool follows_sibling, struct writer *w);
+/* Writes the delta of an increment. `now` is the dot's time, in the time by which keys expire.
+ * Returns false if the origin's sum would overflow. */
+bool crdt_add(const struct crdt *held,
+              struct dot dot,
+              hlc_time now,
+              int64_t by,
+              bool follows_sibling,
+              struct writer *w);
 
 /* A member, or a field with its value. */
 struct crdt_element {

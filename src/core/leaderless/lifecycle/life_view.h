@@ -25,6 +25,7 @@ struct life_view {
     bool is_successor;      /* A reshard fills this replica, not its peers. */
     bool is_proposing;      /* A PLACED map command is in flight, or was just answered. */
     bool is_vector_pending; /* A fetched vector or a floor is logged and not yet applied. */
+    bool has_stranded; /* V omits writes that the target lacks, so it does not count for a move. */
 };
 
 static inline bool life_view_is_lost(const struct life_view *view, node_id id)

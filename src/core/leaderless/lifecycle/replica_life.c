@@ -305,7 +305,7 @@ static void tick_in_target(struct replica_life *life,
                            struct life_effects *effects)
 {
     move_step_forget_lost(life->move, view);
-    if (replica_life_has_state(life)) {
+    if (replica_life_has_state(life) && !view->has_stranded) {
         const struct move_report own = {.node = view->core->self,
                                         .map_version = view->holders.map_version,
                                         .applied = view->core->applied};

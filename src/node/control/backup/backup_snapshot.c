@@ -476,8 +476,8 @@ static bool poll_leaderless_opening(struct control *control, struct backup_openi
         const struct node_backup about = {
             .group = replica->group,
             .index = replica->machine.meta.applied_index,
-            .time_ms =
-                leaderless_time_to_real(leaderless_clock_peek_ms(control->leaderless), lead_ms),
+            .time_ms = leaderless_time_to_real(leaderless_clock_peek_expiry_ms(control->leaderless),
+                                               lead_ms),
             .lead_ms = lead_ms};
         (void)take_snapshot(control, &about, opening);
     }

@@ -6,13 +6,14 @@
 #include "node/leaderless/hints/hints.h"
 #include "node/leaderless/private.h"
 #include "node/leaderless/storage/crdt_store.h"
+#include "node/leaderless/time/clock_driver.h"
 #include "node/leaderless/time/time_lead.h"
 
 static struct key_copy describe_record(const struct leaderless_shards *shards,
                                        const struct leaderless_record *record,
                                        node_id target)
 {
-    const hlc_time now = shards->clock.stamps.hlc.last;
+    const hlc_time now = leaderless_clock_expiry_at(shards, shards->clock.stamps.hlc.last);
     struct key_copy copy = {.target = target, .dot = version_stamp(&record->version)};
     struct crdt crdt = {0};
     if (record->is_merged) {

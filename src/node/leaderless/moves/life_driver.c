@@ -69,6 +69,7 @@ static bool fill_view(const struct leaderless_replica *replica, struct life_view
         .first_stamp = replica->shards->clock.first_stamp,
         .is_successor = successor_is(replica),
         .is_vector_pending = replica->machine.meta.applied_index < replica->jump_index,
+        .has_stranded = stranded_hold_up_move(replica),
     };
     if (cluster_shard_is_moving(shard) || !leaderless_has_state(replica)) {
         add_losses(replica, out_view);

@@ -47,6 +47,9 @@ bool stranded_are_in_log(const struct leaderless_replica *replica);
 /* Called at startup if stranded_are_in_log was false at the last save. Assumes that writes of any
  * other replica may be stranded here. */
 void stranded_presume(struct leaderless_replica *replica);
+/* Whether the shard's new replicas must not take over on this replica's word yet: it has stranded
+ * writes from before the move that they lack. A quorum read may have returned those. */
+bool stranded_hold_up_move(const struct leaderless_replica *replica);
 /* Called when a peer has reported its version vector. */
 void stranded_reported(struct leaderless_replica *replica,
                        node_id from,

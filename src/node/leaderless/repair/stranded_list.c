@@ -7,6 +7,8 @@
 #include "base/err.h"
 #include "base/min_max.h"
 #include "base/os/heap.h"
+#include "core/cluster/epoch.h"
+#include "core/leaderless/lifecycle/move_step.h"
 #include "node/context/context.h"
 #include "node/leaderless/private.h"
 #include "node/leaderless/storage/crdt_store.h"
@@ -224,6 +226,51 @@ void stranded_presume(struct leaderless_replica *replica)
             note_unlisted(find_or_add_list(replica, holders.members[i].origin), UINT64_MAX);
         }
     }
+}
+
+/* Whether all new replicas of the shard, and a majority of its target, have the list's writes from
+ * before the move. Later ones were written back to both sets of replicas. */
+static bool has_reached_target(struct stranded_list *list, const struct cluster_shard *shard)
+{
+    const hlc_time newest = max_u64(list->newest, list->unlisted);
+    list->move_time =
+        list->move_version == shard->changed ? min_u64(list->move_time, newest) : newest;
+    list->move_version = shard->changed;
+    if (vector_time(&list->replica->core.applied, list->origin) >= list->move_time) {
+        return true; /* The move's goal covers them. */
+    }
+    size_t count = 0;
+    for (size_t i = 0; i < shard->target.count; i++) {
+        const node_id id = shard->target.nodes[i];
+        const struct stranded_peer *peer = stranded_list_peer(list, id);
+        const bool has_them = id == list->replica->ctx->self || id == list->origin ||
+                              (peer != NULL && (peer->covered >= list->move_time ||
+                                                stranded_peer_is_done(list, peer)));
+        if (!has_them && !cluster_members_have(&shard->replicas, id)) {
+            return false;
+        }
+        count +=
+            has_them || cluster_node_is_lost(cluster_map_node(list->replica->ctx->view.map, id));
+    }
+    return 2 * count > shard->target.count;
+}
+
+bool stranded_hold_up_move(const struct leaderless_replica *replica)
+{
+    if (list_is_empty(&replica->stranded) || replica->life.sealed != 0) {
+        return false; /* A sealed replica sends none. */
+    }
+    const struct cluster_shard *shard = cluster_map_shard(replica->ctx->view.map, replica->group);
+    if (shard == NULL || !cluster_shard_is_moving(shard) || move_step_is_drain(shard) ||
+        !cluster_members_have(&shard->replicas, replica->ctx->self)) {
+        return false;
+    }
+    bool holds_up = false;
+    for (struct list *link = replica->stranded.next; link != &replica->stranded;
+         link = link->next) {
+        holds_up |= !has_reached_target(LIST_ITEM(link, struct stranded_list, link), shard);
+    }
+    return holds_up;
 }
 
 static bool is_in_log(const struct stranded_list *list, hlc_time covered)

@@ -41,8 +41,10 @@ struct stranded_list {
     /* Writes up to this time may be missing from `items`, and need a scan. UINT64_MAX stands for
      * all writes before the node's start. */
     hlc_time unlisted;
-    struct buf items; /* Owned; in the order of the log. */
-    uint64_t offset;  /* Offset of the first item: the bytes dropped so far. */
+    uint64_t move_version; /* The `changed` of the shard when `move_time` was set. */
+    hlc_time move_time;    /* The shard's move waits for the writes up to this time. */
+    struct buf items;      /* Owned; in the order of the log. */
+    uint64_t offset;       /* Offset of the first item: the bytes dropped so far. */
     size_t peer_count;
     struct stranded_peer peers[REPLICAS_MAX];
 };

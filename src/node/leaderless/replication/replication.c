@@ -86,6 +86,11 @@ void leaderless_replica_report(struct leaderless_replica *replica, node_id to, b
     const size_t its = vector_place(&replica->core.applied, to);
     message.written = its < replica->core.applied.count ? replica->core.origins[its].written : 0;
     message.applied = replica->core.applied;
+    if (stranded_hold_up_move(replica)) {
+        /* A report that predates the move does not count for it. */
+        message.map_version =
+            cluster_map_shard(replica->ctx->view.map, replica->group)->changed - 1;
+    }
     (void)leaderless_send(replica->shards, to, replica->group, &message, 0);
 }
 
@@ -273,6 +278,7 @@ void leaderless_shards_report(struct leaderless_shards *shards)
     struct stable_report report = {.node = shards->ctx->self,
                                    .map_version = shards->ctx->view.map->version,
                                    .low = UINT64_MAX};
+    const hlc_time now = hlc_from_ms(leaderless_clock_earliest_ms(shards));
     shards->cleaned = shards->stable.time;
     shards->clean_at_ms = 0;
     for (struct list *link = shards->all.next; link != &shards->all; link = link->next) {
@@ -280,6 +286,7 @@ void leaderless_shards_report(struct leaderless_shards *shards)
         const hlc_time low = report_replica(replica);
         report.low = low < report.low ? low : report.low;
         struct stored_purge purge = {.stable = leaderless_purge_time(shards, shards->stable.time),
+                                     .now = now,
                                      .limit = PURGE_MAX,
                                      .tell = leaderless_feed_note_purged,
                                      .context = replica};

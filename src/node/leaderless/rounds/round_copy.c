@@ -69,8 +69,9 @@ bool round_admit_copy(struct round *round, struct leaderless_replica *replica, h
                      "another write of this key has that stamp; nothing was done");
         return false;
     }
+    const hlc_time now = leaderless_clock_expiry_at(round->shards, time);
     round->is_superseded = order <= 0;
-    round->has_replaced = order == 0 ? current.had_value : !version_is_gone(&current, time);
+    round->has_replaced = order == 0 ? current.had_value : !version_is_gone(&current, now);
     if (order == 0 && end_if_applied(round, replica)) {
         return false;
     }

@@ -8,6 +8,7 @@
 #include "node/leaderless/rounds/round_private.h"
 #include "node/leaderless/storage/crdt_scratch.h"
 #include "node/leaderless/storage/crdt_store.h"
+#include "node/leaderless/time/clock_driver.h"
 
 #include <stdlib.h>
 
@@ -148,11 +149,12 @@ static bool add_number(struct round *round,
                        struct writer *w)
 {
     const int64_t by = round->request->request.a;
+    const hlc_time now = leaderless_clock_expiry_at(round->shards, dot.hlc);
     if (view->kind == CRDT_STRING && !view->is_number) {
         return refuse_round(round, ERROR_ERR, "value is not an integer or out of range");
     }
     if (__builtin_add_overflow(view->number, by, &round->answer) ||
-        !crdt_add(held, dot, by, keeps_siblings(round), w)) {
+        !crdt_add(held, dot, now, by, keeps_siblings(round), w)) {
         return refuse_round(round, ERROR_ERR, "increment or decrement would overflow");
     }
     const struct holders holders = leaderless_holders(round->shards, round->request->group);
@@ -276,7 +278,7 @@ static bool make_merge_delta(struct round *round,
         return true;
     }
     struct crdt_view view;
-    crdt_view(held, dot.hlc, &view);
+    crdt_view(held, leaderless_clock_expiry_at(round->shards, dot.hlc), &view);
     if (view.kind != CRDT_NOTHING && view.kind != kind) {
         return refuse_round(round, ERROR_WRONGTYPE,
                             "Operation against a key holding the wrong kind of value");
@@ -292,9 +294,10 @@ static bool make_replace_delta(struct round *round,
                                struct writer *w)
 {
     struct crdt_context context;
-    const hlc_time now = record->version.dot.hlc;
+    const hlc_time now = leaderless_clock_expiry_at(round->shards, record->version.dot.hlc);
     struct crdt_view before;
-    crdt_replace_siblings(held, &record->version, record->value, context_of(round, &context), w);
+    crdt_replace_siblings(held, &record->version, now, record->value, context_of(round, &context),
+                          w);
     crdt_view(held, now, &before);
     if (before.sibling_count >= CRDT_SIBLINGS_MAX) {
         const struct crdt merged = merge_delta(round, held, w);

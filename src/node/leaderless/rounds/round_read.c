@@ -176,10 +176,13 @@ static void finish_read(struct round *round)
     struct leaderless_shards *shards = round->shards;
     const struct leaderless_record record = chosen_record(round);
     struct buf reply = {0};
-    /* What the client has seen expire must not come back because of a slow clock. */
-    const uint64_t wall_ms = leaderless_clock_now_ms(shards);
-    const hlc_time emptied_at = expired_values_emptied_at(&record);
-    const uint64_t now_ms = max_u64(wall_ms, hlc_to_ms(max_u64(emptied_at, round->token.seen)));
+    /* What the client has seen expire must not come back because this clock is a little slower. A
+     * token that is further ahead comes from a wrong clock, and expires nothing. */
+    const uint64_t own_ms = leaderless_clock_expiry_ms(shards);
+    const uint64_t seen_ms = hlc_to_ms(leaderless_clock_expiry_at(shards, round->token.seen));
+    const uint64_t now_ms =
+        max_u64(max_u64(own_ms, seen_ms <= own_ms + ORIGIN_CLOCK_RESERVE_MS_MAX ? seen_ms : 0),
+                hlc_to_ms(expired_values_emptied_at(&record)));
     round_reply(round, &record, now_ms, &reply);
     if (version_exists(&record.version)) {
         add_dependencies(round, &record);

@@ -50,7 +50,7 @@ static hlc_time expiry_of(struct leaderless_shards *shards, const struct request
     if ((request->flags & REQUEST_EXPIRES) == 0) {
         return 0;
     }
-    const uint64_t now_ms = leaderless_clock_now_ms(shards);
+    const uint64_t now_ms = leaderless_clock_expiry_ms(shards);
     const int64_t from_ms =
         (int64_t)((request->flags & REQUEST_ABSOLUTE) != 0 ? shards->clock.lead_ms : now_ms);
     int64_t at_ms = 0;

@@ -385,7 +385,7 @@ static void advance_round(struct round *round)
 void rounds_read_here(struct leaderless_replica *replica, struct node_request *request)
 {
     struct leaderless_shards *shards = replica->shards;
-    replica->machine.meta.shard_time = hlc_from_ms(leaderless_clock_now_ms(shards));
+    replica->machine.meta.shard_time = hlc_from_ms(leaderless_clock_expiry_ms(shards));
     if (op_has(request->request.op, COMMAND_COUNTS)) {
         key_count_begin(shards->router, &replica->machine, request);
         return;
@@ -625,14 +625,6 @@ static void keep_answer(struct round *round, node_id from, struct bytes bytes, b
     }
 }
 
-/* Whether the version's timestamp comes from a clock that is far ahead. Other replicas refuse the
- * version until its time has come, so no quorum can hold it, and the round asks another replica. */
-static bool is_from_the_future(struct leaderless_shards *shards, const struct version *version)
-{
-    return hlc_to_ms(version->dot.hlc) >
-           leaderless_clock_earliest_ms(shards) + ORIGIN_CLOCK_DRIFT_MS;
-}
-
 void rounds_answered(struct leaderless_shards *shards,
                      node_id from,
                      const struct leaderless_message *message)
@@ -651,8 +643,9 @@ void rounds_answered(struct leaderless_shards *shards,
         const int err = leaderless_record_decode(message->record, &record);
         Q_CHECK(err == Q_OK); /* Validated when the message was decoded. */
     }
-    if (round->level >= LEADERLESS_QUORUM && is_from_the_future(shards, &record.version)) {
-        return;
+    if (round->level >= LEADERLESS_QUORUM &&
+        leaderless_clock_is_refused(shards, record.version.dot.hlc)) {
+        return; /* No quorum can hold that version yet, so the round asks another replica. */
     }
     struct crdt crdt = {0};
     if (record.is_merged) {

@@ -106,9 +106,10 @@ void leaderless_feed_note_purged(void *context, const struct leaderless_record *
 {
     struct leaderless_replica *replica = context;
     if (is_watched(replica) && !record->version.is_tombstone) {
+        const bool is_gone = record->part_expires == 0;
         add_change(replica, (struct recent_change){.version = expired_values_version(record),
-                                                   .op = OP_TICK,
-                                                   .is_gone = true,
+                                                   .op = is_gone ? OP_TICK : OP_NOTHING,
+                                                   .is_gone = is_gone,
                                                    .key = record->key});
         leaderless_replica_touch(replica);
     }

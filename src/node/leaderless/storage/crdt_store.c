@@ -6,6 +6,7 @@
 #include "db/machine/versions.h"
 #include "node/leaderless/private.h"
 #include "node/leaderless/storage/crdt_scratch.h"
+#include "node/leaderless/time/clock_driver.h"
 
 struct crdt_store *crdt_store_new(void)
 {
@@ -94,6 +95,20 @@ static void note_tombstones(struct leaderless_shards *shards,
     }
 }
 
+/* Returns when the value will next change without a write, and yet remain; 0 = never. Earlier
+ * expiries need no report, because the write that is being stored gets one. */
+static hlc_time next_part_expiry(const struct leaderless_replica *replica,
+                                 const struct crdt *crdt,
+                                 const struct version *version)
+{
+    const struct leaderless_shards *shards = replica->shards;
+    if (!node_has_version(shards->ctx, CLUSTER_VERSION_8)) {
+        return 0;
+    }
+    return crdt_next_expiry(crdt, leaderless_clock_expiry_at(shards, shards->stable.time),
+                            version->expires);
+}
+
 bool crdt_store_store(struct leaderless_replica *replica,
                       const struct leaderless_record *before,
                       const struct leaderless_record *news)
@@ -115,6 +130,8 @@ bool crdt_store_store(struct leaderless_replica *replica,
     if (has_changed) {
         leaderless_feed_note(replica, &before->version, news, &record.version);
     }
+    record.part_expires =
+        has_changed ? next_part_expiry(replica, &crdt, &record.version) : before->part_expires;
     stored_write(&replica->machine, &record, before);
     return has_changed || !vector_dominates(&held.seen, &crdt.seen);
 }

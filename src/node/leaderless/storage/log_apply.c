@@ -23,6 +23,12 @@
 /* How often a stalled engine is tried again. */
 #define STALLED_POLL_MS 2
 
+static bool has_value(const struct leaderless_shards *shards, const struct version *version)
+{
+    return !version_is_gone(version,
+                            leaderless_clock_expiry_at(shards, shards->clock.stamps.hlc.last));
+}
+
 /* Merges the entry into a CRDT value. A write from a stream is merged only if the replica's version
  * vector does not cover it, whatever the value's own vector says. Merging other entries again is
  * harmless. */
@@ -35,8 +41,7 @@ static void merge_entry(struct leaderless_replica *replica,
         !vector_covers(leaderless_replica_vector(replica), news->version.dot)) {
         entry->has_changed = crdt_store_store(replica, before, news);
     }
-    entry->has_replaced =
-        !version_is_gone(&before->version, replica->shards->clock.stamps.hlc.last);
+    entry->has_replaced = has_value(replica->shards, &before->version);
 }
 
 /* Applies the entry's record to its key: merges it, overwrites the stored version, or loses against
@@ -67,7 +72,7 @@ static int store_entry(struct leaderless_replica *replica, struct leaderless_ent
         stored_write(&replica->machine, &record, &before.record);
         leaderless_feed_note(replica, &current, &record, &record.version);
     }
-    entry->has_replaced = !version_is_gone(&current, replica->shards->clock.stamps.hlc.last);
+    entry->has_replaced = has_value(replica->shards, &current);
     entry->has_changed = replaces;
     stored_release(&replica->machine, &before);
     return Q_OK;

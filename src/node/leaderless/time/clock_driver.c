@@ -9,6 +9,7 @@
 #include "base/check.h"
 #include "base/inline.h"
 #include "base/mark.h"
+#include "base/min_max.h"
 #include "base/os/log.h"
 #include "node/context/context.h"
 #include "node/leaderless/private.h"
@@ -19,9 +20,11 @@
 #include <stdlib.h>
 
 #define STATE_FORMAT 0x83
+/* Has median_record.ahead_ms at its end, which is 0 before cluster version 8. */
+#define STATE_FORMAT_AHEAD 0x84
 /* Only read. It ends before the lead. */
 #define STATE_FORMAT_NO_LEAD 0x82
-#define STATE_SIZE_MAX       34
+#define STATE_SIZE_MAX       42
 /* For this long after the last write, the ceiling is kept ahead so that timestamps are available at
  * once. */
 #define WANTED_MS 5000
@@ -43,6 +46,11 @@ static uint64_t monotonic_ms(const struct node_context *ctx)
 static int64_t wall_offset_ms(const struct node_context *ctx)
 {
     return (int64_t)ctx->env->wall_ms(ctx->env->context) - (int64_t)monotonic_ms(ctx);
+}
+
+static bool peers_follow_stamps(const struct leaderless_shards *shards)
+{
+    return node_has_version(shards->ctx, CLUSTER_VERSION_8);
 }
 
 /* Fills in the part of a median_view that describes the peers. The result borrows `samples`. */
@@ -109,6 +117,7 @@ Q_NOINLINE static void adjust_clock(struct leaderless_shards *shards)
     view.wall_offset_ms = wall_offset_ms(shards->ctx);
     view.awaited_count = count_awaited(shards);
     view.has_replicas = shards->count > 0;
+    view.peers_follow_stamps = peers_follow_stamps(shards);
     view.is_cluster_settled = cluster_clock_is_settled(shards->links);
     view.is_cluster_confirmed = cluster_clock_is_confirmed(shards->links, 0);
     view.is_cluster_reconfirmed = cluster_clock_is_confirmed(
@@ -119,26 +128,58 @@ Q_NOINLINE static void adjust_clock(struct leaderless_shards *shards)
               was_set && llabs(view.wall_offset_ms - clock->offset_ms) > ORIGIN_CLOCK_DRIFT_MS);
 }
 
-uint64_t leaderless_clock_now_ms(struct leaderless_shards *shards)
+static void adjust_if_due(struct leaderless_shards *shards)
 {
     if (median_clock_is_due(&shards->clock, shards->ctx->now_ms)) {
         adjust_clock(shards);
     }
+}
+
+uint64_t leaderless_clock_now_ms(struct leaderless_shards *shards)
+{
+    adjust_if_due(shards);
     return leaderless_clock_peek_ms(shards);
 }
 
 uint64_t leaderless_clock_peek_ms(const struct leaderless_shards *shards)
 {
+    return median_clock_stamp_time(&shards->clock, monotonic_ms(shards->ctx));
+}
+
+uint64_t leaderless_clock_expiry_ms(struct leaderless_shards *shards)
+{
+    adjust_if_due(shards);
+    return leaderless_clock_peek_expiry_ms(shards);
+}
+
+uint64_t leaderless_clock_peek_expiry_ms(const struct leaderless_shards *shards)
+{
     return median_clock_time(&shards->clock, monotonic_ms(shards->ctx));
+}
+
+hlc_time leaderless_clock_expiry_at(const struct leaderless_shards *shards, hlc_time stamp)
+{
+    const uint64_t ahead_ms = median_clock_stamps_ahead_ms(&shards->clock, shards->ctx->now_ms);
+    return minus_u64(stamp, ahead_ms << HLC_COUNTER_BITS);
 }
 
 uint64_t leaderless_clock_earliest_ms(struct leaderless_shards *shards)
 {
-    const uint64_t own_ms = leaderless_clock_now_ms(shards);
+    const uint64_t own_ms = leaderless_clock_expiry_ms(shards);
+    if (peers_follow_stamps(shards) && shards->clock.phase < MEDIAN_FOLLOWING) {
+        return 0;
+    }
     struct median_sample samples[CLUSTER_NODES_MAX];
     const struct median_view view = view_of_peers(shards, samples);
     return own_ms -
            (uint64_t)(shards->clock.offset_ms - median_clock_earliest(&shards->clock, &view));
+}
+
+bool leaderless_clock_is_refused(struct leaderless_shards *shards, hlc_time time)
+{
+    const uint64_t now_ms = peers_follow_stamps(shards) ? leaderless_clock_now_ms(shards)
+                                                        : leaderless_clock_earliest_ms(shards);
+    return hlc_is_ahead(time, now_ms, ORIGIN_CLOCK_DRIFT_MS);
 }
 
 uint64_t leaderless_time_lead_ms(const struct leaderless_shards *shards)
@@ -148,31 +189,56 @@ uint64_t leaderless_time_lead_ms(const struct leaderless_shards *shards)
 
 uint64_t leaderless_clock_announce(struct leaderless_shards *shards)
 {
-    const uint64_t time_ms = leaderless_clock_now_ms(shards);
+    const uint64_t time_ms = leaderless_clock_expiry_ms(shards);
     return median_clock_announce(&shards->clock, time_ms, shards->count > 0);
+}
+
+Q_NOINLINE static void follow_stamps(struct leaderless_shards *shards,
+                                     node_id from,
+                                     uint64_t time_ms)
+{
+    const uint64_t by_ms = minus_u64(time_ms, leaderless_clock_peek_ms(shards));
+    if (by_ms > ORIGIN_CLOCK_RESERVE_MS_MAX && median_clock_is_set(&shards->clock)) {
+        log_event(LOG_WARN, "leaderless_stamps_raised", "node=%u ms=%llu", from,
+                  (unsigned long long)by_ms);
+    }
+    median_clock_raise_stamps(&shards->clock, monotonic_ms(shards->ctx), time_ms);
 }
 
 void leaderless_clock_heard(struct leaderless_shards *shards, node_id from, uint64_t told)
 {
     struct peer *peer = links_peer(shards->links, from);
-    if (peer != NULL) {
-        median_sample_update(&peer->leaderless->clock, told, shards->ctx->now_ms);
+    if (peer == NULL) {
+        return;
+    }
+    median_sample_update(&peer->leaderless->clock, told, shards->ctx->now_ms);
+    const uint64_t time_ms = median_clock_stamps_asked(&shards->clock, told, shards->ctx->now_ms);
+    if (time_ms != 0 && peers_follow_stamps(shards)) {
+        follow_stamps(shards, from, time_ms);
+    }
+}
+
+static void send_word(struct leaderless_shards *shards, node_id to, uint64_t word)
+{
+    struct buf *out = links_send_begin_on(shards->links, to, PEER_LEADERLESS, CHANNEL_CONTROL);
+    if (out != NULL) {
+        buf_append_uint(out, word, 8);
+        links_send_end(shards->links, to);
     }
 }
 
 void leaderless_clock_send_ahead(struct leaderless_shards *shards, struct peer *peer)
 {
-    if (shards->ctx->now_ms < peer->leaderless->clock_due_ms ||
-        !link_channels_are_separate(shards->ctx)) {
+    if (shards->ctx->now_ms < peer->leaderless->clock_due_ms) {
         return;
     }
     peer->leaderless->clock_due_ms = shards->ctx->now_ms + SEND_AHEAD_MS;
-    const uint64_t word = leaderless_clock_announce(shards);
-    struct buf *out =
-        links_send_begin_on(shards->links, peer->id, PEER_LEADERLESS, CHANNEL_CONTROL);
-    if (out != NULL) {
-        buf_append_uint(out, word, 8);
-        links_send_end(shards->links, peer->id);
+    if (link_channels_are_separate(shards->ctx)) {
+        send_word(shards, peer->id, leaderless_clock_announce(shards));
+    }
+    const uint64_t stamps = median_clock_announce_stamps(&shards->clock, monotonic_ms(shards->ctx));
+    if (stamps != 0 && peers_follow_stamps(shards)) {
+        send_word(shards, peer->id, stamps);
     }
 }
 
@@ -249,12 +315,15 @@ static void save_clock(struct leaderless_shards *shards)
     const struct median_record *record = &shards->clock.saved;
     uint8_t state[STATE_SIZE_MAX];
     struct writer w = writer_of(state, sizeof state);
-    write_u8(&w, STATE_FORMAT);
+    write_u8(&w, record->ahead_ms != 0 ? STATE_FORMAT_AHEAD : STATE_FORMAT);
     write_u64(&w, record->ceiling);
     write_u64(&w, shards->stable.time);
     write_u64(&w, (uint64_t)record->wall_error_ms);
     write_u64(&w, record->lead_ms);
     write_u8(&w, record->is_stepping ? 1 : 0);
+    if (record->ahead_ms != 0) {
+        write_u64(&w, record->ahead_ms);
+    }
     Q_CHECK(!w.failed);
     shards->clock_ticket =
         wal_append_state(shards->ctx->wal, GROUP_CLOCK, bytes_of(state, writer_size(&w)));
@@ -295,13 +364,15 @@ bool leaderless_clock_recover(struct leaderless_shards *shards, struct bytes sta
 {
     struct reader r = reader_of(state);
     const uint8_t format = read_u8(&r);
-    const bool has_lead = format == STATE_FORMAT;
+    const bool has_lead = format == STATE_FORMAT || format == STATE_FORMAT_AHEAD;
     struct median_record record = {.ceiling = read_u64(&r)};
     const hlc_time stable = read_u64(&r);
     record.wall_error_ms = (int64_t)read_u64(&r);
     record.lead_ms = has_lead ? read_u64(&r) : 0;
     record.is_stepping = has_lead && read_u8(&r) != 0;
-    if ((format != STATE_FORMAT_NO_LEAD && !has_lead) || !reader_is_done(&r)) {
+    record.ahead_ms = format == STATE_FORMAT_AHEAD ? read_u64(&r) : 0;
+    if ((format != STATE_FORMAT_NO_LEAD && !has_lead) || !reader_is_done(&r) ||
+        record.ahead_ms > hlc_to_ms(record.ceiling)) {
         return false;
     }
     median_clock_init(&shards->clock, &record, has_lead);

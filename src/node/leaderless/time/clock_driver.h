@@ -11,10 +11,15 @@
 
 #include "node/leaderless/shards.h"
 
-/* The time that the nodes have agreed on, in ms since 1970. Never goes back. */
+/* Stamp time, by which timestamps are issued and accepted, in ms since 1970. */
 uint64_t leaderless_clock_now_ms(struct leaderless_shards *shards);
 /* Like leaderless_clock_now_ms, but without first adjusting to the peers' clocks. */
 uint64_t leaderless_clock_peek_ms(const struct leaderless_shards *shards);
+/* Leaderless time, by which keys expire. The second does not first adjust to the peers' clocks. */
+uint64_t leaderless_clock_expiry_ms(struct leaderless_shards *shards);
+uint64_t leaderless_clock_peek_expiry_ms(const struct leaderless_shards *shards);
+/* Converts a recent timestamp to leaderless time, so that it can be compared with an expiry. */
+hlc_time leaderless_clock_expiry_at(const struct leaderless_shards *shards, hlc_time stamp);
 /* Issues a timestamp above all earlier ones, and above `after`. Returns false if none is available
  * yet; a later turn logs a higher ceiling. */
 bool leaderless_clock_stamp(struct leaderless_shards *shards, hlc_time after, hlc_time *out_time);
@@ -22,15 +27,17 @@ bool leaderless_clock_stamp(struct leaderless_shards *shards, hlc_time after, hl
  * timestamps and its entries in version vectors are in the future, and must not reach another
  * node's clock or the stable time. */
 bool leaderless_clock_awaits_ceiling(const struct leaderless_shards *shards);
-/* Returns this node's leaderless time. If that is ahead of the peers' time, so that this node's
- * clock is waiting for theirs to catch up, returns the peers' time instead. */
+/* Returns a leaderless time that will not be taken back, so that values may be destroyed by it:
+ * this node's, or the peers' if that is earlier. 0 while the node only guesses the time. */
 uint64_t leaderless_clock_earliest_ms(struct leaderless_shards *shards);
+/* Whether most replicas refuse the timestamp, as too far ahead. */
+bool leaderless_clock_is_refused(struct leaderless_shards *shards, hlc_time time);
 /* The first returns the encoded time for an outgoing message. The second takes that of an incoming
  * one. */
 uint64_t leaderless_clock_announce(struct leaderless_shards *shards);
 void leaderless_clock_heard(struct leaderless_shards *shards, node_id from, uint64_t told);
 /* Called after each message. Periodically repeats the time on the control channel, where bulk data
- * cannot delay it. */
+ * cannot delay it, and announces a stamp time that is ahead. */
 void leaderless_clock_send_ahead(struct leaderless_shards *shards, struct peer *peer);
 /* Logs a new ceiling when timestamps are in demand and the time approaches the old one. */
 void leaderless_clock_reserve(struct leaderless_shards *shards);

@@ -26,8 +26,11 @@ TEST(a_stale_index_row_is_removed_and_counted_and_its_key_is_left_to_the_scrub)
     put(&bench, "damaged", false);
     put(&bench, "sound", true);
     size_t purged = 0;
-    struct stored_purge purge = {
-        .stable = hlc_from_ms(MS0 + 10), .limit = 10, .tell = count_purged, .context = &purged};
+    struct stored_purge purge = {.stable = hlc_from_ms(MS0 + 10),
+                                 .now = hlc_from_ms(MS0 + 10),
+                                 .limit = 10,
+                                 .tell = count_purged,
+                                 .context = &purged};
     EXPECT(stored_purge(&bench.machine, &purge) == Q_OK);
     EXPECT(purged == 1 && purge.stale_count == 1 && bench.machine.meta.expiring_count == 0);
     struct stored_version stored;

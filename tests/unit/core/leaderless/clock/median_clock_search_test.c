@@ -44,6 +44,7 @@ static struct {
     uint64_t now_ms;
     /* A node has set its clock, without a majority, from a wall clock that had changed. */
     bool has_guessed;
+    bool follows_stamps; /* As from cluster version 8 on. */
     struct machine machines[CLOCKS_MAX];
 } model;
 
@@ -64,6 +65,7 @@ static struct median_view view_of(struct machine *self)
                                .node_count = model.count,
                                .awaited_count = model.count,
                                .has_replicas = true,
+                               .peers_follow_stamps = model.follows_stamps,
                                .is_cluster_settled = true};
     for (size_t i = 0; i < model.count; i++) {
         size_t votes = 0;
@@ -84,6 +86,15 @@ static struct median_view view_of(struct machine *self)
     return view;
 }
 
+static void hear(struct machine *machine, size_t from, uint64_t word)
+{
+    median_sample_update(&machine->samples[from], word, model.now_ms);
+    if (model.follows_stamps) {
+        median_clock_raise_stamps(&machine->clock, model.now_ms,
+                                  median_clock_stamps_asked(&machine->clock, word, model.now_ms));
+    }
+}
+
 static void turn(size_t index)
 {
     struct machine *self = &model.machines[index];
@@ -100,7 +111,7 @@ static void turn(size_t index)
         model.has_guessed |=
             median_clock_time(clock, model.now_ms) > hlc_to_ms(self->durable.ceiling) + HOUR_MS / 2;
     }
-    const uint64_t time_ms = median_clock_time(clock, model.now_ms);
+    const uint64_t time_ms = median_clock_stamp_time(clock, model.now_ms);
     if (!self->is_saving && median_clock_may_stamp(clock) &&
         (origin_clock_reserve(&clock->stamps, time_ms) != 0 ||
          median_clock_must_save(clock, model.now_ms, self->wall_offset_ms))) {
@@ -112,10 +123,15 @@ static void turn(size_t index)
         model.violation = "a timestamp is not above an earlier one";
     }
     median_clock_check(clock);
-    const uint64_t word = median_clock_announce(clock, time_ms, true);
+    const uint64_t word =
+        median_clock_announce(clock, median_clock_time(clock, model.now_ms), true);
+    const uint64_t stamps = median_clock_announce_stamps(clock, model.now_ms);
     for (size_t i = 0; i < model.count; i++) {
         if (i != index && are_linked(self, &model.machines[i])) {
-            median_sample_update(&model.machines[i].samples[index], word, model.now_ms);
+            hear(&model.machines[i], index, word);
+            if (stamps != 0) {
+                hear(&model.machines[i], index, stamps);
+            }
         }
     }
 }
@@ -177,9 +193,14 @@ static void check_final(struct machine *machine)
     const struct median_clock *clock = &machine->clock;
     const struct median_view view = view_of(machine);
     const int64_t error_ms = clock->offset_ms - (int64_t)clock->lead_ms - view.cluster_offset_ms;
-    if (llabs(clock->offset_ms - model.machines[0].clock.offset_ms) > ORIGIN_CLOCK_DRIFT_MS) {
+    const uint64_t stamp_ms = median_clock_stamp_time(clock, model.now_ms);
+    const uint64_t first_ms = median_clock_stamp_time(&model.machines[0].clock, model.now_ms);
+    if (llabs((int64_t)(stamp_ms - first_ms)) > ORIGIN_CLOCK_DRIFT_MS) {
         model.violation = "nodes refuse each other's writes";
-    } else if (hlc_to_ms(machine->last_stamp) < median_clock_time(clock, model.now_ms)) {
+    } else if (llabs(clock->offset_ms - model.machines[0].clock.offset_ms) >
+               ORIGIN_CLOCK_DRIFT_MS) {
+        model.violation = "nodes expire keys at different times";
+    } else if (hlc_to_ms(machine->last_stamp) + ORIGIN_CLOCK_DRIFT_MS < stamp_ms) {
         model.violation = "a node cannot write";
     } else if (clock->phase != MEDIAN_FOLLOWING) {
         model.violation = "a step never ends";
@@ -196,8 +217,8 @@ static bool at_rest(void)
         model.machines[i].is_disk_slow = false;
     }
     run_rounds(CALM_ROUNDS);
-    /* A node that has guessed too late a time must wait for the others, by design. */
-    for (size_t i = 0; i < model.count && !model.has_guessed; i++) {
+    /* Before cluster version 8, a node that has guessed too late a time waits for the others. */
+    for (size_t i = 0; i < model.count && (model.follows_stamps || !model.has_guessed); i++) {
         check_final(&model.machines[i]);
     }
     return false;
@@ -210,9 +231,10 @@ static uint64_t hash(void)
 }
 
 /* The runs begin when all wall clocks are changed by `change_ms`. */
-static bool all_runs_pass(size_t count, int64_t change_ms)
+static bool runs_pass(size_t count, int64_t change_ms, bool follows_stamps)
 {
     memset(&model, 0, sizeof model);
+    model.follows_stamps = follows_stamps;
     model.count = count;
     for (size_t i = 0; i < count; i++) {
         model.machines[i].wall_offset_ms = EPOCH_MS;
@@ -234,6 +256,11 @@ static bool all_runs_pass(size_t count, int64_t change_ms)
         .hash = hash,
     };
     return bounded_search(&search, (unsigned)seeds_of("SEARCH", seeds_count(1, 2)).count);
+}
+
+static bool all_runs_pass(size_t count, int64_t change_ms)
+{
+    return runs_pass(count, change_ms, false) && runs_pass(count, change_ms, true);
 }
 
 TEST(clocks_agree_again_after_faults)

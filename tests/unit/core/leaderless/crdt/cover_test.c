@@ -82,7 +82,7 @@ static void make_deletion(struct run *run, size_t at, struct dot dot, struct wri
             REQUIRE(vector_raise(&gap.wanted, past->entries[i]));
         }
     }
-    crdt_replace_siblings(&held, &version, bytes_of(NULL, 0), NULL, w);
+    crdt_replace_siblings(&held, &version, version.dot.hlc, bytes_of(NULL, 0), NULL, w);
     cover_write(&gap, dot, false, w);
     for (size_t i = 0; i < run->count; i++) {
         struct write *write = &run->writes[i];
@@ -103,12 +103,12 @@ static void write_one(struct run *run, size_t at, enum deed deed)
     struct writer w = writer_of(write->delta.memory, SIZE);
     switch (deed) {
     case INCREMENT:
-        REQUIRE(crdt_add(&held, dot, 1, false, &w));
+        REQUIRE(crdt_add(&held, dot, dot.hlc, 1, false, &w));
         cover_write_history(&held, 0, run->checkpoints_max, &w);
         break;
     case ADD_MEMBER: (void)crdt_change(&held, dot, &change, &w); break;
     case ADD_SIBLING:
-        crdt_replace_siblings(&none, &version, bytes_of_text("1"), &nothing, &w);
+        crdt_replace_siblings(&none, &version, version.dot.hlc, bytes_of_text("1"), &nothing, &w);
         break;
     case DELETE: make_deletion(run, at, dot, &w); break;
     }

@@ -54,7 +54,7 @@ static struct value add(const struct value *held, struct dot dot, int64_t by)
     static struct value delta;
     const struct crdt crdt = cells_in(held);
     struct writer w = writer_of(delta.memory, SIZE);
-    REQUIRE(crdt_add(&crdt, dot, by, true, &w) && !w.failed);
+    REQUIRE(crdt_add(&crdt, dot, dot.hlc, by, true, &w) && !w.failed);
     delta.size = writer_size(&w);
     return delta;
 }
@@ -159,7 +159,7 @@ static void put_sibling(struct value *held, struct dot dot, const char *text, hl
     const struct crdt crdt = cells_in(held);
     const struct version version = {.dot = dot, .expires = expires};
     struct writer w = writer_of(delta.memory, SIZE);
-    crdt_replace_siblings(&crdt, &version, bytes_of_text(text), &empty, &w);
+    crdt_replace_siblings(&crdt, &version, version.dot.hlc, bytes_of_text(text), &empty, &w);
     REQUIRE(!w.failed);
     delta.size = writer_size(&w);
     take(held, &delta, &nothing, 0);
@@ -200,7 +200,7 @@ TEST(a_count_of_version_1_that_has_outlived_its_sibling_keeps_its_value)
     put_sibling(&a, (struct dot){10, 1}, "100", 100);
     const struct crdt crdt = cells_in(&a);
     struct writer w = writer_of(delta.memory, SIZE);
-    EXPECT(crdt_add(&crdt, (struct dot){20, 1}, 5, false, &w));
+    EXPECT(crdt_add(&crdt, (struct dot){20, 1}, 20, 5, false, &w));
     delta.size = writer_size(&w);
     take(&a, &delta, &nothing, 0);
     EXPECT(view_of(&a, 100).number == 5 && expiry_of(&a) == 0);
@@ -254,9 +254,23 @@ TEST(an_origin_whose_sum_is_full_is_told_so)
     take(&a, &most, &nothing, 0);
     const struct crdt crdt = cells_in(&a);
     struct writer w = writer_of(out.memory, SIZE);
-    EXPECT(!crdt_add(&crdt, (struct dot){11, 1}, 1, true, &w));
-    EXPECT(
-        crdt_add(&crdt, (struct dot){11, 2}, 1, true, &w)); /* Another one's: shown as the most. */
+    EXPECT(!crdt_add(&crdt, (struct dot){11, 1}, 11, 1, true, &w));
+    EXPECT(crdt_add(&crdt, (struct dot){11, 2}, 11, 1, true,
+                    &w)); /* Another one's: shown as the most. */
+}
+
+TEST(a_count_expires_with_its_sibling_though_its_timestamp_is_ahead_of_that_expiry)
+{
+    static struct value a;
+    static struct value delta;
+    put_sibling(&a, (struct dot){10, 1}, "100", 100);
+    const struct crdt crdt = cells_in(&a);
+    struct writer w = writer_of(delta.memory, SIZE);
+    EXPECT(crdt_add(&crdt, (struct dot){5000, 1}, 20, 5, true, &w));
+    delta.size = writer_size(&w);
+    take(&a, &delta, &nothing, 0);
+    EXPECT(view_of(&a, 99).number == 105 && expiry_of(&a) == 100);
+    EXPECT(view_of(&a, 100).kind == CRDT_NOTHING);
 }
 
 TEST(malformed_cells_are_refused)
@@ -424,7 +438,7 @@ static void write_sibling(struct sibling_run *run, size_t at, const struct crdt_
     const struct version version = {.dot = {++run->time, (origin_id)(at + 1)},
                                     .is_tombstone = prng_chance(&run->prng, 1, 5)};
     struct writer w = writer_of(write->delta.memory, SIZE);
-    crdt_replace_siblings(&held, &version, bytes_of_text("text"), context, &w);
+    crdt_replace_siblings(&held, &version, version.dot.hlc, bytes_of_text("text"), context, &w);
     REQUIRE(!w.failed);
     write->dot = version.dot;
     write->delta.size = writer_size(&w);

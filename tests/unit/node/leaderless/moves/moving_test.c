@@ -324,6 +324,29 @@ static void repair_write_of(node_id origin, node_id at)
             leaderless_replica_repair(replica, bytes_of(bytes, writer_size(&w)), NULL));
 }
 
+/* With its origin, the replica that holds the write was a majority. */
+TEST(a_move_waits_until_the_new_replica_has_a_write_that_a_quorum_read_has_spread)
+{
+    for (node_id holder = 3; holder <= 5; holder += 2) {
+        loose_open(5, 3, 1);
+        move_to((node_id[]){3, 4, 5}, 3);
+        root_run_for(&world, 3000);
+        loose_set(4, LEVEL_ALL, "k", "old");
+        world_crash(&world, 4, 0);
+        root_run_for(&world, 2000);
+        repair_write_of(4, holder);
+        move_to((node_id[]){3, 2, 5}, 3);
+        for (int i = 0; i < 20000 && !cluster_members_have(&shard_now()->replicas, 2); i++) {
+            root_step(&world);
+        }
+        REQUIRE(cluster_members_have(&shard_now()->replicas, 2));
+        root_run_for(&world, 50);
+        loose_cut_off(holder, true);
+        EXPECT(loose_holds(2, LEVEL_QUORUM, "k", "stranded"));
+        loose_close();
+    }
+}
+
 TEST(a_resync_waits_for_a_lost_origins_write_that_is_not_yet_on_its_peers_disk)
 {
     loose_open(5, 3, 1);

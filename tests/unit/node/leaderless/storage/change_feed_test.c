@@ -55,6 +55,37 @@ TEST(a_write_that_loses_is_no_change_and_one_that_comes_late_is)
     loose_close();
 }
 
+TEST(a_string_that_expires_beside_a_set_is_reported_once)
+{
+    loose_open(3, 3, 1);
+    loose_set(1, LEVEL_ALL, "other", "v");
+    loose_cut_off(3, true);
+    REQUIRE(loose_run(3, OP_SADD, LEVEL_ONE, "k", "member")->kind == REPLY_INTEGER);
+    const struct bytes args[] = {bytes_of_text("k"), bytes_of_text("brief")};
+    const struct request set = {.op = OP_SET,
+                                .flags = REQUEST_EXPIRES,
+                                .a = 5000,
+                                .level = LEVEL_ONE,
+                                .keyspace = loose,
+                                .args = args,
+                                .arg_count = 2};
+    answer_ask(&world, 1, &answer, set, 1000);
+    answer_wait(&world, &answer);
+    loose_cut_off(3, false);
+    loose_settle();
+    REQUIRE(loose_holds(1, LEVEL_ONE, "k", "brief"));
+    const struct change_page start = ask(1, (struct change_page){0});
+    root_run_for(&world, 8000);
+    const struct change_page page = ask(1, start);
+    struct reader r = reader_of(page.events);
+    struct change_event event;
+    REQUIRE(page.count == 1 && change_event_read(&r, &event));
+    EXPECT(bytes_equal(event.key, bytes_of_text("k")));
+    EXPECT(bytes_equal(event.name, bytes_of_text("changed")));
+    EXPECT(loose_run(1, OP_SCARD, LEVEL_ONE, "k", NULL)->integer == 1);
+    loose_close();
+}
+
 TEST(a_copy_that_has_restarted_is_another_source)
 {
     loose_open(3, 3, 1);

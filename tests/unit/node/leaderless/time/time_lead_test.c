@@ -218,7 +218,7 @@ TEST(a_wall_clock_that_was_put_right_while_its_node_was_down_is_not_corrected_ag
     expect_time(0, &version);
     loose_cut_off(1, true);
     restart_alone();
-    EXPECT((int64_t)leaderless_clock_peek_ms(loose_node(1)->leaderless) < real_ms() + 1000);
+    EXPECT((int64_t)leaderless_clock_peek_expiry_ms(loose_node(1)->leaderless) < real_ms() + 1000);
     loose_close();
 }
 
@@ -307,7 +307,7 @@ TEST(a_lead_that_only_a_minority_has_logged_expires_no_key)
     root_run_for(&world, 1000);
     leave_lead_in_logs(2);
     choose_different_times();
-    EXPECT((int64_t)leaderless_clock_peek_ms(loose_node(4)->leaderless) < real_ms() + 1000);
+    EXPECT((int64_t)leaderless_clock_peek_expiry_ms(loose_node(4)->leaderless) < real_ms() + 1000);
     loose_close();
 }
 
@@ -331,8 +331,11 @@ TEST(a_ceiling_from_one_wrong_clock_is_not_announced_with_the_lead_of_all)
         root_start(&world, id);
     }
     root_run_for(&world, 6000);
-    REQUIRE((int64_t)leaderless_clock_peek_ms(loose_node(1)->leaderless) > real_ms() + HOUR_MS / 2);
-    EXPECT((int64_t)leaderless_clock_peek_ms(loose_node(2)->leaderless) < real_ms() + 1000);
+    for (node_id id = 1; id <= 3; id++) {
+        const struct leaderless_shards *shards = loose_node(id)->leaderless;
+        EXPECT((int64_t)leaderless_clock_peek_expiry_ms(shards) < real_ms() + 1000);
+        EXPECT(loose_holds(id, LEVEL_LOCAL, "other", "an hour ahead"));
+    }
     loose_close();
 }
 
@@ -376,7 +379,7 @@ TEST(the_latency_between_regions_does_not_slow_time_down)
             loose_set(1, LEVEL_ONE, "k", "v");
             root_run_for(&world, 50);
             const int64_t lag_ms =
-                real_ms() - (int64_t)leaderless_clock_peek_ms(loose_node(1)->leaderless);
+                real_ms() - (int64_t)leaderless_clock_peek_expiry_ms(loose_node(1)->leaderless);
             lag_max_ms = lag_ms > lag_max_ms ? lag_ms : lag_max_ms;
         }
         EXPECT(lag_max_ms <= 20);
