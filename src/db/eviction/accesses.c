@@ -22,6 +22,11 @@ static bool covers(const struct accesses *accesses, uint64_t own_expires_ms)
     return policy != EVICTION_NONE && eviction_policy_covers(policy, own_expires_ms);
 }
 
+static bool is_oversized(const struct accesses *accesses, uint64_t size)
+{
+    return accesses->quota != 0 && size > accesses->quota;
+}
+
 /* ---- life cycle and memory ---- */
 
 struct accesses *accesses_new(struct accesses_options options)
@@ -125,9 +130,13 @@ uint64_t accesses_shard_ms(const struct machine *machine)
     return max_u64(machine_ms(machine), *accesses->options.now_ms + accesses->wall_offset_ms);
 }
 
-/* Returns the time on the heat_clock at which the machine wrote this version. */
+/* Returns the time on the heat_clock at which the machine wrote this version, or is presumed to
+ * have used it. */
 static uint64_t written_at_ms_of(const struct machine *machine, hlc_time version)
 {
+    if (version <= machine->accesses->presumed_hot_to) {
+        return machine->accesses->began_at_ms;
+    }
     const uint64_t age_ms =
         minus_u64(accesses_shard_ms(machine), shard_time_at(&machine->time, version));
     return accesses_clock(machine->accesses).now_ms - min_u64(age_ms, HEAT_EPOCH_MS / 2);
@@ -243,11 +252,11 @@ bool accesses_offer(struct machine *machine, const struct scanned_key *scanned)
     }
     const uint64_t heat = max_u64(score_of(clock, written_at_ms, FREQUENCY_INITIAL),
                                   entry != NULL ? heat_score(clock, entry->heat) : 0);
+    const uint64_t score = accesses_decide(accesses) ? heat
+                                                     : first_score(accesses, written_at_ms,
+                                                                   scanned->candidate.expires_ms);
     list_key(accesses, scanned->key, scanned->hash,
-             accesses_decide(accesses)
-                 ? heat
-                 : first_score(accesses, written_at_ms, scanned->candidate.expires_ms),
-             entry);
+             is_oversized(accesses, scanned->candidate.size) ? SCORE_OVERSIZED : score, entry);
     return heat_table_is_coldest(&accesses->table, clock, scanned->hash, heat);
 }
 
@@ -256,6 +265,9 @@ uint64_t accesses_score(const struct machine *machine,
                         const struct eviction_candidate *candidate)
 {
     const struct accesses *accesses = machine->accesses;
+    if (is_oversized(accesses, candidate->size)) {
+        return SCORE_OVERSIZED;
+    }
     if (!accesses_decide(accesses)) {
         return accesses->options.policy == EVICTION_VOLATILE_TTL ? candidate->expires_ms
                                                                  : key.score;
@@ -356,7 +368,8 @@ static bool records_writes(const struct machine *machine)
 Q_NOINLINE void accesses_note_write(struct machine *machine,
                                     struct placed_key key,
                                     const struct value_header *header,
-                                    uint64_t old_expires_ms)
+                                    uint64_t old_expires_ms,
+                                    uint64_t size)
 {
     struct accesses *accesses = machine->accesses;
     const uint64_t expires_ms = key_own_expiry(header->expires_ms, &header->field_times);
@@ -376,12 +389,16 @@ Q_NOINLINE void accesses_note_write(struct machine *machine,
         is_access ? touch(accesses, hash, false) : adopt(accesses, hash, at_ms);
     /* The picker corrects only scores that have risen. A key that may now be due earlier, which
      * includes one that was deleted, is listed a second time. */
-    const bool is_due_earlier = accesses->options.policy == EVICTION_VOLATILE_TTL &&
-                                (old_expires_ms == 0 || expires_ms < old_expires_ms);
+    const bool is_due_earlier =
+        is_oversized(accesses, size) || (accesses->options.policy == EVICTION_VOLATILE_TTL &&
+                                         (old_expires_ms == 0 || expires_ms < old_expires_ms));
     if (accesses->listing == 0 || (is_listed(accesses, entry) && !is_due_earlier)) {
         return;
     }
-    list_key(accesses, key.key, hash, first_score(accesses, at_ms, expires_ms), entry);
+    list_key(accesses, key.key, hash,
+             is_oversized(accesses, size) ? SCORE_OVERSIZED
+                                          : first_score(accesses, at_ms, expires_ms),
+             entry);
     if (accesses->queue.count > 2 * accesses_covered_keys(machine) + STALE_KEYS_MIN) {
         accesses_end_listing(accesses);
     }

@@ -2,8 +2,9 @@
  * It is local and approximate, so nothing that a log entry does may depend on it.
  *
  * The leader keeps the heat of the keys that the policy covers. A key without an entry in the
- * table counts as last used when it was written. A follower keeps only the hashes of the keys that
- * it has read for clients, until the node reports them to the leader.
+ * table counts as last used when it was written, unless it is `presumed_hot_to`. A follower keeps
+ * only the hashes of the keys that it has read for clients, until the node reports them to the
+ * leader.
  *
  * Once the quota is near, the leader also *lists* the covered keys in a priority queue, from which
  * it takes its victims (picker.h). An access does not update the queue, so a key's score there can
@@ -21,6 +22,10 @@
 
 /* A follower ignores further reads until it has reported these. */
 #define ACCESS_REPORT_KEYS_MAX 16384
+
+/* The score of a key that is larger than the quota. It goes first, because evicting all others
+ * would not make room for it. */
+#define SCORE_OVERSIZED 0
 
 struct accesses_options {
     enum eviction_policy policy;
@@ -41,7 +46,10 @@ struct accesses {
     uint64_t dropped_count; /* Since the picker reset this. */
     struct accesses_options options;
     struct prng prng;
-    uint64_t began_at_ms;    /* On the heat_clock. */
+    uint64_t began_at_ms; /* On the heat_clock. */
+    /* Keys up to this version count as used at `began_at_ms`: an earlier leader spared them. */
+    hlc_time presumed_hot_to;
+    uint64_t quota;          /* Of the keyspace; 0 = not known. */
     uint64_t wall_offset_ms; /* Shard time less the monotonic clock, modulo 2^64. */
     uint64_t size_max;       /* Bytes for the table and the queue. */
     uint32_t last_read;      /* A write of this hash is part of the same access. */
@@ -114,11 +122,13 @@ struct value;
 void accesses_note_read(struct machine *machine, const struct value *value);
 /* As accesses_note_read, whatever the operation is. */
 void accesses_note_use(struct machine *machine, const struct value *value);
-/* `old_expires_ms` is the key's own expiry time before the write; 0 = it had none. */
+/* `old_expires_ms` is the key's own expiry time before the write; 0 = it had none. `size` is
+ * its live bytes afterwards. */
 void accesses_note_write(struct machine *machine,
                          struct placed_key key,
                          const struct value_header *header,
-                         uint64_t old_expires_ms);
+                         uint64_t old_expires_ms,
+                         uint64_t size);
 void accesses_note_delete(struct machine *machine, uint64_t place);
 void accesses_note_flush(struct machine *machine);
 /* Hints that the keys are about to be accessed. */

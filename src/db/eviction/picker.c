@@ -56,6 +56,9 @@ static uint64_t accesses_for(unsigned frequency)
 
 static uint64_t rank_of(const struct machine *machine, uint64_t score)
 {
+    if (score == SCORE_OVERSIZED) {
+        return RANK_UNKNOWN;
+    }
     if (policy_of(machine) == EVICTION_VOLATILE_TTL) {
         return 1 + (UINT64_C(1) << 40) / (1 + minus_u64(score, accesses_shard_ms(machine)));
     }
@@ -165,9 +168,10 @@ static bool screen_key(struct accesses *accesses, struct queued_key key)
         accesses_drop(accesses, key);
         return false;
     }
-    const uint64_t score = entry != NULL && accesses_decide(accesses)
-                               ? heat_score(accesses_clock(accesses), entry->heat)
-                               : 0;
+    const uint64_t score =
+        entry != NULL && accesses_decide(accesses) && key.score != SCORE_OVERSIZED
+            ? heat_score(accesses_clock(accesses), entry->heat)
+            : 0;
     if (score > key.score) {
         key_heap_add(&accesses->queue, (struct queued_key){score, key.name});
     }
@@ -327,8 +331,11 @@ uint64_t picker_rank(const struct picker *picker, const struct machine *machine)
     if (accesses_covered_keys(machine) == 0) {
         return 0;
     }
-    if (is_random(machine) || has_first_key(picker, machine)) {
+    if (has_first_key(picker, machine)) {
         return rank_of(machine, machine->accesses->queue.first_score);
+    }
+    if (is_random(machine)) {
+        return 1;
     }
     return lacks_keys(picker, machine) ? RANK_UNKNOWN : 0;
 }

@@ -2,6 +2,7 @@
 
 #include "base/err.h"
 #include "base/mark.h"
+#include "base/min_max.h"
 #include "db/cross_shard/locks.h"
 #include "db/machine/machine_private.h"
 #include "db/machine/prefetch.h"
@@ -159,6 +160,7 @@ static int evict_key(struct eviction *eviction, struct eviction_victim victim)
                policy_covers(machine, key_own_expiry(value.expires_ms, &value.field_times))) {
         Q_MARK(EVICTION_TAKES_KEY);
         eviction->evicted_count++;
+        machine->newest_victim = max_u64(machine->newest_victim, victim.version);
         err = key_remove(machine, victim.key, &value);
     }
     value_release(machine, &value);

@@ -286,9 +286,11 @@ Q_FLATTEN bool key_row_put(struct machine *machine,
     layout->key_count += is_new && place < layout->counted_to;
     if (place < layout->live.counted_to) {
         const uint64_t old_expires_ms = is_new ? 0 : live_bytes_subtract(machine, key, row);
-        live_bytes_add(machine, key, place, live_size_of(key, header->type, contents));
+        const struct live_size size = live_size_of(key, header->type, contents);
+        live_bytes_add(machine, key, place, size);
         if (machine->accesses != NULL) {
-            accesses_note_write(machine, (struct placed_key){key, place}, header, old_expires_ms);
+            accesses_note_write(machine, (struct placed_key){key, place}, header, old_expires_ms,
+                                size.bytes);
         }
     }
     machine->met_key.is_known = false;

@@ -126,6 +126,7 @@ struct machine {
     const struct key_history *history; /* Borrowed; may be NULL. */
     /* Borrowed: is notified of every batch (slot_copy.h); NULL = no slots are being copied. */
     struct slot_copy *slot_copy;
+    hlc_time newest_victim; /* The highest version that this machine has evicted; 0 = none. */
     /* Caches the result of machine_next_expiry for one applied index. */
     raft_index next_expiry_index;
     uint64_t next_expiry_ms;

@@ -183,6 +183,29 @@ def _():
         expect(cache.count(idle) < len(idle) / 10, f"{cache.count(idle)} idle keys are left")
 
 
+@case("a value above the quota is refused, and evicts nothing")
+def _():
+    with Cache("allkeys-lru", 64 * KIB) as cache, cache.connect(1) as client:
+        client.ok("SET", "{a}small", 1)
+        wait_until(lambda: "OOM the value is larger" in str(
+            client.command("SET", "{a}large", b"x" * 65 * KIB)), 30, "the shard has its policy")
+        equal(client.ok("GET", "{a}small"), b"1")
+
+
+@case("a value that a script makes larger than the quota is evicted before the other keys")
+def _():
+    script = "redis.call('SET', KEYS[1], string.rep('x', 3 * 2 ^ 20))"
+    for policy in ("allkeys-lru", "allkeys-random"):
+        with Cache(policy, MIB, shards=4) as cache, cache.connect() as client:
+            for size in (200 * KIB, 700 * KIB):  # Before and after the shards list their keys.
+                keys = cache.write(size)
+                client.ok("EVAL", script, 1, "large")
+                wait_until(lambda: client.ok("EXISTS", "large") == 0, 30, "it is evicted")
+                left = cache.count(keys)
+                harness.note(f"{policy}: {left} of {len(keys)} keys are left")
+                expect(left >= len(keys) * 0.8, f"{policy}: {left} of {len(keys)} keys are left")
+
+
 @case("transactions, scripts and writes across shards are slowed like other writes")
 def _():
     with Cache("allkeys-random", MIB) as cache:

@@ -6,6 +6,7 @@
 #include "node/background/bulk_scan.h"
 #include "node/context/context.h"
 #include "node/links/peers.h"
+#include "node/raft/eviction/usage.h"
 #include "node/raft/private.h"
 #include "node/raft/replica.h"
 
@@ -21,6 +22,8 @@
 #define REVIEW_MS    1000 /* How often idle shards get their share of the memory. */
 #define SHRINK_STEPS 256  /* Calls of accesses_shrink in one turn. */
 #define REPORT_MS    20   /* How often followers report their reads. */
+/* For this long, a new leader has seen too few reads to know the hot keys. */
+#define LEARNING_MS 10000
 
 /* What the node keeps for one shard with a policy, while its replica has one role. */
 struct shard_victims {
@@ -34,6 +37,7 @@ struct shard_victims {
     struct picker *picker;  /* Owned; NULL until it is needed. */
     struct bulk_scan *scan; /* Owned; comes with `picker`. */
     raft_index chosen_for;  /* The log entry for which victims were last chosen. */
+    hlc_time inherited_to;  /* Shard time when it took over from another leader; else 0. */
 };
 
 struct victims {
@@ -185,6 +189,13 @@ static struct shard_victims *begin_picking(struct replica *replica)
     }
     struct shard_victims *shard = accesses->owner;
     if (shard->picker == NULL) {
+        /* A key that is older than an evicted one has been used since. Without such a victim, as
+         * after a restart, any key may be hot, and the oldest ones are likely to be. */
+        const bool is_learning =
+            accesses_clock(accesses).now_ms < accesses->began_at_ms + LEARNING_MS;
+        if (accesses->presumed_hot_to == 0 && is_learning) {
+            accesses->presumed_hot_to = shard->inherited_to;
+        }
         shard->picker = heap_alloc(sizeof *shard->picker);
         shard->scan = bulk_scan_new(replica->ctx, JOB_EVICTION, &OPS, shard);
         picker_start(shard->picker, &replica->machine);
@@ -270,7 +281,7 @@ void victims_deinit(struct groups *groups)
     heap_free(groups->victims);
 }
 
-static void attach(struct replica *replica, struct accesses_options options)
+static void attach(struct replica *replica, struct accesses_options options, bool takes_over)
 {
     struct shard_victims *shard = heap_alloc(sizeof *shard);
     shard->groups = replica->groups;
@@ -280,6 +291,8 @@ static void attach(struct replica *replica, struct accesses_options options)
     options.seed = prng_next(&replica->ctx->prng);
     shard->accesses = accesses_new(options);
     shard->accesses->owner = shard;
+    shard->accesses->presumed_hot_to = replica->machine.newest_victim;
+    shard->inherited_to = takes_over ? replica->machine.meta.shard_time : 0;
     replica->machine.accesses = accesses_share(shard->accesses);
 }
 
@@ -301,19 +314,24 @@ void victims_follow(struct replica *replica)
     }
     struct list *reporters =
         replica->raft.role == RAFT_LEADER ? NULL : &replica->groups->victims->reporters;
-    if (machine->accesses != NULL && (machine->accesses->options.policy != policy ||
-                                      machine->accesses->options.reporters != reporters)) {
+    const bool has_other_role =
+        machine->accesses != NULL && machine->accesses->options.reporters != reporters;
+    if (has_other_role ||
+        (machine->accesses != NULL && machine->accesses->options.policy != policy)) {
         detach(replica);
     }
     if (policy == EVICTION_NONE) {
         return;
     }
     if (machine->accesses == NULL) {
-        attach(replica, (struct accesses_options){.policy = policy, .reporters = reporters});
+        attach(replica, (struct accesses_options){.policy = policy, .reporters = reporters},
+               has_other_role);
     }
     if (reporters == NULL) {
         const struct env *env = replica->ctx->env;
         machine->accesses->wall_offset_ms = env->wall_ms(env->context) - replica->ctx->now_ms;
+        const struct shard_usage *usage = usage_of_shard(replica->groups->eviction, replica->group);
+        machine->accesses->quota = usage != NULL ? usage->keyspace->quota : 0;
         note_replica(machine->accesses->owner, replica);
     }
 }

@@ -50,6 +50,16 @@ static bool needs_room(struct node_context *ctx, const struct node_request *requ
            request_adds_data(&request->request, ctx->args, REQUEST_ARGS_MAX);
 }
 
+/* Whether the write would store a value that no eviction can make room for. */
+static bool exceeds_quota(struct node_context *ctx, const struct request *write, uint64_t quota)
+{
+    bool is_larger = false;
+    for (size_t i = 0; i < write->arg_count; i++) {
+        is_larger |= write->args[i].size > quota;
+    }
+    return is_larger && request_is_denied_out_of_memory(write, ctx->args, REQUEST_ARGS_MAX);
+}
+
 Q_NOINLINE static bool fits_quota(struct router *router,
                                   struct replica *replica,
                                   struct node_request *request)
@@ -57,6 +67,13 @@ Q_NOINLINE static bool fits_quota(struct router *router,
     const struct cluster_shard *shard = cluster_map_shard(router->ctx->view.map, request->group);
     if (shard == NULL || !needs_room(router->ctx, request)) {
         return true;
+    }
+    const struct cluster_keyspace *keyspace =
+        cluster_map_keyspace(router->ctx->view.map, shard->keyspace);
+    if (keyspace->eviction != EVICTION_NONE && request->body_size > keyspace->quota &&
+        exceeds_quota(router->ctx, &request->request, keyspace->quota)) {
+        request_refuse(router, request, ERROR_OOM, "the value is larger than the keyspace's quota");
+        return false;
     }
     if (write_gate_is_out_of_memory(router->groups, shard->keyspace)) {
         return takes_write_out_of_memory(router, request, shard->keyspace);

@@ -206,6 +206,49 @@ TEST(a_new_leader_goes_on_evicting_and_a_restarted_node_learns_the_size)
     world_close(&cache.world);
 }
 
+static void read_hot_keys(node_id id)
+{
+    for (size_t i = 0; i < 20; i++) {
+        char text[32];
+        (void)snprintf(text, sizeof text, "GET hot%zu", i);
+        (void)cache_says(&cache, id, text, "");
+    }
+}
+
+/* The hot keys are the oldest, and are read after each of `rounds` tenths of the quota. Returns how
+ * many are left after their leader has crashed and another tenth was written. */
+static uint64_t hot_keys_after_failover(enum eviction_policy policy, uint16_t shards, size_t rounds)
+{
+    const struct load tenth = {40 * KIB, 1000, .writer_count = 4};
+    open_cache(3, shards, policy, 400 * KIB);
+    (void)cache_write(&cache, (struct load){20 * 1000, 1000, .writer_count = 1, .prefix = "hot"});
+    for (size_t round = 0; round < rounds; round++) {
+        (void)cache_write(&cache, tenth);
+        root_run_for(&cache.world, 1000);
+        read_hot_keys(1);
+    }
+    REQUIRE(cache_count(&cache, "hot", 0, 20) == 20);
+    const group_id group = node_map(cache.world.places[1].node->ctx)->next_group - 1;
+    world_crash(&cache.world, cache_replica(&cache, group)->raft.leader, SIZE_MAX);
+    (void)cache_write(&cache, tenth);
+    REQUIRE(cache_settles_at(&cache, 400 * KIB));
+    const uint64_t left = cache_count(&cache, "hot", 0, 20);
+    world_close(&cache.world);
+    return left;
+}
+
+TEST(a_new_leader_spares_the_keys_that_its_predecessor_has_spared)
+{
+    EXPECT(hot_keys_after_failover(EVICTION_ALLKEYS_LRU, 1, 15) == 20);
+    EXPECT(hot_keys_after_failover(EVICTION_ALLKEYS_LRU, 4, 15) == 20);
+    EXPECT(hot_keys_after_failover(EVICTION_ALLKEYS_LFU, 1, 15) == 20);
+}
+
+TEST(a_new_leader_that_has_seen_no_eviction_does_not_begin_with_the_oldest_keys)
+{
+    EXPECT(hot_keys_after_failover(EVICTION_ALLKEYS_LRU, 1, 9) >= 15);
+}
+
 static void reshard_to(uint16_t count)
 {
     struct cluster_command command = {.kind = CLUSTER_COMMAND_RESHARD,
