@@ -39,7 +39,7 @@ static uint64_t copies(const struct sim_options *options)
 {
     static const enum fault_class DAMAGE[] = {FAULT_ROT,        FAULT_LOST, FAULT_MISDIRECT,
                                               FAULT_FILES,      FAULT_WIPE, FAULT_BACKUP,
-                                              FAULT_ENGINE_ROT, FAULT_SWAP};
+                                              FAULT_ENGINE_ROT, FAULT_SWAP, FAULT_LAST_BATCH};
     for (size_t i = 0; i < sizeof DAMAGE / sizeof DAMAGE[0]; i++) {
         if (options->fault_interval_us[DAMAGE[i]] > 0) {
             return 2;

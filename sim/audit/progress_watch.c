@@ -80,6 +80,26 @@ static bool is_changing(const struct oracle *oracle)
     return found;
 }
 
+/* Whether a replica with a cut log may be waiting for a voter that is not healthy. */
+static bool awaits_voter(const struct world *world,
+                         group_id group,
+                         const struct progress_sample *look)
+{
+    const uint32_t voters = voters_of(&world->oracles[group].configuration);
+    bool is_cut = false;
+    bool is_whole = true;
+    for (node_id id = 1; id <= world->options.node_count; id++) {
+        const struct raft *raft = host_raft(&world->hosts[id], group);
+        is_cut |= raft != NULL && raft->cut.is_up;
+        for (node_id to = 1; to <= world->options.node_count && (voters & node_bit(id)) != 0;
+             to++) {
+            is_whole &=
+                look->nodes[id] != 0 && (look->links[id][to] != 0 || (voters & node_bit(to)) == 0);
+        }
+    }
+    return is_cut && !is_whole;
+}
+
 static void check_group(const struct world *world, group_id group, struct progress_group *out)
 {
     const struct oracle *oracle = &world->oracles[group];
@@ -114,6 +134,9 @@ void watch_progress(struct world *world)
     }
     for (group_id group = CLUSTER_GROUP_ROOT; group < world->group_end; group++) {
         check_group(world, group, &look.groups[group]);
+        if (awaits_voter(world, group, &look)) {
+            look.groups[group].voters = 0;
+        }
     }
     progress_sample(&world->progress, &look, &limits, &world->violation);
 }

@@ -6,6 +6,7 @@
 #include "node/groups/groups.h"
 #include "node/leaderless/inspect/replica_status.h"
 #include "sim/fault/budget.h"
+#include "sim/fault/last_batch.h"
 #include "sim/world/world.h"
 
 #include <stdio.h>
@@ -25,7 +26,7 @@
 
 static const char *const KINDS[] = {
     "nothing", "rot",      "a lost write",  "a misdirected write", "missing files",
-    "bad db",  "a backup", "an empty disk", "another node's disk"};
+    "bad db",  "a backup", "an empty disk", "another node's disk", "a rotten last batch"};
 
 /* ---- kept copies of disks ---- */
 
@@ -226,7 +227,8 @@ bool damage_may_start(struct host *host)
 {
     struct damage *damage = &host->damage;
     struct world *world = host->world;
-    if (damage->next == DAMAGE_SWAP || (damage->next == DAMAGE_NONE && damage->stops == 0)) {
+    if (damage->next == DAMAGE_SWAP || damage->next == DAMAGE_LAST_BATCH ||
+        (damage->next == DAMAGE_NONE && damage->stops == 0)) {
         return true;
     }
     if (others_are_ready(host)) {
@@ -316,6 +318,7 @@ static bool corrupt_disk(struct host *host, enum damage_kind kind)
     }
     world_trace(host->world, "node %u comes back with %s, %s", host->id, KINDS[kind], path);
     switch (kind) {
+    case DAMAGE_LAST_BATCH: return last_batch_rot(host);
     case DAMAGE_ROT: return disk_rot(host->disk, path, prng);
     case DAMAGE_LOST: return disk_lose_write(host->disk, path, prng_below(prng, BACK_MAX));
     case DAMAGE_MISDIRECT:
@@ -439,6 +442,7 @@ bool damage_start_failed(struct host *host, int err, const char *error)
     case DAMAGE_MISDIRECT:
     case DAMAGE_FILES:
     case DAMAGE_ENGINE:
+    case DAMAGE_LAST_BATCH:
         if ((err != Q_ECORRUPT || !names_a_file(error)) && !is_version_flipped(host, err, error)) {
             return false;
         }
@@ -572,7 +576,10 @@ bool damage_started(struct host *host)
                     host->id);
         return false;
     }
-    if (!is_member) {
+    if (is_member && damage->done == DAMAGE_LAST_BATCH && !damage->has_taken_part) {
+        last_batch_note_loss(host);
+        damage->has_taken_part = true;
+    } else if (!is_member) {
         damage->watch = WATCH_NONMEMBER;
     } else if (has_forgotten(host)) {
         if (!is_witnessed(host) || holds_what_was_lost(host)) {
@@ -644,8 +651,10 @@ void damage_observe(struct host *host)
         }
         return;
     case WATCH_NOTHING:
-        if (is_late && damage->done != DAMAGE_ENGINE) {
-            mark_repaired(host); /* No harm was done. */
+        if (is_late && damage->done != DAMAGE_ENGINE &&
+            (damage->done != DAMAGE_LAST_BATCH ||
+             (host->node != NULL && !wal_is_cut(node_wal(host->node->ctx))))) {
+            mark_repaired(host); /* No harm was done, or it is mended. */
         }
         return;
     }

@@ -13,6 +13,7 @@
  *   it must stay silent and stop itself within 2 s.
  * - The node has forgotten a promise, but no witness is left. That is undetectable, so the
  *   undamaged disk is put back, and the fault does not count.
+ * - The node has lost only the last batch of its log. It goes on without a witness (last_batch.h).
  * - On another node's disk, the start must fail and say so. The machine then gets its own disk
  *   back.
  * - On an empty disk, the node must run, report the problem, and take no part in the cluster.
@@ -41,14 +42,15 @@ struct world;
 
 enum damage_kind {
     DAMAGE_NONE,
-    DAMAGE_ROT,       /* A bit of a file has flipped. */
-    DAMAGE_LOST,      /* A synced write never reached the disk. */
-    DAMAGE_MISDIRECT, /* A synced write reached the wrong place. */
-    DAMAGE_FILES,     /* A file or directory is missing or short, or the engine's state is old. */
-    DAMAGE_ENGINE,    /* Reads of a part of the state fail their checksum. */
-    DAMAGE_BACKUP,    /* The whole disk is an old copy. */
-    DAMAGE_WIPE,      /* The disk is empty. */
-    DAMAGE_SWAP,      /* The disk is a copy of another machine's. */
+    DAMAGE_ROT,        /* A bit of a file has flipped. */
+    DAMAGE_LOST,       /* A synced write never reached the disk. */
+    DAMAGE_MISDIRECT,  /* A synced write reached the wrong place. */
+    DAMAGE_FILES,      /* A file or directory is missing or short, or the engine's state is old. */
+    DAMAGE_ENGINE,     /* Reads of a part of the state fail their checksum. */
+    DAMAGE_BACKUP,     /* The whole disk is an old copy. */
+    DAMAGE_WIPE,       /* The disk is empty. */
+    DAMAGE_SWAP,       /* The disk is a copy of another machine's. */
+    DAMAGE_LAST_BATCH, /* A bit of the log's last batch has flipped (last_batch.h). */
     DAMAGE_KINDS
 };
 

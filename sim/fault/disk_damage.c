@@ -4,8 +4,9 @@
 #include "sim/fault/kinds.h"
 #include "sim/world/draw.h"
 
-static bool may_damage(const struct world *world, const struct host *host, enum damage_kind kind)
+bool fault_may_damage(const struct host *host, enum damage_kind kind)
 {
+    const struct world *world = host->world;
     return !world->has_damage[kind] && host_has_booted(host) && budget_may_damage(world, host) &&
            !host->is_damaged && !host->is_condemned && host->damage.next == DAMAGE_NONE &&
            host->damage.done == DAMAGE_NONE && host->crashes_left == 0;
@@ -18,7 +19,7 @@ static struct host *pick(struct world *world, enum damage_kind kind)
     const node_id count = world->options.node_count;
     struct host *host = fault_pick_host(world);
     node_id tries = count;
-    while (host != NULL && tries > 0 && !may_damage(world, host, kind)) {
+    while (host != NULL && tries > 0 && !fault_may_damage(host, kind)) {
         host = &world->hosts[host->id % count + 1];
         tries--;
     }

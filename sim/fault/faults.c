@@ -51,6 +51,7 @@ static const struct fault_kind KINDS[FAULT_CLASSES] = {
     [FAULT_ENGINE_ROT] = {fault_engine_rot, NULL},
     [FAULT_WIPE] = {fault_wipe, fault_damage_end},
     [FAULT_BACKUP] = {fault_backup, fault_backup_end},
+    [FAULT_LAST_BATCH] = {fault_last_batch, fault_last_batch_end},
     [FAULT_SWAP] = {fault_swap, NULL},
     [FAULT_SILENT] = {fault_silent, fault_silent_end},
 };

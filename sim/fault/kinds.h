@@ -110,5 +110,11 @@ void fault_damage_end(struct world *world, uint64_t node);
 void fault_backup(struct world *world);
 void fault_backup_end(struct world *world, uint64_t node);
 void fault_swap(struct world *world);
+/* Whether the machine may get this damage now. */
+bool fault_may_damage(const struct host *host, enum damage_kind kind);
+
+/* last_batch.c: */
+void fault_last_batch(struct world *world);
+void fault_last_batch_end(struct world *world, uint64_t what);
 
 #endif

@@ -32,7 +32,8 @@ void coverage_print(const struct coverage *coverage)
 
 static bool is_rare(const struct coverage *coverage, size_t class)
 {
-    const uint64_t percent = class == FAULT_SILENT                       ? COVERAGE_SILENT_PERCENT
+    const bool is_seldom_on = class == FAULT_SILENT || class == FAULT_LAST_BATCH;
+    const uint64_t percent = is_seldom_on                                ? COVERAGE_SILENT_PERCENT
                              : fault_is_damage((enum fault_class) class) ? COVERAGE_DAMAGE_PERCENT
                                                                          : COVERAGE_FAULT_PERCENT;
     return coverage->fault_seeds[class] * 100 < coverage->seeds * percent;

@@ -13,7 +13,8 @@
 
 /* Each class of fault must happen in this percentage of a campaign's seeds. The share is lower for
  * disk damage, because each kind happens at most once per run and the kinds displace each other,
- * and for silent corruption, which is enabled in only one seed of ten. */
+ * and for silent corruption, which is enabled in only one seed of ten, and a damaged last batch, in
+ * one of three. */
 #define COVERAGE_FAULT_PERCENT  20
 #define COVERAGE_DAMAGE_PERCENT 15
 #define COVERAGE_SILENT_PERCENT 4

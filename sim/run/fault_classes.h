@@ -44,6 +44,7 @@
     X(ENGINE_ROT, "engine_rot")     /* A part of the state fails its checksum when it is read. */  \
     X(WIPE, "wipe")                 /* A machine comes back with an empty disk. */                 \
     X(BACKUP, "backup")             /* A machine comes back with an old copy of its disk. */       \
+    X(LAST_BATCH, "last_batch")     /* The last batch of a log rots while all nodes are down. */   \
     X(SWAP, "swap")                 /* A machine comes back with another's disk. */                \
     X(SILENT, "silent")             /* A stored value changes without any error. */
 

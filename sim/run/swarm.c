@@ -80,7 +80,11 @@ static void draw_faults(struct sim_options *out, uint64_t seed, struct prng *prn
         /* These classes need a leader, or requests that were forwarded. */
         const bool is_staged = i == FAULT_STALE_LEADER || i == FAULT_REDELIVER;
         const uint64_t max_us = (is_seldom ? 5 : is_staged ? 30 : 120) * SECOND;
-        const uint64_t of_6 = fault_is_damage((enum fault_class)i) ? 6 : is_staged ? 4 : 3;
+        /* A damaged last batch stops every node for seconds, which leaves less time for others. */
+        const uint64_t damage_of_6 = i == FAULT_LAST_BATCH ? 2 : 6;
+        const uint64_t of_6 = fault_is_damage((enum fault_class)i) ? damage_of_6
+                              : is_staged                          ? 4
+                                                                   : 3;
         out->fault_interval_us[i] =
             prng_chance(&own, of_6, 6) ? draw_log_uniform(&own, SECOND, max_us) : 0;
     }

@@ -10,6 +10,7 @@
 #include "sim/audit/live_bytes.h"
 #include "sim/audit/progress_watch.h"
 #include "sim/fault/budget.h"
+#include "sim/fault/last_batch.h"
 #include "sim/fault/stranded_writes.h"
 #include "sim/workload/admin/archiver.h"
 #include "sim/workload/admin/leader_moves.h"
@@ -382,6 +383,9 @@ static void step_phase(struct world *world)
     const bool late = world->now_us >= world->phase_until_us;
     const bool enumerates = world->options.partition_nodes > 0;
     corruption_compare(world);
+    if (world->phase != PHASE_FIRE) {
+        last_batch_waive_lost_nodes(world);
+    }
     switch (world->phase) {
     case PHASE_FIRE: step_fire(world); return;
     case PHASE_CONVERGE:

@@ -11,6 +11,8 @@
     X(RAFT_VOTE_IGNORED, "a vote of a higher term is ignored because the leader is alive")         \
     X(RAFT_VOTE_FORCED, "a transfer's vote is looked at though the leader is alive")               \
     X(RAFT_PRE_VOTE_STALE_LOG, "a pre-vote is refused for a log shorter than ours")                \
+    X(RAFT_CUT_COVERED, "a replica with a cut log has stored what its leader has")                 \
+    X(RAFT_CUT_ELECTED, "a cut log is the most complete one, and is elected")                      \
     X(RAFT_VOTE_STALE_LOG, "a vote is refused for a log shorter than ours")                        \
     X(RAFT_VOTE_TAKEN, "a vote is refused because it went to another candidate")                   \
     X(RAFT_VOTE_REPEATED, "a vote is granted once more to the same candidate")                     \

@@ -12,6 +12,7 @@
 #include "node/control/health/local_status.h"
 #include "node/control/health/reachability.h"
 #include "node/control/health/replica_health.h"
+#include "node/control/lifecycle/cut_log.h"
 #include "node/control/lifecycle/lifecycle.h"
 #include "node/control/lifecycle/replica_drop.h"
 #include "node/control/map/map_exchange.h"
@@ -143,6 +144,7 @@ static void start_groups(struct node *node)
     P(control, master_driver_turn, master_driver_deadline)                                         \
     X(control, replica_drop_tick, replica_drop_deadline)                                           \
     X(control, retire_tick, retire_deadline)                                                       \
+    X(control, cut_log_tick, cut_log_deadline)                                                     \
     X(links, pieces_turn, pieces_deadline)                                                         \
     X(router, large_replies_turn, large_replies_deadline)                                          \
     X(leaderless, leaderless_shards_turn, leaderless_shards_deadline)                              \

@@ -9,6 +9,7 @@ tests/unit/front/http/routes_test.c.
 import base64
 import json
 import re
+import signal
 import struct
 import time
 
@@ -323,11 +324,21 @@ def nodes():
     ask(404, "POST", f"{path}/99/replace", JSON, third)
     ask(200, "POST", f"{path}/2/replace", JSON, third)
     wait_for_members(1, 3)
+    server.processes[3].send_signal(signal.SIGSTOP)
+    wait_until(lambda: http_get(server.http(1), f"{path}/3/waive", "POST", JSON, b"{}")[0] == 200,
+               60, "node 3 counts as down")
+    equal(ask(200, "POST", f"{path}/3/waive", JSON)["groups"], 0)
+    server.processes[3].send_signal(signal.SIGCONT)
+    wait_until(lambda: http_get(server.http(1), f"{path}/3/waive", "POST", JSON, b"{}")[0] == 409
+               and server.is_ready(1), 60, "node 3 is back")
     ask(200, "POST", f"{path}/3/remove", JSON)
     for verb in ("drain", "remove", "resume"):
         ask(409, "POST", f"{path}/99/{verb}", JSON)
         ask(404, "POST", f"{path}/x/{verb}", JSON)
-    for here in (path, *(f"{path}/1/{verb}" for verb in ("drain", "remove", "resume", "replace"))):
+    ask(409, "POST", f"{path}/1/waive", JSON)
+    ask(404, "POST", f"{path}/99/waive", JSON)
+    verbs = ("drain", "remove", "resume", "replace", "waive")
+    for here in (path, *(f"{path}/1/{verb}" for verb in verbs)):
         ask(400, "POST", here, JSON, json.dumps({"what": 1}))
         ask(413, "POST", here, JSON, TOO_MUCH)
         ask(415, "POST", here, BYTES, b"{}")

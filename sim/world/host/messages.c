@@ -8,6 +8,7 @@
 #include "node/links/pieces.h"
 #include "node/links/upgrade.h"
 #include "node/raft/replica.h"
+#include "node/raft/rollback_driver.h"
 #include "sim/world/world.h"
 
 /* The part of a peer message that belongs to one Raft group. */
@@ -219,10 +220,10 @@ static void check_arrived(struct host *host,
             continue;
         }
         damage_heard(host, part.group, from, &message);
-        /* A replica that is added to a running node ignores Raft messages until its peers have
-         * confirmed that its disk is not an old copy (the rollback check). */
+        /* A replica that is added to a running node, or has a cut log, ignores Raft messages until
+         * its peers have confirmed that its disk is not an old copy (the rollback check). */
         const bool is_resumed =
-            groups_replica(host->node->groups, part.group)->rollback_check.is_done;
+            rollback_driver_admits(groups_replica(host->node->groups, part.group), &message);
         if (listens && is_resumed && message.entry_count == 0) {
             check_part_arrived(host, &before[part.group], part.group, &message);
         }

@@ -23,7 +23,7 @@ bool raft_keeps_promise(const struct raft *raft, raft_term term, raft_index inde
 
 bool raft_may_campaign(const struct raft *raft)
 {
-    if (raft->is_fenced ||
+    if ((raft->is_fenced && !raft_cut_needs_own_log(raft)) ||
         !raft_keeps_promise(raft, raft_log_last_term(&raft->log), raft->log.last_index)) {
         return false;
     }
@@ -42,25 +42,35 @@ static void reset_votes(struct raft *raft)
     }
 }
 
+void raft_request_vote(struct raft *raft, enum raft_message_kind kind, raft_term term, node_id to)
+{
+    const struct raft_message request = {
+        .kind = kind,
+        .to = to,
+        .term = term,
+        .prev_index = raft->log.last_index,
+        .prev_term = raft_log_last_term(&raft->log),
+        .forced = kind == RAFT_MSG_VOTE && raft->forced_election,
+    };
+    /* A VOTE waits until our term and vote are durable, or a restart could ask twice in one
+     * term. */
+    raft_send(raft, request, kind == RAFT_MSG_VOTE);
+}
+
 static void request_votes(struct raft *raft, enum raft_message_kind kind, raft_term term)
 {
     for (size_t i = 0; i < raft->progress_count; i++) {
-        if (raft->progress[i].id == raft->config.self ||
-            !raft_configuration_has_voter(&raft->configuration, raft->progress[i].id)) {
-            continue;
+        const node_id id = raft->progress[i].id;
+        if (id != raft->config.self && raft_configuration_has_voter(&raft->configuration, id)) {
+            raft_request_vote(raft, kind, term, id);
         }
-        const struct raft_message request = {
-            .kind = kind,
-            .to = raft->progress[i].id,
-            .term = term,
-            .prev_index = raft->log.last_index,
-            .prev_term = raft_log_last_term(&raft->log),
-            .forced = kind == RAFT_MSG_VOTE && raft->forced_election,
-        };
-        /* A VOTE waits until our term and vote are durable, or a restart could ask twice in one
-         * term. */
-        raft_send(raft, request, kind == RAFT_MSG_VOTE);
     }
+}
+
+static bool may_vote_for_self(const struct raft *raft)
+{
+    return raft_cut_allows_vote(raft, raft->hard.term + 1, raft_log_last_term(&raft->log),
+                                raft->log.last_index);
 }
 
 /* A new leader starts with no knowledge of its followers' logs: progress from earlier terms is
@@ -87,6 +97,8 @@ static void become_leader(struct raft *raft)
     Q_CHECK(raft->hard.vote == raft->config.self);
     Q_MARK_IF(RAFT_LEADER_BY_TRANSFER, raft->forced_election);
     Q_MARK_IF(RAFT_LEADER_INHERITS, raft->log.last_index > raft->commit_index);
+    Q_MARK_IF(RAFT_CUT_ELECTED, raft->cut.is_up);
+    raft->cut = (struct raft_cut){.is_up = false};
     raft->role = RAFT_LEADER;
     raft->leader = raft->config.self;
     raft->elected_at_ms = raft->now_ms;
@@ -137,10 +149,10 @@ static void count_votes(struct raft *raft)
         possible[i] = raft->progress[i].vote_rejected ? 0 : 1;
     }
     if (raft_agreed(raft, granted) > 0) {
-        if (raft->role == RAFT_PRE_CANDIDATE) {
-            become_candidate(raft);
-        } else {
+        if (raft->role == RAFT_CANDIDATE) {
             become_leader(raft);
+        } else if (may_vote_for_self(raft)) {
+            become_candidate(raft);
         }
     } else if (raft_agreed(raft, possible) == 0) {
         Q_MARK_IF(RAFT_ELECTION_REFUSED, raft->role == RAFT_CANDIDATE);
@@ -182,8 +194,9 @@ void raft_campaign(struct raft *raft, bool forced)
         }
         return;
     }
-    raft->forced_election = forced;
-    if (forced || raft->skips_pre_vote) {
+    const bool skips_pre_vote = (forced || raft->skips_pre_vote) && may_vote_for_self(raft);
+    raft->forced_election = forced && skips_pre_vote;
+    if (skips_pre_vote) {
         become_candidate(raft);
         return;
     }
@@ -203,8 +216,10 @@ void raft_on_vote_request(struct raft *raft, const struct raft_message *message)
         (message->prev_term == last_term && message->prev_index >= raft->log.last_index);
     /* The candidate must also have what an earlier, deleted replica on this node acknowledged. The
      * leader that added this node again need not know of the commits that relied on those
-     * acknowledgements. */
-    const bool keeps_promise = raft_keeps_promise(raft, message->prev_term, message->prev_index);
+     * acknowledgements. The same goes for what was cut off this replica's log. */
+    const bool keeps_promise =
+        raft_keeps_promise(raft, message->prev_term, message->prev_index) &&
+        raft_cut_allows_vote(raft, message->term, message->prev_term, message->prev_index);
     const bool granted = free_to_vote && up_to_date && keeps_promise;
     Q_MARK_IF(RAFT_PRE_VOTE_STALE_LOG, pre && free_to_vote && !up_to_date);
     Q_MARK_IF(RAFT_VOTE_STALE_LOG, !pre && free_to_vote && !up_to_date);
@@ -224,6 +239,9 @@ void raft_on_vote_request(struct raft *raft, const struct raft_message *message)
     raft_send(raft, reply, !pre);
     if (pre && message->term > raft->hard.term && raft_leader_has_exited(raft) && keeps_promise) {
         raft_answered_early_pre_vote(raft, message, granted);
+    }
+    if (pre) {
+        raft_cut_tell_log(raft, message->from);
     }
 }
 

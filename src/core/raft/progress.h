@@ -72,6 +72,8 @@ struct raft_progress {
     bool snapshot_due;                /* raft_collect will emit the SNAPSHOT effect. */
     bool vote_granted : 1;            /* While (pre-)candidate. */
     bool vote_rejected : 1;
+    bool has_told : 1;  /* The member has told where its log ends (cut_log.h). */
+    bool is_waived : 1; /* See raft_cut_waive. */
 };
 
 void raft_window_reset(struct raft_progress *progress);

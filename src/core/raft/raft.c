@@ -58,6 +58,9 @@ void raft_become_follower(struct raft *raft, raft_term term, node_id leader)
     raft->leader = leader;
     raft->leader_session = 0;
     raft->quiet = false;
+    if (leader != NODE_NONE) {
+        raft_cut_forget_logs(raft);
+    }
     raft_transfer_clear(raft);
     raft_reads_cancel(raft);
     raft_draw_election_timeout(raft);
@@ -325,6 +328,9 @@ static bool follow_sender(struct raft *raft, const struct raft_message *message)
     raft->leader_heard_at_ms = raft->now_ms;
     raft->exited_term = 0;
     raft_restart_election_timer(raft);
+    if (raft->cut.is_up) {
+        raft_cut_note_leader(raft, message);
+    }
     return true;
 }
 
@@ -381,6 +387,9 @@ void raft_receive(struct raft *raft,
     }
     const bool was_quiet = raft->quiet;
     raft_wake_on_message(raft, message);
+    if (is_request_for_votes(message)) {
+        raft_cut_note_request(raft, message);
+    }
     if (message->term > raft->hard.term && !enter_higher_term(raft, message)) {
         return;
     }

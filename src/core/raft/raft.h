@@ -164,8 +164,9 @@ bool raft_restore(struct raft *raft,
                   const struct raft_configuration *configuration);
 
 /* Sets or lifts the quarantine of a replica whose applied state cannot be trusted. A quarantined
- * replica does not campaign, even on TIMEOUT_NOW. As leader it transfers leadership, or steps down
- * if that fails. It still votes and stores entries, because its log is sound. */
+ * replica does not campaign, even on TIMEOUT_NOW, unless its log is ahead of all others and none is
+ * elected (cut_log.h). As leader it transfers leadership, or steps down if that fails. It still
+ * votes and stores entries, because its log is sound. */
 void raft_quarantine(struct raft *raft, bool is_fenced);
 
 /* Call when the applied state was durably replaced by the state as of `index`. That entry must be

@@ -37,6 +37,8 @@ void raft_append_entry(struct raft *raft, const struct raft_entry *entry);
 /* Only a voter may campaign, or a former voter whose removal is not committed yet. */
 bool raft_may_campaign(const struct raft *raft);
 void raft_campaign(struct raft *raft, bool forced);
+/* Sends a VOTE or PRE_VOTE for `term`. */
+void raft_request_vote(struct raft *raft, enum raft_message_kind kind, raft_term term, node_id to);
 void raft_on_vote_request(struct raft *raft, const struct raft_message *message);
 void raft_on_vote_reply(struct raft *raft, const struct raft_message *message);
 /* Call when a candidate's vote for itself has become durable. */
@@ -44,6 +46,26 @@ void raft_own_vote_durable(struct raft *raft);
 /* Whether a live leader is known, so that vote requests must be ignored (section 4.2.3 of Ongaro's
  * dissertation). */
 bool raft_leader_is_alive(const struct raft *raft);
+
+/* ---- cut_log.c ---- */
+
+/* Call for every VOTE and PRE_VOTE, before it is handled. */
+void raft_cut_note_request(struct raft *raft, const struct raft_message *request);
+/* Call while the log is cut, for each message of the current leader. */
+void raft_cut_note_leader(struct raft *raft, const struct raft_message *message);
+/* Call when there is a leader, which changes the members' logs. */
+void raft_cut_forget_logs(struct raft *raft);
+/* Whether the replica may vote in `term` for a log that ends so. True unless its own was cut. */
+bool raft_cut_allows_vote(const struct raft *raft,
+                          raft_term term,
+                          raft_term last_term,
+                          raft_index last_index);
+/* Whether all other voters have told of less complete logs. Those with a cut log then vote only for
+ * this replica, so it must campaign even in quarantine. */
+bool raft_cut_needs_own_log(const struct raft *raft);
+/* Call after answering a pre-vote. Sends one in return if the asker may need to know where this
+ * replica's log ends. */
+void raft_cut_tell_log(struct raft *raft, node_id asker);
 
 /* ---- suspect.c ---- */
 

@@ -2,6 +2,7 @@
  * appends and heartbeats, and how a leader tracks each follower through PROBE, REPLICATE and
  * SNAPSHOT. Sending is in collect.c. */
 #include "base/mark.h"
+#include "base/min_max.h"
 #include "core/raft/history.h"
 #include "core/raft/raft_private.h"
 
@@ -153,9 +154,8 @@ void raft_on_append(struct raft *raft,
 void raft_on_heartbeat(struct raft *raft, const struct raft_message *message, bool was_quiet)
 {
     /* The leader's `commit` is at most what we acknowledged, so both logs have the same entry
-     * there. */
-    raft_commit_to(raft,
-                   message->commit < raft->log.last_index ? message->commit : raft->log.last_index);
+     * there. A cut log may again have the entries that the acknowledged ones replaced. */
+    raft_commit_to(raft, raft->cut.is_up ? 0 : min_u64(message->commit, raft->log.last_index));
     if (message->replicated > raft->replicated_index) {
         raft->replicated_index = message->replicated;
     }

@@ -38,6 +38,18 @@ struct raft_save {
     uint64_t emitted_at_ms;
 };
 
+/* What a replica with a cut log (cut_log.h), or a quarantined one, has learned of the others. */
+struct raft_cut {
+    bool is_up;          /* The log may lack votes and entries that were acknowledged. */
+    node_id best_node;   /* The voter that has told of the most complete log; may be none. */
+    raft_term best_term; /* With best_index: the last entry of that log. */
+    raft_index best_index;
+    raft_term voted_term;  /* The latest term in which a vote may have been lost. */
+    raft_term leader_term; /* With leader_index: the entry that ends the doubt once it is stored. */
+    raft_index leader_index;
+    uint64_t tells_at_ms; /* Before this time, no pre-vote is answered with the own log's end. */
+};
+
 struct raft {
     struct raft_config config;
     struct raft_log log;
@@ -63,6 +75,7 @@ struct raft {
      * on this node held. Cleared to 0, 0 once this replica's durable log has caught up. */
     raft_term promised_term;
     raft_index promised_index;
+    struct raft_cut cut;
     uint64_t save_number; /* Last SAVE emitted. */
     uint64_t save_done;   /* Last SAVE completed. */
     struct raft_save saves[RAFT_SAVES_MAX];

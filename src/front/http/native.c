@@ -161,6 +161,8 @@ static const struct http_route routes[] = {
      NO_KEYS | BODY},
     {HTTP_METHOD_POST, HTTP_NEED_ADMIN, "/v1/cluster/nodes/{node}/resume", http_cluster_resume,
      NO_KEYS | BODY},
+    {HTTP_METHOD_POST, HTTP_NEED_ADMIN, "/v1/cluster/nodes/{node}/waive", http_cluster_waive,
+     NO_KEYS | BODY},
     {HTTP_METHOD_POST, HTTP_NEED_FULL_BACKUP, "/v1/cluster/pauses", http_snapshot_pause,
      NO_KEYS | HTTP_TAKES(PAUSE_FACTOR)},
     {HTTP_METHOD_DELETE, HTTP_NEED_FULL_BACKUP, "/v1/cluster/pauses/{pause}", http_snapshot_resume,

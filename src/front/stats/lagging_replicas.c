@@ -84,6 +84,10 @@ static double progress_of(const struct replica_health *health)
 void lagging_replica_describe(struct buf *out, const struct replica_health *health)
 {
     const char *failure = replica_health_failure_text(health);
+    if (health->failure == HEALTH_FAILURE_CUT_LOG) {
+        buf_append_format(out, "node %u does not vote: %s", health->node, failure);
+        return;
+    }
     if (failure != NULL) {
         buf_append_format(out, "node %u needs a snapshot, and attempt %u has failed: %s",
                           health->node, health->attempts, failure);

@@ -380,9 +380,14 @@ int leaderless_replica_start(struct leaderless_shards *shards,
     note_what_is_left(replica);
     /* Peers' heartbeats are not logged; the peers will send new ones. */
     leaderless_recovered(&replica->core, &shards->clock.stamps, shards->ctx->self, 0);
-    if (found->state == NULL) {
+    /* A cut log may have lost confirmed writes, also some that no stream brings back. */
+    const bool is_cut =
+        wal_is_cut(shards->ctx->wal) && !shards->ctx->booted && leaderless_has_state(replica);
+    replica->life.needs_resync |= is_cut;
+    if (found->state == NULL || is_cut) {
         leaderless_save_state(replica);
-    } else if (leaderless_has_state(replica)) {
+    }
+    if (found->state != NULL && leaderless_has_state(replica)) {
         replica->life.rollback = rollback_baseline(&replica->core);
     }
     add_replica(replica);

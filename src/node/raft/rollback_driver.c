@@ -333,6 +333,30 @@ void rollback_driver_follow_map(struct groups *groups)
     }
 }
 
+/* A cut log may have lost a vote or an acknowledgement. Following a leader could then let it commit
+ * although it is deposed, or count an entry that is gone. So that leader must have answered, and
+ * one other node of every majority that includes this one. */
+static bool may_follow_with_cut_log(const struct replica *replica, node_id leader)
+{
+    const struct rollback_check *check = &replica->rollback_check;
+    const struct cluster_shard *shard = cluster_map_shard(replica->ctx->view.map, replica->group);
+    const size_t count = shard != NULL ? shard->replicas.count : 0;
+    size_t unchecked = 0;
+    for (size_t i = 0; i < count; i++) {
+        const node_id id = shard->replicas.nodes[i];
+        unchecked += id == replica->ctx->self || rollback_check_waits_for(check, id);
+    }
+    return !rollback_check_waits_for(check, leader) && (unchecked <= count / 2 || count == 1);
+}
+
+bool rollback_driver_admits(const struct replica *replica, const struct raft_message *message)
+{
+    const bool is_from_leader =
+        message->kind == RAFT_MSG_APPEND || message->kind == RAFT_MSG_HEARTBEAT;
+    return replica->rollback_check.is_done && (!replica->raft.cut.is_up || !is_from_leader ||
+                                               may_follow_with_cut_log(replica, message->from));
+}
+
 bool rollback_driver_waits_for(const struct groups *groups, node_id id)
 {
     for (size_t i = 0; i < groups->replica_count; i++) {

@@ -37,6 +37,8 @@ void rollback_driver_save(const struct groups *groups, struct buf *out);
 /* Takes that over at a start. It skips peers and replicas that are gone. `r` may be empty. */
 void rollback_driver_restore(struct groups *groups, struct reader *r);
 uint64_t rollback_driver_deadline(const struct groups *groups);
+/* Whether the replica may handle that Raft message. */
+bool rollback_driver_admits(const struct replica *replica, const struct raft_message *message);
 /* Whether a replica that may not take part in Raft yet lacks that peer's answer. */
 bool rollback_driver_waits_for(const struct groups *groups, node_id id);
 

@@ -4,6 +4,7 @@
 
 #include "base/err.h"
 #include "base/os/buf.h"
+#include "cli/admin/waive.h"
 #include "cli/connect/cli_tls.h"
 #include "core/cluster/processes.h"
 #include "server/commands/commands.h"
@@ -69,6 +70,12 @@ static const struct option_spec zone_specs[] = {
     {"timeout-ms", OPTION_NUMBER, false, "15000", "how long to wait for each answer", 1, 600000,
      NULL},
 };
+static const struct option_spec without_specs[] = {
+    HTTP_CLUSTER_OPTIONS,
+    {"output", OPTION_CHOICE, false, "table", "output format, also -o", 0, 0, "table|json"},
+    {"timeout-ms", OPTION_NUMBER, false, "15000", "how long to wait for each answer", 1, 600000,
+     NULL},
+};
 
 #define COUNT(specs) (sizeof(specs) / sizeof(specs)[0])
 
@@ -103,6 +110,18 @@ static const struct option_table zone_options = {
     .specs = zone_specs,
     .count = COUNT(zone_specs),
     .operands = "LOST-ZONE",
+    .operands_min = 1,
+    .operands_max = 1,
+};
+
+static const struct option_table without_options = {
+    .command = "recover without",
+    .purpose = "Lets nodes whose log was cut short elect leaders without a node that is gone for "
+               "good. That can lose the last acknowledged writes.",
+    .examples = "  quorate recover without 3 --url db1  # only if quorate status says so\n",
+    .specs = without_specs,
+    .count = COUNT(without_specs),
+    .operands = "LOST-NODE",
     .operands_min = 1,
     .operands_max = 1,
 };
@@ -416,10 +435,21 @@ static enum cli_exit run_zone(const struct options *options, const struct cluste
     return recover_zone_run(client, &failover);
 }
 
+static enum cli_exit run_without(const struct options *options, const struct cluster_client *client)
+{
+    int64_t lost = 0;
+    if (!bytes_to_int64(bytes_of_text(options->operands[0]), &lost) || lost < 1) {
+        cluster_error(client, "a node is named by its number: see quorate member list");
+        return CLI_USAGE;
+    }
+    return waive_node(client, lost);
+}
+
 static const struct subcommand subcommands[] = {
     {"plan", &plan_options, .run = run_plan},
     {"apply", &apply_options, .run = run_apply},
     {"zone", &zone_options, .run = run_zone},
+    {"without", &without_options, .run = run_without},
 };
 
 const struct subcommands recover_command = {

@@ -77,6 +77,20 @@ bool wal_batch_decode(struct bytes bytes, struct wal_position at, struct wal_bat
     return true;
 }
 
+static bool reads_position(struct reader *r, struct wal_position position)
+{
+    const uint64_t segment = read_u64(r);
+    return read_u64(r) == position.offset && segment == position.segment && segment != 0 &&
+           !r->failed;
+}
+
+bool wal_batch_resembles(struct bytes bytes, struct wal_position at, struct wal_position durable)
+{
+    struct reader r = reader_of(bytes);
+    (void)read_u64(&r); /* The magic and the size. */
+    return reads_position(&r, at) || reads_position(&r, durable);
+}
+
 void wal_record_encode(const struct wal_record *record, uint8_t *out)
 {
     const struct wal_entry *entry = &record->entry;

@@ -65,6 +65,10 @@ void wal_batch_encode(const struct wal_batch *batch, uint8_t *out);
  * short, name another position, or have a wrong checksum. Does not check the body. */
 bool wal_batch_decode(struct bytes bytes, struct wal_position at, struct wal_batch *out_batch);
 
+/* Whether `bytes` are what is left of the header of a batch at `at`, written when the log was
+ * `durable` up to there: one of the two positions is intact. */
+bool wal_batch_resembles(struct bytes bytes, struct wal_position at, struct wal_position durable);
+
 /* Writes WAL_RECORD_HEADER_SIZE bytes; the payload follows them. */
 void wal_record_encode(const struct wal_record *record, uint8_t *out);
 

@@ -15,6 +15,7 @@
 #include "store/wal/wal.h"
 
 #define WAL_DIRECTORY       "wal"
+#define WAL_CUT_NAME        "cut" /* An empty file, which exists while wal_is_cut. */
 #define WAL_PATH_SIZE       32
 #define WAL_SPARE_MAX       2     /* The default of wal_options.spare_max. */
 #define WAL_STREAM_SLOTS    16384 /* Size of the hash table: twice WAL_STREAMS_MAX. */
@@ -136,6 +137,7 @@ struct wal {
     wal_lsn durable;
     bool in_flight;
     bool failed;
+    bool is_cut;
     bool wants_shrink; /* This and `wants_roll` apply to the next job. */
     bool wants_roll;
     uint64_t head_size; /* Size of the newest segment's first batch; 0 after recovery. */

@@ -23,6 +23,7 @@ struct listing {
     size_t segment_count;
     uint32_t *spares; /* Owned. */
     size_t spare_count;
+    bool is_cut; /* The file WAL_CUT_NAME exists. */
 };
 
 struct recovery {
@@ -31,14 +32,15 @@ struct recovery {
     struct listing listing;
     char *error;
     size_t error_size;
+    bool has_recycled; /* The log's first segment is gone, so a later one may have old contents. */
 
     /* The segment being read. */
     size_t at; /* Its index in the listing. */
     struct wal_reader reader;
     uint64_t last;   /* Offset of its last valid batch, when `end` > 0. */
     uint64_t end;    /* One past its last valid batch. */
-    bool is_started; /* `end` has a valid header, but its batch is incomplete. */
-    struct wal_position promised_durable; /* The `durable` field of that header. */
+    bool is_started; /* `end` has a header or the remains of one, but no whole batch. */
+    struct wal_position promised_durable; /* The `durable` of that header, if it is valid. */
 };
 
 static bool parse_spare_name(const char *name, uint32_t *out_number)
@@ -62,6 +64,7 @@ static void visit_name(void *context, const char *name)
     } else if (parse_spare_name(name, &spare)) {
         ARRAY_APPEND(listing->spares, listing->spare_count, spare);
     }
+    listing->is_cut |= strcmp(name, WAL_CUT_NAME) == 0;
 }
 
 /* Describes the damage in r->error, and returns Q_ECORRUPT. */
@@ -185,6 +188,7 @@ static int replay_segment(struct recovery *r)
     r->last = 0;
     struct wal_batch batch = {.body_size = 0};
     enum wal_found found = wal_reader_batch(&r->reader, 0, &batch);
+    r->has_recycled |= r->at == 0 && batch.durable.segment != 0;
     while (found == WAL_FOUND_BATCH) {
         const uint64_t next = r->end + wal_batch_size(batch.body_size);
         const int err = replay_body(r, &batch);
@@ -196,7 +200,9 @@ static int replay_segment(struct recovery *r)
         batch = (struct wal_batch){.body_size = 0};
         found = wal_reader_batch(&r->reader, next, &batch);
     }
-    r->is_started = found == WAL_FOUND_HEADER;
+    const struct wal_position end = position_at(r, r->end);
+    r->is_started = wal_batch_resembles(wal_reader_bytes(&r->reader, r->end, WAL_BATCH_HEADER_SIZE),
+                                        end, r->end > 0 ? end : r->wal->durable_at);
     Q_MARK_IF(WAL_TORN_BATCH, r->is_started);
     r->promised_durable = batch.durable;
     return Q_OK;
@@ -290,8 +296,23 @@ static int replay_all(struct recovery *r)
     return Q_OK;
 }
 
+/* Records durably that the log is cut. */
+static int note_cut(struct wal *wal)
+{
+    const struct files *files = wal->device.files;
+    struct file *file = NULL;
+    const int err = files->open(files->context, WAL_DIRECTORY "/" WAL_CUT_NAME, true, &file);
+    if (err == Q_OK) {
+        files->close(files->context, file);
+    }
+    wal->is_cut = true;
+    return err == Q_OK || err == Q_EEXIST ? files->sync_directory(files->context, WAL_DIRECTORY)
+                                          : err;
+}
+
 /* Zeroes everything after the end that is not zero yet. Otherwise the remains of a torn batch could
- * look valid when a later batch happens to end where they begin. */
+ * look valid when a later batch happens to end where they begin. Those remains are the only sign
+ * that the log is cut, so that is recorded first. */
 static int zero_rest(struct recovery *r)
 {
     static const uint8_t zeros[REPAIR_CHUNK];
@@ -302,8 +323,12 @@ static int zero_rest(struct recovery *r)
             continue;
         }
         Q_MARK(WAL_TORN_CUT);
-        const int err = device->files->write(device->files->context, device->file, offset,
-                                             bytes_of(zeros, chunk.size));
+        const bool is_batch = r->is_started || !r->has_recycled;
+        int err = is_batch && !r->wal->is_cut ? note_cut(r->wal) : Q_OK;
+        if (err == Q_OK) {
+            err = device->files->write(device->files->context, device->file, offset,
+                                       bytes_of(zeros, chunk.size));
+        }
         if (err != Q_OK) {
             return err;
         }
@@ -419,6 +444,7 @@ int wal_recover(struct wal *wal, const struct wal_visitor *visitor, char *error,
     if (err == Q_OK) {
         err = repair_end(&r);
     }
+    wal->is_cut |= r.listing.is_cut;
     wal_reader_deinit(&r.reader);
     heap_free(r.listing.segments);
     heap_free(r.listing.spares);

@@ -46,6 +46,19 @@ int wal_open(struct files *files,
     return Q_OK;
 }
 
+bool wal_is_cut(const struct wal *wal)
+{
+    return wal->is_cut;
+}
+
+int wal_forget_cut(struct wal *wal)
+{
+    const struct files *files = wal->device.files;
+    const int err = files->remove(files->context, WAL_DIRECTORY "/" WAL_CUT_NAME);
+    wal->is_cut = err != Q_OK && err != Q_ENOTFOUND;
+    return wal->is_cut ? err : Q_OK;
+}
+
 void wal_close(struct wal *wal)
 {
     if (wal == NULL) {

@@ -63,8 +63,8 @@ struct wal_options {
 
 /* Opens and recovers the log, creating the directory `wal/` if needed. Returns Q_OK, Q_EIO,
  * Q_ENOSPC, or Q_ECORRUPT if a record that is known to be durable is damaged. `error` then names
- * the file and the offset, and says what to do. A torn last batch is dropped and zeroed, and is not
- * an error. */
+ * the file and the offset, and says what to do. An unreadable last batch is dropped and zeroed, and
+ * is not an error: see wal_is_cut. */
 int wal_open(struct files *files,
              const struct wal_options *options,
              const struct wal_visitor *visitor,
@@ -77,6 +77,12 @@ typedef bool (*wal_entry_fn)(void *context, const struct wal_entry *entry);
  * first job. Returns Q_OK, also if `visit` has stopped it, or a file error with a text in
  * `error`. */
 int wal_replay(struct wal *wal, wal_entry_fn visit, void *context, char *error, size_t error_size);
+/* Whether this start or an earlier one has dropped an unreadable last batch. That batch was torn by
+ * a crash, or it was synced and then damaged: the log cannot tell. */
+bool wal_is_cut(const struct wal *wal);
+/* Call once nothing depends on the dropped batch. Returns Q_OK or a file error. A power cut soon
+ * afterwards may undo it. */
+int wal_forget_cut(struct wal *wal);
 /* Must not be called while a job is being executed. NULL is fine. */
 void wal_close(struct wal *wal);
 

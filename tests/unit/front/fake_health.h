@@ -5,6 +5,7 @@
 #include "node/control/health/move_progress.h"
 #include "node/control/health/reachability.h"
 #include "node/control/health/replica_health.h"
+#include "node/control/lifecycle/cut_log.h"
 
 struct moved_bytes node_moved_bytes(const struct control *control)
 {
@@ -21,6 +22,13 @@ struct replica_health node_replica_health(const struct control *control,
                                    .state =
                                        node_is_up(control, id) ? REPLICA_CURRENT : REPLICA_DOWN,
                                    .seconds_left = HEALTH_SECONDS_UNKNOWN};
+}
+
+size_t cut_log_waive(struct control *control, node_id lost)
+{
+    (void)control;
+    (void)lost;
+    return 0;
 }
 
 const char *replica_health_failure_text(const struct replica_health *health)

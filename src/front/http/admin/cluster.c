@@ -7,6 +7,8 @@
 #include "front/http/json_text.h"
 #include "front/http/keys/options.h"
 #include "node/control/backup/backup_snapshot.h"
+#include "node/control/health/reachability.h"
+#include "node/control/lifecycle/cut_log.h"
 
 #include <stdio.h>
 
@@ -128,6 +130,26 @@ void http_cluster_replace(struct http_session *http, const struct http_words *wo
         return;
     }
     invite_node(http, replaced);
+}
+
+void http_cluster_waive(struct http_session *http, const struct http_words *words)
+{
+    const struct node *node = http->session->front->node;
+    node_id lost = NODE_NONE;
+    if (!http_cluster_may_change(http) || !takes_no_fields(http) ||
+        !read_node(http, words->at[0], &lost)) {
+        return;
+    }
+    if (cluster_map_node(node_map(node->ctx), lost) == NULL) {
+        http_answer_error(http, 404, "not_found", "there is no such node: see quorate member list",
+                          words->at[0]);
+    } else if (node_is_up(node->control, lost)) {
+        http_answer_error(http, 409, "refused", "that node is running: wait for it, or stop it",
+                          words->at[0]);
+    } else {
+        const json_int_t count = (json_int_t)cut_log_waive(node->control, lost);
+        http_answer_json(http, 200, json_pack("{s:I}", "groups", count));
+    }
 }
 
 static void change_state(struct http_session *http,

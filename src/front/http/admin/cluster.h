@@ -5,6 +5,7 @@
  *   POST   /v1/cluster/nodes              {"address"}: invites a waiting node
  *   POST   /v1/cluster/nodes/N/drain      moves its replicas away; resume undoes that
  *   POST   /v1/cluster/nodes/N/remove     drains the node, and then removes it
+ *   POST   /v1/cluster/nodes/N/waive      replicas with a cut log stop waiting for the node
  *   POST   /v1/cluster/nodes/N/replace    {"address"}: that node takes N's place
  *   POST   /v1/cluster/keyspaces          {"name", ...}
  *   PATCH  /v1/cluster/keyspaces/NAME     the settings to change
@@ -42,6 +43,8 @@ void http_cluster_replace(struct http_session *http, const struct http_words *wo
 void http_cluster_drain(struct http_session *http, const struct http_words *words);
 void http_cluster_remove(struct http_session *http, const struct http_words *words);
 void http_cluster_resume(struct http_session *http, const struct http_words *words);
+/* Concerns only this node, and needs no majority (node/control/lifecycle/cut_log.h). */
+void http_cluster_waive(struct http_session *http, const struct http_words *words);
 /* PUT sets the eviction or the pin, DELETE takes it away. */
 void http_cluster_evict(struct http_session *http, const struct http_words *words);
 void http_cluster_pin(struct http_session *http, const struct http_words *words);

@@ -15,6 +15,7 @@ static const struct {
 } KINDS[STATUS_FINDING_COUNT] = {
     [STATUS_SPLIT_BRAIN] = {"split_brain", CRITICAL, "Split brain", true, NULL},
     [STATUS_NO_QUORUM] = {"no_quorum", CRITICAL, "No quorum", false, NULL},
+    [STATUS_CUT_LOG] = {"cut_log", CRITICAL, "Log cut short", true, NULL},
     [STATUS_UNAVAILABLE] = {"unavailable", CRITICAL, "Unavailable", false, NULL},
     [STATUS_DISK_FULL] = {"disk_full", CRITICAL, "Disk full", true,
                           ": those that add data fail with NOSPACE"},

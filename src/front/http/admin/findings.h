@@ -16,6 +16,7 @@ enum status_finding {
     /* Critical: requests fail, or acknowledged writes may be lost. */
     STATUS_SPLIT_BRAIN,
     STATUS_NO_QUORUM,
+    STATUS_CUT_LOG,
     STATUS_UNAVAILABLE,
     STATUS_DISK_FULL,
     STATUS_MEMORY_FULL,

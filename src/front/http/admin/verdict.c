@@ -5,6 +5,7 @@
 #include "front/http/console/profile.h"
 #include "node/control/health/availability.h"
 #include "node/control/health/reachability.h"
+#include "node/control/health/replica_health.h"
 #include "node/control/health/zone_loss.h"
 #include "node/groups/disk_space.h"
 #include "node/node.h"
@@ -130,6 +131,38 @@ static void find_unavailable(struct status_findings *findings, const struct over
     }
 }
 
+/* Reports the first group whose running majority cannot elect, because a replica with a cut log
+ * waits for a node that is down. */
+static void find_cut_log(struct status_findings *findings, const struct overview *overview)
+{
+    const struct control *control = overview->front->node->control;
+    const struct cluster_map *map = overview->map;
+    for (size_t i = 0; i <= map->shard_count; i++) {
+        const struct cluster_shard *shard = i == 0 ? &map->root : &map->shards[i - 1];
+        node_id cut = NODE_NONE;
+        node_id down = NODE_NONE;
+        size_t voting = 0;
+        for (size_t k = 0; k < shard->replicas.count; k++) {
+            const node_id id = shard->replicas.nodes[k];
+            const struct replica_health health = node_replica_health(control, shard, id);
+            cut = health.failure == HEALTH_FAILURE_CUT_LOG ? id : cut;
+            down = health.state == REPLICA_DOWN ? id : down;
+            voting += id != cut && id != down;
+        }
+        if (cut != NODE_NONE && down != NODE_NONE && voting <= shard->replicas.count / 2U &&
+            shard_is_available(control, shard)) {
+            struct buf *text = status_findings_add(findings, STATUS_CUT_LOG);
+            buf_append_format(text, "node %u has dropped the unreadable end of its log, so ", cut);
+            print_group(text, shard->group);
+            buf_append_format(text,
+                              " waits for node %u: start that node, or if it is gone for good, "
+                              "risk its last writes with `quorate recover without %u`",
+                              down, down);
+            return;
+        }
+    }
+}
+
 /* Under a profile only its own shards count, and a leaderless one does not wait for elections. */
 static void find_service(struct status_findings *findings, const struct overview *overview)
 {
@@ -233,6 +266,7 @@ void verdict_add_json(json_t *status, const struct overview *overview)
     } else {
         print_known(&findings.verdict, overview);
         find_service(&findings, overview);
+        find_cut_log(&findings, overview);
         find_in_nodes(&findings, overview);
         find_in_keyspaces(&findings, overview);
         find_broken_links(&findings, overview->front->node->control);

@@ -55,7 +55,7 @@ struct recover_row {
     uint64_t committed_ms;
     bool is_fenced;     /* Its state is wrong: it is quarantined, or fails the count of its keys. */
     bool is_miscounted; /* It is fenced only because the count of its keys fails. */
-    bool is_behind;     /* An earlier replica on this node acknowledged more than this one has. */
+    bool is_behind;     /* The node may have acknowledged more than this log has. */
     struct raft_configuration members; /* The configuration in force by this log. */
     /* The result of counting the replica's keys, and the error of that scan. recover_survey_write
      * encodes neither. */
@@ -67,6 +67,7 @@ struct recover_row {
 struct recover_leaderless {
     group_id group;
     bool is_whole;         /* The replica has been filled with the complete state. */
+    bool is_behind;        /* It may lack writes that it has confirmed. */
     uint64_t filled;       /* In a reshard: the seal (write stop) up to which it has all writes. */
     raft_index last_index; /* In the replica's own log; not comparable with other replicas. */
     uint64_t last_ms;      /* Time of its newest write, in ms since 1970; 0 = none. */

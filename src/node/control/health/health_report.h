@@ -27,6 +27,8 @@ enum replica_state {
     REPLICA_DOWN
 };
 
+/* The `failure` of a waiting replica whose log is cut (core/raft/cut_log.h). */
+#define HEALTH_FAILURE_CUT_LOG UINT8_MAX
 #define HEALTH_ROW_SIZE        38
 #define HEALTH_SECONDS_UNKNOWN UINT32_MAX
 

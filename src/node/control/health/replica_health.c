@@ -192,6 +192,9 @@ bool replica_health_may_be_filling(const struct control *control,
 
 const char *replica_health_failure_text(const struct replica_health *health)
 {
+    if (health->failure == HEALTH_FAILURE_CUT_LOG) {
+        return "its log was cut short, so it waits for the other replicas";
+    }
     if (health->failure > SNAPSHOT_FAILURE_LAST) {
         return "a reason that this release does not know";
     }

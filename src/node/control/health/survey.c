@@ -139,6 +139,7 @@ static bool lacks_only_leader(const struct replica *replica)
     }
     const struct raft *raft = &replica->raft;
     return raft_configuration_keeps_voter(&raft->configuration, replica->ctx->self) &&
+           !raft->cut.is_up &&
            raft_keeps_promise(raft, raft_log_last_term(&raft->log), raft->log.last_index);
 }
 
@@ -177,6 +178,9 @@ static void observe_raft(struct update *update, const struct cluster_shard *shar
         add_snapshot(control->groups, &own.health);
         own.health.lacks_only_leader =
             own.health.state == REPLICA_WAITING && lacks_only_leader(replica);
+        if (replica != NULL && replica->raft.cut.is_up && replica->raft.leader == NODE_NONE) {
+            own.health.failure = HEALTH_FAILURE_CUT_LOG;
+        }
         record_observation(update, &own);
     }
     if (replica == NULL || replica->raft.role != RAFT_LEADER ||

@@ -7,6 +7,7 @@
 #include "base/os/heap.h"
 #include "base/os/log.h"
 #include "node/context/context.h"
+#include "node/control/lifecycle/cut_log.h"
 #include "node/control/lifecycle/private.h"
 #include "node/control/map/events.h"
 #include "node/control/map/removal.h"
@@ -236,6 +237,7 @@ int lifecycle_start(struct control *control,
         }
     }
     control->ctx->has_real_map = err == Q_OK; /* Starting replicas check the cluster version. */
+    cut_log_start(control);
     for (size_t i = 0; i < groups_route_count(control->groups) && err == Q_OK; i++) {
         const group_id group = groups_route_at(control->groups, i)->group;
         const bool is_wanted = groups_wants_replica(control->ctx, group);
@@ -256,6 +258,7 @@ int lifecycle_start(struct control *control,
         err = retire_find_rows(control, error, error_size);
     }
     control->lifecycle->unseen_group = control->ctx->view.map->next_group;
+    control->lifecycle->started_ticket = wal_appended(control->ctx->wal);
     control->ctx->booted = err == Q_OK;
     if (control->ctx->booted) {
         leaderless_shards_follow_map(control->leaderless);

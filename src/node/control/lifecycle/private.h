@@ -24,9 +24,12 @@ struct lifecycle {
     size_t leaving_count;      /* Replicas that are to be retired. */
     struct retired *retired;   /* Owned array: groups whose replica here was retired. */
     size_t retired_count;
-    size_t unclean_count;  /* Retired groups whose rows are not yet durably deleted. */
-    uint64_t retire_at_ms; /* Next check of those groups. */
-    group_id unseen_group; /* No map that this node has followed had this group or a later one. */
+    size_t unclean_count;   /* Retired groups whose rows are not yet durably deleted. */
+    uint64_t retire_at_ms;  /* Next check of those groups. */
+    group_id unseen_group;  /* No map that this node has followed had this group or a later one. */
+    wal_lsn started_ticket; /* The end of what the replicas have logged at the start. */
+    group_id cut_below;     /* Groups below this may have lost records (cut_log.h); 0 = none has. */
+    uint64_t cut_poll_at_ms;
 };
 
 /* lifecycle.c */

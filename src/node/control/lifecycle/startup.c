@@ -10,6 +10,7 @@
 #include "base/mark.h"
 #include "base/min_max.h"
 #include "base/os/log.h"
+#include "core/raft/cut_log.h"
 #include "db/machine/memory/long_entry.h"
 #include "node/context/context.h"
 #include "node/control/lifecycle/lifecycle.h"
@@ -316,6 +317,9 @@ static int start(struct control *control,
         stream->state.committed = 0;
     }
     fill_replica(replica, stream);
+    if (group < control->lifecycle->cut_below) {
+        raft_recover_cut(&replica->raft);
+    }
     /* Save the STATE now, or a restart would discard the new entries as retired, or miss the
      * compacted ones. */
     if (stream->state.is_retired || stream->is_compacted) {

@@ -70,6 +70,7 @@ void node_leaderless_status(const struct leaderless_shards *shards,
     *out_status = (struct leaderless_status){
         .group = replica->group,
         .is_whole = leaderless_has_state(replica),
+        .needs_resync = replica->life.needs_resync,
         .filled = replica->life.filled,
         .last_entry = replica->last,
         .log_bytes = replica->bytes,

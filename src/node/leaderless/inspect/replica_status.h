@@ -18,7 +18,8 @@ struct leaderless_backlog {
 
 struct leaderless_status {
     group_id group;
-    bool is_whole; /* The replica has a complete state. */
+    bool is_whole;     /* The replica has a complete state. */
+    bool needs_resync; /* It may lack writes until it has fetched the state of all its peers. */
     /* In a reshard: the seal (a stop of writes to the old shards) up to which this replica had all
      * their writes (cluster_keyspace.filled). */
     uint64_t filled;

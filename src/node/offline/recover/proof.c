@@ -126,7 +126,7 @@ static size_t count_unsurveyed_copies(const struct evidence *evidence,
         const struct recover_survey *survey = trusted_survey(evidence, members->nodes[i]);
         const struct recover_leaderless *copy =
             survey != NULL ? recover_survey_leaderless(survey, group) : NULL;
-        count += copy == NULL || !copy->is_whole;
+        count += copy == NULL || !copy->is_whole || copy->is_behind;
     }
     return count;
 }

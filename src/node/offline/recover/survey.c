@@ -22,7 +22,7 @@
 #define SURVEY_FORMAT_REMOVED 4
 /* group u32, six u64, flags u8, members */
 #define ROW_SIZE_MAX (53 + RAFT_CONFIGURATION_SIZE_MAX)
-/* A leaderless replica: group u32, is_whole u8, filled u64, last index u64, last time u64 */
+/* A leaderless replica: group u32, flags u8, filled u64, last index u64, last time u64 */
 #define COPY_SIZE 29
 
 static struct cluster_map *copy_map(const struct cluster_map *map)
@@ -59,20 +59,20 @@ static struct recover_row survey_replica(const struct replica *replica, bool cou
     struct key_tally tally = {0};
     const int scan_error = counts_keys ? key_tally_scan(&replica->machine, &tally) : Q_OK;
     const bool fails_count = scan_error != Q_OK || key_tally_differs(&tally);
-    return (struct recover_row){.group = replica->group,
-                                .term = raft->hard.term,
-                                .last_term = last_term,
-                                .last_index = raft->log.last_index,
-                                .last_ms = time_of(replica, raft->log.last_index),
-                                .committed_index = committed,
-                                .committed_ms = time_of(replica, committed),
-                                .is_fenced = replica->quarantine.is_up || fails_count,
-                                .is_miscounted = !replica->quarantine.is_up && fails_count,
-                                .is_behind =
-                                    !raft_keeps_promise(raft, last_term, raft->log.last_index),
-                                .members = raft->configuration,
-                                .tally = tally,
-                                .scan_error = scan_error};
+    return (struct recover_row){
+        .group = replica->group,
+        .term = raft->hard.term,
+        .last_term = last_term,
+        .last_index = raft->log.last_index,
+        .last_ms = time_of(replica, raft->log.last_index),
+        .committed_index = committed,
+        .committed_ms = time_of(replica, committed),
+        .is_fenced = replica->quarantine.is_up || fails_count,
+        .is_miscounted = !replica->quarantine.is_up && fails_count,
+        .is_behind = raft->cut.is_up || !raft_keeps_promise(raft, last_term, raft->log.last_index),
+        .members = raft->configuration,
+        .tally = tally,
+        .scan_error = scan_error};
 }
 
 static struct recover_leaderless survey_leaderless_replica(const struct leaderless_status *status)
@@ -89,14 +89,15 @@ static struct recover_leaderless survey_leaderless_replica(const struct leaderle
     return copy;
 }
 
-static void survey_leaderless_replicas(const struct leaderless_shards *leaderless,
-                                       struct recover_survey *out)
+static void survey_leaderless_replicas(const struct node *node, struct recover_survey *out)
 {
+    const struct leaderless_shards *leaderless = node->leaderless;
     out->leaderless = heap_alloc((node_leaderless_count(leaderless) + 1) * sizeof *out->leaderless);
     for (size_t i = 0; i < node_leaderless_count(leaderless); i++) {
         struct leaderless_status status;
         node_leaderless_status(leaderless, i, &status);
-        const struct recover_leaderless copy = survey_leaderless_replica(&status);
+        struct recover_leaderless copy = survey_leaderless_replica(&status);
+        copy.is_behind = status.needs_resync && node_has_version(node->ctx, CLUSTER_VERSION_8);
         size_t at = out->leaderless_count++;
         for (; at > 0 && out->leaderless[at - 1].group > copy.group; at--) {
             out->leaderless[at] = out->leaderless[at - 1];
@@ -164,7 +165,7 @@ void recover_survey_node(struct node *node, bool counts_keys, struct recover_sur
         out_survey->rows[out_survey->row_count++] =
             survey_replica(groups_replica_at(node->groups, i), counts_keys);
     }
-    survey_leaderless_replicas(node->leaderless, out_survey);
+    survey_leaderless_replicas(node, out_survey);
     struct removal removal;
     out_survey->is_removed = removal_is_pending(node->ctx->files, &removal);
     /* The log of a removed node may lead to a map that has dropped its replicas. */
@@ -294,7 +295,7 @@ void recover_survey_write(const struct recover_survey *survey, struct buf *out)
     for (size_t i = 0; i < survey->leaderless_count; i++) {
         const struct recover_leaderless *copy = &survey->leaderless[i];
         buf_append_uint(out, copy->group, 4);
-        buf_append_uint(out, copy->is_whole, 1);
+        buf_append_uint(out, (uint8_t)(copy->is_whole | copy->is_behind << 1), 1);
         buf_append_uint(out, copy->filled, 8);
         buf_append_uint(out, copy->last_index, 8);
         buf_append_uint(out, copy->last_ms, 8);
@@ -327,12 +328,13 @@ static bool read_copies(struct reader *r, struct recover_survey *survey)
     for (uint32_t i = 0; i < count; i++) {
         struct recover_leaderless *copy = &survey->leaderless[survey->leaderless_count++];
         copy->group = read_u32(r);
-        const uint8_t is_whole = read_u8(r);
-        copy->is_whole = is_whole == 1;
+        const uint8_t flags = read_u8(r);
+        copy->is_whole = (flags & 1) != 0;
+        copy->is_behind = (flags & 2) != 0;
         copy->filled = read_u64(r);
         copy->last_index = read_u64(r);
         copy->last_ms = read_u64(r);
-        if (is_whole > 1 || (i > 0 && copy[-1].group >= copy->group)) {
+        if (flags > 3 || (i > 0 && copy[-1].group >= copy->group)) {
             return false;
         }
     }

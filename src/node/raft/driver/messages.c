@@ -131,7 +131,7 @@ static bool receive_in(struct replica *replica,
         !disk_admission_takes_append(replica, &message, entries)) {
         return true;
     }
-    if (!wanted || !replica->rollback_check.is_done ||
+    if (!wanted || !rollback_driver_admits(replica, &message) ||
         (replica_log_is_frozen(replica) && !is_welcome_while_installing(message.kind))) {
         Q_MARK_IF(REPLICA_INSTALLING_DEAF, wanted && replica->rollback_check.is_done);
         return true;

@@ -42,7 +42,7 @@ TEST(every_fault_of_disks_strikes_when_it_is_on_and_is_survived)
     static const enum fault_class CLASSES[] = {
         FAULT_DISK_SLOW, FAULT_DISK_ERROR, FAULT_DISK_FULL, FAULT_DISK_HUNG, FAULT_DISK_READ,
         FAULT_ROT,       FAULT_LOST,       FAULT_MISDIRECT, FAULT_FILES,     FAULT_ENGINE_ROT,
-        FAULT_WIPE,      FAULT_BACKUP,     FAULT_SWAP};
+        FAULT_WIPE,      FAULT_BACKUP,     FAULT_SWAP,      FAULT_LAST_BATCH};
     log_configure(LOG_OFF, false);
     for (size_t i = 0; i < sizeof CLASSES / sizeof CLASSES[0]; i++) {
         const uint64_t count = strikes(CLASSES[i], true);

@@ -345,6 +345,7 @@ TEST(damage_to_any_byte_of_a_synced_log_is_noticed_or_outside_what_is_promised)
                 const int job = history_match(&h, &found, h.confirmed - 1, h.confirmed);
                 REQUIRE(job >= 0);
                 cut += job != (int)h.confirmed;
+                REQUIRE(wal_is_cut(wal) == (job != (int)h.confirmed));
                 wal_close(wal);
             } else {
                 REQUIRE(result == Q_ECORRUPT);
@@ -355,6 +356,49 @@ TEST(damage_to_any_byte_of_a_synced_log_is_noticed_or_outside_what_is_promised)
     }
     EXPECT(refused > 4000 && cut > 0 && cut < 2 * SEGMENT);
     fault_files_deinit(&f);
+}
+
+static bool opens_cut(struct fault_files *f, bool forgets)
+{
+    struct wal *wal = NULL;
+    struct wal_model found;
+    REQUIRE(open_log(f, &found, &wal) == Q_OK);
+    const bool is_cut = wal_is_cut(wal);
+    REQUIRE(!forgets || (wal_forget_cut(wal) == Q_OK && !wal_is_cut(wal)));
+    wal_close(wal);
+    return is_cut;
+}
+
+TEST(a_log_stays_cut_through_a_crash_at_any_step_of_its_repair_until_that_is_forgotten)
+{
+    static struct wal_history h;
+    bool is_through = false;
+    for (uint64_t step = 1; !is_through; step++) {
+        for (int mode = 0; mode < FAULT_MODES; mode++) {
+            struct fault_files world;
+            struct fault_files f;
+            struct prng prng;
+            prng_init(&prng, 1);
+            struct fault_inode *torn = make_torn_log(&world, &h, &prng, false);
+            const struct fault_write *last = &torn->writes[torn->write_count - 1];
+            const uint64_t offset = last->offset;
+            uint8_t header[WAL_BATCH_HEADER_SIZE];
+            memcpy(header, buf_bytes(&last->bytes).data, sizeof header);
+            fault_crash(&world, FAULT_LOSE_ALL, &prng);
+            fault_put(&torn->cache, offset, bytes_of(header, sizeof header));
+            fault_put(&torn->disk, offset, bytes_of(header, sizeof header));
+            fault_clone(&f, &world);
+            f.crash_at = step;
+            struct wal *wal = NULL;
+            struct wal_model found;
+            is_through = open_log(&f, &found, &wal) == Q_OK;
+            wal_close(wal);
+            fault_crash(&f, (enum fault_crash_mode)mode, &prng);
+            EXPECT(opens_cut(&f, false) && opens_cut(&f, true) && !opens_cut(&f, false));
+            fault_files_deinit(&f);
+            fault_files_deinit(&world);
+        }
+    }
 }
 
 /* Writes a valid batch with one STATE of stream 1 into `out`. */

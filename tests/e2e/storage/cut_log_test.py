@@ -1,0 +1,117 @@
+#!/usr/bin/python3
+# takes: 30 s
+"""A node whose last batch of the log is damaged does not decide an election by itself."""
+import contextlib
+import time
+
+import e2e_path  # noqa: F401
+from harness import QUORATE, Resp, Serve, case, contains, equal, expect, main, run, wait_until
+
+LIMIT_S = 60
+PAID = b"paid-in-full-" * 8
+
+
+def tool(nodes, node, *words):
+    return run([QUORATE, *words, "--http", f"127.0.0.1:{nodes.http(node)}"])
+
+
+def damage(nodes, node):
+    """Spoils the batch with the value, and drops any later one."""
+    (path,) = nodes.data_directory(node).glob("wal/*.seg")
+    data = path.read_bytes()
+    path.write_bytes(data[:data.index(PAID)] + b"P")
+
+
+@contextlib.contextmanager
+def stopped_after_a_write():
+    """Three stopped nodes, of which 1 and 2 have the write."""
+    with Serve(3, ["--shards", 1]) as nodes:
+        nodes.start_all()
+        with Resp(nodes.resp(1), LIMIT_S) as client:
+            client.ok("SET", "order", "open")
+            wait_until(lambda: order_at(nodes, 3, "LEVEL", "local") == b"open", LIMIT_S,
+                       "node 3 has the old value")
+            nodes.processes[3].stop()
+            wait_until(lambda: client.command("SET", "order", PAID) == "OK", LIMIT_S, "the write")
+        for process in nodes.processes.values():
+            process.kill()
+        yield nodes
+
+
+def order_at(nodes, node, *options):
+    with Resp(nodes.resp(node), LIMIT_S) as client:
+        return client.command("GET", "order", *options)
+
+
+def wait_until_advised(nodes, node):
+    wait_until(lambda: "`quorate recover without 1`" in tool(nodes, node, "status")[1], LIMIT_S,
+               f"the status of node {node} names the command")
+    time.sleep(2)  # Several election timeouts.
+    expect(not nodes.is_ready(3), "no leader is elected")
+
+
+def wait_until_covered(nodes, node):
+    wait_until(lambda: not (nodes.data_directory(node) / "wal/cut").exists(), LIMIT_S, "covered")
+
+
+@case("a shard waits for the node that has the write, also after a second restart")
+def _():
+    with stopped_after_a_write() as nodes:
+        damage(nodes, 2)
+        nodes.start(2)
+        nodes.start(3)
+        wait_until_advised(nodes, 3)
+        nodes.processes[2].kill()
+        nodes.start(2)
+        wait_until_advised(nodes, 2)
+        nodes.start(1)
+        nodes.wait_ready()
+        equal(order_at(nodes, 3), PAID)
+        wait_until_covered(nodes, 2)
+        nodes.processes[1].kill()
+        wait_until(lambda: order_at(nodes, 3) == PAID, LIMIT_S, "node 2 votes as usual again")
+
+
+@case("recover without goes on when that node is gone, and refuses one that runs")
+def _():
+    with stopped_after_a_write() as nodes:
+        damage(nodes, 2)
+        nodes.start(2)
+        nodes.start(3)
+        wait_until_advised(nodes, 3)
+        for operand, text in (("2", "is running"), ("9", "no such node"), ("x", "its number")):
+            code, _, error = tool(nodes, 3, "recover", "without", operand)
+            expect(code != 0)
+            contains(error, text)
+        code, out, error = tool(nodes, 3, "recover", "without", 1)
+        equal(code, 0, error)
+        contains(out, "2 replicas with a cut log")
+        nodes.wait_ready([2, 3])
+        equal(order_at(nodes, 3), b"open")
+
+
+@case("when all logs are cut, the most complete one wins without an operator")
+def _():
+    with stopped_after_a_write() as nodes:
+        damage(nodes, 2)
+        for node in (1, 3):
+            (path,) = nodes.data_directory(node).glob("wal/*.seg")
+            with path.open("ab") as segment:
+                segment.write(b"the remains of a torn batch")
+        nodes.start_all()
+        equal(order_at(nodes, 3), PAID)
+        for node in nodes.all_nodes():
+            contains(nodes.processes[node].stderr(), "event=log_cut ")
+            wait_until_covered(nodes, node)
+
+
+@case("kill -9 cuts no log, so two of three nodes go on")
+def _():
+    with stopped_after_a_write() as nodes:
+        nodes.start(2)
+        nodes.start(3)
+        nodes.wait_ready([2, 3])
+        equal(order_at(nodes, 3), PAID)
+
+
+main()
