@@ -1,5 +1,5 @@
 #!/usr/bin/python3
-# takes: 30 s
+# takes: 40 s
 """A node whose last batch of the log is damaged does not decide an election by itself."""
 import contextlib
 import time
@@ -112,6 +112,40 @@ def _():
         nodes.start(3)
         nodes.wait_ready([2, 3])
         equal(order_at(nodes, 3), PAID)
+
+
+class Zones(Serve):
+    def command(self, node, **changes):
+        return super().command(node, zone="east" if node <= 2 else "west", **changes)
+
+
+@case("recover zone does not claim that a cut log has every acknowledged write")
+def _():
+    with Zones(4, ["--shards", 1]) as nodes:
+        nodes.start_all()
+        wait_until(lambda: tool(nodes, 1, "keyspace", "alter", "default", "--rf", 4,
+                                "--span-zones")[0] == 0, LIMIT_S, "the rule is set")
+        wait_until(lambda: [rule["in_force"] for rule in nodes.status(1)["span_zones"]] == [True],
+                   LIMIT_S, "the rule is in force")
+        nodes.processes[4].stop()
+        with Resp(nodes.resp(1), LIMIT_S) as client:
+            wait_until(lambda: client.command("SET", "order", PAID) == "OK", LIMIT_S, "the write")
+        for process in nodes.processes.values():
+            process.kill()
+        damage(nodes, 3)
+        nodes.start(3)
+        nodes.start(4)
+
+        def is_refused():
+            code, out, error = tool(nodes, 3, "recover", "zone", "east")
+            expect(code != 0, out)
+            return "writes may be lost" in out + error
+        wait_until(is_refused, LIMIT_S, "the command names the risk")
+        code, out, error = tool(nodes, 3, "recover", "zone", "east", "--allow-loss")
+        equal(code, 0, out + error)
+        expect("no acknowledged write is lost" not in out.lower(), out)
+        wait_until(lambda: order_at(nodes, 4) is None, LIMIT_S, "the survivors serve")
+        wait_until_covered(nodes, 3)
 
 
 main()
