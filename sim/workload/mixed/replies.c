@@ -346,9 +346,13 @@ void mixed_take_close(struct mixed_client *client)
     const bool is_dropped =
         client->connection.listener != NULL &&
         (talk->was_isolated || (talk->has_ended && is_blocking(&client->pending[0])));
-    mixed_require(client,
-                  is_served || is_dropped || talk->model.is_closed || talk->model.topics != 0,
-                  "replies", "the node closes the connection without a reason");
+    /* A subscription to notifications waits for its feed, and is dropped if that cannot start. */
+    const bool subscribes =
+        talk->model.topics != 0 ||
+        (talk->pending_count > 0 && client->pending[0].kind == MIXED_SUBSCRIBE &&
+         client->pending[0].argument == MIXED_TOPIC_KEY);
+    mixed_require(client, is_served || is_dropped || talk->model.is_closed || subscribes, "replies",
+                  "the node closes the connection without a reason");
     /* A node answers each command that it has started, unless the grace period for closing has run
      * out. Within that period, the unanswered commands have therefore not run. */
     const uint64_t waited_us = client->mixed->world->now_us - client->pending[0].sent_us;

@@ -262,6 +262,21 @@ TEST(a_restarted_node_learns_when_it_has_last_missed_a_publication)
     close_scene(scene);
 }
 
+TEST(a_node_that_returns_to_an_idle_sender_learns_of_a_dropped_publication)
+{
+    struct scene *scene = open_scene();
+    scene->tag = PUBLICATION_TAG;
+    world_crash(&scene->world, 3, SIZE_MAX);
+    (void)wait_for(scene, send_sized(scene, 8));
+    world_crash(&scene->world, 2, SIZE_MAX);
+    world_run_for(&scene->world, 3 * BROADCAST_KEEP_MS);
+    world_start(&scene->world, 3);
+    listen_at(scene, 3);
+    world_run_for(&scene->world, 1000);
+    EXPECT(scene->inboxes[3].notices == 1 && scene->inboxes[3].age_ms >= BROADCAST_KEEP_MS);
+    close_scene(scene);
+}
+
 TEST(a_dead_node_is_not_waited_for_and_its_next_process_gets_nothing_old)
 {
     struct scene *scene = open_scene();
