@@ -183,7 +183,7 @@ def expect_refused_on_resp(node, port, user):
     exempt = {"auth", "hello", "quit", "reset"}
     if user:
         exempt |= {"q.token", "q.after", "q.identity", "q.with", "client|trailing-options",
-                   "client|on-error", "client|max-idle"}
+                   "client|on-error", "client|max-idle", "client|order"}
     with Resp(port, WAIT_S) as client:
         expect(isinstance(client.command("AUTH", "default", "any"), Error), "default logs in")
         if user:

@@ -161,7 +161,7 @@ def users():
 # --- Every command ------------------------------------------------------------------------------
 
 OPEN_COMMANDS = {"auth", "hello", "quit", "reset"}
-FOR_EVERY_USER = {"q.token", "q.after", "q.with", "client|on-error",
+FOR_EVERY_USER = {"q.token", "q.after", "q.with", "client|on-error", "client|order",
                   "q.identity", "client|max-idle", "client|trailing-options"}
 # Flagged as reads or writes, but they tell of no key.
 WITHOUT_KEY_NAMES = {"dbsize", "exec", "wait", "waitaof", "cluster|countkeysinslot"}

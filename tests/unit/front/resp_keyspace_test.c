@@ -63,7 +63,7 @@ static void drop(struct bench *bench, keyspace_id id)
 TEST(select_decides_where_the_commands_behind_it_go)
 {
     struct bench *bench = keyspace_bench();
-    bench_send(bench, "get a\r\nselect 1\r\nget a\r\nselect 0\r\nget a\r\nselect 7\r\ndbsize\r\n");
+    bench_send(bench, "get a\r\nselect 1\r\nget a\r\nselect 0\r\nget a\r\nselect 7\r\nget a\r\n");
     REQUIRE(bench->node.submitted == 4);
     EXPECT(request_at(bench, 0)->keyspace == 1);
     EXPECT(request_at(bench, 1)->keyspace == 2);

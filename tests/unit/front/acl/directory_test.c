@@ -144,11 +144,12 @@ TEST(no_command_but_four_is_served_without_login_or_permission)
                                                               : "a:1");
             EXPECT(says(line, "Authentication required."));
             /* These settings need only a login. */
-            const char *reply =
-                strcmp(line, "client trailing-options") == 0 ? "$2\r\non"
-                : strcmp(line, "client on-error") == 0 || strcmp(line, "client max-idle") == 0
-                    ? "wrong number of arguments"
-                    : "no permissions to run";
+            const char *reply = strcmp(line, "client trailing-options") == 0 ? "$2\r\non"
+                                : strcmp(line, "client on-error") == 0 ||
+                                        strcmp(line, "client max-idle") == 0 ||
+                                        strcmp(line, "client order") == 0
+                                    ? "wrong number of arguments"
+                                    : "no permissions to run";
             EXPECT(says("AUTH app pw", "+OK") && (is_token || says(line, reply)));
             EXPECT(says("RESET", "+RESET"));
         }
@@ -192,6 +193,9 @@ TEST(no_way_leads_to_the_keys_of_others)
     }
     EXPECT(says("SORT a:1 GET b*", "-ERR GET option of SORT denied due to insufficient ACL"));
     bench_send(bench, "GET a:1 LEVEL local\r\nSCAN 0 MATCH a:x* LEVEL local\r\n");
+    REQUIRE(bench->node.submitted == 1); /* SCAN is in no lane, so it waits for the GET. */
+    fake_answer_text(&bench->node, 0, "x");
+    EXPECT(bench_got(bench, "$1\r\nx\r\n"));
     EXPECT(bench->node.submitted == 2);
     end();
 }

@@ -7,8 +7,10 @@
 #include "harness/node_world.h"
 #include "harness/test.h"
 
-#define CALLER_COMMANDS_MAX 24
-#define CALLER_WORDS_MAX    16
+#ifndef CALLER_COMMANDS_MAX
+#define CALLER_COMMANDS_MAX 8
+#endif
+#define CALLER_WORDS_MAX 16
 
 /* Zeroed but for the first two = new. */
 struct caller {

@@ -1,4 +1,6 @@
 /* A pipeline keeps its order across shards, and pays for that with few commits. */
+#define CALLER_COMMANDS_MAX 16
+
 #include "base/os/heap.h"
 #include "db/cross_shard/messages.h"
 #include "harness/root_world.h"
