@@ -20,8 +20,9 @@
 #define STEPS_MAX   8
 /* The step at which the version changes. */
 #define DAMAGE "damage"
-/* This script runs once and replicates its effects, so the overwrite may remove all damage. */
-#define ACROSS_SHARDS 1
+/* These scripts run once and replicate their effects, so the overwrite may remove all damage. */
+#define ACROSS_SHARDS    1
+#define ACROSS_DATABASES 2
 
 /* The tags {a} and {b} are in different shards. A final REQID is given a new id. It gets the
  * request logged: else a damaged leader would answer alone, and the damage would not spread. */
@@ -29,7 +30,7 @@ static const char *const SCRIPTS[][STEPS_MAX] = {
     {"WATCH {b}key", DAMAGE, "MULTI", "SET {b}other 1", "EXEC REQID"},
     [ACROSS_SHARDS] = {"WATCH {b}key {a}key", DAMAGE, "MULTI", "SET {b}other 1", "SET {a}other 1",
                        "EXEC"},
-    {"SELECT 1", "SET other 1", "SELECT 0", DAMAGE, "MOVE {b}key 1"},
+    [ACROSS_DATABASES] = {"SELECT 1", "SET other 1", "SELECT 0", DAMAGE, "MOVE {b}key 1"},
     {DAMAGE, "SET {b}key 2 NX REQID"},
 };
 #define SCRIPT_COUNT (sizeof SCRIPTS / sizeof SCRIPTS[0])
@@ -186,7 +187,7 @@ static void run_scenario(struct scenario *scenario)
         }
     }
     run_command(scenario, "SET " KEY " 3");
-    if (scenario->script != ACROSS_SHARDS) {
+    if (scenario->script != ACROSS_SHARDS && scenario->script != ACROSS_DATABASES) {
         await_condition(scenario, was_fenced, "the damage is not reported");
     }
     await_condition(scenario, states_agree, "the replica is not rebuilt");

@@ -106,7 +106,7 @@ def library():
         handle.poll(100)
         return lambda: finish(18)
 
-    send_all([("GET", "jobs"), ("GET", "job:0")])  # The handle connects.
+    send_all([("EXISTS", "jobs"), ("EXISTS", "job:0")])  # The handle connects.
     finish(2)
     jobs_wait_for_their_records(send)
     handle.close()
