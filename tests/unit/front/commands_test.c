@@ -68,13 +68,14 @@ TEST(every_row_is_served_in_one_way_and_says_so_in_its_flags)
 }
 
 /* Clients go by command_accepts_options, and the front refuses options wherever it starts a
- * task. */
+ * task, and for MOVE. */
 TEST(a_command_accepts_and_shows_options_only_if_it_is_no_task)
 {
     for (size_t id = 0; id < CMD_LIMIT; id++) {
         struct bytes name = bytes_of_text(command_rows[id].name);
         const struct call bare = {.command = &command_rows[id], .args = &name, .arg_count = 1};
-        const bool is_request = command_takes_options(bare.command) && call_start(&bare) == NULL;
+        const bool is_request =
+            command_takes_options(bare.command) && call_start(&bare) == NULL && id != CMD_MOVE;
         EXPECT(command_accepts_options(bare.command) == is_request);
         struct buf syntax = {0};
         command_print_syntax(bare.command, &syntax);

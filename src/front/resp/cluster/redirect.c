@@ -5,6 +5,7 @@
 #include "db/keys/same_point.h"
 #include "front/resp/cluster/cluster.h"
 #include "front/resp/cluster/topology.h"
+#include "front/resp/commands/select.h"
 
 static bool is_same_text(const char *a, const char *b)
 {
@@ -102,7 +103,9 @@ Q_NOINLINE bool call_redirects(struct call *call)
     const bool is_one_slot =
         command_each_key(call->command, call->args, call->arg_count, same_point_visit, &keys);
     const uint16_t slot = (uint16_t)keys.point;
-    if (keys.key_count == 0 || (slot >= CLUSTER_LENT_SLOT && cluster_lends_slot(call))) {
+    int64_t database = 0;
+    if (keys.key_count == 0 || call_names_database(call, &database) ||
+        (slot >= CLUSTER_LENT_SLOT && cluster_lends_slot(call))) {
         return false;
     }
     const struct front *front = call->resp->session->front;

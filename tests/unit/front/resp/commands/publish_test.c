@@ -354,12 +354,16 @@ TEST(a_queued_flush_reaches_only_the_selected_keyspace_and_all_of_it)
     bench_free(bench);
 }
 
-TEST(flushall_includes_a_keyspace_that_an_old_map_shows_as_never_written)
+TEST(flushall_is_one_request_and_no_part_of_a_transaction_beside_a_leaderless_keyspace)
 {
     struct bench *bench = open_bench();
-    fake_keyspace(&bench->node, 1, "db1")->is_provisional = true;
-    bench->node.answers_at_once = true;
-    EXPECT(says(bench->session, "flushall", "+OK"));
-    EXPECT(bench->node.submitted == 2 && bench->node.requests[1].copy.keyspace == 2);
+    struct cluster_keyspace *other = fake_keyspace(&bench->node, 1, "db1");
+    EXPECT(says(bench->session, "flushall", ""));
+    EXPECT(bench->node.submitted == 1 && bench->node.requests[0].request->flushes_all);
+    fake_answer_status(&bench->node, 0, "OK");
+    EXPECT(says(bench->session, "", "+OK"));
+    other->engine = CLUSTER_ENGINE_LEADERLESS;
+    EXPECT(mentions(bench->session, "multi\nflushall\nexec", "-EXECABORT "));
+    EXPECT(bench->node.submitted == 1);
     bench_free(bench);
 }

@@ -385,7 +385,7 @@ TEST(dbsize_counts_in_slices_what_there_was_when_it_began)
     ask_for(&world, 1, &sizes[1], OP_DBSIZE, 0);
     ask_for(&world, 1, &cut, OP_DBSIZE, 3);
     world_step(&world);
-    EXPECT(sizes[0].request.state == REQUEST_COUNTING);
+    EXPECT(!list_is_empty(&world.places[1].node->router->counting));
     EXPECT(node_next_deadline(world.places[1].node) <= world.now_ms);
     write_many(&world, 1, 100000, 10);
     EXPECT(sizes[0].count == 0 && sizes[1].count == 0); /* Writes go on meanwhile. */

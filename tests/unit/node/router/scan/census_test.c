@@ -123,16 +123,41 @@ TEST(a_key_that_its_new_database_has_shown_is_not_counted_in_its_old_one)
     world_close(&world);
 }
 
-/* Begins a census every few ms, so that some meet each step. Returns how many. */
-static size_t count_during_reshard(uint16_t shard_count, int64_t key_count)
+static void begin_reshard(uint16_t shard_count)
 {
-    static struct answer censuses[256];
-    static struct answer estimates[256];
     struct cluster_command command = {.kind = CLUSTER_COMMAND_RESHARD,
                                       .made_for = database(&world, 0)->changed,
                                       .keyspace = *database(&world, 0)};
     command.keyspace.shard_count = shard_count;
     REQUIRE(root_change(&world, 1, &command) == Q_OK);
+}
+
+/* Their new shard may have taken frozen keys, and changed them. */
+TEST(a_shard_has_no_mark_while_keys_are_in_transit)
+{
+    open_databases(&world, 3, 1);
+    (void)run_in(&world, 0, OP_SET, "a 1");
+    begin_reshard(2);
+    const struct slot_ownership *ownership = &shard_at(&world, 1)->machine.ownership;
+    for (int step = 0; step < 5000 && ownership->frozen == ownership->passed; step++) {
+        world_step(&world);
+    }
+    REQUIRE(ownership->frozen > ownership->passed);
+    for (node_id id = 1; id <= 3; id++) {
+        world.places[id].disk_holds = true;
+    }
+    struct answer mark = {0};
+    EXPECT(ask_shard(&mark, NULL) == REPLY_NIL);
+    answer_deinit(&mark);
+    world_close(&world);
+}
+
+/* Begins a census every few ms, so that some meet each step. Returns how many. */
+static size_t count_during_reshard(uint16_t shard_count, int64_t key_count)
+{
+    static struct answer censuses[256];
+    static struct answer estimates[256];
+    begin_reshard(shard_count);
     size_t count = 0;
     for (; count < 256 && database(&world, 0)->next_count > 0; count++) {
         ask_census((node_id)(1 + count % 3), &censuses[count], count % 2 == 0);
