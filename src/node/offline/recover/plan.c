@@ -94,6 +94,22 @@ static bool is_better(const struct recover_plan *plan,
     return order > 0;
 }
 
+/* Finds the last committed entry that the source has. A quarantined replica may know of later ones,
+ * which are discarded with it. */
+static void find_certain(const struct recover_plan *plan,
+                         const struct recover_row *source,
+                         struct recover_group *group)
+{
+    for (size_t i = 0; i < plan->survey_count; i++) {
+        const struct recover_row *row = recover_survey_row(&plan->surveys[i], group->group);
+        if (row != NULL && row->committed_index > group->certain_index &&
+            has_committed_of(source, row)) {
+            group->certain_index = row->committed_index;
+            group->certain_ms = row->committed_ms;
+        }
+    }
+}
+
 static void plan_group(const struct recover_plan *plan, struct recover_group *group)
 {
     const struct recover_row *best = NULL;
@@ -105,10 +121,6 @@ static void plan_group(const struct recover_plan *plan, struct recover_group *gr
             continue;
         }
         group->term = row->term > group->term ? row->term : group->term;
-        if (row->committed_index > group->certain_index) {
-            group->certain_index = row->committed_index;
-            group->certain_ms = row->committed_ms;
-        }
         const bool leads = can_lead(plan, row);
         if (best == NULL || (leads && !best_leads) ||
             (leads == best_leads && is_better(plan, row, best))) {
@@ -131,6 +143,8 @@ static void plan_group(const struct recover_plan *plan, struct recover_group *gr
     if (best_leads) {
         group->certain_index = best->last_index;
         group->certain_ms = best->last_ms;
+    } else if (best != NULL) {
+        find_certain(plan, best, group);
     }
     Q_MARK_IF(RECOVER_WHOLE, group->fate == RECOVER_WHOLE);
     Q_MARK_IF(RECOVER_FORCED, group->fate == RECOVER_FORCED);

@@ -124,6 +124,29 @@ TEST(either_half_of_a_joint_configuration_in_the_best_log_can_put_a_shard_at_ris
     }
 }
 
+TEST(what_only_a_quarantined_survivor_has_is_not_called_safe)
+{
+    prepare();
+    rows[0][SHARD].is_fenced = true;
+    rows[0][SHARD].committed_index = 8;
+    rows[1][SHARD].last_index = 5;
+    rows[1][SHARD].committed_index = 4;
+    struct recover_plan plan;
+    char error[400];
+    REQUIRE(recover_plan_make(surveys, 2, &plan, error, sizeof error) == Q_OK);
+    EXPECT(plan.groups[SHARD].source == 2 && plan.groups[SHARD].certain_index == 4);
+    recover_plan_deinit(&plan);
+}
+
+TEST(a_leaderless_replica_that_may_lack_confirmed_writes_counts_as_unsurveyed)
+{
+    prepare();
+    add_keyspace(CLUSTER_ENGINE_LEADERLESS, CLUSTER_LEVEL_QUORUM);
+    EXPECT(is_lossless(2));
+    copies[1].is_behind = true;
+    EXPECT(!is_lossless(2));
+}
+
 TEST(emptied_rolled_back_damaged_and_refilling_replicas_count_as_unsurveyed)
 {
     for (int fault = 0; fault < 5; fault++) {
