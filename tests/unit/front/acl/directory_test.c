@@ -195,7 +195,7 @@ TEST(no_way_leads_to_the_keys_of_others)
     bench_send(bench, "GET a:1 LEVEL local\r\nSCAN 0 MATCH a:x* LEVEL local\r\n");
     REQUIRE(bench->node.submitted == 1); /* SCAN is in no lane, so it waits for the GET. */
     fake_answer_text(&bench->node, 0, "x");
-    EXPECT(bench_got(bench, "$1\r\nx\r\n"));
+    session_resume(bench->session);
     EXPECT(bench->node.submitted == 2);
     end();
 }

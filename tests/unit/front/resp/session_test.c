@@ -50,6 +50,7 @@ TEST(replies_keep_the_order_of_commands_whatever_order_the_node_answers_in)
 TEST(a_read_waits_for_the_writes_before_it_and_a_write_for_the_reads)
 {
     struct bench *bench = bench_new(SESSION_RESP);
+    bench->session->pipeline.orders_by_shard = true; /* Reads and writes then take turns. */
     bench_send(bench, "set k 1\r\nset k 2\r\nget k\r\nget k\r\nset k 3\r\nping\r\n");
     EXPECT(bench->node.submitted == 2);
     EXPECT(session_is_full(bench->session));
@@ -66,6 +67,14 @@ TEST(a_read_waits_for_the_writes_before_it_and_a_write_for_the_reads)
     EXPECT(!session_is_full(bench->session));
     fake_answer_status(&bench->node, 4, "OK");
     EXPECT(bench_got(bench, "+OK\r\n+OK\r\n$1\r\n2\r\n$1\r\n2\r\n+OK\r\n+PONG\r\n"));
+    bench_free(bench);
+}
+
+TEST(in_one_lane_reads_and_writes_of_several_shards_are_in_flight_together)
+{
+    struct bench *bench = bench_new(SESSION_RESP);
+    bench_send(bench, "set a 1\r\nget b\r\nset c 2\r\n");
+    EXPECT(bench->node.keyspaces[0].shard_count > 1 && bench->node.submitted == 3);
     bench_free(bench);
 }
 

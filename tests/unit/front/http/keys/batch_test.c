@@ -69,6 +69,7 @@ TEST(operations_become_requests_and_their_replies_results)
 TEST(reads_wait_for_writes_and_writes_for_reads)
 {
     struct bench *bench = bench_new(SESSION_HTTP);
+    bench->session->pipeline.orders_by_shard = true; /* Reads and writes then take turns. */
     struct fake_node *node = &bench->node;
     post(bench, "/v1/default?level=linearizable", "Idempotency-Key: 1700000000000-x\r\n",
          "{\"operations\":[{\"op\":\"put\",\"key\":\"a\",\"value\":\"1\"},"
@@ -111,6 +112,7 @@ static uint64_t read_clock(void *context)
 TEST(a_batch_has_one_time_for_all_its_operations)
 {
     struct bench *bench = bench_new(SESSION_HTTP);
+    bench->session->pipeline.orders_by_shard = true; /* Reads and writes then take turns. */
     struct fake_node *node = &bench->node;
     uint64_t now_ms = 1000;
     bench->env =
@@ -141,6 +143,7 @@ TEST(a_batch_has_one_time_for_all_its_operations)
 TEST(a_batch_is_in_the_pipeline_of_its_connection_and_is_no_redis_client)
 {
     struct bench *bench = bench_new(SESSION_HTTP);
+    bench->session->pipeline.orders_by_shard = true; /* Reads and writes then take turns. */
     bench->front.pause = (struct client_pause){.until_ms = UINT64_MAX, .holds_all = true};
     post(bench, "/v1/default", "", WRITE_THEN_READ);
     REQUIRE(bench->node.submitted == 1);
@@ -152,6 +155,7 @@ TEST(a_batch_is_in_the_pipeline_of_its_connection_and_is_no_redis_client)
 TEST(the_rest_of_a_batch_is_refused_once_its_keyspace_is_dropped)
 {
     struct bench *bench = bench_new(SESSION_HTTP);
+    bench->session->pipeline.orders_by_shard = true; /* Reads and writes then take turns. */
     (void)fake_keyspace(&bench->node, 1, "carts");
     post(bench, "/v1/carts", "", WRITE_THEN_READ);
     bench->node.keyspace_count--;
