@@ -53,7 +53,7 @@ static bool must_succeed(const struct testbed *bed, const struct key_call *call,
     return began_ms > host->impaired_since_ms + FAULT_MARGIN_MS &&
            testbed_now(bed) < host->impaired_until_ms &&
            (bed->members & ~failed & host_bit(call->place)) != 0 &&
-           (bed->losses.holders[call->key] & ~failed) != 0;
+           (bed->losses.servers[call->key] & ~failed) != 0;
 }
 
 /* A read leaves its result in call->value. */
@@ -119,6 +119,7 @@ enum history_outcome dialect_client_send(struct testbed *bed,
     bed->order.ops[index].found_nothing = call.found_nothing;
     bed->order.ops[index].found_value = call.found_value;
     write_order_return(&bed->order, index, outcome, call.value);
+    kept_data_note_key(bed, key);
     if (outcome == HISTORY_OK && bed->manager != NULL) {
         losses_note_copies(bed, key, call.value);
     }

@@ -1,5 +1,6 @@
 #include "sim/dialect/convergence.h"
 
+#include "node/control/map/handover.h"
 #include "node/leaderless/inspect/replica_status.h"
 #include "sim/dialect/admin.h"
 #include "sim/dialect/hosts.h"
@@ -19,6 +20,10 @@ static const char *examine_host(const struct testbed *bed,
 {
     const struct testbed_host *host = &bed->hosts[place];
     const struct cluster_map *own = hosts_map(bed, place);
+    const struct node *node = testnet_node(&bed->testnet, place);
+    if (node != NULL && handover_is_pending(node->control)) {
+        return "writes are being handed over";
+    }
     if ((hosts_in_map(map) & host_bit(place)) == 0) {
         const bool is_kept_down =
             place == bed->round.absent && host->away_until_ms > testbed_now(bed);

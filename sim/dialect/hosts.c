@@ -5,6 +5,9 @@
 #include "compat/common/node/force_single_node.h"
 #include "front/force_single_node.h"
 #include "front/session/turn.h"
+#include "node/context/whole_file.h"
+#include "node/control/map/handover.h"
+#include "node/control/map/handover_file.h"
 #include "node/control/map/removal.h"
 #include "node/control/membership/split_brain.h"
 #include "sim/dialect/driver.h"
@@ -36,6 +39,7 @@ static const struct node_options SERVER_DEFAULTS = {
     .shard_count = 1,
     .checksum_every_ms = 60000,
     .dead_after_ms = DEAD_AFTER_MS,
+    .removed_wait_ms = 86400000,
     .moves_max = 4,
     .reshard_pace = 50,
     .prefer_after_ms = 5000,
@@ -54,27 +58,46 @@ static struct recover_disk open_storage(struct testbed *bed, node_id place)
     return (struct recover_disk){disk_files(storage->disk), storage->engine, WAL_SEGMENT_SIZE};
 }
 
-static void set_data_aside(struct testbed *bed, node_id place)
+/* The host's shards have gone on without its writes, which reads may miss for a while. */
+static void note_dropped(struct testbed *bed, node_id place)
 {
-    kept_data_read(bed, place);
-    /* A withdrawn addition excuses no lost write. */
+    /* A withdrawn addition excuses no missing write. */
     const uint32_t withdrawn = evictions_withdrawable(bed) & ~bed->round.removed;
     if ((bed->round.impaired & ~withdrawn & host_bit(place)) != 0) {
         losses_note_lost_disk(bed, place);
     }
 }
 
-static int copy_directory(struct testbed *bed, node_id place, struct files *files)
+/* The files of a handover, which stay when the directory is emptied. */
+struct carrying {
+    struct files *files;
+    struct buf saved; /* Each name with its terminator, and the contents, for read_sized. */
+};
+
+static void carry_file(void *context, const char *name)
 {
-    testbed_trace(bed, "host %u sets a copy of its data aside", place);
-    const uint32_t named = bed->round.removed | evictions_withdrawable(bed);
-    if ((bed->round.impaired & host_bit(place)) == 0 ||
-        ((named & host_bit(place)) == 0 && bed->round.evictors == 0)) {
-        violation_report(&bed->violation, "set_aside",
-                         "host %u sets data aside, but was not removed during a fault", place);
+    struct carrying *carrying = context;
+    struct buf contents = {0};
+    if (bytes_starts_with(bytes_of_text(name), HANDOVER_PREFIX) &&
+        whole_file_read(carrying->files, name, UINT32_MAX, &contents) == Q_OK) {
+        buf_append_sized(&carrying->saved, bytes_of(name, strlen(name) + 1));
+        buf_append_sized(&carrying->saved, buf_bytes(&contents));
     }
-    set_data_aside(bed, place);
-    return removal_take_next_map(files);
+    buf_deinit(&contents);
+}
+
+static void empty_directory(struct testbed *bed, node_id place)
+{
+    struct carrying carrying = {.files = open_storage(bed, place).files};
+    int err = carrying.files->list(carrying.files->context, "", carry_file, &carrying);
+    testnet_storage_deinit(&bed->hosts[place].storage);
+    struct reader r = reader_of(buf_bytes(&carrying.saved));
+    while (err == Q_OK && reader_left(&r) > 0 && bed->testnet.options.starts_over) {
+        const char *name = (const char *)read_sized(&r).data;
+        err = whole_file_replace(open_storage(bed, place).files, name, "new", read_sized(&r));
+    }
+    Q_CHECK(err == Q_OK);
+    buf_deinit(&carrying.saved);
 }
 
 static int start_node(struct testbed *bed, node_id place, char error[ERROR_SIZE])
@@ -82,9 +105,7 @@ static int start_node(struct testbed *bed, node_id place, char error[ERROR_SIZE]
     const struct recover_disk disk = open_storage(bed, place);
     hosts_configure(bed, place, &bed->testnet.options);
     bed->testnet.options.seed = prng_next(&bed->prng);
-    int err = removal_find_next_map(disk.files);
-    err = err == Q_OK ? copy_directory(bed, place, disk.files) : err == Q_ENOTFOUND ? Q_OK : err;
-    err = err == Q_OK ? force_single_node_finish(&disk, error, ERROR_SIZE) : err;
+    int err = force_single_node_finish(&disk, error, ERROR_SIZE);
     if (err == Q_OK) {
         err = testnet_start(&bed->testnet, place, disk.files, disk.engine, error, ERROR_SIZE);
     }
@@ -96,7 +117,6 @@ static int start_node(struct testbed *bed, node_id place, char error[ERROR_SIZE]
     (void)snprintf(address.name, sizeof address.name, "%s", bed->driver->http->name);
     (void)snprintf(address.host, sizeof address.host, "10.0.0.%u", place);
     node_advertise(node->control, &address, bed->driver->kind == SESSION_HTTP ? 1 : 0);
-    removal_enable_copies(node->control);
     testnet_watch_links(&bed->testnet, place);
     bed->hosts[place].front.node = node;
     return Q_OK;
@@ -121,13 +141,8 @@ static bool start_over(struct testbed *bed, node_id place)
     struct testbed_host *host = &bed->hosts[place];
     struct removal removal = {0};
     const bool is_stored = removal_is_pending(open_storage(bed, place).files, &removal);
-    const bool keeps_data = is_stored && removal.keeps_data;
-    testbed_trace(bed, "host %u has left the cluster, and %s its data", place,
-                  keeps_data ? "keeps" : "drops");
-    if (keeps_data) {
-        set_data_aside(bed, place);
-    }
-    testnet_storage_deinit(&host->storage);
+    testbed_trace(bed, "host %u has left the cluster", place);
+    empty_directory(bed, place);
     host->was_removed = true;
     host->is_installed = bed->testnet.options.starts_over;
     if (!host->is_installed) {
@@ -281,6 +296,7 @@ void hosts_crash(struct testbed *bed, node_id place, bool loses_power)
     if (testnet_node(&bed->testnet, place) == NULL) {
         return;
     }
+    kept_data_note_all(bed);
     testbed_trace(bed, "host %u %s", place, loses_power ? "loses power" : "exits");
     (loses_power ? disk_power_loss : disk_kill)(storage->disk);
     sim_engine_power_off(storage->engine);
@@ -367,6 +383,9 @@ uint64_t hosts_after_turn(void *context, node_id place)
     const struct node *node = host->front.node;
     const char *reason = NULL;
     front_turn(&host->front);
+    if (handover_is_pending(node->control)) {
+        note_dropped(bed, place);
+    }
     if (node_map(node->ctx) != NULL && !bed->has_forked_map) {
         check_membership(bed, place, node_map(node->ctx));
         losses_note_map(bed, place);

@@ -1,94 +1,91 @@
 #include "sim/dialect/kept_data.h"
 
 #include "base/err.h"
-#include "base/os/heap.h"
-#include "node/control/map/removal.h"
-#include "node/offline/offline_node.h"
-#include "sim/world/storage/engine.h"
+#include "db/machine/versions.h"
+#include "node/control/map/handover.h"
+#include "node/groups/groups.h"
+#include "node/leaderless/shards.h"
+#include "sim/dialect/hosts.h"
 
-#define ERROR_SIZE 512
-
-static int recover(const struct recover_disk *disk, char error[ERROR_SIZE])
+/* A replica that is being filled, or that has passed its data to others, may be deleted. */
+static struct kept_version read_version(const struct testbed *bed, node_id place, uint32_t key)
 {
-    struct recover_survey survey;
-    struct recover_plan plan;
-    int err = recover_survey_take(disk, &survey, error, ERROR_SIZE);
-    if (err != Q_OK) {
-        return err;
+    const struct node *node = testnet_node(&bed->testnet, place);
+    struct buf name = {0};
+    struct kept_version version = {0};
+    struct stored_version stored;
+    const struct cluster_shard *shard =
+        hosts_map(bed, place) != NULL ? losses_find_shard(bed, node->ctx, key, &name) : NULL;
+    struct leaderless_replica *replica =
+        shard != NULL ? groups_leaderless(node->groups, shard->group) : NULL;
+    if (replica != NULL && replica->life.phase == LIFE_ACTIVE && replica->life.sealed == 0 &&
+        stored_read(&replica->machine, buf_bytes(&name), &stored) == Q_OK) {
+        version.stamp = version_stamp(&stored.record.version);
+        stored_release(&replica->machine, &stored);
+        (void)losses_read_stored(bed, node, key, &version.value); /* Absent stays absent. */
     }
-    err = recover_plan_make(&survey, 1, &plan, error, ERROR_SIZE);
-    if (err == Q_OK) {
-        err = recover_apply(disk, &plan, error, ERROR_SIZE);
-        recover_plan_deinit(&plan);
-    }
-    recover_survey_deinit(&survey);
-    return err;
+    buf_deinit(&name);
+    return version;
 }
 
-/* An offline node does not apply its leaderless logs, so this starts an ordinary node in its
- * environment. */
-static int start_offline(struct offline_node *jar,
-                         const struct recover_disk *disk,
-                         char error[ERROR_SIZE])
+static void keep_newer(struct kept_version *kept, struct kept_version version)
 {
-    struct identity identity;
-    int err = identity_load(disk->files, &identity);
-    err = err == Q_OK ? offline_node_open(jar, disk, &identity, error, ERROR_SIZE) : err;
-    if (err != Q_OK) {
-        return err;
-    }
-    struct node_options *options = offline_node_options_new(&identity, disk->wal_segment_size);
-    options->is_in_jar = false;
-    offline_node_close(jar);
-    err = node_start(options, &jar->env, &jar->node, error, ERROR_SIZE);
-    heap_free(options);
-    return err;
+    *kept = dot_compare(version.stamp, kept->stamp) > 0 ? version : *kept;
 }
 
-static void read_key(struct testbed *bed, const struct node *node, uint32_t key)
+void kept_data_note_key(struct testbed *bed, uint32_t key)
 {
-    uint32_t value = ORDER_ABSENT;
-    if (losses_read_stored(bed, node, key, &value)) {
-        testbed_trace(bed, "set aside: k%u w%u", key, value);
-        write_order_note_kept(&bed->order, key, value);
-    }
-}
-
-void kept_data_read(struct testbed *bed, node_id place)
-{
-    const struct testnet_storage *storage = &bed->hosts[place].storage;
-    struct testnet_storage copy = {.disk = disk_copy(storage->disk)};
-    copy.engine = sim_engine_copy(storage->engine);
-    disk_boot(copy.disk);
-    sim_engine_power_on(copy.engine);
-    const struct recover_disk disk = {disk_files(copy.disk), copy.engine,
-                                      bed->testnet.options.wal_segment_size};
-    char error[ERROR_SIZE] = "";
-    struct offline_node jar;
-    int err = removal_find_next_map(disk.files);
-    err = err == Q_OK ? removal_mark_copy(disk.files) : err == Q_ENOTFOUND ? Q_OK : err;
-    err = err == Q_OK ? recover(&disk, error) : err;
-    err = err == Q_OK ? start_offline(&jar, &disk, error) : err;
-    if (err == Q_OK) {
-        for (uint32_t key = 0; key < ROUND_KEYS; key++) {
-            read_key(bed, jar.node, key);
+    for (node_id place = 1; place <= TESTBED_HOSTS; place++) {
+        const struct node *node = testnet_node(&bed->testnet, place);
+        struct kept_version *disk = &bed->kept.disks[place][key];
+        const char *reason = NULL;
+        if (node == NULL || node_health(node->ctx, &reason) != Q_OK) {
+            continue;
         }
-        offline_node_close(&jar);
-    } else {
-        violation_report(&bed->violation, "set_aside",
-                         "the data of host %u cannot be recovered: %s: %s", place, err_text(err),
-                         error);
+        /* A file for a handover has what the dropped replica had. */
+        if (!handover_is_pending(node->control) && !handover_has_set_aside(node->control)) {
+            *disk = (struct kept_version){0};
+        }
+        keep_newer(disk, read_version(bed, place, key));
+        keep_newer(&bed->kept.owed[key], *disk);
     }
-    testnet_storage_deinit(&copy);
 }
 
-void kept_data_check(struct testbed *bed, const uint32_t values[ROUND_KEYS])
+void kept_data_note_all(struct testbed *bed)
 {
     for (uint32_t key = 0; key < ROUND_KEYS; key++) {
-        if (bed->order.losses[key] != ORDER_LOSS_NONE &&
-            (bed->losses.holders[key] & bed->round.wiped) == 0) {
-            write_order_note_kept(&bed->order, key, values[key]);
-            write_order_check_kept(&bed->order, key);
+        kept_data_note_key(bed, key);
+    }
+}
+
+void kept_data_destroy(struct testbed *bed, node_id place)
+{
+    kept_data_note_all(bed);
+    for (uint32_t key = 0; key < ROUND_KEYS; key++) {
+        bed->kept.disks[place][key] = bed->kept.owed[key] = (struct kept_version){0};
+        for (node_id other = 1; other <= TESTBED_HOSTS; other++) {
+            keep_newer(&bed->kept.owed[key], bed->kept.disks[other][key]);
+        }
+    }
+}
+
+void kept_data_check(struct testbed *bed)
+{
+    for (uint32_t key = 0; key < ROUND_KEYS; key++) {
+        struct kept_version held = {0};
+        for (uint32_t left = bed->members; left != 0; left &= left - 1) {
+            keep_newer(&held, read_version(bed, (node_id)__builtin_ctz(left), key));
+        }
+        const struct kept_version *owed = &bed->kept.owed[key];
+        /* A tombstone may have been purged before the checker has read it. */
+        const bool is_purged =
+            held.stamp.hlc == 0 && (owed->value == ORDER_ABSENT ||
+                                    write_order_may_be_deleted(&bed->order, key, owed->value));
+        if (dot_compare(held.stamp, owed->stamp) < 0 && !is_purged) {
+            violation_report(&bed->violation, "kept",
+                             "key %u ends as w%u, although an intact disk had the later w%u "
+                             "(0 is a deletion) of node %u",
+                             key, held.value, owed->value, owed->stamp.origin);
         }
     }
 }

@@ -1,13 +1,38 @@
-/* Reads the data that removed nodes have set aside instead of deleting, and checks that it holds
- * the acknowledged writes that the cluster has lost. */
+/* Checks that a leaderless write survives as long as one disk has it.
+ *
+ * The checker reads the replicas' stored versions: after each request, when a node stops, and
+ * before a disk is destroyed. For each key it remembers the newest version, which the converged
+ * cluster then *owes*: it must hold that version or a later one. Only the destruction of a disk
+ * lowers that debt, to the newest version on the other disks. So no removal excuses a lost write or
+ * an undone deletion.
+ */
 #ifndef Q_SIM_DIALECT_KEPT_DATA_H
 #define Q_SIM_DIALECT_KEPT_DATA_H
 
-#include "sim/dialect/testbed.h"
+#include "core/leaderless/vector.h"
+#include "sim/check/models/write_order.h"
+#include "sim/world/limits.h"
 
-/* Recovers a copy of the stopped host's storage as `quorate recover` does, and records its keys. */
-void kept_data_read(struct testbed *bed, node_id place);
-/* Call it at the end of a round, with the values of the converged cluster. */
-void kept_data_check(struct testbed *bed, const uint32_t values[ROUND_KEYS]);
+struct testbed;
+
+struct kept_version {
+    struct dot stamp; /* Zeroed = there is none. */
+    uint32_t value;   /* ORDER_ABSENT for a deletion. */
+};
+
+/* Zeroed at the start of each round. */
+struct kept_data {
+    struct kept_version disks[SIM_NODES_MAX + 1][ROUND_KEYS]; /* By host, as last read. */
+    struct kept_version owed[ROUND_KEYS];
+};
+
+/* Reads the key on all hosts that run. */
+void kept_data_note_key(struct testbed *bed, uint32_t key);
+/* Reads all keys. Call it before a node stops, or is cut off. */
+void kept_data_note_all(struct testbed *bed);
+/* The host's disk is destroyed, or will never be seen again. */
+void kept_data_destroy(struct testbed *bed, node_id place);
+/* Call it at the end of a round, when the cluster has converged. */
+void kept_data_check(struct testbed *bed);
 
 #endif

@@ -153,6 +153,8 @@ void losses_note_map(struct testbed *bed, node_id place)
         if (shard != NULL) {
             view->replicas[key] = note_members(map, &shard->replicas, &bed->losses.holders[key]);
             view->targets[key] = note_members(map, &shard->target, &bed->losses.holders[key]);
+            const struct cluster_members members = cluster_shard_members(shard);
+            bed->losses.servers[key] |= hosts_of_members(map, &members);
             /* A reshard can end just after a new shard has lost the replicas that were filled. */
             if ((view->replicas[key] & ~bed->losses.forfeited) == 0) {
                 bed->order.losses[key] = ORDER_LOSS_ALL;

@@ -1,10 +1,10 @@
-/* Decides which leaderless writes the faults of a round were allowed to destroy.
+/* Decides which leaderless writes a read may miss during a round. kept_data.h decides which may
+ * still be missing at its end.
  *
  * A replica is *forfeited* when its disk is wiped, or when a client removes it while it cannot
- * answer. A key may be lost entirely only if its last replica is forfeited. The round's writes to a
- * key may be lost if one of its replicas was wiped, or was removed during a fault and set its data
- * aside; kept_data.h looks for them there. A removed node that deletes its data excuses no loss.
- * Under the replica manager, they may be lost only if all disks that had one of them were wiped.
+ * answer. A key may be missing entirely only if its last replica is forfeited. The round's writes
+ * to a key may be missing if one of its replicas was wiped, or was removed during a fault. Under
+ * the replica manager, they may be lost only if all disks that had one of them were wiped.
  */
 #ifndef Q_SIM_DIALECT_LOSSES_H
 #define Q_SIM_DIALECT_LOSSES_H
@@ -35,7 +35,8 @@ struct losses_view {
 struct losses {
     struct losses_view views[SIM_NODES_MAX + 1]; /* By host. */
     uint64_t forfeited;                          /* The set of forfeited nodes. */
-    uint32_t lost_hosts;                         /* Hosts whose data was wiped or set aside. */
+    uint32_t lost_hosts;                         /* Hosts whose data was wiped or dropped. */
+    uint32_t servers[ROUND_KEYS];                /* The holders that were no guests. */
     uint32_t holders[ROUND_KEYS];                /* Hosts that any map gave the key to. */
     /* By key and set of hosts: whether just these had a write that a client has learnt of. */
     bool copies[ROUND_KEYS][LOSSES_HOST_SETS];
@@ -58,7 +59,7 @@ void losses_note_copies(struct testbed *bed, uint32_t key, uint32_t value);
 /* Call it after each turn of a host that has a map. */
 void losses_note_map(struct testbed *bed, node_id place);
 void losses_forfeit(struct testbed *bed, node_id place);
-/* Records that the host's data was wiped or set aside. */
+/* Records that the host's data was wiped, or dropped by its shards. */
 void losses_note_lost_disk(struct testbed *bed, node_id place);
 /* Completes bed->order.losses at the end of the round. */
 void losses_conclude(struct testbed *bed);

@@ -26,6 +26,7 @@ struct outage {
 static void impair(struct testbed *bed, uint32_t hosts, uint64_t length_ms, bool is_away)
 {
     const uint64_t until_ms = testbed_now(bed) + length_ms;
+    kept_data_note_all(bed);
     bed->faults++;
     bed->round.impaired |= hosts;
     bed->round.faulty |= hosts;
@@ -76,6 +77,7 @@ static void crash(struct testbed *bed, const struct outage *outage)
     hosts_crash(bed, place, prng_chance(&bed->prng, 1, 2));
     if (outage->kind == OUTAGE_WIPE && may_wipe(bed, place)) {
         bed->round.wiped |= host_bit(place);
+        kept_data_destroy(bed, place);
         losses_forfeit(bed, place);
         losses_note_lost_disk(bed, place);
         testnet_storage_deinit(&bed->hosts[place].storage);
@@ -253,6 +255,11 @@ void outages_hold(struct testbed *bed, node_id place, uint32_t others, uint64_t 
 void outages_kill(struct testbed *bed, node_id place, uint64_t length_ms)
 {
     crash(bed, &(struct outage){OUTAGE_CRASH, place, 0, length_ms});
+}
+
+bool outages_may_recreate(const struct testbed *bed, node_id place)
+{
+    return may_wipe(bed, place);
 }
 
 void outages_begin_absence(struct testbed *bed, node_id place, bool is_down)

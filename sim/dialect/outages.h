@@ -12,6 +12,8 @@ void outages_aim(struct testbed *bed, node_id place);
 /* Holds the messages between that host and the `others`. */
 void outages_hold(struct testbed *bed, node_id place, uint32_t others, uint64_t length_ms);
 void outages_kill(struct testbed *bed, node_id place, uint64_t length_ms);
+/* Whether the manual allows the host to lose its disk now. */
+bool outages_may_recreate(const struct testbed *bed, node_id place);
 
 /* An outage without a set length: the host is down, or cut off from all others. */
 void outages_begin_absence(struct testbed *bed, node_id place, bool is_down);

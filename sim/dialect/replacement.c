@@ -184,7 +184,7 @@ static void operate(struct testbed *bed, void *argument)
     replace_members(bed, replacement);
     if (replacement->forks_map) {
         /* The writes that only this host has stay on its disk. */
-        kept_data_read(bed, replacement->absent);
+        kept_data_destroy(bed, replacement->absent);
         losses_note_lost_disk(bed, replacement->absent);
     } else {
         bring_back(bed, replacement, epoch);

@@ -7,6 +7,7 @@
 #include "sim/dialect/convergence.h"
 #include "sim/dialect/hosts.h"
 #include "sim/dialect/kept_data.h"
+#include "sim/dialect/lone_writes.h"
 #include "sim/dialect/outages.h"
 #include "sim/dialect/replacement.h"
 #include "sim/dialect/write_fault.h"
@@ -38,6 +39,7 @@ static void begin_round(struct testbed *bed, const uint32_t values[ROUND_KEYS])
 {
     bed->round = (struct testbed_round){0};
     bed->losses = (struct losses){0};
+    bed->kept = (struct kept_data){0};
     write_order_start(&bed->order, values);
     for (node_id place = 1; place <= TESTBED_HOSTS; place++) {
         if (hosts_map(bed, place) != NULL) {
@@ -68,7 +70,7 @@ static void end_round(struct testbed *bed,
     dialect_clients_read_all(bed, clients, values);
     losses_conclude(bed);
     write_order_check(&bed->order);
-    kept_data_check(bed, values);
+    kept_data_check(bed);
     if (bed->driver->check_view != NULL && !testbed_has_failed(bed)) {
         bed->driver->check_view(bed, values);
     }
@@ -105,6 +107,20 @@ static void run_clock_fault(struct testbed *bed,
     end_round(bed, clients, values);
 }
 
+static void run_lone_writes(struct testbed *bed,
+                            struct dialect_clients *clients,
+                            uint32_t values[ROUND_KEYS])
+{
+    if (testbed_has_failed(bed) || bed->driver->write_removal == NULL) {
+        return;
+    }
+    begin_round(bed, values);
+    dialect_clients_fill(bed, clients, values);
+    lone_writes_run(bed, clients);
+    bed->round.is_healed = true;
+    end_round(bed, clients, values);
+}
+
 static void run_rounds(struct testbed *bed, void *argument)
 {
     struct dialect_clients *clients = argument;
@@ -129,6 +145,7 @@ static void run_rounds(struct testbed *bed, void *argument)
             run_clock_fault(bed, clients, values);
         }
     }
+    run_lone_writes(bed, clients, values);
     run_replacement(bed, clients, values);
     if (bed->driver->stop != NULL) {
         bed->driver->stop(bed);

@@ -11,6 +11,7 @@
 #include "base/os/fiber.h"
 #include "front/session/session.h"
 #include "sim/check/models/write_order.h"
+#include "sim/dialect/kept_data.h"
 #include "sim/dialect/losses.h"
 #include "sim/world/testnet_storage.h"
 
@@ -93,6 +94,7 @@ struct testbed {
     struct testbed_round round;
     struct write_order order;
     struct losses losses;
+    struct kept_data kept;
     struct list tasks;
     struct testbed_task *running;
     struct list sockets;

@@ -109,7 +109,7 @@ void write_fault_run(struct testbed *bed, struct dialect_clients *clients)
         .bed = bed, .hooks = bed->testnet.hooks, .rival = &clients->each[1]};
     fault.key = (uint32_t)prng_below(&bed->prng, ROUND_KEYS);
     fault.isolates = prng_chance(&bed->prng, 1, 2);
-    const uint32_t holders = bed->losses.holders[fault.key];
+    const uint32_t holders = bed->losses.servers[fault.key];
     fault.forwarder = testbed_pick(bed, bed->members & ~holders);
     if (fault.forwarder == NODE_NONE || hosts_count(holders) < 2) {
         return;

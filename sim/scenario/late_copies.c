@@ -97,10 +97,9 @@ static void renew_delays(struct scenario *scenario, node_id id)
 {
     const struct node *node = testnet_node(&scenario->testnet, id);
     for (node_id from = 1; from <= scenario->count; from++) {
-        struct peer *peer =
-            scenario->places[id].ignores[from] ? links_peer(node->links, from) : NULL;
+        struct peer *peer = links_peer(node->links, from);
         if (peer != NULL) {
-            leaderless_ignore_peer_until(peer, scenario->testnet.now_ms + 10);
+            delayed_writes_hide_until(peer, scenario->places[id].ignores[from] ? UINT64_MAX : 0);
         }
     }
 }

@@ -11,6 +11,7 @@
 #include "node/control/health/reachability.h"
 #include "node/control/health/replica_health.h"
 #include "node/control/lifecycle/replica_drop.h"
+#include "node/control/map/handover.h"
 #include "node/control/map/map_exchange.h"
 #include "node/control/map/removal.h"
 #include "node/control/membership/advertise.h"
@@ -66,7 +67,7 @@ static bool note_incarnation(struct node *node, node_id from, const struct peer_
     if (header->from_incarnation > peer->incarnation) {
         const bool known_before = peer->incarnation != 0;
         peer->incarnation = header->from_incarnation;
-        leaderless_ignore_peer_until(peer, 0);
+        delayed_writes_hide_until(peer, 0);
         rollback_driver_on_peer_restart(node->groups, from, header->from_incarnation);
         witnessed_note_start(node->control);
         peer->asked_at_ms = 0;
@@ -89,7 +90,7 @@ static bool note_peer(struct node *node, node_id from, const struct peer_header 
     struct peer *peer = links_peer(node->links, from);
     if (header->from_incarnation == peer->incarnation && node->ctx->options.resume_delay_ms > 0 &&
         peer_was_away(node->control, peer)) {
-        leaderless_ignore_peer_until(peer, node->ctx->now_ms + node->ctx->options.resume_delay_ms);
+        delayed_writes_hide_until(peer, node->ctx->now_ms + node->ctx->options.resume_delay_ms);
     }
     if (!note_incarnation(node, from, header)) {
         return false;
@@ -202,8 +203,10 @@ static void receive_by_type(struct node *node,
     case PEER_RECOVERED:
     case PEER_PROBE:
     case PEER_PROBE_ANSWER:
-    case PEER_WHO: return;     /* Handled by receive_from_anybody. */
-    case PEER_VERSION: return; /* Handled by upgrade_admits. */
+    case PEER_WHO: return; /* Handled by receive_from_anybody. */
+    case PEER_HANDOVER:
+    case PEER_HANDOVER_ANSWER: return; /* Handled by receive_handover. */
+    case PEER_VERSION: return;         /* Handled by upgrade_admits. */
     case PEER_RAFT:
     case PEER_RAFT_BATCH: receive_raft(node->groups, from, header->type, r); return;
     case PEER_RESUME: rollback_driver_receive_question(node->groups, from, header, r); return;
@@ -287,7 +290,7 @@ static bool receive_from_anybody(struct node *node,
         joining_invited(node->control, cluster_id, r);
     } else if (header->type == PEER_JOIN_ANSWER && node->ctx->booted) {
         joining_refused_as_member(node->control, *r);
-        excluded_nodes_receive_notice(node->ctx, cluster_id, r);
+        excluded_nodes_receive_notice(node->control, cluster_id, r);
     } else if (header->type == PEER_JOIN_ANSWER) {
         joining_answered(node->control, r);
     } else if (header->type == PEER_CLAIM) {
@@ -311,6 +314,17 @@ static bool receive_from_anybody(struct node *node,
     return true;
 }
 
+/* A handover depends on neither side's id, cluster or epoch. Returns false for other messages. */
+static bool receive_handover(struct node *node, enum peer_message_type type, struct reader *r)
+{
+    if (type == PEER_HANDOVER) {
+        handover_receive_offer(node->control, r);
+    } else if (type == PEER_HANDOVER_ANSWER) {
+        handover_receive_answer(node->control, r);
+    }
+    return type == PEER_HANDOVER || type == PEER_HANDOVER_ANSWER;
+}
+
 void node_receive(struct node *node, node_id from, uint64_t cluster_id, struct bytes body)
 {
     if (node->ctx->failure != Q_OK) {
@@ -321,7 +335,8 @@ void node_receive(struct node *node, node_id from, uint64_t cluster_id, struct b
     struct reader r = reader_of(body);
     struct peer_header header;
     peer_header_read(&r, &header);
-    if (r.failed || (node->ctx->is_stopped_for_failover && !failover_admits(header.type))) {
+    if (r.failed || (node->ctx->is_stopped_for_failover && !failover_admits(header.type)) ||
+        receive_handover(node, header.type, &r) || node->ctx->is_leaving) {
         return;
     }
     if (node->ctx->booted && cluster_id != node_cluster_id(node->ctx)) {
@@ -364,7 +379,7 @@ void node_peer_changed(struct node *node, node_id id, bool connected)
     peer->channels.failed_checks = 0;
     peer->may_have_restarted = true;
     advertise_send(node->ctx, peer, false);
-    if (!node->ctx->booted) {
+    if (!node->ctx->booted || node->ctx->is_leaving) {
         return;
     }
     if (node->ctx->is_stopped_for_failover) {

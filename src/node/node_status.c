@@ -134,8 +134,9 @@ void node_status(const struct node *node, struct node_status *out_status)
     peer_statuses(node, out_status);
     node_clock_status(node, &out_status->clock);
     membership_text(node->control, out_status->waiting_for, sizeof out_status->waiting_for);
-    if (node->ctx->is_stopped_for_failover) {
-        (void)snprintf(out_status->waiting_for, sizeof out_status->waiting_for, NODE_STOPPED_TEXT);
+    if (node_stop_reason(node->ctx) != NULL) {
+        (void)snprintf(out_status->waiting_for, sizeof out_status->waiting_for, "%s",
+                       node_stop_reason(node->ctx));
     }
     const struct replica *replica = groups_replica(node->groups, first_group(node->ctx));
     if (replica == NULL) {

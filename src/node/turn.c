@@ -15,8 +15,10 @@
 #include "node/control/lifecycle/cut_log.h"
 #include "node/control/lifecycle/lifecycle.h"
 #include "node/control/lifecycle/replica_drop.h"
+#include "node/control/map/handover.h"
 #include "node/control/map/map_exchange.h"
 #include "node/control/map/map_group.h"
+#include "node/control/map/removal.h"
 #include "node/control/membership/advertise.h"
 #include "node/control/membership/boot/auto_join.h"
 #include "node/control/membership/epoch_fence.h"
@@ -99,6 +101,7 @@ static void start_groups(struct node *node)
 #define MEMBERSHIP_TASKS(X)                                                                        \
     X(control, boot_driver_tick, boot_driver_deadline)                                             \
     X(control, set_aside_tick, set_aside_deadline)                                                 \
+    X(control, handover_tick, handover_deadline)                                                   \
     X(control, joining_tick, joining_deadline)                                                     \
     X(control, auto_join_tick, auto_join_deadline)                                                 \
     X(control, join_handler_tick, join_handler_deadline)                                           \
@@ -126,6 +129,7 @@ static void start_groups(struct node *node)
     X(control, witnessed_tick, witnessed_deadline)                                                 \
     X(control, map_fork_tick, map_fork_deadline)                                                   \
     X(control, map_tick, map_deadline)                                                             \
+    X(control, awaited_tick, awaited_deadline)                                                     \
     X(links, upgrade_turn, upgrade_deadline)                                                       \
     X(control, old_map_finalize_tick, old_map_finalize_deadline)                                   \
     X(router, hit_counts_tick, hit_counts_deadline)                                                \
@@ -168,6 +172,13 @@ static void start_groups(struct node *node)
     X(groups, rollback_driver_tick, rollback_driver_deadline)                                      \
     X(control, advertise_tick, advertise_next_deadline)                                            \
     REQUEST_TASKS(X)
+
+/* All that a leaving node does (control/map/removal.h). */
+#define LEAVING_TASKS(X)                                                                           \
+    X(links, nonmembers_tick, nonmembers_deadline)                                                 \
+    X(router, requests_tick, requests_deadline)                                                    \
+    X(control, handover_tick, handover_deadline)                                                   \
+    X(control, removal_tick, removal_deadline)
 
 #define RUN(part, work, deadline)           work(node->part);
 #define NOTE_DEADLINE(part, work, deadline) at_ms = min_u64(at_ms, deadline(node->part));
@@ -273,6 +284,10 @@ static void run_turn(struct node *node)
 {
     node->ctx->now_ms = node->ctx->env->monotonic_ms(node->ctx->env->context);
     requests_begin_turn(node->router);
+    if (node->ctx->is_leaving) {
+        LEAVING_TASKS(RUN)
+        return;
+    }
     if (node->ctx->is_stopped_for_failover) {
         STOPPED_TASKS(RUN)
         return;
@@ -325,11 +340,15 @@ uint64_t node_next_deadline(const struct node *node)
     if (node->ctx->failure != Q_OK) {
         return UINT64_MAX; /* A failed node has no work. */
     }
-    const bool is_stopped = node->ctx->is_stopped_for_failover;
+    const bool is_stopped = node_stop_reason(node->ctx) != NULL;
     if ((schedule_has_work(node->groups) && !is_stopped) || requests_have_work(node->router)) {
         return node->ctx->now_ms;
     }
     uint64_t at_ms = UINT64_MAX;
+    if (node->ctx->is_leaving) {
+        LEAVING_TASKS(NOTE_DEADLINE)
+        return at_ms;
+    }
     if (is_stopped) {
         STOPPED_TASKS(NOTE_DEADLINE)
         return at_ms;

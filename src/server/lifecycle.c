@@ -13,6 +13,7 @@
 #include "base/os/clock.h"
 #include "base/os/log.h"
 #include "core/cluster/processes.h"
+#include "node/control/map/handover.h"
 #include "node/control/membership/sentinel_master.h"
 #include "node/leaderless/inspect/replica_status.h"
 #include "node/router/forward/forward_check.h"
@@ -205,7 +206,7 @@ static void on_housekeeping(uv_timer_t *timer)
     }
     server_check_directory(server);
     server->has_set_aside =
-        server->has_set_aside &&
+        (server->has_set_aside || handover_has_set_aside(server->node->control)) &&
         removed_data_report(server->config.data_directory, server->node->control);
     storage_watch_reclaim(server);
     recent_misses_sample(&server->recent_misses,

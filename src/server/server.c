@@ -185,9 +185,6 @@ static void run_turn(void *context)
         loop_stop(server->loop);
         return;
     }
-    if (health == Q_EAGAIN && removal_find_next_map(server->files) != Q_ENOTFOUND) {
-        server->hooks.start_again(server->hooks.context);
-    }
     if (health != Q_OK && server->stage == SERVER_SERVING &&
         restarts_for_failover(server, health)) {
         log_event(LOG_WARN, "failover_restart", "reason=\"%s\"",
@@ -298,7 +295,7 @@ static void fill_front(struct server *server)
     }
     front->data_directory = server->config.data_directory;
     const struct node_options *options = &server->config.node;
-    front->partition_size = server->config.partition_size;
+    front->partition_size = server->config.node.partition_size;
     front->awaits_invite = node_awaits_invite(server->node->ctx);
     for (size_t i = 0; i < options->address_count; i++) {
         if (strcmp(options->addresses[i], options->self) == 0) {
@@ -457,7 +454,6 @@ int server_start_node(struct server *server, char *error, size_t error_size)
                              (struct apply_timer){clock_monotonic_us, &server->metrics.applies});
         memory_host_started(server);
         storage_watch_start(server);
-        removal_enable_copies(server->node->control);
         server->has_set_aside =
             removed_data_report(server->config.data_directory, server->node->control);
     }
@@ -505,8 +501,7 @@ static int open_everything(struct server *server, char *error, size_t error_size
     const struct worker_owner log_owner = {server, execute_log_job, log_job_done};
     server->log_thread = worker_new(server->loop, "log", &log_owner);
     server->send_thread = server->config.has_send_thread ? send_thread_new(server->loop) : NULL;
-    result = removed_data_copy(server->config.data_directory, error, error_size);
-    result = result == Q_OK ? server_start_node(server, error, error_size) : result;
+    result = server_start_node(server, error, error_size);
     if (result != Q_OK) {
         /* serve.c heals the damage if it finds the mark. */
         (void)mark_damage(server, result, error);

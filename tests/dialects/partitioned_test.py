@@ -426,22 +426,19 @@ def dead_node():
         equal({key: value_of(here.get(2, key)) for key in keys}, keys)
 
 
-@case("a dead node that was alone in its partition can be removed: the others keep their keys")
+@case("a dead node that was alone in its partition can be removed: its keys stay")
 def lone_dead_node():
     with Nodes(2) as here:
         here.form(1, 2, 3)
-        payload, owner = "", {}
-        for key in (f"key{number}" for number in range(40)):
-            made = here.put(1, key, key, payload).body
-            payload, owner[key] = made["causal_payload"], made["partition_id"]
+        payload, keys = "", [f"key{number}" for number in range(40)]
+        for key in keys:
+            payload = here.put(1, key, key, payload).body["causal_payload"]
+        time.sleep(1)  # No answer shows when the guest has the last write.
         here.processes[3].kill()
         equal(here.update(1, "remove", 3),
               Answer(200, {"msg": "success", "number_of_partitions": 1}))
-        lost = here.partitions(1)
-        kept = [key for key in owner if owner[key] == 0]
-        equal(here.check([1, 2], kept), lost)
-        for key in owner:
-            equal(here.get(2, key, payload).status, 200 if key in kept else 404, key)
+        here.check([1, 2], keys)
+        equal([value_of(here.get(2, key, payload)) for key in keys], keys)
         equal(here.put(2, "new", "value", payload).status, 201)
 
 

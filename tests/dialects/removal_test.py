@@ -1,20 +1,16 @@
 #!/usr/bin/python3
 # takes: 80 s
 # time limit: 600 s
-"""Removals of nodes with leaderless data: the last replica, data set aside, and restarts."""
+"""Removals of nodes with leaderless data: the last replica, handovers, and restarts."""
 import concurrent.futures
 import json
-import os
-import pathlib
 import re
-import shutil
 import time
 import urllib.request
 
 from view_cluster import SETTLE_S, Client, Partitioned, Sharded, host_of
 
-from harness import (QUORATE, ROOT, Process, Serve, case, contains, equal, expect, free_base_port,
-                     http_get, main, new_directory, run, wait_until)
+from harness import QUORATE, Serve, case, contains, equal, expect, http_get, main, run, wait_until
 
 # Longer than both profiles wait for a silent node, and than MEMBER_PROBE_VALID_MS.
 SILENCE_S = 4.5
@@ -46,20 +42,10 @@ def wait_until_idle(cluster, node):
                SETTLE_S, f"node {node} is idle")
 
 
-def copy_back(aside, keyspace, address):
-    """Runs the manual's commands, on free ports."""
-    page = (ROOT / "docs/guide/recovery.md").read_text()
-    script = re.search(r"## Data set aside.*?```bash\n(.*?)```", page, re.S).group(1)
-    base = free_base_port(1)
-    script = re.sub(r":758(\d)", lambda port: f":{base + int(port.group(1))}", script)
-    directory = new_directory()
-    (directory / "quorate").symlink_to(pathlib.Path(QUORATE).resolve())
-    shell = Process(["bash", "-ec", f"trap 'kill $! || :; wait' EXIT\n{script}echo copied >&2"],
-                    directory, "copy", cwd=directory,
-                    env={"PATH": f"{directory}:{os.environ['PATH']}", "ASIDE": str(aside),
-                         "KEYSPACE": keyspace, "CLUSTER": address})
-    wait_until(lambda: not shell.is_running(), 3 * SETTLE_S, "the commands end")
-    contains(shell.stderr(), "copied")
+def wait_until_handed_over(cluster, node):
+    wait_until(lambda: "event=writes_handed_over" in cluster.processes[node].stderr(), SETTLE_S,
+               f"node {node} hands its writes over")
+    equal(set_aside(cluster, node), [])
 
 
 def stop_during_removal(cluster):
@@ -90,7 +76,8 @@ def restarts_during_removal():
         equal(set_aside(cluster, 5), [])
 
 
-@case("partitioned: a second removal gives up a node that died during the first", long_only=True)
+@case("partitioned: a repeated removal of a node that died during the first loses no key",
+      long_only=True)
 def second_removal():
     with Partitioned(range(1, 6), 2) as cluster:
         _, keys = filled(cluster)
@@ -100,32 +87,69 @@ def second_removal():
         equal(status, 503)
         contains(answer["error"], cluster.address(5))
         equal(cluster.remove(2, 5), (200, {"msg": "success", "number_of_partitions": 2}))
-        Client(cluster).read_back(1, [key for key in keys if keys[key] != 2])
+        Client(cluster).read_back(1, keys)
 
 
-@case("partitioned: a node removed while dead sets its keys aside, and the manual gets them back")
+@case("partitioned: a partition of one node has K copies, which no answer shows")
+def short_partition():
+    with Partitioned((1, 2), 2) as cluster:
+        client, keys = filled(cluster)
+        cluster.start(3)
+        wait_until(lambda: cluster.add(1, 3)[0] == 200, SETTLE_S, "node 3 is added")
+        groups = client.read_back(1, keys)
+        equal(cluster.groups(1), {0: [1, 2], 1: [3]})
+        equal(cluster.key_count(1), cluster.key_count(2))
+        equal(cluster.key_count(1) + cluster.key_count(3), len(keys))
+        cluster.kill(3)
+        for node in (1, 2):
+            equal(cluster.key(node, "GET", next(key for key in keys if groups[key] == 1), None)[0],
+                  503)
+        equal(cluster.remove(1, 3), (200, {"msg": "success", "number_of_partitions": 1}))
+        client.read_back(2, keys)
+
+
+@case("partitioned: a node removed while dead returns its keys, and undoes no later write")
 def keys_come_back():
     with Partitioned(range(1, 4), 1) as cluster:
         _, keys = filled(cluster)
-        rewritten, missing, *_ = (key for key in keys if keys[key] == 2)
+        rewritten, deleted, *_ = (key for key in keys if keys[key] == 2)
         cluster.kill(3)
         equal(cluster.remove(1, 3)[0], 200)
+        client = Client(cluster)
+        for key in (rewritten, deleted):
+            client.ask(1, "PUT", key, value="newer")
+        client.ask(1, "DELETE", deleted)
+        cluster.start(3)
+        wait_until_handed_over(cluster, 3)
+        wait_until_idle(cluster, 3)
+        client.read_back(2, set(keys) - {rewritten, deleted})
+        equal(client.ask(2, "GET", rewritten)[1]["value"], "newer")
+        equal(client.ask(2, "GET", deleted)[0], 404)
+
+
+@case("partitioned: writes that come too late are reported, and the manual's steps merge them")
+def late_writes():
+    with Partitioned(range(1, 4), 1) as cluster:
+        _, keys = filled(cluster)
+        cluster.kill(1, 2, 3)
+        for node in (1, 2):
+            cluster.start(node, flags=("--removed-wait-ms", "0"))
+        wait_until(lambda: cluster.remove(1, 3)[0] == 200, SETTLE_S, "node 3 is removed")
         cluster.start(3)
         wait_until_idle(cluster, 3)
         (aside,) = set_aside(cluster, 3)
         for node in (1, 3):
             wait_until(lambda n=node: str(aside) in tool(cluster, n, "status"), SETTLE_S,
-                       f"status at node {node} names the directory")
+                       f"status at node {node} names the file")
             contains(tool(cluster, node, "doctor"), str(aside))
-
-        equal(cluster.add(1, 3)[0], 200)
         client = Client(cluster)
-        equal(client.ask(3, "GET", missing)[0], 404, "the data does not rejoin")
-        client.ask(1, "PUT", rewritten, value="newer")
-        copy_back(aside, cluster.profile, native_address(cluster, 1))
-        client.read_back(2, set(keys) - {rewritten})
-        equal(client.ask(2, "GET", rewritten)[1]["value"], "newer")
-        shutil.rmtree(aside)
+        equal(client.ask(1, "GET", next(key for key in keys if keys[key] == 2))[0], 404)
+
+        aside.rename(cluster.directory / "data2" / f"{aside.name}.merge")
+        cluster.kill(2)
+        cluster.start(2)
+        wait_until_handed_over(cluster, 2)
+        client.read_back(1, keys)
         wait_until(lambda: cluster.native(3, "/status")["set_aside"] == [], SETTLE_S,
                    "the report ends")
 
@@ -191,7 +215,7 @@ def empty_node_is_no_replica():
         client.read_back(3, keys)
 
 
-@case("sharded: a silent replica is evicted only if it is in the way, and then keeps its writes",
+@case("sharded: a silent replica is evicted only if it is in the way, and returns its writes",
       long_only=True)
 def eviction():
     with Sharded(range(1, 7), 2) as cluster:
@@ -211,10 +235,7 @@ def eviction():
         equal(cluster.groups(1), {1: [1, 2, 3, 4, 5]})
         cluster.start(6)
         cluster.wait_until_stable(range(1, 7))
-        equal(Client(cluster).ask(6, "GET", key)[0], 404)
-        (aside,) = set_aside(cluster, 6)
-        wait_until(lambda: str(aside) in tool(cluster, 1, "doctor"), SETTLE_S, "doctor reports it")
-        copy_back(aside, cluster.profile, native_address(cluster, 1))
+        wait_until_handed_over(cluster, 6)
         Client(cluster).read_back(1, keys)
 
 
@@ -229,7 +250,7 @@ def send(port, method, path, body):
     wait_until(attempt, SETTLE_S, f"{method} {path} succeeds")
 
 
-@case("native: a node that returns during its removal keeps dropped replicas, and moves others")
+@case("native: a node that returns during its removal hands over what it had to drop")
 def native_return():
     with Serve(4, options=["--resume-alone", "--dead-after-ms", "2000"]) as cluster:
         cluster.start_all()
@@ -248,7 +269,7 @@ def native_return():
         cluster.start(other)
         send(port, "POST", f"cluster/nodes/{leaver}/remove", {})
         wait_until(lambda: any("lost_origin" in p.stderr() for p in cluster.processes.values()),
-                   SETTLE_S, "the shard gives up the node's writes")
+                   SETTLE_S, "the shard goes on without the node")
         # This change follows the one that drops the replica.
         send(port, "POST", "cluster/keyspaces", {"name": "later", "shards": 1})
 
@@ -258,10 +279,7 @@ def native_return():
         for key in range(40):
             wait_until(lambda k=key: http_get(port, f"/v1/single/{k}")[2] == b"%d" % k, SETTLE_S,
                        f"key {key} was handed over")
-        equal(http_get(port, "/v1/carts/unique")[0], 404)
-        kept = sorted(cluster.data_directory(leaver).glob("removed-*"))
-        expect(kept, "nothing is set aside")
-        copy_back(kept[0], "carts", f"127.0.0.1:{port}")
+        equal(sorted(cluster.data_directory(leaver).glob("removed*")), [])
         equal(http_get(port, "/v1/carts/unique?level=all")[2], b"2")
 
 
@@ -322,7 +340,7 @@ def expect_referral(cluster, seat):
                SETTLE_S, "node 3 names a later member")
     for node in (4, 5):
         cluster.start(node)
-    wait_until(lambda: set_aside(cluster, 3), SETTLE_S, "node 3 sets its data aside")
+    wait_until_handed_over(cluster, 3)
     expect("map_rebuilt" not in cluster.processes[3].stderr(), "node 3 has rebuilt the map")
     for node in (1, 2):
         wait_until_idle(cluster, node)

@@ -182,7 +182,6 @@ static void check_append(struct write_order *order, size_t index)
 void write_order_start(struct write_order *order, const uint32_t values[ROUND_KEYS])
 {
     memset(order->sessions, 0, sizeof order->sessions);
-    order->kept = (struct order_set){0};
     order->count = ROUND_KEYS;
     for (uint32_t key = 0; key < ROUND_KEYS; key++) {
         order->losses[key] = ORDER_LOSS_NONE;
@@ -242,11 +241,6 @@ void write_order_read_list(struct write_order *order, const uint32_t *elements, 
     }
 }
 
-void write_order_forget(struct write_order *order, uint32_t session)
-{
-    order->sessions[session] = (struct order_set){0};
-}
-
 void write_order_check(struct write_order *order)
 {
     for (size_t i = ROUND_KEYS; i < order->count; i++) {
@@ -276,33 +270,16 @@ void write_order_check(struct write_order *order)
     }
 }
 
-void write_order_note_kept(struct write_order *order, uint32_t key, uint32_t value)
+bool write_order_may_be_deleted(const struct write_order *order, uint32_t key, uint32_t value)
 {
-    for (size_t i = 0; i < order->count; i++) {
+    const size_t write = find_write(order, value);
+    for (size_t i = ROUND_KEYS; i < order->count; i++) {
         const struct order_op *op = &order->ops[i];
-        if (op->key == key && op->verb != ORDER_GET && op->value == value) {
-            set_add(&order->kept, i);
+        if (op->key == key && op->verb == ORDER_DELETE &&
+            (op->outcome == HISTORY_UNKNOWN ||
+             (op->outcome == HISTORY_OK && op->begun_before_end > write))) {
+            return true;
         }
     }
-}
-
-void write_order_check_kept(const struct write_order *order, uint32_t key)
-{
-    for (size_t i = 0; i < order->count; i++) {
-        const struct order_op *write = &order->ops[i];
-        if (write->key != key || write->verb == ORDER_GET || write->outcome != HISTORY_OK) {
-            continue;
-        }
-        bool is_kept = set_has(&order->kept, i);
-        for (size_t k = ROUND_KEYS; k < order->count && !is_kept; k++) {
-            is_kept = set_has(&order->kept, k) && order->ops[k].key == key &&
-                      order->ops[k].outcome != HISTORY_FAILED && !set_has(&write->past, k);
-        }
-        if (!is_kept) {
-            violation_report(order->violation, "set_aside",
-                             "w%u of key %u, written at %" PRIu64
-                             " ms, is neither in the cluster nor set aside",
-                             write->value, key, write->began_ms);
-        }
-    }
+    return false;
 }

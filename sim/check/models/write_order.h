@@ -69,7 +69,6 @@ struct write_order {
     size_t count;
     struct order_op ops[ORDER_OPS_MAX]; /* The first ROUND_KEYS are the starting values. */
     struct order_set sessions[ORDER_SESSIONS_MAX];
-    struct order_set kept; /* The writes that write_order_note_kept has found. */
     /* The longest list read so far from the one key that is appended to. It spans rounds. */
     size_t list_size;
     uint32_t list[ORDER_LIST_MAX];
@@ -86,15 +85,9 @@ void write_order_return(struct write_order *order,
                         uint32_t value);
 /* Checks the elements that a read of the list returned against all earlier reads. */
 void write_order_read_list(struct write_order *order, const uint32_t *elements, size_t count);
-/* The session's client has dropped its causal metadata. */
-void write_order_forget(struct write_order *order, uint32_t session);
 /* Reports the first violation of the round. The list must have been read after the last append. */
 void write_order_check(struct write_order *order);
-/* Records that the key has this value in the converged cluster, or in data that a node has set
- * aside. */
-void write_order_note_kept(struct write_order *order, uint32_t key, uint32_t value);
-/* Checks that each acknowledged write of the key was kept (write_order_note_kept), or that a write
- * which may have replaced it was kept. */
-void write_order_check_kept(const struct write_order *order, uint32_t key);
+/* Whether a deletion of the key may have taken effect after the write of `value`. */
+bool write_order_may_be_deleted(const struct write_order *order, uint32_t key, uint32_t value);
 
 #endif

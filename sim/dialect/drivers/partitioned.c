@@ -21,6 +21,7 @@ static void configure(const struct testbed *bed, node_id place, struct node_opti
     options->request_timeout_ms = 1000;
     options->gives_up_lost = false;
     options->starts_over = true;
+    options->partition_size = (uint8_t)bed->layout;
     if (bed->hosts[place].is_founder) {
         partitioned_describe(&options->own, bed->founder_count, (uint8_t)bed->layout);
     }
@@ -114,18 +115,37 @@ static bool serves(struct testbed *bed, node_id place)
     return map != NULL && (hosts_without_shard(map) & host_bit(place)) == 0;
 }
 
+/* Every partition has K copies if there are K nodes. */
+static void check_copies(struct testbed *bed, uint32_t nodes)
+{
+    const struct cluster_map *map = hosts_map(bed, testbed_pick(bed, bed->members));
+    for (size_t i = 0; i < map->shard_count; i++) {
+        const struct cluster_shard *shard = &map->shards[i];
+        if (cluster_shard_is_leaderless(map, shard) && shard->replicas.count < bed->layout &&
+            shard->replicas.count < nodes) {
+            violation_report(&bed->violation, "copies", "shard %u has %u copies with K=%u",
+                             shard->group, shard->replicas.count, bed->layout);
+        }
+    }
+}
+
 static void check_view(struct testbed *bed, const uint32_t values[ROUND_KEYS])
 {
     bool is_counted[UINT8_MAX + 1] = {false};
     uint32_t partitions = 0;
     uint32_t nodes = 0;
     int64_t keys = 0;
+    int64_t listed = 0;
     for (node_id place = 1; place <= TESTBED_HOSTS; place++) {
         const int64_t id = partition_of(bed, place);
         nodes += id >= 0;
         if (id >= 0 && !is_counted[(uint8_t)id]) {
             is_counted[(uint8_t)id] = true;
             partitions++;
+            char path[80];
+            (void)snprintf(path, sizeof path, "/kvs/get_partition_members?partition_id=%" PRId64,
+                           id);
+            listed += http_trip_get_number(bed, place, path, "partition_members");
             keys += http_trip_get_number(bed, place, "/kvs/get_number_of_keys", "count");
         }
     }
@@ -133,6 +153,11 @@ static void check_view(struct testbed *bed, const uint32_t values[ROUND_KEYS])
         violation_report(&bed->violation, "view",
                          "the partitions count %" PRId64 " of %" PRId64 " keys", keys,
                          driver_count_keys(values));
+    }
+    check_copies(bed, nodes);
+    if (listed != nodes) {
+        violation_report(&bed->violation, "view", "the partitions list %" PRId64 " of %u nodes",
+                         listed, nodes);
     }
     if (partitions != (nodes + bed->layout - 1) / bed->layout) {
         violation_report(&bed->violation, "view", "%u nodes with K=%u are in %u partitions", nodes,

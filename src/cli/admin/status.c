@@ -147,7 +147,7 @@ bool status_describe_set_aside(const json_t *status, size_t place, char out[STAT
                    "%s was removed with data that the cluster may lack, and has set it aside in "
                    "%s%s: to get the keys back or free the space, see docs/guide/recovery.md%s",
                    cluster_text(entry, "address"), cluster_text(entry, "newest"),
-                   cluster_number(entry, "directories") > 1 ? " and older directories" : "",
+                   cluster_number(entry, "directories") > 1 ? " and older ones" : "",
                    json_array_size(json_object_get(status, "zones")) > 0
                        ? ". If quorate recover zone left the node out and found no write at risk, "
                          "you can delete that data"

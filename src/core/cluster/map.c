@@ -260,6 +260,26 @@ bool cluster_members_same(const struct cluster_members *a, const struct cluster_
     return true;
 }
 
+struct cluster_members cluster_shard_members(const struct cluster_shard *shard)
+{
+    struct cluster_members members = {0};
+    for (size_t i = 0; i < shard->target.count; i++) {
+        if (!cluster_members_have(&shard->guests, shard->target.nodes[i])) {
+            members.nodes[members.count++] = shard->target.nodes[i];
+        }
+    }
+    return members.count > 0 ? members : shard->target;
+}
+
+bool cluster_shard_has_guest(const struct cluster_shard *shard, node_id id)
+{
+    if (!cluster_members_have(&shard->guests, id)) {
+        return false;
+    }
+    const struct cluster_members members = cluster_shard_members(shard);
+    return !cluster_members_have(&members, id);
+}
+
 bool cluster_shard_is_moving(const struct cluster_shard *shard)
 {
     return shard->abandoned.count > 0 || !cluster_members_same(&shard->replicas, &shard->target);

@@ -27,6 +27,7 @@
 #define Q_CORE_CLUSTER_MAP_H
 
 #include "core/cluster/choices.h"
+#include "core/cluster/departures.h"
 #include "core/cluster/eviction_policy.h"
 #include "core/cluster/genesis.h"
 #include "core/cluster/import_record.h"
@@ -156,6 +157,9 @@ struct cluster_shard {
      * it is created, starts with this membership, because the membership is part of the replicated
      * state. */
     struct cluster_members first;
+    /* Replicas or targets that only keep extra copies, and serve no client. They make up for the
+     * nodes that a partition of the dialect `partitioned` lacks. Since cluster version 8. */
+    struct cluster_members guests;
     struct cluster_split split; /* Ranges: the first key; empty for index 0. */
     bool spans_zones;           /* The rule of zones.h is in force for this group. */
     /* During a reshard, a Raft shard migrates its keys in the order of their hash slots. Slots
@@ -170,19 +174,6 @@ struct cluster_shard {
      * the shard's moves and outdates its health reports. Deltas consider both versions. */
     node_id master;
     uint64_t master_changed;
-};
-
-enum cluster_gone_kind {
-    CLUSTER_GONE_NODE = 1,
-    CLUSTER_GONE_KEYSPACE, /* With all its shards. */
-    CLUSTER_GONE_SHARD
-};
-
-struct cluster_gone {
-    enum cluster_gone_kind kind;
-    uint32_t id;
-    uint64_t changed; /* Map version that removed the item. */
-    uint64_t nonce;   /* A removed node's nonce, which may not join again. 0 for other kinds. */
 };
 
 /* Invariants: cluster_map_is_valid. Arrays ascend by id, `gone` by version, `users` by name. */
@@ -201,6 +192,8 @@ struct cluster_map {
     size_t gone_count;
     size_t user_count;
     uint64_t users_changed; /* Map version of the last change to any user; 0 = never. */
+    size_t awaited_count;
+    struct cluster_awaited awaited[CLUSTER_NODES_MAX]; /* Oldest first. */
     struct cluster_keyspace keyspaces[CLUSTER_KEYSPACES_MAX];
     struct cluster_gone gone[CLUSTER_GONE_MAX];
     struct cluster_node nodes[CLUSTER_NODES_MAX];
@@ -271,6 +264,9 @@ bool cluster_members_have(const struct cluster_members *members, node_id node);
 bool cluster_members_same(const struct cluster_members *a, const struct cluster_members *b);
 /* Whether the node is among the shard's replicas, target or abandoned nodes. */
 bool cluster_shard_names(const struct cluster_shard *shard, node_id id);
+/* The shard's target without its guests. If only guests are left, they count as its members. */
+struct cluster_members cluster_shard_members(const struct cluster_shard *shard);
+bool cluster_shard_has_guest(const struct cluster_shard *shard, node_id id);
 /* Whether the shard's target differs from its replicas as a set, or it has abandoned nodes. */
 bool cluster_shard_is_moving(const struct cluster_shard *shard);
 bool cluster_shard_is_leaderless(const struct cluster_map *map, const struct cluster_shard *shard);

@@ -14,6 +14,8 @@
 #define DELTA_FORMAT_USERS 4
 /* Flag in the format number, since cluster version 2: the cluster version follows. */
 #define HAS_CLUSTER_VERSION 0x100
+/* Flag in the format number, since cluster version 8: the delta ends with all awaited nodes. */
+#define HAS_AWAITED 0x200
 /* Flag in a node's listener count: the node's `first_cell` follows. */
 #define HAS_FIRST_CELL 0x80
 /* Flags in a node's state byte. */
@@ -22,9 +24,10 @@
 #define BY_CLIENT      0x20U /* Since cluster version 6. */
 /* Flags of a shard. */
 #define SHARD_IS_GIVING   1U
-#define SHARD_IS_PINNED   2U /* Since cluster version 3: the pinned node's id follows. */
-#define SHARD_HAS_MASTER  4U /* Since cluster version 6: the master and its version follow. */
-#define SHARD_SPANS_ZONES 8U /* Since cluster version 7. */
+#define SHARD_IS_PINNED   2U  /* Since cluster version 3: the pinned node's id follows. */
+#define SHARD_HAS_MASTER  4U  /* Since cluster version 6: the master and its version follow. */
+#define SHARD_SPANS_ZONES 8U  /* Since cluster version 7. */
+#define SHARD_HAS_GUESTS  16U /* Since cluster version 8: the guests follow. */
 
 /* The header of a delta. */
 struct head {
@@ -37,6 +40,7 @@ struct head {
     group_id next_group;
     uint16_t cluster_version;
     bool has_users;
+    bool has_awaited;
 };
 
 /* --- Writing ---------------------------------------------------------------------------------- */
@@ -212,7 +216,8 @@ static void write_shard(struct writer *w, const struct cluster_shard *shard)
     const bool has_master = shard->master_changed != 0;
     write_u8(w, (uint8_t)((shard->is_giving ? SHARD_IS_GIVING : 0) |
                           (is_pinned ? SHARD_IS_PINNED : 0) | (has_master ? SHARD_HAS_MASTER : 0) |
-                          (shard->spans_zones ? SHARD_SPANS_ZONES : 0)));
+                          (shard->spans_zones ? SHARD_SPANS_ZONES : 0) |
+                          (shard->guests.count > 0 ? SHARD_HAS_GUESTS : 0)));
     write_u16(w, shard->passed);
     if (is_pinned) {
         write_u32(w, shard->pinned_leader);
@@ -220,6 +225,9 @@ static void write_shard(struct writer *w, const struct cluster_shard *shard)
     if (has_master) {
         write_u32(w, shard->master);
         write_u64(w, shard->master_changed);
+    }
+    if (shard->guests.count > 0) {
+        map_write_members(w, &shard->guests);
     }
 }
 
@@ -245,11 +253,22 @@ static void write_users(struct writer *w, const struct cluster_map *map)
     }
 }
 
+static void write_awaited(struct writer *w, const struct cluster_map *map)
+{
+    write_u8(w, (uint8_t)map->awaited_count);
+    for (size_t i = 0; i < map->awaited_count; i++) {
+        write_u64(w, map->awaited[i].nonce);
+        write_u64(w, map->awaited[i].address_hash);
+        write_u64(w, map->awaited[i].changed);
+        write_u64(w, map->awaited[i].since_ms);
+    }
+}
+
 static void write_head(struct writer *w, const struct cluster_map *map, uint64_t since)
 {
     const uint16_t format = delta_has_users(map, since) ? DELTA_FORMAT_USERS : DELTA_FORMAT;
     if (map->cluster_version > CLUSTER_VERSION_1) {
-        write_u16(w, format | HAS_CLUSTER_VERSION);
+        write_u16(w, format | HAS_CLUSTER_VERSION | (map->awaited_count > 0 ? HAS_AWAITED : 0));
         write_u16(w, map->cluster_version);
     } else {
         write_u16(w, format);
@@ -322,6 +341,9 @@ void cluster_map_delta(const struct cluster_map *map, uint64_t since, struct wri
     end_list(w, begin, count);
     if (delta_has_users(map, from)) {
         write_users(w, map);
+    }
+    if (map->awaited_count > 0) {
+        write_awaited(w, map);
     }
 }
 
@@ -529,8 +551,11 @@ static void read_shard(struct reader *r, struct cluster_shard *out_shard)
         out_shard->master_changed = read_u64(r);
         r->failed = r->failed || out_shard->master_changed == 0;
     }
-    r->failed = r->failed ||
-                flags > (SHARD_IS_GIVING | SHARD_IS_PINNED | SHARD_HAS_MASTER | SHARD_SPANS_ZONES);
+    if ((flags & SHARD_HAS_GUESTS) != 0) {
+        map_read_members(r, &out_shard->guests);
+        r->failed = r->failed || out_shard->guests.count == 0;
+    }
+    r->failed = r->failed || flags >= 2 * SHARD_HAS_GUESTS;
 }
 
 static void read_gone(struct reader *r, struct cluster_gone *out_gone)
@@ -544,10 +569,15 @@ static void read_gone(struct reader *r, struct cluster_gone *out_gone)
 static void read_head(struct reader *r, struct head *out_head)
 {
     const uint16_t flagged = read_u16(r);
-    const uint16_t format = flagged & (uint16_t)~HAS_CLUSTER_VERSION;
+    const uint16_t format = flagged & (uint16_t) ~(HAS_CLUSTER_VERSION | HAS_AWAITED);
     out_head->cluster_version = flagged != format ? read_u16(r) : CLUSTER_VERSION_1;
     if (flagged != format && (out_head->cluster_version <= CLUSTER_VERSION_1 ||
                               out_head->cluster_version > CLUSTER_VERSION_MAX)) {
+        r->failed = true;
+    }
+    out_head->has_awaited = (flagged & HAS_AWAITED) != 0;
+    if (out_head->has_awaited &&
+        ((flagged & HAS_CLUSTER_VERSION) == 0 || out_head->cluster_version < CLUSTER_VERSION_8)) {
         r->failed = true;
     }
     out_head->has_users = format == DELTA_FORMAT_USERS;
@@ -643,6 +673,21 @@ static bool replace_users(struct cluster_map *map, struct reader *r)
     return !r->failed;
 }
 
+static bool replace_awaited(struct cluster_map *map, struct reader *r)
+{
+    const int count = map_read_choice(r, CLUSTER_NODES_MAX);
+    for (int i = 0; i < count && !r->failed; i++) {
+        struct cluster_awaited awaited = {.nonce = read_u64(r)};
+        awaited.address_hash = read_u64(r);
+        awaited.changed = read_u64(r);
+        awaited.since_ms = read_u64(r);
+        r->failed = r->failed || awaited.nonce == 0 || awaited.changed > map->version ||
+                    cluster_map_awaited(map, awaited.nonce) != NULL;
+        map->awaited[map->awaited_count++] = awaited;
+    }
+    return !r->failed;
+}
+
 static bool merge_items(struct cluster_map *map, const struct head *head, struct reader *r)
 {
     const uint64_t known = head->since == 0 ? 0 : map->version;
@@ -654,6 +699,7 @@ static bool merge_items(struct cluster_map *map, const struct head *head, struct
         map->user_count = 0;
         map->users_changed = 0;
     }
+    map->awaited_count = 0;
     map->cluster_id = head->cluster_id;
     map->version = head->version;
     map->forgotten = head->forgotten;
@@ -666,7 +712,8 @@ static bool merge_items(struct cluster_map *map, const struct head *head, struct
      * ones. */
     map_edit_forget(map, head->forgotten);
     return merge_gone(map, known, r) && merge_nodes(map, r) && merge_keyspaces(map, r) &&
-           merge_shards(map, r) && (!head->has_users || replace_users(map, r)) && reader_is_done(r);
+           merge_shards(map, r) && (!head->has_users || replace_users(map, r)) &&
+           (!head->has_awaited || replace_awaited(map, r)) && reader_is_done(r);
 }
 
 /* Whether an id counter has decreased, which is invalid because ids are never reused. Only a map

@@ -7,7 +7,7 @@
 #include <stddef.h>
 #include <stdint.h>
 
-/* docs/reference/limits.md explains the limits. A node takes about 1.5 KiB, a shard 230 bytes. */
+/* docs/reference/limits.md explains the limits. A node takes about 1.5 KiB, a shard 260 bytes. */
 #define CLUSTER_KEYSPACES_MAX 64
 /* Per node: RESP and HTTP, each with an internal and an external address. */
 #define CLUSTER_LISTENERS_MAX 4
@@ -20,7 +20,7 @@
 /* Highest keyspace number for SELECT. */
 #define CLUSTER_NUMBER_MAX 9999
 /* Encoded size of the largest whole map. A delta of one change is about 100 bytes to 2 KiB. */
-#define CLUSTER_MAP_ENCODED_MAX ((size_t)2330 * 1024)
+#define CLUSTER_MAP_ENCODED_MAX ((size_t)2460 * 1024)
 
 typedef uint32_t keyspace_id;
 #define KEYSPACE_NONE ((keyspace_id)0)

@@ -25,8 +25,9 @@ struct holder {
     node_id node;
     origin_id origin; /* The id under which this replica writes. */
     bool is_now;
-    bool is_next; /* In the set that is to replace the current one. */
-    bool is_live; /* This node has heard from it recently. */
+    bool is_next;  /* In the set that is to replace the current one. */
+    bool is_guest; /* It keeps a copy, and coordinates no request. */
+    bool is_live;  /* This node has heard from it recently. */
 };
 
 struct holders {

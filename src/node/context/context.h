@@ -21,6 +21,7 @@
 #define NODE_STOPPED_TEXT                                                                          \
     "this node is stopped by quorate recover zone, until that command finishes or is run with "    \
     "--cancel"
+#define NODE_LEAVING_TEXT "this node was removed, and stops when it has handed over its writes"
 
 /* For metrics, since the start of the process. */
 struct node_counters {
@@ -61,8 +62,9 @@ struct node_context {
     bool has_seen_removal; /* This process has had a map in which its node is being removed. */
     bool log_awaits_flush; /* Applying pauses until a flush lets in-memory logs be truncated. */
     bool is_stopped_for_failover; /* It takes no part (control/disaster/failover.h). */
-    bool restarts_for_failover;   /* `failure` only asks the owner to start the node again. */
-    int failure;                  /* Q_OK, or why the node must stop. */
+    bool is_leaving; /* It was removed, and only hands over its writes (control/map/removal.h). */
+    bool restarts_for_failover; /* `failure` only asks the owner to start the node again. */
+    int failure;                /* Q_OK, or why the node must stop. */
     char failure_text[1024];
     uint64_t now_ms;
     uint64_t started_at_ms;
@@ -82,6 +84,14 @@ struct node_context {
 
     struct memory_ledger no_ledger; /* Zeroed. */
 };
+
+/* Returns why the node takes no part in its cluster for now, or NULL if it does. */
+static inline const char *node_stop_reason(const struct node_context *ctx)
+{
+    return ctx->is_leaving                ? NODE_LEAVING_TEXT
+           : ctx->is_stopped_for_failover ? NODE_STOPPED_TEXT
+                                          : NULL;
+}
 
 struct node_context *node_context_new(const struct node_options *options, const struct env *env);
 void node_context_free(struct node_context *ctx);

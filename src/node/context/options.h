@@ -126,7 +126,7 @@ struct node_options {
      * requested (node/control/health/local_status.h). */
     uint32_t watch_ms;
     /* When a peer returns from RESUME_SILENCE_MS of silence without having restarted, its writes to
-     * leaderless shards are ignored for this long. For clients that expect a replica to lag for a
+     * leaderless shards stay hidden for this long. For clients that expect a replica to lag for a
      * while after a partition. Needs watch_ms < RESUME_SILENCE_MS. */
     uint32_t resume_delay_ms;
     /* The limit on hints for other nodes (leaderless/hints/hints.h); 0 = no hinted handoff. */
@@ -151,6 +151,11 @@ struct node_options {
     /* If all replicas of a leaderless shard are on dead nodes that are being removed, the shard
      * restarts empty on other nodes; otherwise it waits for one of them. The same on all nodes. */
     bool gives_up_lost;
+    /* How long the cluster awaits the writes of a node that was removed while it was away
+     * (control/map/handover.h); 0 = not at all. */
+    uint32_t removed_wait_ms;
+    /* K of the dialect `partitioned`: the copies that guests make up for; 0 = there are none. */
+    uint8_t partition_size;
     /* After its removal the node is emptied and restarted (control/map/removal.h). */
     bool starts_over;
     /* A node that refuses connections is replaced at once, whatever replace_after_ms says. */

@@ -33,7 +33,7 @@ node_id groups_guess_leader(const struct groups *groups, group_id group, uint64_
         const node_id id = shard->replicas.nodes[(salt + i) % count];
         const struct peer *peer = links_peer(groups->links, id);
         const int chance = peer != NULL ? 1 + peer->connected + peer_answers(groups->ctx, peer) : 0;
-        if (chance > best_chance) {
+        if (chance > best_chance && !cluster_shard_has_guest(shard, id)) {
             best = id;
             best_chance = chance;
         }

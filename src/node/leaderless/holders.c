@@ -16,6 +16,7 @@ static void add_holder(const struct cluster_shard *shard, node_id id, struct hol
         .origin = id, /* A node id identifies one data directory and is never reused. */
         .is_now = cluster_members_have(&shard->replicas, id),
         .is_next = is_changing && cluster_members_have(&shard->target, id),
+        .is_guest = cluster_shard_has_guest(shard, id),
     };
 }
 
@@ -58,7 +59,7 @@ struct holders leaderless_holders(const struct leaderless_shards *shards, group_
 
 bool leaderless_shards_may_run(const struct leaderless_shards *shards)
 {
-    return shards->ctx->booted && groups_are_active(shards->groups);
+    return shards->ctx->booted && !shards->ctx->is_leaving && groups_are_active(shards->groups);
 }
 
 bool leaderless_replica_is_member(const struct leaderless_replica *replica)
@@ -72,4 +73,11 @@ bool leaderless_replica_may_serve(const struct leaderless_replica *replica)
 {
     return leaderless_shards_may_run(replica->shards) && leaderless_has_state(replica) &&
            leaderless_replica_is_member(replica);
+}
+
+bool leaderless_replica_coordinates(const struct leaderless_replica *replica)
+{
+    const struct node_context *ctx = replica->ctx;
+    return leaderless_replica_may_serve(replica) &&
+           !cluster_shard_has_guest(cluster_map_shard(ctx->view.map, replica->group), ctx->self);
 }

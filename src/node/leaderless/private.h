@@ -23,7 +23,7 @@ struct leaderless_shards_peer {
     bool shares_shard;
     bool is_greeted; /* The peer has been sent this node's vectors since it connected. */
     bool is_spare;   /* The last quorum write to a shared shard was acknowledged without it. */
-    /* The peer's writes are refused until then (node_options.resume_delay_ms). */
+    /* The peer's writes stay hidden until then (replication/delayed_writes.h). */
     uint64_t resumes_at_ms;
     struct buf said;       /* Messages that are batched for the peer. */
     struct list said_link; /* In shards->talking. */
@@ -106,20 +106,33 @@ static inline uint64_t leaderless_copy_window_ms(const struct leaderless_shards 
     return shards->ctx->options.rebuilds_map ? WRITE_COPY_WINDOW_MS : 0;
 }
 
-/* Returns the time up to which tombstones may be purged: the stable time `stable`, less the window
- * for copies of retried writes. No copy with an earlier timestamp can still arrive. */
+/* Returns the time up to which stamps are too old for a copy that is logged at `time`. */
+static inline hlc_time leaderless_copy_limit(const struct leaderless_shards *shards, hlc_time time)
+{
+    const hlc_time window = leaderless_copy_window_ms(shards) << HLC_COUNTER_BITS;
+    return time > window ? time - window : 0;
+}
+
+/* Whether a removed node may still hand over writes of any age (moves/adoption.h). */
+static inline bool leaderless_awaits_writes(const struct leaderless_shards *shards)
+{
+    return shards->ctx->view.map->awaited_count > 0;
+}
+
+/* Returns the time up to which tombstones may be purged if the stable time is `stable`. No write
+ * with an earlier timestamp can still arrive. */
 static inline hlc_time leaderless_purge_time(const struct leaderless_shards *shards,
                                              hlc_time stable)
 {
-    const hlc_time window = leaderless_copy_window_ms(shards) << HLC_COUNTER_BITS;
-    return stable > window ? stable - window : 0;
+    return leaderless_awaits_writes(shards) ? 0 : leaderless_copy_limit(shards, stable);
 }
 
 /* The stable time in ms at which the replica can next purge a key; 0 = it has none to purge. */
 static inline uint64_t leaderless_purge_due_ms(const struct leaderless_replica *replica)
 {
     const uint64_t from_ms = replica->machine.meta.expiring_from_ms;
-    return from_ms != 0 ? from_ms + leaderless_copy_window_ms(replica->shards) : 0;
+    const bool is_due = from_ms != 0 && !leaderless_awaits_writes(replica->shards);
+    return is_due ? from_ms + leaderless_copy_window_ms(replica->shards) : 0;
 }
 
 /* Whether durable entries are waiting for the engine to finish a flush. */
@@ -149,6 +162,10 @@ static inline void leaderless_log_own_write(struct leaderless_replica *replica,
     leaderless_note_write(replica->shards, time);
     leaderless_log_append(replica, LEADERLESS_ENTRY_WRITE, payload, answer_to);
 }
+
+/* holders.c */
+/* Whether the replica may serve, and is no guest of its shard. */
+bool leaderless_replica_coordinates(const struct leaderless_replica *replica);
 
 /* outbox.c */
 extern const struct pieces_path LEADERLESS_PIECES_PATH;

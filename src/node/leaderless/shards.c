@@ -136,6 +136,7 @@ static void note_departures(struct leaderless_replica *replica, const struct hol
     for (size_t i = 0; i < replica->core.peer_count; i++) {
         const node_id id = replica->core.peers[i].node;
         if (holders_place(holders, id) == holders->count) {
+            delayed_writes_show(replica, UINT64_MAX);
             replica->departure_index = replica->last;
             transfer_stop_from(replica, id);
             life_driver_notify(replica, (struct life_event){
@@ -184,6 +185,10 @@ void leaderless_shards_follow_map(struct leaderless_shards *shards)
         predecessor_follow_map(replica);
         shards->has_departed = shards->has_departed || life_driver_has_departed(replica);
         shards->is_moving = shards->is_moving || is_moving(replica);
+        if (cluster_shard_is_moving(cluster_map_shard(shards->ctx->view.map, replica->group))) {
+            delayed_writes_show(replica, UINT64_MAX);
+        }
+        shards->clean_at_ms = min_nonzero(shards->clean_at_ms, leaderless_purge_due_ms(replica));
         for (size_t i = 0; i < replica->core.peer_count; i++) {
             struct peer *peer = links_peer(shards->links, replica->core.peers[i].node);
             if (peer != NULL) {
@@ -390,6 +395,9 @@ int leaderless_replica_start(struct leaderless_shards *shards,
     if (found->state != NULL && leaderless_has_state(replica)) {
         replica->life.rollback = rollback_baseline(&replica->core);
     }
+    if (!shards->ctx->options.is_in_jar) {
+        delayed_writes_show(replica, UINT64_MAX);
+    }
     add_replica(replica);
     return Q_OK;
 }
@@ -537,6 +545,7 @@ void leaderless_shards_turn(struct leaderless_shards *shards)
         shards->is_moving = false;
         for (struct list *link = shards->all.next; link != &shards->all; link = link->next) {
             struct leaderless_replica *replica = LIST_ITEM(link, struct leaderless_replica, link);
+            delayed_writes_show(replica, shards->ctx->now_ms);
             life_driver_tick(replica);
             expired_values_tick(replica);
             shards->has_departed = shards->has_departed || life_driver_has_departed(replica);
@@ -600,9 +609,4 @@ void leaderless_shards_peer_freed(struct peer *peer)
     list_remove(&peer->leaderless->said_link);
     buf_deinit(&peer->leaderless->said);
     heap_free(peer->leaderless);
-}
-
-void leaderless_ignore_peer_until(struct peer *peer, uint64_t at_ms)
-{
-    peer->leaderless->resumes_at_ms = at_ms;
 }

@@ -26,6 +26,7 @@
 #include "node/context/payload.h"
 #include "node/leaderless/repair/scan_position.h"
 #include "node/leaderless/repair/scrub.h"
+#include "node/leaderless/replication/delayed_writes.h"
 #include "node/leaderless/storage/change_feed.h"
 #include "node/leaderless/storage/log_entry.h"
 #include "node/parts.h"
@@ -96,6 +97,7 @@ struct leaderless_replica {
     struct buf expired_position; /* Owned. Scan position of expired_values.c. */
     struct leaderless_checks checks;
     struct leaderless_feed feed;
+    struct delayed_writes delayed;
 };
 
 static inline bool leaderless_has_state(const struct leaderless_replica *replica)
@@ -115,8 +117,6 @@ void leaderless_shards_free(struct leaderless_shards *shards);
 /* These two allocate and free peer->leaderless. */
 void leaderless_shards_peer_added(struct peer *peer);
 void leaderless_shards_peer_freed(struct peer *peer);
-/* Ignores the peer's writes until `at_ms` (node_options.resume_delay_ms). */
-void leaderless_ignore_peer_until(struct peer *peer, uint64_t at_ms);
 /* For tests with tiny disks: lowers the size of a stream's messages. */
 void leaderless_set_range_max(struct leaderless_shards *shards, size_t size);
 size_t leaderless_shards_count(const struct leaderless_shards *shards);

@@ -308,7 +308,7 @@ static bool read_profile_ports(const struct options *options,
     config->profile = profile->name;
     config->node.policy = &DIALECT_POLICY;
     config->node.own = start->own_keyspace;
-    config->partition_size = start->partition_size;
+    config->node.partition_size = start->partition_size;
     config->node.linger_ms = 0; /* The older systems' clients expect replicas to follow at once. */
     if (profile->tune != NULL) {
         profile->tune(&config->node);
@@ -347,6 +347,7 @@ static void read_numbers(const struct options *options, struct node_options *nod
     node->checksum_every_ms = (uint32_t)options_number(options, "checksum-every-ms");
     node->dead_after_ms = (uint32_t)options_number(options, "dead-after-ms");
     node->replace_after_ms = (uint32_t)options_number(options, "replace-after-ms");
+    node->removed_wait_ms = (uint32_t)options_number(options, "removed-wait-ms");
     node->replaces_stopped = options_switch(options, "replace-stopped");
     node->gives_up_lost = options_switch(options, "give-up-lost");
     node->rebuilds_map = options_switch(options, "rebuild-map");

@@ -49,7 +49,6 @@ struct config {
     struct tls_config tls;
     bool is_insecure;         /* --insecure was given. */
     struct node_options node; /* Complete except for the seed. */
-    uint8_t partition_size;   /* Replicas per partition of a profile; see struct front. */
     char probe_socket[64];    /* Empty = none. */
     size_t cell_count;
     uint32_t cell_port_step;

@@ -215,6 +215,10 @@ static const struct option_spec specs[] = {
      "time after which a silent node's replicas are rebuilt on other nodes; 0 leaves that to an "
      "operator",
      0, 604800000, NULL},
+    {"removed-wait-ms", OPTION_NUMBER, false, "86400000",
+     "time for which a node that was removed while silent can return and hand over its leaderless "
+     "writes; deleted keys take space meanwhile, and the lowest value of all nodes counts",
+     0, 2592000000, NULL},
     {"replace-stopped", OPTION_SWITCH, false, "false",
      "replace a node as soon as its peer port refuses connections; every restart then moves "
      "replicas",

@@ -7,13 +7,12 @@
 #include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
-#include <fts.h>
 #include <inttypes.h>
 #include <limits.h>
 #include <stdio.h>
+#include <string.h>
 #include <sys/stat.h>
 #include <unistd.h>
-#include <uv.h>
 
 static bool has_prefix(const char *name, const char *prefix)
 {
@@ -49,44 +48,6 @@ static bool move_all(DIR *entries, int aside_fd)
     return is_moved && fsync(aside_fd) == 0 && fsync(fd) == 0;
 }
 
-static bool sync_path(const char *path)
-{
-    const int fd = open(path, O_RDONLY | O_CLOEXEC);
-    if (fd < 0) {
-        return false;
-    }
-    const bool is_synced = fsync(fd) == 0;
-    return close(fd) == 0 && is_synced;
-}
-
-static bool copy_file(const char *from, const char *to)
-{
-    const char *suffix = strrchr(from, '.');
-    const bool is_immutable =
-        suffix != NULL && (strcmp(suffix, ".sst") == 0 || strcmp(suffix, ".blob") == 0);
-    if (is_immutable && linkat(AT_FDCWD, from, AT_FDCWD, to, AT_SYMLINK_FOLLOW) == 0) {
-        return true;
-    }
-    uv_fs_t request;
-    const int result = uv_fs_copyfile(NULL, &request, from, to, UV_FS_COPYFILE_FICLONE, NULL);
-    uv_fs_req_cleanup(&request);
-    errno = -result;
-    return result == 0;
-}
-
-/* Copies the entry to its own path with the first `root_size` bytes replaced by `target`. */
-static bool copy_entry(const FTSENT *entry, size_t root_size, const char *target)
-{
-    char to[2 * PATH_MAX];
-    (void)snprintf(to, sizeof to, "%s/%s", target, entry->fts_path + root_size);
-    switch (entry->fts_info) {
-    case FTS_D: return mkdir(to, 0700) == 0;
-    case FTS_DP: return sync_path(to);
-    case FTS_F: return copy_file(entry->fts_path, to) && sync_path(to);
-    default: errno = entry->fts_errno; return errno == 0; /* Sockets and the like hold no data. */
-    }
-}
-
 struct aside_list aside_directory_list(const char *directory, const char *prefix, const char *file)
 {
     struct aside_list list = {0};
@@ -97,7 +58,8 @@ struct aside_list aside_directory_list(const char *directory, const char *prefix
     for (const struct dirent *entry = readdir(entries); entry != NULL; entry = readdir(entries)) {
         char path[PATH_MAX];
         int64_t at = 0;
-        (void)snprintf(path, sizeof path, "%s/%s", entry->d_name, file);
+        (void)snprintf(path, sizeof path, "%s%s%s", entry->d_name, file != NULL ? "/" : "",
+                       file != NULL ? file : "");
         if (has_prefix(entry->d_name, prefix) &&
             bytes_to_int64(bytes_of_text(entry->d_name + strlen(prefix)), &at) && at > 0 &&
             faccessat(dirfd(entries), path, F_OK, 0) == 0) {
@@ -150,26 +112,4 @@ bool aside_directory_commit(const char *directory,
     (void)close(fd);
     errno = number;
     return is_done;
-}
-
-bool aside_directory_copy(const char *directory, const char *target)
-{
-    char root[PATH_MAX];
-    char *const roots[] = {root, NULL};
-    (void)snprintf(root, sizeof root, "%s", directory);
-    FTS *tree = fts_open(roots, FTS_LOGICAL | FTS_NOCHDIR, NULL);
-    if (tree == NULL) {
-        return false;
-    }
-    for (FTSENT *entry = fts_read(tree); entry != NULL; entry = fts_read(tree)) {
-        if (entry->fts_level == 1 && stays(entry->fts_name)) {
-            (void)fts_set(tree, entry, FTS_SKIP); /* Fails only for an unknown instruction. */
-        } else if (!copy_entry(entry, strlen(root), target)) {
-            break;
-        }
-    }
-    const int number = errno; /* fts_read clears it at the end of the tree. */
-    (void)fts_close(tree);
-    errno = number;
-    return number == 0;
 }

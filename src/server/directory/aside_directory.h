@@ -13,7 +13,6 @@
 #define ASIDE_DAMAGED   "damaged-"
 #define ASIDE_REMOVED   "removed-"
 #define ASIDE_MOVING    "moving"
-#define ASIDE_COPYING   "copying"
 #define ASIDE_NAME_SIZE 40
 
 struct aside_list {
@@ -21,7 +20,8 @@ struct aside_list {
     int64_t newest; /* The latest TIME, in seconds since 1970; 0 = there is none. */
 };
 
-/* The entries of `directory` whose name is `prefix` and a time, and that contain `file`. */
+/* The entries of `directory` whose name is `prefix` and a time, and that contain `file` unless
+ * that is NULL. */
 struct aside_list aside_directory_list(const char *directory, const char *prefix, const char *file);
 /* Moves the node's files to PREFIX-moving, durably. It may be repeated. False: see errno. */
 bool aside_directory_fill(const char *directory, const char *prefix);
@@ -30,8 +30,5 @@ bool aside_directory_commit(const char *directory,
                             const char *prefix,
                             const char *stage,
                             char out_name[ASIDE_NAME_SIZE]);
-/* Copies the node's files to `target`, a new subdirectory, durably. The engine's immutable files
- * become hard links. No node may run on the directory. False: see errno. */
-bool aside_directory_copy(const char *directory, const char *target);
 
 #endif

@@ -6,6 +6,7 @@
 #include "node/context/data_version.h"
 #include "node/context/options.h"
 #include "node/context/whole_file.h"
+#include "node/control/map/handover_file.h"
 #include "node/control/map/removal.h"
 #include "node/control/membership/boot/auto_join.h"
 #include "node/control/membership/set_aside.h"
@@ -29,16 +30,14 @@ static void moving_path(const char *directory, char out[PATH_MAX])
 }
 
 /* Turns the set-aside files in `moving` into a data directory of their own, marked so that no node
- * starts on it. `removal` is NULL for a copy. */
+ * starts on it. */
 static int complete(struct files *files, const char *moving, const struct removal *removal)
 {
     struct files *aside = os_files_new(moving);
     uint16_t version = 0;
     int err = aside != NULL ? data_version_load(files, &version) : Q_EIO;
     err = err == Q_OK ? data_version_raise(aside, version) : err;
-    if (err == Q_OK) {
-        err = removal != NULL ? removal_store(aside, removal) : removal_mark_copy(aside);
-    }
+    err = err == Q_OK ? removal_store(aside, removal) : err;
     os_files_free(aside);
     return err;
 }
@@ -83,29 +82,6 @@ static int clear(const char *directory, struct files *files)
     log_event(LOG_WARN, "starting_over", "data=\"%s/%s\" reason=\"%s\"", directory, name,
               "this node was removed before it handed over its data, which is set aside there");
     return Q_OK;
-}
-
-/* A crash before the last step makes the next start copy again. */
-static int copy(const char *directory, struct files *files)
-{
-    char copying[PATH_MAX];
-    char name[ASIDE_NAME_SIZE];
-    (void)snprintf(copying, sizeof copying, "%s/" ASIDE_REMOVED ASIDE_COPYING, directory);
-    (void)data_directory_remove(copying); /* It exists only after a crash. */
-    int err = Q_OK;
-    if (!aside_directory_copy(directory, copying)) {
-        err = errno == ENOSPC ? Q_ENOSPC : Q_EIO;
-    }
-    err = err == Q_OK ? complete(files, copying, NULL) : err;
-    if (err != Q_OK) {
-        (void)data_directory_remove(copying); /* On failure, the next start deletes it. */
-        return err;
-    }
-    if (!aside_directory_commit(directory, ASIDE_REMOVED, ASIDE_COPYING, name)) {
-        return Q_EIO;
-    }
-    log_event(LOG_WARN, "data_set_aside", "data=\"%s/%s\"", directory, name);
-    return removal_take_next_map(files);
 }
 
 /* Renames `from` to DIRECTORY.removed-TIME, with the first unused time from `at` on. */
@@ -164,27 +140,6 @@ int removed_data_clear(const char *directory, char *error, size_t error_size)
     }
     os_files_free(files);
     data_directory_close(&lock);
-    return err;
-}
-
-int removed_data_copy(const char *directory, char *error, size_t error_size)
-{
-    struct files *files = os_files_new(directory);
-    const int found = files != NULL ? removal_find_next_map(files) : Q_EIO;
-    const int err = found == Q_OK ? copy(directory, files) : found;
-    os_files_free(files);
-    if (found == Q_ENOTFOUND) {
-        return Q_OK;
-    }
-    if (found != Q_OK) {
-        (void)snprintf(error, error_size, "%s/" NEXT_MAP_PATH " cannot be read: %s", directory,
-                       err_text(err));
-    } else if (err != Q_OK) {
-        (void)snprintf(error, error_size,
-                       "this node may hold writes that no other node has, but its files cannot be "
-                       "copied to %s/" ASIDE_REMOVED ASIDE_COPYING ": %s",
-                       directory, err_text(err));
-    }
     return err;
 }
 
@@ -299,11 +254,16 @@ bool removed_data_report(const char *directory, struct control *control)
     const bool is_inside = inside.newest > beside.newest;
     (void)snprintf(path, sizeof path, "%s%c" ASIDE_REMOVED "%" PRId64, real, is_inside ? '/' : '.',
                    is_inside ? inside.newest : beside.newest);
+    const struct aside_list writes = aside_directory_list(real, HANDOVER_PREFIX, NULL);
+    if (writes.newest > inside.newest && writes.newest > beside.newest) {
+        (void)snprintf(path, sizeof path, "%s/" HANDOVER_PREFIX "%" PRId64, real, writes.newest);
+    }
+    const uint32_t count = inside.count + beside.count + writes.count;
     struct removal removal;
-    struct files *only = inside.count + beside.count == 1 ? os_files_new(path) : NULL;
-    node_note_set_aside(control, inside.count + beside.count, path,
+    struct files *only = count == 1 ? os_files_new(path) : NULL;
+    node_note_set_aside(control, count, path,
                         only != NULL && removal_load(only, &removal) == Q_OK &&
                             removal.is_redundant);
     os_files_free(only);
-    return inside.count + beside.count > 0;
+    return count > 0;
 }

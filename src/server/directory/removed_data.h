@@ -17,11 +17,6 @@ bool removed_data_rejoins(const char *directory);
 /* Deletes a removed node's data or moves it to removed-TIME, if that is pending. No node may run on
  * the directory. Returns as data_directory_open. */
 int removed_data_clear(const char *directory, char *error, size_t error_size);
-/* Copies the node's files to removed-TIME, if the node has restarted for that purpose. It does so
- * before it drops a replica whose writes may exist nowhere else (node/control/map/removal.h). The
- * caller has locked the directory, and has not opened its engine. Returns Q_OK, or a storage error
- * with `error` filled. */
-int removed_data_copy(const char *directory, char *error, size_t error_size);
 /* For --auto-join: renames the directory, and each set-aside directory in it, to
  * DIRECTORY.removed-TIME. `out_path` gets the directory's new path. False: see errno. */
 bool removed_data_move_beside(const char *directory, char *out_path, size_t path_size);

@@ -246,7 +246,7 @@ def passwords(cluster):
     cluster.expect_writes()
 
 
-@cluster_case("data that was set aside is read, and a damaged or stale volume is replaced")
+@cluster_case("a removed pod hands over its writes, and a damaged or stale volume is replaced")
 def volumes(cluster):
     cluster.install(replicas=4)
     cluster.write_some()
@@ -256,10 +256,10 @@ def volumes(cluster):
     (last,) = cluster.crash(3)
     number = max(node["number"] for node in cluster.members())
     cluster.shell(f"admin member remove {number} --force", "kubectl delete pod quorate-3")
-    poll(lambda: list(last.volumes["data"].glob("data.removed-*")), "the data is set aside")
+    poll(lambda: list(last.volumes["data"].glob("data.removed-*")), "the pod starts over")
     cluster.settle(4)
-    cluster.shell(*REFERENCE["Read data that was set aside"])
-    contains(cluster.shell("admin get cart --keyspace aside"), "full")
+    equal(list(last.volumes["data"].glob("data.removed-*/removed*")), [])
+    contains(cluster.shell("admin get cart --keyspace carts"), "full")
     cluster.settle(4)
 
     (damaged,) = cluster.crash(1)

@@ -3,6 +3,7 @@
 #include "base/check.h"
 #include "base/err.h"
 #include "compat/common/node/eviction_check.h"
+#include "compat/common/node/guests.h"
 #include "compat/common/node/private.h"
 #include "compat/common/node/reservation.h"
 #include "core/cluster/planner/last_replica.h"
@@ -78,13 +79,8 @@ static void probe_leaving(struct manual_placement *seating)
 static uint16_t read_targets(const struct manual_placement *seating,
                              struct cluster_members out_targets[MANUAL_PLACEMENT_SHARDS_MAX])
 {
-    uint16_t count = 0;
-    while (count < MANUAL_PLACEMENT_SHARDS_MAX &&
-           node_placement_of(seating->control->ctx, cluster_name_bytes(&seating->keyspace), count,
-                             &out_targets[count])) {
-        count++;
-    }
-    return count;
+    return node_placements_of(seating->control->ctx, cluster_name_bytes(&seating->keyspace),
+                              out_targets);
 }
 
 /* Ends the placement, and returns true, if a shard's target is neither the one last seen nor the
@@ -171,12 +167,15 @@ static void propose_change(struct manual_placement *seating,
 static void ask_for_reshard(struct manual_placement *seating,
                             const struct cluster_keyspace *keyspace)
 {
-    uint8_t seats[CLUSTER_COMMAND_SEATS_SIZE * MANUAL_PLACEMENT_SHARDS_MAX];
+    uint8_t seats[2 * CLUSTER_COMMAND_SEATS_SIZE * MANUAL_PLACEMENT_SHARDS_MAX];
     struct writer w = writer_of(seats, sizeof seats);
     uint8_t labels[2 * MANUAL_PLACEMENT_SHARDS_MAX];
     struct writer label_writer = writer_of(labels, sizeof labels);
     for (size_t i = 0; i < seating->shard_count; i++) {
-        cluster_command_add_seats(&w, &seating->shards[i]);
+        struct cluster_command chosen = {0};
+        guests_choose(seating->control, seating->shards, seating->shard_count, i, NULL, &chosen);
+        cluster_command_add_seats(&w, &chosen.members);
+        cluster_command_add_guests(&w, &chosen.marked);
         if (keyspace->placement == CLUSTER_PLACEMENT_RENDEZVOUS) {
             (void)cluster_command_add_split(&label_writer, bytes_of(&seating->labels[i], 1));
         }
@@ -309,13 +308,17 @@ static bool is_told(struct manual_placement *seating,
         }
         for (size_t k = 0; k < shard->replicas.count && seating->holders.count < CLUSTER_NODES_MAX;
              k++) {
-            /* The set may have this node already. */
-            (void)node_set_add(&seating->holders, shard->replicas.nodes[k]);
+            if (!cluster_shard_has_guest(shard, shard->replicas.nodes[k])) {
+                /* The set may have this node already. */
+                (void)node_set_add(&seating->holders, shard->replicas.nodes[k]);
+            }
         }
         const struct cluster_members *wanted = &seating->shards[shard->index];
         *out_is_moving =
             *out_is_moving || (cluster_shard_is_moving(shard) && !is_held_by_dead(seating, shard));
-        if (cluster_members_same(&shard->target, wanted)) {
+        const struct cluster_members members = cluster_shard_members(shard);
+        if (cluster_members_same(&members, wanted) &&
+            !cluster_members_have(&shard->target, seating->leaving)) {
             continue;
         }
         if (ends_for_silent_node(seating, shard)) {
@@ -329,13 +332,14 @@ static bool is_told(struct manual_placement *seating,
         if (ends_as_overtaken(seating)) {
             return false;
         }
-        const struct cluster_command command = {
+        struct cluster_command command = {
             .kind = CLUSTER_COMMAND_TARGET,
             .made_for = shard->changed,
             .group = shard->group,
             .epoch = shard->epoch,
-            .members = *wanted,
         };
+        guests_choose(seating->control, seating->shards, seating->shard_count, shard->index, shard,
+                      &command);
         propose_change(seating, shard->index, &command);
         return false;
     }
@@ -693,9 +697,21 @@ bool node_placement_of(const struct node_context *ctx,
         map != NULL ? cluster_map_keyspace_by_name(map, keyspace) : NULL;
     for (size_t i = 0; found != NULL && i < map->shard_count; i++) {
         if (map->shards[i].keyspace == found->id && map->shards[i].index == shard) {
-            *out_members = map->shards[i].target;
+            *out_members = cluster_shard_members(&map->shards[i]);
             return true;
         }
     }
     return false;
+}
+
+uint16_t node_placements_of(const struct node_context *ctx,
+                            struct bytes keyspace,
+                            struct cluster_members out_members[MANUAL_PLACEMENT_SHARDS_MAX])
+{
+    uint16_t count = 0;
+    while (count < MANUAL_PLACEMENT_SHARDS_MAX &&
+           node_placement_of(ctx, keyspace, count, &out_members[count])) {
+        count++;
+    }
+    return count;
 }

@@ -101,12 +101,16 @@ void node_place_replicas(struct control *control, struct manual_placement *seati
 /* Cancels the placement without calling `done`. Does nothing if it is not in progress. */
 void node_place_cancel(struct manual_placement *seating);
 
-/* Gets a shard's target members from the newest map. Returns false if there is no such keyspace or
- * shard. */
+/* Gets a shard's target members from the newest map, without guests (guests.h). Returns false if
+ * there is no such keyspace or shard. */
 bool node_placement_of(const struct node_context *ctx,
                        struct bytes keyspace,
                        uint16_t shard,
                        struct cluster_members *out_members);
+/* Does that for each shard, and returns their number. */
+uint16_t node_placements_of(const struct node_context *ctx,
+                            struct bytes keyspace,
+                            struct cluster_members out_members[MANUAL_PLACEMENT_SHARDS_MAX]);
 
 /* policy.c calls these. */
 void manual_placement_turn(struct control *control);

@@ -2,6 +2,7 @@
 
 #include "base/min_max.h"
 #include "base/os/heap.h"
+#include "compat/common/node/guests.h"
 #include "compat/common/node/manual_placement.h"
 #include "compat/common/node/map_rebuild.h"
 #include "compat/common/node/own_keyspace.h"
@@ -23,6 +24,7 @@ static int start(struct control *control, char *error, size_t error_size)
 static void stop(struct control *control)
 {
     manual_placement_stop(control);
+    router_change_map_cancel(control->router, &control->policy->guests_change);
     own_keyspace_stop(control);
     map_rebuild_stop(control);
     heap_free(control->policy);
@@ -33,6 +35,7 @@ static void turn(struct control *control)
 {
     if (control->ctx->booted && control->ctx->failure == Q_OK) {
         own_keyspace_turn(control);
+        guests_turn(control);
         map_rebuild_turn(control);
     }
     reservation_turn(control);
@@ -45,7 +48,7 @@ static uint64_t deadline(const struct control *control)
     if (!control->ctx->booted) {
         return seating_ms;
     }
-    return min_u64(seating_ms,
+    return min_u64(min_u64(seating_ms, guests_deadline(control)),
                    min_u64(own_keyspace_deadline(control), map_rebuild_deadline(control)));
 }
 

@@ -46,12 +46,10 @@ const struct cluster_keyspace *partitioned_keyspace(const struct node_context *c
 bool partitioned_read(const struct front *front, struct partitioning *out_partitions)
 {
     *out_partitions = (struct partitioning){.size = front->partition_size};
-    struct cluster_members *members = out_partitions->members;
-    while (out_partitions->count < PARTITIONS_MAX &&
-           node_placement_of(front->node->ctx, bytes_of_text(NAME), out_partitions->count,
-                             &members[out_partitions->count])) {
-        out_partitions->ids[out_partitions->count] = (uint8_t)out_partitions->count;
-        out_partitions->count++;
+    out_partitions->count =
+        node_placements_of(front->node->ctx, bytes_of_text(NAME), out_partitions->members);
+    for (uint16_t i = 0; i < out_partitions->count; i++) {
+        out_partitions->ids[i] = (uint8_t)i;
     }
     const struct cluster_map *map = node_map(front->node->ctx);
     const struct cluster_keyspace *keyspace = partitioned_keyspace(front->node->ctx);

@@ -418,7 +418,8 @@ static bool is_replica(const struct node_context *ctx, node_id id)
     const keyspace_id keyspace = partitioned_keyspace(ctx)->id;
     for (size_t i = 0; i < map->shard_count; i++) {
         const struct cluster_shard *shard = &map->shards[i];
-        if (shard->keyspace == keyspace && cluster_members_have(&shard->target, id)) {
+        if (shard->keyspace == keyspace && cluster_members_have(&shard->target, id) &&
+            !cluster_shard_has_guest(shard, id)) {
             return cluster_members_have(&shard->replicas, id);
         }
     }

@@ -4,8 +4,9 @@
  * A shard cannot lose a member or be resharded while a replica is silent, nor gain one while most
  * are silent. So the two requests that restore fault tolerance, reshard and add-member, first evict
  * the silent replicas that block them. That is a step of its own, after which the request is
- * planned again. An eviction loses the writes that only that node has. So a replica that blocks
- * nothing stays, and so does a shard's last complete replica (core/cluster/planner/last_replica.h).
+ * planned again. The writes that only that node has are missing until it returns. So a replica that
+ * blocks nothing stays, and so does a shard's last complete replica
+ * (core/cluster/planner/last_replica.h).
  */
 #include "base/err.h"
 #include "compat/common/front/view.h"

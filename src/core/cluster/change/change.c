@@ -2,6 +2,7 @@
  * cluster version. */
 #include "core/cluster/change/change.h"
 
+#include "base/array.h"
 #include "base/check.h"
 #include "base/err.h"
 #include "core/cluster/abandoned.h"
@@ -126,6 +127,54 @@ static int check_target(struct change *change, const struct cluster_shard *shard
     return Q_OK;
 }
 
+static bool has_guest_at(const struct cluster_map *map,
+                         const struct cluster_shard *shard,
+                         node_id id)
+{
+    const struct cluster_address *address = &cluster_map_node(map, id)->peer;
+    for (size_t i = 0; i < shard->guests.count; i++) {
+        const struct cluster_node *guest = cluster_map_node(map, shard->guests.nodes[i]);
+        if (guest != NULL && cluster_address_compare(&guest->peer, address) == 0) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* Returns the shard's guests under the command's target. Those that it drops stay listed until the
+ * move ends, because it may be cancelled. */
+static struct cluster_members guests_after(const struct change *change,
+                                           const struct cluster_shard *shard)
+{
+    const struct cluster_command *command = change->command;
+    const bool sets_guests = command->kind == CLUSTER_COMMAND_TARGET && command->has_marked;
+    struct cluster_members guests = {0};
+    for (size_t i = 0; i < command->members.count; i++) {
+        const node_id id = command->members.nodes[i];
+        if (sets_guests ? cluster_members_have(&command->marked, id)
+                        : has_guest_at(change->map, shard, id)) {
+            guests.nodes[guests.count++] = id;
+        }
+    }
+    for (size_t i = 0; i < shard->guests.count && guests.count < CLUSTER_REPLICAS_MAX; i++) {
+        const node_id id = shard->guests.nodes[i];
+        if (cluster_members_have(&shard->replicas, id) &&
+            !cluster_members_have(&command->members, id)) {
+            guests.nodes[guests.count++] = id;
+        }
+    }
+    return guests;
+}
+
+static bool has_target(const struct change *change, const struct cluster_shard *shard)
+{
+    if (!members_identical(&shard->target, &change->command->members)) {
+        return false;
+    }
+    const struct cluster_members guests = guests_after(change, shard);
+    return !change->command->has_marked || cluster_members_same(&guests, &shard->guests);
+}
+
 int change_target(struct change *change)
 {
     const struct cluster_command *command = change->command;
@@ -134,7 +183,7 @@ int change_target(struct change *change)
     if (shard == NULL) {
         return result;
     }
-    if (members_identical(&shard->target, &command->members)) {
+    if (has_target(change, shard)) {
         return change_none(change, shard->group);
     }
     if (shard->epoch != command->epoch || shard->changed != command->made_for) {
@@ -154,6 +203,7 @@ int change_target(struct change *change)
                              "reached the present one");
     }
     shard->changed = change_begin(change, shard->group);
+    shard->guests = guests_after(change, shard);
     shard->target = command->members;
     shard->abandoned = abandoned;
     if (!cluster_shard_is_moving(shard)) {
@@ -212,7 +262,13 @@ int change_placed(struct change *change)
     const struct cluster_members drained = shard->abandoned;
     shard->abandoned = who_must_drain(change, shard);
     shard->replicas = shard->target;
+    shard->guests = guests_after(change, shard);
     shard->epoch++;
+    for (size_t i = 0; i < drained.count; i++) {
+        if (cluster_members_have(&command->marked, drained.nodes[i])) {
+            cluster_map_await(change->map, drained.nodes[i]);
+        }
+    }
     if (!cluster_members_have(&shard->replicas, shard->master)) {
         shard->master = NODE_NONE;
     }
@@ -220,6 +276,26 @@ int change_placed(struct change *change)
     if (successor != NULL) {
         successor_note_drained(change->map, successor, &drained);
         successor_advance(change->map, successor->id); /* A reshard may be waiting for this move. */
+    }
+    return Q_OK;
+}
+
+static int change_await(struct change *change)
+{
+    struct cluster_map *map = change->map;
+    const struct cluster_command *command = change->command;
+    const struct cluster_awaited *awaited = cluster_map_awaited(map, command->node.nonce);
+    if (awaited == NULL || (command->time != 0 && awaited->since_ms != 0)) {
+        return change_none(change, 0);
+    }
+    const size_t place = (size_t)(awaited - map->awaited);
+    if (awaited->changed > command->made_for) {
+        return change_stale(change, "awaited node", (uint32_t)place, awaited->changed);
+    }
+    (void)change_begin(change, 0);
+    map->awaited[place].since_ms = command->time;
+    if (command->time == 0) {
+        ARRAY_REMOVE(map->awaited, map->awaited_count, place, 1);
     }
     return Q_OK;
 }
@@ -297,6 +373,7 @@ static int apply_command(struct change *change)
     case CLUSTER_COMMAND_PIN_LEADER: return change_pin_leader(change);
     case CLUSTER_COMMAND_EVICT_LEADERS: return change_evict_leaders(change);
     case CLUSTER_COMMAND_MASTERS: return change_masters(change);
+    case CLUSTER_COMMAND_AWAIT: return change_await(change);
     case CLUSTER_COMMAND_SET_USER: return change_set_user(change);
     case CLUSTER_COMMAND_DELETE_USER: return change_delete_user(change);
     case CLUSTER_COMMAND_FINALIZE: return change_finalize(change);

@@ -85,7 +85,11 @@ enum cluster_command_kind {
     /* Records or clears the masters of shards (core/cluster/masters.h).
      * `made_for` is the map's version. Shards that have changed since are skipped, and the command
      * is stale only if it then changes nothing. */
-    CLUSTER_COMMAND_MASTERS
+    CLUSTER_COMMAND_MASTERS,
+    /* Records that the wait for the node with node.nonce (struct cluster_awaited) began at `time`,
+     * in ms. With time 0 it ends the wait, unless a shard has dropped the node after `made_for`.
+     * Since cluster version 8. */
+    CLUSTER_COMMAND_AWAIT
 };
 
 struct cluster_keyspace_ids {
@@ -121,6 +125,11 @@ struct cluster_command {
     keyspace_id partner;            /* Swap. */
     group_id group;                 /* Target, placed, passed, filled. */
     struct cluster_members members; /* Target, placed. */
+    /* Since cluster version 8, and only with `has_marked`. Target: the guests among `members`;
+     * without the list, guests and their replacements stay guests. Placed: the leaving nodes that
+     * have not passed their writes on, which the map then awaits. */
+    struct cluster_members marked;
+    bool has_marked;
     /* Create, reshard: dead nodes, which get no replica at first. */
     node_id dead[CLUSTER_NODES_MAX];
     /* Finalize, since cluster version 8: keyspaces that keep their replication factor. */
@@ -172,6 +181,9 @@ bool cluster_command_add_split(struct writer *w, struct bytes key);
 /* Appends one shard's replicas to the `seats` of a create command. Call it for each shard in index
  * order. */
 void cluster_command_add_seats(struct writer *w, const struct cluster_members *members);
+/* Says which of the replicas that were last appended are guests. Since cluster version 8. */
+#define CLUSTER_COMMAND_SEATS_GUESTS 0x80
+void cluster_command_add_guests(struct writer *w, const struct cluster_members *guests);
 /* Appends a shard to the `masters` of a command. Call it in ascending order of groups. NODE_NONE
  * clears the shard's record. */
 void cluster_command_add_master(struct writer *w, group_id group, node_id master);

@@ -24,6 +24,14 @@ void cluster_command_add_seats(struct writer *w, const struct cluster_members *m
     map_write_members(w, members);
 }
 
+void cluster_command_add_guests(struct writer *w, const struct cluster_members *guests)
+{
+    if (guests->count > 0) {
+        write_u8(w, CLUSTER_COMMAND_SEATS_GUESTS);
+        map_write_members(w, guests);
+    }
+}
+
 void cluster_command_add_master(struct writer *w, group_id group, node_id master)
 {
     write_u32(w, group);
@@ -40,6 +48,16 @@ static void write_create(struct writer *w, const struct cluster_command *command
     }
     if (command->keyspace.replication == CLUSTER_RF_GIVEN) {
         write_sized(w, command->seats);
+    }
+}
+
+static void write_shard(struct writer *w, const struct cluster_command *command)
+{
+    write_u32(w, command->group);
+    write_u64(w, command->epoch);
+    map_write_members(w, &command->members);
+    if (command->has_marked) {
+        map_write_members(w, &command->marked);
     }
 }
 
@@ -96,10 +114,10 @@ void cluster_command_write(struct writer *w, const struct cluster_command *comma
         write_u8(w, command->is_forced ? 1 : 0);
         break;
     case CLUSTER_COMMAND_TARGET:
-    case CLUSTER_COMMAND_PLACED:
-        write_u32(w, command->group);
-        write_u64(w, command->epoch);
-        map_write_members(w, &command->members);
+    case CLUSTER_COMMAND_PLACED: write_shard(w, command); break;
+    case CLUSTER_COMMAND_AWAIT:
+        write_u64(w, command->node.nonce);
+        write_u64(w, command->time);
         break;
     case CLUSTER_COMMAND_PASSED:
         write_u32(w, command->group);
@@ -216,6 +234,10 @@ static void read_shard(struct reader *r, struct cluster_command *out_command)
     if (members->count == 0) {
         r->failed = true;
     }
+    out_command->has_marked = reader_left(r) > 0;
+    if (out_command->has_marked) {
+        map_read_members(r, &out_command->marked);
+    }
     for (size_t i = 0; i < members->count; i++) {
         for (size_t j = 0; j < i; j++) {
             r->failed = r->failed || members->nodes[i] == members->nodes[j];
@@ -252,7 +274,7 @@ static void read_finalize(struct reader *r, struct cluster_command *out_command)
 
 static enum cluster_command_kind read_kind(struct reader *r)
 {
-    const int kind = map_read_choice(r, CLUSTER_COMMAND_MASTERS);
+    const int kind = map_read_choice(r, CLUSTER_COMMAND_AWAIT);
     r->failed = r->failed || (kind > CLUSTER_COMMAND_USE && kind < CLUSTER_COMMAND_PIN_LEADER);
     return (enum cluster_command_kind)kind;
 }
@@ -310,6 +332,10 @@ int cluster_command_read(struct bytes bytes, struct cluster_command *out_command
         out_command->node.evicts_leaders = map_read_choice(&r, 2) == 2;
         break;
     case CLUSTER_COMMAND_MASTERS: read_masters(&r, out_command); break;
+    case CLUSTER_COMMAND_AWAIT:
+        out_command->node.nonce = read_u64(&r);
+        out_command->time = read_u64(&r);
+        break;
     case CLUSTER_COMMAND_SET_USER: cluster_user_read(&r, &out_command->user); break;
     case CLUSTER_COMMAND_DELETE_USER: cluster_user_read_name(&r, &out_command->user); break;
     case CLUSTER_COMMAND_FINALIZE: read_finalize(&r, out_command); break;

@@ -62,13 +62,20 @@ static int check_number(struct change *change, keyspace_id self)
 
 /* Reads the next shard's replicas from a command's `seats`. Returns false at the end, or on
  * malformed input (r->failed). */
-static bool next_seats(struct reader *r, struct cluster_members *out_seats)
+static bool next_seats(struct reader *r,
+                       struct cluster_members *out_seats,
+                       struct cluster_members *out_guests)
 {
     if (reader_left(r) == 0) {
         return false;
     }
     *out_seats = (struct cluster_members){0};
+    *out_guests = (struct cluster_members){0};
     map_read_members(r, out_seats);
+    if (reader_left(r) > 0 && *r->at == CLUSTER_COMMAND_SEATS_GUESTS) {
+        r->at++;
+        map_read_members(r, out_guests);
+    }
     return !r->failed;
 }
 
@@ -96,8 +103,9 @@ int change_check_placement(struct change *change, keyspace_id self)
     }
     struct reader r = reader_of(change->command->seats);
     struct cluster_members seats;
+    struct cluster_members guests;
     size_t count = 0;
-    while (next_seats(&r, &seats)) {
+    while (next_seats(&r, &seats, &guests)) {
         count++;
         if (!seats_are_fine(change->map, &seats)) {
             return change_refuse(change, "the replicas of each shard are to be on at least one "
@@ -453,7 +461,7 @@ void change_set_placement(struct change *change, keyspace_id id)
     for (size_t i = 0; i < change->map->shard_count; i++) {
         struct cluster_shard *shard = &change->map->shards[i];
         struct cluster_members seats;
-        if (shard->keyspace == id && next_seats(&r, &seats)) {
+        if (shard->keyspace == id && next_seats(&r, &seats, &shard->guests)) {
             shard->replicas = seats;
             shard->target = seats;
             shard->first = seats;

@@ -572,7 +572,7 @@ void crdt_merge(const struct crdt *held,
 
 /* ---- deltas ---- */
 
-static void write_head(struct writer *w, struct dot dot)
+void crdt_write_head(struct writer *w, struct dot dot)
 {
     const struct vector seen = {.count = 1, .entries = {dot}};
     write_seen(w, &seen);
@@ -586,7 +586,7 @@ void crdt_of_version(const struct version *version, struct bytes text, struct wr
                                      .born = version->stamp,
                                      .expires = version->expires,
                                      .text = text};
-    write_head(w, version->dot);
+    crdt_write_head(w, version->dot);
     crdt_write(w, &entry);
 }
 
@@ -674,7 +674,7 @@ void crdt_replace_siblings(const struct crdt *held,
                            const struct crdt_context *context,
                            struct writer *w)
 {
-    write_head(w, version->dot);
+    crdt_write_head(w, version->dot);
     replace_all(held, CRDT_ENTRY_COUNTER, version, w);
     replace_all(held, CRDT_ENTRY_MEMBER, version, w);
     replace_some(held, version, now, context, w);
@@ -743,7 +743,7 @@ bool crdt_add(const struct crdt *held,
     if (__builtin_add_overflow(entry.sum, by, &entry.sum)) {
         return false;
     }
-    write_head(w, dot);
+    crdt_write_head(w, dot);
     crdt_write(w, &entry);
     return true;
 }
@@ -758,7 +758,7 @@ static size_t write_change(const struct crdt *held,
     struct crdt_entry at = {0};
     bool has_at = crdt_next(&r, &at);
     size_t changed = 0;
-    write_head(w, dot);
+    crdt_write_head(w, dot);
     for (size_t i = 0; i < change->count; i++) {
         const struct crdt_entry entry = {.kind = change->kind,
                                          .is_gone = change->is_removal,

@@ -179,6 +179,8 @@ struct dot crdt_shown_dot(const struct crdt *crdt, hlc_time now);
 
 /* ---- writing; each appends an encoded CRDT to `w` ---- */
 
+/* Begins the delta of the write `dot`. Its entries follow. */
+void crdt_write_head(struct writer *w, struct dot dot);
 /* Converts a plain version and its text to a CRDT. */
 void crdt_of_version(const struct version *version, struct bytes text, struct writer *w);
 /* Writes the merge of `held` and `news`. `had` is V of the replica that holds `held`: an entry of

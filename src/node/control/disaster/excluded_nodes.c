@@ -313,8 +313,9 @@ uint64_t node_former_cluster(const struct control *control)
     return has_former ? control->rescued->lost[control->rescued->count - 1].cluster_id : 0;
 }
 
-void excluded_nodes_receive_notice(struct node_context *ctx, uint64_t cluster_id, struct reader *r)
+void excluded_nodes_receive_notice(struct control *control, uint64_t cluster_id, struct reader *r)
 {
+    struct node_context *ctx = control->ctx;
     struct join_answer answer;
     join_answer_read(r, &answer);
     /* The node's own cluster uses the same message to refuse join requests, which is no reason to
@@ -322,7 +323,8 @@ void excluded_nodes_receive_notice(struct node_context *ctx, uint64_t cluster_id
     if (!r->failed && answer.nonce == ctx->identity.nonce && cluster_id != 0 &&
         cluster_id != node_cluster_id(ctx)) {
         if (!ctx->has_split_brain) {
-            (void)removal_note_expelled(ctx); /* On failure the node stays stopped. */
+            const bool is_saved = removal_save_all(control, cluster_id) == Q_OK;
+            (void)removal_note_expelled(ctx, !is_saved); /* On failure the node stays stopped. */
         }
         abandoned_stop(ctx, answer.text);
     }

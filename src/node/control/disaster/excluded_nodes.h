@@ -48,6 +48,6 @@ uint64_t excluded_nodes_deadline(const struct control *control);
 uint64_t excluded_nodes_cluster_at(const struct control *control, size_t place);
 /* On the excluded node: handles a notice from another cluster, and stops if it names this node's
  * directory. */
-void excluded_nodes_receive_notice(struct node_context *ctx, uint64_t cluster_id, struct reader *r);
+void excluded_nodes_receive_notice(struct control *control, uint64_t cluster_id, struct reader *r);
 
 #endif

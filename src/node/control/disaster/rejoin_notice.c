@@ -23,6 +23,7 @@ static void leave_to_rejoin(struct control *control,
                               .is_redundant = is_redundant,
                               .member_count = notice->member_count};
     memcpy(removal.members, notice->members, sizeof removal.members);
+    (void)removal_save_all(control, cluster_id); /* The directory is set aside either way. */
     const int err = removal_store(ctx->files, &removal);
     if (err != Q_OK) {
         node_fail(ctx, err, "storing the file " REMOVAL_PATH " failed");

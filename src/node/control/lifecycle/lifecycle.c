@@ -88,7 +88,7 @@ static int load_map(struct node_context *ctx, char *error, size_t error_size)
     if (err == Q_EGONE) {
         /* Earlier releases stored the map that removed the node. If noting the removal fails, the
          * node stays stopped. */
-        (void)removal_note_expelled(ctx);
+        (void)removal_note_expelled(ctx, true);
     }
     return err;
 }

@@ -6,6 +6,7 @@
 #include "db/map_buf.h"
 #include "node/context/context.h"
 #include "node/control/map/events.h"
+#include "node/control/map/handover.h"
 #include "node/control/map/map_exchange.h"
 #include "node/control/map/private.h"
 #include "node/control/map/removal.h"
@@ -90,7 +91,8 @@ void map_group_turn(struct control *control)
         log_event(LOG_INFO, "map_changed", "version=%llu", (unsigned long long)map->version);
         view_take(&control->ctx->view, map);
         map_group_has_newer_map(control);
-        if (raft->role == RAFT_LEADER && control->ctx->failure == Q_OK) {
+        if (raft->role == RAFT_LEADER && control->ctx->failure == Q_OK &&
+            !control->ctx->is_leaving) {
             map_announce(control);
         }
     }
@@ -107,6 +109,9 @@ void metadata_deinit(struct control *control)
         buf_deinit(&control->metadata->root->map);
         heap_free(control->metadata->root);
     }
+    handover_stop(control);
+    router_change_map_cancel(control->router, &control->metadata->awaited.change);
+    heap_free(control->metadata->last_map);
     events_free(control->metadata->events);
     heap_free(control->metadata);
 }

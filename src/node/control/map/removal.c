@@ -6,6 +6,9 @@
 #include "db/map_buf.h"
 #include "node/context/context.h"
 #include "node/context/whole_file.h"
+#include "node/control/map/handover.h"
+#include "node/control/map/handover_file.h"
+#include "node/control/map/map_group.h"
 #include "node/control/map/private.h"
 #include "node/control/state.h"
 #include "node/groups/groups.h"
@@ -69,19 +72,14 @@ static bool may_hold_unique_writes(const struct leaderless_replica *replica, boo
                                  has_resharded(map, life->filled, UINT64_MAX));
 }
 
-/* Whether a client has deleted the shard's keyspace. Only the stored map still has the shard. */
-static bool was_deleted(const struct node_context *ctx, group_id group)
+/* Whether a client has deleted the shard's keyspace. Only the `stored` map still has the shard. */
+static bool was_deleted(const struct node_context *ctx,
+                        const struct cluster_map *stored,
+                        group_id group)
 {
-    struct view stored;
-    view_init(&stored);
-    const struct cluster_shard *shard =
-        view_load(&stored, ctx->files) == Q_OK ? cluster_map_shard(stored.map, group) : NULL;
-    const bool is_deleted =
-        shard != NULL &&
-        cluster_map_keyspace(stored.map, shard->keyspace)->succeeds == KEYSPACE_NONE &&
-        cluster_map_keyspace(ctx->view.map, shard->keyspace) == NULL;
-    view_deinit(&stored);
-    return is_deleted;
+    const keyspace_id id = cluster_map_shard(stored, group)->keyspace;
+    return cluster_map_keyspace(stored, id)->succeeds == KEYSPACE_NONE &&
+           cluster_map_keyspace(ctx->view.map, id) == NULL;
 }
 
 /* `self` is NULL if the node has left the map. */
@@ -92,22 +90,65 @@ static bool loses_replica(const struct leaderless_replica *replica, const struct
         !may_hold_unique_writes(replica, self == NULL)) {
         return false;
     }
-    if (cluster_map_shard(ctx->view.map, replica->group) != NULL) {
-        return true; /* The removal that dropped it may have been cancelled since. */
-    }
-    return (self == NULL || self->state == CLUSTER_NODE_REMOVING) &&
-           !was_deleted(ctx, replica->group);
+    /* The removal that dropped the replica may have been cancelled since. */
+    return self == NULL || self->state == CLUSTER_NODE_REMOVING ||
+           cluster_map_shard(ctx->view.map, replica->group) != NULL ||
+           cluster_map_awaited(ctx->view.map, self->nonce) != NULL;
 }
 
-static bool loses_data(const struct control *control, const struct cluster_node *self)
+/* Finds the replicas whose writes would be lost, and returns their number. Without the `stored`
+ * map, it only counts, and includes those of deleted keyspaces. */
+static size_t find_lost(const struct control *control,
+                        const struct cluster_node *self,
+                        const struct cluster_map *stored,
+                        struct leaderless_replica **out_replicas)
 {
+    size_t count = 0;
     for (size_t i = 0; i < groups_route_count(control->groups); i++) {
-        const struct leaderless_replica *replica = groups_route_at(control->groups, i)->leaderless;
-        if (replica != NULL && loses_replica(replica, self)) {
-            return true;
+        struct leaderless_replica *replica = groups_route_at(control->groups, i)->leaderless;
+        if (replica == NULL || !loses_replica(replica, self)) {
+            continue;
+        }
+        if (stored == NULL) {
+            count++;
+        } else if (!was_deleted(control->ctx, stored, replica->group)) {
+            out_replicas[count++] = replica;
         }
     }
-    return false;
+    return count;
+}
+
+/* Saves the replicas that `self` loses, or all if it is NULL. `cluster_id` has dropped them. The
+ * file of an awaited node may be empty, and then only ends the wait. */
+static int save_writes(struct control *control,
+                       const struct cluster_node *self,
+                       uint64_t cluster_id)
+{
+    struct node_context *ctx = control->ctx;
+    const struct cluster_map *map = ctx->view.map;
+    const bool has_map = cluster_id == map->cluster_id;
+    const bool is_awaited = has_map ? cluster_map_awaited(map, ctx->identity.nonce) != NULL
+                                    : node_has_version(ctx, CLUSTER_VERSION_8);
+    struct handover_head head = {
+        .source = {ctx->identity.nonce, cluster_id, has_map ? map->version : 0, self == NULL}};
+    for (size_t i = 0; i < map->node_count && head.member_count < HANDOVER_MEMBERS_MAX; i++) {
+        if (map->nodes[i].id != ctx->self && !cluster_node_is_lost(&map->nodes[i])) {
+            head.members[head.member_count++] = map->nodes[i].peer;
+        }
+    }
+    struct leaderless_replica **replicas =
+        heap_alloc(groups_route_count(control->groups) * sizeof(void *) + 1);
+    struct view stored;
+    view_init(&stored);
+    int err = view_load(&stored, ctx->files);
+    const size_t count = err == Q_OK ? find_lost(control, self, stored.map, replicas) : 0;
+    if (err == Q_OK && (count > 0 || (is_awaited && has_map))) {
+        err = handover_file_store(ctx, &head, is_awaited, stored.map, replicas, count);
+        handover_start(control);
+    }
+    view_deinit(&stored);
+    heap_free(replicas);
+    return err;
 }
 
 static void stop_for_good(struct node_context *ctx, bool keeps_data)
@@ -120,16 +161,22 @@ static void stop_for_good(struct node_context *ctx, bool keeps_data)
     node_fail(ctx, err == Q_OK ? Q_EGONE : err, "%s", text);
 }
 
-static void stop_for_copy(struct node_context *ctx)
+/* Goes back to the stored map, which fits the node's replicas, until removal_tick. */
+static void begin_leaving(struct control *control)
 {
-    const int err = removal_store_next_map(ctx->files, ctx->view.map);
-    if (err != Q_OK) {
-        node_fail(ctx, err, "storing the file " NEXT_MAP_PATH " failed");
-        return;
+    struct node_context *ctx = control->ctx;
+    struct view stored;
+    view_init(&stored);
+    const int err = view_load(&stored, ctx->files);
+    if (err == Q_OK && stored.map->version > 0) {
+        control->metadata->last_map = map_new();
+        cluster_map_copy(control->metadata->last_map, ctx->view.map);
+        view_replace(&ctx->view, stored.map);
+        ctx->is_leaving = true;
+    } else {
+        stop_for_good(ctx, true);
     }
-    node_fail(
-        ctx, Q_EAGAIN,
-        "a shard has dropped this node while it was away: the node restarts to set its data aside");
+    view_deinit(&stored);
 }
 
 static void join_through_members(struct node_options *options, const struct removal *removal)
@@ -147,16 +194,18 @@ static void join_through_members(struct node_options *options, const struct remo
 
 /* ---- the interface ---- */
 
-void removal_enable_copies(struct control *control)
-{
-    control->metadata->can_copy_directory = true;
-}
-
 int removal_start(struct control *control, char *error, size_t error_size)
 {
     struct node_context *ctx = control->ctx;
     struct removal removal = {.awaits_invite = true}; /* Stands in for a damaged file. */
     const int err = ctx->options.is_in_jar ? Q_ENOTFOUND : removal_load(ctx->files, &removal);
+    if (!ctx->options.is_in_jar) {
+        handover_start(control);
+    }
+    if (ctx->failure != Q_OK) {
+        (void)snprintf(error, error_size, "%s", ctx->failure_text);
+        return ctx->failure;
+    }
     if (err == Q_ENOTFOUND) {
         return Q_OK;
     }
@@ -189,29 +238,60 @@ int removal_start(struct control *control, char *error, size_t error_size)
 bool removal_follow_map(struct control *control)
 {
     struct node_context *ctx = control->ctx;
-    const struct cluster_node *self = cluster_map_node(ctx->view.map, ctx->self);
-    const bool is_member = self != NULL && self->nonce == ctx->identity.nonce;
-    const bool keeps_data = loses_data(control, is_member ? self : NULL);
-    if (!keeps_data && (is_member || !ctx->options.starts_over)) {
-        return false;
-    }
+    const struct cluster_map *map = ctx->view.map;
+    const struct cluster_node *self = cluster_map_node(map, ctx->self);
+    self = self != NULL && self->nonce == ctx->identity.nonce ? self : NULL;
+    const bool is_saved = control->metadata->last_map != NULL;
+    const bool loses_data = !is_saved && find_lost(control, self, NULL, NULL) > 0;
     /* A shard can drop a silent node long before it has left the map. The node then starts over
      * early, unless another shard needs it for its last replica. */
-    if (!is_member || (ctx->options.starts_over && self->state == CLUSTER_NODE_REMOVING &&
-                       !last_replica_is_held_by(ctx->view.map, self, NULL))) {
-        stop_for_good(ctx, keeps_data);
-        return true;
+    const bool leaves = self == NULL || (loses_data && ctx->options.starts_over &&
+                                         self->state == CLUSTER_NODE_REMOVING &&
+                                         !last_replica_is_held_by(map, self, NULL));
+    const bool ends_wait = leaves && !is_saved && !handover_is_pending(control) &&
+                           cluster_map_awaited(map, ctx->identity.nonce) != NULL;
+    const int err = loses_data || ends_wait
+                        ? save_writes(control, leaves ? NULL : self, map->cluster_id)
+                        : Q_OK;
+    if (!leaves) {
+        if (err != Q_OK) {
+            node_fail(ctx, err, "saving the writes of a shard that has dropped this node failed");
+        }
+        return err != Q_OK;
     }
-    if (!control->metadata->can_copy_directory) {
-        return false;
+    if (err != Q_OK || ctx->options.starts_over) {
+        stop_for_good(ctx, err != Q_OK);
+    } else if (handover_is_pending(control)) {
+        begin_leaving(control);
+    } else if (handover_has_set_aside(control)) {
+        stop_for_good(ctx, true);
     }
-    stop_for_copy(ctx);
-    return true;
+    return ctx->failure != Q_OK || ctx->is_leaving;
 }
 
-int removal_note_expelled(struct node_context *ctx)
+void removal_tick(struct control *control)
 {
-    return ctx->options.starts_over ? store_removal(ctx, ctx->view.map, true) : Q_OK;
+    if (removal_deadline(control) != UINT64_MAX && control->ctx->failure == Q_OK) {
+        control->ctx->is_leaving = false;
+        view_replace(&control->ctx->view, control->metadata->last_map);
+        map_group_has_newer_map(control);
+    }
+}
+
+uint64_t removal_deadline(const struct control *control)
+{
+    const struct node_context *ctx = control->ctx;
+    return ctx->is_leaving && !handover_is_pending(control) ? ctx->now_ms : UINT64_MAX;
+}
+
+int removal_save_all(struct control *control, uint64_t cluster_id)
+{
+    return control->ctx->booted ? save_writes(control, NULL, cluster_id) : Q_OK;
+}
+
+int removal_note_expelled(struct node_context *ctx, bool keeps_data)
+{
+    return ctx->options.starts_over ? store_removal(ctx, ctx->view.map, keeps_data) : Q_OK;
 }
 
 void removal_receive_map(struct node_context *ctx, struct bytes encoded)

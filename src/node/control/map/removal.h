@@ -7,10 +7,9 @@
  * everything but that file, and starts the node again. The node finds the file, and founds no
  * cluster. Without starts_over, a node writes the file only if it keeps data, and stays stopped.
  *
- * A map may also drop just one of a member's replicas, before that replica has passed its writes
- * on. The member must preserve that data, but cannot stay stopped, because its other replicas are
- * still needed. So it stores that map as `map.next`, and fails with Q_EAGAIN. The owner copies the
- * directory, calls removal_take_next_map, and starts the node again (decision 0157).
+ * Before it follows a map that drops a leaderless replica with writes that others may lack, the
+ * node saves them for a handover (handover.h). A node that does not start over then *is leaving*:
+ * it keeps its old map, serves nothing, and fails only when the writes are handed over.
  */
 #ifndef Q_NODE_CONTROL_MAP_REMOVAL_H
 #define Q_NODE_CONTROL_MAP_REMOVAL_H
@@ -22,7 +21,6 @@
 #include "store/file.h"
 
 #define REMOVAL_PATH        "removed"
-#define NEXT_MAP_PATH       "map.next"
 #define REMOVAL_MEMBERS_MAX 5
 
 struct removal {
@@ -51,30 +49,22 @@ bool removal_names(const struct removal *removal, const struct identity *identit
 /* True if the directory has the file, and still holds the node that it names. */
 bool removal_is_pending(struct files *files, struct removal *out_removal);
 
-/* Durable when it returns Q_OK. Q_EIO, Q_ENOSPC. */
-int removal_store_next_map(struct files *files, const struct cluster_map *map);
-/* Returns Q_OK if `map.next` exists, so that the directory must be copied before its node starts;
- * else Q_ENOTFOUND or Q_EIO. */
-int removal_find_next_map(struct files *files);
-/* Stores a removal in the copy, so that no node starts on it. Q_OK, or the storage error. */
-int removal_mark_copy(struct files *copy);
-/* Makes `map.next` the stored map. Call it once the copy is durable. Returns Q_OK or the storage
- * error. */
-int removal_take_next_map(struct files *files);
-
-/* Declares that the directory's owner makes such copies. Without this call, a member deletes
- * dropped replicas. */
-void removal_enable_copies(struct control *control);
 /* Call at startup, after the identity is loaded. Returns Q_EGONE with a message if the removal is
  * pending, or Q_EIO. In an emptied directory, it overrides the options by which the node would
  * found a cluster. */
 int removal_start(struct control *control, char *error, size_t error_size);
-/* Call before a newer map is stored. Returns true if the node has failed, and must not store that
- * map. */
+/* Call before a newer map is stored. Returns true if the node has failed or is leaving, and must
+ * not store that map. */
 bool removal_follow_map(struct control *control);
-/* Stores the removal of a node that finds itself out of its cluster without having passed its data
- * to other nodes. Does nothing without starts_over. Returns Q_OK, Q_EIO or Q_ENOSPC. */
-int removal_note_expelled(struct node_context *ctx);
+/* Ends the life of a leaving node that has no more writes to send. */
+void removal_tick(struct control *control);
+uint64_t removal_deadline(const struct control *control);
+/* Saves all leaderless writes of a node without which its cluster was recovered, as `cluster_id`.
+ * Returns Q_OK or the storage error. */
+int removal_save_all(struct control *control, uint64_t cluster_id);
+/* Stores the removal of a node that finds itself out of its cluster. Does nothing without
+ * starts_over. Returns Q_OK, Q_EIO or Q_ENOSPC. */
+int removal_note_expelled(struct node_context *ctx, bool keeps_data);
 /* Handles a whole map that reaches a node without a cluster. If the map shows that the node was
  * admitted and removed, its nonce can never join, so it stores its removal. Does nothing without
  * starts_over. */

@@ -1,11 +1,8 @@
-/* Reads and writes the files `removed` and `map.next`, which record that a node or some of its
- * replicas were removed (removal.h, docs/formats/identity.md). */
+/* Reads and writes the file `removed`, which records that a node was removed (removal.h,
+ * docs/formats/identity.md). */
 #include "base/check.h"
 #include "base/err.h"
-#include "base/os/heap.h"
-#include "db/map_buf.h"
 #include "node/context/identity.h"
-#include "node/context/view.h"
 #include "node/context/whole_file.h"
 #include "node/control/map/removal.h"
 #include "node/links/join_message.h"
@@ -21,27 +18,6 @@ static const struct whole_file kind = {.path = REMOVAL_PATH,
                                        .magic = "QRTREMOV",
                                        .version = 1,
                                        .body_max = BODY_SIZE_MAX};
-
-static const struct whole_file next_map_kind = {.path = NEXT_MAP_PATH,
-                                                .path_new = VIEW_PATH_NEW,
-                                                .magic = "QRTNXMAP",
-                                                .version = 1,
-                                                .body_max = CLUSTER_MAP_ENCODED_MAX};
-
-/* An earlier release or `quorate recover` may have stored another map since `next` was written. */
-static int store_if_newer(struct files *files, const struct cluster_map *next)
-{
-    struct view view;
-    view_init(&view);
-    int err = view_load(&view, files);
-    const bool is_same_cluster = view.map->version == 0 || view.map->cluster_id == next->cluster_id;
-    if (err == Q_OK && is_same_cluster && next->version > view.map->version) {
-        view_replace(&view, next);
-        err = view_store(&view, files);
-    }
-    view_deinit(&view);
-    return err;
-}
 
 bool removal_decode(struct bytes body, struct removal *out_removal)
 {
@@ -108,49 +84,4 @@ bool removal_is_pending(struct files *files, struct removal *out_removal)
     struct identity identity;
     return removal_load(files, out_removal) == Q_OK && identity_load(files, &identity) == Q_OK &&
            removal_names(out_removal, &identity);
-}
-
-int removal_store_next_map(struct files *files, const struct cluster_map *map)
-{
-    struct buf body = {0};
-    map_append(&body, map, 0);
-    const int err = whole_file_store(&next_map_kind, files, buf_bytes(&body));
-    buf_deinit(&body);
-    return err;
-}
-
-int removal_find_next_map(struct files *files)
-{
-    struct buf body = {0};
-    const int err = whole_file_load(&next_map_kind, files, &body);
-    buf_deinit(&body);
-    return err == Q_ECORRUPT ? Q_OK : err; /* Even a damaged file asks for the copy. */
-}
-
-int removal_mark_copy(struct files *copy)
-{
-    struct identity identity;
-    int err = identity_load(copy, &identity);
-    err = err == Q_OK ? whole_file_remove(copy, NEXT_MAP_PATH) : err;
-    if (err != Q_OK) {
-        return err;
-    }
-    const struct removal removal = {
-        .cluster_id = identity.cluster_id, .nonce = identity.nonce, .keeps_data = true};
-    return removal_store(copy, &removal);
-}
-
-int removal_take_next_map(struct files *files)
-{
-    struct buf body = {0};
-    struct cluster_map *next = map_new();
-    int err = Q_OK;
-    /* Without a readable file, the node gets the map from its peers again. */
-    if (whole_file_load(&next_map_kind, files, &body) == Q_OK &&
-        map_merge(next, buf_bytes(&body)) == Q_OK) {
-        err = store_if_newer(files, next);
-    }
-    heap_free(next);
-    buf_deinit(&body);
-    return err == Q_OK ? whole_file_remove(files, NEXT_MAP_PATH) : err;
 }

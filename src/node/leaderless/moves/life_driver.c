@@ -102,15 +102,22 @@ static void placed_answered(struct map_change *change)
     replica->moving->propose_at_ms = replica->ctx->now_ms + PROPOSE_AGAIN_MS;
 }
 
-static void warn_of_lost_origins(const struct move_step *step, const struct cluster_shard *shard)
+/* Returns the leaving replicas that have not passed their writes on. */
+static struct cluster_members find_lost_origins(const struct move_step *step,
+                                                const struct cluster_shard *shard)
 {
+    struct cluster_members lost = {0};
     for (size_t i = 0; i < shard->abandoned.count; i++) {
         const node_id id = shard->abandoned.nodes[i];
-        if (move_step_report_of(step, id) == NULL) {
+        const struct move_report *report = move_step_report_of(step, id);
+        if (report == NULL || !report->is_done) {
             log_event(LOG_WARN, "lost_origin",
-                      "shard=%u node=%u writes that only this node had are lost", shard->group, id);
+                      "shard=%u node=%u writes that only it had are missing until it returns",
+                      shard->group, id);
+            lost.nodes[lost.count++] = id;
         }
     }
+    return lost;
 }
 
 static void propose_placed(struct leaderless_replica *replica)
@@ -118,7 +125,7 @@ static void propose_placed(struct leaderless_replica *replica)
     const struct cluster_shard *shard = cluster_map_shard(replica->ctx->view.map, replica->group);
     struct moving *moving = replica->moving;
     Q_CHECK(moving != NULL);
-    const struct cluster_command command = {
+    struct cluster_command command = {
         .kind = CLUSTER_COMMAND_PLACED,
         .made_for = shard->changed,
         .group = shard->group,
@@ -127,7 +134,10 @@ static void propose_placed(struct leaderless_replica *replica)
     };
     if (move_step_is_drain(shard)) {
         Q_MARK(LEADERLESS_DRAINED);
-        warn_of_lost_origins(&moving->step, shard);
+        command.marked = find_lost_origins(&moving->step, shard);
+        command.has_marked = command.marked.count > 0 &&
+                             replica->ctx->options.removed_wait_ms > 0 &&
+                             node_has_version(replica->ctx, CLUSTER_VERSION_8);
     } else {
         Q_MARK(LEADERLESS_MOVED);
     }

@@ -1,5 +1,5 @@
-/* Decides when a replica move may give up on a replica, losing the writes that only that replica
- * has.
+/* Decides when a replica move may go on without a replica, and without the writes that only that
+ * replica has.
  *
  * An operator declares a node lost by removing it. The same command also removes live nodes, so a
  * node's silence counts only while this node can rule out that it is isolated itself.

@@ -241,7 +241,7 @@ static void send_stable_time(struct leaderless_shards *shards, node_id to)
  * reported only when the peers have everything that this replica wrote before it had all writes up
  * to that time. Otherwise a deleted counter could be purged while a concurrent increment, which
  * carries the whole sum, is in flight. The same goes for a CRDT checkpoint and a concurrent removal
- * (cover). */
+ * (cover), and for a deletion and an older write that a removed node hands over. */
 static hlc_time hold_back(struct leaderless_replica *replica, hlc_time low)
 {
     const struct leaderless *core = &replica->core;
@@ -250,7 +250,8 @@ static hlc_time hold_back(struct leaderless_replica *replica, hlc_time low)
     for (size_t i = 0; i < core->peer_count; i++) {
         delivered = core->peers[i].has < delivered ? core->peers[i].has : delivered;
     }
-    if (written <= delivered || !crdt_store_is_used(replica)) {
+    if (written <= delivered ||
+        !(crdt_store_is_used(replica) || leaderless_awaits_writes(replica->shards))) {
         replica->low = (struct leaderless_replica_low){.reported = low, .next = low};
     } else if (replica->low.next_after <= delivered) {
         replica->low = (struct leaderless_replica_low){replica->low.next, low, written};
@@ -351,14 +352,6 @@ static void report_gap(struct leaderless_replica *replica, node_id to)
     }
 }
 
-/* Whether the streams of a reconnected peer are still ignored (node_options.resume_delay_ms). The
- * peer sends them again. */
-static bool is_held_back(const struct leaderless_shards *shards, node_id from)
-{
-    const struct peer *peer = links_peer(shards->links, from);
-    return peer != NULL && shards->ctx->now_ms < peer->leaderless->resumes_at_ms;
-}
-
 static bool has_space_for(struct leaderless_replica *replica,
                           const struct origin_operation *operations,
                           size_t count)
@@ -390,7 +383,8 @@ static void take_stretch(struct leaderless_replica *replica,
     /* A new replica needs a state transfer first: streams do not say what was deleted before they
      * begin. */
     if (!leaderless_has_state(replica) || knows_origin(replica, range) || has_no_room ||
-        is_held_back(shards, from) || !meet_origin(replica, range->origin)) {
+        !meet_origin(replica, range->origin) ||
+        delayed_writes_take(replica, from, range, operations)) {
         return;
     }
     leaderless_make_stream_room(replica, range->origin, range->count);

@@ -21,7 +21,8 @@ static enum rank rank_of(const struct leaderless_shards *shards,
                          group_id group,
                          const struct holder *holder)
 {
-    if (!holder->is_live || !holder->is_now || holder->node == shards->ctx->self) {
+    if (!holder->is_live || !holder->is_now || holder->is_guest ||
+        holder->node == shards->ctx->self) {
         return RANK_NONE;
     }
     const struct peer *peer = links_peer(shards->links, holder->node);
@@ -88,7 +89,7 @@ node_id leaderless_choose_other_replica(const struct leaderless_shards *shards,
     for (size_t i = 0; i < holders.count; i++) {
         const struct holder *holder = &holders.members[(first + i) % holders.count];
         const struct peer *peer = links_peer(shards->links, holder->node);
-        if (peer == NULL || !peer->connected || !holder->is_now ||
+        if (peer == NULL || !peer->connected || !holder->is_now || holder->is_guest ||
             replica_set_has(excluded, holder->node)) {
             continue;
         }

@@ -259,7 +259,7 @@ static bool coordinates_locally(const struct retry_state *retry)
 {
     const struct leaderless_replica *own =
         groups_leaderless(retry->shards->groups, group_of(retry));
-    return own != NULL && leaderless_replica_may_serve(own);
+    return own != NULL && leaderless_replica_coordinates(own);
 }
 
 /* Proposes a stamp from the local clock, or else starts to query a replica for one. */

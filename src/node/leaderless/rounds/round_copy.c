@@ -12,7 +12,7 @@
 static bool accepts_stamp(const struct round *round, const struct version *current, hlc_time time)
 {
     const struct dot stamp = round->copy.stamp;
-    if (stamp.hlc >= time || stamp.hlc <= leaderless_purge_time(round->shards, time)) {
+    if (stamp.hlc >= time || stamp.hlc <= leaderless_copy_limit(round->shards, time)) {
         return false;
     }
     switch (round->copy.kind) {

@@ -448,7 +448,8 @@ void rounds_take(struct leaderless_shards *shards,
     if (is_feed && leaderless_feed_forward(shards, request)) {
         return;
     }
-    if (replica != NULL && leaderless_replica_may_serve(replica) && !lacks_space(shards, request)) {
+    if (replica != NULL && leaderless_replica_coordinates(replica) &&
+        !lacks_space(shards, request)) {
         if (is_feed) {
             leaderless_feed_read(replica, request);
         } else if (op_writes(request->request.op) &&

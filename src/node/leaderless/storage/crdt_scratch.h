@@ -37,6 +37,8 @@ static inline struct crdt read_sound(struct bytes bytes)
     return crdt;
 }
 
+/* Returns the record's value as a CRDT. A plain value is converted in `scratch`. */
+struct crdt crdt_scratch_decode(const struct leaderless_record *record, struct buf *scratch);
 /* Merges two values into the buffer `merged`. */
 struct crdt crdt_scratch_merge(struct leaderless_replica *replica,
                                const struct crdt *held,

@@ -27,8 +27,7 @@ struct crdt crdt_store_decode(const struct leaderless_record *record)
     return record->is_merged ? read_sound(record->value) : (struct crdt){0};
 }
 
-/* Returns the record's value as a CRDT. A plain value is converted in `scratch`. */
-static struct crdt decode_into(const struct leaderless_record *record, struct buf *scratch)
+struct crdt crdt_scratch_decode(const struct leaderless_record *record, struct buf *scratch)
 {
     if (record->is_merged || !version_exists(&record->version)) {
         return read_sound(record->value);
@@ -114,8 +113,8 @@ bool crdt_store_store(struct leaderless_replica *replica,
                       const struct leaderless_record *news)
 {
     struct crdt_store *merging = replica->shards->merging;
-    const struct crdt held = decode_into(before, &merging->held);
-    const struct crdt added = decode_into(news, &merging->news);
+    const struct crdt held = crdt_scratch_decode(before, &merging->held);
+    const struct crdt added = crdt_scratch_decode(news, &merging->news);
     const struct crdt crdt = crdt_scratch_merge(replica, &held, &added);
     struct leaderless_record record = {
         .is_merged = true, .key = news->key, .value = buf_bytes(&merging->merged)};
@@ -175,7 +174,7 @@ bool crdt_scratch_predict(struct leaderless_replica *replica,
         node_check_read(replica->ctx, err);
         return false;
     }
-    *out_crdt = decode_into(&stored.record, &merging->held);
+    *out_crdt = crdt_scratch_decode(&stored.record, &merging->held);
     if (stored.record.is_merged) {
         buf_clear(&merging->held);
         buf_append(&merging->held, stored.record.value);
@@ -186,7 +185,7 @@ bool crdt_scratch_predict(struct leaderless_replica *replica,
     raft_index at = replica->machine.meta.applied_index;
     while (leaderless_log_next_record(replica, key, &at, &record)) {
         Q_MARK(LEADERLESS_FORESEEN);
-        const struct crdt news = decode_into(&record, &merging->news);
+        const struct crdt news = crdt_scratch_decode(&record, &merging->news);
         (void)crdt_scratch_merge(replica, out_crdt, &news);
         const struct buf held = merging->held;
         merging->held = merging->merged;

@@ -116,8 +116,9 @@ void expired_values_tick(struct leaderless_replica *replica)
         leaderless_clock_awaits_ceiling(shards) || leaderless_replica_is_backlogged(replica)) {
         return;
     }
-    /* Keys that expired before the stable time are purged anyway. */
-    const uint64_t from_ms = max_u64(meta->expiring_from_ms, hlc_to_ms(shards->stable.time) + 1);
+    /* Keys that expired before this time are purged anyway. */
+    const hlc_time purged = leaderless_awaits_writes(shards) ? 0 : shards->stable.time;
+    const uint64_t from_ms = max_u64(meta->expiring_from_ms, hlc_to_ms(purged) + 1);
     const uint64_t until_ms = minus_u64(leaderless_clock_earliest_ms(shards), delay_ms(replica));
     struct batch batch = {.replica = replica, .until = hlc_from_ms(until_ms)};
     node_check_read(ctx, stored_walk_expiring(&replica->machine, &replica->expired_position,

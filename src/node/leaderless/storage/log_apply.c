@@ -81,7 +81,7 @@ static int store_entry(struct leaderless_replica *replica, struct leaderless_ent
 static int apply_entry(struct leaderless_replica *replica, raft_index index)
 {
     struct leaderless_entry *entry = leaderless_entry_at(replica, index);
-    const int err = entry->kind == LEADERLESS_ENTRY_JUMP ? Q_OK : store_entry(replica, entry);
+    const int err = leaderless_entry_writes_key(entry->kind) ? store_entry(replica, entry) : Q_OK;
     if (err != Q_OK) {
         return err;
     }

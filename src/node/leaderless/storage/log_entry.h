@@ -16,16 +16,24 @@ enum leaderless_entry_kind {
     LEADERLESS_ENTRY_WRITE = 64,
     /* A record from outside a stream; the version vector is unchanged. */
     LEADERLESS_ENTRY_REPAIR = 65,
-    LEADERLESS_ENTRY_JUMP = 66,   /* The version vector adopted at the end of a state transfer. */
-    LEADERLESS_ENTRY_RESTORE = 67 /* A record that overwrites its key unconditionally (scrub.h). */
+    LEADERLESS_ENTRY_JUMP = 66,    /* The version vector adopted at the end of a state transfer. */
+    LEADERLESS_ENTRY_RESTORE = 67, /* A record that overwrites its key unconditionally (scrub.h). */
+    /* A record from a stream that has no effect yet (delayed_writes.h); since cluster version 8. */
+    LEADERLESS_ENTRY_DELAYED = 70
 };
 static inline bool leaderless_entry_is_known(unsigned kind)
 {
-    return kind >= LEADERLESS_ENTRY_WRITE && kind <= LEADERLESS_ENTRY_RESTORE;
+    return (kind >= LEADERLESS_ENTRY_WRITE && kind <= LEADERLESS_ENTRY_RESTORE) ||
+           kind == LEADERLESS_ENTRY_DELAYED;
+}
+
+static inline bool leaderless_entry_writes_key(enum leaderless_entry_kind kind)
+{
+    return kind != LEADERLESS_ENTRY_JUMP && kind != LEADERLESS_ENTRY_DELAYED;
 }
 
 /* The coordinator that waits for an entry. For a peer's write only `node` is set: that peer wants a
- * confirmation. */
+ * confirmation. For a delayed write only `request` is set, to the time at which it is due. */
 struct leaderless_return {
     node_id node;     /* NODE_NONE = none waits. */
     uint64_t request; /* The coordinator's id for its request. */

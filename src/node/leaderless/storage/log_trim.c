@@ -109,6 +109,9 @@ static void drop_entries(struct leaderless_replica *replica, uint64_t keep, raft
     }
     while (replica->first <= replica->last && replica->first <= persisted) {
         const struct leaderless_entry *entry = leaderless_entry_at(replica, replica->first);
+        if (replica->first == replica->delayed.first) {
+            return;
+        }
         if (!is_free(replica, entry) && replica->first > wanted &&
             (replica->bytes <= keep || is_kept_for_transfer(replica, entry, keep))) {
             return;

@@ -149,6 +149,9 @@ static struct leaderless_entry *add_entry(struct leaderless_replica *replica,
     replica->ctx->log_memory += payload->size + LOG_ENTRY_MEMORY;
     struct leaderless_entry *entry = leaderless_entry_at(replica, replica->last);
     *entry = (struct leaderless_entry){.payload = payload, .kind = kind};
+    if (kind == LEADERLESS_ENTRY_DELAYED && replica->delayed.first == 0) {
+        replica->delayed.first = replica->last;
+    }
     if (kind != LEADERLESS_ENTRY_JUMP) {
         entry->dot = leaderless_record_dot(payload_bytes(payload));
         if (leaderless_record_merges(payload_bytes(payload))) {
@@ -251,7 +254,7 @@ bool leaderless_log_next_record(const struct leaderless_replica *replica,
     const uint32_t tag = key_tag_of(key);
     while (*at < replica->last) {
         struct leaderless_entry *entry = leaderless_entry_at(replica, ++*at);
-        if (entry->kind == LEADERLESS_ENTRY_JUMP ||
+        if (!leaderless_entry_writes_key(entry->kind) ||
             (entry->key_tag != 0 && entry->key_tag != tag)) {
             continue;
         }

@@ -7,6 +7,7 @@
 #include "base/err.h"
 #include "base/os/heap.h"
 #include "core/cluster/change/map_edit.h"
+#include "core/cluster/planner/last_replica.h"
 #include "core/cluster/processes.h"
 #include "core/cluster/replication.h"
 #include "db/map_buf.h"
@@ -184,6 +185,10 @@ static void keep_survivors(const struct recover_plan *plan, struct cluster_map *
     for (size_t i = map->node_count; i > 0; i--) {
         struct cluster_node *node = &map->nodes[i - 1];
         if (recover_plan_survey(plan, node->id) == NULL) {
+            if (!plan->surveys[0].is_removed &&
+                cluster_node_has_leaderless_replica(plan->old_map, node->id)) {
+                cluster_map_await(map, node->id);
+            }
             map_edit_let_go(map, CLUSTER_GONE_NODE, node->id);
             continue;
         }

@@ -160,8 +160,8 @@ Q_FLATTEN bool request_enter(struct router *router, struct node_request *request
     }
     if (router->ctx->failure != Q_OK) {
         request_refuse(router, request, ERROR_CLUSTERDOWN, router->ctx->failure_text);
-    } else if (router->ctx->is_stopped_for_failover) {
-        request_refuse(router, request, ERROR_CLUSTERDOWN, NODE_STOPPED_TEXT);
+    } else if (node_stop_reason(router->ctx) != NULL) {
+        request_refuse(router, request, ERROR_CLUSTERDOWN, node_stop_reason(router->ctx));
     } else if (router->ctx->has_old_map && !old_map_admits(&request->request)) {
         request_refuse(router, request, ERROR_CLUSTERDOWN, OLD_MAP_TEXT);
     } else if (!request->is_part && is_full(router, request)) {

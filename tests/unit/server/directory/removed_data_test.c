@@ -4,6 +4,7 @@
 #include "node/context/data_version.h"
 #include "node/context/identity.h"
 #include "node/context/whole_file.h"
+#include "node/control/map/handover_file.h"
 #include "node/control/map/removal.h"
 #include "server/directory/aside_directory.h"
 #include "server/directory/data_directory.h"
@@ -94,46 +95,20 @@ TEST(a_directory_in_use_is_not_touched)
     end();
 }
 
-static nlink_t links_of_copied(const char *name)
-{
-    char path[256];
-    struct stat status;
-    (void)snprintf(path, sizeof path, "%s/removed-%" PRId64 "/%s", directory.path,
-                   aside_directory_list(directory.path, ASIDE_REMOVED, "").newest, name);
-    return stat(path, &status) == 0 ? status.st_nlink : 0;
-}
-
 static void make_file(const char *name)
 {
     REQUIRE(whole_file_replace(files, name, "new", bytes_of_text("x")) == Q_OK);
 }
 
-TEST(a_copy_shares_only_immutable_files_and_replaces_an_interrupted_one)
+TEST(saved_writes_stay_when_the_rest_is_deleted)
 {
-    begin(true);
-    REQUIRE(whole_file_remove(files, REMOVAL_PATH) == Q_OK);
-    REQUIRE(files->make_directory(files->context, "db") == Q_OK);
-    REQUIRE(files->make_directory(files->context, "removed-copying") == Q_OK);
-    make_file("removed-copying/partial");
-    make_file("db/1.sst");
-    make_file("wal/1");
-    make_file(NEXT_MAP_PATH);
-    for (int start = 0; start < 2; start++) {
-        EXPECT(removed_data_copy(directory.path, error, sizeof error) == Q_OK);
-        EXPECT(aside_directory_list(directory.path, ASIDE_REMOVED, REMOVAL_PATH).count == 1);
-    }
-    EXPECT(links_of_copied("db/1.sst") == 2 && links_of_copied("wal/1") == 1);
-    EXPECT(links_of_copied("partial") == 0 && links_of_copied(NEXT_MAP_PATH) == 0);
-    EXPECT(has("wal/1") && !removed_data_is_pending(directory.path));
-    end();
-}
-
-TEST(an_unreadable_next_map_stops_the_start)
-{
-    begin(true);
-    REQUIRE(files->make_directory(files->context, NEXT_MAP_PATH) == Q_OK);
-    EXPECT(removed_data_copy(directory.path, error, sizeof error) == Q_EIO);
-    EXPECT(strstr(error, NEXT_MAP_PATH " cannot be read") != NULL && has("wal"));
+    begin(false);
+    make_file(HANDOVER_PREFIX "7" HANDOVER_PENDING);
+    make_file(HANDOVER_PREFIX "5");
+    EXPECT(removed_data_clear(directory.path, error, sizeof error) == Q_OK && !has("wal"));
+    EXPECT(has(HANDOVER_PREFIX "7" HANDOVER_PENDING));
+    const struct aside_list aside = aside_directory_list(directory.path, HANDOVER_PREFIX, NULL);
+    EXPECT(aside.count == 1 && aside.newest == 5);
     end();
 }
 

@@ -10,17 +10,16 @@
 static struct partitioning there;
 static struct manual_placement *wish;
 
-bool node_placement_of(const struct node_context *ctx,
-                       struct bytes keyspace,
-                       uint16_t shard,
-                       struct cluster_members *out_members)
+uint16_t node_placements_of(const struct node_context *ctx,
+                            struct bytes keyspace,
+                            struct cluster_members out_members[MANUAL_PLACEMENT_SHARDS_MAX])
 {
     (void)ctx;
-    if (!bytes_equal(keyspace, bytes_of_text("partitioned")) || shard >= there.count) {
-        return false;
+    const uint16_t count = bytes_equal(keyspace, bytes_of_text("partitioned")) ? there.count : 0;
+    for (uint16_t i = 0; i < count; i++) {
+        out_members[i] = there.members[i];
     }
-    *out_members = there.members[shard];
-    return true;
+    return count;
 }
 
 void node_place_replicas(struct control *control, struct manual_placement *seating)

@@ -733,7 +733,9 @@ TEST(malformed_commands_are_refused)
         for (size_t cut = 0; cut < size; cut++) {
             EXPECT(cluster_command_read(bytes_of(memory, cut), &read) == Q_EPROTO);
         }
-        memory[size] = 0;
+        /* A target or a placement may end in a list of marked nodes, and 0 is an empty one. */
+        memory[size] = commands[i].kind == CLUSTER_COMMAND_TARGET ||
+                       commands[i].kind == CLUSTER_COMMAND_PLACED;
         EXPECT(cluster_command_read(bytes_of(memory, size + 1), &read) == Q_EPROTO);
         alter_bytes(memory, size);
     }

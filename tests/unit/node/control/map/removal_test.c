@@ -2,7 +2,7 @@
 #include "base/err.h"
 #include "harness/loose_world.h"
 #include "harness/node_inside.h"
-#include "harness/rescue_world.h"
+#include "node/control/map/handover_file.h"
 #include "node/control/map/map_group.h"
 #include "node/control/map/removal.h"
 #include "node/control/membership/join/invite.h"
@@ -82,15 +82,12 @@ static void restart_empty(void)
     root_start(&world, leaver);
 }
 
-static void expect_recoverable(void)
+/* This cluster awaits nobody (handover_test.c has one that does). */
+static void expect_set_aside(void)
 {
-    struct rescue_case rescue;
-    rescue_case_open(&rescue, &world, &leaver, 1);
-    rescue_case_apply(&rescue, &world, leaver);
-    rescue_case_close(&rescue);
-    root_start(&world, leaver);
-    world_run_for(&world, 4000); /* A member that was told to stop would fail the case. */
-    REQUIRE(loose_holds(leaver, LEVEL_ONE, "k", "unique"));
+    struct handover_files found;
+    REQUIRE(handover_file_list(world.places[leaver].files, &found) == Q_OK);
+    REQUIRE(found.aside_count == 1 && found.sendable_count == 0 && !removal.keeps_data);
     REQUIRE(loose_holds(other, LEVEL_ONE, "k", "shared"));
 }
 
@@ -134,8 +131,7 @@ TEST(a_node_removed_while_cut_off_keeps_its_writes)
     loose_cut_off(leaver, false);
     wait_for_removal();
     EXPECT(!removal.awaits_invite);
-    EXPECT(removal.keeps_data);
-    expect_recoverable();
+    expect_set_aside();
     loose_close();
 }
 
@@ -330,8 +326,8 @@ TEST(a_map_that_drops_only_its_replica_deletes_nothing)
     map_group_has_newer_map(loose_node(leaver)->control);
     wait_for_removal();
     loose_cut_off(leaver, false);
-    EXPECT(removal.keeps_data);
-    expect_recoverable();
+    EXPECT(!removal.rejoins);
+    expect_set_aside();
     loose_close();
 }
 
@@ -378,44 +374,4 @@ TEST(random_notices_are_read_back_and_truncated_ones_refused)
         r = reader_of(bytes_of(bytes, prng_below(&prng, writer_size(&w))));
         EXPECT(!set_aside_read(&r, &back));
     }
-}
-
-/* The node's first news is that its removal was cancelled after it had lost its replica. */
-static void stop_for_copy(void)
-{
-    begin();
-    removal_enable_copies(loose_node(leaver)->control);
-    drop_while_cut_off();
-    struct view *view = &loose_node(leaver)->ctx->view;
-    view_take(view, root_map(&world));
-    view->map->nodes[leaver - 1].state = CLUSTER_NODE_NORMAL;
-    map_group_has_newer_map(loose_node(leaver)->control);
-    REQUIRE(loose_node(leaver)->ctx->failure == Q_EAGAIN);
-    world_crash(&world, leaver, 0);
-    REQUIRE(removal_find_next_map(world.places[leaver].files) == Q_OK);
-}
-
-TEST(a_member_is_copied_before_it_drops_a_replica_that_has_not_drained)
-{
-    stop_for_copy();
-    EXPECT(removal_mark_copy(world.places[leaver].files) == Q_OK);
-    EXPECT(removal_find_next_map(world.places[leaver].files) == Q_ENOTFOUND);
-    loose_cut_off(leaver, false);
-    expect_recoverable();
-    loose_close();
-}
-
-TEST(after_the_copy_the_member_starts_with_the_new_map_and_never_an_older_one)
-{
-    stop_for_copy();
-    struct files *files = world.places[leaver].files;
-    struct view old;
-    view_init(&old);
-    EXPECT(view_load(&old, files) == Q_OK && removal_take_next_map(files) == Q_OK);
-    EXPECT(removal_store_next_map(files, old.map) == Q_OK && removal_take_next_map(files) == Q_OK);
-    view_deinit(&old);
-    EXPECT(removal_find_next_map(files) == Q_ENOTFOUND);
-    root_start(&world, leaver);
-    EXPECT(cluster_map_node_load(loose_node(leaver)->ctx->view.map, leaver) == 0);
-    loose_close();
 }

@@ -183,16 +183,21 @@ struct delay {
     node_id from;
 };
 
+static void delay_until(const struct delay *delays, size_t count, uint64_t at_ms)
+{
+    for (size_t k = 0; k < count; k++) {
+        delayed_writes_hide_until(links_peer(loose_node(delays[k].at)->links, delays[k].from),
+                                  at_ms);
+    }
+}
+
 static void run_with_delays(const struct delay *delays, size_t count, uint64_t ms)
 {
     for (uint64_t i = 0; i < ms; i++) {
-        for (size_t k = 0; k < count; k++) {
-            const struct node *node = loose_node(delays[k].at);
-            leaderless_ignore_peer_until(links_peer(node->links, delays[k].from),
-                                         node->ctx->now_ms + 10);
-        }
+        delay_until(delays, count, UINT64_MAX);
         root_step(&world);
     }
+    delay_until(delays, count, 0);
 }
 
 /* Delays the writes of node 1. */

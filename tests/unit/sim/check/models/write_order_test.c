@@ -128,16 +128,13 @@ TEST(a_list_has_each_acknowledged_append_once_and_in_order)
     EXPECT(strcmp(violation.checker, "list") == 0);
 }
 
-TEST(a_lost_write_or_a_later_one_must_be_set_aside)
+TEST(only_a_deletion_that_may_follow_a_write_explains_its_absence)
 {
-    for (uint32_t kept = 1; kept <= 4; kept++) {
-        start();
-        put(A, X, 2);
-        put(A, X, 3);
-        record(A, ORDER_PUT, X, 4, HISTORY_UNKNOWN);
-        write_order_note_kept(&order, X, ORDER_ABSENT);
-        write_order_note_kept(&order, X, kept);
-        write_order_check_kept(&order, X);
-        EXPECT(violation.found == (kept < 3));
-    }
+    start();
+    record(A, ORDER_DELETE, X, ORDER_ABSENT, HISTORY_OK);
+    put(A, X, 2);
+    record(A, ORDER_DELETE, X, ORDER_ABSENT, HISTORY_FAILED);
+    EXPECT(!write_order_may_be_deleted(&order, X, 2));
+    record(A, ORDER_DELETE, X, ORDER_ABSENT, HISTORY_OK);
+    EXPECT(write_order_may_be_deleted(&order, X, 2));
 }

@@ -1,0 +1,272 @@
+/* A node that was removed while it was cut off hands its leaderless writes over when it returns. */
+#include "base/err.h"
+#include "harness/loose_world.h"
+#include "harness/node_inside.h"
+#include "node/context/whole_file.h"
+#include "node/control/map/handover.h"
+#include "node/control/map/handover_file.h"
+#include "node/control/map/map_group.h"
+#include "node/leaderless/inspect/replica_status.h"
+
+#define PATIENCE_MS 30000
+#define WAIT_MS     40000
+
+static node_id leaver;
+static node_id other;
+
+static void tweak(const struct world_place *place, struct node_options *options)
+{
+    (void)place;
+    options->resume_alone = true;
+    options->dead_after_ms = 1000;
+    options->removed_wait_ms = WAIT_MS;
+}
+
+static int64_t run_integer(node_id at, enum op op, const char *key, const char *word)
+{
+    const struct reply_item *item = loose_run(at, op, LEVEL_ONE, key, word);
+    REQUIRE(item->kind == REPLY_INTEGER);
+    return item->integer;
+}
+
+static int64_t increment(node_id at, const char *key)
+{
+    const struct bytes name = bytes_of_text(key);
+    const struct request request = {.op = OP_INCRBY,
+                                    .level = LEVEL_ONE,
+                                    .keyspace = loose,
+                                    .a = 1,
+                                    .args = &name,
+                                    .arg_count = 1};
+    answer_ask(&world, at, &answer, request, 1000);
+    root_run_for(&world, 200);
+    REQUIRE(answer.count == 1 && answer.item.kind == REPLY_INTEGER);
+    return answer.item.integer;
+}
+
+static void begin(void)
+{
+    loose_open_tweaked(4, 2, tweak);
+    world.dials = true;
+    const struct cluster_shard *shard = cluster_map_shard(root_map(&world), loose_shard());
+    leaver = shard->replicas.nodes[0];
+    other = shard->replicas.nodes[1];
+    world.places[leaver].may_fail = true;
+    loose_set(other, LEVEL_ALL, "k", "shared");
+    loose_set(other, LEVEL_ALL, "dropped", "shared");
+    REQUIRE(run_integer(other, OP_SADD, "set", "shared") == 1);
+    REQUIRE(increment(leaver, "count") == 1);
+    loose_settle();
+    loose_cut_off(leaver, true);
+    loose_set(leaver, LEVEL_ONE, "k", "unique");
+    root_run_for(&world, 2000);
+}
+
+static void remove_leaver(void)
+{
+    const struct cluster_command command = {.kind = CLUSTER_COMMAND_STATE,
+                                            .made_for =
+                                                cluster_map_node(root_map(&world), leaver)->changed,
+                                            .node = {.id = leaver, .state = CLUSTER_NODE_REMOVING}};
+    REQUIRE(root_change(&world, other, &command) == Q_OK);
+    for (int i = 0; i < PATIENCE_MS && cluster_map_node_load(root_map(&world), leaver) > 0; i++) {
+        root_step(&world);
+    }
+    REQUIRE(root_map(&world)->awaited_count == 1);
+}
+
+/* Afterwards the vectors' floor covers the leaver's writes. */
+static void reshard(void)
+{
+    root_run_for(&world, 1000);
+    const struct cluster_keyspace *keyspace = cluster_map_keyspace(root_map(&world), loose);
+    struct cluster_command command = {
+        .kind = CLUSTER_COMMAND_RESHARD, .made_for = keyspace->changed, .keyspace = *keyspace};
+    command.keyspace.shard_count = 2;
+    REQUIRE(root_change(&world, other, &command) == Q_OK);
+    for (int i = 0;
+         i < PATIENCE_MS && cluster_map_keyspace(root_map(&world), loose)->next_count > 0; i++) {
+        root_step(&world);
+    }
+    REQUIRE(cluster_map_keyspace(root_map(&world), loose)->shard_count == 2);
+    root_run_for(&world, 1000);
+}
+
+static void return_and_stop(void)
+{
+    loose_cut_off(leaver, false);
+    for (int i = 0; i < PATIENCE_MS && loose_node(leaver)->ctx->failure == Q_OK; i++) {
+        root_step(&world);
+    }
+    REQUIRE(loose_node(leaver)->ctx->failure == Q_EGONE);
+    world_crash(&world, leaver, 0);
+    root_run_for(&world, 2000);
+    REQUIRE(root_map(&world)->awaited_count == 0);
+}
+
+static struct handover_files files_of(node_id id)
+{
+    struct handover_files found;
+    REQUIRE(handover_file_list(world.places[id].files, &found) == Q_OK);
+    return found;
+}
+
+static uint64_t count_tombstones(void)
+{
+    uint64_t count = 0;
+    for (node_id id = 1; id <= world.count; id++) {
+        struct leaderless_summary summary = {0};
+        if (id != leaver) {
+            node_leaderless_summary(loose_node(id)->leaderless, &summary);
+        }
+        count += summary.forgettable;
+    }
+    return count;
+}
+
+TEST(its_writes_merge_by_their_stamps_also_after_a_reshard)
+{
+    begin();
+    loose_set(leaver, LEVEL_ONE, "replaced", "early");
+    loose_set(leaver, LEVEL_ONE, "deleted", "early");
+    EXPECT(run_integer(leaver, OP_DEL, "dropped", NULL) == 1);
+    remove_leaver();
+    loose_set(other, LEVEL_ALL, "replaced", "late");
+    loose_set(other, LEVEL_ALL, "deleted", "late");
+    EXPECT(run_integer(other, OP_DEL, "deleted", NULL) == 1);
+    reshard();
+    root_run_for(&world, 5000);
+    EXPECT(count_tombstones() > 0);
+    return_and_stop();
+    EXPECT(loose_holds(other, LEVEL_ALL, "k", "unique"));
+    EXPECT(loose_holds(other, LEVEL_ALL, "replaced", "late"));
+    EXPECT(loose_holds(other, LEVEL_ALL, "deleted", NULL));
+    EXPECT(loose_holds(other, LEVEL_ALL, "dropped", NULL));
+    EXPECT(files_of(leaver).newest == 0);
+    root_run_for(&world, 3000);
+    EXPECT(count_tombstones() == 0);
+    loose_close();
+}
+
+TEST(its_members_and_increments_merge_after_a_reshard)
+{
+    begin();
+    EXPECT(run_integer(leaver, OP_SADD, "set", "unique") == 1);
+    EXPECT(run_integer(leaver, OP_SADD, "set", "removed") == 1);
+    EXPECT(run_integer(leaver, OP_SREM, "set", "shared") == 1);
+    EXPECT(increment(leaver, "count") == 2);
+    EXPECT(increment(leaver, "new count") == 1);
+    remove_leaver();
+    EXPECT(run_integer(other, OP_SADD, "set", "removed") == 1);
+    EXPECT(run_integer(other, OP_SREM, "set", "removed") == 1);
+    EXPECT(increment(other, "count") == 2);
+    reshard();
+    return_and_stop();
+    for (node_id at = 1; at <= world.count; at++) {
+        if (at != leaver) {
+            EXPECT(run_integer(at, OP_SCARD, "set", NULL) == 1);
+            EXPECT(run_integer(at, OP_SISMEMBER, "set", "unique") == 1);
+            EXPECT(loose_holds(at, LEVEL_ONE, "count", "3"));
+            EXPECT(loose_holds(at, LEVEL_ONE, "new count", "1"));
+        }
+    }
+    loose_close();
+}
+
+TEST(a_late_node_sets_its_writes_aside_and_any_member_can_merge_them)
+{
+    begin();
+    remove_leaver();
+    root_run_for(&world, WAIT_MS + 2000);
+    EXPECT(root_map(&world)->awaited_count == 0);
+    return_and_stop();
+    EXPECT(loose_holds(other, LEVEL_ALL, "k", "shared"));
+    REQUIRE(files_of(leaver).aside_count == 1);
+
+    char name[HANDOVER_NAME_SIZE];
+    struct buf contents = {0};
+    handover_file_name(files_of(leaver).newest, "", name);
+    REQUIRE(whole_file_read(world.places[leaver].files, name, UINT32_MAX, &contents) == Q_OK);
+    struct files *files = world.places[other].files;
+    REQUIRE(whole_file_replace(files, HANDOVER_PREFIX "1" HANDOVER_PENDING, "new",
+                               buf_bytes(&contents)) == Q_OK);
+    handover_start(loose_node(other)->control);
+    root_run_for(&world, 3000);
+    EXPECT(files_of(other).aside_count == 1 && loose_holds(other, LEVEL_ALL, "k", "shared"));
+
+    REQUIRE(files->rename(files->context, HANDOVER_PREFIX "1",
+                          HANDOVER_PREFIX "1" HANDOVER_FORCED) == Q_OK);
+    handover_start(loose_node(other)->control);
+    root_run_for(&world, 3000);
+    EXPECT(files_of(other).newest == 0 && loose_holds(other, LEVEL_ALL, "k", "unique"));
+
+    contents.data[contents.end - 1] ^= 1;
+    REQUIRE(whole_file_replace(files, HANDOVER_PREFIX "2" HANDOVER_FORCED, "new",
+                               buf_bytes(&contents)) == Q_OK);
+    handover_start(loose_node(other)->control);
+    root_run_for(&world, 1000);
+    EXPECT(files_of(other).aside_count == 1);
+    buf_deinit(&contents);
+    loose_close();
+}
+
+/* The node's first news is that its removal was cancelled after it had lost its replica. */
+TEST(a_member_saves_a_dropped_replica_and_goes_on)
+{
+    begin();
+    remove_leaver();
+    REQUIRE(cluster_map_node(root_map(&world), leaver) != NULL);
+    struct view *view = &loose_node(leaver)->ctx->view;
+    view_take(view, root_map(&world));
+    view->map->nodes[leaver - 1].state = CLUSTER_NODE_NORMAL;
+    map_group_has_newer_map(loose_node(leaver)->control);
+    REQUIRE(loose_node(leaver)->ctx->failure == Q_OK && files_of(leaver).sendable_count == 1);
+    world_crash(&world, leaver, 0);
+    root_start(&world, leaver);
+    return_and_stop();
+    EXPECT(loose_holds(other, LEVEL_ALL, "k", "unique"));
+    loose_close();
+}
+
+TEST(random_messages_are_read_back_and_truncated_ones_refused)
+{
+    struct prng prng;
+    prng_init(&prng, 1);
+    for (int round = 0; round < 200; round++) {
+        const struct handover_offer offer = {
+            .sender = {"n:1"},
+            .number = prng_next(&prng),
+            .source = {prng_next(&prng), prng_next(&prng), prng_next(&prng), round % 2 == 0},
+            .is_forced = round % 3 == 0,
+            .is_last = round % 5 == 0,
+            .goal = {prng_next(&prng), prng_next(&prng)}};
+        const struct handover_answer reply = {
+            .number = offer.number,
+            .verdict = (enum handover_verdict)prng_between(&prng, 1, HANDOVER_COMPLETE),
+            .goal = offer.goal,
+            .next = round % 2 == 0 ? offer.sender : (struct cluster_address){{0}},
+            .taken = bytes_of("\1\0\1", prng_below(&prng, 4))};
+        struct buf bytes = {0};
+        struct buf again = {0};
+        struct handover_offer offer_back;
+        struct handover_answer reply_back;
+        handover_offer_write(&bytes, &offer);
+        struct reader r = reader_of(buf_bytes(&bytes));
+        REQUIRE(handover_offer_read(&r, &offer_back));
+        handover_offer_write(&again, &offer_back);
+        r = reader_of(bytes_of(bytes.data, prng_below(&prng, buf_size(&bytes))));
+        EXPECT(!handover_offer_read(&r, &offer_back));
+        EXPECT(bytes_equal(buf_bytes(&bytes), buf_bytes(&again)));
+        buf_clear(&bytes);
+        buf_clear(&again);
+        handover_answer_write(&bytes, &reply);
+        r = reader_of(buf_bytes(&bytes));
+        REQUIRE(handover_answer_read(&r, &reply_back));
+        handover_answer_write(&again, &reply_back);
+        r = reader_of(bytes_of(bytes.data, prng_below(&prng, buf_size(&bytes))));
+        EXPECT(!handover_answer_read(&r, &reply_back));
+        EXPECT(bytes_equal(buf_bytes(&bytes), buf_bytes(&again)));
+        buf_deinit(&bytes);
+        buf_deinit(&again);
+    }
+}
