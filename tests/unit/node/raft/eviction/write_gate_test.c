@@ -136,12 +136,16 @@ TEST(commands_that_add_more_than_their_size_are_slowed_too)
     world_close(&cache.world);
 }
 
-/* Leaves the keyspace over its quota, by the key "large0". */
+/* Leaves the keyspace over its quota, by the key "large0". No single value exceeds the quota. */
 static void overfill(void)
 {
     REQUIRE(cache_says(&cache, 1, "SET small 1", "OK"));
+    cache.key_count = 0;
     (void)cache_write(&cache,
-                      (struct load){60 * KIB, 60 * KIB, .writer_count = 1, .prefix = "large"});
+                      (struct load){20 * KIB, 20 * KIB, .writer_count = 1, .prefix = "ballast"});
+    cache.key_count = 0;
+    (void)cache_write(&cache,
+                      (struct load){40 * KIB, 40 * KIB, .writer_count = 1, .prefix = "large"});
     root_run_for(&cache.world, 200);
 }
 
@@ -213,7 +217,6 @@ TEST(a_write_behind_a_deletion_of_its_connection_finds_the_room)
 {
     open_cache(1, EVICTION_VOLATILE_LRU, 50 * KIB);
     for (node_id id = 1; id <= 3; id++) {
-        cache.key_count = 0;
         overfill();
         struct pipeline pipeline = {0};
         struct answer deletion = {.request.pipeline = &pipeline};
