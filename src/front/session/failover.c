@@ -66,12 +66,17 @@ static void follow_master(struct front *front, uint64_t now_ms)
     }
     const node_id master = sentinel_master(front, &view);
     const node_id former = failover->master;
+    if (former == NODE_NONE && view.has_lost_master) {
+        failover->reminders_left = 2;
+    }
     if (master == NODE_NONE || master == former) {
         return;
     }
     failover->master = master;
     if (former == NODE_NONE) {
         failover->announced = master; /* This node has started, and no master has changed. */
+        failover->remind_at_ms =
+            failover->reminders_left > 0 ? now_ms + FAILOVER_REMIND_FIRST_MS : 0;
         return;
     }
     failover->change_count++;
@@ -98,10 +103,17 @@ void failover_turn(struct front *front, uint64_t now_ms)
         failover->announced = failover->master;
         failover->announce_at_ms = 0;
     }
+    if (failover->remind_at_ms != 0 && now_ms >= failover->remind_at_ms) {
+        failover->change_count++;
+        sentinel_announce(front);
+        failover->remind_at_ms =
+            --failover->reminders_left > 0 ? now_ms + FAILOVER_REMIND_AGAIN_MS : 0;
+    }
 }
 
 uint64_t failover_deadline(const struct failover *failover)
 {
     const bool is_in_doubt = failover->doubt_at_ms != 0 && !failover->is_isolated;
-    return is_in_doubt || failover->announce_at_ms != 0 ? failover->check_at_ms : UINT64_MAX;
+    const bool will_announce = failover->announce_at_ms != 0 || failover->reminders_left > 0;
+    return is_in_doubt || will_announce ? failover->check_at_ms : UINT64_MAX;
 }

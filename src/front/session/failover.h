@@ -10,6 +10,10 @@
  *   master, and closes the standalone connections that need a leader
  *   (front/resp/cluster/isolation.h).
  *
+ * A zone failover restarts the survivors, and so closes the subscriptions on which the clients of a
+ * silent master depend. A node cannot tell a client that subscribes again from a new one. So it
+ * announces its master to all subscribers twice: soon, and when the slowest have returned.
+ *
  * An election alone isolates no node, because the nodes keep hearing from each other during it.
  */
 #ifndef Q_FRONT_SESSION_FAILOVER_H
@@ -34,6 +38,10 @@ struct node;
  * broke reconnect during the delay; ioredis gives up for good if an event arrives while it is
  * connecting. */
 #define FAILOVER_ANNOUNCE_MS 1000
+/* After a zone failover, the time from the first master to its first announcement, and from that to
+ * the second. By default, ioredis subscribes again after a minute. */
+#define FAILOVER_REMIND_FIRST_MS 2000
+#define FAILOVER_REMIND_AGAIN_MS 60000
 
 /* How many of the names that clients use for the master are remembered. Client libraries ignore
  * events about any other name. */
@@ -49,6 +57,8 @@ struct failover {
     /* Changes of `master`. A change is announced only to earlier subscribers. */
     uint64_t change_count;
     uint64_t announce_at_ms; /* 0 = nothing is to be announced. */
+    unsigned reminders_left; /* Announcements that are owed after a zone failover. */
+    uint64_t remind_at_ms;   /* When the next one is due; 0 = none, or no master is known yet. */
     uint64_t check_at_ms;    /* When the peers are checked next. */
     uint64_t doubt_at_ms;    /* Since when no majority is heard; 0 = a majority is heard. */
     bool is_isolated;

@@ -2,6 +2,7 @@
 
 #include "core/cluster/masters.h"
 #include "node/context/context.h"
+#include "node/control/disaster/failover.h"
 #include "node/control/health/routing_hints.h"
 #include "node/control/membership/private.h"
 #include "node/control/rebalance/slow_disk.h"
@@ -64,6 +65,8 @@ struct sentinel_view node_sentinel_view(const struct control *control)
     }
     struct sentinel_view view = {.group = shard->group,
                                  .leader = find_leader(control, shard),
+                                 .has_lost_master = failover_applied_order(control) != NULL &&
+                                                    cluster_map_node(map, shard->master) == NULL,
                                  .silence_ms = control->ctx->options.election_min_ms};
     if (!control->membership->has_current_map) {
         return view;
