@@ -24,6 +24,7 @@ struct process {
     struct server *cells[PROCESS_CELLS_MAX]; /* Owned until its thread starts; NULL = removed. */
     uint64_t nonces[PROCESS_CELLS_MAX]; /* From read_nonce, also for cells that are not started. */
     atomic_uint compaction_reasons;
+    atomic_uint stopped_cells;
     struct process_memory memory;
 };
 
@@ -163,6 +164,7 @@ static int open_cell(struct process *process, size_t cell, char *error, size_t e
                                        .cell = cell,
                                        .nonces = process->nonces,
                                        .compaction_reasons = &process->compaction_reasons,
+                                       .stopped_cells = &process->stopped_cells,
                                        .memory = &process->memory};
     if (cell > 0 && process->nonces[0] == 0) {
         (void)snprintf(error, error_size, "the identity file of the first cell cannot be read");

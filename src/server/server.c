@@ -34,6 +34,7 @@
 #include "server/memory/allocator.h"
 #include "server/memory/out_of_memory.h"
 #include "server/notify.h"
+#include "server/recover/cells.h"
 #include "server/server_private.h"
 #include "store/cache/cache_loader.h"
 #include "store/ingester.h"
@@ -191,6 +192,9 @@ static void run_turn(void *context)
                   health == Q_EGONE ? reason
                                     : "this node has stored an order of quorate recover zone");
         loop_flush(server->loop, LOOP_CLIENTS); /* The command waits for its answer. */
+        if (health != Q_EGONE && !node_is_stopped_for_failover(server->node->ctx)) {
+            recover_cells_await_stop(server->place.stopped_cells, server->place.process);
+        }
         server->hooks.start_again(server->hooks.context);
     }
     if (health != Q_OK) {

@@ -26,6 +26,7 @@ struct server_place {
     size_t cell;                     /* From 0. */
     const uint64_t *nonces;          /* Borrowed: each cell's nonce. Constant once the cells run. */
     atomic_uint *compaction_reasons; /* Borrowed: `process_reasons` of struct rocks_settings. */
+    atomic_uint *stopped_cells;      /* For recover_cells_await_stop. */
     struct process_memory *memory;   /* Borrowed. */
 };
 

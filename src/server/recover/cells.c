@@ -8,10 +8,13 @@
 #include "server/directory/data_directory.h"
 #include "server/directory/removed_data.h"
 
+#include <poll.h>
 #include <stdio.h>
 #include <unistd.h>
 
 #define DIRECTORY_SIZE sizeof((struct config *)NULL)->data_directory
+#define STOP_WAIT_MS   5000
+#define STOP_POLL_MS   10
 
 struct cell_order {
     struct buf body;
@@ -119,6 +122,14 @@ static int set_cell_aside(const struct config *config, size_t cell, char *error,
     }
     os_files_free(files);
     return err == Q_OK ? removed_data_clear(directory, error, error_size) : err;
+}
+
+void recover_cells_await_stop(atomic_uint *stopped, const struct config *config)
+{
+    ++*stopped;
+    for (int ms = 0; *stopped < config->cell_count && ms < STOP_WAIT_MS; ms += STOP_POLL_MS) {
+        (void)poll(NULL, 0, STOP_POLL_MS);
+    }
 }
 
 int recover_cells_align(const struct config *config, char *error, size_t error_size)

@@ -6,6 +6,12 @@
 #include "core/cluster/zones.h"
 #include "server/recover/zone.h"
 
+/* The proof is about the old cluster. Its nodes cannot know of a new one that the lost zone has
+ * made. The argument is the zone's name. */
+#define CONDITION                                                                                  \
+    "zone %s has already taken over from these nodes, by `quorate recover` there. They cannot "    \
+    "know that, and would lack every write since"
+
 /* The groups of one keyspace, or group 0, that are at risk. */
 struct risk_summary {
     size_t unsurveyed;
@@ -48,8 +54,11 @@ static void print_nodes(const struct zone_failover *failover, FILE *out)
     for (size_t i = 0; i < map->node_count; i++) {
         const struct cluster_node *node = &map->nodes[i];
         const char *state = "surveyed";
-        if (is_lost(failover, node)) {
-            state = strcmp(node->zone.text, order->zone.text) == 0 ? "lost" : "does not answer";
+        if (is_lost(failover, node) && strcmp(node->zone.text, order->zone.text) == 0) {
+            state = "lost";
+        } else if (is_lost(failover, node)) {
+            state = node->state == CLUSTER_NODE_JOINING ? "was joining, and will start over"
+                                                        : "does not answer";
         } else if (order->survivors[failover_order_find(order, node->id)].is_unchecked) {
             state = "not counted: it has restarted, and no survivor has confirmed that its data is "
                     "current";
@@ -132,8 +141,7 @@ static void print_consequences(const struct zone_failover *failover, FILE *out)
     }
     (void)fprintf(
         out,
-        "- Archives: an archive belongs to one cluster, so its archiver stops. Start one with a "
-        "new destination.\n"
+        "- Archives: each archiver follows by itself, with a gap until its next base.\n"
         "- Tokens: those of the old cluster are refused. Clients must drop their causal tokens.\n"
         "- When the nodes of zone %s return, they set their data aside and rejoin empty.\n"
         "- Never recover from zone %s too: that makes two clusters (split brain).\n",
@@ -144,12 +152,14 @@ void recover_zone_print_text(const struct zone_failover *failover, bool is_appli
 {
     print_nodes(failover, out);
     if (failover->proof.is_lossless) {
-        (void)fputs(
-            "\nIn no shard, nor in the cluster map, can the other nodes commit alone, so no "
-            "acknowledged write is lost.\n",
-            out);
+        (void)fprintf(out,
+                      "\nIn no shard, nor in the cluster map, can the other nodes commit alone, so "
+                      "no acknowledged write is lost,\nunless " CONDITION ".\n",
+                      failover->attempt.zone.text);
     } else {
         print_risks(failover, out);
+        (void)fprintf(out, "Other writes are safe, unless " CONDITION ".\n",
+                      failover->attempt.zone.text);
         recover_zone_print_still_accepted(failover, out);
     }
     if (is_applied) {
@@ -209,14 +219,14 @@ void recover_zone_print_json(const struct zone_failover *failover, bool is_appli
             is_lost(failover, node) ? lost : survivors,
             json_pack("{s:I,s:s}", "node", (json_int_t)node->id, "address", node->peer.text));
     }
-    json_t *json =
-        json_pack("{s:s,s:b,s:o,s:o,s:o,s:o,s:o,s:o}", "zone", failover->attempt.zone.text,
-                  "lossless", failover->proof.is_lossless, "cluster",
-                  json_sprintf("%016llx", (unsigned long long)plan->former_id), "new_cluster",
-                  is_applied ? json_sprintf("%016llx", (unsigned long long)plan->map->cluster_id)
-                             : json_null(),
-                  "at_risk", risks_json(failover), "lost", lost, "survivors", survivors, "advice",
-                  advice_json(failover, is_applied));
+    json_t *json = json_pack(
+        "{s:s,s:b,s:o,s:o,s:o,s:o,s:o,s:o,s:o}", "zone", failover->attempt.zone.text, "lossless",
+        failover->proof.is_lossless, "unless", json_sprintf(CONDITION, failover->attempt.zone.text),
+        "cluster", json_sprintf("%016llx", (unsigned long long)plan->former_id), "new_cluster",
+        is_applied ? json_sprintf("%016llx", (unsigned long long)plan->map->cluster_id)
+                   : json_null(),
+        "at_risk", risks_json(failover), "lost", lost, "survivors", survivors, "advice",
+        advice_json(failover, is_applied));
     cluster_print_json(json, out);
     json_decref(json);
 }

@@ -11,8 +11,9 @@ import socket
 import struct
 
 import e2e_path  # noqa: F401
-from harness import (QUORATE, Error, Serve, case, contains, equal, expect, http_get, main, run,
-                     wait_until)
+from harness import (QUORATE, Error, Serve, case, contains, equal, expect, free_base_port, http_get,
+                     main, resp, run, wait_until)
+from helpers.archiver import Archiver, url_of
 from helpers.tls_harness import Authority, TlsServe, context
 
 EAST, WEST = (1, 2), (3, 4)
@@ -275,17 +276,52 @@ def both_zones():
         wait_until(lambda: all(pair.status(each)["span_zones"][0]["in_force"] for each in zones),
                    WAIT_S, "the rule is in force")
         pair.processes[2].kill()
-        contains(recover(1, "west")[1], CLAIM)
+        contains(recover(1, "west")[1], CLAIM + ",\nunless zone west has already taken over")
         pair.processes[1].kill()
         pair.start(2, zone="west")
         wait_until(lambda: pair.status(2)["cluster_id"], WAIT_S, "the node answers")
         code, output, _ = recover(2, "east")
         expect(code == 1 and CLAIM not in output, "nobody vouches for a restarted node: " + output)
-        equal(recover(2, "east", "--allow-loss")[0], 0)
+        contains(output, "Other writes are safe, unless zone east has already taken over")
+        code, output, _ = recover(2, "east", "--allow-loss", "-o", "json")
+        equal(code, 0)
+        contains(json.loads(output)["unless"], "zone east has already taken over")
         pair.start(1, zone="east")
         for machine in zones:
             wait_until(lambda: "split brain" in pair.status(machine)["verdict"], WAIT_S,
                        "the node reports it")
+
+
+@case("the cells of a survivor all count and restart together, and a stopped archiver follows later")
+def cells():
+    options = ["--cells", 2, "--shards", 4, "--replication", 2]
+    with Serve(2, options, free_base_port(23)) as pair:
+        def quorate(*words):
+            return run([QUORATE, *words], WAIT_S, env=url_of(pair))
+
+        def is_at_rest():
+            status = pair.status(1)
+            return (status["span_zones"][0]["in_force"] and not status["moves"] and
+                    [node["replicas"] for node in status["nodes"]] == [2] * 4)
+
+        pair.start(1, zone="east")
+        pair.start(2, zone="west")
+        pair.wait_ready()
+        wait_until(lambda: quorate("keyspace", "alter", "default", "--span-zones")[0] == 0, WAIT_S,
+                   "the rule is accepted")
+        wait_until(is_at_rest, WAIT_S, "each cell has replicas")
+        with Archiver(url_of(pair)) as archiver:
+            equal(resp(pair.resp(1), "SET", "before", 1), "OK")
+            before = archiver.catch_up()
+        pair.processes[2].kill()
+        code, out, err = quorate("recover", "zone", "west")
+        expect(code == 0 and CLAIM in out, out + err)
+        equal(pair.processes[1].stderr().count("event=failover_stopped"), 2, "starts while stopped")
+        equal(resp(pair.resp(1), "SET", "after", 1), "OK")
+        with archiver:
+            contains(archiver.process.stderr(), "was recovered as")
+            contains(archiver.restore(archiver.catch_up(), "--verify-only"), "of 2 keys")
+            contains(archiver.restore(before, "--verify-only"), "of 1 key")
 
 
 if __name__ == "__main__":

@@ -4,6 +4,7 @@
 #include "base/os/heap.h"
 #include "base/os/log.h"
 #include "node/context/context.h"
+#include "node/control/map/events.h"
 #include "node/control/state.h"
 
 #include <stdio.h>
@@ -36,6 +37,17 @@ int failover_start(struct control *control, char *error, size_t error_size)
     log_event(LOG_WARN, "failover_stopped", "zone=%s reason=\"%s\"", order->zone.text,
               NODE_STOPPED_TEXT);
     return Q_OK;
+}
+
+/* Only a plan changes group 0 and a node in one version. */
+void failover_note_event(struct control *control)
+{
+    const struct cluster_map *map = control->ctx->view.map;
+    const struct failover_order *order = failover_applied_order(control);
+    if (order != NULL && map->root.changed == map->version &&
+        map->nodes[0].changed == map->version) {
+        events_note_failover(control, &order->zone);
+    }
 }
 
 void failover_deinit(struct control *control)
@@ -85,6 +97,11 @@ void failover_restart(struct node_context *ctx)
 {
     ctx->restarts_for_failover = ctx->failure == Q_OK;
     node_fail(ctx, Q_EAGAIN, "this node restarts for quorate recover zone");
+}
+
+bool node_is_stopped_for_failover(const struct node_context *ctx)
+{
+    return ctx->is_stopped_for_failover;
 }
 
 bool node_restarts_for_failover(const struct node_context *ctx)

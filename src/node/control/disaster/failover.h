@@ -26,6 +26,8 @@ struct stored_failover {
 /* Loads the order, once the identity is loaded. One of another cluster is ignored. Returns Q_OK, or
  * an error with a message. */
 int failover_start(struct control *control, char *error, size_t error_size);
+/* Call once the node has its map. If that is a plan's, it adds the failover to the events. */
+void failover_note_event(struct control *control);
 void failover_deinit(struct control *control);
 
 /* Whether a stopped node handles messages of that type. */
@@ -38,6 +40,7 @@ bool failover_ignores_recovery(struct control *control, const struct cluster_add
 const struct failover_order *failover_applied_order(const struct control *control);
 /* Fails the node, so that its owner starts it again. */
 void failover_restart(struct node_context *ctx);
+bool node_is_stopped_for_failover(const struct node_context *ctx);
 /* Whether the node has failed through failover_restart. */
 bool node_restarts_for_failover(const struct node_context *ctx);
 

@@ -15,10 +15,10 @@ static void leave_to_rejoin(struct control *control,
     struct node_context *ctx = control->ctx;
     /* The proof does not cover a leaderless replica that its shard has dropped. */
     const bool is_redundant =
-        notice->is_lossless && leaderless_shards_count(control->leaderless) == 0;
+        ctx->booted && notice->is_lossless && leaderless_shards_count(control->leaderless) == 0;
     struct removal removal = {.cluster_id = notice->former_id,
                               .nonce = notice->nonce,
-                              .keeps_data = true,
+                              .keeps_data = ctx->booted,
                               .rejoins = true,
                               .is_redundant = is_redundant,
                               .member_count = notice->member_count};
@@ -94,11 +94,13 @@ bool rejoin_notice_receive(struct control *control,
     struct node_context *ctx = control->ctx;
     struct rejoin_notice notice;
     rejoin_notice_read(r, &notice);
-    if (r->failed || !ctx->booted || notice.nonce != ctx->identity.nonce || cluster_id == 0 ||
+    if (r->failed || notice.nonce != ctx->identity.nonce || cluster_id == 0 ||
         cluster_id == node_cluster_id(ctx)) {
         return false;
     }
-    if (notice.former_id == node_cluster_id(ctx)) {
+    /* A node without a cluster was admitted just before the loss, and its invitation never came.
+     * The new cluster refuses its nonce. */
+    if (!ctx->booted || notice.former_id == node_cluster_id(ctx)) {
         if (!failover_ignores_recovery(control, &notice.members[0])) {
             leave_to_rejoin(control, cluster_id, &notice);
         }

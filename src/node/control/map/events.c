@@ -207,6 +207,11 @@ void events_follow_map(struct control *control)
     cluster_map_copy(events->seen, control->ctx->view.map);
 }
 
+void events_note_failover(struct control *control, const struct cluster_name *zone)
+{
+    record_event(control, "zone %s was given up, and the other nodes have taken over", zone->text);
+}
+
 void events_free(struct events *events)
 {
     if (events != NULL) {

@@ -37,6 +37,8 @@ struct node_moves node_moves(const struct control *control);
 
 /* Call when the node gets its first map or a newer one. */
 void events_follow_map(struct control *control);
+/* A node starts with the map of a zone failover, so no difference between maps shows that. */
+void events_note_failover(struct control *control, const struct cluster_name *zone);
 void events_free(struct events *events);
 
 #endif

@@ -13,6 +13,7 @@
 #include <stdio.h>
 
 #define NO_LIMIT 1000
+#define NEWCOMER 5 /* A place in east that only one test starts. */
 
 static struct world world;
 static struct zone_failover *failover;
@@ -29,7 +30,12 @@ static struct node *node_at(node_id place)
 
 static void set_zone(const struct world_place *place, struct node_options *options)
 {
-    (void)snprintf(options->zone, sizeof options->zone, place->id <= 2 ? "east" : "west");
+    (void)snprintf(options->zone, sizeof options->zone, place->id <= 2 || place->id == NEWCOMER ? "east" : "west");
+    if (place->id == NEWCOMER) {
+        options->address_count = 0;
+        options->contact_count = 1;
+        (void)snprintf(options->contacts[0], sizeof options->contacts[0], "127.0.0.1:7001");
+    }
 }
 
 static bool set(node_id at, const char *key)
@@ -72,7 +78,8 @@ static void reach(node_id first, node_id last)
 static void open_zones(uint32_t lease_ms)
 {
     reach(1, 2);
-    world_prepare(&world, 4);
+    world_prepare(&world, NEWCOMER);
+    world.listed = 4;
     world.dials = true;
     world.tweak = set_zone;
     world.options.shard_count = 1;
@@ -434,5 +441,29 @@ TEST(a_further_cell_that_was_given_up_does_not_prevent_a_failover)
     open_cells();
     world_crash(&world, 5, 0);
     EXPECT(run_with_loss("west") == FAILOVER_DONE);
+    close_zones();
+}
+
+TEST(a_node_whose_invitation_was_lost_with_the_zone_is_told_to_start_over)
+{
+    open_zones(0);
+    cut_zones(false);
+    world.places[NEWCOMER].may_fail = true;
+    world_start(&world, NEWCOMER);
+    for (int i = 0; i < 20000 && node_at(1)->ctx->view.map->node_count < NEWCOMER; i++) {
+        world_step(&world);
+    }
+    world_crash(&world, NEWCOMER, 0);
+    REQUIRE(node_at(1)->ctx->view.map->node_count == NEWCOMER);
+    world_run_for(&world, 1000);
+    cut_zones(true);
+    REQUIRE(run(false, NO_LIMIT) == FAILOVER_DONE);
+    start(NEWCOMER);
+    REQUIRE(!node_at(NEWCOMER)->ctx->booted);
+    world_run_for(&world, 3000);
+    struct removal removal;
+    EXPECT(node_at(NEWCOMER)->ctx->failure == Q_EGONE &&
+           removal_is_pending(world.places[NEWCOMER].files, &removal) && removal.rejoins &&
+           !removal.keeps_data);
     close_zones();
 }
