@@ -122,6 +122,18 @@ bool cluster_list_has(const json_t *list, int64_t number)
     return false;
 }
 
+bool cluster_succeeds(const json_t *status, const char *former_id)
+{
+    const json_t *ids = json_object_get(status, "former_clusters");
+    for (size_t i = 0; i < json_array_size(ids); i++) {
+        const char *id = json_string_value(json_array_get(ids, i));
+        if (id != NULL && strcmp(id, former_id) == 0) {
+            return true;
+        }
+    }
+    return false;
+}
+
 const json_t *cluster_find(const json_t *list, const char *name, const json_t *value)
 {
     for (size_t i = 0; i < json_array_size(list); i++) {

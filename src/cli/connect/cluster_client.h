@@ -114,6 +114,8 @@ const json_t *cluster_node(const json_t *cluster, int64_t number);
 /* Returns the number of the first cell of the process that runs `node`. */
 int64_t cluster_process_of(const json_t *node);
 bool cluster_list_has(const json_t *list, int64_t number);
+/* Whether recoveries have made the cluster of that /status from the one with `former_id`. */
+bool cluster_succeeds(const json_t *status, const char *former_id);
 /* Return the first object in `list` whose member `name` has the given value, borrowed, or NULL. */
 const json_t *cluster_find(const json_t *list, const char *name, const json_t *value);
 const json_t *cluster_find_text(const json_t *list, const char *name, const char *text);

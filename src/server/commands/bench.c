@@ -137,7 +137,7 @@ static enum cli_exit run(const struct load_plan *plan)
 /* With a URL, the load goes to those nodes that answer. With --nodes, all must answer. */
 static enum cli_exit locate_and_run(struct options *options, const struct load_protocol *protocol)
 {
-    struct locator *locator = cluster_options_read(options, NULL);
+    struct locator *locator = cluster_options_read(options, NULL, NULL);
     if (locator == NULL) {
         return CLI_USAGE;
     }

@@ -181,7 +181,10 @@ static const char *merge_host(const struct options *options, struct url *shared)
 
 /* Configures TLS. The URL's scheme overrides the environment variables, and a --tls flag must agree
  * with the scheme. */
-static bool use_tls(const struct options *options, const struct url *url, char error[ERROR_SIZE])
+static bool use_tls(const struct options *options,
+                    const struct url *url,
+                    bool *out_may_pass,
+                    char error[ERROR_SIZE])
 {
     struct cli_tls tls = {.use = CLI_TLS_AUTO,
                           .ca = options_text(options, "tls-ca"),
@@ -204,7 +207,8 @@ static bool use_tls(const struct options *options, const struct url *url, char e
     } else if (tls.use == CLI_TLS_AUTO && variable_has_tls(options)) {
         tls.use = CLI_TLS_ON;
     }
-    return cli_tls_configure(&tls, error, ERROR_SIZE);
+    *out_may_pass = !cli_tls_configure(&tls, error, ERROR_SIZE);
+    return !*out_may_pass;
 }
 
 static void print_error(const struct options *options, const char *about, const char *text)
@@ -215,13 +219,17 @@ static void print_error(const struct options *options, const char *about, const 
     (void)fputc('\n', stderr);
 }
 
-static bool read_all(struct options *options, const char *operand, struct cluster_url *url)
+static bool read_all(struct options *options,
+                     const char *operand,
+                     struct cluster_url *url,
+                     bool *out_may_pass)
 {
     char error[ERROR_SIZE];
     char dev_nodes[DEV_LIST_SIZE];
     const struct source source = choose_source(options, operand, dev_nodes);
     if (!credentials_load(error, sizeof error)) {
         print_error(options, CREDENTIALS_PASSWORD_FILE, error);
+        *out_may_pass = true;
         return false;
     }
     if (cluster_options_has(options, "url") && older_flag(options, operand).text != NULL) {
@@ -243,7 +251,7 @@ static bool read_all(struct options *options, const char *operand, struct cluste
                     error);
         return false;
     }
-    if (!use_tls(options, &url->shared, error)) {
+    if (!use_tls(options, &url->shared, out_may_pass, error)) {
         print_error(options, "", error);
         return false;
     }
@@ -251,12 +259,15 @@ static bool read_all(struct options *options, const char *operand, struct cluste
     return true;
 }
 
-struct locator *cluster_options_read(struct options *options, const char *operand)
+struct locator *cluster_options_read(struct options *options,
+                                     const char *operand,
+                                     bool *out_may_pass)
 {
     struct locator *locator = heap_alloc(sizeof *locator);
     locator->protocol = protocol_of(options);
     locator->timeout_ms = (int)options_number(options, "timeout-ms");
-    if (!read_all(options, operand, &locator->url)) {
+    bool unused = false;
+    if (!read_all(options, operand, &locator->url, out_may_pass != NULL ? out_may_pass : &unused)) {
         heap_free(locator);
         return NULL;
     }

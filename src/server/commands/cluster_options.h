@@ -45,9 +45,12 @@
 
 /* Reads the flags and sets up this process's login and TLS, without contacting a node. The URL's
  * keyspace replaces the default of --keyspace, if that flag has a default. `operand` is a RESP
- * address given as an operand, or NULL. Returns NULL after printing a usage error. The caller frees
- * the result with heap_free. */
-struct locator *cluster_options_read(struct options *options, const char *operand);
+ * address given as an operand, or NULL. Returns NULL after printing a usage error, and sets
+ * *out_may_pass, unless it is NULL, if that is about a password or TLS file. The caller frees the
+ * result with heap_free. */
+struct locator *cluster_options_read(struct options *options,
+                                     const char *operand,
+                                     bool *out_may_pass);
 
 /* locator_find, with a message when it fails. */
 bool cluster_options_locate(const struct options *options, struct locator *locator);

@@ -118,7 +118,7 @@ static enum cli_exit run_redis(struct options *options)
         names[i] = commands[i].name;
     }
     memcpy(names + count, OWN, sizeof OWN);
-    struct locator *locator = cluster_options_read(options, options->operands[0]);
+    struct locator *locator = cluster_options_read(options, options->operands[0], NULL);
     if (locator == NULL) {
         return CLI_USAGE;
     }

@@ -28,9 +28,13 @@ static void print_usage(const struct subcommands *commands, FILE *out)
 static int run_with(const struct subcommand *command, struct options *options)
 {
     const bool has_cluster = options_find(command->table, "url") != NULL;
-    struct locator *locator = has_cluster ? cluster_options_read(options, NULL) : NULL;
+    bool may_pass = false;
+    struct locator *locator = has_cluster ? cluster_options_read(options, NULL, &may_pass) : NULL;
     if (has_cluster && locator == NULL) {
-        return EXIT_USAGE;
+        /* The archiver is a service, which may start before its files are mounted. */
+        const bool is_archiver =
+            strcmp(command->table->command, "backup") == 0 && options_switch(options, "follow");
+        return may_pass && is_archiver ? EXIT_TRY_AGAIN : EXIT_USAGE;
     }
     const char form = options_text(options, "output")[0];
     const struct cluster_client client = {

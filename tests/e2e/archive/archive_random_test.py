@@ -91,7 +91,7 @@ class History:
         self.cluster, self.draw, self.base_interval_s = cluster, draw, base_interval_s
         self.nodes = list(cluster.all_nodes())
         self.writers = Writers(lambda: [cluster.resp(node) for node in self.nodes])
-        self.archivers, self.moments = [], []
+        self.archiver, self.moments = None, []
         self.branches = []  # The last state of each.
         self.clock_file = new_directory() / "clock"
         self.shift_archiver(0)
@@ -101,8 +101,10 @@ class History:
         return self
 
     def __exit__(self, *ignored):
-        for process in [*self.cluster.processes.values(), *(one.process for one in self.archivers)]:
+        for process in self.cluster.processes.values():
             process.kill()
+        if self.archiver:
+            self.archiver.process.kill()
         self.writers.stop()
 
     def shift_archiver(self, shift_ms):
@@ -113,19 +115,19 @@ class History:
     def begin_archive(self):
         interval_s = self.base_interval_s or self.draw.choice([5, 3600])
         urls = ",".join(f"http://127.0.0.1:{self.cluster.http(node)}" for node in self.nodes)
-        self.archivers.append(Archiver({"QUORATE_URL": urls, **wall_clock_env(self.clock_file)},
-                                       "--base-interval-s", interval_s))
-        self.archivers[-1].__enter__()
+        self.archiver = Archiver({"QUORATE_URL": urls, **wall_clock_env(self.clock_file)},
+                                 "--base-interval-s", interval_s)
+        self.archiver.__enter__()
 
     def restart_archiver(self):
         """An archiver exits if it cannot reach a node at its start, so the next fault waits."""
-        self.archivers[-1].start()
-        self.archivers[-1].wait_for_message("resuming")
+        self.archiver.start()
+        self.archiver.wait_for_message("resuming")
 
     def catch_up(self):
         """With all clocks right. A range that ends in the future is from before their correction;
         if no other follows it, the restores will show what that costs."""
-        archiver, now = self.archivers[-1], now_ms()
+        archiver, now = self.archiver, now_ms()
 
         def has_reached():
             end_ms = archiver.listing()["ranges"][-1]["to_ms"]
@@ -195,7 +197,7 @@ class History:
         self.end_branch()
         is_archiver_down = self.draw.random() < 0.7 or not LONG
         if is_archiver_down:
-            self.archivers[-1].process.kill()
+            self.archiver.process.kill()
         self.stop_nodes()
         for node in self.nodes:
             shutil.rmtree(self.cluster.data_directory(node))
@@ -213,14 +215,14 @@ class History:
                                       "a write").split()) for one in WRITERS)
 
     def recover(self):
-        """Node 1 goes on alone. The old archiver stays, beside one with a new destination."""
+        """Node 1 goes on alone. The archiver follows it."""
+        self.catch_up()
         self.end_branch()
         self.stop_nodes()
         self.nodes = [1]
         self.cluster.recover_alone(1)
         self.start_nodes()
         self.writers.start()
-        self.begin_archive()
         self.mark("a recovery")
 
     def kill_node(self):
@@ -234,7 +236,7 @@ class History:
 
     def kill_archiver(self):
         time.sleep(self.draw.random())
-        self.archivers[-1].process.kill()
+        self.archiver.process.kill()
         self.mark("a kill of the archiver")
         self.restart_archiver()
 
@@ -261,9 +263,9 @@ class History:
         self.end_branch()
         self.catch_up()
         if stops_cleanly:
-            self.archivers[-1].stop()
+            self.archiver.stop()
         else:
-            self.archivers[-1].wait_until_proven()
+            self.archiver.wait_until_proven()
         self.__exit__()
 
     def has_had(self, state):
@@ -284,7 +286,7 @@ class History:
 
 
 class Judge:
-    """Restores one archive of a history into `target`."""
+    """Restores the archive of a history into `target`."""
 
     def __init__(self, history, archiver, target):
         self.history, self.directory, self.target = history, archiver.destination, target
@@ -293,7 +295,6 @@ class Judge:
         self.is_proven = listing["proven_ms"] == self.ranges[-1]["to_ms"]
         self.is_end_recorded = listing["end_recorded"]
         self.latest = None  # The state of the intact archive.
-        self.latest_flags = ()
         self.restorable = []  # Moments, each with the flags that it needs.
         self.counts = collections.Counter()
 
@@ -342,15 +343,8 @@ class Judge:
                 self.restorable.append((moment, flags))
 
     def check_latest(self):
-        """Only the last archiver has certainly seen the end of its history."""
         self.latest, err = self.restore(None)
-        if self.archiver is not self.history.archivers[-1] and "has no base yet" in err:
-            equal(self.latest, None, err)  # Its cluster has ended just after a gap.
-            self.latest_flags = ("--span", self.ranges[-1]["span"])
-            self.latest, err = self.restore(None, *self.latest_flags)
-        expect(self.latest is not None and self.history.has_had(self.latest), f"latest: {err}")
-        if self.archiver is self.history.archivers[-1]:
-            equal(self.latest, self.history.branches[-1], err)
+        equal(self.latest, self.history.branches[-1], err)
 
     def is_needless(self, path):
         """Whether every restore must succeed without the object."""
@@ -385,7 +379,7 @@ class Judge:
         may_end_earlier = is_missing and path.suffix == ".segment" and not self.is_proven
         loses_time = is_missing and self.is_idle_end(path)
         with self.damaged(path, is_missing) as damage:
-            for moment, flags in (after, (None, self.latest_flags)):
+            for moment, flags in (after, (None, ())):
                 state, err = self.restore(moment, *flags)
                 context = f"{damage}, {moment or 'latest'}\n{err}"
                 if state is None:
@@ -410,23 +404,22 @@ class Judge:
 
 
 def check_history(node_count, faults, damages_all=LONG, base_interval_s=None, stops_cleanly=None):
-    """Returns the counts of the last archive. What is None is drawn."""
+    """Returns the counts of the restores. What is None is drawn."""
     draw = random.Random(random.getrandbits(64))
     with Skewed([0] * node_count, shards=2) as cluster, \
             History(cluster, draw, base_interval_s) as history:
         history.run(faults, draw.random() < 0.5 if stops_cleanly is None else stops_cleanly)
     with Serve(1, ["--shards", 1]) as target:
         target.start_all()
-        for archiver in history.archivers:
-            judge = Judge(history, archiver, target)
-            for moment in history.moments:
-                judge.check_intact(moment)
-            judge.check_latest()
-            for path in judge.objects(damages_all) if judge.restorable else []:
-                for is_missing in (False, True):
-                    judge.check_damaged(path, is_missing)
-            note(f"{len(judge.restorable)} of {len(history.moments)} moments restore; "
-                 f"in all {dict(judge.counts)}")
+        judge = Judge(history, history.archiver, target)
+        for moment in history.moments:
+            judge.check_intact(moment)
+        judge.check_latest()
+        for path in judge.objects(damages_all) if judge.restorable else []:
+            for is_missing in (False, True):
+                judge.check_damaged(path, is_missing)
+        note(f"{len(judge.restorable)} of {len(history.moments)} moments restore; "
+             f"in all {dict(judge.counts)}")
         expect(history.moments[-1] in dict(judge.restorable), "the last moment does not restore")
     return judge.counts
 

@@ -3,7 +3,7 @@
 # takes: 5 s
 import e2e_path  # noqa: F401
 from harness import (QUORATE, ROOT, Process, Serve, Skip, case, contains, equal, expect, main, need,
-                     resp, run)
+                     new_directory, resp, run)
 from helpers.tls_harness import NODE, Authority, TlsServe, context, replace
 
 UNIT = dict(line.split("=", 1)
@@ -72,6 +72,22 @@ def late_files():
         expect_another_attempt(one.command(1), "admin-password-file: ")
         password.write_text("long and random\n")
         one.start_all()
+
+
+@case("the archiver's unit tries again while a password, TLS or key file is missing")
+def late_archiver_files():
+    unit = (ROOT / "packaging/quorate-archive.service").read_text()
+    contains(unit, "\nRestartPreventExitStatus=2\n")
+    directory = new_directory()
+    missing = str(directory / "missing")
+    with Serve(1) as one:
+        backup = [QUORATE, "backup", directory / "archive", "--http", f"127.0.0.1:{one.http(1)}"]
+        for variable in ("QUORATE_PASSWORD_FILE", "QUORATE_TLS_CA"):
+            code, _, err = run([*backup, "--follow"], env={variable: missing})
+            expect(code == TRY_AGAIN and missing in err, f"{code} {err}")
+            equal(run(backup, env={variable: missing})[0], 2, "a single backup")
+        equal(run([*backup, "--follow", "--encryption-key-file", missing])[0], 1)
+        equal(run([*backup, "--follow", "--url", "nonsense://"])[0], 2)
 
 
 @case("quorate dev does not wait for a file that is missing")

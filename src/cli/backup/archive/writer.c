@@ -131,6 +131,7 @@ static bool create_archive(struct archive_writer *writer,
 static bool resume_archive(struct archive_writer *writer,
                            struct object_store *store,
                            uint64_t cluster_id,
+                           const json_t *status,
                            char error[ARCHIVE_ERROR_SIZE])
 {
     writer->archive = archive_open(store, error);
@@ -142,12 +143,13 @@ static bool resume_archive(struct archive_writer *writer,
                        is_other ? "; a new archive needs an empty destination" : "");
         return false;
     }
-    if (writer->archive->catalog.cluster_id != cluster_id) {
+    char owner[20];
+    (void)snprintf(owner, sizeof owner, "%016" PRIx64, writer->archive->catalog.cluster_id);
+    if (writer->archive->catalog.cluster_id != cluster_id && !cluster_succeeds(status, owner)) {
         (void)snprintf(error, ARCHIVE_ERROR_SIZE,
-                       "%s is the archive of another cluster (%016" PRIx64 ", not %016" PRIx64
+                       "%s is the archive of another cluster (%s, not %016" PRIx64
                        "): give each cluster its own destination",
-                       object_store_location(store), writer->archive->catalog.cluster_id,
-                       cluster_id);
+                       object_store_location(store), owner, cluster_id);
         return false;
     }
     (void)object_store_sweep(store); /* Leftovers only waste space. */
@@ -165,6 +167,7 @@ static bool resume_archive(struct archive_writer *writer,
 bool archive_writer_open(struct archive_writer *writer,
                          struct object_store *store,
                          uint64_t cluster_id,
+                         const json_t *status,
                          char error[ARCHIVE_ERROR_SIZE])
 {
     *writer = (struct archive_writer){0};
@@ -175,7 +178,7 @@ bool archive_writer_open(struct archive_writer *writer,
         return false;
     }
     const bool is_open = is_empty ? create_archive(writer, store, cluster_id, error)
-                                  : resume_archive(writer, store, cluster_id, error);
+                                  : resume_archive(writer, store, cluster_id, status, error);
     if (!is_open) {
         archive_writer_close(writer);
     }

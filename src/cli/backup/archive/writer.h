@@ -8,6 +8,7 @@
 
 #include "cli/backup/archive/chain_writer.h"
 #include "cli/backup/archive/format/segment.h"
+#include "cli/connect/cluster_client.h"
 
 struct archive_writer {
     struct archive *archive; /* Owned. Changes to its catalog are part of the next commit. */
@@ -17,10 +18,12 @@ struct archive_writer {
 
 /* Locks the store, which it borrows, and opens its archive, or creates one if the store is empty.
  * An archive in format 1 is switched to format 2. Returns false on failure, with a message in
- * `error`, for example if the archive belongs to another cluster. */
+ * `error`, for example if the archive belongs to another cluster. It may belong to one that
+ * the cluster was recovered from, according to `status`: its /status, or NULL. */
 bool archive_writer_open(struct archive_writer *writer,
                          struct object_store *store,
                          uint64_t cluster_id,
+                         const json_t *status,
                          char error[ARCHIVE_ERROR_SIZE]);
 /* Locks the store, and replaces the damaged or missing catalogs of an archive in format 2.
  * `message` says what was done, or why it failed. */

@@ -253,7 +253,7 @@ static void restart(struct scene *scene)
     archive_writer_close(&scene->writer);
     object_store_close(scene->store);
     scene->store = object_store_open(scene->directory.path, NULL, scene->error, ARCHIVE_ERROR_SIZE);
-    REQUIRE(archive_writer_open(&scene->writer, scene->store, CLUSTER, scene->error));
+    REQUIRE(archive_writer_open(&scene->writer, scene->store, CLUSTER, NULL, scene->error));
 }
 
 static void begin(struct scene *scene)

@@ -108,10 +108,26 @@ static void note_progress(struct archiver *archiver, bool is_answered)
     }
 }
 
+/* Goes on with the cluster that a recovery has made. Its logs do not continue the archived ones, so
+ * a new span begins. The catalog names the new cluster only once its old positions are gone. */
+static void follow_recovery(struct archiver *archiver)
+{
+    char reason[CATALOG_REASON_SIZE];
+    (void)snprintf(reason, sizeof reason, "cluster %016" PRIx64 " was recovered as %016" PRIx64,
+                   archiver->catalog->cluster_id, archiver->log.successor);
+    archiver_record_gap(archiver, reason);
+    archiver->catalog->cluster_id = archiver->log.successor;
+    archiver->log.successor = 0;
+    archiver->base_at_ms = 0;
+}
+
 /* Sends one round of requests for log entries. Returns true if the nodes have more. */
 static bool read_logs(struct archiver *archiver)
 {
     archiver->has_advanced = false;
+    if (archiver->log.successor != 0) {
+        follow_recovery(archiver);
+    }
     if (archiver->tracker == NULL && hold_log(archiver)) {
         archiver_start_tracker(archiver);
     }
@@ -260,9 +276,16 @@ static bool open_archiver(struct archiver *archiver,
     if (log_client_check_right(&archiver->log) == Q_EINVAL) {
         return false;
     }
-    if (!archive_writer_open(&archiver->writer, store, cluster_id, error)) {
+    json_t *status = cluster_fetch_members(archiver->client, NULL);
+    const bool is_open = archive_writer_open(&archiver->writer, store, cluster_id, status, error);
+    json_decref(status);
+    if (!is_open) {
         cluster_error(archiver->client, "%s", error);
         return false;
+    }
+    archiver->catalog = &archiver->writer.archive->catalog;
+    if (archiver->catalog->cluster_id != cluster_id && archiver->log.successor == 0) {
+        archiver->log.successor = cluster_id;
     }
     if (archive_end_warning(archiver->writer.archive) != NULL) {
         cluster_error(archiver->client, "warning: %s; continuing from what is there",
@@ -274,7 +297,6 @@ static bool open_archiver(struct archiver *archiver,
                       "keeps two archivers apart",
                       object_store_location(store));
     }
-    archiver->catalog = &archiver->writer.archive->catalog;
     (void)snprintf(archiver->name, sizeof archiver->name, "%016" PRIx64,
                    archiver->catalog->archive_id);
     return true;

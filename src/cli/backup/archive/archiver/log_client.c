@@ -2,8 +2,10 @@
 
 #include "base/err.h"
 #include "base/os/clock.h"
+#include "cli/backup/format/manifest.h"
 #include "cli/connect/credentials.h"
 #include "cli/connect/http_client.h"
+#include "cli/connect/locator.h"
 
 /* How long the nodes retain their logs after the last report. */
 #define HOLD_MS    ((uint64_t)24 * 3600 * 1000)
@@ -64,6 +66,23 @@ static bool call_node(struct log_client *client,
     return err == Q_OK;
 }
 
+/* Asks a node that belongs to another cluster whether a recovery has made that from ours. If so,
+ * sets `successor`, and moves the locator there. */
+static void find_successor(struct log_client *client, const char *address)
+{
+    struct locator *locator = client->snapshots->client.locator;
+    struct cluster_client node = cluster_client_at(&client->snapshots->client, address);
+    node.locator = NULL; /* The request must name no cluster. */
+    json_t *status = cluster_fetch_members(&node, NULL);
+    const char *id = cluster_text(status, "cluster_id");
+    if (cluster_succeeds(status, locator->cluster_id) &&
+        manifest_read_hex(id, &client->successor)) {
+        locator_start_at(locator, address, id);
+        client->refreshed_at_ms = 0;
+    }
+    json_decref(status);
+}
+
 /* The result's status is 0 if there was no answer. The caller owns the body. */
 static struct http_answer send_to_node(struct log_client *client,
                                        struct log_node *node,
@@ -73,8 +92,8 @@ static struct http_answer send_to_node(struct log_client *client,
     struct http_answer answer = {0};
     call.address = snapshot_client_address(client->snapshots, node->id);
     call.pool = client->snapshots->pool;
-    call.cluster_id = cluster_string(client->snapshots->cluster, "cluster");
-    if (call.address == NULL || began_ms < node->retry_at_ms) {
+    call.cluster_id = client->snapshots->client.locator->cluster_id;
+    if (call.address == NULL || client->successor != 0 || began_ms < node->retry_at_ms) {
         client->has_failure = true;
         return answer;
     }
@@ -84,6 +103,9 @@ static struct http_answer send_to_node(struct log_client *client,
                            call.address, answer.status);
         }
         node->retry_at_ms = 0;
+        if (answer.status == STATUS_OTHER_CLUSTER) {
+            find_successor(client, call.address);
+        }
         return answer;
     }
     const uint64_t now_ms = clock_monotonic_ms();
@@ -114,7 +136,7 @@ static void print_refusal(const struct log_client *client, const struct http_ans
     } else {
         (void)cluster_error_of(cluster, refusal->status, json); /* The exit code is not needed. */
     }
-    if (refusal->status == 421) {
+    if (refusal->status == STATUS_OTHER_CLUSTER) {
         cluster_error(cluster, "to archive that cluster, give its archiver a new destination");
     }
     json_decref(json);
@@ -124,6 +146,7 @@ static void print_refusal(const struct log_client *client, const struct http_ans
  * counts only if no other node has served the call. */
 static int conclude(struct log_client *client, bool is_served, struct http_answer *refusal)
 {
+    refusal->status = client->successor != 0 ? 0 : refusal->status;
     if (is_served) {
         client->error[0] = '\0';
     } else if (refusal->status != 0) {

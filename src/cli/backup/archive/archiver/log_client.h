@@ -20,7 +20,10 @@ struct log_client {
     size_t last_place; /* Index in `nodes` of the node that served a page most recently. */
     uint64_t refreshed_at_ms;
     bool has_failure; /* A call has failed since `refreshed_at_ms`. */
-    char error[400];  /* Why a node last failed to serve a call; empty once a round is served. */
+    /* The id of a cluster that a recovery has made from this one, or 0. While it is set, no node is
+     * called. */
+    uint64_t successor;
+    char error[400]; /* Why a node last failed to serve a call; empty once a round is served. */
 };
 
 /* All calls return Q_OK; Q_EUNAVAILABLE, without a message, if no node answered; or Q_EINVAL, after
