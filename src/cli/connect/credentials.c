@@ -133,6 +133,10 @@ void credentials_append_header(struct buf *out)
 
 const char *credentials_hint(int status)
 {
+    if (status == 401 && text_secret_warning(get_password()) != NULL) {
+        return CREDENTIALS_HINT "; the password has a blank at an end or an invisible character, "
+                                "which counts as a part of it";
+    }
     return status == 401 || status == 403 ? CREDENTIALS_HINT : "";
 }
 

@@ -28,7 +28,8 @@ unsigned credentials_generation(void);
 bool credentials_reread(unsigned generation);
 /* Appends an HTTP Authorization header line, if there are credentials. */
 void credentials_append_header(struct buf *out);
-/* Returns CREDENTIALS_HINT for the statuses 401 and 403, and otherwise "". */
+/* Returns CREDENTIALS_HINT for the statuses 401 and 403, and otherwise "". For 401 it also names
+ * blanks in the password that are easy to overlook. */
 const char *credentials_hint(int status);
 /* Sets the credentials for later connections; both empty = none. Must not be called while other
  * threads run. */

@@ -170,10 +170,11 @@ static int check_setup(const struct resp_connection *connection,
         return Q_OK;
     }
     const struct bytes answer = connection->items[0].bytes;
-    const bool is_about_user =
-        is_denied(connection) || resp_connection_failed(connection, "WRONGPASS");
+    const bool is_wrong = resp_connection_failed(connection, "WRONGPASS");
     (void)snprintf(error, error_size, "%.*s%s", (int)answer.size, (const char *)answer.data,
-                   is_about_user ? CREDENTIALS_HINT : "");
+                   is_wrong                ? credentials_hint(401)
+                   : is_denied(connection) ? CREDENTIALS_HINT
+                                           : "");
     return resp_connection_may_retry(connection) ? Q_EUNAVAILABLE : Q_EINVAL;
 }
 

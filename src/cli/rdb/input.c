@@ -66,6 +66,8 @@ void rdb_input_describe(const struct rdb_input *input,
                    place, problem);
 }
 
+#define RDB_TYPE_ARRAY 28
+
 static void explain_fault(const struct rdb_input *input, char error[RDB_ERROR_SIZE])
 {
     const struct rdb_file *file = &input->file;
@@ -84,7 +86,11 @@ static void explain_fault(const struct rdb_input *input, char error[RDB_ERROR_SI
                        file->type == RDB_OPCODE_ENTERPRISE
                            ? ". Redis Enterprise writes this type: import from its running server"
                            : "");
-        rdb_input_describe(input, text, error);
+        rdb_input_describe(input,
+                           file->type == RDB_TYPE_ARRAY
+                               ? "it is an array of Redis 8.8 (ARSET), a type that Quorate lacks"
+                               : text,
+                           error);
         break;
     case RDB_FAULT_SLOT_IMPORT:
         rdb_input_describe(input,

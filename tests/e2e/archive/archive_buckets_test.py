@@ -7,7 +7,7 @@ import collections
 import e2e_path  # noqa: F401
 from harness import Serve, case, contains, equal, expect, main, new_directory, note, resp
 from helpers.archiver import Archiver, url_of
-from helpers.s3_mock import ROLE
+from helpers.s3_mock import ROLE, error
 from helpers.s3_servers import Minio, MockS3
 
 ONE_SHARD = ["--shards", 1]
@@ -32,6 +32,23 @@ def _():
             with archiver:
                 write_and_restore(cluster, archiver, count)
                 expect("conditional" not in archiver.process.stderr())
+
+
+@case("an archiver replaces a base that has been moved to a cold storage class")
+def _():
+    with Serve(1, ONE_SHARD) as cluster, MockS3() as s3:
+        cluster.start_all()
+        archiver = Archiver(url_of(cluster) | s3.env, destination=s3.url("a"))
+        with archiver:
+            write_and_restore(cluster, archiver, 1)
+            archiver.stop()
+        s3.fault_for = lambda request: (
+            error(403, "InvalidObjectState")
+            if request.operation == "get" and "bases/00000001/" in request.key else None)
+        contains(archiver.restore("latest", "--verify-only", code=1), "in a cold storage class")
+        with archiver:
+            archiver.wait_for_message("bases/00000002 is complete")
+            write_and_restore(cluster, archiver, 2)
 
 
 @case("an archiver warns of a server that ignores conditions, and refuses one that fails them")

@@ -169,7 +169,8 @@ def _():
                      "begin": [DROP, Answer(502, b"<html>")],
                      "part": [None, error(400, "RequestTimeout"), Answer(200), LOSE_ANSWER],
                      "complete": [error(200, "InternalError"), Answer(200, b" "), LOSE_ANSWER],
-                     "list": [CUT, Answer(429)]}
+                     "list": [CUT, Answer(429), error(400, "ThrottlingException"),
+                              error(400, "TokenRefreshRequired")]}
         listing = tool(s3, "create", "a", "small", "create", "b", "large", "list", "")
         equal(names(listing), ["a", "b"])
         expect(s3.objects["p/b"].body == FILES["large"] and not any(s3.faults.values()))
@@ -195,8 +196,8 @@ def _():
         s3.uploads = {str(i): Upload(key, {}, {})
                       for i, key in enumerate(["p2/x", "p/a", "p/b c", "p/b c", "p/d/e"])}
         tool(s3, "sweep", prefix="")
-        s3.faults["list_uploads"] = [error(403, "AccessDenied")]
-        tool(s3, "sweep", "sweep")
+        s3.faults["list_uploads"] = [error(403, "AccessDenied"), error(400, "NotImplemented")]
+        tool(s3, "sweep", "sweep", "sweep")
         equal(list(s3.uploads), ["0"])
 
 
@@ -230,6 +231,7 @@ def _():
                 (Answer(404, b"<html></html>"), "check --s3-endpoint"),
                 (Answer(301, headers={"x-amz-bucket-region": "eu-west-1"}), "-region eu-west-1"),
                 (error(403, "RequestTimeTooSkewed"), "clock"),
+                (error(403, "InvalidObjectState"), "in a cold storage class"),
                 (error(403, "AccessDenied", "a\nb\x9bc"), '"a?b??c"; the credentials are from')]:
             s3.faults["get"] = [fault]
             get(s3, "x", fails=message)
@@ -345,7 +347,7 @@ def _():
     def foreign(count, age_s=0):
         lock = {"token": "t", "host": "db9", "pid": 99999999, "pid_space": "x", "count": count}
         s3.store("p/.lock", json.dumps(lock).encode(), age_s=age_s)
-    for conditions in ("honoured", "ignored", "refused", "unquoted"):
+    for conditions in ("honoured", "ignored", "refused", "refused with 400", "unquoted"):
         with MockS3() as s3:
             s3.conditions = conditions
             s3.faults["get"] = [lambda: foreign(1), lambda: foreign(2)]

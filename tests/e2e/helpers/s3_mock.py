@@ -146,8 +146,8 @@ class Bucket:
         wanted = request.headers.get("if-match")
         if self.conditions == "ignored" or not (wanted or "if-none-match" in request.headers):
             return None
-        if self.conditions == "refused":
-            return error(501, "NotImplemented")
+        if self.conditions.startswith("refused"):
+            return error(400 if self.conditions.endswith("400") else 501, "NotImplemented")
         if request.key not in self.objects:
             return error(404, "NoSuchKey") if wanted else None
         etag = self.objects[request.key].etag

@@ -211,6 +211,11 @@ def passwords():
     for password in ("\ufeffcorrect horse battery", "correct horse battery\r"):
         code, out, err = tool("get", "c", env={"QUORATE_USER": "u", "QUORATE_PASSWORD": password})
         equal((code, out.strip()), (0, "3"), err)
+    (home / "blank").write_text("correct horse battery \n")
+    for words in (("get", "c"), ("user", "list")):
+        err = (tool if words[0] == "get" else admin)(
+            *words, env={"QUORATE_USER": "u", "QUORATE_PASSWORD_FILE": str(home / "blank")})[2]
+        contains(err, "the password has a blank at an end")
     for saved, doubt in ((b"secret \n", "ends with a blank"), (b"a\xc2\xa0b", "no-break space")):
         (home / "password").write_bytes(saved)
         contains(serve("--admin-password-file", "password")[2], doubt)

@@ -13,7 +13,7 @@
 /* The state of a store. */
 struct s3 {
     struct s3_connection connection;
-    bool lacks_conditions;  /* The server ignores conditional writes, or answers 501. */
+    bool lacks_conditions;  /* The server ignores conditional writes, or refuses them. */
     struct s3_lease *lease; /* Counted reference; NULL = none. */
     bool owns_lease;
     struct s3_identity *identity; /* Counted reference; NULL without web identity. */
@@ -69,5 +69,11 @@ void s3_lease_renew_on_demand(struct object_store *store);
 void s3_lease_share(struct s3 *s3, const struct s3 *original);
 /* Drops the reference, and releases the lease if this store took it. */
 void s3_lease_drop(struct s3 *s3);
+
+/* Google's storage sends this code with the status 400. */
+static inline bool s3_response_is_unimplemented(const struct s3_response *response)
+{
+    return response->status == 501 || s3_response_has_code(response, "NotImplemented");
+}
 
 #endif

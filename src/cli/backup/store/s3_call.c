@@ -29,9 +29,11 @@ static bool is_success(const struct s3_request *request, const struct s3_respons
 static bool is_transient(const struct s3_config *config, const struct s3_response *response)
 {
     static const char *const codes[] = {
-        "InternalError",  "ServiceUnavailable", "SlowDown",
-        "RequestTimeout", "OperationAborted",   "ConditionalRequestConflict",
-        "IncompleteBody", "BadDigest",          "XAmzContentSHA256Mismatch"};
+        "InternalError",       "ServiceUnavailable",  "SlowDown",
+        "RequestTimeout",      "OperationAborted",    "ConditionalRequestConflict",
+        "IncompleteBody",      "BadDigest",           "XAmzContentSHA256Mismatch",
+        "Throttling",          "ThrottlingException", "RequestLimitExceeded",
+        "TokenRefreshRequired"};
     if (response->transfer != S3_TRANSFER_DONE) {
         return response->transfer == S3_TRANSFER_BROKEN;
     }
@@ -46,7 +48,7 @@ static bool is_transient(const struct s3_config *config, const struct s3_respons
         (config->credentials_file[0] != '\0' || s3_config_has_web_identity(config)) &&
         s3_response_has_code(response, "ExpiredToken");
     return is_garbled || awaits_rotation || status == 408 || status == 429 ||
-           (status >= 500 && status != 501 && status != 507);
+           (status >= 500 && status != 507 && !s3_response_is_unimplemented(response));
 }
 
 /* Returns `text`, or a placeholder if it contains a secret. Some servers quote the request in their
@@ -71,6 +73,9 @@ static void append_hint(struct buf *text,
         buf_append_text(text, "; check this machine's clock");
     } else if (s3_response_has_code(response, "InvalidPart")) {
         buf_append_text(text, "; if the server needs parts of equal size, give --s3-part-size");
+    } else if (s3_response_has_code(response, "InvalidObjectState")) {
+        buf_append_text(text, "; it is in a cold storage class: have the server restore it, and "
+                              "let no lifecycle rule move these objects there");
     } else if (response->status == 403 && s3_config_has_web_identity(config)) {
         buf_append_format(text, "; the credentials are those of the role %.200s",
                           config->web_identity.role_arn);
@@ -91,6 +96,9 @@ static int classify(const struct s3_config *config, const struct s3_response *re
     }
     if (response->status == 507 || s3_response_has_code(response, "QuotaExceeded")) {
         return Q_ENOSPC;
+    }
+    if (s3_response_has_code(response, "InvalidObjectState")) {
+        return Q_EGONE; /* An archiver replaces such a base, as it does a lost one. */
     }
     return s3_response_has_code(response, "NoSuchUpload") ? Q_EIO : Q_EINVAL;
 }
@@ -145,7 +153,8 @@ static int send_request(struct object_store *store,
     if (is_success(request, response)) {
         return Q_OK;
     }
-    if (s3_response_has_code(response, "ExpiredToken")) {
+    if (s3_response_has_code(response, "ExpiredToken") ||
+        s3_response_has_code(response, "TokenRefreshRequired")) {
         s3_identity_expire(store);
     }
     err = report_failure(store, request, response);
@@ -188,7 +197,7 @@ static int try_request(struct object_store *store,
     }
     if (!s3->lacks_conditions) {
         err = send_request(store, request, response);
-        s3->lacks_conditions = response->status == 501;
+        s3->lacks_conditions = s3_response_is_unimplemented(response);
     }
     return s3->lacks_conditions ? check_then_write(store, request, response) : err;
 }

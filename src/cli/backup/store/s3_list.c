@@ -204,7 +204,7 @@ int s3_sweep(struct object_store *store)
     }
     /* A backup must not fail for lack of this permission; a lifecycle rule can do the same work. */
     const bool is_optional =
-        response.status == 501 || s3_response_has_code(&response, "AccessDenied");
+        s3_response_is_unimplemented(&response) || s3_response_has_code(&response, "AccessDenied");
     s3_response_deinit(&response);
     return is_optional ? Q_OK : err;
 }

@@ -232,6 +232,14 @@ int key_memory(struct machine *machine, const struct request *request, struct bu
 
 /* ---- parsers (encodings.h) ---- */
 
+static void adapt_delex(struct reply_item *head, struct reader *rest)
+{
+    (void)rest;
+    if (head->kind == REPLY_ERROR && bytes_starts_with(head->bytes, "WRONGTYPE")) {
+        head->bytes = bytes_of_text("ERR Key should be of string type if conditions are specified");
+    }
+}
+
 bool parse_delex(struct parse *parse)
 {
     parse->request->arg_count = 1;
@@ -243,6 +251,7 @@ bool parse_delex(struct parse *parse)
         return parse_syntax_error(parse->error);
     }
     parse->args[2] = parse->args[3];
+    parse->adapt = adapt_delex;
     parse->request->op = OP_DELETE_IF;
     parse->request->arg_count = 2;
     parse->request->b = condition;
